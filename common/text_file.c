@@ -12,19 +12,43 @@
 
 #define STEP_BYTES (64 * 1024)
 
+int fd_read_all(int fd, size_t bytes_max, struct buf *out)
+{
+    int failure = 0;
+    for (ssize_t n = 1; n != 0 && bytes_max > 0 && failure == 0;) {
+        const size_t step = MIN(bytes_max, (size_t)STEP_BYTES);
+        buf_reserve(out, step);
+        n = read(fd, out->data + out->size, step);
+        if (n > 0) {
+            out->size += (size_t)n;
+            bytes_max -= (size_t)n;
+        } else if (n < 0 && errno != EINTR) {
+            failure = errno;
+        }
+        out->data[out->size] = '\0';
+    }
+    return failure;
+}
+
+int fd_write_all(int fd, struct slice bytes)
+{
+    while (bytes.size > 0) {
+        const ssize_t n = write(fd, bytes.data, bytes.size);
+        if (n < 0 && errno != EINTR)
+            return errno;
+        bytes = slice_from(bytes, n < 0 ? 0 : (size_t)n);
+    }
+    return 0;
+}
+
 int text_file_read(const char *path, struct buf *out, struct err *reterr)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC), code = 0;
     size_t begin = out->size;
-    ssize_t n = fd < 0 ? -1 : 1;
-    while (n > 0 && out->size - begin <= TEXT_FILE_BYTES_MAX) {
-        buf_reserve(out, STEP_BYTES);
-        n = read(fd, out->data + out->size, STEP_BYTES);
-        out->size += n > 0 ? (size_t)n : 0;
-    }
-    if (n < 0)
-        code = err_set_errno(reterr, errno, "cannot read %s", path);
-    else if (n > 0)
+    const int failure = fd < 0 ? errno : fd_read_all(fd, TEXT_FILE_BYTES_MAX + 1, out);
+    if (failure != 0)
+        code = err_set_errno(reterr, failure, "cannot read %s", path);
+    else if (out->size - begin > TEXT_FILE_BYTES_MAX)
         code = err_set(reterr, ERR_TOO_LARGE, "%s is larger than %d bytes", path, TEXT_FILE_BYTES_MAX);
     buf_append(out, "", 0); /* terminated */
     if (fd >= 0)

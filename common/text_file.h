@@ -1,5 +1,4 @@
-/* Reads small configuration files whole. Apart from tls.c and jwt.c, only this code opens the API server's own
- * files. */
+/* Reads small files whole, and has the read and write loops of all code that uses descriptors directly. */
 #ifndef COMMON_TEXT_FILE_H
 #define COMMON_TEXT_FILE_H
 
@@ -11,6 +10,11 @@
 
 /* Appends the file's bytes. ERR_NOT_FOUND, ERR_PERMISSION, ERR_IO, ERR_TOO_LARGE; the message names the file. */
 int text_file_read(const char *path, struct buf *out, struct err *reterr);
+
+/* Appends what `fd` yields, up to its end or `bytes_max`, and terminates `out`. Returns 0 or an errno value. */
+int fd_read_all(int fd, size_t bytes_max, struct buf *out);
+/* Returns 0 or an errno value. */
+int fd_write_all(int fd, struct slice bytes);
 
 /* Identifies a file's version by its inode's metadata. All zero if the file does not exist. */
 struct file_stamp {

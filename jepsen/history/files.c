@@ -1,25 +1,22 @@
 #include "common/base.h"
 
 #include "jepsen/history/files.h"
+#include "common/text_file.h"
 
 #include <errno.h>
-#include <stdio.h>
+#include <fcntl.h>
+#include <unistd.h>
 
 int file_read(const char *name, struct buf *out, struct err *reterr)
 {
-    FILE *f = strcmp(name, "-") == 0 ? stdin : fopen(name, "re");
-    size_t n = 1;
-    if (f == NULL)
-        return err_set_errno(reterr, errno, "%s", name);
-    while (n > 0 && out->size < FILE_BYTES_MAX) {
-        buf_reserve(out, 1 << 20);
-        n = fread(out->data + out->size, 1, 1 << 20, f);
-        out->size += n;
-    }
-    int rv = ferror(f) ? err_set(reterr, ERR_IO, "%s: cannot be read", name) : 0;
-    if (rv == 0 && out->size >= FILE_BYTES_MAX)
-        rv = err_set(reterr, ERR_TOO_LARGE, "%s: more than %zu bytes", name, FILE_BYTES_MAX);
-    if (f != stdin)
-        (void)fclose(f); /* was only read */
-    return rv;
+    const bool is_input = strcmp(name, "-") == 0;
+    const int fd = is_input ? STDIN_FILENO : open(name, O_RDONLY | O_CLOEXEC);
+    const int failure = fd < 0 ? errno : fd_read_all(fd, FILE_BYTES_MAX, out);
+    if (fd >= 0 && !is_input)
+        (void)close(fd); /* was only read */
+    if (failure != 0)
+        return err_set_errno(reterr, failure, "%s", name);
+    if (out->size >= FILE_BYTES_MAX)
+        return err_set(reterr, ERR_TOO_LARGE, "%s: more than %zu bytes", name, FILE_BYTES_MAX);
+    return 0;
 }

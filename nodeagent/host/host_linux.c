@@ -1,6 +1,7 @@
 /* Files, mounts and cgroups of the node: see host.h. Nothing here decides anything. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -26,6 +27,7 @@
 #include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 
 #define CGROUP_ROOT "/sys/fs/cgroup"
 #define CGROUP_UNIFIED CGROUP_ROOT "/unified"
@@ -34,9 +36,6 @@
 #define PROCESSES_BYTES_MAX (1024 * 1024)
 #define ARGUMENTS_BYTES_MAX 65536
 #define CGROUP_FILE_BYTES_MAX 16384
-
-static void scratch_free(char **memory) { mem_free(*memory); }
-#define HOST_SCRATCH __attribute__((cleanup(scratch_free)))
 
 /* --- mounts --- */
 
@@ -72,7 +71,7 @@ int host_private_mounts(struct err *reterr)
 
 int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
 {
-    char *copy HOST_SCRATCH = mem_strdup(path);
+    char *copy SCOPED_TEXT = mem_strdup(path);
     for (char *at = copy + 1; *at != '\0'; at++) {
         if (*at != '/')
             continue;
@@ -89,19 +88,6 @@ int host_mkdirs(const char *path, unsigned mode, struct err *reterr)
     return 0;
 }
 
-static int write_all(int fd, struct slice content)
-{
-    while (content.size > 0) {
-        ssize_t n = write(fd, content.data, content.size);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return errno;
-        content = slice_from(content, (size_t)n);
-    }
-    return 0;
-}
-
 /* A name that is short, and that no key of a ConfigMap or Secret can have. */
 static char *temporary_beside(const char *path)
 {
@@ -112,11 +98,11 @@ static char *temporary_beside(const char *path)
 
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr)
 {
-    char *temporary HOST_SCRATCH = temporary_beside(path);
+    char *temporary SCOPED_TEXT = temporary_beside(path);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
     if (fd < 0)
         return err_set_errno(reterr, errno, "create %s", temporary);
-    int failure = fchmod(fd, (mode_t)mode) == 0 ? write_all(fd, content) : errno;
+    int failure = fchmod(fd, (mode_t)mode) == 0 ? fd_write_all(fd, content) : errno;
     if (close(fd) != 0 && failure == 0)
         failure = errno;
     if (failure == 0 && rename(temporary, path) != 0)
@@ -133,7 +119,7 @@ int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struc
     const int fd = memfd_create("credentials", MFD_CLOEXEC);
     ret_path[0] = '\0';
     *ret_fd = -1;
-    const int failure = fd < 0 ? errno : write_all(fd, content);
+    const int failure = fd < 0 ? errno : fd_write_all(fd, content);
     if (failure != 0) {
         host_secret_file_close(fd);
         return err_set_errno(reterr, failure, "write an in-memory file");
@@ -151,30 +137,11 @@ void host_secret_file_close(int fd)
 
 int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int fd SCOPED_FD = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return err_set_errno(reterr, errno, "open %s", path);
-    size_t end = out->size + bytes_max;
-    while (out->size < end) {
-        size_t want = MIN(end - out->size, (size_t)65536);
-        buf_reserve(out, want);
-        ssize_t n = pread(fd, out->data + out->size, want, (off_t)offset);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0) {
-            int number = errno;
-            (void)close(fd);
-            return err_set_errno(reterr, number, "read %s", path);
-        }
-        if (n == 0)
-            break;
-        out->size += (size_t)n;
-        offset += (uint64_t)n;
-    }
-    (void)close(fd);
-    if (out->data != NULL)
-        out->data[out->size] = '\0';
-    return 0;
+    const int failure = lseek(fd, (off_t)offset, SEEK_SET) < 0 ? errno : fd_read_all(fd, bytes_max, out);
+    return failure == 0 ? 0 : err_set_errno(reterr, failure, "read %s", path);
 }
 
 int host_list_read(const char *folder, const char *name, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr)
@@ -193,7 +160,7 @@ int host_list_read(const char *folder, const char *name, size_t bytes_max, struc
 
 int host_symlink(const char *to, const char *path, struct err *reterr)
 {
-    char *temporary HOST_SCRATCH = temporary_beside(path);
+    char *temporary SCOPED_TEXT = temporary_beside(path);
     (void)unlink(temporary); /* of an interrupted one */
     if (symlink(to, temporary) != 0 || rename(temporary, path) != 0)
         return err_set_errno(reterr, errno, "link %s to %s", path, to);
@@ -441,7 +408,7 @@ static char *cgroup_path(const char *controller, const char *path, const char *f
 static int write_plain(const char *path, const char *value, struct err *reterr)
 {
     int fd = open(path, O_WRONLY | O_CLOEXEC);
-    int failure = fd < 0 ? errno : write_all(fd, slice_str(value));
+    int failure = fd < 0 ? errno : fd_write_all(fd, slice_str(value));
     if (fd >= 0)
         (void)close(fd); /* cgroup files report at write */
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "write %s to %s", value, path);
@@ -450,7 +417,7 @@ static int write_plain(const char *path, const char *value, struct err *reterr)
 /* Version 2 hands controllers down level by level. */
 static int enable_controllers(const char *path, struct err *reterr)
 {
-    char *copy HOST_SCRATCH = mem_strdup(path);
+    char *copy SCOPED_TEXT = mem_strdup(path);
     int root = write_plain(CGROUP_ROOT "/cgroup.subtree_control", "+cpu +memory +pids", reterr);
     if (root < 0)
         return root;
@@ -459,7 +426,7 @@ static int enable_controllers(const char *path, struct err *reterr)
             continue;
         bool last = *at == '\0';
         *at = '\0';
-        char *file HOST_SCRATCH = cgroup_path("", copy, "cgroup.subtree_control");
+        char *file SCOPED_TEXT = cgroup_path("", copy, "cgroup.subtree_control");
         int rv = last ? 0 : write_plain(file, "+cpu +memory +pids", reterr);
         if (rv < 0)
             return rv;
@@ -473,7 +440,7 @@ int host_cgroup_make(const char *path, struct err *reterr)
 {
     size_t count = host_cgroup_version() == 2 ? 1 : ARRAY_LEN(controllers);
     for (size_t i = 0; i < count; i++) {
-        char *folder HOST_SCRATCH = cgroup_path(controllers[i], path, "");
+        char *folder SCOPED_TEXT = cgroup_path(controllers[i], path, "");
         int rv = host_mkdirs(folder, 0755, reterr);
         if (rv < 0)
             return rv;
@@ -483,13 +450,13 @@ int host_cgroup_make(const char *path, struct err *reterr)
 
 int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr)
 {
-    char *at HOST_SCRATCH = cgroup_path(controller, path, file);
+    char *at SCOPED_TEXT = cgroup_path(controller, path, file);
     return write_plain(at, value, reterr);
 }
 
 int host_cgroup_read(const char *controller, const char *path, const char *file, struct buf *out, struct err *reterr)
 {
-    char *at HOST_SCRATCH = cgroup_path(controller, path, file);
+    char *at SCOPED_TEXT = cgroup_path(controller, path, file);
     return host_read_file(at, 0, CGROUP_FILE_BYTES_MAX, out, reterr);
 }
 
@@ -505,7 +472,7 @@ static int cgroup_rmdir(const char *path, const struct stat *st, int kind, struc
 /* The runtime makes the leaves in every controller, not only in those the agent writes to. */
 static void remove_in(void *arg, const char *controller)
 {
-    char *folder HOST_SCRATCH = mem_printf(CGROUP_ROOT "/%s/%s", controller, (const char *)arg);
+    char *folder SCOPED_TEXT = mem_printf(CGROUP_ROOT "/%s/%s", controller, (const char *)arg);
     (void)nftw(folder, cgroup_rmdir, TREE_FDS_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT);
 }
 
@@ -538,7 +505,7 @@ static int cgroup_kill_one(const char *path, const struct stat *st, int kind, st
 
 void host_cgroup_kill(const char *path)
 {
-    char *folder HOST_SCRATCH = cgroup_path("pids", path, "");
+    char *folder SCOPED_TEXT = cgroup_path("pids", path, "");
     (void)nftw(folder, cgroup_kill_one, TREE_FDS_MAX, FTW_PHYS | FTW_MOUNT);
 }
 
@@ -592,7 +559,7 @@ static bool has_swap_accounting(void)
         return access(CGROUP_ROOT "/memory/memory.memsw.limit_in_bytes", F_OK) == 0;
     if (!line_value("/proc/self/cgroup", "0::", own, sizeof own))
         return false;
-    char *limit HOST_SCRATCH = cgroup_path("", own, "memory.max"), *swap HOST_SCRATCH = cgroup_path("", own, "memory.swap.max");
+    char *limit SCOPED_TEXT = cgroup_path("", own, "memory.max"), *swap SCOPED_TEXT = cgroup_path("", own, "memory.swap.max");
     return access(access(limit, F_OK) == 0 ? swap : "/proc/swaps", F_OK) == 0;
 }
 

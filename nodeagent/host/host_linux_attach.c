@@ -1,5 +1,6 @@
 #include "common/base.h"
 #include "nodeagent/host/host_linux_attach.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,13 +19,6 @@
 #define POLL_MS 1000
 
 enum { POLL_LISTENER, POLL_INPUT, POLL_CLIENTS };
-
-static int64_t now_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now); /* fails for no valid clock */
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
-}
 
 void attach_server_init(struct attach_server *s)
 {
@@ -109,9 +103,9 @@ static void client_write(struct attach_server *s, struct attach_client *c)
         if (n <= 0)
             break;
         buf_consume(&c->out, (size_t)n);
-        c->progress_ms = now_ms();
+        c->progress_ms = monotonic_ms();
     }
-    if (c->out.size > 0 && now_ms() - c->progress_ms > STALL_MS)
+    if (c->out.size > 0 && monotonic_ms() - c->progress_ms > STALL_MS)
         client_drop(s, c);
 }
 
@@ -165,7 +159,7 @@ static void client_accept(struct attach_server *s)
     for (size_t i = 0; fd >= 0 && i < ATTACH_CLIENTS_MAX; i++) {
         if (s->clients[i].fd >= 0)
             continue;
-        s->clients[i] = (struct attach_client){.fd = fd, .progress_ms = now_ms(), .out = s->missed};
+        s->clients[i] = (struct attach_client){.fd = fd, .progress_ms = monotonic_ms(), .out = s->missed};
         s->missed = (struct buf){0};
         return;
     }
@@ -235,7 +229,7 @@ void attach_server_output(struct attach_server *s, enum attach_type type, struct
         if (c->fd < 0 || bytes.size == 0)
             continue;
         if (c->out.size == 0)
-            c->progress_ms = now_ms();
+            c->progress_ms = monotonic_ms();
         attach_frame(type, bytes, &c->out);
         client_write(s, c);
     }
@@ -251,15 +245,15 @@ static bool anything_pending(const struct attach_server *s)
 
 void attach_server_finish(struct attach_server *s)
 {
-    int64_t until_ms = now_ms() + FINISH_MS;
+    int64_t until_ms = monotonic_ms() + FINISH_MS;
     struct pollfd waiting = {.fd = s->listener, .events = POLLIN};
     input_close(s);
     if (s->listener >= 0 && poll(&waiting, 1, 0) == 1)
         client_accept(s);
-    while (anything_pending(s) && now_ms() < until_ms) {
+    while (anything_pending(s) && monotonic_ms() < until_ms) {
         struct pollfd fds[ATTACH_POLL_MAX];
         (void)attach_server_poll(s, fds);
-        if (poll(fds, ATTACH_POLL_MAX, (int)(until_ms - now_ms())) < 0 && errno != EINTR)
+        if (poll(fds, ATTACH_POLL_MAX, (int)(until_ms - monotonic_ms())) < 0 && errno != EINTR)
             break;
         attach_server_handle(s, fds);
     }

@@ -2,6 +2,7 @@
  * loop never calls them. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -18,13 +19,6 @@
 
 #define PIECE_BYTES 65536
 #define OUTPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)
-
-static void fd_close(int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd); /* written files were synced before */
-}
-#define SCOPED_FD __attribute__((cleanup(fd_close)))
 
 /* `to` -1: only hashes. Returns false with errno on failure. */
 static bool copy(int from, int to, struct sha256 *sum)

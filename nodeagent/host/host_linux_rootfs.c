@@ -20,6 +20,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "nodeagent/host/oci_image.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #define ACCOUNTS_BYTES_MAX (10 * 1024 * 1024) /* of /etc/passwd and of /etc/group */
 #define JSON_BYTES_MAX (16 * 1024 * 1024)
@@ -33,13 +34,6 @@ struct rootfs {
     struct arena arena;
 };
 
-static void fd_close(const int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd); /* an O_PATH descriptor */
-}
-#define PATH_FD __attribute__((cleanup(fd_close)))
-
 /* An O_PATH descriptor, or -errno. */
 static int open_in_root(const struct rootfs *r, const char *path, struct stat *ret_stat)
 {
@@ -51,7 +45,7 @@ static int open_in_root(const struct rootfs *r, const char *path, struct stat *r
         if (fd >= 0 && fstat(fd, ret_stat) == 0)
             return fd;
         const int number = errno;
-        fd_close(&fd);
+        scoped_fd_close(&fd);
         return -number;
     }
     return -EAGAIN;
@@ -63,7 +57,7 @@ static int open_in_root(const struct rootfs *r, const char *path, struct stat *r
 static int accounts_read(struct rootfs *r, const char *path, struct buf *out, struct err *reterr)
 {
     struct stat st = {0};
-    const int fd PATH_FD = open_in_root(r, path, &st);
+    const int fd SCOPED_FD = open_in_root(r, path, &st);
     if (fd == -ENOENT || fd == -ENOTDIR)
         return 0;
     if (fd < 0)
@@ -198,7 +192,7 @@ static bool directory_copy(int from, const char *to)
 static int volume_fill(struct rootfs *r, const char *path, const char *to, struct err *reterr)
 {
     struct stat st = {0}, root;
-    const int from PATH_FD = open_in_root(r, path, &st);
+    const int from SCOPED_FD = open_in_root(r, path, &st);
     int rv = host_mkdirs(to, 0755, reterr);
     if (rv < 0)
         return rv;
@@ -237,7 +231,7 @@ int host_rootfs_prepare(const char *directory, struct err *reterr)
     if (rv == 0)
         rv = volumes_fill(&r, reterr);
 out:
-    fd_close(&r.root);
+    scoped_fd_close(&r.root);
     json_doc_free(r.doc);
     arena_clear(&r.arena);
     return rv;

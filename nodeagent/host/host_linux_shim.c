@@ -35,6 +35,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host_linux_attach.h"
 #include "nodeagent/host/logs.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #define RUNTIME_LOG_MAX 2048
 #define RUNTIME_LATE (-2) /* in place of its exit code: it was ended, having taken too long */
@@ -68,21 +69,11 @@ static const struct {
     int code;
 } faults[] = {{"config: ", HOST_SHIM_CONFIG}, {"container: ", HOST_SHIM_CONTAINER}};
 
-static void scratch_free(char **memory) { mem_free(*memory); }
-#define SHIM_SCRATCH __attribute__((cleanup(scratch_free)))
-
 static int64_t wall_ns(void)
 {
     struct timespec now;
     (void)clock_gettime(CLOCK_REALTIME, &now); /* fails for no valid clock */
     return (int64_t)now.tv_sec * 1000000000 + now.tv_nsec;
-}
-
-static int64_t monotonic_ms(void)
-{
-    struct timespec now;
-    (void)clock_gettime(CLOCK_MONOTONIC, &now); /* fails for no valid clock */
-    return (int64_t)now.tv_sec * 1000 + now.tv_nsec / 1000000;
 }
 
 /* --- log file --- */
@@ -97,8 +88,8 @@ static void log_open(struct shim *s)
 static void log_rotate(struct shim *s)
 {
     for (int i = LOGS_FILES_MAX - 1; i >= 1; i--) {
-        char *from SHIM_SCRATCH = i == 1 ? mem_strdup(s->log_file) : mem_printf("%s.%d", s->log_file, i - 1);
-        char *to SHIM_SCRATCH = mem_printf("%s.%d", s->log_file, i);
+        char *from SCOPED_TEXT = i == 1 ? mem_strdup(s->log_file) : mem_printf("%s.%d", s->log_file, i - 1);
+        char *to SCOPED_TEXT = mem_printf("%s.%d", s->log_file, i);
         (void)rename(from, to); /* absent at first */
     }
     (void)close(s->log_fd);
@@ -148,7 +139,7 @@ static void pipes_finish(struct shim *s)
 
 static int file_put(const struct shim *s, const char *name, const char *text)
 {
-    char *path SHIM_SCRATCH = mem_printf("%s/%s", s->folder, name);
+    char *path SCOPED_TEXT = mem_printf("%s/%s", s->folder, name);
     return host_write_file(path, slice_str(text), 0640, NULL);
 }
 
@@ -234,8 +225,8 @@ static int layers_map(struct shim *s, struct err *reterr)
 
 static int overlay_mount(struct shim *s)
 {
-    char *upper SHIM_SCRATCH = mem_printf("%s/upper", s->folder), *work SHIM_SCRATCH = mem_printf("%s/work", s->folder);
-    char *root SHIM_SCRATCH = mem_printf("%s/rootfs", s->folder), *lower SHIM_SCRATCH = mem_printf("%s/lower", s->folder);
+    char *upper SCOPED_TEXT = mem_printf("%s/upper", s->folder), *work SCOPED_TEXT = mem_printf("%s/work", s->folder);
+    char *root SCOPED_TEXT = mem_printf("%s/rootfs", s->folder), *lower SCOPED_TEXT = mem_printf("%s/lower", s->folder);
     if (host_mkdirs(upper, 0755, NULL) < 0 || host_mkdirs(work, 0755, NULL) < 0)
         return -EIO;
     if (s->users > 0 && chown(upper, (uid_t)s->users, (gid_t)s->users) != 0)
@@ -272,7 +263,7 @@ static int namespace_enter(struct shim *s)
 static int pid_read(struct shim *s)
 {
     struct buf text = {0};
-    char *path SHIM_SCRATCH = mem_printf("%s/pid", s->folder);
+    char *path SCOPED_TEXT = mem_printf("%s/pid", s->folder);
     int rv = host_read_file(path, 0, 32, &text, NULL);
     s->pid = rv == 0 && text.size > 0 ? (pid_t)strtol(text.data, NULL, 10) : 0;
     buf_release(&text);
@@ -377,7 +368,7 @@ static int io_take(struct shim *s, struct container_io *io)
 static int container_start(struct shim *s)
 {
     struct container_io io;
-    char *pid_file SHIM_SCRATCH = mem_printf("%s/pid", s->folder);
+    char *pid_file SCOPED_TEXT = mem_printf("%s/pid", s->folder);
     const char *create[] = {"create", "--bundle", s->folder, "--pid-file", pid_file, s->id, NULL};
     const char *create_tty[] = {"create", "--console-socket", CONSOLE_SOCKET, "--bundle", s->folder, "--pid-file", pid_file,
                                 s->id, NULL};
@@ -391,7 +382,7 @@ static int container_start(struct shim *s)
     }
     const int64_t until_ms = monotonic_ms() + s->limit_ms;
     struct host_stat stale;
-    char *state SHIM_SCRATCH = mem_printf("%s/%s", s->state, s->id);
+    char *state SCOPED_TEXT = mem_printf("%s/%s", s->state, s->id);
     if (host_stat(state, &stale) == 0) /* of a container that ended together with its shim */
         (void)runtime_run(s, cleanup, NULL, HOST_SHIM_CLEAR_MS);
     int rv = runtime_run(s, s->tty ? create_tty : create, io.theirs, s->limit_ms);
@@ -402,7 +393,7 @@ static int container_start(struct shim *s)
     if (rv == 0)
         rv = runtime_run(s, start, NULL, MAX(until_ms - monotonic_ms(), 0));
     if (rv != 0) {
-        char *words SHIM_SCRATCH = runtime_words();
+        char *words SCOPED_TEXT = runtime_words();
         if (rv == RUNTIME_LATE)
             host_cgroup_kill(s->cgroup); /* whom it has made, and would not delete */
         if (host_stat(state, &stale) == 0)
@@ -413,7 +404,7 @@ static int container_start(struct shim *s)
             report(s, rv == 127 ? "%scannot run %s: is it installed? (%s)" : "%s%s: %s", rv == 127 ? "" : faults[1].prefix, s->runtime, words);
         return -1;
     }
-    char *started SHIM_SCRATCH = mem_printf("%lld", (long long)(wall_ns() / 1000000));
+    char *started SCOPED_TEXT = mem_printf("%lld", (long long)(wall_ns() / 1000000));
     if (file_put(s, "started", started) < 0) {
         (void)runtime_run(s, cleanup, NULL, HOST_SHIM_CLEAR_MS);
         report(s, "cannot write to the directory %s", s->folder);
@@ -427,7 +418,7 @@ static int container_start(struct shim *s)
 static unsigned long oom_kills(const struct shim *s)
 {
     bool v2 = host_cgroup_version() == 2;
-    char *path SHIM_SCRATCH = mem_printf(v2 ? "/sys/fs/cgroup/%s/memory.events" : "/sys/fs/cgroup/memory/%s/memory.oom_control",
+    char *path SCOPED_TEXT = mem_printf(v2 ? "/sys/fs/cgroup/%s/memory.events" : "/sys/fs/cgroup/memory/%s/memory.oom_control",
                                          s->cgroup);
     struct buf text = {0};
     unsigned long count = 0;
@@ -478,7 +469,7 @@ static void container_wait(struct shim *s, int signal_fd)
     attach_server_finish(&s->attach);
     unsigned long killed = oom_kills(s);
     int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-    char *text SHIM_SCRATCH = mem_printf("{\"exitCode\":%d,\"signal\":%d,\"oomKills\":%lu,\"finishedMs\":%lld}", code,
+    char *text SCOPED_TEXT = mem_printf("{\"exitCode\":%d,\"signal\":%d,\"oomKills\":%lu,\"finishedMs\":%lld}", code,
                                          WIFSIGNALED(status) ? WTERMSIG(status) : 0, killed,
                                          (long long)(wall_ns() / 1000000));
     const char *delete[] = {"delete", "--force", s->id, NULL};
@@ -495,7 +486,7 @@ static int keeper_main(struct shim *s)
     sigaddset(&set, SIGCHLD);
     int signal_fd = signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
     (void)prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0);
-    char *self SHIM_SCRATCH = mem_printf("%d", (int)getpid());
+    char *self SCOPED_TEXT = mem_printf("%d", (int)getpid());
     log_open(s);
     if (signal_fd < 0 || s->log_fd < 0) {
         report(s, "cannot open the log %s: %s", s->log_file, strerror(errno));

@@ -3,6 +3,7 @@
  * and the resulting descriptor is mounted. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -19,13 +20,6 @@
 
 #define LIST_BYTES_MAX (1024 * 1024)
 #define RACES_MAX 64 /* retries when a name changes during the lookup */
-
-static void fd_close(const int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd); /* an O_PATH descriptor */
-}
-#define PLACE_FD __attribute__((cleanup(fd_close)))
 
 /* Opens `path` below `root`, following only links that stay below it. Returns a descriptor or -errno. */
 static int open_below(int root, const char *path, int flags)
@@ -49,7 +43,7 @@ static int make_directory(int parent, const char *name, mode_t mode)
     bool is_ours = mkdirat(parent, name, mode) == 0;
     if (!is_ours && errno != EEXIST)
         return -errno;
-    int made PLACE_FD = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
+    int made SCOPED_FD = openat(parent, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
     if (made < 0 || fstat(made, &st) != 0)
         return -errno;
     if (is_ours && fchmod(made, (st.st_mode & 07000) | mode) != 0) /* overrides the umask */
@@ -90,10 +84,10 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
 /* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
 static int mount_get(const char *root, const char *path, struct err *reterr)
 {
-    int volume PLACE_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (volume < 0)
         return err_set_errno(reterr, errno, "open %s", root);
-    int place PLACE_FD = reach(volume, path);
+    int place SCOPED_FD = reach(volume, path);
     if (place == -EXDEV || place == -ELOOP)
         return err_set(reterr, ERR_INVALID, "a symbolic link in the path points outside the volume");
     if (place < 0)
@@ -118,21 +112,21 @@ static int mount_put(int tree, const char *target, struct err *reterr)
 /* Like mount_get, but in the host's mount namespace. The agent's mounts are slaves, which do not propagate back. */
 static int machine_mount_get(int machine, const char *root, const char *path, struct err *reterr)
 {
-    int here PLACE_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
-    int ours PLACE_FD = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
+    int here SCOPED_FD = open(".", O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int ours SCOPED_FD = open("/proc/self/ns/mnt", O_RDONLY | O_CLOEXEC);
     if (here < 0 || ours < 0 || setns(machine, CLONE_NEWNS) != 0)
         return err_set_errno(reterr, errno, "enter the host's mount namespace");
     int tree = mount_get(root, path, reterr);
     if (setns(ours, CLONE_NEWNS) == 0 && fchdir(here) == 0)
         return tree;
     int number = errno;
-    fd_close(&tree);
+    scoped_fd_close(&tree);
     return err_set_errno(reterr, number, "leave the host's mount namespace");
 }
 
 static int bind_below(const char *root, const char *path, int machine, const char *target, struct err *reterr)
 {
-    int tree PLACE_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
+    int tree SCOPED_FD = machine >= 0 ? machine_mount_get(machine, root, path, reterr) : mount_get(root, path, reterr);
     int rv = tree < 0 ? tree : mount_put(tree, target, reterr);
     if (rv == 0 && machine >= 0 && !host_mount_is_shared(target))
         return err_set(reterr, ERR_INVALID,

@@ -3,6 +3,7 @@
  * walks run as `nodeagent reclaim`, `own` and `measure` (host.h), because the number of files is unlimited. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_linux_parts.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -20,13 +21,6 @@
 #define LIFT_NAMES_MAX 1000
 #define NEED_FILES_MAX 10000 /* a container's start waits for this search */
 #define OWN_DEPTH_MAX 400    /* two descriptors per level, of a process's 1024 */
-
-static void fd_close(const int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd); /* it was opened read-only */
-}
-#define TREE_FD __attribute__((cleanup(fd_close)))
 
 static void directory_close(DIR **directory)
 {
@@ -110,10 +104,10 @@ static int empty(int top, int parent, const char *name, unsigned depth)
 
 int host_volume_remove(const char *directory, const char *name, struct err *reterr)
 {
-    int root TREE_FD = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int root SCOPED_FD = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (root < 0) /* the volume may be on a disk that is not mounted */
         return err_set_errno(reterr, errno, "open %s", directory);
-    int top TREE_FD = open_in(root, name, O_RDONLY | O_DIRECTORY);
+    int top SCOPED_FD = open_in(root, name, O_RDONLY | O_DIRECTORY);
     if (top < 0 && errno == ENOENT)
         return 0;
     int rv = top < 0 ? errno : 0;
@@ -163,7 +157,7 @@ static int own(gid_t gid, int place, unsigned depth)
         if (directory == NULL)
             return depth == OWN_DEPTH_MAX ? ENAMETOOLONG : errno;
         for (const char *next; (next = directory_next(directory)) != NULL;) {
-            int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
+            int below SCOPED_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
             int rv = below >= 0 ? own(gid, below, depth + 1) : errno == ENOENT || errno == EXDEV ? 0 : errno;
             if (rv != 0)
                 return rv;
@@ -182,7 +176,7 @@ int host_own_main(int argc, char **argv)
     if (argc != 4)
         return 2;
     gid_t gid = (gid_t)strtoul(argv[1], NULL, 10);
-    int place TREE_FD = open(argv[3], O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int place SCOPED_FD = open(argv[3], O_PATH | O_DIRECTORY | O_CLOEXEC);
     int rv = place < 0 || fstat(place, &st) != 0 ? errno : 0;
     bool is_right = rv == 0 && st.st_gid == gid && (st.st_mode & 07777) == mode_wanted(&st);
     if (rv == 0 && !(is_right && strcmp(argv[2], "once") == 0))
@@ -209,7 +203,7 @@ static bool needs_group(int place, const struct host_group_need *need, unsigned 
     --*files_left;
     DIR *directory TREE_DIRECTORY = S_ISDIR(st.st_mode) ? directory_open(place, ".") : NULL;
     for (const char *next; directory != NULL && (next = directory_next(directory)) != NULL;) {
-        int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
+        int below SCOPED_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
         if (below >= 0 && needs_group(below, need, depth + 1, files_left))
             return true;
     }
@@ -220,7 +214,7 @@ bool host_volume_needs_group(const char *path, const struct host_group_need *nee
 {
     struct statx st;
     size_t files_left = NEED_FILES_MAX;
-    int place TREE_FD = open(path, O_PATH | O_CLOEXEC);
+    int place SCOPED_FD = open(path, O_PATH | O_CLOEXEC);
     if (place < 0 || statx(place, "", AT_EMPTY_PATH, STATX_BTIME, &st) != 0)
         return false;
     const bool is_newer = (st.stx_mask & STATX_BTIME) != 0 &&
@@ -240,7 +234,7 @@ static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
     if (S_ISDIR(st.st_mode) && depth < OWN_DEPTH_MAX) {
         DIR *directory TREE_DIRECTORY = directory_open(place, ".");
         for (const char *next; directory != NULL && (next = directory_next(directory)) != NULL;) {
-            int below TREE_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
+            int below SCOPED_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
             bytes += below < 0 ? 0 : measure(below, depth + 1, inodes);
         }
     }
@@ -253,7 +247,7 @@ static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
 static void print_stats(const char *path, bool tree)
 {
     struct statvfs fs;
-    int place TREE_FD = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int place SCOPED_FD = open(path, O_PATH | O_DIRECTORY | O_CLOEXEC);
     if (place < 0 || fstatvfs(place, &fs) != 0) {
         (void)puts("-");
     } else {
@@ -277,7 +271,7 @@ int host_measure_main(int argc, char **argv)
             print_stats(argv[++i], tree);
             continue;
         }
-        int place TREE_FD = open(argv[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
+        int place SCOPED_FD = open(argv[i], O_PATH | O_DIRECTORY | O_CLOEXEC);
         (void)printf("%llu\n", (unsigned long long)(place < 0 ? 0 : measure(place, 0, &inodes)));
     }
     return 0;

@@ -7,6 +7,7 @@
 
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -83,14 +84,14 @@ void bench_report(const char *what, uint32_t *latencies_us, int64_t n, uint64_t 
 
 static int64_t process_cpu_ms(long process)
 {
-    char name[64], text[1024] = "";
+    char name[64];
+    struct buf text = {0};
     unsigned long long user = 0, system = 0;
     (void)snprintf(name, sizeof name, "/proc/%ld/stat", process); /* fits */
-    FILE *file = fopen(name, "re");
-    const char *end = file != NULL && fgets(text, sizeof text, file) != NULL ? strrchr(text, ')') : NULL; /* of its name */
-    if (file != NULL)
-        fclose(file);
-    if (end == NULL || sscanf(end + 1, " %*c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu", &user, &system) != 2)
+    const char *end = text_file_read(name, &text, NULL) == 0 ? strrchr(text.data, ')') : NULL; /* of its name */
+    const bool runs = end != NULL && sscanf(end + 1, " %*c %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %llu %llu", &user, &system) == 2;
+    buf_release(&text);
+    if (!runs)
         return 0; /* it has ended: its requests fail */
     return (int64_t)(user + system) * 1000 / sysconf(_SC_CLK_TCK);
 }

@@ -4,6 +4,7 @@
 #include "common/http/grpc.h"
 #include "common/uv/uv_env.h"
 #include "common/encoding/wire/protobuf_flat.h"
+#include "common/text_file.h"
 #include "raftstore/log/etcdfile.h"
 #include "tools/rsctl/rsctl_etcd.h"
 
@@ -177,19 +178,6 @@ int rsctl_authenticate(struct rsctl *r)
 
 /* --- snapshots --- */
 
-static int write_all(int file, struct slice bytes)
-{
-    while (bytes.size > 0) {
-        ssize_t n = write(file, bytes.data, bytes.size);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return -1;
-        bytes = slice_from(bytes, (size_t)n);
-    }
-    return 0;
-}
-
 /* Writing blocks the loop, which applies backpressure to etcd. */
 static void on_part(struct grpc_call *g, struct slice message)
 {
@@ -197,7 +185,7 @@ static void on_part(struct grpc_call *g, struct slice message)
     struct proto_reader in = proto_reader(message);
     struct proto_field f;
     while (proto_next(&in, &f))
-        if (f.number == 3 && c->status == 0 && write_all(c->file, f.bytes) != 0)
+        if (f.number == 3 && c->status == 0 && fd_write_all(c->file, f.bytes) != 0)
             c->status = err_set_errno(&c->why, errno, "cannot write the snapshot");
         else if (f.number == 3)
             rsctl_progress(&c->progress, c->progress.count + f.bytes.size);
