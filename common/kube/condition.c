@@ -1,16 +1,12 @@
 /* Conditions in an object's status; see condition.h. */
 #include "common/base.h"
 
-#include "common/env/clock.h"
 #include "common/kube/condition.h"
+#include "common/kube/fields.h"
 
 struct json *condition_find(const struct json *status, const char *type)
 {
-    struct json_iterator i = json_iterate(json_get(status, "conditions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), type))
-            return i.value;
-    return NULL;
+    return json_find(json_get(status, "conditions"), "type", slice_str(type));
 }
 
 static struct json *condition_add(struct json_doc *d, struct json *status, const char *type)
@@ -32,10 +28,8 @@ struct json *condition_set(struct json_doc *d, struct json *status, const char *
     if (condition == NULL)
         condition = condition_add(d, status, type);
     if (!slice_is(json_string_at(condition, "status"), is)) {
-        char now[TIME_TEXT_MAX];
-        time_format(wall_us, 0, now);
         json_set_str(d, condition, "status", is);
-        json_set_str(d, condition, "lastTransitionTime", now);
+        json_set_time(d, condition, "lastTransitionTime", wall_us);
     }
     json_set_str(d, condition, "reason", reason);
     json_set_str(d, condition, "message", message);

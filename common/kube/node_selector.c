@@ -2,17 +2,9 @@
 #include "common/base.h"
 
 #include "common/kube/node_selector.h"
+#include "common/kube/fields.h"
 
 #include <stdlib.h>
-
-static bool listed(const struct json *values, struct slice value)
-{
-    struct json_iterator i = json_iterate(values);
-    while (json_next(&i))
-        if (slice_equal(json_string(i.value), value))
-            return true;
-    return false;
-}
 
 /* Gt and Lt compare integers. Any other text matches nothing. */
 static bool number(struct slice text, int64_t *ret)
@@ -38,9 +30,9 @@ bool node_requirement_holds(const struct json *requirement, struct slice value)
     const struct json *values = json_get(requirement, "values");
     bool present = value.data != NULL;
     if (slice_is(operator, "In"))
-        return present && listed(values, value);
+        return present && json_find(values, NULL, value) != NULL;
     if (slice_is(operator, "NotIn"))
-        return !present || !listed(values, value);
+        return !present || json_find(values, NULL, value) == NULL;
     if (slice_is(operator, "Exists"))
         return present;
     if (slice_is(operator, "DoesNotExist"))

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "controllers/apps/deployment.h"
 
 #define NEW_SET_AVAILABLE "NewReplicaSetAvailable"
@@ -20,9 +21,7 @@ static bool has_reason(const struct json *condition, const char *reason)
 
 static void touch(struct rollout *r, struct json *condition)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(r->view->wall_us, 0, now);
-    json_set_str(r->plan->doc, condition, "lastUpdateTime", now);
+    json_set_time(r->plan->doc, condition, "lastUpdateTime", r->view->wall_us);
 }
 
 void rollout_progress(struct rollout *r, const char *is, const char *reason, const char *message)

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/base64.h"
+#include "common/kube/fields.h"
 #include "controllers/auth/csr.h"
 #include "controllers/framework/shared.h"
 
@@ -24,11 +25,7 @@ int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, s
 
 static bool uses(const struct json *csr, const char *usage)
 {
-    struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), usage))
-            return true;
-    return false;
+    return json_has(json_at(csr, "spec.usages"), usage);
 }
 
 /* Requires exactly these usages. "key encipherment" is optional, because only RSA keys use it. */

@@ -3,7 +3,7 @@
  * leader continues from them. They are written together with the status. */
 #include "common/base.h"
 
-#include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "controllers/autoscaling/autoscaler.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -312,15 +312,13 @@ static bool want(struct autoscaler *a, struct recommendations *w)
 static void scale(struct autoscaler *a, int64_t replicas, const char *reason)
 {
     struct arena *arena = &a->plan->arena;
-    char now[TIME_TEXT_MAX];
     char *text = arena_printf(arena, "New size: %" PRId64 "; reason: %s", replicas, reason);
     plan_scale(a->plan, a->resource, a->target, replicas);
     plan_told(a->plan, &(struct plan_told){a->tree, COMPONENT, "SuccessfulRescale", text, false, "FailedRescale",
                                            arena_printf(arena, "%s; error: ", text)});
     set(a, "AbleToScale", true, "SucceededRescale",
         arena_printf(arena, "the HPA controller was able to update the target scale to %" PRId64, replicas));
-    time_format(a->view->wall_us, 0, now);
-    json_set_str(a->plan->doc, a->status, "lastScaleTime", now);
+    json_set_time(a->plan->doc, a->status, "lastScaleTime", a->view->wall_us);
     autoscaler_moved(&a->pace, replicas);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/env/clock.h"
 #include "common/kube/cron.h"
+#include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "common/zone.h"
 #include "controllers/framework/shared.h"
@@ -83,11 +84,7 @@ static struct json *reference_to(struct json_doc *d, const struct json *job)
 
 static bool was_active(const struct cron_jobs *c, const char *uid)
 {
-    struct json_iterator i = json_iterate(json_at(c->tree, "status.active"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "uid"), uid))
-            return true;
-    return false;
+    return json_find(json_at(c->tree, "status.active"), "uid", slice_str(uid)) != NULL;
 }
 
 /* A Job from `kubectl create job --from` does not block scheduled ones. */
@@ -155,11 +152,9 @@ static int64_t counts_from(struct cron_jobs *c, const struct object *o)
     const int64_t first = next_until(c, created);
     if (first == 0 || next_until(c, first) == 0)
         return created;
-    char now[TIME_TEXT_MAX];
     struct json *annotations = json_copy(c->plan->doc, json_at(c->tree, "metadata.annotations"));
     annotations = annotations != NULL ? annotations : json_new_object(c->plan->doc);
-    time_format(c->view->wall_us, 0, now);
-    json_set_str(c->plan->doc, annotations, SINCE, now);
+    json_set_time(c->plan->doc, annotations, SINCE, c->view->wall_us);
     plan_patch_metadata(c->plan, "cronjobs.batch", o, "annotations", annotations);
     return 0;
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "common/mem.h"
 #include "controllers/framework/claim.h"
 #include "controllers/batch/job.h"
@@ -81,11 +82,9 @@ static bool has(const struct job *j, const char *type)
 
 static void set(struct job *j, const char *type, const char *is, const char *reason, const char *message)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(j->view->wall_us, 0, now);
     struct json *condition = condition_set(j->plan->doc, j->status, type, is, reason, message, j->view->wall_us);
     if (json_get(condition, "lastProbeTime") == NULL)
-        json_set_str(j->plan->doc, condition, "lastProbeTime", now);
+        json_set_time(j->plan->doc, condition, "lastProbeTime", j->view->wall_us);
 }
 
 static void tell(struct job *j, const char *type, const char *reason, const char *message)
@@ -122,9 +121,7 @@ static void finish(struct job *j)
     set(j, j->end_type, "True", j->end_reason, j->end_message);
     json_remove(j->status, "uncountedTerminatedPods");
     if (good) {
-        char now[TIME_TEXT_MAX];
-        time_format(j->view->wall_us, 0, now);
-        json_set_str(j->plan->doc, j->status, "completionTime", now);
+        json_set_time(j->plan->doc, j->status, "completionTime", j->view->wall_us);
     }
     tell(j, good ? "Normal" : "Warning", good ? "Completed" : j->end_reason, good ? "Job completed" : j->end_message);
 }

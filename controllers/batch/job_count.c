@@ -6,18 +6,10 @@
  * from the list. The successes of an Indexed Job are counted by the set of indexes, so they are not listed. */
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "controllers/batch/job.h"
 
 #define NAMES_MAX 500 /* in one status */
-
-static bool names(const struct json *list, const char *uid)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), uid))
-            return true;
-    return false;
-}
 
 static bool is_tracked(const struct job *j, struct slice uid)
 {
@@ -61,7 +53,7 @@ static void count_success(struct job *j, const struct job_pod *p, const struct j
             index_set_add(&j->completed, p->index);
         if (!valid || index_set_has(before, p->index))
             job_pods_release(j, p);
-    } else if (names(named, p->object->uid)) {
+    } else if (json_has(named, p->object->uid)) {
         job_pods_release(j, p);
     } else if (json_size(list) < NAMES_MAX) {
         json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
@@ -89,7 +81,7 @@ static void count_failure(struct job *j, const struct job_pod *p, const struct j
     if (j->index_limit >= 0 && p->index >= 0 && p->index < j->completions &&
         (what == JOB_FAILURE_ENDS_INDEX || p->failures >= j->index_limit) && !index_set_has(&j->completed, p->index))
         index_set_add(&j->given_up, p->index);
-    if (!names(named, p->object->uid)) {
+    if (!json_has(named, p->object->uid)) {
         if (json_size(list) < NAMES_MAX)
             json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
     } else if (is_succeeded_by_another(j, p)) {

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "controllers/framework/claim.h"
 #include "controllers/batch/job.h"
@@ -66,17 +67,10 @@ void job_pods_release(struct job *j, const struct job_pod *p)
     static const char *const paths[] = {"metadata.finalizers"};
     struct slice text;
     struct json *list = NULL;
-    bool there = false;
     if (!p->tracked || json_pick(bytes_slice(p->object->json), paths, 1, &text, NULL) != 0 ||
         json_parse(j->plan->doc, text, &list, NULL) != 0)
         return;
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), JOB_FINALIZER)) {
-            json_iterator_remove(&i);
-            there = true;
-        }
-    if (there)
+    if (json_remove_all(list, NULL, slice_str(JOB_FINALIZER)))
         plan_patch_metadata(j->plan, "pods", p->object, "finalizers", json_size(list) > 0 ? list : NULL);
 }
 
@@ -158,11 +152,7 @@ static void tell_index(struct json_doc *d, struct json *containers)
     struct json_iterator i = json_iterate(containers);
     while (json_next(&i)) {
         struct json *env = json_get(i.value, "env"), *variable = json_new_object(d);
-        struct json_iterator k = json_iterate(env);
-        bool there = false;
-        while (json_next(&k))
-            there = there || slice_is(json_string_at(k.value, "name"), "JOB_COMPLETION_INDEX");
-        if (there)
+        if (json_find(env, "name", SLICE("JOB_COMPLETION_INDEX")) != NULL)
             continue;
         if (json_type(env) != JSON_ARRAY)
             json_set(d, i.value, "env", env = json_new_array(d));

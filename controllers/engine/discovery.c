@@ -3,6 +3,7 @@
 
 #include "common/closing.h"
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "controllers/engine/discovery.h"
@@ -32,15 +33,6 @@ void discovered_free(struct discovered *l)
 {
     arena_clear(&l->names);
     mem_free(l);
-}
-
-static bool has_verb(const struct json *resource, const char *verb)
-{
-    struct json_iterator i = json_iterate(json_get(resource, "verbs"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), verb))
-            return true;
-    return false;
 }
 
 /* While a document is read, a name may have two rows: the current one, and an outgoing one of another version. */
@@ -93,7 +85,8 @@ static bool is_known_otherwise(const char *name) { return strcmp(name, "events.e
 static void read_resource(struct discovered_rows *rows, struct slice group, struct slice version,
                           const struct json *resource, const struct resource_discovery_hooks *hooks)
 {
-    if (!has_verb(resource, "list") || !has_verb(resource, "watch") || !has_verb(resource, "delete"))
+    const struct json *verbs = json_get(resource, "verbs");
+    if (!json_has(verbs, "list") || !json_has(verbs, "watch") || !json_has(verbs, "delete"))
         return;
     struct discovered *l = discovered_new(group, version, resource), *known = find(rows, l->resource.name);
     if (resource_find(l->resource.name) != NULL || is_known_otherwise(l->resource.name) ||

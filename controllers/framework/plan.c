@@ -5,6 +5,7 @@
 #include "common/kube/object.h"
 #include "common/map.h"
 #include "common/crypto/pki_csr.h"
+#include "common/kube/fields.h"
 #include "controllers/framework/plan.h"
 #include "controllers/framework/resource.h"
 
@@ -176,10 +177,7 @@ struct json *object_owners(const struct object *o, struct json_doc *d)
 void plan_disown(struct plan *p, const char *resource, const struct object *o, struct slice owner_uid)
 {
     struct json *owners = object_owners(o, p->doc);
-    struct json_iterator i = json_iterate(owners);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, "uid"), owner_uid))
-            json_iterator_remove(&i);
+    json_remove_all(owners, "uid", owner_uid);
     plan_patch_metadata(p, resource, o, "ownerReferences", json_size(owners) > 0 ? owners : NULL);
 }
 

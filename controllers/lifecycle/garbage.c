@@ -4,6 +4,7 @@
  * owners are identified by uid, never by name alone. */
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
@@ -153,10 +154,7 @@ static bool any_dependent(const struct view *v, const struct object *owner, bool
 static void remove_finalizer(struct plan *plan, const char *resource, const struct object *o, const char *name)
 {
     struct json *list = json_copy(plan->doc, json_at(object_tree(o, plan->doc), "metadata.finalizers"));
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), name))
-            json_iterator_remove(&i);
+    json_remove_all(list, NULL, slice_str(name));
     plan_patch_metadata(plan, resource, o, "finalizers", json_size(list) > 0 ? list : NULL);
 }
 

@@ -3,6 +3,7 @@
 
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -32,22 +33,10 @@ static const struct controller_watch namespace_watches[] = {
     {0},
 };
 
-static bool held(const struct json *namespace)
-{
-    struct json_iterator i = json_iterate(json_at(namespace, "spec.finalizers"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), HOLD))
-            return true;
-    return false;
-}
-
 static struct json *without_hold(struct json_doc *d, const struct json *namespace)
 {
     struct json *body = json_copy(d, namespace);
-    struct json_iterator i = json_iterate(json_at(body, "spec.finalizers"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), HOLD))
-            json_iterator_remove(&i);
+    json_remove_all(json_at(body, "spec.finalizers"), NULL, slice_str(HOLD));
     return body;
 }
 
@@ -229,7 +218,7 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     if (o == NULL || !o->deleting)
         return;
     const struct json *namespace = object_tree(o, plan->doc);
-    if (!held(namespace))
+    if (!json_has(json_at(namespace, "spec.finalizers"), HOLD))
         return;
     const char **empty = arena_alloc(&plan->arena, (resources_count(v->resources) + 1) * sizeof(const char *));
     size_t n = 0;

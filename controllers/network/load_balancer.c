@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "controllers/framework/address_pool.h"
@@ -132,15 +133,6 @@ static struct slice node_of(const struct json *service)
     return json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION));
 }
 
-static bool has_finalizer(const struct json *service)
-{
-    struct json_iterator i = json_iterate(json_at(service, "metadata.finalizers"));
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), FINALIZER))
-            return true;
-    return false;
-}
-
 static bool is_ours(const struct json *service)
 {
     struct slice class = json_string_at(service, "spec.loadBalancerClass");
@@ -261,7 +253,7 @@ static struct slice elect(const struct balancing *b, const struct balanced *s)
 static bool write_metadata(struct plan *p, const struct balanced *s, bool balanced, struct slice node)
 {
     struct json_doc *d = p->doc;
-    if (has_finalizer(s->service) == balanced &&
+    if (json_has(json_at(s->service, "metadata.finalizers"), FINALIZER) == balanced &&
         (balanced ? slice_equal(node_of(s->service), node) : node_of(s->service).data == NULL))
         return false;
     struct json *body = json_new_object(d), *metadata = json_ensure_object(d, body, "metadata"),

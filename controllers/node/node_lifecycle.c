@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "common/kube/taint.h"
 #include "controllers/framework/shared.h"
 #include "controllers/node/node_zone.h"
@@ -129,12 +130,10 @@ static const struct json *find_taint(const struct json *taints, const struct tai
 
 static struct json *new_taint(struct json_doc *d, const struct taint_rule *rule, int64_t wall_us)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(wall_us, 0, now);
     struct json *taint = json_new_object(d);
     json_set_str(d, taint, "key", rule->key);
     json_set_str(d, taint, "effect", rule->effect);
-    json_set_str(d, taint, "timeAdded", now);
+    json_set_time(d, taint, "timeAdded", wall_us);
     return taint;
 }
 

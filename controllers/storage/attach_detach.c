@@ -8,6 +8,7 @@
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/attachment.h"
+#include "common/kube/fields.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
@@ -233,11 +234,8 @@ static void add_user(void *arg, struct object *pod)
 
 static bool is_for_many(const struct json *volume)
 {
-    struct json_iterator at = json_iterate(json_at(volume, "spec.accessModes"));
-    while (json_next(&at))
-        if (slice_is(json_string(at.value), "ReadWriteMany") || slice_is(json_string(at.value), "ReadOnlyMany"))
-            return true;
-    return false;
+    const struct json *modes = json_at(volume, "spec.accessModes");
+    return json_has(modes, "ReadWriteMany") || json_has(modes, "ReadOnlyMany");
 }
 
 static void attach(const struct attaching *a, const char *name, struct slice node)
@@ -312,15 +310,6 @@ static void attach_volume(const struct view *v, struct slice name, struct plan *
 
 /* --- what there is --- */
 
-static bool has_text(const struct json *list, const char *member, const char *text)
-{
-    struct json_iterator at = json_iterate(list);
-    while (json_next(&at))
-        if (slice_is(json_string(member == NULL ? at.value : json_get(at.value, member)), text))
-            return true;
-    return false;
-}
-
 static void keep_attached(struct look *l, const struct json *tree, const struct json *want, const char *volume)
 {
     struct json_doc *d = l->plan->doc;
@@ -337,7 +326,7 @@ static void keep_attached(struct look *l, const struct json *tree, const struct 
     json_set_str(d, entry, "name", volume);
     json_set_str(d, entry, "devicePath", "");
     json_append(l->attached, entry);
-    if (!has_text(l->listed, "name", volume))
+    if (json_find(l->listed, "name", slice_str(volume)) == NULL)
         tell_pods(
             l, want, "Normal", "SuccessfulAttachVolume",
             arena_printf(&l->plan->arena, "AttachVolume.Attach succeeded for volume \"%.*s\" ", SLICE_ARGS(name)));
@@ -348,12 +337,10 @@ static void keep_attached(struct look *l, const struct json *tree, const struct 
 static bool is_overdue(const struct look *l, const struct object *attachment, const struct json *tree)
 {
     struct json_doc *d = l->plan->doc;
-    char now[TIME_TEXT_MAX];
     int64_t since_us;
     if (time_parse(volume_annotation(tree, UNUSED_SINCE), &since_us) != 0) {
         struct json *annotations = json_new_object(d);
-        time_format(l->v->wall_us, 0, now);
-        json_set_str(d, annotations, UNUSED_SINCE, now);
+        json_set_time(d, annotations, UNUSED_SINCE, l->v->wall_us);
         plan_patch_metadata(l->plan, ATTACHMENTS, attachment, "annotations", annotations);
         since_us = l->v->wall_us;
     }
@@ -389,7 +376,7 @@ static void judge(void *arg, struct object *attachment)
                                          json_string_at(volume, "spec.csi.volumeHandle"));
     if (attachment->deleting || !is_ours(attachment))
         return;
-    bool is_mounted = !l->forced && has_text(l->in_use, NULL, name);
+    bool is_mounted = !l->forced && json_has(l->in_use, name);
     if (want != NULL)
         want_again(l, attachment, tree);
     if (want != NULL || (is_mounted && !is_overdue(l, attachment, tree)))
@@ -400,14 +387,14 @@ static void judge(void *arg, struct object *attachment)
 
 static bool is_out_of_service(const struct json *node)
 {
-    return has_text(json_at(node, "spec.taints"), "key", OUT_OF_SERVICE);
+    return json_find(json_at(node, "spec.taints"), "key", slice_str(OUT_OF_SERVICE)) != NULL;
 }
 
 static bool lists_the_same(const struct json *a, const struct json *b)
 {
     struct json_iterator at = json_iterate(a);
     while (json_next(&at))
-        if (!has_text(b, "name", json_string_at(at.value, "name").data))
+        if (json_find(b, "name", json_string_at(at.value, "name")) == NULL)
             return false;
     return json_size(a) == json_size(b);
 }

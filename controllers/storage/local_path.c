@@ -5,6 +5,7 @@
  * ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "common/kube/selector.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -196,11 +197,8 @@ static void claim_reconcile(const struct provisioning *p)
 static struct slice hostname_in(const struct json *volume)
 {
     const struct json *terms = json_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
-    struct json_iterator i = json_iterate(json_get(json_element(terms, 0), "matchExpressions"));
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "key"), HOSTNAME))
-            return json_string(json_element(json_get(i.value, "values"), 0));
-    return (struct slice){0};
+    const struct json *rule = json_find(json_get(json_element(terms, 0), "matchExpressions"), "key", slice_str(HOSTNAME));
+    return json_string(json_element(json_get(rule, "values"), 0));
 }
 
 static void found(void *arg, struct object *o)

@@ -6,7 +6,7 @@
  *                              ↘ Failed (no provisioner can delete it, or Recycle): also kept */
 #include "common/base.h"
 
-#include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
@@ -28,13 +28,11 @@ static bool is_in(const struct half *h, const char *phase)
 static void set_phase(struct half *h, const char *phase, const char *message)
 {
     struct json_doc *d = h->plan->doc;
-    char now[TIME_TEXT_MAX];
     if (is_in(h, phase))
         return;
     struct json *status = json_new_object(d);
-    time_format(h->view->wall_us, 0, now);
     json_set_str(d, status, "phase", phase);
-    json_set_str(d, status, "lastPhaseTransitionTime", now);
+    json_set_time(d, status, "lastPhaseTransitionTime", h->view->wall_us);
     if (message != NULL)
         json_set_str(d, status, "message", message);
     plan_status(h->plan, VOLUMES, h->volume, status);

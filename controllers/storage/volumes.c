@@ -1,6 +1,7 @@
 /* Matches volumes and claims; see volumes.h. */
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "common/kube/quantity.h"
 #include "common/kube/selector.h"
 #include "common/map.h"
@@ -32,14 +33,7 @@ void claim_each_user(const struct view *v, const struct object *claim, cache_eac
 struct json *volume_finalizers_without(struct json_doc *d, const struct json *object, const char *name)
 {
     struct json *rest = json_copy(d, json_at(object, "metadata.finalizers"));
-    struct json_iterator i = json_iterate(rest);
-    bool had = false;
-    while (json_next(&i))
-        if (slice_is(json_string(i.value), name)) {
-            json_iterator_remove(&i);
-            had = true;
-        }
-    return had ? rest : NULL;
+    return json_remove_all(rest, NULL, slice_str(name)) ? rest : NULL;
 }
 
 struct slice volume_class_name(const struct json *object)

@@ -9,6 +9,7 @@
 #include "common/crypto/sha256.h"
 #include "common/encoding/yaml.h"
 #include "common/hex.h"
+#include "common/kube/fields.h"
 
 #define SOURCE "kubernetes.io/config.source"
 #define SEEN "kubernetes.io/config.seen"
@@ -151,9 +152,7 @@ void manifest_ended(struct slice json, int64_t now_us, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
     struct json *pod = parsed(d, json);
-    char now[TIME_TEXT_MAX];
-    time_format(now_us, 0, now);
-    json_set_str(d, json_get(pod, "metadata"), "deletionTimestamp", now);
+    json_set_time(d, json_get(pod, "metadata"), "deletionTimestamp", now_us);
     json_print(pod, out);
     json_doc_free(d);
 }

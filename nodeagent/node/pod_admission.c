@@ -9,6 +9,7 @@
 #include "nodeagent/node/pod_admission.h"
 
 #include "common/closing.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
@@ -240,13 +241,11 @@ static void reject(struct pod_admission *m, struct candidate *c, const struct po
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *status = json_ensure_object(d, patch, "status");
     struct buf text = {0};
-    char now[TIME_TEXT_MAX];
-    time_format(clock_wall_ms(&m->a->env->clock) * 1000, 0, now);
     json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", p->uid);
     json_set_str(d, status, "phase", "Failed");
     json_set_str(d, status, "reason", v->reason);
     json_set_str(d, status, "message", arena_printf(arena, "Pod was rejected: %s", v->message));
-    json_set_str(d, status, "startTime", now);
+    json_set_time(d, status, "startTime", clock_wall_ms(&m->a->env->clock) * 1000);
     json_print(patch, &text);
     json_doc_free(d);
     c->status = text.data;

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "common/closing.h"
+#include "common/kube/condition.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -163,20 +164,11 @@ bool report_put_extended(struct json_doc *d, struct json *allocatable, const str
     return json_size(allocatable) > before;
 }
 
-static const struct json *condition_of(const struct json *previous, const char *type)
-{
-    struct json_iterator at = json_iterate(json_get(previous, "conditions"));
-    while (json_next(&at))
-        if (slice_is(json_string(json_get(at.value, "type")), type))
-            return at.value;
-    return NULL;
-}
-
 static void put_condition(struct json_doc *d, struct json *conditions, const struct json *previous, const char *type,
                           bool holds, const char *reason, const char *message, const char *now)
 {
     struct json *c = json_new_object(d);
-    const struct json *before = condition_of(previous, type);
+    const struct json *before = condition_find(previous, type);
     const char *status = holds ? "True" : "False";
     json_set_str(d, c, "type", type);
     json_set_str(d, c, "status", status);
@@ -403,7 +395,7 @@ static bool status_changed(struct report *r)
     struct json_iterator at = json_iterate(json_at(body, "status.conditions"));
     while (!changed && json_next(&at)) {
         struct slice type = json_string(json_get(at.value, "type"));
-        const struct json *old = condition_of(json_get(before, "status"), type.data);
+        const struct json *old = condition_find(json_get(before, "status"), type.data);
         changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
     }
     changed = changed || extended_follow(r, d, json_new_object(d)) ||

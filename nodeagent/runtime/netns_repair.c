@@ -9,6 +9,7 @@
 #include "nodeagent/runtime/netns_repair.h"
 
 #include "common/encoding/base64.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
@@ -115,10 +116,7 @@ static bool has_family(const struct json *pod, enum ip_family family)
 /* Other plugins map ports differently. */
 static bool uses_portmap(const struct json *pod)
 {
-    for (struct json_iterator i = json_iterate(json_at(pod, "network.plugins")); json_next(&i);)
-        if (slice_is(json_string_at(i.value, "type"), "portmap"))
-            return true;
-    return false;
+    return json_find(json_at(pod, "network.plugins"), "type", SLICE("portmap")) != NULL;
 }
 
 /* --- what is missing --- */

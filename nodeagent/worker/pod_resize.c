@@ -1,6 +1,7 @@
 /* Decides in-place resizes; see pod_resize.h. */
 #include "common/base.h"
 #include "nodeagent/worker/pod_resize.h"
+#include "common/kube/fields.h"
 
 #include <stdio.h>
 
@@ -22,11 +23,7 @@ void pod_resize_keep(struct pod *p, const struct pod *old)
 static const struct json *status_of(const struct pod *p, size_t index)
 {
     const char *list = index < p->init_count ? "status.initContainerStatuses" : "status.containerStatuses";
-    struct json_iterator at = json_iterate(json_at(p->tree, list));
-    while (json_next(&at))
-        if (slice_is(json_string(json_get(at.value, "name")), p->containers[index].name))
-            return json_get(at.value, "resources");
-    return NULL;
+    return json_get(json_find(json_at(p->tree, list), "name", slice_str(p->containers[index].name)), "resources");
 }
 
 bool pod_resize_is_reported(const struct pod *p, size_t index) { return status_of(p, index) != NULL; }

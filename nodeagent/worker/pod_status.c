@@ -4,7 +4,8 @@
 #include <stdio.h>
 
 #include "common/buf.h"
-#include "common/env/clock.h"
+#include "common/kube/condition.h"
+#include "common/kube/fields.h"
 
 #define POD_MESSAGES_MAX 12288 /* bytes of termination messages */
 
@@ -17,11 +18,9 @@ struct builder {
 
 static void put_time(struct json_doc *d, struct json *object, const char *key, int64_t wall_ms)
 {
-    char text[TIME_TEXT_MAX];
     if (wall_ms <= 0)
         return;
-    time_format(wall_ms * 1000, 0, text);
-    json_set_str(d, object, key, text);
+    json_set_time(d, object, key, wall_ms * 1000);
 }
 
 /* --- containers --- */
@@ -104,11 +103,8 @@ static bool is_ready(const struct builder *b, size_t index)
 /* What was told last of a container. */
 static const struct json *previous_container(const struct builder *b, size_t index)
 {
-    struct json_iterator at = json_iterate(json_get(b->o->previous, index < b->pod->init_count ? "initContainerStatuses" : "containerStatuses"));
-    while (json_next(&at))
-        if (slice_is(json_string(json_get(at.value, "name")), b->pod->containers[index].name))
-            return at.value;
-    return NULL;
+    const char *list = index < b->pod->init_count ? "initContainerStatuses" : "containerStatuses";
+    return json_find(json_get(b->o->previous, list), "name", slice_str(b->pod->containers[index].name));
 }
 
 /* `allocatedResources` are granted, `resources` are in force. */
@@ -195,20 +191,11 @@ static void put_containers(struct builder *b, struct json *status)
 
 /* --- conditions --- */
 
-static const struct json *previous_condition(const struct builder *b, const char *type)
-{
-    struct json_iterator at = json_iterate(json_get(b->o->previous, "conditions"));
-    while (json_next(&at))
-        if (slice_is(json_string(json_get(at.value, "type")), type))
-            return at.value;
-    return NULL;
-}
-
 static void put_condition(struct builder *b, struct json *conditions, const char *type, bool holds, const char *reason,
                           const char *message)
 {
     struct json *condition = json_new_object(b->d);
-    const struct json *before = previous_condition(b, type);
+    const struct json *before = condition_find(b->o->previous, type);
     const char *status = holds ? "True" : "False";
     json_set_str(b->d, condition, "type", type);
     json_set_str(b->d, condition, "status", status);

@@ -1,0 +1,36 @@
+/* Lists and timestamps in API objects; see fields.h. */
+#include "common/base.h"
+
+#include "common/env/clock.h"
+#include "common/kube/fields.h"
+
+static bool matches(const struct json *element, const char *key, struct slice value)
+{
+    return slice_equal(json_string(key == NULL ? element : json_get(element, key)), value);
+}
+
+struct json *json_find(const struct json *list, const char *key, struct slice value)
+{
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (matches(i.value, key, value))
+            return i.value;
+    return NULL;
+}
+
+bool json_remove_all(struct json *list, const char *key, struct slice value)
+{
+    const size_t size = json_size(list);
+    struct json_iterator i = json_iterate(list);
+    while (json_next(&i))
+        if (matches(i.value, key, value))
+            json_iterator_remove(&i);
+    return json_size(list) < size;
+}
+
+void json_set_time(struct json_doc *d, struct json *object, const char *key, int64_t wall_us)
+{
+    char text[TIME_TEXT_MAX];
+    time_format(wall_us, 0, text);
+    json_set_str(d, object, key, text);
+}
