@@ -7,7 +7,6 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define PKI_NAMES_MAX 32
 
 struct pki_request {
     const char *ca_certificate_file, *ca_key_file; /* who signs */

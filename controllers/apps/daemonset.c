@@ -51,21 +51,10 @@ static bool pod_matters(const struct object *old, const struct object *new)
     return !slice_equal(old->node, new->node) || pod_counts_differently(old, new);
 }
 
-struct adding {
-    controller_add_fn *add;
-    void *arg;
-};
-
-static void add_set(void *arg, struct object *set)
-{
-    const struct adding *a = arg;
-    a->add(a->arg, slice_str(set->key));
-}
-
 static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
     (void)node;
-    view_each(v, "daemonsets.apps", add_set, &(struct adding){add, arg});
+    view_each(v, "daemonsets.apps", controller_add_key, &(struct controller_adder){add, arg});
 }
 
 /* Heartbeats do not matter. Labels and taints do. */

@@ -30,21 +30,10 @@ struct autoscaler {
 
 /* --- keys --- */
 
-struct adding {
-    controller_add_fn *add;
-    void *arg;
-};
-
-static void add_one(void *arg, struct object *o)
-{
-    const struct adding *a = arg;
-    a->add(a->arg, slice_str(o->key));
-}
-
 static void all_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
 {
     (void)o; /* always NULL: a list has arrived */
-    view_each(v, RESOURCE, add_one, &(struct adding){add, arg});
+    view_each(v, RESOURCE, controller_add_key, &(struct controller_adder){add, arg});
 }
 
 static const struct controller_watch autoscaler_watches[] = {

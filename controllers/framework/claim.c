@@ -80,14 +80,9 @@ size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource
     return c.planned;
 }
 
-struct adding {
-    controller_add_fn *add;
-    void *arg;
-};
-
 static void add_if_it_stays(void *arg, struct object *owner)
 {
-    struct adding *a = arg;
+    struct controller_adder *a = arg;
     if (!owner->deleting)
         a->add(a->arg, slice_str(owner->key));
 }
@@ -95,7 +90,7 @@ static void add_if_it_stays(void *arg, struct object *owner)
 void claim_keys(const struct view *v, const char *resource, const struct object *labelled, controller_add_fn *add,
                 void *arg)
 {
-    view_selecting(v, resource, labelled, add_if_it_stays, &(struct adding){add, arg});
+    view_selecting(v, resource, labelled, add_if_it_stays, &(struct controller_adder){add, arg});
 }
 
 void claim_keys_of_template(const struct view *v, const char *resource, const struct object *workload,

@@ -9,14 +9,9 @@
 /* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
 #define DEFAULT_TOLERATION_S 300
 
-struct adding {
-    controller_add_fn *add;
-    void *arg;
-};
-
 static void add_pod(void *arg, struct object *pod)
 {
-    const struct adding *a = arg;
+    const struct controller_adder *a = arg;
     if (!pod->deleting)
         a->add(a->arg, slice_str(pod->key));
 }
@@ -24,14 +19,14 @@ static void add_pod(void *arg, struct object *pod)
 static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
     if (node->no_execute)
-        view_pods_on(v, node->name, add_pod, &(struct adding){add, arg});
+        view_pods_on(v, node->name, add_pod, &(struct controller_adder){add, arg});
 }
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     const struct object *node = pod->node.size == 0 ? NULL : view_get(v, "nodes", pod->node);
     if (node != NULL && node->no_execute)
-        add_pod(&(struct adding){add, arg}, pod);
+        add_pod(&(struct controller_adder){add, arg}, pod);
 }
 
 static bool was_placed(const struct object *old, const struct object *new) { return !slice_equal(old->node, new->node); }

@@ -13,6 +13,7 @@
 #include "nodeagent/server/channel_link.h"
 #include "nodeagent/server/spdy_link.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/server/respond.h"
 
 #define PAIRS_MAX 256        /* per client at a time, because each is a process */
 #define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */
@@ -286,12 +287,6 @@ static void on_channels_closed(struct channel_link *l) { client_closed(l->data);
 
 /* --- the start --- */
 
-static void respond(struct http_exchange *x, int status, const char *text)
-{
-    struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
-    http_respond(x, status, &type, 1, slice_str(text), NULL);
-}
-
 struct offer {
     struct slice protocol;
     bool by_channels;
@@ -384,7 +379,7 @@ static void forward_begin(struct nodeagent *a, struct http_exchange *x, const st
         return;
     }
     forward_check(f);
-    respond(x, err_http(rv),
+    server_respond(x, err_http(rv),
             rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
                            : "the connection cannot be upgraded");
 }
@@ -396,11 +391,11 @@ void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     struct offer offer = {.port_count = 0};
     struct err why;
     if (w == NULL || pod_worker_pod(w) == NULL)
-        respond(x, 404, "pod does not exist");
+        server_respond(x, 404, "pod does not exist");
     else if (offer_read(&x->request, &offer, &why) != 0)
-        respond(x, 400, why.message);
+        server_respond(x, 400, why.message);
     else if (!fair_allows(&a->forward_shares, namespace, FAIR_HALF, 1))
-        respond(x, 429, "too many port-forward clients on this node; try again later");
+        server_respond(x, 429, "too many port-forward clients on this node; try again later");
     else
         forward_begin(a, x, &offer, w);
 }

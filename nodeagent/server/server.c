@@ -20,6 +20,7 @@
 #include "nodeagent/server/stats_summary.h"
 #include "nodeagent/server/streams.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/server/respond.h"
 
 #define READ_BYTES (256 * 1024)
 #define FOLLOW_MS 200
@@ -37,12 +38,6 @@ struct log_stream {
     struct buf held; /* read and not yet a whole line */
     bool ending;
 };
-
-static void answer(struct http_exchange *x, int status, const char *text)
-{
-    struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
-    http_respond(x, status, &type, 1, slice_str(text), NULL);
-}
 
 /* --- log streams --- */
 
@@ -157,11 +152,11 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
     struct pod_worker *w = agent_worker_named(a, namespace, pod);
     if (w == NULL || rest.data != NULL) {
         (void)snprintf(text, sizeof text, "pod \"%.*s/%.*s\" is not on this node\n", SLICE_ARGS(namespace), SLICE_ARGS(pod));
-        answer(x, 404, text);
+        server_respond(x, 404, text);
         return;
     }
     if (logs_options_parse(x->request.query, clock_wall_ms(&a->env->clock) * 1000, &options, &err) < 0) {
-        answer(x, 400, err.message);
+        server_respond(x, 400, err.message);
         return;
     }
     unsigned attempts = pod_worker_attempts(w, name);
@@ -170,11 +165,11 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
                        options.previous ? "previous terminated container \"%.200s\" in pod \"%.*s\" not found"
                                         : "container \"%.200s\" in pod \"%.*s\" is waiting to start: ContainerCreating",
                        name, SLICE_ARGS(pod));
-        answer(x, 400, text);
+        server_respond(x, 400, text);
         return;
     }
     if (!fair_allows(&a->log_shares, namespace, FAIR_HALF, 1)) {
-        answer(x, 429, "too many log streams on this node; try again later");
+        server_respond(x, 429, "too many log streams on this node; try again later");
         return;
     }
     stream_begin(a, x, pod_worker_pod(w), name, attempts - (options.previous ? 2 : 1), &options);
@@ -238,7 +233,7 @@ static void serve_static_pod(struct nodeagent *a, struct http_exchange *x, struc
     const int rv = key.size == 0 ? static_pods_post(a->static_pods, x->request.body, &err)
                                  : static_pods_take_back(a->static_pods, key, &err);
     (void)snprintf(line, sizeof line, "%s\n", rv == 0 ? "ok" : err.message);
-    answer(x, rv == 0 ? (key.size == 0 ? 201 : 200) : rv == ERR_NOT_FOUND ? 404 : 400, line);
+    server_respond(x, rv == 0 ? (key.size == 0 ? 201 : 200) : rv == ERR_NOT_FOUND ? 404 : 400, line);
 }
 
 static bool is_request(const struct http_exchange *x, const char *method, const char *prefix)
@@ -274,7 +269,7 @@ static void serve_allowed(void *agent, struct http_exchange *x)
     else if (slice_has_prefix(path, exec) || slice_has_prefix(path, attach))
         streams_serve(a, x, slice_from(path, slice_has_prefix(path, attach) ? attach.size : exec.size), slice_has_prefix(path, attach));
     else
-        answer(x, 404, "404 page not found\n");
+        server_respond(x, 404, "404 page not found\n");
 }
 
 static struct server_auth *auth_of(struct nodeagent *a)
@@ -292,13 +287,13 @@ void nodeagent_handle(void *agent, struct http_exchange *x)
     const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
     const bool sends = slice_is(x->request.method, "POST") && slice_is(path, "/pods");
     if (!slice_is(x->request.method, "GET") && !connects && !sends && !is_request(x, "DELETE", "/pods/"))
-        answer(x, 405, "only GET is allowed\n");
+        server_respond(x, 405, "only GET is allowed\n");
     else if (slice_is(path, "/healthz") || slice_is(path, "/livez"))
-        answer(x, 200, "ok");
+        server_respond(x, 200, "ok");
     else if (slice_is(path, "/readyz"))
-        answer(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "the pods of this node have not been listed yet");
+        server_respond(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "the pods of this node have not been listed yet");
     else if (a->close.begun)
-        answer(x, 503, "the node agent is shutting down\n");
+        server_respond(x, 503, "the node agent is shutting down\n");
     else
         server_auth_check(auth_of(a), x);
 }

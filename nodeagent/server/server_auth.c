@@ -5,6 +5,7 @@
  *   certificate of an API server or an administrator ──▶ served, even while no API server is reachable */
 #include "common/base.h"
 #include "nodeagent/server/server_auth.h"
+#include "nodeagent/server/respond.h"
 
 #include "common/fair_share.h"
 #include "common/list.h"
@@ -154,12 +155,6 @@ static void cache_put(struct server_auth *s, const struct check *c, const struct
 
 /* --- one request --- */
 
-static void respond(struct http_exchange *x, int status, const char *text)
-{
-    const struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
-    http_respond(x, status, &type, 1, slice_str(text), NULL);
-}
-
 /* Frees the check and returns its exchange, which may be NULL. */
 static struct http_exchange *check_end(struct check *c)
 {
@@ -176,7 +171,7 @@ static void forbid(struct check *c)
     char *text = mem_printf("Forbidden (user=%.*s, verb=%s, resource=nodes, subresource(s)=[%s%s])\n",
                             SLICE_ARGS(json_string_at(c->user, "username")), c->verb, c->subresources[0],
                             c->subresources[1] == NULL ? "" : " proxy");
-    respond(check_end(c), 403, text);
+    server_respond(check_end(c), 403, text);
     mem_free(text);
 }
 
@@ -190,7 +185,7 @@ static void decide(struct check *c, const struct json *status)
         c->user = json_get(status, "user");
         review(c, &access_review, access_spec(c));
     } else if (c->kind == &token_review) {
-        respond(check_end(c), 401, "Unauthorized");
+        server_respond(check_end(c), 401, "Unauthorized");
     } else if (granted) {
         o->allowed(o->arg, check_end(c));
     } else if (c->subresources[++c->tried] != NULL) {
@@ -221,7 +216,7 @@ static void reviewed(struct kube_call *call, int status, struct slice body, cons
     if (c->x == NULL)
         (void)check_end(c); /* the client has disconnected */
     else if (verdict == NULL)
-        respond(check_end(c), 500, "Authorization error: the apiserver did not review the request\n");
+        server_respond(check_end(c), 500, "Authorization error: the apiserver did not review the request\n");
     else
         decide(c, verdict);
 }
@@ -239,7 +234,7 @@ static void review(struct check *c, const struct review_kind *kind, struct json 
     if (cached != NULL) {
         decide(c, cached);
     } else if (s->waiting_count == SERVER_AUTH_REVIEWS_MAX) {
-        respond(check_end(c), 429, "too many requests are waiting for authorization; try again later\n");
+        server_respond(check_end(c), 429, "too many requests are waiting for authorization; try again later\n");
     } else {
         s->waiting_count++;
         list_push_back(&s->waiting, &c->link);
@@ -263,10 +258,10 @@ static void check_begin(struct server_auth *s, struct http_exchange *x)
     x->gone = on_gone;
     attributes_read(c, &x->request);
     if (c->user == NULL && token.size == 0) {
-        respond(check_end(c), 401, "Unauthorized");
+        server_respond(check_end(c), 401, "Unauthorized");
     } else if (is_below(x->request.path, "/pods") && !slice_is(x->request.method, "GET")) {
         /* A kubelet accepts no static pods on this port, so no existing role is meant to allow it. */
-        respond(check_end(c), 403, "Forbidden: static pods need an administrator's client certificate\n");
+        server_respond(check_end(c), 403, "Forbidden: static pods need an administrator's client certificate\n");
     } else if (c->user != NULL) {
         review(c, &access_review, access_spec(c));
     } else {
@@ -307,7 +302,7 @@ void server_auth_free(struct server_auth *s)
     {
         struct check *c = container_of(node, struct check, link);
         if (c->x != NULL)
-            respond(c->x, 503, "the node agent is shutting down\n");
+            server_respond(c->x, 503, "the node agent is shutting down\n");
         c->x = NULL;
         c->auth = NULL;
         kube_cancel(s->options.client, &c->call);

@@ -26,20 +26,6 @@ void spdy_link_write(struct spdy_link *l, uint32_t stream, struct slice bytes, b
     send(l, &out);
 }
 
-void spdy_link_reset(struct spdy_link *l, uint32_t stream)
-{
-    struct buf out = {0};
-    spdy_put_reset(stream, SPDY_CANCEL, &out);
-    send(l, &out);
-}
-
-void spdy_link_leave(struct spdy_link *l)
-{
-    struct buf out = {0};
-    spdy_put_leave(0, &out);
-    send(l, &out);
-}
-
 void spdy_link_pause(struct spdy_link *l, bool paused) { http_tunnel_pause(&l->tunnel, paused); }
 
 void spdy_link_close(struct spdy_link *l)

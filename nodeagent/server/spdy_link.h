@@ -31,8 +31,6 @@ struct spdy_link {
  * two fields. After a failure nothing needs to be released. */
 int spdy_link_upgrade(struct spdy_link *l, struct http_exchange *x, struct slice protocol);
 void spdy_link_write(struct spdy_link *l, uint32_t stream, struct slice bytes, bool last);
-void spdy_link_reset(struct spdy_link *l, uint32_t stream);
-void spdy_link_leave(struct spdy_link *l); /* sends GOAWAY */
 void spdy_link_pause(struct spdy_link *l, bool paused);
 void spdy_link_close(struct spdy_link *l); /* flushes pending data first; `closed` follows */
 

@@ -10,6 +10,7 @@
 #include "common/mem.h"
 #include "nodeagent/server/session.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/server/respond.h"
 
 #define BEGIN_MS 30000 /* until the client has opened what it asked for */
 #define LEAVE_MS 5000  /* for the client's answer to our farewell */
@@ -23,12 +24,6 @@ struct wanted {
 };
 
 /* --- the request --- */
-
-static void answer(struct http_exchange *x, int status, const char *text)
-{
-    struct http_header type = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
-    http_respond(x, status, &type, 1, slice_str(text), NULL);
-}
 
 static void flags_read(struct wanted *w, struct slice query)
 {
@@ -324,7 +319,7 @@ static void session_begin(struct nodeagent *a, struct http_exchange *x, struct p
         return;
     s->connected = false;
     session_check(s);
-    answer(x, err_http(rv), rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
+    server_respond(x, err_http(rv), rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
                                            : "the connection cannot be upgraded");
 }
 
@@ -370,7 +365,7 @@ void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     if (status == 0 && protocol_check(&x->request, &front, &protocol, &why) < 0)
         status = 400;
     if (status != 0)
-        answer(x, status, why.message);
+        server_respond(x, status, why.message);
     else
         session_begin(a, x, w, index, &wanted, front, protocol);
     arena_clear(&wanted.arena);

@@ -536,7 +536,6 @@ static int update_end(struct consensus *c, int rv, struct consensus_update *u)
     u->term = raft_current_term(&c->raft);
     u->vote = raft_voted_for(&c->raft);
     u->hard_state = u->term != c->term || u->vote != c->vote;
-    u->role_changed = role != c->role;
     u->commit_changed = !c->raft.snapshot.installing && c->raft.commit_index > c->commit;
     if (u->commit_changed)
         c->commit = c->raft.commit_index;

@@ -50,7 +50,6 @@ struct consensus_update {
     size_t message_count;
     bool install;            /* take over the snapshot just received: `install_index`, `install_term` */
     uint64_t install_index, install_term;
-    bool role_changed;
     bool commit_changed;     /* see consensus_commit_index */
     uint64_t next_timeout_ms; /* monotonic; feed consensus_tick then */
 };

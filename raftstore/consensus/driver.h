@@ -81,7 +81,6 @@ struct proposal {
     struct bytes *data; /* the driver takes a reference until done */
     bool change;        /* `data` is a configuration (member.h): consensus_submit says what may refuse it */
     void (*done)(struct proposal *p, int status, uint64_t index);
-    void *data_of_caller;
     struct list link;
     uint64_t index, term; /* of the driver */
 };

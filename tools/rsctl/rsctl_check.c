@@ -39,7 +39,7 @@ struct check {
     struct client *clients;
     size_t busy, open, next; /* next: where to look for an idle client */
     struct timer tick;
-    uint64_t began_ns, ticked_ns, end_ns, drained_ns;
+    uint64_t began_ns, ticked_ns, end_ns;
     double tokens; /* puts that are due */
     bool loading;
     unsigned signals, second; /* second: of the load that was shown */

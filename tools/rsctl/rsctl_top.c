@@ -219,7 +219,6 @@ static void sample(struct top *t)
         return; /* the calls end with their clients */
     struct top_view *v = &t->views[!t->view];
     v->wall_ms = clock_wall_ms(&t->r->env->clock);
-    v->interval_s = t->r->flags.interval_ms / 1000.0;
     top_sum(v, t->rounds > 0 ? &t->views[t->view] : NULL);
     t->view = !t->view;
     t->rounds++;

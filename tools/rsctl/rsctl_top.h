@@ -24,7 +24,6 @@ struct top_member {
 
 struct top_view {
     int64_t wall_ms;
-    double interval_s;
     double writes_per_s;       /* of the cluster; below 0: not known yet */
     int64_t revision;          /* the newest that was seen */
     uint64_t commit_index;     /* likewise */
