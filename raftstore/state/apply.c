@@ -355,6 +355,8 @@ static void publish(struct apply *a, const struct outcome *outcome)
     a->options.on_events(a->options.arg, mvcc_revision(a->mvcc), outcome->events, outcome->event_count);
 }
 
+/* The result is stored in the session and hashed, including the text of an error. Members of different versions must
+ * produce the same text, so no error that `execute` can return may be reworded. */
 static void run_first_time(struct apply *a, const struct store_command *c, struct session *session)
 {
     struct outcome outcome = {0};
@@ -426,10 +428,10 @@ static void run_command(struct apply *a, const struct store_command *c)
     case SESSION_EXECUTE: run_first_time(a, c, session); break;
     case SESSION_REPEAT: buf_append_slice(&a->result, known); break;
     case SESSION_UNKNOWN:
-        result_error(&a->result, mvcc_revision(a->mvcc), ERR_OUTCOME_UNKNOWN, "the client's session is not known (any more)");
+        result_error(&a->result, mvcc_revision(a->mvcc), ERR_OUTCOME_UNKNOWN, "the client's session is unknown or has expired");
         break;
     case SESSION_WINDOW:
-        result_error(&a->result, mvcc_revision(a->mvcc), ERR_INVALID, "too many writes of one client under way");
+        result_error(&a->result, mvcc_revision(a->mvcc), ERR_INVALID, "the client has too many writes in flight");
         break;
     }
     a->options.on_result(a->options.arg, c, buf_slice(&a->result));
@@ -566,7 +568,7 @@ static int restore_head(struct apply_restore *r, struct slice piece, struct err 
     buf_append_slice(&r->head, piece);
     uint64_t size = be64_at(r->head.data + 1);
     if (size > HEAD_BYTES_MAX || r->head.size > size)
-        return err_set(reterr, ERR_CORRUPT, "snapshot of the store: sessions and leases of %llu bytes", (unsigned long long)size);
+        return err_set(reterr, ERR_CORRUPT, "snapshot of the store: invalid size of sessions and leases (%llu bytes)", (unsigned long long)size);
     if (r->head.size < size)
         return 0;
     struct unpack u = unpack_of(slice_from(buf_slice(&r->head), HEAD_PREFIX_BYTES));

@@ -84,7 +84,7 @@ int mvcc_events(struct mvcc *m, const struct kv_span *span, int64_t from, int64_
     struct event_vector found = {0};
     int64_t next = to + 1;
     if (from < m->compact_revision)
-        return store_err(reterr, STORE_COMPACTED, "%lld was asked for, and the oldest readable is %lld",
+        return store_err(reterr, STORE_COMPACTED, "requested revision %lld, but the oldest readable revision is %lld",
                        (long long)from, (long long)m->compact_revision);
     uint64_t at = history_find(&m->history, from), begin = at;
     for (; at < m->history.end; at++) {

@@ -177,5 +177,5 @@ void mvcc_unhold(struct mvcc *m, struct mvcc_hold *hold)
             m->holds[i] = m->holds[--m->hold_count];
             return;
         }
-    PANIC("a hold is released that is not held");
+    PANIC("released a revision that is not held");
 }

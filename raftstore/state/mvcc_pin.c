@@ -162,12 +162,12 @@ static int restore_header(struct mvcc *m, struct slice *in, struct err *reterr)
 static int parse_record(struct slice *in, struct kv *ret, struct err *reterr)
 {
     if (in->size < RECORD_BYTES)
-        return corrupt(reterr, "a truncated record");
+        return corrupt(reterr, "a record is truncated");
     const char *p = in->data;
     size_t key_size = be32_at(p + 1), value_size = be32_at(p + 5);
     if (key_size == 0 || key_size > KV_REQUEST_BYTES_MAX || value_size > KV_REQUEST_BYTES_MAX ||
         in->size - RECORD_BYTES < key_size + value_size)
-        return corrupt(reterr, "a record with impossible sizes");
+        return corrupt(reterr, "a record has invalid sizes");
     *ret = (struct kv){
         .key = {p + RECORD_BYTES, key_size},
         .value = {p + RECORD_BYTES + key_size, value_size},
@@ -188,12 +188,12 @@ static int restore_record(struct mvcc *m, char kind, const struct kv *kv, struct
     struct version *older = tree_get(m->tree.root, kv->key);
     int64_t last = m->history.end == m->history.first ? 0 : history_at(&m->history, m->history.end - 1)->mod_revision;
     if ((!base && kind != 'E') || *left == 0 || (!base && r->base_left != 0))
-        return corrupt(reterr, "a record of an unknown kind or out of place");
+        return corrupt(reterr, "a record has an unknown kind or is misplaced");
     if (kv->version < 0 || kv->version >= (int64_t)1 << 39 || (base && (kv->version == 0 || older != NULL)) ||
         (base ? kv->mod_revision >= m->compact_revision || kv->mod_revision < 1
               : kv->mod_revision < MAX(last, m->compact_revision) || kv->mod_revision > r->revision) ||
         (older != NULL && older->mod_revision >= kv->mod_revision))
-        return corrupt(reterr, "a record out of order");
+        return corrupt(reterr, "a record is out of order");
     (*left)--;
     version_put(m, version_new(m, kv, older));
     return 0;
@@ -216,9 +216,9 @@ int mvcc_restore_end(struct mvcc *m, struct err *reterr)
 {
     struct restore *r = m->restore;
     if (r == NULL || r->base_left != 0 || r->history_left != 0)
-        return corrupt(reterr, "pieces are missing");
+        return corrupt(reterr, "it is incomplete");
     if (r->live_sum != m->live_sum)
-        return corrupt(reterr, "the hash of the restored state differs from the one it was written with");
+        return corrupt(reterr, "the restored state does not match its recorded hash");
     m->revision = r->revision;
     m->event_chain = r->event_chain;
     m->restore = NULL;

@@ -397,7 +397,7 @@ void tree_unpin(struct tree *t, uint64_t pin)
         t->swept = 0; /* the rest is up to tree_sweep: there may be as many as the tree has */
         return;
     }
-    PANIC("a pin is released that is not held");
+    PANIC("released a pin that is not held");
 }
 
 static void node_free_all(struct tree *t, struct tree_node *n)
