@@ -7,14 +7,13 @@
 #include <arpa/inet.h>
 #include <stdio.h>
 
-/* ::ffff:10.0.0.1 */
-static bool is_mapped(const struct ip *a)
+bool ip_is_mapped(const struct ip *a)
 {
     static const uint8_t head[12] = {[10] = 0xff, [11] = 0xff};
-    return memcmp(a->bytes, head, sizeof head) == 0;
+    return a->size == 16 && memcmp(a->bytes, head, sizeof head) == 0;
 }
 
-bool ip_read(struct slice text, struct ip *ret)
+bool ip_read_any(struct slice text, struct ip *ret)
 {
     struct ip a = {.size = 0};
     char copy[IP_TEXT_MAX];
@@ -24,11 +23,20 @@ bool ip_read(struct slice text, struct ip *ret)
     copy[text.size] = '\0';
     if (inet_pton(AF_INET, copy, a.bytes) == 1)
         a.size = 4;
-    else if (inet_pton(AF_INET6, copy, a.bytes) == 1 && !is_mapped(&a))
+    else if (inet_pton(AF_INET6, copy, a.bytes) == 1)
         a.size = 16;
     if (a.size > 0)
         *ret = a;
     return a.size > 0;
+}
+
+bool ip_read(struct slice text, struct ip *ret)
+{
+    struct ip a;
+    if (!ip_read_any(text, &a) || ip_is_mapped(&a))
+        return false;
+    *ret = a;
+    return true;
 }
 
 void ip_print(const struct ip *a, char text[IP_TEXT_MAX])

@@ -4,101 +4,32 @@
 
 #include "common/cel/functions.h"
 #include "common/decimal.h"
-#include "common/hex.h"
+#include "common/ip.h"
 
 #include <stdio.h>
 
-struct address {
-    uint8_t bytes[16];
-    uint8_t size; /* 4 or 16 */
-};
-
 struct network {
-    struct address address;
+    struct ip address;
     unsigned bits;
 };
 
-static bool equal_addresses(const void *a, const void *b) { return memcmp(a, b, sizeof(struct address)) == 0; }
+static bool equal_addresses(const void *a, const void *b) { return memcmp(a, b, sizeof(struct ip)) == 0; }
 static bool equal_networks(const void *a, const void *b)
 {
     const struct network *x = a, *y = b;
     return equal_addresses(&x->address, &y->address) && x->bits == y->bits;
 }
 
-static bool parse_v4(struct slice s, uint8_t bytes[4])
-{
-    for (size_t i = 0; i < 4; i++) {
-        unsigned v;
-        bool last = slice_find(s, '.') == s.size;
-        if (last != (i == 3) || !decimal_parse_strict(slice_cut(&s, '.'), 255, &v))
-            return false;
-        bytes[i] = (uint8_t)v;
-    }
-    return true;
-}
-
-static bool hex_group(struct slice s, uint8_t bytes[2])
-{
-    unsigned v = 0;
-    if (s.size == 0 || s.size > 4)
-        return false;
-    for (size_t i = 0; i < s.size; i++) {
-        const int digit = hex_digit(s.data[i]);
-        if (digit < 0)
-            return false;
-        v = v * 16 + (unsigned)digit;
-    }
-    bytes[0] = (uint8_t)(v >> 8);
-    bytes[1] = (uint8_t)v;
-    return true;
-}
-
-/* Parses colon-separated groups into `*ret_size` bytes. The last group may be an IPv4 address. */
-static bool parse_groups(struct slice s, uint8_t bytes[16], size_t *ret_size)
-{
-    size_t size = 0;
-    while (s.data != NULL && s.size > 0) {
-        bool last = slice_find(s, ':') == s.size;
-        bool v4 = last && slice_find(s, '.') != s.size;
-        if (size + (v4 ? 4 : 2) > 16 || (!last && slice_find(s, ':') + 1 == s.size))
-            return false;
-        if (v4 ? !parse_v4(s, bytes + size) : !hex_group(slice_cut(&s, ':'), bytes + size))
-            return false;
-        size += v4 ? 4 : 2;
-        if (v4)
-            break;
-    }
-    *ret_size = size;
-    return true;
-}
-
-static bool parse_v6(struct slice s, uint8_t bytes[16])
-{
-    uint8_t tail[16] = {0};
-    size_t head_size = 0, tail_size = 0;
-    const char *gap = s.size < 2 ? NULL : memmem(s.data, s.size, "::", 2);
-    if (gap == NULL)
-        return parse_groups(s, bytes, &head_size) && head_size == 16;
-    struct slice head = {s.data, (size_t)(gap - s.data)}, rest = slice_from(s, head.size + 2);
-    if (slice_find(head, '.') != head.size || !parse_groups(head, bytes, &head_size) ||
-        !parse_groups(rest, tail, &tail_size) || head_size + tail_size > 14)
-        return false;
-    memset(bytes + head_size, 0, 16 - head_size);
-    memcpy(bytes + 16 - tail_size, tail, tail_size);
-    return true;
-}
-
 enum verdict { GOOD, BAD, ZONE, MAPPED };
 
-static enum verdict parse(struct slice s, struct address *ret)
+static enum verdict parse(struct slice s, struct ip *ret)
 {
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
-    *ret = (struct address){.size = slice_find(s, ':') == s.size ? 4 : 16};
-    if (ret->size == 16 && slice_find(s, '%') != s.size)
+    *ret = (struct ip){0};
+    if (slice_find(s, ':') != s.size && slice_find(s, '%') != s.size)
         return ZONE;
-    if (ret->size == 4 ? !parse_v4(s, ret->bytes) : !parse_v6(s, ret->bytes))
+    if (!ip_read_any(s, ret))
         return BAD;
-    return ret->size == 16 && memcmp(ret->bytes, mapped, sizeof mapped) == 0 ? MAPPED : GOOD;
+    return ip_is_mapped(ret) ? MAPPED : GOOD;
 }
 
 static enum verdict parse_network(struct slice s, struct network *ret)
@@ -135,7 +66,7 @@ static void print_v6(const uint8_t *bytes, struct buf *out)
 
 static void print_address(const void *data, struct buf *out)
 {
-    const struct address *a = data;
+    const struct ip *a = data;
     if (a->size == 4)
         buf_printf(out, "%d.%d.%d.%d", a->bytes[0], a->bytes[1], a->bytes[2], a->bytes[3]);
     else
@@ -154,7 +85,7 @@ static const struct cel_opaque address_class = {
 static const struct cel_opaque network_class = {
     .type = {.kind = CEL_OPAQUE, .name = "net.CIDR"}, .equal = equal_networks, .print = print_network};
 
-static struct cel_value address_value(struct cel_run *r, struct address a)
+static struct cel_value address_value(struct cel_run *r, struct ip a)
 {
     return (struct cel_value){.kind = CEL_OPAQUE, .opaque = {&address_class, arena_dup(r->arena, &a, sizeof a)}};
 }
@@ -176,20 +107,20 @@ static struct cel_value refused(struct cel_run *r, enum verdict v, const char *w
 
 static struct cel_value ip(struct cel_run *r, const struct cel_value *a)
 {
-    struct address v;
+    struct ip v;
     enum verdict verdict = parse(a[0].text, &v);
     return verdict == GOOD ? address_value(r, v) : refused(r, verdict, "IP address", a[0].text);
 }
 
 static struct cel_value is_ip(struct cel_run *r UNUSED, const struct cel_value *a)
 {
-    struct address v;
+    struct ip v;
     return cel_bool(parse(a[0].text, &v) == GOOD);
 }
 
 static struct cel_value is_canonical(struct cel_run *r, const struct cel_value *a)
 {
-    struct address v;
+    struct ip v;
     struct buf out = {0};
     enum verdict verdict = parse(a[0].text, &v);
     if (verdict != GOOD)
@@ -200,7 +131,7 @@ static struct cel_value is_canonical(struct cel_run *r, const struct cel_value *
     return cel_bool(same);
 }
 
-static const struct address *get(const struct cel_value *v) { return v->opaque.data; }
+static const struct ip *get(const struct cel_value *v) { return v->opaque.data; }
 static const struct network *get_network(const struct cel_value *v) { return v->opaque.data; }
 
 static struct cel_value family(struct cel_run *r UNUSED, const struct cel_value *a)
@@ -209,30 +140,30 @@ static struct cel_value family(struct cel_run *r UNUSED, const struct cel_value 
 }
 
 /* Address classes, by their first bytes. */
-static bool unspecified(const struct address *a)
+static bool unspecified(const struct ip *a)
 {
     return a->bytes[0] == 0 && memcmp(a->bytes, a->bytes + 1, a->size - 1u) == 0;
 }
-static bool loopback(const struct address *a)
+static bool loopback(const struct ip *a)
 {
     static const uint8_t v6[16] = {[15] = 1};
     return a->size == 4 ? a->bytes[0] == 127 : memcmp(a->bytes, v6, 16) == 0;
 }
-static bool link_multicast(const struct address *a)
+static bool link_multicast(const struct ip *a)
 {
     static const uint8_t v4[3] = {224, 0, 0};
     return a->size == 4 ? memcmp(a->bytes, v4, 3) == 0 : a->bytes[0] == 0xff && (a->bytes[1] & 15) == 2;
 }
-static bool link_unicast(const struct address *a)
+static bool link_unicast(const struct ip *a)
 {
     return a->size == 4 ? a->bytes[0] == 169 && a->bytes[1] == 254
                         : a->bytes[0] == 0xfe && (a->bytes[1] & 0xc0) == 0x80;
 }
-static bool multicast(const struct address *a)
+static bool multicast(const struct ip *a)
 {
     return a->size == 4 ? (a->bytes[0] & 0xf0) == 0xe0 : a->bytes[0] == 0xff;
 }
-static bool global_unicast(const struct address *a)
+static bool global_unicast(const struct ip *a)
 {
     static const uint8_t broadcast[4] = {255, 255, 255, 255};
     return !(a->size == 4 && memcmp(a->bytes, broadcast, 4) == 0) && !unspecified(a) && !loopback(a) && !multicast(a) &&
@@ -263,7 +194,7 @@ static struct cel_value is_cidr(struct cel_run *r UNUSED, const struct cel_value
     return cel_bool(parse_network(a[0].text, &v) == GOOD);
 }
 
-static struct address masked(struct address a, unsigned bits)
+static struct ip masked(struct ip a, unsigned bits)
 {
     for (unsigned i = 0; i < a.size; i++) {
         unsigned kept = bits >= (i + 1) * 8 ? 8 : bits > i * 8 ? bits - i * 8 : 0;
@@ -272,9 +203,9 @@ static struct address masked(struct address a, unsigned bits)
     return a;
 }
 
-static bool holds(const struct network *n, const struct address *a)
+static bool holds(const struct network *n, const struct ip *a)
 {
-    struct address x = masked(n->address, n->bits), y = masked(*a, n->bits);
+    struct ip x = masked(n->address, n->bits), y = masked(*a, n->bits);
     return n->address.size == a->size && equal_addresses(&x, &y);
 }
 
@@ -285,7 +216,7 @@ static struct cel_value contains_ip(struct cel_run *r UNUSED, const struct cel_v
 
 static struct cel_value contains_ip_text(struct cel_run *r, const struct cel_value *a)
 {
-    struct address v;
+    struct ip v;
     enum verdict verdict = parse(a[1].text, &v);
     return verdict == GOOD ? cel_bool(holds(get_network(&a[0]), &v)) : refused(r, verdict, "IP address", a[1].text);
 }

@@ -3,20 +3,16 @@
 
 #include "controllers/framework/address_pool.h"
 #include "common/decimal.h"
+#include "common/ip.h"
 
 #include <stdio.h>
 
 bool address_parse(struct slice text, uint32_t *ret)
 {
-    uint32_t address = 0;
-    for (int i = 0; i < 4; i++) {
-        unsigned part;
-        struct slice one = slice_cut(&text, '.');
-        if (!decimal_parse_strict(one, 255, &part) || (text.data == NULL) != (i == 3))
-            return false;
-        address = address << 8 | part;
-    }
-    *ret = address;
+    struct ip a;
+    if (!ip_read(text, &a) || ip_family(&a) != IP_V4)
+        return false;
+    *ret = ip_to_v4(&a);
     return true;
 }
 
