@@ -59,4 +59,14 @@ void arena_clear(struct arena *arena); /* frees everything; ready for use again 
         }                                                                 \
     } while (0)
 
+/* The same for an array in an arena, where the old elements stay until it is cleared. */
+#define ARENA_GROW(arena, array, count, capacity, first) \
+    do { \
+        if ((count) == (capacity)) { \
+            (capacity) = (capacity) * 2 > (first) ? (capacity) * 2 : (first); \
+            void *grown_ = arena_alloc(arena, (capacity) * sizeof(array)[0]); \
+            (array) = (count) == 0 ? grown_ : memcpy(grown_, array, (count) * sizeof(array)[0]); \
+        } \
+    } while (0)
+
 #endif

@@ -3,21 +3,10 @@
 
 #include "common/cel/unify.h"
 
-static void *grown(struct arena *arena, const void *old, size_t used, size_t capacity)
-{
-    void *memory = arena_alloc(arena, capacity);
-    if (used > 0)
-        memcpy(memory, old, used);
-    return memory;
-}
-
 const struct cel_type *unify_fresh(void *unify)
 {
     struct unify *u = unify;
-    if (u->count == u->capacity) {
-        u->capacity = MAX(u->capacity * 2, (size_t)32);
-        u->known = grown(u->arena, u->known, u->count * sizeof *u->known, u->capacity * sizeof *u->known);
-    }
+    ARENA_GROW(u->arena, u->known, u->count, u->capacity, 32);
     struct cel_type *t = arena_alloc(u->arena, sizeof *t);
     *t = (struct cel_type){.kind = CEL_UNKNOWN, .number = (unsigned)u->count++};
     return t;
@@ -25,10 +14,7 @@ const struct cel_type *unify_fresh(void *unify)
 
 static void learn(struct unify *u, unsigned number, const struct cel_type *t)
 {
-    if (u->trail_count == u->trail_capacity) {
-        u->trail_capacity = MAX(u->trail_capacity * 2, (size_t)32);
-        u->trail = grown(u->arena, u->trail, u->trail_count * sizeof *u->trail, u->trail_capacity * sizeof *u->trail);
-    }
+    ARENA_GROW(u->arena, u->trail, u->trail_count, u->trail_capacity, 32);
     u->trail[u->trail_count++] = (struct unify_undo){number, u->known[number]};
     u->known[number] = t;
 }

@@ -150,13 +150,7 @@ static struct client_watch *find_watch(struct store_client *c, uint64_t id)
 
 static void add_event(struct client_watch *w, struct kv_event event)
 {
-    if (w->event_count == w->event_capacity) {
-        struct kv_event *old = w->events;
-        w->event_capacity = MAX((size_t)4, w->event_capacity * 2);
-        w->events = arena_alloc(&w->arena, w->event_capacity * sizeof w->events[0]);
-        if (w->event_count != 0)
-            memcpy(w->events, old, w->event_count * sizeof old[0]);
-    }
+    ARENA_GROW(&w->arena, w->events, w->event_count, w->event_capacity, 4);
     w->events[w->event_count++] = event;
 }
 

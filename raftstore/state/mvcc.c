@@ -67,13 +67,7 @@ struct event_vector {
 
 static void push_event(struct event_vector *v, struct arena *arena, struct kv_event event)
 {
-    if (v->count == v->capacity) {
-        struct kv_event *old = v->events;
-        v->capacity = MAX((size_t)16, v->capacity * 2);
-        v->events = arena_alloc(arena, v->capacity * sizeof v->events[0]);
-        if (v->count != 0)
-            memcpy(v->events, old, v->count * sizeof old[0]);
-    }
+    ARENA_GROW(arena, v->events, v->count, v->capacity, 16);
     v->bytes += event.kv.key.size + event.kv.value.size + event.prev.value.size;
     v->events[v->count++] = event;
 }

@@ -94,13 +94,7 @@ struct kv_vector {
 
 static void vector_push(struct kv_vector *v, struct arena *arena, struct kv kv)
 {
-    if (v->count == v->capacity) {
-        struct kv *old = v->kvs;
-        v->capacity = v->capacity == 0 ? 4 : v->capacity * 2;
-        v->kvs = arena_alloc(arena, v->capacity * sizeof v->kvs[0]);
-        if (v->count != 0)
-            memcpy(v->kvs, old, v->count * sizeof old[0]);
-    }
+    ARENA_GROW(arena, v->kvs, v->count, v->capacity, 4);
     v->kvs[v->count++] = kv;
 }
 
