@@ -15,16 +15,12 @@
 #include "nodeagent/cri/parts.h"
 #include "nodeagent/runtime/recovery.h"
 
-#define STOP_TIMEOUT_MS 15000
 #define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
 #define EXEC_RESPONSE_MS 10000                /* from a command's exit to the runtime's response */
 
 struct call {
     struct runtime_work w;
     struct runtime_cri *rt;
-    struct list link;
-    struct deferred deferred;
-    struct timer timer;
     struct grpc_query query;
     bool querying;
     void (*then)(struct call *c, int status); /* the response is in query.response */
@@ -34,38 +30,18 @@ struct call {
     struct credential_query credentials;
     size_t next, login_index;
     char *directory, *id, *log_directory;
-    struct buf output;
-    int status;
-    uint64_t began_ns;
 };
 
 /* --- completion --- */
 
-static void on_finish(struct deferred *d)
+static void call_free(struct runtime_work *w)
 {
-    struct call *c = container_of(d, struct call, deferred);
-    struct runtime_call *request = c->w.request;
-    struct err err = c->w.err;
-    int status = c->status;
-    struct buf output = c->output; /* lent to `done` */
-    runtime_counts_add(&c->rt->counts, request->verb, status, clock_monotonic_ns(&c->rt->env->clock) - c->began_ns);
-    list_remove(&c->link);
-    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    struct call *c = container_of(w, struct call, w);
     json_doc_free(c->doc);
-    runtime_work_release(&c->w);
     mem_free(c);
-    request->impl = NULL;
-    request->done(request, status, status == 0 ? NULL : &err);
-    buf_release(&output);
 }
 
-static void finish(struct call *c, int status)
-{
-    c->status = status;
-    loop_defer(&c->rt->env->loop, &c->deferred);
-}
-
-static void finish_work(struct runtime_work *w, int status) { finish(container_of(w, struct call, w), status); }
+static void finish(struct call *c, int status) { runtime_work_finish(&c->w, status); }
 
 /* --- requests --- */
 
@@ -209,7 +185,7 @@ static void volumes_write(struct call *c)
     if (rv < 0 || is_refresh)
         finish(c, rv);
     else
-        runtime_work_volumes_finish(&c->w, finish_work);
+        runtime_work_volumes_finish(&c->w, runtime_work_finish);
 }
 
 /* --- RUNTIME_SANDBOX_START --- */
@@ -239,7 +215,7 @@ static struct json *sandbox_config(struct call *c)
 /* The address is recorded last, because a restarted agent takes it as proof that the sandbox is complete. */
 static void sandbox_end(struct runtime_work *w, int status)
 {
-    finish_work(w, status < 0 ? status : runtime_work_pod_write(w, w->request->address));
+    runtime_work_finish(w, status < 0 ? status : runtime_work_pod_write(w, w->request->address));
 }
 
 static void on_sandbox_status(struct call *c, int status)
@@ -337,7 +313,7 @@ static void sandbox_clear(struct call *c)
     c->w.argv[n++] = "--cgroup";
     c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
     mem_free(cgroup);
-    runtime_work_help(&c->w, n, finish_work);
+    runtime_work_help(&c->w, n, runtime_work_finish);
 }
 
 static void on_sandbox_removed(struct call *c, int status)
@@ -350,7 +326,7 @@ static void on_sandbox_removed(struct call *c, int status)
 
 static void sandbox_remove(struct call *c)
 {
-    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     query(c, &cri_sandbox_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, on_sandbox_removed);
 }
 
@@ -360,18 +336,11 @@ void runtime_cri_stop_waits_check(struct runtime_cri *rt, const char *uid)
         return;
     LIST_FOR_EACH(at, &rt->calls)
     {
-        struct call *c = container_of(at, struct call, link);
-        if (c->w.request->verb == RUNTIME_SANDBOX_STOP && timer_armed(&c->timer) &&
+        struct call *c = container_of(at, struct call, w.link);
+        if (c->w.request->verb == RUNTIME_SANDBOX_STOP && timer_armed(&c->w.timer) &&
             strcmp(c->w.request->pod->uid, uid) == 0)
             sandbox_remove(c);
     }
-}
-
-static void on_stop_timeout(struct timer *t)
-{
-    struct call *c = container_of(t, struct call, timer);
-    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not exit within %d s of SIGKILL",
-                      c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
 }
 
 /* The containers' exit statuses are recorded before the runtime deletes them. */
@@ -386,7 +355,7 @@ static void on_sandbox_stopped(struct call *c, int status)
         sandbox_remove(c);
         return;
     }
-    loop_timer_start(&c->rt->env->loop, &c->timer, STOP_TIMEOUT_MS);
+    loop_timer_start(&c->rt->env->loop, &c->w.timer, RUNTIME_STOP_TIMEOUT_MS);
     LIST_FOR_EACH(at, &c->rt->watches)
     {
         struct cri_watch *w = container_of(at, struct cri_watch, link);
@@ -429,7 +398,7 @@ static void sandbox_stop(struct call *c)
     query(c, &cri_sandbox_list, by_labels(c, NULL), c->rt->request_ms, on_sandboxes);
 }
 
-static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_work); }
+static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
 
 /* --- RUNTIME_CONTAINER_START --- */
 
@@ -745,14 +714,14 @@ static void on_exec(struct call *c, int status)
 {
     static const char *const streams[] = {"stdout", "stderr"};
     struct runtime_call *r = c->w.request;
-    const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->began_ns) / 1000000;
+    const uint64_t took_ms = (clock_monotonic_ns(&c->rt->env->clock) - c->w.began_ns) / 1000000;
     for (size_t i = 0; i < ARRAY_LEN(streams) && status == 0; i++)
         (void)base64_decode(json_string(json_get(c->query.response, streams[i])),
-                            &c->output); /* our own decoder wrote it */
-    r->output = slice_of(c->output.data, MIN(c->output.size, (size_t)RUNTIME_OUTPUT_MAX));
+                            &c->w.run.output); /* our own decoder wrote it */
+    r->output = slice_of(c->w.run.output.data, MIN(c->w.run.output.size, (size_t)RUNTIME_OUTPUT_MAX));
     r->exit_code = (int)json_int_at(c->query.response, "exit_code", 0);
     const bool is_silent = status < 0 && !c->w.canceled && c->query.call.code == GRPC_STATUS_NONE;
-    if (is_silent && !cri_monitor_heard(c->rt->monitor, c->began_ns / 1000000 + r->timeout_ms)) {
+    if (is_silent && !cri_monitor_heard(c->rt->monitor, c->w.began_ns / 1000000 + r->timeout_ms)) {
         finish(c, ERR_CONNECT);
         return;
     }
@@ -815,10 +784,8 @@ static void cri_call(void *impl, struct runtime_call *request)
     c->w.request = request;
     c->doc = json_doc_new();
     request->impl = c;
-    deferred_init(&c->deferred, on_finish);
-    timer_init(&c->timer, on_stop_timeout);
-    list_push_back(&rt->calls, &c->link);
-    c->began_ns = clock_monotonic_ns(&rt->env->clock);
+    runtime_work_begin(&c->w, &rt->counts, call_free);
+    list_push_back(&rt->calls, &c->w.link);
     verbs[request->verb](c);
 }
 

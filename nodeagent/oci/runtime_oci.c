@@ -17,7 +17,6 @@
 #include "nodeagent/oci/runtime_oci_parts.h"
 #include "nodeagent/oci/volume_images.h"
 
-#define STOP_TIMEOUT_MS 15000
 #define BEGUN_LOOK_MS 50
 #define SECCOMP_BYTES_MAX (1024 * 1024)
 #define EXEC_KILL_MS 5000 /* from the kill of a command to that of the runtime program that runs it */
@@ -25,48 +24,26 @@
 struct call {
     struct runtime_work w;
     struct runtime_oci *rt;
-    struct list link;
-    struct deferred deferred;
-    struct timer timer;
     struct image_request image;
     struct volume_images images; /* that are the pod's volumes */
     struct netns_call net;
     char *folder, *id; /* in arena */
-    int pid, status;
+    int pid;
     int64_t users; /* whom the pod's user 0 is to the machine; 0: it has the machine's users */
-    uint64_t began_ns;
 };
 
 /* --- ends of calls --- */
 
-static void on_finish(struct deferred *d)
+static void call_free(struct runtime_work *w)
 {
-    struct call *c = container_of(d, struct call, deferred);
-    struct runtime_call *request = c->w.request;
-    struct err err = c->w.err;
-    int status = c->status;
-    struct buf output = c->w.run.output; /* lent to `done` */
-    c->w.run.output = (struct buf){0};
-    runtime_counts_add(&c->rt->counts, request->verb, status, clock_monotonic_ns(&c->rt->env->clock) - c->began_ns);
-    list_remove(&c->link);
-    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    struct call *c = container_of(w, struct call, w);
     buf_release(&c->image.layers);
     json_doc_free(c->image.doc);
     volume_images_release(&c->images);
-    runtime_work_release(&c->w);
     mem_free(c);
-    request->impl = NULL;
-    request->done(request, status, status == 0 ? NULL : &err);
-    buf_release(&output);
 }
 
-static void finish(struct call *c, int status)
-{
-    c->status = status;
-    loop_defer(&c->rt->env->loop, &c->deferred);
-}
-
-static void finish_work(struct runtime_work *w, int status) { finish(container_of(w, struct call, w), status); }
+static void finish(struct call *c, int status) { runtime_work_finish(&c->w, status); }
 
 static void finish_errno(struct call *c, int status, const struct err *why)
 {
@@ -107,7 +84,7 @@ static int64_t users_pick(const struct call *c)
         LIST_FOR_EACH (at, &c->rt->shims)
             taken |= container_of(at, struct shim_watch, link)->users == users;
         LIST_FOR_EACH (at, &c->rt->calls)
-            taken |= container_of(at, struct call, link)->users == users;
+            taken |= container_of(at, struct call, w.link)->users == users;
         if (!taken)
             return users;
     }
@@ -380,13 +357,13 @@ static void on_address_returned(struct netns_call *net, int status, const struct
         return;
     }
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
-    runtime_work_remove(&c->w, nothing_else, arena_strdup(&c->w.arena, slice_str(cgroup)), finish_work);
+    runtime_work_remove(&c->w, nothing_else, arena_strdup(&c->w.arena, slice_str(cgroup)), runtime_work_finish);
     mem_free(cgroup);
 }
 
 static void sandbox_stopped(struct call *c)
 {
-    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     c->net = (struct netns_call){.done = on_address_returned, .data = c};
     netns_remove(c->rt->env, &c->rt->network, c->id, &c->net);
 }
@@ -396,17 +373,10 @@ void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid)
     if (has_shims(rt, uid))
         return;
     LIST_FOR_EACH (at, &rt->calls) {
-        struct call *c = container_of(at, struct call, link);
-        if (c->w.request->verb == RUNTIME_SANDBOX_STOP && timer_armed(&c->timer) && strcmp(c->w.request->pod->uid, uid) == 0)
+        struct call *c = container_of(at, struct call, w.link);
+        if (c->w.request->verb == RUNTIME_SANDBOX_STOP && timer_armed(&c->w.timer) && strcmp(c->w.request->pod->uid, uid) == 0)
             sandbox_stopped(c);
     }
-}
-
-static void on_stop_timeout(struct timer *t)
-{
-    struct call *c = container_of(t, struct call, timer);
-    finish(c, err_set(&c->w.err, ERR_TIMEOUT, "containers of pod %s/%s did not exit within %d s of SIGKILL",
-                      c->w.request->pod->namespace, c->w.request->pod->name, STOP_TIMEOUT_MS / 1000));
 }
 
 static void sandbox_stop(struct call *c)
@@ -417,14 +387,14 @@ static void sandbox_stop(struct call *c)
     host_cgroup_kill(cgroup);
     mem_free(cgroup);
     if (has_shims(c->rt, c->w.request->pod->uid))
-        loop_timer_start(&c->rt->env->loop, &c->timer, STOP_TIMEOUT_MS);
+        loop_timer_start(&c->rt->env->loop, &c->w.timer, RUNTIME_STOP_TIMEOUT_MS);
     else
         sandbox_stopped(c);
 }
 
 /* --- RUNTIME_POD_REMOVE, RUNTIME_IMAGE --- */
 
-static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, finish_work); }
+static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
 
 static void on_image(struct image_request *r, int status, const struct err *why)
 {
@@ -578,7 +548,7 @@ static void on_begun_image(struct image_request *r, int status, const struct err
 /* An earlier agent may have begun this attempt: its shim goes on by itself, and no other follows before it has failed. */
 static void on_begun_look(struct timer *t)
 {
-    struct call *c = container_of(t, struct call, timer);
+    struct call *c = container_of(t, struct call, w.timer);
     if (runtime_oci_shim_beginning(c->folder) > 0)
         loop_timer_start(&c->rt->env->loop, t, BEGUN_LOOK_MS);
     else if (recovery_number(c->folder, "started") > 0)
@@ -591,8 +561,8 @@ static void container_start(struct call *c)
 {
     c->folder = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
     c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
-    timer_init(&c->timer, on_begun_look);
-    on_begun_look(&c->timer);
+    timer_init(&c->w.timer, on_begun_look);
+    on_begun_look(&c->w.timer);
 }
 
 /* --- RUNTIME_CONTAINER_SIGNAL --- */
@@ -666,7 +636,7 @@ static void on_exec_done(struct proc_run *run, int status, const struct proc_exi
 {
     struct call *c = run->data;
     (void)host_remove_tree(c->folder, NULL); /* else it goes with the container's folder */
-    loop_timer_stop(&c->rt->env->loop, &c->timer);
+    loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     if (c->w.canceled && (status == 0 || status == ERR_CANCELED))
         status = err_set(&c->w.err, ERR_TIMEOUT, "command timed out");
     else if (status < 0)
@@ -690,7 +660,7 @@ static void exec_kill(struct call *c)
         proc_run_kill(&c->rt->env->proc, &c->w.run);
 }
 
-static void on_exec_timeout(struct timer *t) { exec_kill(container_of(t, struct call, timer)); }
+static void on_exec_timeout(struct timer *t) { exec_kill(container_of(t, struct call, w.timer)); }
 
 static void oci_cancel(void *impl, struct runtime_call *request)
 {
@@ -710,7 +680,7 @@ static void oci_cancel(void *impl, struct runtime_call *request)
         return;
     }
     ASSERT(request->verb == RUNTIME_CONTAINER_EXEC);
-    if (c != NULL && timer_armed(&c->timer))
+    if (c != NULL && timer_armed(&c->w.timer))
         exec_kill(c);
 }
 
@@ -778,8 +748,8 @@ static void container_exec(struct call *c)
     c->w.argv[n++] = arena_printf(&c->w.arena, "%s/pid", c->folder);
     c->w.argv[n++] = c->id;
     c->w.argv[n] = NULL;
-    timer_init(&c->timer, on_exec_timeout);
-    loop_timer_start(&c->rt->env->loop, &c->timer, c->w.request->timeout_ms);
+    timer_init(&c->w.timer, on_exec_timeout);
+    loop_timer_start(&c->rt->env->loop, &c->w.timer, c->w.request->timeout_ms);
     /* An empty pipe: crun gives the standard input to the container's user, which must not happen to the node's /dev/null. */
     c->w.run = (struct proc_run){.argv = c->w.argv, .input = SLICE(""), .stdout_fd = -1, .stderr_fd = -1,
                                .timeout_ms = c->w.request->timeout_ms + EXEC_KILL_MS, .done = on_exec_done, .data = c};
@@ -797,7 +767,7 @@ static bool has_image(void *arg, const char *id)
             return true;
     }
     LIST_FOR_EACH (at, &rt->calls) {
-        const struct call *c = container_of(at, struct call, link);
+        const struct call *c = container_of(at, struct call, w.link);
         if (strcmp(c->image.id, id) == 0 || volume_images_hold(&c->images, id))
             return true;
     }
@@ -813,7 +783,7 @@ static bool has_layer(void *arg, const char *name)
             return true;
     }
     LIST_FOR_EACH (at, &rt->calls) {
-        const struct call *c = container_of(at, struct call, link);
+        const struct call *c = container_of(at, struct call, w.link);
         const struct buf *layers = &c->image.layers;
         if ((layers->data != NULL && strstr(layers->data, name) != NULL) || volume_images_hold(&c->images, name))
             return true;
@@ -852,10 +822,8 @@ static void oci_call(void *impl, struct runtime_call *request)
     c->w.place = &rt->place;
     c->w.request = request;
     request->impl = c;
-    deferred_init(&c->deferred, on_finish);
-    timer_init(&c->timer, on_stop_timeout);
-    list_push_back(&rt->calls, &c->link);
-    c->began_ns = clock_monotonic_ns(&rt->env->clock);
+    runtime_work_begin(&c->w, &rt->counts, call_free);
+    list_push_back(&rt->calls, &c->w.link);
     verbs[request->verb](c);
 }
 

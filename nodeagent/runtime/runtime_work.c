@@ -60,11 +60,49 @@ void runtime_place_release(struct runtime_place *p)
     mem_free(p->resolv_conf);
 }
 
-void runtime_work_release(struct runtime_work *w)
+/* --- the life of a call --- */
+
+static void complete(struct deferred *d)
 {
-    buf_release(&w->run.output);
+    struct runtime_work *w = container_of(d, struct runtime_work, completion);
+    struct env *env = w->place->env;
+    struct runtime_call *request = w->request;
+    const struct err err = w->err;
+    const int status = w->status;
+    struct buf output = w->run.output; /* lent to `done` */
+    runtime_counts_add(w->counts, request->verb, status, clock_monotonic_ns(&env->clock) - w->began_ns);
+    list_remove(&w->link);
+    loop_timer_stop(&env->loop, &w->timer);
     buf_release(&w->run.errors);
-    arena_clear(&w->arena);
+    struct arena arena = w->arena;
+    w->free_call(w);
+    arena_clear(&arena);
+    request->impl = NULL;
+    request->done(request, status, status == 0 ? NULL : &err);
+    buf_release(&output);
+}
+
+void runtime_work_finish(struct runtime_work *w, int status)
+{
+    w->status = status;
+    loop_defer(&w->place->env->loop, &w->completion);
+}
+
+static void on_stop_timeout(struct timer *t)
+{
+    struct runtime_work *w = container_of(t, struct runtime_work, timer);
+    const struct pod *p = w->request->pod;
+    runtime_work_finish(w, err_set(&w->err, ERR_TIMEOUT, "containers of pod %s/%s did not exit within %d s of SIGKILL",
+                                   p->namespace, p->name, RUNTIME_STOP_TIMEOUT_MS / 1000));
+}
+
+void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts, void (*free_call)(struct runtime_work *w))
+{
+    w->counts = counts;
+    w->free_call = free_call;
+    w->began_ns = clock_monotonic_ns(&w->place->env->clock);
+    deferred_init(&w->completion, complete);
+    timer_init(&w->timer, on_stop_timeout);
 }
 
 /* --- files --- */
