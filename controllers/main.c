@@ -53,12 +53,6 @@ static void trust_anew(void *component, struct kube_process *p)
     buf_release(&ca);
 }
 
-static bool ready(void *component)
-{
-    (void)component;
-    return true; /* a standby is as ready as the leader */
-}
-
 static void metrics(void *component, struct buf *out)
 {
     const struct process *c = component;
@@ -95,7 +89,6 @@ int main(int argc, char **argv)
         .flags = flags,
         .start = start,
         .credentials_changed = trust_anew,
-        .ready = ready,
         .metrics = metrics,
         .close = close_controllers,
     };

@@ -27,7 +27,7 @@ struct rejoin {
     struct timer again;
     struct deferred end_turn;
     unsigned asked;
-    bool busy, asking, finished; /* busy: of the disk; asking: of the client */
+    bool busy, finished; /* busy: of the disk */
     int status;
     struct err why;
     struct configuration members;
@@ -99,7 +99,6 @@ static bool take_members(struct rejoin *r, const struct store_members_result *m)
 static void asked(struct store_call *call, int status, const struct err *why)
 {
     struct rejoin *r = container_of(call, struct rejoin, call);
-    r->asking = false;
     if (r->close.begun)
         return; /* the client is being closed, which ends it all */
     if (status == 0 && take_members(r, &call->members)) {
@@ -122,7 +121,6 @@ static void ask(struct timer *t)
                                      .automatic = o->automatic, .witness = o->identity.witness, .name = o->name, .peer_address = o->peer_address,
                                      .client_address = o->client_address};
     r->asked++;
-    r->asking = true;
     r->call = (struct store_call){.done = asked};
     store_member_change(r->client, &r->call, &m, ASK_MS);
 }

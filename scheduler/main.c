@@ -36,12 +36,6 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     return 0;
 }
 
-static bool ready(void *component)
-{
-    (void)component;
-    return true; /* a standby is as ready as the leader */
-}
-
 static void metrics(void *component, struct buf *out)
 {
     struct me *me = component;
@@ -72,7 +66,6 @@ int main(int argc, char **argv)
         .calls_max = CALLS_MAX,
         .flags = flags,
         .start = start,
-        .ready = ready,
         .metrics = metrics,
         .close = close_scheduler,
     };

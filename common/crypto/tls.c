@@ -2,12 +2,12 @@
 
 #include "common/hex.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "common/crypto/tls.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -16,15 +16,8 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
-/* Which bytes a file held, as far as its inode tells. */
-struct stamp {
-    ino_t inode;
-    off_t size;
-    struct timespec modified;
-};
-
 struct stamps {
-    struct stamp of[3]; /* certificate, key, authority; zero: no such file */
+    struct file_stamp of[3]; /* certificate, key, authority; zero: no such file */
 };
 
 /* A client's certificate that was verified. Clients open many connections at once, and each check takes most of a millisecond. So does
@@ -276,18 +269,14 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
 static struct stamps stamps_of(const struct tls_options *o)
 {
     const char *const files[] = {o->certificate_file, o->key_file, o->ca_file};
-    struct stamps s;
-    struct stat found;
-    memset(&s, 0, sizeof s); /* padding too: they are compared as bytes */
+    struct stamps s = {0};
     for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        if (files[i] != NULL && stat(files[i], &found) == 0) {
-            s.of[i].inode = found.st_ino;
-            s.of[i].size = found.st_size;
-            s.of[i].modified = found.st_mtim;
-        }
+        if (files[i] != NULL)
+            s.of[i] = file_stamp(files[i]);
     return s;
 }
 
+_Static_assert(sizeof(struct file_stamp) == 3 * sizeof(uint64_t), "stamps have no padding");
 static bool same(const struct stamps *a, const struct stamps *b) { return memcmp(a, b, sizeof *a) == 0; }
 
 int tls_new(const struct tls_options *o, struct tls **ret, struct err *reterr)

@@ -36,7 +36,6 @@ struct log_stream {
     char *uid, *container;
     unsigned attempt;
     struct buf held; /* read and not yet a whole line */
-    bool ending;
 };
 
 /* --- log streams --- */

@@ -72,7 +72,7 @@ struct store_client {
     enum client_state state;
     struct net_conn net;
     struct buf in, out;
-    uint64_t heard_ms, pinged_ms, ping;
+    uint64_t heard_ms, ping;
     struct timer retry, tick;
     struct deferred flush, end;
     struct list calls, writes, ended, watches, ended_watches;

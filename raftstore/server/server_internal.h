@@ -109,7 +109,7 @@ struct server {
     size_t write_bytes;
     struct buf batch;           /* commands of this turn, without the entry's head */
     unsigned batch_formats;     /* the newest that one of them needs */
-    size_t batch_count, proposals, reads_waiting;
+    size_t proposals, reads_waiting;
     struct list passed_on;      /* of struct link_caller: members that pass on what their clients ask */
     struct {
         uint64_t cluster_ms, own_ms; /* it was this cluster time, then by our own clock */

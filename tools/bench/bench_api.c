@@ -18,7 +18,7 @@ static void put_path(const struct bench *b, struct buf *out)
 
 struct api_request {
     const char *method;
-    bool named, collection, status; /* of the path */
+    bool named, status; /* of the path */
     int expected;
     void (*body)(struct bench *b, int64_t i, struct buf *out); /* NULL: none */
 };
@@ -61,10 +61,10 @@ static void status_body(struct bench *b, int64_t i, struct buf *out)
                b->group == NULL ? "v1" : b->group, i % b->keys, bench_now_ns(b));
 }
 
-static const struct api_request create = {"POST", false, false, false, 201, pod_body},
-                                status = {"PUT", true, false, true, 200, status_body},
-                                get = {"GET", true, false, false, 200, NULL},
-                                list = {"GET", false, true, false, 200, NULL};
+static const struct api_request create = {"POST", false, false, 201, pod_body},
+                                status = {"PUT", true, true, 200, status_body},
+                                get = {"GET", true, false, 200, NULL},
+                                list = {"GET", false, false, 200, NULL};
 
 static void send_request(struct bench_http *h, const struct api_request *q, int64_t i)
 {
@@ -186,7 +186,7 @@ struct fan {
     size_t endpoint_count;
     int64_t opened;      /* watchers: so many are on their way or there */
     int64_t connections; /* the first ones have their own; with HTTP/2 the others share these */
-    int64_t written, answered, events;
+    int64_t written, events;
     uint64_t began_ns;
     uint32_t *delays_us;
     int64_t delay_count, delay_max;

@@ -25,7 +25,7 @@ struct running {
 static bool is_ready(void *arg)
 {
     struct running *r = arg;
-    return !r->stopping && r->spec->ready(r->component);
+    return !r->stopping && (r->spec->ready == NULL || r->spec->ready(r->component));
 }
 
 static void write_waits(void *arg, struct buf *out)

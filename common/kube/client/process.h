@@ -30,7 +30,7 @@ struct kube_process_spec {
     int (*start)(void *component, struct kube_process *p, struct err *reterr);
     /* Its certificate, key or authorities were exchanged; NULL: it reads none of them itself. */
     void (*credentials_changed)(void *component, struct kube_process *p);
-    bool (*ready)(void *component);
+    bool (*ready)(void *component);                    /* NULL: always, as a standby is as ready as the leader */
     void (*waits)(void *component, struct buf *out);   /* appends why it is not ready; NULL: it does not tell */
     void (*metrics)(void *component, struct buf *out); /* appends Prometheus text; NULL: none */
     void (*close)(void *component, void (*closed)(void *arg), void *arg);
