@@ -36,12 +36,10 @@ static void change_names(struct etcd_call *c, struct slice message, enum auth_ve
 {
     struct etcd_fields fields;
     const bool is_role = verb == AUTH_ROLE_ADD || verb == AUTH_ROLE_DELETE;
-    if (etcd_read_fields(message, &fields))
+    if (etcd_take_fields(c, message, &fields))
         change(c, &(struct auth_change){.verb = verb,
                                         .user = is_role ? SLICE("") : fields.text[1],
                                         .role = is_role ? fields.text[1] : fields.text[2]});
-    else
-        etcd_malformed(c);
 }
 
 void etcd_user_delete(struct etcd_call *c, struct slice message) { change_names(c, message, AUTH_USER_DELETE); }
@@ -83,11 +81,9 @@ void etcd_role_grant(struct etcd_call *c, struct slice message)
 void etcd_role_revoke(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (etcd_read_fields(message, &fields))
+    if (etcd_take_fields(c, message, &fields))
         change(c, &(struct auth_change){
                       .verb = AUTH_ROLE_REVOKE, .role = fields.text[1], .span = {fields.text[2], fields.text[3]}});
-    else
-        etcd_malformed(c);
 }
 
 /* --- a new user or a new password; the two messages differ only in their last fields --- */
@@ -156,10 +152,8 @@ void etcd_hashed(struct caller *caller, uint64_t id, struct slice hash)
 void etcd_authenticate(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (etcd_read_fields(message, &fields))
+    if (etcd_take_fields(c, message, &fields))
         serve_authenticate(&c->caller, 0, fields.text[1], fields.text[2]);
-    else
-        etcd_malformed(c);
 }
 
 void etcd_token(struct caller *caller, uint64_t id, const struct kv_header *h, struct slice token)
@@ -174,10 +168,8 @@ void etcd_token(struct caller *caller, uint64_t id, const struct kv_header *h, s
 static void ask(struct etcd_call *c, struct slice message, enum users_ask what)
 {
     struct etcd_fields fields;
-    if (etcd_read_fields(message, &fields))
+    if (etcd_take_fields(c, message, &fields))
         serve_users(&c->caller, 0, what, fields.text[1]);
-    else
-        etcd_malformed(c);
 }
 
 void etcd_auth_status(struct etcd_call *c, struct slice message) { ask(c, message, USERS_STATUS); }

@@ -49,14 +49,20 @@ void etcd_malformed(struct etcd_call *c)
                 SLICE("grpc: error unmarshalling request: not a valid message for this method"));
 }
 
+bool etcd_take_fields(struct etcd_call *c, struct slice message, struct etcd_fields *ret)
+{
+    const bool is_good = etcd_read_fields(message, ret);
+    if (!is_good)
+        etcd_malformed(c);
+    return is_good;
+}
+
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind)
 {
     struct etcd_front *f = etcd_of(c);
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields)) {
-        etcd_malformed(c);
+    if (!etcd_take_fields(c, message, &fields))
         return;
-    }
     buf_reset(&f->body);
     pack_int(&f->body, (int64_t)fields.number[1]);
     etcd_write(c, kind);

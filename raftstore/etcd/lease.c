@@ -12,10 +12,8 @@ void etcd_lease_grant(struct etcd_call *c, struct slice message)
 {
     struct etcd_front *f = etcd_of(c);
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields)) {
-        etcd_malformed(c);
+    if (!etcd_take_fields(c, message, &fields))
         return;
-    }
     int64_t id = (int64_t)fields.number[2];
     if (id == 0)
         id = (int64_t)(random_u64(&f->env->random) >> 1 | 1);
@@ -129,10 +127,8 @@ void etcd_lease_half_closed(struct etcd_call *c)
 void etcd_lease_time_to_live(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields)) {
-        etcd_malformed(c);
+    if (!etcd_take_fields(c, message, &fields))
         return;
-    }
     c->asked = (int64_t)fields.number[1];
     c->asks_one = true;
     serve_lease(&c->caller, 0, c->asked == 0 ? -1 : c->asked,

@@ -283,10 +283,8 @@ static void begin(struct etcd_call *c, struct slice message, bool is_lock)
 {
     struct etcd_front *f = etcd_of(c);
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields)) {
-        etcd_malformed(c);
+    if (!etcd_take_fields(c, message, &fields))
         return;
-    }
     struct etcd_place *p = place_new(c, fields.text[1]);
     const bool has_lease = fields.number[2] != 0;
     p->is_lock = is_lock;

@@ -27,9 +27,7 @@ static void ask_member(struct etcd_call *c, struct member_request request)
 void etcd_member_add(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields))
-        etcd_malformed(c);
-    else
+    if (etcd_take_fields(c, message, &fields))
         ask_member(c, (struct member_request){.verb = MEMBER_ADD,
                                               .id = random_u64(&etcd_of(c)->env->random) | 1,
                                               .peer_address = address_of(fields.text[1]),
@@ -42,9 +40,7 @@ void etcd_member_add(struct etcd_call *c, struct slice message)
 static void about_member(struct etcd_call *c, struct slice message, enum member_verb verb)
 {
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields))
-        etcd_malformed(c);
-    else
+    if (etcd_take_fields(c, message, &fields))
         ask_member(
             c, (struct member_request){.verb = verb,
                                        .id = fields.number[1],
@@ -61,10 +57,8 @@ void etcd_move_leader(struct etcd_call *c, struct slice message) { about_member(
 void etcd_member_list(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (etcd_read_fields(message, &fields))
+    if (etcd_take_fields(c, message, &fields))
         serve_members(&c->caller, 0, fields.number[1] == 0);
-    else
-        etcd_malformed(c);
 }
 
 void etcd_members(struct caller *caller, uint64_t id, const struct kv_header *h, const struct configuration *members)
@@ -111,10 +105,8 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
 void etcd_hash_ask(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (!etcd_read_fields(message, &fields)) {
-        etcd_malformed(c);
+    if (!etcd_take_fields(c, message, &fields))
         return;
-    }
     c->asked = (int64_t)fields.number[1];
     serve_hash(&c->caller, 0);
 }
