@@ -113,12 +113,8 @@ static void finish_close(struct deferred *d)
     metrics_free(a->metrics);
     watch_frames_free(a);
     tls_unref(a->any_tls);
-    void (*closed)(void *) = a->closed;
-    void *arg = a->closed_arg;
     mem_pool_release(&a->blocks);
-    mem_free(a);
-    if (closed != NULL)
-        closed(arg);
+    closing_free(a->close, a);
 }
 
 static void cache_closed(void *arg)
@@ -286,8 +282,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
 {
     ASSERT(!a->closing);
     a->closing = true;
-    a->closed = closed;
-    a->closed_arg = arg;
+    closing_begin(&a->close, closed, arg);
     loop_timer_stop(&a->env->loop, &a->probe);
     if (a->probe_call != NULL && !a->probe_call->done)
         store_cancel(a->store, &a->probe_call->call);

@@ -1,6 +1,7 @@
 /* netproxy: flags, the real env, run. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/process/health.h"
 #include "common/ip.h"
 #include "common/kube/client/process.h"
@@ -24,8 +25,7 @@ struct process {
     int64_t dns_port, dns_metrics_port;
     struct kube_process *process;
     struct health *dns_health; /* the port "metrics" of the Service kube-dns */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static bool ready(void *component) { return netproxy_ready(((struct process *)component)->proxy); }
@@ -91,14 +91,13 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
 static void health_closed(void *arg)
 {
     struct process *me = arg;
-    netproxy_close(me->proxy, me->closed, me->closed_arg);
+    netproxy_close(me->proxy, me->close.closed, me->close.arg);
 }
 
 static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
 {
     struct process *me = component;
-    me->closed = closed;
-    me->closed_arg = arg;
+    closing_begin(&me->close, closed, arg);
     if (me->dns_health != NULL)
         health_close(me->dns_health, health_closed, me);
     else

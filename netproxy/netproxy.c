@@ -11,6 +11,7 @@
  * Other programs flush the kernel's rules, so `inspect` polls a counter of changes and restores what is missing. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/ip.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
@@ -103,8 +104,7 @@ struct netproxy {
     uint64_t syncs, synced_ms;
     void (*serving)(void *arg);
     void *serving_arg;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static enum ip_family family_of(const char *address) { return strchr(address, ':') == NULL ? IP_V4 : IP_V6; }
@@ -717,10 +717,9 @@ static void end_if_closed(struct netproxy *n)
 {
     if (n->state != NETPROXY_CLOSING || n->command_runs || n->open > 0)
         return;
-    void (*closed)(void *arg) = n->closed;
-    void *arg = n->closed_arg;
+    const struct closing closing = n->close;
     free_all(n);
-    closed(arg);
+    closing_end(closing);
 }
 
 static int make_stacks(const char *cluster_cidr, struct stack stacks[IP_FAMILIES], size_t *ret_count, struct err *reterr)
@@ -961,8 +960,7 @@ static void part_closed(void *arg)
 void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
 {
     bool command_runs = n->command_runs;
-    n->closed = closed;
-    n->closed_arg = arg;
+    closing_begin(&n->close, closed, arg);
     n->state = NETPROXY_CLOSING;
     loop_timer_stop(&n->env->loop, &n->settle);
     loop_timer_stop(&n->env->loop, &n->again);

@@ -6,6 +6,7 @@
 #include "apiserver/audit/policy.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/request/request.h"
+#include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "common/text_file.h"
@@ -17,8 +18,7 @@ struct audit {
     struct audit_policy *policy;
     struct audit_log *log;
     struct metric *events, *dropped;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 struct audit_event {
@@ -85,11 +85,8 @@ void audit_metrics(struct audit *a, struct metrics *m)
 static void log_closed(void *arg)
 {
     struct audit *a = arg;
-    void (*closed)(void *) = a->closed;
-    void *closed_arg = a->closed_arg;
     audit_policy_free(a->policy);
-    mem_free(a);
-    closed(closed_arg);
+    closing_free(a->close, a);
 }
 
 void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
@@ -98,8 +95,7 @@ void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
         closed(arg);
         return;
     }
-    a->closed = closed;
-    a->closed_arg = arg;
+    closing_begin(&a->close, closed, arg);
     audit_log_close(a->log, log_closed, a);
 }
 

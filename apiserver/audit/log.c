@@ -5,6 +5,7 @@
 #include "common/base.h"
 
 #include "apiserver/audit/log.h"
+#include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
 
@@ -25,9 +26,7 @@ struct audit_log {
     struct disk_job job;
     uint64_t quiet_until_ms;
     struct deferred next;
-    bool closing;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 static void submit(struct audit_log *l, struct disk_job job)
@@ -161,12 +160,9 @@ static void write_some(struct audit_log *l)
 
 static void log_free(struct audit_log *l)
 {
-    void (*closed)(void *) = l->closed;
-    void *arg = l->closed_arg;
     buf_release(&l->pending);
     buf_release(&l->writing);
-    mem_free(l);
-    closed(arg);
+    closing_free(l->close, l);
 }
 
 static void go_on(struct deferred *d)
@@ -180,7 +176,7 @@ static void go_on(struct deferred *d)
         return;
     else if (l->pending.size > 0)
         write_some(l);
-    else if (l->closing)
+    else if (l->close.begun)
         log_free(l);
 }
 
@@ -212,7 +208,7 @@ int audit_log_new(struct env *env, const struct audit_log_options *o, struct aud
 
 bool audit_log_write(struct audit_log *l, struct slice line)
 {
-    if (l->closing || l->pending.size + line.size + 1 > AUDIT_PENDING_BYTES_MAX)
+    if (l->close.begun || l->pending.size + line.size + 1 > AUDIT_PENDING_BYTES_MAX)
         return false;
     buf_append_slice(&l->pending, line);
     buf_append_char(&l->pending, '\n');
@@ -223,8 +219,6 @@ bool audit_log_write(struct audit_log *l, struct slice line)
 
 void audit_log_close(struct audit_log *l, void (*closed)(void *arg), void *arg)
 {
-    l->closing = true;
-    l->closed = closed;
-    l->closed_arg = arg;
+    closing_begin(&l->close, closed, arg);
     loop_defer(&l->env->loop, &l->next);
 }

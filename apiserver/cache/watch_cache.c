@@ -11,6 +11,7 @@
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
+#include "common/closing.h"
 #include "common/encoding/compressor.h"
 #include "common/mem.h"
 #include "common/encoding/wire/frame.h"
@@ -46,7 +47,6 @@ struct watch_cache {
     char *prefix, *prefix_end; /* "/registry/pods/", "/registry/pods0" */
     bool live;                 /* the watch is on; objects are whole */
     bool watching;             /* on_closed is due */
-    bool closing;
     int64_t revision; /* everything up to it is in */
     int64_t changed;  /* of the newest event, or of the initial list */
     struct ordered objects;
@@ -74,8 +74,7 @@ struct watch_cache {
     struct cache_feed *feed; /* of a foreign kind: everything comes through it; NULL: straight */
     struct err trouble;      /* code 0: none */
     bool overrun;            /* too much waits there: the watch ends */
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 struct opened {
@@ -371,7 +370,7 @@ static void take_events(struct watch_cache *c, int64_t revision, const struct kv
 static void on_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct watch_cache *c = w->data;
-    if (c->closing || c->overrun)
+    if (c->close.begun || c->overrun)
         return;
     if (c->feed == NULL) {
         take_events(c, revision, events, n);
@@ -386,7 +385,7 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
 static void on_progress(struct store_watch *w, int64_t revision)
 {
     struct watch_cache *c = w->data;
-    if (c->closing || c->overrun)
+    if (c->close.begun || c->overrun)
         return;
     if (c->feed != NULL && !feed_is_idle(c->feed)) { /* it has not come so far yet */
         feed_add(c->feed, &(struct feed_batch){.revision = revision});
@@ -420,7 +419,7 @@ void watch_cache_cut(struct watch_cache *c) { lose_watchers(c); }
 
 static void finish_close(struct watch_cache *c)
 {
-    if (!c->closing || c->watching || c->fetches > 0 || (c->feed != NULL && !feed_is_idle(c->feed)))
+    if (!c->close.begun || c->watching || c->fetches > 0 || (c->feed != NULL && !feed_is_idle(c->feed)))
         return;
     clear(c);
     mem_free(c->feed);
@@ -433,11 +432,7 @@ static void finish_close(struct watch_cache *c)
     mem_free(c->prefix);
     mem_free(c->prefix_end);
     buf_release(&c->page_key);
-    void (*closed)(void *) = c->closed;
-    void *arg = c->closed_arg;
-    mem_free(c);
-    if (closed != NULL)
-        closed(arg);
+    closing_free(c->close, c);
 }
 
 static void on_closed(struct store_watch *w, int status, int64_t compact_revision, const struct err *why)
@@ -445,7 +440,7 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
     struct watch_cache *c = w->data;
     c->watching = false;
     c->live = false;
-    if (c->closing) {
+    if (c->close.begun) {
         finish_close(c);
         return;
     }
@@ -580,7 +575,7 @@ const struct err *watch_cache_trouble(const struct watch_cache *c) { return c->t
 static void page_part(struct store_call *call, const struct kv *kvs, size_t n)
 {
     struct watch_cache *c = container_of(call, struct fetch, call)->cache;
-    if (!c->closing)
+    if (!c->close.begun)
         take(c, kvs, n);
 }
 
@@ -611,7 +606,7 @@ static void fetch_done(struct store_call *call, int status, const struct err *wh
     struct watch_cache *c = f->cache;
     list_remove(&f->link);
     loop_defer(&c->env->loop, &f->over);
-    if (c->closing)
+    if (c->close.begun)
         return;
     if (f->is_fresh)
         fresh_done(c, call, status);
@@ -690,10 +685,8 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
 
 void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(!c->closing);
-    c->closing = true;
-    c->closed = closed;
-    c->closed_arg = arg;
+    ASSERT(!c->close.begun);
+    closing_begin(&c->close, closed, arg);
     lose_watchers(c);
     loop_timer_stop(&c->env->loop, &c->retry);
     loop_timer_stop(&c->env->loop, &c->again);

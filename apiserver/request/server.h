@@ -7,6 +7,7 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/request/counts.h"
+#include "common/closing.h"
 #include "common/env/env.h"
 #include "common/env/http.h"
 #include "common/fair_share.h"
@@ -107,8 +108,7 @@ struct apiserver {
     size_t usage_asks;         /* their calls in flight */
     size_t caches_open, ops_open;
     struct deferred finish;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 #endif

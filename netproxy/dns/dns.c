@@ -7,6 +7,7 @@
  * over TCP are forwarded over TCP: their answers may be larger than a datagram. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_cache.h"
@@ -78,11 +79,10 @@ struct dns {
     uint64_t configuration;
     const char *domain;
     struct dns_zone *zone; /* NULL: not known yet */
-    bool udp_open, tcp_open, closing;
+    bool udp_open, tcp_open;
     struct dns_cache cache;
     uint64_t questions, answered, missing, forwarded, failed, unanswered;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- which servers are asked --- */
@@ -145,16 +145,12 @@ void dns_forwarding_release(struct dns_forwarding *f)
 
 static void end_if_closed(struct dns *d)
 {
-    if (!d->closing || d->udp_open || d->tcp_open || !list_empty(&d->clients) || !list_empty(&d->forwards))
+    if (!d->close.begun || d->udp_open || d->tcp_open || !list_empty(&d->clients) || !list_empty(&d->forwards))
         return;
-    void (*closed)(void *arg) = d->closed;
-    void *arg = d->closed_arg;
     dns_cache_release(&d->cache);
     forget_forwarding(d);
     group_unref(d->own);
-    mem_free(d);
-    if (closed != NULL)
-        closed(arg);
+    closing_free(d->close, d);
 }
 
 /* --- answers --- */
@@ -375,7 +371,7 @@ static void forward_ask(struct forward *f)
     struct dns *d = f->dns;
     struct group *g = f->group;
     const uint64_t now_ms = clock_monotonic_ms(&d->env->clock), waited_ms = now_ms - f->began_ms;
-    if (waited_ms >= DNS_FORWARD_WAIT_MS || (f->tcp && f->attempts == g->count) || d->closing) {
+    if (waited_ms >= DNS_FORWARD_WAIT_MS || (f->tcp && f->attempts == g->count) || d->close.begun) {
         g->lost += g->lost < LOST_QUESTIONS && waited_ms >= DNS_FORWARD_WAIT_MS;
         forward_fail(f);
         return;
@@ -550,7 +546,7 @@ static void question(struct dns *d, struct client *client, const char *from, str
 static void on_question(struct net_datagram *socket, const char *from, struct slice bytes)
 {
     struct dns *d = container_of(socket, struct dns, udp);
-    if (!d->closing && bytes.size <= QUESTION_BYTES_MAX)
+    if (!d->close.begun && bytes.size <= QUESTION_BYTES_MAX)
         question(d, NULL, from, bytes);
 }
 
@@ -608,7 +604,7 @@ static const struct net_conn_callbacks client_callbacks = {client_opened, client
 static struct net_conn *on_accept(struct net_listener *l)
 {
     struct dns *d = container_of(l, struct dns, tcp);
-    if (d->closing || d->client_count >= DNS_CLIENTS_MAX)
+    if (d->close.begun || d->client_count >= DNS_CLIENTS_MAX)
         return NULL;
     struct client *c = NEW(struct client);
     c->dns = d;
@@ -684,9 +680,7 @@ void dns_metrics(const struct dns *d, struct buf *out)
 
 void dns_close(struct dns *d, void (*closed)(void *arg), void *arg)
 {
-    d->closing = true;
-    d->closed = closed;
-    d->closed_arg = arg;
+    closing_begin(&d->close, closed, arg);
     LIST_FOR_EACH(node, &d->forwards)
     forward_end(container_of(node, struct forward, link));
     LIST_FOR_EACH(node, &d->clients)

@@ -1,6 +1,7 @@
 /* Parses and watches the DNS forwarding configuration; see dns_config.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "netproxy/dns/dns_config.h"
@@ -25,8 +26,7 @@ struct dns_config {
     struct warnings warnings;
     unsigned open;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- reading --- */
@@ -156,11 +156,8 @@ static void changed(void *arg, struct object *old, struct object *new)
 static void end(struct deferred *d)
 {
     struct dns_config *c = container_of(d, struct dns_config, end);
-    void (*closed)(void *arg) = c->closed;
-    void *arg = c->closed_arg;
     buf_release(&c->data);
-    mem_free(c);
-    closed(arg);
+    closing_free(c->close, c);
 }
 
 struct dns_config *dns_config_new(struct kube_client *client, const char *domain, const char *own,
@@ -188,8 +185,7 @@ void dns_config_metrics(const struct dns_config *c, struct buf *out)
 
 void dns_config_close(struct dns_config *c, void (*closed)(void *arg), void *arg)
 {
-    c->closed = closed;
-    c->closed_arg = arg;
+    closing_begin(&c->close, closed, arg);
     warnings_close(&c->warnings, part_closed, c);
     informer_close(c->informer, part_closed, c);
 }

@@ -3,6 +3,7 @@
 
 #include "netproxy/dns/dns_process.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 
 #include <signal.h>
@@ -24,8 +25,7 @@ struct dns_process {
     struct buf line, metrics;
     struct timer silence;
     struct err why;            /* why the child exits; code 0: not known */
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 static void terminate(struct dns_process *p, const char *why)
@@ -149,8 +149,8 @@ static void on_done(struct proc_session *s, int status, const struct proc_exit *
     arena_clear(&p->texts);
     const struct dns_process last = *p;
     mem_free(p);
-    if (last.closed != NULL)
-        last.closed(last.closed_arg);
+    if (last.close.begun)
+        closing_end(last.close);
     else
         last.o.exited(last.o.arg, &last.why);
 }
@@ -186,7 +186,6 @@ void dns_process_metrics(const struct dns_process *p, struct buf *out)
 
 void dns_process_close(struct dns_process *p, void (*closed)(void *arg), void *arg)
 {
-    p->closed = closed;
-    p->closed_arg = arg;
+    closing_begin(&p->close, closed, arg);
     terminate(p, "netproxy stops");
 }

@@ -10,6 +10,7 @@
  * prints the error. The process ID is queried through the socket, because the ID in a file may have been reused. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "netproxy/ingress/confined.h"
 #include "netproxy/ingress/engine.h"
@@ -59,8 +60,7 @@ struct engine {
     size_t line; /* offset of the command line being sent */
     bool (*accepted)(struct slice response);
     struct deferred finish, end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 static void end(struct deferred *d)
@@ -69,7 +69,7 @@ static void end(struct deferred *d)
     loop_undefer(&e->env->loop, &e->finish);
     loop_timer_stop(&e->env->loop, &e->patience);
     files_release(&e->files);
-    last_good_close(e->good, e->closed, e->closed_arg);
+    last_good_close(e->good, e->close.closed, e->close.arg);
     buf_release(&e->updated_main);
     buf_release(&e->response);
     buf_release(&e->lines);
@@ -84,7 +84,7 @@ static void end(struct deferred *d)
 
 static void end_if_closed(struct engine *e)
 {
-    if (e->closed != NULL && e->jobs == 0 && !e->talking && e->state != ENGINE_STARTING)
+    if (e->close.begun && e->jobs == 0 && !e->talking && e->state != ENGINE_STARTING)
         loop_defer(&e->env->loop, &e->end);
 }
 
@@ -106,7 +106,7 @@ static void finish(struct deferred *d)
     struct engine *e = container_of(d, struct engine, finish);
     const struct err why = e->restores && e->task != TASK_RESUME ? e->result : e->failed;
     e->failed = (struct err){.code = 0};
-    if (e->closed != NULL)
+    if (e->close.begun)
         return;
     if (!e->restores && e->task == TASK_LOAD && why.code == 0)
         last_good_set(e->good, &e->files);
@@ -129,7 +129,7 @@ static bool checks(const struct engine *e) { return e->task == TASK_CHECK && !e-
 
 static void over(struct engine *e)
 {
-    if (e->closed == NULL)
+    if (!e->close.begun)
         loop_defer(&e->env->loop, &e->finish);
     else
         end_if_closed(e);
@@ -161,7 +161,7 @@ static void talk_closed(struct net_conn *c, const struct err *why)
     struct engine *e = c->data;
     e->talking = false;
     loop_timer_stop(&e->env->loop, &e->patience);
-    if (e->closed != NULL)
+    if (e->close.begun)
         end_if_closed(e);
     else
         heard(e, why->code == ERR_EOF);
@@ -247,7 +247,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     buf_release(&run->output);
     buf_release(&run->errors);
     e->state = ENGINE_FINDING;
-    if (e->closed != NULL || checks(e))
+    if (e->close.begun || checks(e))
         over(e);
     else
         look(e, ENGINE_FINDING); /* also after a failure, to watch the previous process again */
@@ -341,7 +341,7 @@ static void job_done(struct engine *e)
         return;
     if (e->failed.code != 0) /* the directory's contents are unknown: the next load writes all */
         files_release(&e->files);
-    if (e->closed != NULL || e->failed.code != 0)
+    if (e->close.begun || e->failed.code != 0)
         over(e);
     else if (checks(e))
         start(e, 0);
@@ -485,8 +485,7 @@ struct engine *engine_new(const struct engine_options *o)
 
 void engine_close(struct engine *e, void (*closed)(void *arg), void *arg)
 {
-    e->closed = closed;
-    e->closed_arg = arg;
+    closing_begin(&e->close, closed, arg);
     loop_timer_stop(&e->env->loop, &e->again);
     unwatch(e);
     if (e->talking)

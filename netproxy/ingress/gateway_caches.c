@@ -1,6 +1,7 @@
 /* The informers of the Gateway API; see gateway_caches.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/digest.h"
 #include "common/kube/client/informer.h"
@@ -19,8 +20,7 @@ struct gateway_caches {
     struct timer patience;
     void (*changed)(void *arg);
     void *arg;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 bool gateway_caches_settled(const struct gateway_caches *g)
@@ -133,16 +133,12 @@ static void part_closed(void *arg)
     struct gateway_caches *g = arg;
     if (--g->open > 0)
         return;
-    void (*closed)(void *arg) = g->closed;
-    void *closed_arg = g->closed_arg;
-    mem_free(g);
-    closed(closed_arg);
+    closing_free(g->close, g);
 }
 
 void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), void *arg)
 {
-    g->closed = closed;
-    g->closed_arg = arg;
+    closing_begin(&g->close, closed, arg);
     loop_timer_stop(&g->env->loop, &g->patience);
     for (size_t i = 0; i < GATEWAY_KINDS && g->caches[i] != NULL; i++)
         informer_close(g->caches[i], part_closed, g);

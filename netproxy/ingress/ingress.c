@@ -8,6 +8,7 @@
  * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/crypto/pki.h"
@@ -71,8 +72,7 @@ struct ingress {
     struct err last; /* why it does not */
     size_t routes, backends, problems;
     uint64_t loads, reports, failures, loaded_ms;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 struct pass {
@@ -87,7 +87,7 @@ struct pass {
 
 static void settle_in(struct ingress *n, unsigned ms)
 {
-    if (n->closed == NULL && n->unsynced == 0 && gateway_caches_settled(n->gateway_caches) && !timer_armed(&n->settle))
+    if (!n->close.begun && n->unsynced == 0 && gateway_caches_settled(n->gateway_caches) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, ms);
 }
 
@@ -713,16 +713,14 @@ static void part_closed(void *arg)
     struct ingress *n = arg;
     if (--n->open > 0)
         return;
-    void (*closed)(void *arg) = n->closed;
-    void *closed_arg = n->closed_arg;
+    const struct closing closing = n->close;
     free_all(n);
-    closed(closed_arg);
+    closing_end(closing);
 }
 
 void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
 {
-    n->closed = closed;
-    n->closed_arg = arg;
+    closing_begin(&n->close, closed, arg);
     loop_timer_stop(&n->env->loop, &n->settle);
     loop_timer_stop(&n->env->loop, &n->resume);
     engine_close(n->engine, part_closed, n);

@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "netproxy/ingress/last_good.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "common/encoding/wire/frame.h"
 
@@ -22,8 +23,7 @@ struct last_good {
     struct buf bytes; /* what is being stored; empty: no job is in flight */
     struct disk_job job;
     struct timer rest;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 void files_release(struct map *files)
@@ -142,24 +142,21 @@ static void job_done(struct disk_job *job, int status, const struct err *why)
     }
     if (status != 0) {
         log_error(g->env->log, "cannot store the last good configuration", "reason=\"%s\"", why->message);
-        g->changed |= g->closed == NULL;
+        g->changed |= !g->close.begun;
     }
     buf_release(&g->bytes);
-    loop_timer_start(&g->env->loop, &g->rest, g->closed == NULL ? REST_MS : 0);
+    loop_timer_start(&g->env->loop, &g->rest, !g->close.begun ? REST_MS : 0);
 }
 
 static void rested(struct timer *t)
 {
     struct last_good *g = container_of(t, struct last_good, rest);
-    void (*closed)(void *arg) = g->closed;
-    void *arg = g->closed_arg;
     if (g->changed) {
         store(g);
-    } else if (closed != NULL) {
+    } else if (g->close.begun) {
         files_release(&g->files);
         mem_free(g->user);
-        mem_free(g);
-        closed(arg);
+        closing_free(g->close, g);
     }
 }
 
@@ -203,8 +200,7 @@ void last_good_set_file(struct last_good *g, const char *name, struct slice text
 
 void last_good_close(struct last_good *g, void (*closed)(void *arg), void *arg)
 {
-    g->closed = closed;
-    g->closed_arg = arg;
+    closing_begin(&g->close, closed, arg);
     if (g->bytes.size == 0)
         loop_timer_start(&g->env->loop, &g->rest, 0);
 }

@@ -1,6 +1,7 @@
 /* Delays, deduplicates and sends writes to the API; see status_writer.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/ingress/status_writer.h"
@@ -29,8 +30,7 @@ struct status_writer {
     size_t rank;
     unsigned open;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 static void free_entry(struct entry *e)
@@ -44,13 +44,10 @@ static void end(struct deferred *d)
 {
     struct status_writer *t = container_of(d, struct status_writer, end);
     struct map_entry *e;
-    void (*closed)(void *arg) = t->closed;
-    void *arg = t->closed_arg;
     for (size_t at = 0; (e = map_next(&t->entries, &at)) != NULL;)
         free_entry(e->value);
     map_release(&t->entries);
-    mem_free(t);
-    closed(arg);
+    closing_free(t->close, t);
 }
 
 static void written(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -62,11 +59,11 @@ static void written(struct kube_call *call, int status, struct slice body, const
     /* The write is not needed if the object exists already, or if its subject was deleted. */
     e->written = status == 0 || status == ERR_EXISTS || status == ERR_NOT_FOUND;
     e->due_ms = clock_monotonic_ms(&t->env->clock) + RETRY_MS;
-    if (!e->written && t->closed == NULL)
+    if (!e->written && !t->close.begun)
         log_warn(t->env->log, "cannot write a status or an Event", "path=%s reason=\"%s\" retry_ms=%d", e->path,
                  why->message, RETRY_MS);
     t->open--;
-    if (t->closed == NULL)
+    if (!t->close.begun)
         loop_timer_start(&t->env->loop, &t->tick, 0); /* more may be waiting than can be in flight */
     else if (t->open == 0)
         loop_defer(&t->env->loop, &t->end);
@@ -139,7 +136,7 @@ void status_writer_add(struct status_writer *t, const struct note *n)
 
 void status_writer_end(struct status_writer *t)
 {
-    if (t->closed == NULL && !timer_armed(&t->tick))
+    if (!t->close.begun && !timer_armed(&t->tick))
         loop_timer_start(&t->env->loop, &t->tick, 0);
 }
 
@@ -156,8 +153,7 @@ struct status_writer *status_writer_new(struct env *env, struct kube_client *cli
 void status_writer_close(struct status_writer *t, void (*closed)(void *arg), void *arg)
 {
     struct map_entry *e;
-    t->closed = closed;
-    t->closed_arg = arg;
+    closing_begin(&t->close, closed, arg);
     loop_timer_stop(&t->env->loop, &t->tick);
     for (size_t at = 0; (e = map_next(&t->entries, &at)) != NULL;)
         if (((struct entry *)e->value)->open)

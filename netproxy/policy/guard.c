@@ -5,6 +5,7 @@
  * If the kernel rejects a change, a new table is built from the whole index. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
@@ -41,28 +42,24 @@ struct guard {
     uint64_t sent_ms, failures, unread;
     unsigned open, retry_ms;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 static void end(struct deferred *d)
 {
     struct guard *g = container_of(d, struct guard, end);
-    void (*closed)(void *arg) = g->closed;
-    void *arg = g->closed_arg;
     for (size_t i = 0; i < g->count; i++) {
         policy_index_release(&g->sides[i].index);
         policy_nft_release(&g->sides[i].nft);
     }
     map_release(&g->changed);
     map_release(&g->round);
-    mem_free(g);
-    closed(arg);
+    closing_free(g->close, g);
 }
 
 static void wake(struct guard *g, unsigned ms)
 {
-    if (g->closed == NULL && !timer_armed(&g->settle))
+    if (!g->close.begun && !timer_armed(&g->settle))
         loop_timer_start(&g->env->loop, &g->settle, ms);
 }
 
@@ -342,8 +339,7 @@ static void part_closed(void *arg)
 
 void guard_close(struct guard *g, void (*closed)(void *arg), void *arg)
 {
-    g->closed = closed;
-    g->closed_arg = arg;
+    closing_begin(&g->close, closed, arg);
     loop_timer_stop(&g->env->loop, &g->settle);
     warnings_close(&g->warnings, part_closed, g);
     informer_close(g->policies, part_closed, g);

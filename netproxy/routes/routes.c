@@ -6,6 +6,7 @@
  * listing is repeated periodically, because a link that goes down loses its routes. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/digest.h"
 #include "common/kube/client/informer.h"
@@ -59,8 +60,7 @@ struct routes {
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informers, command and API call */
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- Nodes --- */
@@ -209,25 +209,22 @@ static void collect(struct routes *r, struct route_table *ret)
 static void end(struct deferred *d)
 {
     struct routes *r = container_of(d, struct routes, end);
-    void (*closed)(void *arg) = r->closed;
-    void *arg = r->closed_arg;
     route_table_release(&r->has);
     commands_release(&r->commands);
     mem_free(r->node_name);
     mem_free(r->all_pods);
-    mem_free(r);
-    closed(arg);
+    closing_free(r->close, r);
 }
 
 static void part_closed(struct routes *r)
 {
-    if (--r->open == 0 && r->closed != NULL)
+    if (--r->open == 0 && r->close.begun)
         loop_defer(&r->env->loop, &r->end);
 }
 
 static void settle_in(struct routes *r, unsigned ms)
 {
-    if (r->closed == NULL && !timer_armed(&r->settle))
+    if (!r->close.begun && !timer_armed(&r->settle))
         loop_timer_start(&r->env->loop, &r->settle, ms);
 }
 
@@ -251,8 +248,8 @@ static void on_command(struct proc_run *run, int status, const struct proc_exit 
     struct routes *r = run->data;
     const char *why = commands_current(&r->commands)->failure;
     const bool succeeded = status == 0 && exit->code == 0 && exit->signal == 0;
-    const bool good = r->closed == NULL && commands_advance(&r->commands, succeeded, buf_slice(&run->output));
-    if (!good && r->closed == NULL) {
+    const bool good = !r->close.begun && commands_advance(&r->commands, succeeded, buf_slice(&run->output));
+    if (!good && !r->close.begun) {
         if (why == NULL)
             why = status != 0 ? run->err.message : run->errors.data;
         (void)err_set(&r->last, ERR_IO, "%.200s", why == NULL ? "" : why);
@@ -325,7 +322,7 @@ static void published(struct kube_call *call, int status, struct slice body, con
     const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND);
     if (early)
         settle_in(r, EARLY_MS);
-    if (status != 0 && !early && r->closed == NULL) /* it is retried soon */
+    if (status != 0 && !early && !r->close.begun) /* it is retried soon */
         log_error(r->env->log, "cannot publish this host's pod network mode and WireGuard key", "reason=\"%s\"",
                   why->message);
     r->agreed = r->agreed && status == 0;
@@ -532,8 +529,7 @@ size_t routes_tunnels(const struct routes *r) { return r->has.tunnels; }
 
 void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
 {
-    r->closed = closed;
-    r->closed_arg = arg;
+    closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->settle);
     loop_timer_stop(&r->env->loop, &r->relist);
     if (r->publishes)

@@ -5,6 +5,7 @@
  * The listing finds the addresses of an earlier netproxy by their label. Commands run one at a time, with retries. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/services/announcer.h"
@@ -37,8 +38,7 @@ struct announcer {
     bool adds;                 /* otherwise it deletes */
     struct timer again, announce_next;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 struct slice announced_address(const struct json *service, struct slice node_name)
@@ -139,14 +139,11 @@ static void release_values(struct map *m)
 static void end(struct deferred *d)
 {
     struct announcer *a = container_of(d, struct announcer, end);
-    void (*closed)(void *arg) = a->closed;
-    void *arg = a->closed_arg;
     release_values(&a->services);
     release_values(&a->held);
     map_release(&a->wanted);
     mem_free(a->node_name);
-    mem_free(a);
-    closed(arg);
+    closing_free(a->close, a);
 }
 
 static void changed(struct announcer *a)
@@ -163,7 +160,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
 {
     struct announcer *a = run->data;
     bool good = status == 0 && exit->code == 0 && exit->signal == 0, listing = a->state == ANNOUNCER_LISTING;
-    if (!good && a->closed == NULL)
+    if (!good && !a->close.begun)
         log_error(a->env->log, "cannot update the load balancer addresses", "address=%s reason=\"%.*s\"",
                   listing ? "" : a->address,
                   status != 0 ? (int)strlen(run->err.message) : (int)MIN(run->errors.size, (size_t)200),
@@ -180,7 +177,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     mem_free(a->with_bits);
     a->address = a->with_bits = NULL;
     a->state = good ? ANNOUNCER_IDLE : ANNOUNCER_NEW;
-    if (a->closed != NULL) {
+    if (a->close.begun) {
         loop_defer(&a->env->loop, &a->end);
     } else if (good) {
         next(a);
@@ -260,8 +257,7 @@ size_t announcer_held(const struct announcer *a) { return a->held.size; }
 
 void announcer_close(struct announcer *a, void (*closed)(void *arg), void *arg)
 {
-    a->closed = closed;
-    a->closed_arg = arg;
+    closing_begin(&a->close, closed, arg);
     loop_timer_stop(&a->env->loop, &a->again);
     loop_timer_stop(&a->env->loop, &a->announce_next);
     if (a->state == ANNOUNCER_LISTING || a->state == ANNOUNCER_CHANGING)

@@ -7,6 +7,7 @@
  * listing. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/iptables_chain.h"
 #include "common/mem.h"
 #include "netproxy/services/backend.h"
@@ -36,8 +37,7 @@ struct firewall {
     struct buf input;
     struct timer retry;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 /* --- what to change --- */
@@ -140,11 +140,11 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     f->state = FIREWALL_IDLE;
     if (good && listed)
         firewall_changes(&f->needs[v->family], buf_slice(&run->output), !f->known[f->current].written, &f->input);
-    if (!good && f->closed == NULL)
+    if (!good && !f->close.begun)
         note_failure(f, status != 0 ? run->err.message : run->errors.size == 0 ? "" : run->errors.data);
     buf_release(&run->output);
     buf_release(&run->errors);
-    if (f->closed != NULL) {
+    if (f->close.begun) {
         loop_defer(&f->env->loop, &f->end);
         return;
     }
@@ -166,11 +166,8 @@ static void retry(struct timer *t) { firewall_check(container_of(t, struct firew
 static void end(struct deferred *d)
 {
     struct firewall *f = container_of(d, struct firewall, end);
-    void (*closed)(void *arg) = f->closed;
-    void *arg = f->closed_arg;
     buf_release(&f->input);
-    mem_free(f);
-    closed(arg);
+    closing_free(f->close, f);
 }
 
 struct firewall *firewall_new(struct env *env, struct netfilter *kernel, const struct firewall_needs needs[IP_FAMILIES])
@@ -186,8 +183,7 @@ struct firewall *firewall_new(struct env *env, struct netfilter *kernel, const s
 
 void firewall_close(struct firewall *f, void (*closed)(void *arg), void *arg)
 {
-    f->closed = closed;
-    f->closed_arg = arg;
+    closing_begin(&f->close, closed, arg);
     loop_timer_stop(&f->env->loop, &f->retry);
     if (f->state == FIREWALL_IDLE)
         loop_defer(&f->env->loop, &f->end);
@@ -232,7 +228,8 @@ static void removal_commanded(struct proc_run *run, int status, const struct pro
 void firewall_remove(struct env *env, void (*done)(void *arg), void *arg)
 {
     struct firewall *f = NEW(struct firewall);
-    *f = (struct firewall){.env = env, .removes = true, .closed = done, .closed_arg = arg};
+    *f = (struct firewall){.env = env, .removes = true};
+    closing_begin(&f->close, done, arg);
     deferred_init(&f->end, end);
     remove_from(f, 0);
 }

@@ -1,6 +1,7 @@
 /* The health check node ports of Services; see health_ports.h. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/uv/http_server.h"
 #include "common/ip.h"
 #include "common/map.h"
@@ -24,8 +25,7 @@ struct health_ports {
     struct map ports; /* key → struct port * */
     unsigned open;    /* servers, including those that are closing */
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 size_t health_ports_count(const struct json *const *slices, size_t slice_count, const char *node_name)
@@ -83,11 +83,8 @@ static void listen_at(struct port *p)
 static void end(struct deferred *d)
 {
     struct health_ports *h = container_of(d, struct health_ports, end);
-    void (*closed)(void *arg) = h->closed;
-    void *arg = h->closed_arg;
     map_release(&h->ports);
-    mem_free(h);
-    closed(arg);
+    closing_free(h->close, h);
 }
 
 static void free_port(struct port *p)
@@ -103,9 +100,9 @@ static void server_closed(void *arg)
     struct health_ports *h = gone->owner;
     struct map_entry *e;
     free_port(gone);
-    if (--h->open == 0 && h->closed != NULL)
+    if (--h->open == 0 && h->close.begun)
         loop_defer(&h->options.env->loop, &h->end);
-    for (size_t at = 0; h->closed == NULL && (e = map_next(&h->ports, &at)) != NULL;)
+    for (size_t at = 0; !h->close.begun && (e = map_next(&h->ports, &at)) != NULL;)
         if (((struct port *)e->value)->server == NULL)
             listen_at(e->value);
 }
@@ -159,8 +156,7 @@ struct health_ports *health_ports_new(const struct health_ports_options *o)
 void health_ports_close(struct health_ports *h, void (*closed)(void *arg), void *arg)
 {
     struct map_entry *e;
-    h->closed = closed;
-    h->closed_arg = arg;
+    closing_begin(&h->close, closed, arg);
     if (h->open == 0)
         loop_defer(&h->options.env->loop, &h->end);
     for (size_t at = 0; (e = map_next(&h->ports, &at)) != NULL;)

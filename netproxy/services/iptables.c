@@ -6,6 +6,7 @@
  * Preparing happens only while no rules are loaded. It creates the jumps and lists an earlier netproxy's rules. */
 #include "common/base.h"
 
+#include "common/closing.h"
 #include "common/mem.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/iptables_rules.h"
@@ -33,8 +34,7 @@ struct iptables {
     uint64_t checked_sum;
     struct netfilter *kernel;
     struct deferred end;
-    void (*closed)(void *arg); /* NULL: not closing */
-    void *closed_arg;
+    struct closing close;
 };
 
 /* Creates the jumps, and prints the existing per-Service chains. */
@@ -118,16 +118,13 @@ const char iptables_remove_script[] =
 static void end(struct deferred *d)
 {
     struct iptables *t = container_of(d, struct iptables, end);
-    void (*closed)(void *arg) = t->closed;
-    void *arg = t->closed_arg;
     iptables_rules_release(&t->rules);
     ipvs_rules_release(&t->servers);
     buf_release(&t->input);
     mem_free(t->cidr);
     mem_free(t->node_ip);
     mem_free(t->scheduler);
-    mem_free(t);
-    closed(arg);
+    closing_free(t->close, t);
 }
 
 static void end_if_idle(struct iptables *t)
@@ -190,7 +187,7 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     buf_release(&run->output);
     buf_release(&run->errors);
     t->state = IPTABLES_IDLE;
-    if (t->closed != NULL) {
+    if (t->close.begun) {
         end_if_idle(t);
         return;
     }
@@ -218,7 +215,7 @@ static void checked(struct proc_run *run, int status, const struct proc_exit *ex
     buf_release(&run->output);
     buf_release(&run->errors);
     t->checks = false;
-    if (t->closed != NULL) {
+    if (t->close.begun) {
         end_if_idle(t);
         return;
     }
@@ -317,8 +314,7 @@ struct iptables *iptables_new(const struct iptables_options *o)
 
 void iptables_close(struct iptables *t, void (*closed)(void *arg), void *arg)
 {
-    t->closed = closed;
-    t->closed_arg = arg;
+    closing_begin(&t->close, closed, arg);
     end_if_idle(t);
     if (t->state != IPTABLES_IDLE)
         proc_run_kill(&t->options.env->proc, &t->command);

@@ -22,17 +22,17 @@ static void on_posted(struct kube_call *call, int status, struct slice body, con
     struct posting *p = container_of(call, struct posting, call);
     struct warnings *w = call->data;
     (void)body;
-    if (status != 0 && status != ERR_EXISTS && w->closed == NULL)
+    if (status != 0 && status != ERR_EXISTS && !w->close.begun)
         log_warn(w->env->log, "cannot create an Event", "reason=\"%s\"", why->message);
     list_remove(&p->link);
     mem_free(p);
-    if (w->closed != NULL && list_empty(&w->postings))
-        w->closed(w->closed_arg);
+    if (w->close.begun && list_empty(&w->postings))
+        closing_end(w->close);
 }
 
 void warnings_post(struct warnings *w, const struct object *about, const struct warning *warning)
 {
-    if (w->closed != NULL)
+    if (w->close.begun)
         return;
     struct json_doc *d = json_doc_new();
     struct json *tree = object_tree(about, d);
@@ -61,8 +61,7 @@ void warnings_post(struct warnings *w, const struct object *about, const struct 
 
 void warnings_close(struct warnings *w, void (*closed)(void *arg), void *arg)
 {
-    w->closed = closed;
-    w->closed_arg = arg;
+    closing_begin(&w->close, closed, arg);
     if (list_empty(&w->postings)) {
         closed(arg);
         return;

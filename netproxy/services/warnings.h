@@ -4,6 +4,7 @@
 #define NETPROXY_SERVICES_WARNINGS_H
 
 #include "common/base.h"
+#include "common/closing.h"
 #include "common/kube/client/client.h"
 #include "common/kube/object.h"
 #include "common/list.h"
@@ -13,8 +14,7 @@ struct warnings {
     struct env *env;
     struct kube_client *client;
     struct list postings;
-    void (*closed)(void *arg);
-    void *closed_arg;
+    struct closing close;
 };
 
 struct warning {
