@@ -441,7 +441,7 @@ static int user_note(struct call *c, const struct json *said)
         return 0;
     json_set_int(c->doc, user, "uid", json_int_at(user, "uid", 0));
     json_set_int(c->doc, user, "gid", json_int_at(user, "gid", 0));
-    return runtime_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->directory), user, &c->w.err);
+    return host_json_write(arena_printf(&c->w.arena, "%s/" HOST_USER, c->directory), user, 0640, &c->w.err);
 }
 
 static void on_container_status(struct call *c, int status)

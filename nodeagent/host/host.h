@@ -143,6 +143,9 @@ int host_overlay_mount(const struct host_overlay *o);
 struct json;
 struct json_doc;
 int host_list_read(const char *folder, const char *name, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
+/* host_read_file and host_write_file for one JSON value. ERR_BAD_REQUEST: the file is not JSON. */
+int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr);
+int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr);
 
 /* Volumes that are images, for the shim of a sandbox: FOLDER/images.json lists them as {"name", "path", "image", "layers"}. */
 #define HOST_IMAGES "images"

@@ -144,6 +144,25 @@ int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct b
     return failure == 0 ? 0 : err_set_errno(reterr, failure, "read %s", path);
 }
 
+int host_json_read(const char *path, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = host_read_file(path, 0, bytes_max, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+int host_json_write(const char *path, const struct json *value, unsigned mode, struct err *reterr)
+{
+    struct buf text = {0};
+    json_print(value, &text);
+    const int rv = host_write_file(path, buf_slice(&text), mode, reterr);
+    buf_release(&text);
+    return rv;
+}
+
 int host_list_read(const char *folder, const char *name, size_t bytes_max, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct buf text = {0};

@@ -113,24 +113,19 @@ static void home_default(struct rootfs *r, struct json *config)
 /* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
 static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
-    struct buf target = {0}, text = {0};
+    struct buf target = {0};
     struct json *config = NULL;
     const char *link = arena_printf(&r->arena, "%s/config.json", r->directory);
     int rv = host_read_link(link, &target) == 0 ? 0 : err_set(reterr, ERR_CORRUPT, "%s is not a symbolic link", link);
     if (rv == 0)
-        rv = host_read_file(target.data, 0, JSON_BYTES_MAX, &text, reterr);
-    if (rv == 0)
-        rv = json_parse(r->doc, buf_slice(&text), &config, reterr);
+        rv = host_json_read(target.data, JSON_BYTES_MAX, r->doc, &config, reterr);
     if (rv == 0) {
         json_set(r->doc, json_ensure_object(r->doc, config, "process"), "user", user);
         if (!is_listed)
             home_default(r, config);
-        buf_reset(&text);
-        json_print(config, &text);
-        rv = host_write_file(target.data, buf_slice(&text), 0600, reterr);
+        rv = host_json_write(target.data, config, 0600, reterr);
     }
     buf_release(&target);
-    buf_release(&text);
     return rv;
 }
 

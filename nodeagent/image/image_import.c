@@ -80,11 +80,7 @@ static struct json *descriptor_new(struct import *im, const char *type, const st
 
 static int json_write(struct import *im, const char *directory, const char *name, const struct json *value)
 {
-    struct buf text = {0};
-    json_print(value, &text);
-    const int rv = host_write_file(arena_printf(&im->arena, "%s/%s", directory, name), buf_slice(&text), 0644, im->err);
-    buf_release(&text);
-    return rv;
+    return host_json_write(arena_printf(&im->arena, "%s/%s", directory, name), value, 0644, im->err);
 }
 
 /* --- images --- */

@@ -170,12 +170,9 @@ const struct json *image_layout_find(const char *layout, const struct image_ref 
 
 static int index_write(const char *layout, const struct json *index, struct err *reterr)
 {
-    struct buf text = {0};
     char *path = mem_printf("%s/index.json", layout);
-    json_print(index, &text);
-    int rv = host_write_file(path, buf_slice(&text), 0644, reterr);
+    int rv = host_json_write(path, index, 0644, reterr);
     mem_free(path);
-    buf_release(&text);
     return rv;
 }
 

@@ -687,13 +687,10 @@ static void oci_cancel(void *impl, struct runtime_call *request)
 int runtime_oci_process_write(const char *config, const char *exec_folder, const char *const *command,
                               bool terminal, int64_t *ret_oom_score, struct err *reterr)
 {
-    struct buf text = {0};
     struct json *spec = NULL;
     struct json_doc *d = json_doc_new();
     char *path = mem_printf("%s/process.json", exec_folder);
-    int rv = host_read_file(config, 0, PROC_OUTPUT_MAX, &text, reterr);
-    if (rv == 0)
-        rv = json_parse(d, buf_slice(&text), &spec, reterr);
+    int rv = host_json_read(config, PROC_OUTPUT_MAX, d, &spec, reterr);
     if (rv == 0) {
         struct json *process = json_ensure_object(d, spec, "process"), *args = json_new_array(d);
         for (const char *const *at = command; *at != NULL; at++)
@@ -703,11 +700,10 @@ int runtime_oci_process_write(const char *config, const char *exec_folder, const
         json_set_bool(d, process, "terminal", false); /* the container's own may have one */
         if (terminal)
             oci_set_terminal(d, process);
-        rv = runtime_json_write(path, process, reterr);
+        rv = host_json_write(path, process, 0640, reterr);
     }
     mem_free(path);
     json_doc_free(d);
-    buf_release(&text);
     return rv;
 }
 

@@ -46,7 +46,7 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
     json_set(d, wanted, "volumes", volumes);
     if (rt->upgraded_ms > 0)
         json_set(d, wanted, "former", former_group(d, rt, b));
-    int rv = runtime_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, reterr);
+    int rv = host_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, 0640, reterr);
     json_doc_free(d);
     return rv;
 }

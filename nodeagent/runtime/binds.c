@@ -191,13 +191,9 @@ static void binds_sort(struct binds *b)
 
 static int list_write(const struct binds *b, const char *name, const struct json *list, struct err *reterr)
 {
-    struct buf text = {0};
     if (json_size(list) == 0)
         return 0;
-    json_print(list, &text);
-    int rv = host_write_file(arena_printf(b->arena, "%s/%s.json", b->directory, name), buf_slice(&text), 0640, reterr);
-    buf_release(&text);
-    return rv;
+    return host_json_write(arena_printf(b->arena, "%s/%s.json", b->directory, name), list, 0640, reterr);
 }
 
 static int volumes_bind(struct binds *b, struct err *reterr)

@@ -21,7 +21,7 @@ int image_node_describe(const char *root, const char *endpoint, const char *prel
         json_set_str(d, description, "endpoint", endpoint);
     else if (preloaded != NULL)
         json_set_str(d, description, "preloaded", preloaded);
-    const int rv = runtime_json_write(path, description, reterr);
+    const int rv = host_json_write(path, description, 0640, reterr);
     mem_free(path);
     json_doc_free(d);
     return rv;

@@ -122,7 +122,6 @@ static char *record_file(const struct netns_call *c, const char *what) { return 
 
 static int record_write(struct netns_call *c)
 {
-    struct buf text = {0};
     char *file = record_file(c, c->own ? "ports" : "network"), *folder = mem_printf("%s/cni", c->o->root);
     struct json *record = json_new_object(c->doc);
     int rv = host_mkdirs(folder, 0755, &c->err);
@@ -136,30 +135,22 @@ static int record_write(struct netns_call *c)
         json_set(c->doc, record, "bandwidth", json_copy(c->doc, c->bandwidth));
     if (rv == 0 && c->own && c->bandwidth != NULL) {
         char *limits = record_file(c, "bandwidth");
-        json_print(c->bandwidth, &text);
-        rv = host_write_file(limits, buf_slice(&text), 0600, &c->err);
-        buf_reset(&text);
+        rv = host_json_write(limits, c->bandwidth, 0600, &c->err);
         mem_free(limits);
     }
-    if (rv == 0 && (!c->own || c->ports != NULL)) {
-        json_print(c->own ? c->ports : record, &text);
-        rv = host_write_file(file, buf_slice(&text), 0600, &c->err);
-    }
+    if (rv == 0 && (!c->own || c->ports != NULL))
+        rv = host_json_write(file, c->own ? c->ports : record, 0600, &c->err);
     mem_free(file);
     mem_free(folder);
-    buf_release(&text);
     return rv;
 }
 
 static struct json *record_read(struct netns_call *c, const char *what)
 {
-    struct buf text = {0};
     struct json *record = NULL;
     char *file = record_file(c, what);
-    if (host_read_file(file, 0, RECORD_BYTES_MAX, &text, NULL) == 0) /* absent: there is none */
-        (void)json_parse(c->doc, buf_slice(&text), &record, NULL);   /* what does not parse is nothing of ours */
+    (void)host_json_read(file, RECORD_BYTES_MAX, c->doc, &record, NULL); /* absent, or not JSON and so not ours */
     mem_free(file);
-    buf_release(&text);
     return record;
 }
 

@@ -82,10 +82,9 @@ static void add_cached(void *arg, const char *name)
     struct netns_repair *r = arg;
     struct json_doc *d = r->listed_doc, *scratch = json_doc_new();
     struct json *entry = NULL, *network = NULL;
-    struct buf text = {0}, config = {0};
+    struct buf config = {0};
     char *file = mem_printf(CRI_CACHE "/%s", name);
-    if (host_read_file(file, 0, CACHE_BYTES_MAX, &text, NULL) == 0 &&
-        json_parse(scratch, buf_slice(&text), &entry, NULL) == 0 &&
+    if (host_json_read(file, CACHE_BYTES_MAX, scratch, &entry, NULL) == 0 &&
         json_size(json_at(entry, "capabilityArgs.portMappings")) > 0 && is_alive(json_get(entry, "result")) &&
         base64_decode(json_string_at(entry, "config"), &config) == 0 &&
         json_parse(scratch, buf_slice(&config), &network, NULL) == 0) {
@@ -98,7 +97,6 @@ static void add_cached(void *arg, const char *name)
         json_append(r->listed, pod);
     }
     mem_free(file);
-    buf_release(&text);
     buf_release(&config);
     json_doc_free(scratch);
 }

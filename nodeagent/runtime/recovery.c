@@ -86,7 +86,7 @@ static void log_end_read(const char *log_file, struct buf *out)
 
 static void message_read(const char *directory, bool failed, char message[RUNTIME_MESSAGE_MAX + 1])
 {
-    struct buf text = {0}, meta_text = {0};
+    struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *meta = NULL;
     char *path = mem_printf("%s/" RUNTIME_MESSAGE_FILE, directory), *meta_path = mem_printf("%s/meta.json", directory);
@@ -94,12 +94,10 @@ static void message_read(const char *directory, bool failed, char message[RUNTIM
     if (host_stat(path, &st) == 0) /* a sandbox has none; of a long message the end is kept */
         (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
                              RUNTIME_MESSAGE_MAX, &text, NULL);
-    if (text.size == 0 && failed && host_read_file(meta_path, 0, RUNTIME_STATE_BYTES_MAX, &meta_text, NULL) == 0 &&
-        json_parse(d, buf_slice(&meta_text), &meta, NULL) == 0 && json_string(json_get(meta, "messageLog")).size > 0)
+    if (text.size == 0 && failed && host_json_read(meta_path, RUNTIME_STATE_BYTES_MAX, d, &meta, NULL) == 0 && json_string(json_get(meta, "messageLog")).size > 0)
         log_end_read(json_string(json_get(meta, "messageLog")).data, &text);
     message_set(buf_slice(&text), message);
     buf_release(&text);
-    buf_release(&meta_text);
     json_doc_free(d);
     mem_free(path);
     mem_free(meta_path);
@@ -107,12 +105,10 @@ static void message_read(const char *directory, bool failed, char message[RUNTIM
 
 bool recovery_exit(const char *directory, struct runtime_exit *ret)
 {
-    struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *object = NULL;
     char *path = mem_printf("%s/exit", directory);
-    bool there = host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, &text, NULL) == 0 &&
-                 json_parse(d, buf_slice(&text), &object, NULL) == 0;
+    bool there = host_json_read(path, RUNTIME_STATE_BYTES_MAX, d, &object, NULL) == 0;
     if (there)
         *ret = (struct runtime_exit){
             .code = (int)json_int_at(object, "exitCode", 0),
@@ -126,7 +122,6 @@ bool recovery_exit(const char *directory, struct runtime_exit *ret)
         message_read(directory, ret->code != 0, ret->message);
     mem_free(path);
     json_doc_free(d);
-    buf_release(&text);
     return there;
 }
 

@@ -160,15 +160,6 @@ struct slice runtime_words(const struct buf *text)
     return words;
 }
 
-int runtime_json_write(const char *path, struct json *object, struct err *reterr)
-{
-    struct buf text = {0};
-    json_print(object, &text);
-    int rv = host_write_file(path, buf_slice(&text), 0640, reterr);
-    buf_release(&text);
-    return rv;
-}
-
 int runtime_work_pod_write(struct runtime_work *w, const char *address)
 {
     struct json_doc *d = json_doc_new();
@@ -179,7 +170,7 @@ int runtime_work_pod_write(struct runtime_work *w, const char *address)
     json_set_str(d, object, "uid", p->uid);
     json_set_int(d, object, "qos", (int64_t)p->qos);
     json_set_str(d, object, "address", address);
-    int rv = runtime_json_write(runtime_work_pod_directory(w, "/pod.json"), object, &w->err);
+    int rv = host_json_write(runtime_work_pod_directory(w, "/pod.json"), object, 0640, &w->err);
     json_doc_free(d);
     return rv;
 }
@@ -450,7 +441,7 @@ int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attem
         json_set_int(d, object, "stopSignal", a->stop_signal);
     if (runtime_work_container(w)->message_from_log)
         json_set_str(d, object, "messageLog", a->log_file);
-    int rv = runtime_json_write(arena_printf(&w->arena, "%s/meta.json", a->directory), object, &w->err);
+    int rv = host_json_write(arena_printf(&w->arena, "%s/meta.json", a->directory), object, 0640, &w->err);
     json_doc_free(d);
     const struct log_link link = log_link_of(w, runtime_work_container(w)->name, w->request->attempt);
     return rv < 0 ? rv : log_links_add(&link, a->id, &w->err);

@@ -77,7 +77,6 @@ char *runtime_log_directory(const char *root, const char *namespace, const char 
 char *runtime_seccomp_path(const char *root,
                            const struct pod_container *c); /* the caller frees it; NULL: no profile file */
 struct slice runtime_words(const struct buf *text);        /* without trailing whitespace */
-int runtime_json_write(const char *path, struct json *object, struct err *reterr);
 
 /* The path through which this process reaches a pod's tmpfs (host_linux_memory.c), while the pod has mounts.
  * Everything that may hold secrets is stored there, never on disk. */

@@ -89,7 +89,6 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     struct arena arena = {0};
     struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
-    struct buf text = {0};
     struct csi_record *known = find(r, texts->uid, texts->volume);
     if (known != NULL) {
         known->staged = texts->staged;
@@ -102,13 +101,11 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     json_set_str(d, o, "driverName", texts->driver);
     json_set_str(d, o, "attachmentID", texts->attachment);
     json_set_str(d, o, "volumeLifecycleMode", texts->ephemeral ? "Ephemeral" : "Persistent");
-    json_print(o, &text);
     int rv = host_mkdirs(directory, 0750, reterr);
     if (rv == 0)
-        rv = host_write_file(arena_printf(&arena, "%s/" RECORD_FILE, directory), buf_slice(&text), 0600, reterr);
+        rv = host_json_write(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, reterr);
     if (rv == 0)
         keep(r, texts);
-    buf_release(&text);
     json_doc_free(d);
     arena_clear(&arena);
     return rv;
@@ -160,10 +157,8 @@ struct reading {
 
 static bool record_read(struct reading *r, struct json_doc *d, const char *path, const char *volume)
 {
-    struct buf text = {0};
     struct json *o = NULL;
-    bool read =
-        host_read_file(path, 0, RECORD_BYTES_MAX, &text, NULL) == 0 && json_parse(d, buf_slice(&text), &o, NULL) == 0;
+    bool read = host_json_read(path, RECORD_BYTES_MAX, d, &o, NULL) == 0;
     const char *driver = json_string_at(o, "driverName").data, *handle = json_string_at(o, "volumeHandle").data;
     const char *attachment = json_string_at(o, "attachmentID").data;
     struct csi_record record = {.uid = (char *)r->uid,
@@ -172,7 +167,6 @@ static bool record_read(struct reading *r, struct json_doc *d, const char *path,
                                 .handle = (char *)handle,
                                 .attachment = (char *)(attachment == NULL ? "" : attachment),
                                 .ephemeral = slice_is(json_string_at(o, "volumeLifecycleMode"), "Ephemeral")};
-    buf_release(&text);
     if (!read || driver == NULL || handle == NULL || strchr(driver, '/') != NULL)
         return false;
     keep(r->records, &record);
