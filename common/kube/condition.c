@@ -11,11 +11,7 @@ struct json *condition_find(const struct json *status, const char *type)
 
 static struct json *condition_add(struct json_doc *d, struct json *status, const char *type)
 {
-    struct json *list = json_get(status, "conditions"), *condition = json_new_object(d);
-    if (json_type(list) != JSON_ARRAY) {
-        list = json_new_array(d);
-        json_set(d, status, "conditions", list);
-    }
+    struct json *list = json_ensure_array(d, status, "conditions"), *condition = json_new_object(d);
     json_set_str(d, condition, "type", type);
     json_append(list, condition);
     return condition;

@@ -28,6 +28,13 @@ bool json_remove_all(struct json *list, const char *key, struct slice value)
     return json_size(list) < size;
 }
 
+struct json *json_ensure_array(struct json_doc *d, struct json *object, const char *key)
+{
+    if (json_type(json_get(object, key)) != JSON_ARRAY)
+        json_set(d, object, key, json_new_array(d));
+    return json_get(object, key);
+}
+
 void json_set_time(struct json_doc *d, struct json *object, const char *key, int64_t wall_us)
 {
     char text[TIME_TEXT_MAX];

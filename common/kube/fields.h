@@ -15,6 +15,8 @@ static inline bool json_has(const struct json *list, const char *text)
 }
 /* Removes every element that json_find would match. True if there was one. */
 bool json_remove_all(struct json *list, const char *key, struct slice value);
+/* Returns the list at `key`, after replacing anything else there with an empty one. */
+struct json *json_ensure_array(struct json_doc *d, struct json *object, const char *key);
 
 /* Sets a member to a time in whole seconds. */
 void json_set_time(struct json_doc *d, struct json *object, const char *key, int64_t wall_us);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "common/kube/node_selector.h"
 #include "common/kube/taint.h"
 #include "controllers/apps/daemonset.h"
@@ -44,9 +45,7 @@ struct json *daemonset_spec(struct json_doc *d, const struct json *template)
     };
     struct json *spec = json_copy(d, json_get(template, "spec"));
     spec = spec != NULL ? spec : json_new_object(d);
-    struct json *list = json_get(spec, "tolerations");
-    if (json_type(list) != JSON_ARRAY)
-        json_set(d, spec, "tolerations", list = json_new_array(d));
+    struct json *list = json_ensure_array(d, spec, "tolerations");
     for (size_t i = 0; i < ARRAY_LEN(always); i++) {
         if (always[i].host_network && !json_bool_at(spec, "hostNetwork", false))
             continue;

@@ -169,9 +169,7 @@ static struct json *new_pod(struct job *j, int64_t index, int64_t failures)
     struct json *pod = pod_of_template(d, j->tree, json_get(j->spec, "template"));
     struct json *metadata = json_get(pod, "metadata"), *spec = json_get(pod, "spec");
     struct slice job = json_string_at(j->tree, "metadata.name");
-    struct json *finalizers = json_get(metadata, "finalizers");
-    if (json_type(finalizers) != JSON_ARRAY)
-        json_set(d, metadata, "finalizers", finalizers = json_new_array(d));
+    struct json *finalizers = json_ensure_array(d, metadata, "finalizers");
     json_append(finalizers, json_new_string(d, SLICE(JOB_FINALIZER)));
     if (index < 0) {
         json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-", SLICE_ARGS(job)));

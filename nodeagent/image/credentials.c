@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #include "common/encoding/base64.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -133,9 +134,7 @@ void credentials_add_provided(struct buf *keyring, const struct json *auth)
     struct json *k = keyring_parse(d, buf_slice(keyring));
     if (k == NULL)
         k = json_new_object(d);
-    if (json_get(k, "provided") == NULL)
-        json_set(d, k, "provided", json_new_array(d));
-    entries_add(d, json_get(k, "provided"), auth);
+    entries_add(d, json_ensure_array(d, k, "provided"), auth);
     buf_reset(keyring);
     json_print(k, keyring);
     json_doc_free(d);

@@ -33,11 +33,7 @@ static void uid_of(const struct json *pod, const struct manifest_source *s, char
 /* A static pod tolerates all NoExecute taints, because no controller would re-create it elsewhere. */
 static void tolerate_all(struct json_doc *d, struct json *spec)
 {
-    struct json *list = json_get(spec, "tolerations"), *all = json_new_object(d);
-    if (json_type(list) != JSON_ARRAY) {
-        list = json_new_array(d);
-        json_set(d, spec, "tolerations", list);
-    }
+    struct json *list = json_ensure_array(d, spec, "tolerations"), *all = json_new_object(d);
     json_set_str(d, all, "operator", "Exists");
     json_set_str(d, all, "effect", "NoExecute");
     json_append(list, all);

@@ -15,10 +15,7 @@ static bool add(struct pod_data *d, enum pod_ref_kind kind, const char *name, in
         return true;
     if (d->count == POD_REFS_MAX)
         return false;
-    if (d->count == d->capacity) { /* most pods refer to three things */
-        d->capacity = d->capacity == 0 ? 4 : d->capacity * 2;
-        d->refs = mem_realloc(d->refs, d->capacity * sizeof *d->refs);
-    }
+    ARRAY_GROW(d->refs, d->count, d->capacity, 4); /* most pods refer to three things */
     d->refs[d->count++] = (struct pod_ref){
         .kind = kind, .name = arena_strdup(&d->arena, slice_str(name)), .expiration_s = expiration_s, .status = ERR_UNAVAILABLE};
     return true;

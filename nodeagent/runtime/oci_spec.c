@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_seccomp.h"
@@ -368,9 +369,7 @@ static void put_device(struct json_doc *d, struct json *platform, struct json *r
         json_set_int(d, both[i], "major", disk->major);
         json_set_int(d, both[i], "minor", disk->minor);
     }
-    if (json_get(platform, "devices") == NULL)
-        json_set(d, platform, "devices", json_new_array(d));
-    json_append(json_get(platform, "devices"), device);
+    json_append(json_ensure_array(d, platform, "devices"), device);
     if (rules != NULL)
         json_append(rules, rule);
 }

@@ -40,13 +40,8 @@ static void user_free(struct auth_user *u)
 
 void auth_release(struct auth *a)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&a->users, &at)) != NULL;)
-        user_free(e->value);
-    for (size_t at = 0; (e = map_next(&a->roles, &at)) != NULL;)
-        role_free(e->value);
-    map_release(&a->users);
-    map_release(&a->roles);
+    MAP_RELEASE_WITH(&a->users, user_free);
+    MAP_RELEASE_WITH(&a->roles, role_free);
     auth_init(a);
 }
 

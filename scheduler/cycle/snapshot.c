@@ -503,12 +503,8 @@ void snapshot_forget(struct snapshot *s, struct slice key)
 void snapshot_release(struct snapshot *s)
 {
     struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&s->placed, &at)) != NULL;)
-        placed_free(e->value);
-    for (size_t at = 0; (e = map_next(&s->nodes, &at)) != NULL;)
-        node_free(e->value);
-    map_release(&s->placed);
-    map_release(&s->nodes);
+    MAP_RELEASE_WITH(&s->placed, placed_free);
+    MAP_RELEASE_WITH(&s->nodes, node_free);
     for (size_t at = 0; (e = map_next(&s->owners, &at)) != NULL;) {
         crowd_release(e->value);
         mem_free(e->value);
