@@ -21,8 +21,8 @@ struct ip_range {
 
 /* Accepts IPv4 in canonical form and IPv6 in any form, but no zone and no IPv4-mapped address. */
 bool ip_read(struct slice text, struct ip *ret);
-bool ip_read_any(struct slice text, struct ip *ret); /* also accepts IPv4-mapped addresses */
-bool ip_is_mapped(const struct ip *a);               /* ::ffff:10.0.0.1 */
+bool ip_read_any(struct slice text, struct ip *ret);       /* also accepts IPv4-mapped addresses */
+bool ip_is_mapped(const struct ip *a);                     /* ::ffff:10.0.0.1 */
 void ip_print(const struct ip *a, char text[IP_TEXT_MAX]); /* in canonical form */
 /* Reads a CIDR such as "10.0.0.0/8". Host bits are ignored. */
 bool ip_network_read(struct slice text, struct ip_range *ret);

@@ -159,10 +159,7 @@ static bool link_unicast(const struct ip *a)
     return a->size == 4 ? a->bytes[0] == 169 && a->bytes[1] == 254
                         : a->bytes[0] == 0xfe && (a->bytes[1] & 0xc0) == 0x80;
 }
-static bool multicast(const struct ip *a)
-{
-    return a->size == 4 ? (a->bytes[0] & 0xf0) == 0xe0 : a->bytes[0] == 0xff;
-}
+static bool multicast(const struct ip *a) { return a->size == 4 ? (a->bytes[0] & 0xf0) == 0xe0 : a->bytes[0] == 0xff; }
 static bool global_unicast(const struct ip *a)
 {
     static const uint8_t broadcast[4] = {255, 255, 255, 255};

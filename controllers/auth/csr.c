@@ -23,10 +23,7 @@ int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, s
 
 /* --- what each signer signs --- */
 
-static bool uses(const struct json *csr, const char *usage)
-{
-    return json_has(json_at(csr, "spec.usages"), usage);
-}
+static bool uses(const struct json *csr, const char *usage) { return json_has(json_at(csr, "spec.usages"), usage); }
 
 /* Requires exactly these usages. "key encipherment" is optional, because only RSA keys use it. */
 static int validate_usages(const struct json *csr, const char *purpose, struct err *reterr)

@@ -25,7 +25,7 @@ struct resource_discovery {
     struct deferred end;
     struct discovered_rows rows;
     bool asking, again;
-    bool patient;              /* `soon` is set for a server that is down */
+    bool patient; /* `soon` is set for a server that is down */
     struct closing close;
 };
 

@@ -197,7 +197,8 @@ static void claim_reconcile(const struct provisioning *p)
 static struct slice hostname_in(const struct json *volume)
 {
     const struct json *terms = json_at(volume, "spec.nodeAffinity.required.nodeSelectorTerms");
-    const struct json *rule = json_find(json_get(json_element(terms, 0), "matchExpressions"), "key", slice_str(HOSTNAME));
+    const struct json *rule =
+        json_find(json_get(json_element(terms, 0), "matchExpressions"), "key", slice_str(HOSTNAME));
     return json_string(json_element(json_get(rule, "values"), 0));
 }
 

@@ -24,7 +24,7 @@ struct dns_process {
     struct arena texts;
     struct buf line, metrics;
     struct timer silence;
-    struct err why;            /* why the child exits; code 0: not known */
+    struct err why; /* why the child exits; code 0: not known */
     struct closing close;
 };
 

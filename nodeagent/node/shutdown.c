@@ -127,8 +127,7 @@ static void on_output(struct proc_session *session, bool is_error, struct slice 
     if (to->size + bytes.size > LINES_MAX)
         buf_reset(to);
     buf_append_slice(to, bytes);
-    for (char *end;
-         !is_error && !s->close.begun && to->size > 0 && (end = memchr(to->data, '\n', to->size)) != NULL;) {
+    for (char *end; !is_error && !s->close.begun && to->size > 0 && (end = memchr(to->data, '\n', to->size)) != NULL;) {
         const struct slice line = slice_of(to->data, (size_t)(end - to->data));
         const bool starts = slice_is(line, HOST_INHIBIT_SHUTDOWN), ends = slice_is(line, HOST_INHIBIT_CANCELED);
         if (slice_is(line, HOST_INHIBIT_READY))

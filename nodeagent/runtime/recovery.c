@@ -94,7 +94,8 @@ static void message_read(const char *directory, bool failed, char message[RUNTIM
     if (host_stat(path, &st) == 0) /* a sandbox has none; of a long message the end is kept */
         (void)host_read_file(path, st.size_bytes - MIN(st.size_bytes, (uint64_t)RUNTIME_MESSAGE_MAX),
                              RUNTIME_MESSAGE_MAX, &text, NULL);
-    if (text.size == 0 && failed && host_json_read(meta_path, RUNTIME_STATE_BYTES_MAX, d, &meta, NULL) == 0 && json_string(json_get(meta, "messageLog")).size > 0)
+    if (text.size == 0 && failed && host_json_read(meta_path, RUNTIME_STATE_BYTES_MAX, d, &meta, NULL) == 0 &&
+        json_string(json_get(meta, "messageLog")).size > 0)
         log_end_read(json_string(json_get(meta, "messageLog")).data, &text);
     message_set(buf_slice(&text), message);
     buf_release(&text);

@@ -96,7 +96,8 @@ static void on_stop_timeout(struct timer *t)
                                    p->namespace, p->name, RUNTIME_STOP_TIMEOUT_MS / 1000));
 }
 
-void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts, void (*free_call)(struct runtime_work *w))
+void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts,
+                        void (*free_call)(struct runtime_work *w))
 {
     w->counts = counts;
     w->free_call = free_call;

@@ -18,7 +18,7 @@
 #include "nodeagent/runtime/runtime_counts.h"
 #include "nodeagent/volume/volumes.h"
 
-#define RUNTIME_STOP_TIMEOUT_MS 15000 /* from SIGKILL to the exit of a pod's containers */
+#define RUNTIME_STOP_TIMEOUT_MS 15000          /* from SIGKILL to the exit of a pod's containers */
 #define RUNTIME_STATE_BYTES_MAX 65536          /* maximum size of a state file */
 #define RUNTIME_MESSAGE_FILE "termination-log" /* in an attempt's directory: the termination message */
 
@@ -50,9 +50,9 @@ struct runtime_work {
     struct arena arena;
     struct proc_run run; /* one process at a time */
     const char *argv[36];
-    struct err err;                                     /* of the last failure */
-    bool canceled;                                      /* by the caller */
-    struct list link;                                   /* in the runtime's calls */
+    struct err err;     /* of the last failure */
+    bool canceled;      /* by the caller */
+    struct list link;   /* in the runtime's calls */
     struct timer timer; /* fails a SANDBOX_STOP whose containers do not exit; other verbs may initialise it again */
     uint64_t began_ns;
     void (*helped)(struct runtime_work *w, int status); /* private from here on */
@@ -64,7 +64,8 @@ struct runtime_work {
     int status;
 };
 /* Begins a call: the caller has set `place` and `request`, and links it. `free_call` frees the struct that embeds `w`. */
-void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts, void (*free_call)(struct runtime_work *w));
+void runtime_work_begin(struct runtime_work *w, struct runtime_counts *counts,
+                        void (*free_call)(struct runtime_work *w));
 /* Completes the request in the next iteration of the loop. `run.output` stays valid during its `done`. */
 void runtime_work_finish(struct runtime_work *w, int status);
 

@@ -380,8 +380,8 @@ static void forward_begin(struct nodeagent *a, struct http_exchange *x, const st
     }
     forward_check(f);
     server_respond(x, err_http(rv),
-            rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
-                           : "the connection cannot be upgraded");
+                   rv == ERR_BUSY ? "too many connections of this kind on this node; try again later"
+                                  : "the connection cannot be upgraded");
 }
 
 void forward_serve(struct nodeagent *a, struct http_exchange *x, struct slice rest)

@@ -34,10 +34,7 @@ static void token_free(struct token *t)
     mem_free(t);
 }
 
-void tokens_release(struct server *s)
-{
-    MAP_RELEASE_WITH(&s->tokens.used, token_free);
-}
+void tokens_release(struct server *s) { MAP_RELEASE_WITH(&s->tokens.used, token_free); }
 
 /* Proposed again at each tick until it is applied; only the first one takes effect. */
 static void propose_key(struct server *s)

@@ -12,10 +12,7 @@ static void domains_free(struct domains *d)
     mem_free(d);
 }
 
-void domains_release(struct map *all)
-{
-    MAP_RELEASE_WITH(all, domains_free);
-}
+void domains_release(struct map *all) { MAP_RELEASE_WITH(all, domains_free); }
 
 static void widen(struct domains *d, uint32_t slots)
 {

@@ -36,10 +36,7 @@ static double seconds(uint64_t from_ns, uint64_t to_ns)
     return to_ns > from_ns ? (double)(to_ns - from_ns) / 1e9 : 0;
 }
 
-void scheduler_metrics_release(struct scheduler_metrics *m)
-{
-    MAP_RELEASE_WITH(&m->pods, mem_free);
-}
+void scheduler_metrics_release(struct scheduler_metrics *m) { MAP_RELEASE_WITH(&m->pods, mem_free); }
 
 static struct pending_pod *pending(struct scheduler_metrics *m, struct slice pod)
 {

@@ -27,10 +27,7 @@ void budgets_set(struct map *all, const struct object *budget)
     budget_free(map_put(all, slice_str(budget->key), b));
 }
 
-void budgets_release(struct map *all)
-{
-    MAP_RELEASE_WITH(all, budget_free);
-}
+void budgets_release(struct map *all) { MAP_RELEASE_WITH(all, budget_free); }
 
 void budgets_begin(const struct map *all)
 {

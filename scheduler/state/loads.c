@@ -62,7 +62,4 @@ void loads_give(struct loads *l, const struct load *load)
     buf_release(&text);
 }
 
-void loads_release(struct loads *l)
-{
-    MAP_RELEASE_WITH(&l->all, load_free);
-}
+void loads_release(struct loads *l) { MAP_RELEASE_WITH(&l->all, load_free); }
