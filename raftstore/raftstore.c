@@ -308,6 +308,7 @@ static void propose_configuration(void *impl, struct proposal *p, const struct c
     driver_propose_configuration(((struct raftstore *)impl)->driver, p, c);
 }
 
+static bool outpaced(void *impl, uint64_t member) { return driver_outpaced(((struct raftstore *)impl)->driver, member); }
 static bool in_sync(void *impl, uint64_t member) { return driver_in_sync(((struct raftstore *)impl)->driver, member); }
 static bool can_lose(void *impl, uint64_t member) { return driver_can_lose(((struct raftstore *)impl)->driver, member); }
 static bool live(void *impl, uint64_t member) { return driver_live(((struct raftstore *)impl)->driver, member); }
@@ -406,7 +407,7 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                .compact_revisions = r->options.compact_revisions, .compact_bytes = r->options.compact_bytes,
                                .consensus = {.propose = propose, .read_index = read_round, .status = get_status,
                                              .configuration = get_configuration, .propose_configuration = propose_configuration,
-                                             .in_sync = in_sync, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
+                                             .in_sync = in_sync, .outpaced = outpaced, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
                                              .transferring = transferring, .pass = pass, .formats = formats, .formats_logged = formats_logged, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);

@@ -92,6 +92,8 @@ static void write_done(struct wal_append *a)
     bool report = w->has_entries && a->last >= a->index && !d->failed;
     uint64_t last = a->last;
     write_free(w);
+    if (report)
+        driver_pace_persisted(d, last);
 #ifndef PLANT_ACK_BEFORE_SYNC
     if (report) {
         struct consensus_update u;
@@ -122,6 +124,8 @@ static void write_log(struct driver *d, struct consensus_update *u)
     list_push_back(&d->writes, &w->link);
     if (w->barrier)
         d->barrier = w;
+    if (w->has_entries)
+        driver_pace_written(d, u->entries_index + u->entry_count - 1);
     wal_append(d->wal, &w->append);
     for (size_t i = 0; i < u->entry_count; i++) {
         d->average_bytes = (d->average_bytes * 15 + u->entries[i].data->size + WAL_OVERHEAD_BYTES) / 16;

@@ -59,6 +59,7 @@ void driver_heard(struct driver *d, uint64_t member)
         return;
     c->heard_ms = driver_now_ms(d);
     follow_round(d, c, c->heard_ms);
+    driver_pace_heard(d, c);
     if (d->options.witness)
         driver_witness_heard(d, c);
 }

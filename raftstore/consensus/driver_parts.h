@@ -81,8 +81,16 @@ struct contact {
     bool too_old;            /* it does not read what the log holds, and that was said */
     bool in_sync;            /* the last round took less than an election timeout */
     bool lacks_dropped;      /* we are a witness, and it lacks what is not in our log any more */
+    struct {
+        uint64_t index, took_ms;             /* the last timed write that it acknowledged, and after how long */
+        uint64_t slow_writes, slow_since_ms; /* for which the leader's disk took much longer, in sequence */
+    } pace;
 };
 
+/* The write of a leader that driver_pace.c is timing. */
+struct timed_write {
+    uint64_t index, term, began_ms; /* index 0: none */
+};
 
 struct driver_transfer {
     uint64_t to, term, deadline_ms; /* to 0: none */
@@ -115,6 +123,7 @@ struct driver {
     uint64_t contacts_term;     /* of `contacts` */
     struct contact contacts[2 * CONSENSUS_MEMBERS_MAX]; /* committed and newest configuration */
     struct driver_transfer transfer;
+    struct timed_write timed;
     struct {
         uint64_t told_ms;            /* a leader, its witness */
         uint64_t lacking;            /* as of driver_status */
@@ -166,6 +175,11 @@ void driver_entries_reserve(struct driver *d, size_t n); /* room in d->entries *
 struct contact *driver_contact(struct driver *d, uint64_t member); /* of this term; NULL: no member */
 void driver_heard(struct driver *d, uint64_t member);              /* an answer to an append came */
 void driver_transfer_turn(struct driver *d);
+
+/* driver_pace.c */
+void driver_pace_written(struct driver *d, uint64_t index); /* entries up to `index` were given to the log */
+void driver_pace_heard(struct driver *d, struct contact *c);
+void driver_pace_persisted(struct driver *d, uint64_t index);
 void driver_follow_configuration(struct driver *d);
 /* Does `to` read what takes `formats`? If not, our log says once what to do. */
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats);

@@ -183,6 +183,7 @@ static void run_tick(struct timer *t)
     frames_tick(s->frames);
     space_tick(s);
     reports_tick(s);
+    handover_tick(s);
     scrub_tick(s);
     writes_tick(s);
     members_tick(s);

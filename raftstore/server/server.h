@@ -23,6 +23,7 @@ struct server_consensus {
     const struct configuration *(*configuration)(void *impl, bool newest); /* valid until the next event */
     void (*propose_configuration)(void *impl, struct proposal *p, const struct configuration *c);
     bool (*in_sync)(void *impl, uint64_t member);
+    bool (*outpaced)(void *impl, uint64_t member); /* NULL: never */
     bool (*can_lose)(void *impl, uint64_t member);
     bool (*live)(void *impl, uint64_t member);
     bool (*settled)(void *impl); /* it has led for so long that who is not live is silent */

@@ -129,6 +129,7 @@ struct server {
     struct member_report reports[2 * CONSENSUS_MEMBERS_MAX];
     size_t report_count;
     uint64_t reported_ms;
+    uint64_t handover_ms; /* the earliest time of the next automatic transfer of leadership */
     struct {
         bool running;
         uint64_t began_ms; /* 0: never */
@@ -206,6 +207,9 @@ void server_clock_follow(struct server *s, uint64_t index); /* the entry was app
 /* server_space.c */
 void space_tick(struct server *s);
 int space_admit(struct server *s, const struct store_command *c, struct err *reterr); /* leader; ERR_NO_SPACE */
+
+/* server_handover.c */
+void handover_tick(struct server *s);
 
 /* server_compact.c */
 void compact_tick(struct server *s);

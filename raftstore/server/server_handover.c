@@ -1,0 +1,56 @@
+/* A leader whose disk is full or slow transfers leadership to a member with a better one. The server's tick calls it.
+ * A member with a full disk is never chosen, so leadership cannot alternate between a full and a slow one. */
+#include "common/base.h"
+
+#include "raftstore/server/server_internal.h"
+
+#define PAUSE_MS 3000 /* between attempts: writes wait while a transfer is in progress */
+
+static bool has_space(struct server *s, uint64_t member)
+{
+    for (size_t i = 0; i < s->report_count; i++)
+        if (s->reports[i].member == member)
+            return !s->reports[i].low;
+    return false;
+}
+
+/* False if a new leader would refuse writes too. */
+static bool majority_has_space(struct server *s)
+{
+    size_t silent, voters;
+    const size_t low = reports_low(s, &silent, &voters);
+    return voters - low - silent >= voters / 2 + 1;
+}
+
+/* 0: no member would be a better leader. */
+static uint64_t successor(struct server *s)
+{
+    const struct server_consensus *consensus = &s->options.consensus;
+    const struct configuration *c = server_configuration(s, true);
+    if (s->space.low ? !majority_has_space(s) : consensus->outpaced == NULL)
+        return 0;
+    for (const struct member *m = c->members; m < c->members + c->count; m++)
+        if (m->voter && !m->witness && has_space(s, m->id) && consensus->in_sync(consensus->impl, m->id) &&
+            (s->space.low || consensus->outpaced(consensus->impl, m->id)))
+            return m->id;
+    return 0;
+}
+
+void handover_tick(struct server *s)
+{
+    const struct server_consensus *consensus = &s->options.consensus;
+    const uint64_t now = server_now_ms(s);
+    struct err why;
+    if (!server_leads(s) || consensus->transfer == NULL || consensus->transferring(consensus->impl) ||
+        now < s->handover_ms)
+        return;
+    const uint64_t to = successor(s);
+    if (to == 0)
+        return;
+    s->handover_ms = now + PAUSE_MS;
+    const int status = consensus->transfer(consensus->impl, to, &why);
+    log_warn(s->env->log,
+             s->space.low ? "the leader's disk is nearly full: transferring leadership"
+                          : "the leader's disk is slow: transferring leadership",
+             "to=%016llx result=\"%s\"", (unsigned long long)to, status == 0 ? "started" : why.message);
+}
