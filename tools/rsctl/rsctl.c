@@ -317,8 +317,12 @@ static void client_closed(void *arg)
     uv_env_stop(r->uv);
 }
 
+static const char default_endpoints[] = "127.0.0.1:2379";
+
 static int run_verb(struct rsctl *r, const struct rsctl_verb *verb)
 {
+    if (r->flags.endpoints == default_endpoints && !given(r->flags.ca) && !given(r->flags.cert) && !given(r->flags.key))
+        rsctl_use_host(r);
     int code = parse_format(r, verb);
     if (code == RSCTL_OK)
         code = rsctl_parse_endpoints(r);
@@ -387,7 +391,7 @@ static int run_bare(const struct flag *all, int argc, char **argv, bool asked)
 
 int main(int argc, char **argv)
 {
-    struct rsctl r = {.flags = {.endpoints = "127.0.0.1:2379", .timeout_ms = RSCTL_TIMEOUT_MS, .consistency = "l",
+    struct rsctl r = {.flags = {.endpoints = default_endpoints, .timeout_ms = RSCTL_TIMEOUT_MS, .consistency = "l",
                                .bump_revision = 1000000000, .mark_compacted = true, .ttl = 10, .load = "s",
                                .check_prefix = "/rsctl-check-perf/", .duration_ms = 60000, .interval_ms = 1000,
                                .pretty = isatty(STDOUT_FILENO) == 1}};

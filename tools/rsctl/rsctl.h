@@ -95,6 +95,8 @@ struct rsctl_call {
     int status;
     struct err why;
 };
+/* rsctl_host.c: on an installed master, sets the endpoints and credentials to its own, if this user may read them. */
+void rsctl_use_host(struct rsctl *r);
 int rsctl_parse_endpoints(struct rsctl *r); /* rsctl_endpoints.c; an exit code */
 int rsctl_endpoints_of_cluster(struct rsctl *r); /* instead of those given: of all members; an exit code */
 const char *rsctl_address(struct rsctl *r, const char *text); /* of a URL as etcd has them, or an address; NULL stays NULL */
