@@ -279,7 +279,8 @@ void read_start(struct read *r)
 static void members_answer(struct caller *c, uint64_t id)
 {
     struct kv_header h = server_header(c->server);
-    c->front->members(c, id, &h, server_configuration(c->server, false));
+    /* A member that has seen no leader since its start does not know yet which changes are committed. */
+    c->front->members(c, id, &h, server_configuration(c->server, server_status(c->server).leader == 0));
 }
 
 static void members_proved(struct read *r) { members_answer(r->caller, r->id); }

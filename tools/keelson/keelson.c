@@ -36,7 +36,8 @@ const struct keelson_verb keelson_verbs[] = {
      "trusting the old CAs; ServiceAccount tokens stay valid, because a separate key signs them",
      "keelson pki rotate-ca"},
     {"snapshot", keelson_snapshot, KEELSON_SNAPSHOT_USAGE,
-     "on a master: save a backup; on an empty host: restore the cluster's first master from a backup",
+     "on a master: save a backup, or list those of all masters; on any host: check that a backup can be restored; on "
+     "an empty host: restore the cluster's first master from a backup",
      "keelson snapshot save /mnt/cluster.backup"},
     {"recover", keelson_recover, KEELSON_RECOVER_USAGE,
      "on a surviving master, after quorum is permanently lost: continue as the only master, with its data",
@@ -66,7 +67,9 @@ const struct keelson_verb keelson_verbs[] = {
      "stand in for etcd or kube-apiserver in test suites that use KUBEBUILDER_ASSETS", "keelson envtest etcd --help"},
     {.about = "Inspect and operate either kind of cluster"},
     {"status", keelson_status, KEELSON_STATUS_USAGE,
-     "show processes, leaders, nodes and certificates; exit code 3 if a process has died", "keelson status"},
+     "show processes, leaders, nodes and certificates, and on an installed master judge the whole cluster; exit code 3 "
+     "if a process has died or the cluster has a problem",
+     "keelson status"},
     {"doctor", keelson_doctor, KEELSON_DOCTOR_USAGE,
      "check this machine and the cluster, and print each problem with its remedy; exit code 3 if there are any",
      "keelson doctor"},

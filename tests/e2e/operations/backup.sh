@@ -26,6 +26,10 @@ taken() { find "$work"/[1-3]/backups -name '*.backup' -printf '%f\n' | sort; }
 times=$(taken | sed -E 's/.*T(..)(..)(..)Z.*/\1 \2 \3/' | awk '{s = $1 * 3600 + $2 * 60 + $3; if (NR > 1 && (s - last + 86400) % 86400 < 9) print "too early"; last = s}')
 [ -z "$times" ] || fail "more than one at a time: $(taken)"
 expect "status" "last backup: 20.*, on (alpha|bravo|charlie): .*\.backup" "$(host 2 status)"
+listed() { host 3 snapshot list | awk 'NR > 1 { print $1 }' | sort -u | grep -E "^$1$"; }
+until_true 30 "any master lists the backups of another" listed "$(kubectl get configmap -n kube-system keelson-backups -o 'jsonpath={.data.by}')"
+as_master() { on 1 unshare -m sh -c 'mount -t tmpfs none /var/lib && ln -s "$0" /var/lib/keelson && exec "$@"' "$work/1" "$@"; }
+expect "rsctl without settings" "configmaps" "$(as_master "$bin/rsctl" tree /registry 2>&1)"
 
 # A store of a later term is what a backup is usually taken from.
 . "$work/1/rsctl.env"
@@ -41,10 +45,10 @@ host "$dead" kill master >/dev/null && host "$dead" kill balance >/dev/null || f
 before=$(find "$COPIES" -name '*.backup' | wc -l)
 until_true 60 "another one takes the next" copies "$((before + 1))"
 mv "$COPIES" "$COPIES.away"
-told() { host "$at" status | grep -E "NOT copied elsewhere: .*failed"; }
+told() { grep -E "NOT copied elsewhere: .*failed" <<<"$(host "$at" status)"; }
 until_true 40 "status tells of the failure" told
 mv "$COPIES.away" "$COPIES"
-healed() { host "$at" status | grep "last backup" && ! told; }
+healed() { grep "last backup" <<<"$(host "$at" status)" && ! told; }
 until_true 60 "it is copied after all" healed
 
 step "what has to come back"
@@ -54,6 +58,7 @@ token=$(kubectl create token robot --duration 1h) || fail "its token"
 old=$(cat "$KUBECONFIG")
 host "$at" snapshot save "$work/saved" >/dev/null || fail "save"
 [ "$(stat -c %a "$work/saved")" = 600 ] || fail "others may read it"
+expect "verify" "saved is intact: [1-9][0-9]+ keys at revision" "$(host "$at" snapshot verify "$work/saved" 2>&1)"
 refuse_output "what is in it" "hidden|PRIVATE KEY" strings "$work/saved"
 for i in 1 2 3; do host "$i" down >/dev/null || fail "down"; done
 
@@ -68,6 +73,8 @@ wrong "another key" "the key is wrong, or the file is corrupt" snapshot restore 
 wrong "no key" "not a backup key" snapshot restore "$work/saved" --key abc
 wrong "another file" "is not a keelson backup" snapshot restore tests/e2e/operations/backup.sh --key "$key"
 head -c "$(($(stat -c %s "$work/saved") - 100))" "$work/saved" >"$work/cut"
+wrong "verify of a truncated file" "is corrupt or truncated" snapshot verify "$work/cut" --key "$key"
+wrong "verify without a key" "give the backup key with --key" snapshot verify "$work/saved"
 said=$(host 4 snapshot restore "$work/cut" --key "$key" --host delta 2>&1) && fail "a file that was cut short is restored"
 expect "cut short" "is corrupt or truncated" "$said"
 out=$(host 4 snapshot restore "$work/saved" --key "$key" --host delta 2>&1) || fail "restore: $out"
@@ -81,4 +88,4 @@ expect "once more" "holds a cluster" "$(host 4 snapshot restore "$work/saved" --
 host 5 "${master[@]}" --host echo >/dev/null || fail "another master joins"
 members() { [ "$(kubectl get endpoints kubernetes -o 'jsonpath={.subsets[0].addresses[*].ip}' | wc -w)" = 2 ]; }
 until_true 30 "two masters" members
-expect "its backups" "last backup" "$(host 5 status)"
+until_output 30 "the restored cluster takes a backup of its own" "last backup: .* on (delta|echo):" host 5 status

@@ -26,11 +26,17 @@ writes() { kubectl --request-timeout=3s create configmap "after-$((n += 1))"; }
 n=0
 writes 2>/dev/null && fail "a minority takes a write"
 begun=$SECONDS
-said=$(host 3 status) || fail "status: $said"
+said=$(host 3 status) && fail "status ends with 0 without a quorum: $said"
+expect "status" "PROBLEM: the store has no quorum and accepts no writes: 1 of 3 masters respond, and 2 are needed" "$said"
+expect "a master without a response" "^alpha .* no answer +-$" "$said"
 expect "status" "the API does not respond, so nodes, backups and idle objects are unknown" "$said"
 expect "status for programs" "no answer|ended|timed out|connection closed" "$(host 3 status -o json | jq -r .apiProblem)"
-expect "doctor" "the API does not respond" "$(host 3 doctor)"
+said=$(host 3 doctor)
+expect "doctor" "if a quorum cannot return, on host-3: keelson recover" "$said"
+refuse "doctor" "master remove" "$said"
 [ $((SECONDS - begun)) -lt 30 ] || fail "status, twice, and doctor have taken $((SECONDS - begun)) s" # 5 s each; 75 s when each question waits
+host 3 stop master >/dev/null && host 3 start master >/dev/null || fail "restart"
+until_output 30 "status without a quorum since the start" "1 of 3 masters respond" host 3 status
 host 2 start master >/dev/null && host 2 stop master >/dev/null || fail "start and stop"
 
 step "the third goes on alone, at the second try"
@@ -45,6 +51,7 @@ expect "the old store" "the previous store is kept in $store.before-recovery" "$
 take_lines "$out"
 expect "the data" "^b$" "$(kubectl get configmap kept -o 'jsonpath={.data.a}')"
 writes >/dev/null || fail "it takes no write"
+until_output 20 "status" "^the cluster is healthy$" host 3 status
 expect "who is left" "^host-3 +$network.3:2379 +leader" "$(host 3 master list | tail -n +2)"
 
 step "old masters cannot come back, new ones can"

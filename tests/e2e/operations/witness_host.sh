@@ -82,7 +82,7 @@ host 3 start witness >/dev/null || fail "start"
 kubectl get configmap "${kept[@]}" >/dev/null || fail "of ${kept[*]}, which were written, not all are there"
 
 step "all wait for the one who alone has what was written last"
-both_again() { both && host 1 status | grep -qE '^charlie .* witness +0$'; }
+both_again() { both && grep -qE '^charlie .* witness +0$' <<<"$(host 1 status)"; }
 until_true 30 "three are well" both_again
 for i in 3 2 1; do # short logs, which are soon cut
     [ "$i" = 3 ] && what=witness || what=master

@@ -99,6 +99,8 @@ static void on_status(struct store_call *call, int status, const struct err *why
         q->member->responds = true;
         q->member->leads = call->status.role == STORE_LEADER;
         q->member->applied = call->status.applied_index;
+        q->member->last = call->status.last_index;
+        q->member->disk_free_bytes = call->status.disk_free_bytes;
         q->member->formats = call->status.formats_logged;
         q->term = call->header.term;
         q->needed = call->status.needed;

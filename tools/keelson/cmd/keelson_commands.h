@@ -22,7 +22,8 @@ int keelson_upgrade(struct keelson_args a);
 int keelson_kubeconfig(struct keelson_args a);
 #define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
 int keelson_pki(struct keelson_args a);
-#define KEELSON_SNAPSHOT_USAGE "snapshot save FILE | restore FILE --key KEY [--address IP] [--pods]"
+#define KEELSON_SNAPSHOT_USAGE                                                                                         \
+    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--address IP] [--pods]"
 int keelson_snapshot(struct keelson_args a);
 #define KEELSON_RECOVER_USAGE "recover"
 int keelson_recover(struct keelson_args a);
@@ -55,8 +56,8 @@ int keelson_kill(struct keelson_args a);
 /* Runs a control plane that lives as long as this process, and returns after it has been removed. Returns 0 if a signal
  * or the parent's exit stopped it. `kubeconfig`, which may be NULL, is the path of a link to create to its kubeconfig. */
 int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr);
-/* Prints the table of masters, and returns an exit code. */
-int members_print(const struct cluster *c);
+struct members_state;
+void members_print(const struct members_state *s); /* the table of masters */
 /* Appends a table of stored objects that no controller has acted on yet, or only long after they were created. */
 void stored_idle(const struct cluster *c, struct buf *out);
 

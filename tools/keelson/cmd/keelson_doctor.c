@@ -4,11 +4,11 @@
 #include "tools/keelson/install/keelson_address.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cmd/keelson_doctor.h"
-#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_verdict.h"
 #include "tools/keelson/install/keelson_serving.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -20,18 +20,25 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/crypto/pki_csr.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
+#define REQUEST_MS 5000
 #define SYNCS 20
 #define SYNC_MS_MAX 20.0 /* every write waits for a sync on a majority of the masters */
-#define DAYS_LEFT_MIN 30
-#define BEHIND_MAX 10000 /* entries */
 #define UNREACHED "webhooks, aggregated API servers and proxied requests may fail on this master"
+#define RESTARTS_NOTED 5
 #define NAMED_MAX 5 /* problems of one kind that are listed individually */
+
+void remedy_print(const char *remedy)
+{
+    for (struct slice rest = slice_str(remedy); rest.size > 0;) {
+        const struct slice step = slice_cut(&rest, '\n');
+        (void)printf("    %.*s\n", SLICE_ARGS(step));
+    }
+}
 
 void doctor_report(struct doctor *d, const char *remedy, const char *format, ...)
 {
@@ -39,7 +46,8 @@ void doctor_report(struct doctor *d, const char *remedy, const char *format, ...
     va_start(args, format);
     (void)vprintf(format, args);
     va_end(args);
-    (void)printf("\n    %s\n", remedy);
+    (void)putchar('\n');
+    remedy_print(remedy);
     d->found++;
 }
 
@@ -136,10 +144,12 @@ static void space(struct doctor *d)
         return;
     const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
     const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
-    if (percent < 10 || free_mb < 1024)
-        doctor_report(d, "delete logs, unused images or old backups; the store refuses writes on a full disk",
-                      "only %llu MB are free on the disk of %s (%u %%)", (unsigned long long)free_mb, d->c->directory,
-                      percent);
+    char *remedy = mem_printf("free disk space on %s, for example by deleting logs, unused images or old backups",
+                              d->c->installed ? d->c->host : "this machine");
+    if (percent < 10)
+        doctor_report(d, remedy, "only %llu MiB are free on the disk of %s (%u %%)", (unsigned long long)free_mb,
+                      d->c->directory, percent);
+    mem_free(remedy);
 }
 
 static int by_size(const void *a, const void *b)
@@ -200,24 +210,32 @@ static void files(struct doctor *d)
 
 /* --- this host's part of the cluster --- */
 
-static void certificates(struct doctor *d)
+static void report_problem(void *arg, const char *remedy, const char *problem)
 {
-    char *directory = mem_printf("%s/pki", d->c->directory);
-    DIR *all = opendir(directory);
-    for (const struct dirent *e; all != NULL && (e = readdir(all)) != NULL;) {
-        struct buf pem = {0};
-        int64_t until = 0;
-        char *path = mem_printf("%s/%s", directory, e->d_name);
-        if (slice_has_suffix(slice_str(e->d_name), SLICE(".crt")) && text_file_read(path, &pem, NULL) == 0 &&
-            pki_certificate_until(buf_slice(&pem), &until, NULL) == 0 && until - time(NULL) < DAYS_LEFT_MIN * 86400)
-            doctor_report(d, "the supervisor should have renewed it: check keelson logs keeper",
-                          "the certificate %s expires in %lld days", path, (long long)(until - time(NULL)) / 86400);
-        mem_free(path);
-        buf_release(&pem);
-    }
-    if (all != NULL)
-        (void)closedir(all);
-    mem_free(directory);
+    doctor_report(arg, remedy, "%s", problem);
+}
+
+static void certificates_and_tasks(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    verdict_on_report(d->c->installed ? d->c->host : "this machine", report_make(d->c, doc), time(NULL),
+                      &(struct verdict){report_problem, d});
+    json_doc_free(doc);
+}
+
+static void process(struct doctor *d, const struct member *m, const char *name)
+{
+    const enum process_state state = process_state(d->c, m, name, NULL);
+    const unsigned restarts = restarts_of(d->c, m, name);
+    char *remedy = mem_printf("keelson logs %s shows its last log lines\non %s: keelson start %s", name,
+                              d->c->installed ? d->c->host : "this machine", m->name);
+    if (state == PROCESS_DIED)
+        doctor_report(d, remedy, "%s of %s has exited unexpectedly", name, m->name);
+    else if (state == PROCESS_STOPPED && d->c->installed)
+        doctor_report(d, strchr(remedy, '\n') + 1, "%s of %s is stopped", name, m->name);
+    else if (restarts >= RESTARTS_NOTED)
+        doctor_note("keelson logs shows why it exited", "%s of %s has restarted %u times", name, m->name, restarts);
+    mem_free(remedy);
 }
 
 static void processes(struct doctor *d)
@@ -226,13 +244,7 @@ static void processes(struct doctor *d)
         struct process_plan plans[KEELSON_PROCESSES_MAX];
         size_t count = plan_processes(d->c, &d->c->members[i], plans);
         for (size_t j = 0; j < count; j++) {
-            const char *member = d->c->members[i].name;
-            if (process_state(d->c, &d->c->members[i], plans[j].name, NULL) == PROCESS_DIED)
-                doctor_report(d, "keelson logs shows its last log lines; keelson start restarts it",
-                              "%s of %s has exited unexpectedly", plans[j].name, member);
-            else if (restarts_of(d->c, &d->c->members[i], plans[j].name) >= 5)
-                doctor_report(d, "keelson logs shows why it exits", "%s of %s has restarted %u times", plans[j].name,
-                              member, restarts_of(d->c, &d->c->members[i], plans[j].name));
+            process(d, &d->c->members[i], plans[j].name);
             plan_release(&plans[j]);
         }
     }
@@ -290,33 +302,44 @@ static void virtual_address(struct doctor *d)
         doctor_report(d, "set a different virtualAddress in cluster.json on every master", "%s", err.message);
 }
 
-static void masters(struct doctor *d)
+static void second_master(const struct members_state *s)
 {
-    struct members_state s;
-    struct err err;
     unsigned voters = 0;
-    if (d->c->masters == 0 && !d->c->witness)
-        return;
-    if (members_fetch(d->c, &s, &err) != 0) {
-        doctor_report(d, "start it with keelson start; keelson status shows which processes are not running", "%s",
-                      err.message);
-        return;
-    }
-    for (size_t i = 0; i < s.count; i++) {
-        voters += !s.list[i].is_learner;
-        if (!s.list[i].responds)
-            doctor_report(d, "start it, or remove it permanently with keelson master remove",
-                          "the master %s (%s) does not respond", s.list[i].name, s.list[i].address);
-        else if (s.list[i].lag > BEHIND_MAX)
-            doctor_report(d, "it should catch up automatically; otherwise its disk or network is too slow",
-                          "the master %s is %llu entries behind", s.list[i].name, (unsigned long long)s.list[i].lag);
-    }
-    if (member_needed(&s) != NULL)
-        doctor_report(d, "start it", "writes are blocked until %s is back: only that master has the latest entries",
-                      member_needed(&s));
+    for (size_t i = 0; i < s->count; i++)
+        voters += !s->list[i].is_learner;
     if (voters == 2)
-        doctor_report(d, "join a third master or a witness: keelson token --master",
-                      "the cluster has two masters and loses quorum if either fails");
+        doctor_note("join a third master or a witness: keelson token --master",
+                    "the cluster has two masters and loses quorum if either fails");
+}
+
+static void no_master(struct doctor *d, const struct err *why)
+{
+    char *remedy = mem_printf("on a master: keelson doctor\n"
+                              "if the masters have been replaced, on a master: keelson token\n"
+                              "if the masters have been replaced, on %s: the printed command",
+                              d->c->host);
+    doctor_report(d, remedy, "the API does not respond: %s", why->message);
+    mem_free(remedy);
+}
+
+/* A node asks only the API. */
+static void cluster(struct doctor *d)
+{
+    const struct verdict v = {report_problem, d};
+    struct facts f;
+    facts_collect(d->c, d->api, &f);
+    if (d->c->masters > 0 || d->c->witness)
+        verdict_give(&f, &v);
+    else if (f.api.code == 0)
+        verdict_on_nodes(&f, &v);
+    else
+        no_master(d, &f.api);
+    second_master(&f.masters);
+    if (f.api.code != 0) { /* the remaining checks would only time out */
+        api_close(d->api);
+        d->api = NULL;
+    }
+    facts_release(&f);
 }
 
 /* --- objects in the API --- */
@@ -328,38 +351,11 @@ static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path
     return d->api != NULL && api_request(d->api, "GET", path, NULL, doc, &response, &err) == 200 ? response : NULL;
 }
 
-static void api(struct doctor *d)
-{
-    struct json_doc *doc = json_doc_new();
-    struct json *response;
-    struct err err;
-    if (d->c->witness) { /* it has no certificate for the API */
-        json_doc_free(doc);
-        return;
-    }
-    if (d->api == NULL)
-        doctor_report(d, "check the files in the cluster's pki directory",
-                      "cannot read the certificates of this cluster");
-    else if (api_request(d->api, "GET", "/readyz", NULL, doc, &response, &err) != 200) {
-        doctor_report(
-            d, "the store needs a quorum: a majority of the masters must be running and able to reach each other",
-            "the API does not respond: %s", err.message);
-        api_close(d->api); /* the remaining checks would only time out */
-        d->api = NULL;
-    }
-    json_doc_free(doc);
-}
-
-static void nodes(struct doctor *d)
+static void pod_networks(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
     struct json_iterator i = json_iterate(json_get(ask(d, doc, "/api/v1/nodes"), "items"));
     while (json_next(&i)) {
-        const struct json *ready = condition_of(i.value, "Ready");
-        if (!slice_is(json_string_at(ready, "status"), "True"))
-            doctor_report(d, "run keelson doctor on that host, or kubectl delete node if it is permanently gone",
-                          "the node %.*s is not Ready: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
-                          SLICE_ARGS(json_string_at(ready, "message")));
         const struct slice mode =
             json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
         if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
@@ -372,11 +368,6 @@ static void nodes(struct doctor *d)
                 SLICE_ARGS(json_string_at(i.value, "metadata.name")));
     }
     json_doc_free(doc);
-}
-
-static void report_problem(void *arg, const char *remedy, const char *problem)
-{
-    doctor_report(arg, remedy, "%s", problem);
 }
 
 static void server_certificates(struct doctor *d)
@@ -405,25 +396,9 @@ static void pods(struct doctor *d)
 }
 
 static void (*const checks[])(struct doctor *d) = {
-    programs,
-    forwarding,
-    doctor_firewalls,
-    doctor_mtu,
-    swap,
-    space,
-    syncs,
-    time_set,
-    files,
-    certificates,
-    processes,
-    proxies,
-    master_routes,
-    virtual_address,
-    masters,
-    api,
-    nodes,
-    server_certificates,
-    pods,
+    programs, forwarding,   doctor_firewalls,       doctor_mtu, swap,    space,         syncs,
+    time_set, files,        certificates_and_tasks, processes,  proxies, master_routes, virtual_address,
+    cluster,  pod_networks, server_certificates,    pods,
 };
 
 int keelson_doctor(struct keelson_args a)
@@ -437,8 +412,10 @@ int keelson_doctor(struct keelson_args a)
     const char *identity = !c.installed || c.masters > 0 ? "admin" : c.own_identities ? "netproxy" : "node";
     struct tls *tls = c.witness ? NULL : cluster_identity(&c, "ca", identity, NULL);
     plan_endpoint(&c, address, sizeof address);
-    struct doctor d = {.c = &c,
-                       .api = tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = tls})};
+    struct doctor d = {
+        .c = &c,
+        .api = tls == NULL ? NULL
+                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)
         checks[i](&d);
     api_close(d.api);

@@ -11,6 +11,8 @@ struct doctor {
     unsigned found;
 };
 
+/* Prints each step of a remedy (keelson_verdict.h) as an indented line. */
+void remedy_print(const char *remedy);
 /* Prints a problem and its remedy. */
 void doctor_report(struct doctor *d, const char *remedy, const char *format, ...) PRINTF_ARGS(3, 4);
 /* Prints a note and advice. It does not change the exit code. */

@@ -8,6 +8,7 @@
  * because the fault scripts restart what they kill. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_report.h"
 #include "tools/keelson/install/keelson_rotation.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
@@ -32,9 +33,10 @@
 #define COPIES_MS 1000 /* between two refreshes of the units' credentials */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
-#define TASK_RETRY_S 4   /* after the first failure; then doubled each time, up to 8 minutes */
-#define OLDER_NODES_S 10 /* the longest that a rolled-back node waits for its permissions */
-#define STABLE_MS 60000  /* after running this long, a process starts with the shortest back-off again */
+#define TASK_RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
+#define TASK_FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
+#define OLDER_NODES_S 10         /* the longest that a rolled-back node waits for its permissions */
+#define STABLE_MS 60000          /* after running this long, a process starts with the shortest back-off again */
 
 struct kept {
     uint64_t due_ms;   /* 0: it is running, or was stopped */
@@ -79,6 +81,7 @@ static void look(const struct cluster *c, const struct member *m, const struct p
 
 /* A task runs in its own process, because it may block and must not delay restarts. */
 struct task {
+    const char *name;
     int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
     int (*run)(const struct cluster *c, struct err *reterr);
     int64_t pause_s; /* after it has succeeded; 0: due_s decides */
@@ -100,6 +103,7 @@ static void task_check(const struct cluster *c, struct task *w)
         struct err err;
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* otherwise it could write into a directory that is being removed */
         int rv = w->run(c, &err);
+        report_task(c, w->name, rv != 0 && w->failures + 1 >= TASK_FAILURES_REPORTED ? &err : NULL);
         _exit(rv == 0 ? 0 : complain(&err));
     }
     w->pid = MAX(w->pid, 0); /* if fork failed, the next check retries */
@@ -110,7 +114,7 @@ static void task_exited(struct task *w, int status)
     const bool failed = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
     w->pid = 0;
     w->failures = failed ? w->failures + 1 : 0;
-    const int64_t pause_s = failed ? TASK_RETRY_S << MIN(w->failures - 1, 7u) : w->pause_s;
+    const int64_t pause_s = failed ? TASK_RETRY_S << MIN(w->failures - 1, 4u) : w->pause_s;
     w->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
 }
 
@@ -146,16 +150,21 @@ int keelson_keep(struct keelson_args a)
 {
     struct cluster c = {0};
     struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX] = {0};
-    struct task tasks[] = {{.due_s = renewal_due_s, .run = renewal_run},
-                           {.due_s = rotation_due_s, .run = rotation_follow},
-                           {.due_s = virtual_address_due_s, .run = virtual_address_run},
-                           {.due_s = identities_due_s, .run = identities_run},
-                           {.due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
-                           {.due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
-                           {.due_s = backup_due_s, .run = backup_run}};
+    struct task tasks[] = {
+        {.name = "certificates", .due_s = renewal_due_s, .run = renewal_run},
+        {.name = "rotation", .due_s = rotation_due_s, .run = rotation_follow},
+        {.name = "virtual-address", .due_s = virtual_address_due_s, .run = virtual_address_run},
+        {.name = "identities", .due_s = identities_due_s, .run = identities_run},
+        {.name = "permissions", .due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
+        {.name = "older-nodes", .due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
+        {.name = "backup", .due_s = backup_due_s, .run = backup_run},
+        {.name = "report", .due_s = report_due_s, .run = report_run},
+    };
     int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
     if (rv >= 0)
         return rv;
+    for (size_t i = 0; c.installed && i < ARRAY_LEN(tasks); i++)
+        report_task(&c, tasks[i].name, NULL);
     bool copies_fail = false;
     for (unsigned looks = 0;; looks++) {
         sleep_ms(LOOK_MS);

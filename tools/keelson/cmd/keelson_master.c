@@ -9,7 +9,7 @@
 #include "common/crypto/tls.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-static int print_members(const struct members_state *s)
+void members_print(const struct members_state *s)
 {
     size_t width = 22;
     for (size_t i = 0; i < s->count; i++)
@@ -17,13 +17,14 @@ static int print_members(const struct members_state *s)
     (void)printf("%-20s %-*s %-10s %8s\n", "MASTER", (int)width, "STORE", "ROLE", "BEHIND");
     for (size_t i = 0; i < s->count; i++) {
         const struct member_state *m = &s->list[i];
-        (void)printf("%-20s %-*s %-10s %8llu\n", m->name, (int)width, m->address, member_role(m),
-                     (unsigned long long)m->lag);
+        char lag[24] = "-";
+        if (m->responds)
+            (void)snprintf(lag, sizeof lag, "%llu", (unsigned long long)m->lag);
+        (void)printf("%-20s %-*s %-10s %8s\n", m->name, (int)width, m->address, member_role(m), lag);
     }
     if (member_needed(s) != NULL)
         (void)printf("writes are blocked until %s is back: only that master has the latest entries\n",
                      member_needed(s));
-    return 0;
 }
 
 /* Users know masters by their host names. Only the member ID distinguishes two with the same name. */
@@ -95,13 +96,6 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
     return 0;
 }
 
-int members_print(const struct cluster *c)
-{
-    struct members_state s;
-    struct err err;
-    return members_fetch(c, &s, &err) == 0 ? print_members(&s) : complain(&err);
-}
-
 int keelson_master(struct keelson_args a)
 {
     const bool lists = a.argc > 1 && strcmp(a.argv[1], "list") == 0,
@@ -122,5 +116,8 @@ int keelson_master(struct keelson_args a)
     }
     if (members_fetch(&c, &s, &err) != 0)
         return complain(&err);
-    return removes ? remove_one(&c, &s, name) : print_members(&s);
+    if (removes)
+        return remove_one(&c, &s, name);
+    members_print(&s);
+    return 0;
 }

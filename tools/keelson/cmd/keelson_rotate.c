@@ -346,7 +346,8 @@ static void print_next_steps(const struct rotation *e)
 {
     const struct slice since = json_string_at(e->data, "since");
     (void)printf(
-        "every host has new certificates, and the old ones are still valid\n\nThe last step invalidates the following, "
+        "every host that is up has new certificates, and the old ones are still valid\n\nThe last step invalidates the "
+        "following, "
         "so replace them first:\n  users' kubeconfigs created before %.*s: keelson kubeconfig [--user NAME --group "
         "GROUP]\n  copies of a master's admin.kubeconfig: copy it again\n  unused join commands: keelson token "
         "[--master]\nServiceAccount tokens stay valid. Then run on a master:\n  keelson pki rotate-ca --finish\n",

@@ -1,4 +1,4 @@
-/* keelson snapshot: saves a backup, or restores the cluster's first master from one on an empty host.
+/* keelson snapshot: saves, lists and verifies backups, or restores the cluster's first master from one on an empty host.
  *
  *   open the backup ──▶ plan ──▶ write CAs, issue certificates ──▶ restore the store ──▶ start ──▶ let hosts join
  *
@@ -9,11 +9,15 @@
 #include "tools/keelson/install/keelson_handover.h"
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_verdict.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
+#include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -91,17 +95,25 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
-static int restore(struct restoring *r, struct err *reterr)
+/* Reads the backup's first block, the JSON of keelson_handover.h. */
+static int open_backup(struct restoring *r, struct json_doc *d, struct json **ret, struct err *reterr)
 {
-    struct cluster *c = r->c;
-    struct json_doc *d = json_doc_new();
-    struct json *all;
     struct buf text = {0};
     int rv = archive_open(&r->archive, r->file, reterr);
     if (rv == 0)
         rv = archive_take(&r->archive, &text, reterr);
     if (rv == 0)
-        rv = json_parse(d, buf_slice(&text), &all, reterr);
+        rv = json_parse(d, buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+static int restore(struct restoring *r, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    struct json_doc *d = json_doc_new();
+    struct json *all;
+    int rv = open_backup(r, d, &all, reterr);
     if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
     if (rv == 1 && c->exists)
@@ -109,7 +121,6 @@ static int restore(struct restoring *r, struct err *reterr)
                      c->directory);
     if (rv == 0)
         rv = make_master(r, all, reterr);
-    buf_release(&text);
     json_doc_free(d);
     if (rv < 0)
         return rv;
@@ -155,13 +166,113 @@ static int run_restore(struct restoring *r, const char *key, struct err *reterr)
     return rv == 0 ? install_finish(r->c, reterr) : rv;
 }
 
+/* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
+static int verify_store(struct restoring *r, struct buf *status, struct err *reterr)
+{
+    const char *temporary = getenv("TMPDIR");
+    char *directory = mem_printf("%s/keelson-verify-XXXXXX", temporary == NULL ? "/tmp" : temporary);
+    const bool made = mkdtemp(directory) != NULL;
+    int rv = made ? programs_find(r->c, reterr) : err_set_errno(reterr, errno, "create %s", directory);
+    char *snapshot = mem_printf("%s/snapshot", directory), *rsctl = mem_printf("%s/rsctl", r->c->programs);
+    install_clear_rsctl_env();
+    if (rv == 0)
+        rv = unpack(r, snapshot, reterr);
+    if (rv == 0)
+        rv = host_output(status, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
+    if (made)
+        directory_remove(directory);
+    mem_free(directory);
+    mem_free(snapshot);
+    mem_free(rsctl);
+    return rv;
+}
+
+static int run_verify(struct restoring *r, const char *key, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all, *status;
+    struct buf text = {0};
+    char *own_key = mem_printf("%s/backup.key", r->install.directory);
+    int rv = key != NULL || access(own_key, R_OK) == 0
+                 ? take_key(key == NULL ? own_key : key, r->archive.key, reterr)
+                 : err_set(reterr, ERR_BAD_REQUEST, "cannot read %s: give the backup key with --key", own_key);
+    if (rv == 0)
+        rv = open_backup(r, d, &all, reterr);
+    if (rv == 0)
+        rv = verify_store(r, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), &status, reterr);
+    if (rv == 0)
+        (void)printf("%s is intact: %lld keys at revision %lld\n", r->file,
+                     (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
+    archive_close(&r->archive);
+    mem_free(own_key);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int master_load(const char *directory, struct cluster *c, struct err *reterr)
+{
+    const int rv = cluster_load(directory, c, reterr);
+    if (rv != 0 || (c->installed && c->masters > 0))
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "take backups on a master that was installed with keelson init or join --master; for any other "
+                   "cluster, use rsctl snapshot save");
+}
+
+static void print_backups(const char *host, const struct json *backups)
+{
+    struct json_iterator i = json_iterate(backups);
+    while (json_next(&i)) {
+        char taken[TIME_TEXT_MAX];
+        time_format(MIN(MAX(json_int_at(i.value, "taken", 0), (int64_t)0), INT64_MAX / 1000000) * 1000000, 0, taken);
+        (void)printf("%-20s %-20s %12lld %.*s\n", host, taken, (long long)json_int_at(i.value, "bytes", 0),
+                     SLICE_ARGS(json_string_at(i.value, "file")));
+    }
+}
+
+static void print_other_masters(const struct cluster *c)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, NULL);
+    struct facts f;
+    facts_collect(c, a, &f);
+    for (size_t i = 0; f.api.code == 0 && i < f.masters.count; i++) {
+        const struct member_state *m = &f.masters.list[i];
+        if (strcmp(m->name, c->host) != 0)
+            print_backups(m->name, json_get(facts_report(&f, m), "backups"));
+    }
+    if (f.api.code != 0)
+        (void)fprintf(stderr, "keelson: the backups of other masters are unknown: %s\n", f.api.message);
+    facts_release(&f);
+    api_close(a);
+    tls_unref(tls);
+}
+
+/* Needs no cluster.json, because `keelson down` keeps the backups. */
+static int run_list(const char *directory, struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    int rv = master_load(directory, c, reterr);
+    if (rv == ERR_NOT_FOUND)
+        (void)snprintf(c->directory, sizeof c->directory, "%s", directory);
+    const struct json *own = backups_here(c, d);
+    if (rv == 0 || json_size(own) > 0) {
+        (void)printf("%-20s %-20s %12s %s\n", "MASTER", "TAKEN", "BYTES", "FILE");
+        print_backups(rv == 0 ? c->host : "-", own);
+        if (rv == 0)
+            print_other_masters(c);
+        rv = 0;
+    }
+    json_doc_free(d);
+    return rv;
+}
+
 static int run_save(const char *directory, const char *file, struct cluster *c, struct err *reterr)
 {
-    int rv = cluster_load(directory, c, reterr);
-    if (rv == 0 && (!c->installed || c->masters == 0))
-        rv = err_set(reterr, ERR_BAD_REQUEST,
-                     "take backups on a master that was installed with keelson init or join --master; for any other "
-                     "cluster, use rsctl snapshot save");
+    int rv = master_load(directory, c, reterr);
     if (rv == 0)
         rv = backup_save(c, file, reterr);
     if (rv == 0)
@@ -178,7 +289,8 @@ int keelson_snapshot(struct keelson_args a)
         {.name = "key",
          .type = FLAG_TEXT,
          .target = &key,
-         .help = "restore: the backup key that keelson init printed, or a file that contains it"},
+         .help = "restore, verify: the backup key that keelson init printed, or a file that contains it; verify "
+                 "defaults to this host's key"},
         {.name = "address",
          .type = FLAG_TEXT,
          .target = &r.install.address,
@@ -195,12 +307,20 @@ int keelson_snapshot(struct keelson_args a)
     struct err err;
     if (take_flags(a, flags, &result, &err) < 0)
         return complain(&err) + 1;
-    const char *verb = result.argument_count == 2 ? result.arguments[0] : "";
-    const bool saves = strcmp(verb, "save") == 0 && key == NULL, restores = strcmp(verb, "restore") == 0 && key != NULL;
-    r.file = result.argument_count == 2 ? result.arguments[1] : NULL;
+    const size_t count = result.argument_count;
+    const char *verb = count > 0 ? result.arguments[0] : "";
+    r.file = count == 2 ? result.arguments[1] : NULL;
     flags_release(&result);
-    if (!saves && !restores)
+    int rv;
+    if (strcmp(verb, "save") == 0 && count == 2 && key == NULL)
+        rv = run_save(r.install.directory, r.file, &c, &err);
+    else if (strcmp(verb, "list") == 0 && count == 1 && key == NULL)
+        rv = run_list(r.install.directory, &c, &err);
+    else if (strcmp(verb, "verify") == 0 && count == 2)
+        rv = run_verify(&r, key, &err);
+    else if (strcmp(verb, "restore") == 0 && count == 2 && key != NULL)
+        rv = run_restore(&r, key, &err);
+    else
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
-    int rv = saves ? run_save(r.install.directory, r.file, &c, &err) : run_restore(&r, key, &err);
     return rv == 0 ? 0 : complain(&err);
 }

@@ -1,9 +1,12 @@
-/* keelson status: prints this machine's processes and the cluster's leaders, as text or JSON. */
+/* keelson status: prints this machine's processes and the cluster's state, as text or JSON. On an installed master it
+ * also judges the whole cluster (keelson_verdict.h). */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_install.h"
-#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_verdict.h"
+#include "tools/keelson/cmd/keelson_doctor.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -46,41 +49,48 @@ static size_t look(const struct cluster *c, struct row *rows)
     return n;
 }
 
-/* If the API does not respond to one small request within REQUEST_MS, no further requests are sent. */
+/* What is known of the cluster beyond this machine's processes. */
 struct responses {
     struct tls *tls;
-    struct api *api; /* NULL: the API does not respond (see `why`), or this host is not a master */
-    struct err why;
-    struct json_doc *d;
-    const struct json *nodes;
+    struct api *api; /* NULL: the API does not respond (see `facts`), or this host is not a master */
+    struct facts facts;
+    struct json *problems; /* objects with "problem" and "remedy"; NULL: this host does not judge the cluster */
 };
 
-static struct responses ask_api(const struct cluster *c)
+static void add_problem(void *arg, const char *remedy, const char *problem)
 {
+    struct responses *all = arg;
+    struct json *one = json_new_object(all->facts.d);
+    json_set_str(all->facts.d, one, "problem", problem);
+    json_set_str(all->facts.d, one, "remedy", remedy);
+    json_append(all->problems, one);
+}
+
+static void ask_cluster(const struct cluster *c, struct responses *all)
+{
+    const struct verdict v = {add_problem, all};
     char address[80];
-    struct responses all = {.d = json_doc_new()};
-    struct json *response;
-    if (c->masters == 0 || (all.tls = cluster_identity(c, "ca", "admin", &all.why)) == NULL)
-        return all;
+    *all = (struct responses){.tls = c->masters > 0 ? cluster_identity(c, "ca", "admin", NULL) : NULL};
     plan_endpoint(c, address, sizeof address);
-    all.api = api_open(&(struct api_options){.address = address, .tls = all.tls, .timeout_ms = REQUEST_MS});
-    int status = api_request(all.api, "GET", "/api/v1/namespaces/kube-system", NULL, all.d, &response, &all.why);
-    if (status == 200 && c->installed)
-        status = api_request(all.api, "GET", "/api/v1/nodes?limit=5000", NULL, all.d, &response, &all.why);
-    if (status == 200) {
-        all.nodes = json_get(response, "items");
-        return all;
+    if (all->tls != NULL)
+        all->api = api_open(&(struct api_options){.address = address, .tls = all->tls, .timeout_ms = REQUEST_MS});
+    facts_collect(c, all->api, &all->facts);
+    if (all->facts.api.code != 0) {
+        api_close(all->api);
+        all->api = NULL;
     }
-    api_close(all.api);
-    all.api = NULL;
-    return all;
+    if (!c->installed || (c->masters == 0 && !c->witness))
+        return;
+    all->problems = json_new_array(all->facts.d);
+    verdict_on_report(c->host, report_make(c, all->facts.d), all->facts.now_s, &v);
+    verdict_give(&all->facts, &v);
 }
 
 static void responses_release(struct responses *all)
 {
     api_close(all->api);
     tls_unref(all->tls);
-    json_doc_free(all->d);
+    facts_release(&all->facts);
 }
 
 /* --- as JSON --- */
@@ -115,24 +125,24 @@ static void add_certificate(void *arg, const char *file, int64_t until_s)
     json_set_int(l->d, made, "daysLeft", MAX(until_s - (int64_t)time(NULL), (int64_t)0) / 86400);
 }
 
-static void add_masters(const struct cluster *c, struct json_doc *d, struct json *all)
+static void add_masters(const struct facts *f, struct json_doc *d, struct json *all)
 {
-    struct members_state s;
-    struct err why;
+    const struct members_state *s = &f->masters;
     struct listing l = list_in(d, all, "masters");
-    if (members_fetch(c, &s, &why) != 0) {
-        json_set_str(d, all, "problem", why.message);
+    if (f->store.code != 0) {
+        json_set_str(d, all, "problem", f->store.message);
         return;
     }
-    json_set_int(d, all, "term", (int64_t)s.term);
-    if (member_needed(&s) != NULL)
-        json_set_str(d, all, "needed", member_needed(&s));
-    for (size_t i = 0; i < s.count; i++) {
+    json_set_int(d, all, "term", (int64_t)s->term);
+    if (member_needed(s) != NULL)
+        json_set_str(d, all, "needed", member_needed(s));
+    for (size_t i = 0; i < s->count; i++) {
         struct json *made = add(&l);
-        json_set_str(d, made, "name", s.list[i].name);
-        json_set_str(d, made, "address", s.list[i].address);
-        json_set_str(d, made, "role", member_role(&s.list[i]));
-        json_set_int(d, made, "behind", (int64_t)s.list[i].lag);
+        json_set_str(d, made, "name", s->list[i].name);
+        json_set_str(d, made, "address", s->list[i].address);
+        json_set_str(d, made, "role", member_role(&s->list[i]));
+        json_set_int(d, made, "behind", (int64_t)s->list[i].lag);
+        json_set_int(d, made, "diskFreeBytes", (int64_t)s->list[i].disk_free_bytes);
     }
 }
 
@@ -149,7 +159,7 @@ static void add_leaders(const struct cluster *c, struct json_doc *d, struct json
 static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct responses *api)
 {
     char endpoint[80];
-    struct json_doc *d = json_doc_new();
+    struct json_doc *d = api->facts.d;
     struct json *all = json_new_object(d);
     struct buf text = {0};
     plan_endpoint(c, endpoint, sizeof endpoint);
@@ -167,12 +177,13 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
             json_set_int(d, made, "pid", rows[i].pid);
         json_set_int(d, made, "restarts", rows[i].restarts);
     }
-    if (c->witness)
-        add_masters(c, d, all);
+    if (api->problems != NULL) {
+        json_set(d, all, "problems", api->problems);
+        add_masters(&api->facts, d, all);
+    }
     if (c->installed && c->masters > 0) {
-        add_masters(c, d, all);
         struct listing nodes = list_in(d, all, "nodes");
-        struct json_iterator i = json_iterate(api->nodes);
+        struct json_iterator i = json_iterate(api->facts.nodes);
         while (json_next(&i)) {
             struct json *made = add(&nodes);
             json_set_string(d, made, "name", json_string_at(i.value, "metadata.name"));
@@ -182,13 +193,12 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
         add_leaders(c, d, all);
     }
     if (c->masters > 0 && api->api == NULL)
-        json_set_str(d, all, "apiProblem", api->why.message);
+        json_set_str(d, all, "apiProblem", api->facts.api.message);
     struct listing certificates = list_in(d, all, "certificates");
     certificates_each(c, add_certificate, &certificates);
     json_print_pretty(all, &text);
     (void)printf("%s\n", text.data);
     buf_release(&text);
-    json_doc_free(d);
 }
 
 /* --- as text --- */
@@ -212,6 +222,17 @@ static void print_nodes(const struct json *nodes)
         (void)printf("%-20.*s %s\n", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
                      node_is_ready(i.value) ? "Ready" : "NOT Ready");
     }
+}
+
+static void print_verdict(const struct json *problems)
+{
+    struct json_iterator i = json_iterate(problems);
+    while (json_next(&i)) {
+        (void)printf("PROBLEM: %s\n", json_string_at(i.value, "problem").data);
+        remedy_print(json_string_at(i.value, "remedy").data);
+    }
+    if (json_size(problems) == 0)
+        (void)printf("the cluster is healthy\n");
 }
 
 static void print_text(const struct cluster *c, const struct row *rows, size_t count, bool died,
@@ -242,19 +263,17 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
         (void)printf("%-12s %-*s %-12s %-8s %-8s %u\n", r->member->name, (int)width, r->member->address, r->name,
                      states[r->state], number, r->restarts);
     }
-    if (c->witness)
-        (void)members_print(c);
-    if (c->installed && c->masters > 0) {
-        (void)members_print(c);
-        print_nodes(api->nodes);
-    } else if (!c->installed) {
+    if (api->problems != NULL && api->facts.store.code == 0)
+        members_print(&api->facts.masters);
+    if (c->installed)
+        print_nodes(api->facts.nodes);
+    else
         print_leaders(c);
-    }
     if (c->masters > 0 && api->api == NULL)
         (void)printf("the API does not respond, so nodes, backups and idle objects are unknown: %s\n",
-                     api->why.message);
+                     api->facts.api.message);
     if (c->installed && api->api != NULL)
-        backup_describe(c, api->api, &idle);
+        backup_describe(c, api->facts.backups, &api->facts.masters, &idle);
     certificates_print(c, &idle);
     if (idle.size > 0)
         (void)printf("%s", idle.data);
@@ -272,6 +291,8 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
                          ? "it restarts automatically after a delay, or "
                          : "");
+    if (api->problems != NULL)
+        print_verdict(api->problems);
 }
 
 int keelson_status(struct keelson_args a)
@@ -298,11 +319,13 @@ int keelson_status(struct keelson_args a)
     const size_t count = look(&c, rows);
     for (size_t i = 0; i < count; i++)
         died |= rows[i].state == PROCESS_DIED;
-    struct responses api = ask_api(&c);
+    struct responses api;
+    ask_cluster(&c, &api);
     if (json)
         print_json(&c, rows, count, &api);
     else
         print_text(&c, rows, count, died, &api);
+    const bool healthy = !died && json_size(api.problems) == 0;
     responses_release(&api);
-    return died ? 3 : 0;
+    return healthy ? 0 : 3;
 }

@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -168,7 +170,7 @@ struct record {
 
 static int record_read(struct api *a, struct record *r, struct err *reterr)
 {
-    int status = api_request(a, "GET", CONFIGMAPS "/" RECORD, NULL, r->d, &r->map, reterr);
+    int status = api_request(a, "GET", BACKUPS_PATH, NULL, r->d, &r->map, reterr);
     if (status != 200 && status != 404)
         return status < 0 ? status : reterr->code;
     r->exists = status == 200;
@@ -184,8 +186,8 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
 static int record_write(struct api *a, struct record *r, struct err *reterr)
 {
     struct json *now;
-    int status = api_request(a, r->exists ? "PUT" : "POST", r->exists ? CONFIGMAPS "/" RECORD : CONFIGMAPS, r->map,
-                             r->d, &now, reterr);
+    int status =
+        api_request(a, r->exists ? "PUT" : "POST", r->exists ? BACKUPS_PATH : CONFIGMAPS, r->map, r->d, &now, reterr);
     if (status == 409)
         return 1;
     if (status < 0 || status >= 300)
@@ -212,16 +214,66 @@ static void set_time(struct record *r, const char *key)
 /* --- the periodic task --- */
 
 /* The file names sort by time. */
-static void remove_old(const char *directory)
+struct json *backups_here(const struct cluster *c, struct json_doc *d)
 {
-    char *pattern = mem_printf("%s/*.backup", directory);
+    struct json *list = json_new_array(d);
+    char *pattern = mem_printf("%s/backups/*.backup", c->directory);
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
-        for (size_t i = 0; i + KEPT < found.gl_pathc; i++)
-            (void)unlink(found.gl_pathv[i]); /* otherwise the next backup removes it */
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+            struct json *one = json_new_object(d);
+            struct stat file;
+            if (stat(found.gl_pathv[i], &file) != 0)
+                continue;
+            json_set_str(d, one, "file", found.gl_pathv[i]);
+            json_set_int(d, one, "bytes", file.st_size);
+            json_set_int(d, one, "taken", file.st_mtime);
+            json_append(list, one);
+        }
         globfree(&found);
     }
     mem_free(pattern);
+    return list;
+}
+
+static void remove_old(const struct cluster *c, struct json_doc *d)
+{
+    const struct json *all = backups_here(c, d);
+    for (size_t i = 0; i + KEPT < json_size(all); i++)
+        (void)unlink(json_string_at(json_element(all, i), "file").data); /* otherwise the next backup removes it */
+}
+
+static bool has_recent_backup(const struct cluster *c, struct json_doc *d)
+{
+    const struct json *all = backups_here(c, d);
+    return json_size(all) > 0 &&
+           time(NULL) - json_int_at(json_element(all, json_size(all) - 1), "taken", 0) < c->backup_s;
+}
+
+/* Says why the recorded backup no longer protects the cluster; NULL: it does. An older release records no IDs. */
+static const char *why_outdated(const struct cluster *c, const struct json *record, const struct members_state *masters)
+{
+    const struct slice cluster = json_string_at(record, "cluster"), member = json_string_at(record, "member"),
+                       file = json_string_at(record, "file");
+    bool is_member = member.size == 0 || masters->count == 0;
+    for (size_t i = 0; !is_member && i < masters->count; i++)
+        is_member = masters->list[i].id == strtoull(member.data, NULL, 16);
+    if (cluster.size > 0 && !slice_is(cluster, c->id))
+        return "it is from before the last recovery";
+    if (!is_member)
+        return "that master has been removed or replaced";
+    if (slice_is(json_string_at(record, "by"), c->host) && file.size > 0 && access(file.data, F_OK) != 0)
+        return "the file is gone";
+    return NULL;
+}
+
+static bool is_due(const struct cluster *c, const struct record *r)
+{
+    struct members_state masters;
+    if (time(NULL) - time_of(r, "taken") >= c->backup_s)
+        return true;
+    (void)members_fetch(c, &masters, NULL); /* an empty list counts as unknown */
+    return why_outdated(c, r->data, &masters) != NULL;
 }
 
 static int take(const struct cluster *c, struct record *r, struct err *reterr)
@@ -235,9 +287,11 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
     if (rv == 0)
         rv = backup_save(c, path, reterr);
     if (rv == 0) {
-        remove_old(directory);
+        remove_old(c, r->d);
         set_time(r, "taken");
         json_set_str(r->d, r->data, "by", c->host);
+        json_set_str(r->d, r->data, "cluster", c->id);
+        json_set_str(r->d, r->data, "member", c->members[0].store_id);
         json_set_str(r->d, r->data, "file", path);
         json_set_str(r->d, r->data, "failure", c->backup_command[0] == '\0' ? "" : "the backup command runs");
         (void)fprintf(stderr, "backup taken: %s\n", path);
@@ -274,7 +328,7 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
     const bool copies = mine && c->backup_command[0] != '\0' && json_string(json_get(r->data, "failure")).size > 0;
     const bool claimed = now_s - time_of(r, "claimed") < MIN((unsigned)CLAIM_S, c->backup_s) &&
                          !slice_is(json_string(json_get(r->data, "claims")), c->host);
-    const bool due = now_s - time_of(r, "taken") >= c->backup_s && !claimed;
+    const bool due = !claimed && is_due(c, r);
     int rv = 0;
     if (!due && !copies)
         return 0;
@@ -282,7 +336,7 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
         json_set_str(r->d, r->data, "claims", c->host);
         set_time(r, "claimed");
         rv = record_write(a, r, reterr);
-        if (rv == 0)
+        if (rv == 0 || (rv < 0 && !has_recent_backup(c, r->d)))
             rv = take(c, r, reterr);
         if (rv != 0)
             return MIN(rv, 0);
@@ -318,21 +372,21 @@ int backup_run(const struct cluster *c, struct err *reterr)
     return rv == 0 ? 0 : err_wrap(reterr, rv, "backup");
 }
 
-void backup_describe(const struct cluster *c, struct api *a, struct buf *out)
+void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,
+                     struct buf *out)
 {
-    struct err why;
-    struct record r = {.d = json_doc_new()};
-    if (record_read(a, &r, &why) != 0)
-        buf_printf(out, "backups: unknown: %s\n", why.message);
-    else if (c->backup_s == 0)
-        buf_printf(out, "backups: disabled (backupSeconds in cluster.json)\n");
-    else if (time_of(&r, "taken") == 0)
+    const struct slice taken = json_string_at(record, "taken"), failure = json_string_at(record, "failure");
+    const char *outdated = why_outdated(c, record, masters);
+    if (c->backup_s == 0)
+        buf_printf(out, "backups: disabled\n");
+    else if (taken.size == 0)
         buf_printf(out, "backups: none yet\n");
+    else if (outdated != NULL)
+        buf_printf(out, "backups: a new one is due; the last one was taken at %.*s on %.*s, but %s\n",
+                   SLICE_ARGS(taken), SLICE_ARGS(json_string_at(record, "by")), outdated);
     else
-        buf_printf(out, "last backup: %.*s, on %.*s: %.*s\n", SLICE_ARGS(json_string(json_get(r.data, "taken"))),
-                   SLICE_ARGS(json_string(json_get(r.data, "by"))), SLICE_ARGS(json_string(json_get(r.data, "file"))));
-    struct slice failure = r.data == NULL ? SLICE("") : json_string(json_get(r.data, "failure"));
+        buf_printf(out, "last backup: %.*s, on %.*s: %.*s\n", SLICE_ARGS(taken),
+                   SLICE_ARGS(json_string_at(record, "by")), SLICE_ARGS(json_string_at(record, "file")));
     if (failure.size > 0)
         buf_printf(out, "  NOT copied elsewhere: %.*s\n", SLICE_ARGS(failure));
-    json_doc_free(r.d);
 }

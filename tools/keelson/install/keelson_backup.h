@@ -2,15 +2,21 @@
  * (keelson_archive.h) with the store's snapshot and the data that a master needs (keelson_handover.h). The masters use
  * the ConfigMap kube-system/keelson-backups to agree on which of them takes the next one:
  *
- *   due ──(a master writes its name into "claims")──▶ taken ──(backup command)──▶ copied, or "failure" has the error */
+ *   due ──(a master writes its name into "claims")──▶ taken ──(backup command)──▶ copied, or "failure" has the error
+ *
+ * A backup is also due when the last one is from before a recovery, or its master has been replaced. While the store
+ * refuses writes, no master can claim a backup, so each takes its own. */
 #ifndef TOOLS_KEELSON_BACKUP_H
 #define TOOLS_KEELSON_BACKUP_H
 
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "tools/keelson/cluster/keelson_api.h"
+#include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 #include "tools/keelson/install/keelson_archive.h"
+
+#define BACKUPS_PATH "/api/v1/namespaces/kube-system/configmaps/keelson-backups"
 
 /* The key is backup.key in the host's directory. Every master has it, and no backup contains it. */
 int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT],
@@ -26,7 +32,10 @@ int backup_save(const struct cluster *c, const char *path, struct err *reterr);
 int64_t backup_due_s(const struct cluster *c);
 int backup_run(const struct cluster *c, struct err *reterr);
 
-void backup_describe(const struct cluster *c, struct api *a,
-                     struct buf *out); /* appends a line about the last backup */
+/* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds. */
+struct json *backups_here(const struct cluster *c, struct json_doc *d);
+/* Appends a line about the last backup. `record` is the ConfigMap's data, and may be NULL. */
+void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,
+                     struct buf *out);
 
 #endif

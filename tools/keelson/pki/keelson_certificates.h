@@ -56,6 +56,8 @@ int node_certificate(struct api *a, const struct cluster *c, const char *file, b
 
 /* --- keelson_renew.c: the supervisor's task --- */
 int64_t renewal_due_s(const struct cluster *c); /* when to call renewal_run, in seconds since 1970 */
+/* When its renewal counts as overdue: halfway between the time at which it is due and its expiry. */
+int64_t certificate_late_s(const struct validity *v);
 int renewal_run(const struct cluster *c, struct err *reterr);
 /* Like renewal_run, for a caller that holds the lock. If `rotated`, also renews certificates that another CA has
  * signed. */

@@ -21,6 +21,8 @@
 
 static int64_t due_s(const struct validity *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
 
+int64_t certificate_late_s(const struct validity *v) { return due_s(v) + (v->until_s - due_s(v)) / 2; }
+
 /* Lists the host's CAs and the certificates that they signed. */
 static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
 {
@@ -160,8 +162,7 @@ static void validity_print(const struct cluster *c, const char *file, struct buf
         return;
     }
     const int64_t left_s = validity.until_s - now_s;
-    /* A certificate that is renewed on time is not flagged. */
-    const bool late = left_s <= 0 || now_s > due_s(&validity) + (validity.until_s - due_s(&validity)) / 2;
+    const bool late = now_s >= certificate_late_s(&validity);
     char until[TIME_TEXT_MAX], left[32];
     time_format(validity.until_s * 1000000, 0, until);
     if (left_s >= 2 * 86400 || left_s <= 0)

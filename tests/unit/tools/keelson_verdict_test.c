@@ -1,0 +1,133 @@
+/* What keelson status and keelson doctor conclude from the facts about a cluster. */
+#include "tests/test.h"
+
+/* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/keelson/install/keelson_verdict.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+#define NOW_S 1800000000 /* 2027-01-15T08:00:00Z */
+
+/* These three do no I/O, but their files do. */
+const char *member_needed(const struct members_state *s) { return s->needed == 0 ? NULL : s->list[s->needed - 1].name; }
+const struct json *condition_of(const struct json *object, const char *type UNUSED)
+{
+    return json_get(object, "ready");
+}
+bool node_is_ready(const struct json *node) { return json_get(node, "ready") == NULL; }
+
+static void append(void *arg, const char *remedy, const char *problem) { buf_printf(arg, "%s\n%s\n", problem, remedy); }
+
+static struct facts healthy(size_t masters)
+{
+    struct facts f = {.host = "h1", .now_s = NOW_S, .created_s = NOW_S - 60, .backup_s = 3600, .d = json_doc_new()};
+    f.masters.count = masters;
+    for (size_t i = 0; i < masters; i++) {
+        struct member_state *m = &f.masters.list[i];
+        *m = (struct member_state){.id = i + 1, .responds = true, .leads = i == 0, .applied = 100, .last = 100};
+        (void)snprintf(m->name, sizeof m->name, "h%zu", i + 1);
+        (void)snprintf(m->address, sizeof m->address, "10.0.0.%zu:2379", i + 1);
+    }
+    return f;
+}
+
+static const struct json *parsed(const struct facts *f, const char *text)
+{
+    struct json *value;
+    assert_ok(json_parse(f->d, slice_str(text), &value, NULL));
+    return value;
+}
+
+/* `part` NULL: there is no problem. */
+static void check(const struct facts *f, const char *part, const char *absent)
+{
+    struct buf text = {0};
+    buf_append_str(&text, "\n");
+    verdict_give(f, &(struct verdict){append, &text});
+    if (part == NULL ? text.size > 1 : strstr(text.data, part) == NULL)
+        fail_msg("wanted %s, got:%s", part == NULL ? "nothing" : part, text.data);
+    if (absent != NULL && strstr(text.data, absent) != NULL)
+        fail_msg("did not want %s, got:%s", absent, text.data);
+    buf_release(&text);
+}
+
+static void quorum(void **state UNUSED)
+{
+    struct facts f = healthy(5);
+    check(&f, NULL, NULL);
+    f.masters.list[3].responds = f.masters.list[4].responds = false;
+    check(&f, "if h5 is permanently lost, on h1: keelson master remove 0000000000000005\n", "recover");
+    f.masters.list[2].responds = false;
+    f.masters.list[1].last = 101;
+    (void)err_set(&f.api, ERR_TIMEOUT, "timed out");
+    check(&f, "2 of 5 masters respond, and 3 are needed\n", "master remove");
+    check(&f, "on h1: keelson stop master\nif a quorum cannot return, on h2: keelson recover\n", "the API");
+    f.masters.list[1].witness = true;
+    check(&f, "on h2: keelson stop witness\nif a quorum cannot return, on h1: keelson recover\n", NULL);
+    f.masters.list[2].is_learner = f.masters.list[3].is_learner = true;
+    check(&f, "the API does not respond: timed out", "quorum");
+    json_doc_free(f.d);
+}
+
+static void disks(void **state UNUSED)
+{
+    struct facts f = healthy(3);
+    f.alarms[1].no_space = true;
+    f.masters.list[1].disk_free_bytes = 8 << 20;
+    check(&f, "the disk of the master h2 is nearly full: 8 MiB are free\nfree disk space on h2", "refuses");
+    (void)err_set(&f.write, ERR_NO_SPACE, "database space exceeded");
+    check(&f, "the store refuses writes: database space exceeded\nfree disk space on a majority", NULL);
+    f.alarms[2].corrupt = true;
+    check(&f, "on h3: keelson stop master && keelson start master", NULL);
+    json_doc_free(f.d);
+}
+
+static void backups(void **state UNUSED)
+{
+    struct facts f = healthy(3);
+    f.created_s = NOW_S - 3600;
+    check(&f, "no backup has been taken yet", NULL);
+    f.backups = parsed(&f, "{\"taken\":\"2027-01-15T06:56:00Z\"}");
+    check(&f, NULL, NULL);
+    f.backups = parsed(&f, "{\"taken\":\"2027-01-15T06:54:00Z\"}");
+    check(&f, "a backup is overdue: the last one was taken at 2027-01-15T06:54:00Z", NULL);
+    f.backup_s = 0;
+    check(&f, NULL, NULL);
+    json_doc_free(f.d);
+}
+
+static void other_masters(void **state UNUSED)
+{
+    struct facts f = healthy(3);
+    struct json *reports = json_new_object(f.d);
+    f.reports = reports;
+    json_set_str(f.d, reports, "0000000000000009", "{\"failures\":{\"backup\":\"of a removed master\"}}");
+    json_set_str(f.d, reports, "0000000000000002", "no JSON");
+    json_set_str(f.d, reports, "0000000000000003", "{\"certificate\":{\"file\":\"admin\",\"late\":1800000001}}");
+    check(&f, NULL, NULL);
+    json_set_str(f.d, reports, "0000000000000003",
+                 "{\"certificate\":{\"file\":\"admin\",\"late\":1800000000,\"until\":1800000060}}");
+    check(&f, "the certificate admin of h3 has not been renewed, and expires at 2027-01-15T08:01:00Z", NULL);
+    json_set_str(f.d, reports, "0000000000000002", "{\"failures\":{\"certificates\":\"wrong key\"}}");
+    check(&f, "the supervisor of h2 fails at its task certificates: wrong key", NULL);
+    json_doc_free(f.d);
+}
+
+static void rotation_and_nodes(void **state UNUSED)
+{
+    struct facts f = healthy(1);
+    f.rotation = parsed(&f, "{\"id\":\"1\"}");
+    check(&f, "not every host has new certificates\non h1: keelson pki rotate-ca\n", "--finish");
+    f.rotation = parsed(&f, "{\"id\":\"1\",\"since\":\"2027-01-15T06:00:00Z\"}");
+    check(&f, "on h1: keelson pki rotate-ca --finish", NULL);
+    f.nodes =
+        parsed(&f, "[{\"metadata\":{\"name\":\"a\"}},{\"metadata\":{\"name\":\"b\"},\"ready\":{\"message\":\"off\"}}]");
+    check(&f, "the node b is not Ready: off\nonce it is up, on b: keelson doctor", "node a");
+    json_doc_free(f.d);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(quorum), cmocka_unit_test(disks), cmocka_unit_test(backups),
+                                       cmocka_unit_test(other_masters), cmocka_unit_test(rotation_and_nodes)};
+    return RUN_TESTS(tests);
+}
