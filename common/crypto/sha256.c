@@ -29,3 +29,10 @@ void sha256_end(struct sha256 *s, uint8_t ret[SHA256_SIZE])
 }
 
 void sha256_free(struct sha256 *s) { EVP_MD_CTX_free(of(s)); }
+
+void sha256_hmac(struct slice key, struct slice bytes, uint8_t ret[SHA256_SIZE])
+{
+    const unsigned char *made = EVP_Q_mac(NULL, "HMAC", NULL, "SHA256", NULL, key.data, key.size,
+                                          (const unsigned char *)bytes.data, bytes.size, ret, SHA256_SIZE, NULL);
+    ASSERT(made != NULL);
+}

@@ -11,6 +11,24 @@
 
 #define ASK_AGAIN_MS 60000 /* permissions may be granted after the request */
 
+struct adding {
+    controller_add_fn *add;
+    void *arg;
+};
+
+static void add_request(void *arg, struct object *csr)
+{
+    const struct adding *a = arg;
+    a->add(a->arg, csr->name);
+}
+
+/* An administrator's confirmation of a name takes effect at once. */
+static void keys_of_map(const struct view *v, struct object *map, controller_add_fn *add, void *arg)
+{
+    if (slice_is(map->namespace, "kube-system") && slice_is(map->name, HOST_NODE_NAMES))
+        view_each(v, CSRS, add_request, &(struct adding){add, arg});
+}
+
 /* An empty cache would make every name look unused, so the controller waits for all that csr_names_check reads. */
 static const struct controller_watch approving_watches[] = {
     {.resource = CSRS},
@@ -18,7 +36,7 @@ static const struct controller_watch approving_watches[] = {
     {.resource = "services", .keys = controller_no_keys, .matters = controller_never},
     {.resource = "endpoints", .keys = controller_no_keys, .matters = controller_never},
     {.resource = "namespaces", .keys = controller_no_keys, .matters = controller_never},
-    {.resource = "configmaps", .keys = controller_no_keys, .matters = controller_never},
+    {.resource = "configmaps", .keys = keys_of_map},
     {0},
 };
 

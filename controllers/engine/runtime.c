@@ -40,6 +40,7 @@
 /* The table: one row each. */
 static const struct controller *const controllers_table[] = {
     &controller_attach_detach,
+    &controller_bootstrap_signer,
     &controller_clusterrole_aggregation,
     &controller_cronjob,
     &controller_csr_approving,

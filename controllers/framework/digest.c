@@ -227,8 +227,8 @@ void digest_config_map(struct slice json, struct buf *out)
     }
     buf_append_str(out, "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\"");
     put_metadata(v[0], out);
-    if (slice_is(name, ROOT_CA) || slice_is(name, "\"" HOST_RESERVED_NAMES "\"") ||
-        slice_is(name, "\"" HOST_NODE_NAMES "\""))
+    if (slice_is(name, ROOT_CA) || slice_is(name, "\"cluster-info\"") ||
+        slice_is(name, "\"" HOST_RESERVED_NAMES "\"") || slice_is(name, "\"" HOST_NODE_NAMES "\""))
         digest_put(out, "\"data\"", v[1]);
     buf_append_char(out, '}');
 }
@@ -261,8 +261,9 @@ void digest_account_token(struct slice json, struct buf *out)
 
 void digest_bootstrap_token(struct slice json, struct buf *out)
 {
-    static const char *const paths[] = {"metadata", "data"};
-    struct slice v[ARRAY_LEN(paths)], name, value;
+    static const char *const paths[] = {"metadata", "data"}, *const keys[] = {"expiration", "usage-bootstrap-signing",
+                                                                              "token-id", "token-secret"};
+    struct slice v[ARRAY_LEN(paths)], data[ARRAY_LEN(keys)];
     struct buf kept = {0};
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
         buf_append_slice(out, json); /* the reader reports the error */
@@ -271,9 +272,13 @@ void digest_bootstrap_token(struct slice json, struct buf *out)
     buf_append_str(&kept, "{\"kind\":\"Secret\",\"apiVersion\":\"v1\"");
     digest_put(&kept, "\"metadata\"", v[0]);
     digest_open(&kept, "\"data\"", '{');
-    for (size_t at = 0; json_pick_member(v[1], &at, &name, &value);) {
-        if (slice_is(name, "\"expiration\""))
-            digest_put(&kept, "\"expiration\"", value);
+    if (json_pick(v[1], keys, ARRAY_LEN(keys), data, NULL) == 0) {
+        digest_put(&kept, "\"expiration\"", data[0]);
+        if (slice_is(data[1], "\"dHJ1ZQ==\"")) { /* "true" */
+            digest_put(&kept, "\"usage-bootstrap-signing\"", data[1]);
+            digest_put(&kept, "\"token-id\"", data[2]);
+            digest_put(&kept, "\"token-secret\"", data[3]);
+        }
     }
     buf_append_str(&kept, "}}");
     object_without_managers(buf_slice(&kept), out);

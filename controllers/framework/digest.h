@@ -14,7 +14,7 @@ void digest_config_map(struct slice json, struct buf *out);
 
 /* For a ServiceAccount's token Secret: keeps everything but the token, of which only the presence is recorded. */
 void digest_account_token(struct slice json, struct buf *out);
-/* For a bootstrap token's Secret: keeps the metadata and the expiration. */
+/* For a bootstrap token's Secret: keeps the metadata and the expiration, and the token only if it is for signing. */
 void digest_bootstrap_token(struct slice json, struct buf *out);
 
 #endif
