@@ -3,6 +3,7 @@
  */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_rbac.h"
 
 #include <time.h>
 
@@ -13,15 +14,9 @@
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
-#define RBAC "/apis/rbac.authorization.k8s.io/v1/"
-#define BINDINGS RBAC "clusterrolebindings"
-#define SYSTEM_BINDINGS RBAC "namespaces/kube-system/rolebindings"
 #define NODE_USER "system:node:"
 #define INGRESS_USER HOST_INGRESS ":"
 
-#define BINDING(name, kind, role, subjects)                                                                            \
-    "{metadata: {name: '" name "'}, subjects: [" subjects "], roleRef: {kind: " kind ", name: '" role "'}}"
-#define GROUP(name) "{kind: Group, name: '" name "'}"
 #define READS "verbs: [list, watch]"
 
 /* In YAML. */
@@ -54,13 +49,13 @@ static const char forward_binding[] =
     " roleRef: {kind: ClusterRole, name: 'system:node-proxier'},"
     " subjects: [" GROUP("system:nodes") "," GROUP(HOST_NETPROXY) "]}";
 
-static struct json *object_of(struct json_doc *d, const char *yaml)
+struct json *object_of(struct json_doc *d, const char *yaml)
 {
     struct buf text = {0};
     struct json *object = NULL;
     const bool parses =
         yaml_to_json(slice_str(yaml), &text, NULL) == 0 && json_parse(d, buf_slice(&text), &object, NULL) == 0;
-    ASSERT(parses); /* a constant of this file */
+    ASSERT(parses); /* the text is a constant */
     if (json_get(object, "roleRef") != NULL)
         json_set_str(d, json_get(object, "roleRef"), "apiGroup", "rbac.authorization.k8s.io");
     buf_release(&text);
@@ -227,6 +222,8 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
     int rv = reserved_publish(a, c, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(objects); i++)
         rv = api_ensure(a, objects[i].path, object_of(d, objects[i].object), reterr);
+    if (rv == 0)
+        rv = kubeadm_publish(a, c, reterr);
     if (rv == 0)
         rv = follow(a, reterr);
     if (rv == 0) /* last, because older nodes need their new bindings first */
