@@ -173,7 +173,7 @@ static bool resources_fit(const struct json *resources, const struct attributes 
         const struct json *names = json_get(i.value, "resourceNames"), *list = json_get(i.value, "resources");
         struct json_iterator r = json_iterate(list);
         struct slice group = json_string_at(i.value, "group");
-        if (!slice_equal(group, a->group) || (json_size(names) > 0 && !list_has_text(names, a->name)))
+        if (!slice_equal(group, a->group) || (json_size(names) > 0 && !json_has_slice(names, a->name)))
             continue;
         if (json_size(list) == 0)
             return true;
@@ -189,7 +189,7 @@ static bool any_group(const struct json *groups, const struct user *u)
 {
     bool found = false;
     for (size_t i = 0; u != NULL && i < u->group_count && !found; i++)
-        found = list_has_text(groups, u->groups[i]);
+        found = json_has_slice(groups, u->groups[i]);
     return found;
 }
 
@@ -198,11 +198,11 @@ static bool rule_fits(const struct json *rule, const struct user *u, const struc
     const struct json *users = json_get(rule, "users"), *groups = json_get(rule, "userGroups"),
                       *verbs = json_get(rule, "verbs"), *namespaces = json_get(rule, "namespaces"),
                       *resources = json_get(rule, "resources"), *paths = json_get(rule, "nonResourceURLs");
-    if ((json_size(users) > 0 && (u == NULL || !list_has_text(users, u->name))) ||
-        (json_size(groups) > 0 && !any_group(groups, u)) || (json_size(verbs) > 0 && !list_has_text(verbs, a->verb)))
+    if ((json_size(users) > 0 && (u == NULL || !json_has_slice(users, u->name))) ||
+        (json_size(groups) > 0 && !any_group(groups, u)) || (json_size(verbs) > 0 && !json_has_slice(verbs, a->verb)))
         return false;
     if (json_size(namespaces) > 0 || json_size(resources) > 0)
-        return a->is_resource && (json_size(namespaces) == 0 || list_has_text(namespaces, a->namespace)) &&
+        return a->is_resource && (json_size(namespaces) == 0 || json_has_slice(namespaces, a->namespace)) &&
                (json_size(resources) == 0 || resources_fit(resources, a));
     return json_size(paths) == 0 || (!a->is_resource && path_fits(paths, a->path));
 }
@@ -210,7 +210,7 @@ static bool rule_fits(const struct json *rule, const struct user *u, const struc
 static void omit(const struct json *stages, struct audit_choice *c)
 {
     for (size_t i = 0; i < AUDIT_STAGES; i++)
-        c->omitted[i] |= list_has_text(stages, slice_str(audit_stage_names[i]));
+        c->omitted[i] |= json_has_slice(stages, slice_str(audit_stage_names[i]));
 }
 
 struct audit_choice audit_policy_choose(const struct audit_policy *p, const struct user *u, const struct attributes *a)

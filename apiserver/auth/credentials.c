@@ -82,7 +82,7 @@ int authn_token(struct api_request *r, struct slice token, const struct json *au
                                .token = token,
                                .audiences = audiences,
                                .is_ours =
-                                   json_size(audiences) == 0 || list_has_text(audiences, slice_str(r->api->issuer))};
+                                   json_size(audiences) == 0 || json_has_slice(audiences, slice_str(r->api->issuer))};
     struct err why = {.message = "invalid bearer token: no authenticator recognizes it"};
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++) {
         struct user u = {.group_count = 0};

@@ -333,7 +333,7 @@ static bool reconcile_tree(struct definitions *s, const struct cached *o, struct
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &asking};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
     const struct slice cleanup = slice_str(kind_customresourcedefinition.cleanup);
-    if (ending && !list_has_text(json_at(tree, "metadata.finalizers"), cleanup)) /* only other finalizers remain */
+    if (ending && !json_has_slice(json_at(tree, "metadata.finalizers"), cleanup)) /* only other finalizers remain */
         return false;
     if (d->warning_due) {
         d->warning_due = false;

@@ -52,15 +52,6 @@ struct sorted_member *members_sorted(const struct json *object)
     return members;
 }
 
-bool list_has_text(const struct json *list, struct slice text)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_equal(json_string(i.value), text))
-            return true;
-    return false;
-}
-
 bool list_allows(const struct json *list, struct slice text)
 {
     struct json_iterator i = json_iterate(list);
@@ -70,15 +61,6 @@ bool list_allows(const struct json *list, struct slice text)
             return true;
     }
     return false;
-}
-
-struct json *list_find(const struct json *list, const char *path, struct slice text)
-{
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, path), text))
-            return i.value;
-    return NULL;
 }
 
 void value_text(const struct json *value, struct buf *out)
@@ -166,7 +148,7 @@ void elements_init(struct elements *e, const struct json *list, const char *key)
 
 struct json *elements_get(const struct elements *e, struct slice text)
 {
-    return e->many.size > 0 ? map_get(&e->many, text) : list_find(e->list, e->key, text);
+    return e->many.size > 0 ? map_get(&e->many, text) : json_find(e->list, e->key, text);
 }
 
 void elements_release(struct elements *e) { map_release(&e->many); }

@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 
 #define LOOKUP_FEW 16
@@ -27,11 +28,7 @@ struct sorted_member {
 };
 struct sorted_member *members_sorted(const struct json *object);
 
-/* Single searches, which scan the list. */
-bool list_has_text(const struct json *list, struct slice text);
-bool list_allows(const struct json *list, struct slice text); /* also if it has "*" */
-/* The first element that has this string at `path`, or NULL. */
-struct json *list_find(const struct json *list, const char *path, struct slice text);
+bool list_allows(const struct json *list, struct slice text); /* it has the string, or "*" */
 
 /* The set of a list's values, compared as by json_equal. */
 struct values {

@@ -107,7 +107,7 @@ static struct json *all_of(struct flow *f, const struct watch_cache *stored_obje
     ASSERT(code == 0);
     struct json_iterator i = json_iterate(must);
     while (json_next(&i)) {
-        struct json *stored = list_find(all, "metadata.name", json_string_at(i.value, "metadata.name"));
+        struct json *stored = json_find(all, "metadata.name", json_string_at(i.value, "metadata.name"));
         if (stored == NULL)
             json_append(all, json_copy(f->doc, i.value));
         else if (fixed)

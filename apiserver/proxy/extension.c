@@ -183,7 +183,7 @@ static struct json *describe(struct json_doc *d, const struct extension *e, cons
 static void add_resource(struct json_doc *d, const struct extension *e, struct json *list, const struct json *from)
 {
     struct slice sub = json_string_at(from, "name"), name = slice_cut(&sub, '/');
-    struct json *known = list_find(list, "resource", name), *subs, *one;
+    struct json *known = json_find(list, "resource", name), *subs, *one;
     if (name.size == 0 || (sub.size == 0 && known != NULL))
         return;
     if (known == NULL) { /* a subresource may be listed without its resource */

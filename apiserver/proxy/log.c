@@ -133,7 +133,7 @@ static int check_started(struct api_request *r, const struct json *pod, const st
     struct slice reason = {NULL, 0};
     bool known = false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++) {
-        const struct json *status = list_find(json_get(json_get(pod, "status"), lists[i]), "name", slice_str(l->container));
+        const struct json *status = json_find(json_get(json_get(pod, "status"), lists[i]), "name", slice_str(l->container));
         if (status == NULL)
             continue;
         known = json_at(status, "state.waiting") == NULL || json_at(status, "lastState.terminated") != NULL;

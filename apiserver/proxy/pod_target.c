@@ -31,7 +31,7 @@ int pod_target_container(struct api_request *r, const struct json *pod, char ret
         name = given;
     bool found = false;
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
-        found |= name.size > 0 && list_find(json_get(json_get(pod, "spec"), lists[i]), "name", name) != NULL;
+        found |= name.size > 0 && json_find(json_get(json_get(pod, "spec"), lists[i]), "name", name) != NULL;
     names_of(containers, &all);
     if (name.size == 0)
         code = failure_set(&r->failure, ERR_BAD_REQUEST,

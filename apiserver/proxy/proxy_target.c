@@ -94,7 +94,7 @@ int proxy_service_port(const struct json *service, struct slice port, struct sli
 
 static int slice_port(const struct json *slice, struct slice name)
 {
-    return (int)json_int_at(list_find(json_get(slice, "ports"), "name", name), "port", 0);
+    return (int)json_int_at(json_find(json_get(slice, "ports"), "name", name), "port", 0);
 }
 
 bool proxy_slice_next(const struct json *slice, struct slice port_name, size_t *at, struct slice *ret_ip, int *ret_port)

@@ -66,7 +66,7 @@ static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
     bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip) ||
-                 list_find(json_at(tree, "status.podIPs"), "ip", c->ip) != NULL;
+                 json_find(json_at(tree, "status.podIPs"), "ip", c->ip) != NULL;
     json_doc_free(d);
     return found;
 }

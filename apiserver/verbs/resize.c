@@ -92,7 +92,7 @@ static bool memory_shrinks(const struct json *now, const struct json *was)
 
 static bool memory_restarts(const struct json *container)
 {
-    const struct json *policy = list_find(json_get(container, "resizePolicy"), "resourceName", SLICE("memory"));
+    const struct json *policy = json_find(json_get(container, "resizePolicy"), "resourceName", SLICE("memory"));
     return slice_is(json_string_at(policy, "restartPolicy"), "RestartContainer");
 }
 

@@ -32,7 +32,7 @@ static int delete_preconditions(const struct verb_facts *v, const struct json *o
 
 static bool has_finalizer(const struct json *meta, const char *name)
 {
-    return list_has_text(json_get(meta, "finalizers"), slice_str(name));
+    return json_has_slice(json_get(meta, "finalizers"), slice_str(name));
 }
 
 static void add_finalizer(struct json_doc *d, struct json *meta, const char *name)

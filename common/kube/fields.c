@@ -6,7 +6,7 @@
 
 static bool matches(const struct json *element, const char *key, struct slice value)
 {
-    return slice_equal(json_string(key == NULL ? element : json_get(element, key)), value);
+    return slice_equal(json_string(key == NULL ? element : json_at(element, key)), value);
 }
 
 struct json *json_find(const struct json *list, const char *key, struct slice value)

@@ -6,13 +6,14 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
-/* The first element whose member `key` is the string `value`, or NULL. With a NULL `key`, the element itself is
+/* The first element that has the string `value` at the path `key`, or NULL. With a NULL `key`, the element itself is
  * compared. */
 struct json *json_find(const struct json *list, const char *key, struct slice value);
-static inline bool json_has(const struct json *list, const char *text)
+static inline bool json_has_slice(const struct json *list, struct slice text)
 {
-    return json_find(list, NULL, slice_str(text)) != NULL;
+    return json_find(list, NULL, text) != NULL;
 }
+static inline bool json_has(const struct json *list, const char *text) { return json_has_slice(list, slice_str(text)); }
 /* Removes every element that json_find would match. True if there was one. */
 bool json_remove_all(struct json *list, const char *key, struct slice value);
 /* Returns the list at `key`, after replacing anything else there with an empty one. */

@@ -14,7 +14,7 @@
 
 static bool names_audience(const struct json *list, struct slice value)
 {
-    return list_has_text(list, value) || (json_type(list) == JSON_STRING && slice_equal(json_string(list), value));
+    return json_has_slice(list, value) || (json_type(list) == JSON_STRING && slice_equal(json_string(list), value));
 }
 
 static bool audience_fits(const struct api_request *r, const struct json *own, const struct json *wanted)

@@ -14,7 +14,7 @@ static bool is_for(const struct json *audience, const struct oidc_issuer *issuer
     for (size_t i = 0; i < issuer->audience_count; i++) {
         if (json_type(audience) == JSON_STRING && slice_equal(json_string(audience), issuer->audiences[i]))
             return true;
-        if (json_type(audience) == JSON_ARRAY && list_has_text(audience, issuer->audiences[i]))
+        if (json_type(audience) == JSON_ARRAY && json_has_slice(audience, issuer->audiences[i]))
             return true;
     }
     return false;

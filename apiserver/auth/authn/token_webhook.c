@@ -19,7 +19,7 @@ void token_review_make(const char *version, struct slice token, const char *audi
 static bool is_for(const struct json *audiences, const char *audience)
 {
     /* Without audiences, the server is not audience-aware. */
-    return json_size(audiences) == 0 || list_has_text(audiences, slice_str(audience));
+    return json_size(audiences) == 0 || json_has_slice(audiences, slice_str(audience));
 }
 
 int token_review_read(struct slice answer, const char *audience, struct json_doc *d, struct user *ret,

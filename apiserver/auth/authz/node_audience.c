@@ -19,7 +19,7 @@ static void examine_driver(struct search *s, struct slice name)
     if (s->found || name.size == 0 || map_put(&s->drivers, name, s) != NULL)
         return;
     const struct json *driver = s->view->get(s->view, &kind_csidriver, SLICE(""), name);
-    s->found = list_find(json_at(driver, "spec.tokenRequests"), "audience", s->audience) != NULL;
+    s->found = json_find(json_at(driver, "spec.tokenRequests"), "audience", s->audience) != NULL;
 }
 
 static void examine_claim(void *arg, enum pod_use use, struct slice name)

@@ -16,7 +16,7 @@
 
 static const struct json *named(const struct json *root, const char *list, struct slice name, const char *what)
 {
-    return json_get(list_find(json_get(root, list), "name", name), what);
+    return json_get(json_find(json_get(root, list), "name", name), what);
 }
 
 /* Rejects unsupported settings instead of ignoring them. */

@@ -161,7 +161,7 @@ static struct json *merge_primitives(struct merger *m, const struct json *target
 static int merge_list(struct merger *m, const struct field *f, const struct json *target, const struct json *patch,
                       struct json **ret)
 {
-    if (f->type != FIELD_OBJECT || list_find(patch, "$patch", SLICE("replace")) != NULL) {
+    if (f->type != FIELD_OBJECT || json_find(patch, "$patch", SLICE("replace")) != NULL) {
         *ret = f->type != FIELD_OBJECT ? merge_primitives(m, target, patch) : plain_copy(m->d, patch);
         return 0;
     }

@@ -717,7 +717,7 @@ static void store_version(struct json_doc *d, struct json *o)
         struct json *status = json_ensure_object(d, o, "status"), *list = json_get(status, "storedVersions");
         if (!json_bool_at(i.value, "storage", false))
             continue;
-        if (list_has(list, name.data))
+        if (json_has(list, name.data))
             return; /* a second storage version is refused */
         if (json_type(list) != JSON_ARRAY) {
             json_set(d, status, "storedVersions", json_new_array(d));

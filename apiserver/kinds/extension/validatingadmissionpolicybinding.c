@@ -1,5 +1,6 @@
 /* ValidatingAdmissionPolicyBinding, admissionregistration.k8s.io/v1. */
 #include "common/base.h"
+#include "common/kube/fields.h"
 
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
@@ -104,7 +105,7 @@ static void check_actions(struct check *c, const struct json *v)
 {
     check_each_of(c, v, actions);
     check_each_once(c, v);
-    if (list_has(v, "Deny") && list_has(v, "Warn"))
+    if (json_has(v, "Deny") && json_has(v, "Warn"))
         check_fail(c, CHECK_INVALID, v,
                    "must not contain both Deny and Warn (repeating the same validation failure information in the API "
                    "response and headers serves no purpose)");

@@ -244,15 +244,15 @@ static void check_rule_resources(struct check *c, const struct json *v)
         buf_printf(&whole, "%.*s/*", SLICE_ARGS(resource));
         size_t mark = check_enter_index(c, i.position - 1);
         plain |= rest.data == NULL && !slice_is(resource, "*");
-        if (rest.size > 0 && !slice_is(rest, "*") && list_has(v, whole.data))
+        if (rest.size > 0 && !slice_is(rest, "*") && json_has(v, whole.data))
             check_fail(c, CHECK_INVALID, i.value, "if '%s' is present, must not specify %.*s", whole.data,
                        SLICE_ARGS(json_string(i.value)));
         check_leave(c, mark);
         buf_release(&whole);
     }
-    if (json_size(v) > 1 && list_has(v, "*/*"))
+    if (json_size(v) > 1 && json_has(v, "*/*"))
         check_fail(c, CHECK_INVALID, v, "if '*/*' is present, must not specify other resources");
-    if (plain && list_has(v, "*"))
+    if (plain && json_has(v, "*"))
         check_fail(c, CHECK_INVALID, v, "if '*' is present, must not specify other resources without subresources");
 }
 

@@ -77,7 +77,7 @@ static void keep_node_ports(struct json_doc *d, struct json *spec, const struct 
 {
     struct json_iterator i = json_iterate(json_get(spec, "ports"));
     while (json_next(&i)) {
-        int64_t old = json_int_at(list_find(json_get(was, "ports"), "name", json_string_at(i.value, "name")), "nodePort", 0);
+        int64_t old = json_int_at(json_find(json_get(was, "ports"), "name", json_string_at(i.value, "name")), "nodePort", 0);
         if (json_int_at(i.value, "nodePort", 0) == 0 && old != 0 && !node_port_is_used(json_get(spec, "ports"), old))
             json_set_int(d, i.value, "nodePort", old);
     }

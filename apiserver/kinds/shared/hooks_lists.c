@@ -10,8 +10,6 @@
 
 #define DRIVER_NAME_MAX 63
 
-bool list_has(const struct json *list, const char *word) { return list_has_text(list, slice_str(word)); }
-
 bool text_has(struct slice text, const char *part)
 {
     return text.size > 0 && memmem(text.data, text.size, part, strlen(part)) != NULL;
@@ -54,7 +52,7 @@ void check_each_once(struct check *c, const struct json *list)
 
 void check_star_alone(struct check *c, const struct json *list, const char *others)
 {
-    if (json_size(list) > 1 && list_has(list, "*"))
+    if (json_size(list) > 1 && json_has(list, "*"))
         check_fail(c, CHECK_INVALID, list, "if '*' is present, must not specify other %s", others);
 }
 

@@ -56,7 +56,7 @@ void check_affinity_term(struct check *c, const struct json *v)
     while (json_next(&i)) {
         size_t mark = check_enter(c, lists[0]);
         (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
-        if (list_has(json_get(v, lists[1]), json_string(i.value).data))
+        if (json_has(json_get(v, lists[1]), json_string(i.value).data))
             check_fail(c, CHECK_INVALID, i.value, "exists in both matchLabelKeys and mismatchLabelKeys");
         check_leave(c, mark);
     }

@@ -59,7 +59,7 @@ void check_rights(struct check *c, const struct json *v)
     if (json_bool_at(v, "privileged", false))
         check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{Privileged:true, AllowPrivilegeEscalation:false}",
                          "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
-    if (list_has(json_at(v, "capabilities.add"), "CAP_SYS_ADMIN"))
+    if (json_has(json_at(v, "capabilities.add"), "CAP_SYS_ADMIN"))
         check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{AllowPrivilegeEscalation:false}",
                          "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
 }

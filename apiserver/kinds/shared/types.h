@@ -117,7 +117,6 @@ bool image_is_latest(struct slice image); /* by its tag, or for want of one; wha
 bool is_time_zone(struct slice name); /* of the IANA database */
 bool is_one_of(struct slice s, const char *const *allowed);
 bool is_pod_field(struct slice path); /* that a pod may tell: "metadata.name" */
-bool list_has(const struct json *list, const char *word);
 void check_each_of(struct check *c, const struct json *list, const char *const *allowed); /* each one of these */
 void check_each_once(struct check *c, const struct json *list);
 void check_star_alone(struct check *c, const struct json *list, const char *others); /* '*' and nothing else */

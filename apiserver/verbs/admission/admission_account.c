@@ -29,7 +29,7 @@ static size_t mount_token(struct json_doc *d, struct json *containers, const cha
     size_t lacking = 0;
     struct json_iterator i = json_iterate(containers);
     while (json_next(&i)) {
-        if (list_find(json_get(i.value, "volumeMounts"), "mountPath", SLICE(TOKEN_MOUNT)) != NULL)
+        if (json_find(json_get(i.value, "volumeMounts"), "mountPath", SLICE(TOKEN_MOUNT)) != NULL)
             continue;
         lacking++;
         if (volume == NULL)
@@ -50,7 +50,7 @@ static void add_volume(const struct verb_facts *v, struct json_doc *d, struct js
     struct json *volume = NULL;
     buf_append_str(&name, "kube-api-access-");
     buf_append_str(&name, v->suffix);
-    if (list_find(json_get(spec, "volumes"), "name", buf_slice(&name)) != NULL) {
+    if (json_find(json_get(spec, "volumes"), "name", buf_slice(&name)) != NULL) {
         mount_token(d, json_get(spec, "initContainers"), name.data);
         mount_token(d, json_get(spec, "containers"), name.data);
         buf_release(&name);

@@ -25,7 +25,7 @@ static struct slice name_of(const struct json *o) { return json_string_at(o, "me
 
 static bool acts(const struct bound *b, const char *action)
 {
-    return list_has_text(json_at(b->binding, "spec.validationActions"), slice_str(action));
+    return json_has_slice(json_at(b->binding, "spec.validationActions"), slice_str(action));
 }
 
 static int code_of(struct slice reason)

@@ -464,7 +464,7 @@ static bool capabilities_restricted(const struct subject *s, struct buf *out)
     struct texts keep = {.count = 0}, bad = {.count = 0}, values = {.count = 0};
     struct walk w = {.spec = s->spec};
     for (const struct json *c; (c = next(&w)) != NULL;) {
-        if (!list_has_text(json_at(c, "securityContext.capabilities.drop"), SLICE("ALL")))
+        if (!json_has_slice(json_at(c, "securityContext.capabilities.drop"), SLICE("ALL")))
             note(&keep, name_of(c));
     }
     find_added(s, allowed, &bad, &values);

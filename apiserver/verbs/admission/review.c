@@ -29,7 +29,7 @@ static bool names_resource(const struct json *list, const struct kind *k, const 
 
 static bool has_name(const struct json *list, struct slice name)
 {
-    return json_size(list) == 0 || list_has_text(list, name);
+    return json_size(list) == 0 || json_has_slice(list, name);
 }
 
 static bool rule_matches(const struct review *q, const struct json *rule, const struct kind *k)
