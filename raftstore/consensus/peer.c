@@ -41,7 +41,8 @@ struct link {
     uint64_t run;         /* of the member, as it last told; 0: not yet */
     uint64_t heard_index; /* of a configuration that the member itself told of, ours being older; 0: it is in ours */
     char address[MEMBER_TEXT_MAX];
-    bool bulk;
+    char moved_to[MEMBER_TEXT_MAX]; /* the address of the member's hello, if that differs */
+    bool bulk, tries_moved;
     enum link_state state;
     bool open; /* the struct belongs to the net seam */
     unsigned backoff_ms;
@@ -226,7 +227,8 @@ static const struct net_conn_callbacks link_callbacks = {
 static void link_dial(struct timer *t)
 {
     struct link *l = container_of(t, struct link, retry);
-    struct net_connect_options o = {.address = l->address, .tls = l->peer->tls, .timeout_ms = DIAL_TIMEOUT_MS,
+    l->tries_moved = l->moved_to[0] != '\0' && !l->tries_moved;
+    struct net_connect_options o = {.address = l->tries_moved ? l->moved_to : l->address, .tls = l->peer->tls, .timeout_ms = DIAL_TIMEOUT_MS,
                                     .silence_ms = l->bulk ? 0 : SILENCE_MS};
     l->conn = (struct net_conn){.callbacks = &link_callbacks, .data = l};
     l->state = LINK_DIALLING;
@@ -364,6 +366,18 @@ static void dial_back(struct peer *p, uint64_t member)
     }
 }
 
+/* A member whose host has a new address may be needed for the quorum that updates the configuration. So a link that is down tries
+ * both addresses in turn. */
+static void note_address(struct peer *p, uint64_t member, const char *address)
+{
+    const bool is_wildcard = strncmp(address, "0.0.0.0:", 8) == 0 || strncmp(address, "[::]:", 5) == 0;
+    for (int bulk = 0; bulk < 2; bulk++) {
+        struct link *l = link_to(p, member, bulk == 1);
+        if (l != NULL)
+            (void)member_text(l->moved_to, slice_str(is_wildcard || strcmp(address, l->address) == 0 ? "" : address)); /* it was one */
+    }
+}
+
 static void guest_hello(struct guest *g, struct slice hello)
 {
     struct peer *p = g->peer;
@@ -402,6 +416,7 @@ static void guest_hello(struct guest *g, struct slice hello)
     }
     if (old != NULL)
         guest_close(old);
+    note_address(p, member, address);
     dial_back(p, member);
     known = link_to(p, member, false);
     ASSERT(known != NULL); /* at the latest since we have met */
