@@ -14,6 +14,7 @@
 #include "nodeagent/runtime/image_node.h"
 #include "nodeagent/server/server.h"
 #include "nodeagent/server/streams.h"
+#include "nodeagent/volume/volumes.h"
 
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
 
@@ -143,6 +144,8 @@ static int parts_open(struct nodeagent *a, const struct nodeagent_options *o, st
     if (rv == 0)
         rv = host_mkdirs(a->volumes_folder, VOLUMES_MODE, reterr);
     if (rv == 0)
+        volumes_id_make(a->root, &a->env->random, a->volumes_id);
+    if (rv == 0)
         rv = image_node_describe(a->root, o->image_endpoint != NULL ? o->image_endpoint : o->runtime_endpoint, o->images, reterr);
     return rv < 0 ? rv : agent_runtime_open(a, o, &events, reterr);
 }
@@ -185,6 +188,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                       .volumes_in_use = volumes_in_use, .node = node_of,
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
+                                          .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
                                           .agent_version = KUBE_VERSION, .port = o->port, .reserved = o->reserved};
     int rv = host_facts(a->root, &report->facts.host, reterr);

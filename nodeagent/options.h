@@ -16,6 +16,7 @@ struct options {
     const char *eviction_hard, *eviction_soft, *eviction_soft_grace;
     const char *resolv_conf;
     const char *provider_config, *provider_directory;
+    bool requests_pod_cidr;
     int64_t pod_pids_max;
     int64_t eviction_grace_s, tunnel_bytes, pods_max;
     unsigned eviction_transition_ms;

@@ -11,6 +11,14 @@
 #define HOST_POD_NETWORK_ANNOTATION "keelson.io/pod-network"
 #define HOST_WIREGUARD_ANNOTATION "keelson.io/wireguard-key"
 
+/* An annotation of a new Node: the pod CIDRs that its host has used so far, separated by commas. The controllers give
+ * them to the Node if they are free. */
+#define HOST_POD_CIDRS_ANNOTATION "keelson.io/requested-pod-cidrs"
+
+/* An annotation of a Node: a random ID of its volume directory, which changes when the host loses its disk. A local-path
+ * PersistentVolume has the ID of the directory that it was provisioned for. */
+#define HOST_VOLUMES_ID_ANNOTATION "keelson.io/volumes-id"
+
 /* A ConfigMap in kube-system. Its values list DNS names, addresses and networks for which no node gets a server
  * certificate, separated by spaces. */
 #define HOST_RESERVED_NAMES "keelson-reserved-names"

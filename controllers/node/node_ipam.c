@@ -1,9 +1,10 @@
 /* The node-ipam controller gives a Node without pod CIDRs the lowest free subnet of each cluster CIDR. The Node
- * keeps them until it is deleted. All nodes share one key, because subnets must be unique. It runs only with
+ * keeps them until it is deleted. A Node may request the subnets that its host has used before. All nodes share one key, because subnets must be unique. It runs only with
  * --allocate-node-cidrs. */
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/host_names.h"
 #include "common/mem.h"
 #include "controllers/framework/pod_networks.h"
 #include "controllers/framework/shared.h"
@@ -80,10 +81,19 @@ static const char *next_free(struct parts *p, struct arena *arena)
     return arena_strdup(arena, slice_str(text));
 }
 
+static void patch_node(struct plan *plan, const struct object *node, struct json *cidrs)
+{
+    struct json *body = json_new_object(plan->doc), *spec = json_ensure_object(plan->doc, body, "spec");
+    json_set_str(plan->doc, json_ensure_object(plan->doc, body, "metadata"), "resourceVersion", node->resource_version);
+    json_set_string(plan->doc, spec, "podCIDR", json_string(json_element(cidrs, 0)));
+    json_set(plan->doc, spec, "podCIDRs", cidrs);
+    plan_patch(plan, "nodes", node->namespace, node->name, body);
+    plan_always(plan);
+}
+
 /* Allocates a subnet of every cluster CIDR or of none, because the field is immutable. */
 static void give(const struct view *v, struct plan *plan, const struct object *node, struct networks *n)
 {
-    struct json *body = json_new_object(plan->doc), *spec = json_ensure_object(plan->doc, body, "spec");
     struct json *list = json_new_array(plan->doc);
     for (size_t i = 0; i < n->count; i++) {
         const char *cidr = next_free(&n->list[i], &plan->arena);
@@ -96,23 +106,59 @@ static void give(const struct view *v, struct plan *plan, const struct object *n
     }
     for (size_t i = 0; i < n->count; i++)
         n->list[i].next++;
-    json_set_str(plan->doc, json_ensure_object(plan->doc, body, "metadata"), "resourceVersion", node->resource_version);
-    json_set_string(plan->doc, spec, "podCIDR", json_string(json_element(list, 0)));
-    json_set(plan->doc, spec, "podCIDRs", list);
-    plan_patch(plan, "nodes", node->namespace, node->name, body);
-    plan_always(plan);
+    patch_node(plan, node, list);
+}
+
+/* True if `cidr` is exactly one subnet of `p`, and no Node has it. */
+static bool is_free(const struct parts *p, struct slice cidr)
+{
+    struct ip_range wanted;
+    char text[IP_NETWORK_TEXT_MAX];
+    if (!ip_network_read(cidr, &wanted) || !ip_range_has(p->all, &wanted.first))
+        return false;
+    const size_t number = ip_part_number(p->all, p->bits, &wanted.first);
+    const struct ip_range part = ip_part(p->all, p->bits, (uint32_t)number);
+    ip_network_print(&part, text);
+    return slice_is(cidr, text) && !p->taken[number];
+}
+
+static bool give_requested(struct plan *plan, const struct object *node, struct networks *n)
+{
+    const struct json *annotations = json_at(object_tree(node, plan->doc), "metadata.annotations");
+    struct slice rest = json_string(json_get(annotations, HOST_POD_CIDRS_ANNOTATION));
+    struct json *list = json_new_array(plan->doc);
+    for (size_t i = 0; i < n->count; i++) {
+        const struct slice cidr = slice_cut(&rest, ',');
+        if (cidr.size == 0 || !is_free(&n->list[i], cidr))
+            return false;
+        json_append(list, json_new_string(plan->doc, cidr));
+    }
+    for (size_t i = 0; i < n->count; i++)
+        take_part(n, json_string(json_element(list, i)));
+    patch_node(plan, node, list);
+    return true;
 }
 
 struct giving {
     const struct view *view;
     struct plan *plan;
     struct networks *networks;
+    struct map served; /* the names of the Nodes that got what they requested */
 };
+
+static bool needs_cidrs(const struct object *node) { return !node->deleting && cidrs_of(node).size == 0; }
+
+static void give_if_requested(void *arg, struct object *node)
+{
+    struct giving *g = arg;
+    if (needs_cidrs(node) && give_requested(g->plan, node, g->networks))
+        (void)map_put(&g->served, node->name, node); /* names are unique */
+}
 
 static void give_if_none(void *arg, struct object *node)
 {
     const struct giving *g = arg;
-    if (!node->deleting && cidrs_of(node).size == 0)
+    if (needs_cidrs(node) && map_get(&g->served, node->name) == NULL)
         give(g->view, g->plan, node, g->networks);
 }
 
@@ -131,7 +177,10 @@ static void ipam_reconcile(const struct view *v, struct slice key, struct plan *
         memset(p->taken, 0, p->count * sizeof p->taken[0]);
     }
     view_each(v, "nodes", take, &n);
-    view_each(v, "nodes", give_if_none, &(struct giving){v, plan, &n});
+    struct giving g = {.view = v, .plan = plan, .networks = &n};
+    view_each(v, "nodes", give_if_requested, &g);
+    view_each(v, "nodes", give_if_none, &g);
+    map_release(&g.served);
 }
 
 const struct controller controller_node_ipam = {

@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "common/kube/fields.h"
+#include "common/kube/host_names.h"
 #include "common/kube/selector.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -125,6 +126,9 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
         name, SLICE_ARGS(hostname_of(node)));
     int rv = json_parse(d, slice_str(text), &volume, NULL);
     ASSERT(rv == 0); /* names and labels have nothing that JSON escapes */
+    const struct slice id = volume_annotation(object_tree(node, d), HOST_VOLUMES_ID_ANNOTATION);
+    if (id.size > 0)
+        json_set_string(d, json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION, id);
     struct json *spec = json_get(volume, "spec"), *ref = json_get(spec, "claimRef");
     json_set_str(d, json_get(spec, "hostPath"), "path",
                  arena_printf(&p->plan->arena, "%.*s/%s", SLICE_ARGS(directory), name));

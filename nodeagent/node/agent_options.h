@@ -17,6 +17,7 @@ struct nodeagent_options {
     struct tls *server_tls; /* of the agent's port, for metrics; a reference is taken; may be NULL */
     const char *root;       /* absolute; created if it is missing */
     unsigned pods_max;
+    bool requests_pod_cidr;      /* see report_facts */
     const char *labels, *taints; /* of a new Node, in the format of report_mark; NULL: none */
     const char *volumes_folder;  /* for local-path volumes; absolute; NULL: ROOT/volumes */
     const char *pod_cidr, *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *self;

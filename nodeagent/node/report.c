@@ -11,6 +11,7 @@
 
 #include "common/closing.h"
 #include "common/kube/condition.h"
+#include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -37,6 +38,9 @@ struct report {
     bool stale;        /* report_changed came meanwhile */
     bool seen;         /* the Node was there since the last rest */
     char node_uid[64]; /* "": not known */
+    bool awaits_cidr;       /* the Node has no pod CIDR yet */
+    bool cidr_changed;      /* it got one after the last status was made */
+    char cidr_trouble[256]; /* why the node may not use its pod CIDR; "": it may */
     struct timer timer;
     char *written; /* the status last accepted */
     struct buf sending;
@@ -97,10 +101,16 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f)
     json_set_str(d, labels, "kubernetes.io/os", "linux");
     if (f->volumes_folder != NULL)
         json_set_str(d, json_ensure_object(d, meta, "annotations"), REPORT_VOLUMES_FOLDER, f->volumes_folder);
-    json_set_string(d, spec, "podCIDR", addresses_first(f->pod_cidr));
-    for (struct slice rest = slice_str(f->pod_cidr); rest.size > 0;)
-        json_append(cidrs, json_new_string(d, slice_cut(&rest, ',')));
-    json_set(d, spec, "podCIDRs", cidrs);
+    if (f->volumes_id != NULL)
+        json_set_str(d, json_ensure_object(d, meta, "annotations"), HOST_VOLUMES_ID_ANNOTATION, f->volumes_id);
+    if (f->requests_pod_cidr) {
+        json_set_str(d, json_ensure_object(d, meta, "annotations"), HOST_POD_CIDRS_ANNOTATION, f->pod_cidr);
+    } else {
+        json_set_string(d, spec, "podCIDR", addresses_first(f->pod_cidr));
+        for (struct slice rest = slice_str(f->pod_cidr); rest.size > 0;)
+            json_append(cidrs, json_new_string(d, slice_cut(&rest, ',')));
+        json_set(d, spec, "podCIDRs", cidrs);
+    }
     ASSERT(report_mark(d, node, f->labels, f->taints, NULL) == 0); /* the command line was refused otherwise */
     return node;
 }
@@ -310,12 +320,31 @@ static void advance(struct report *r)
     move(r, next[r->state]);
 }
 
+static void cidr_seen(struct report *r, struct slice given)
+{
+    const struct slice own = addresses_first(r->o.facts.pod_cidr);
+    const bool awaited = r->awaits_cidr;
+    r->awaits_cidr = given.size == 0;
+    r->cidr_changed = awaited && !r->awaits_cidr;
+    r->stale |= r->cidr_changed;
+    if (r->awaits_cidr)
+        (void)snprintf(r->cidr_trouble, sizeof r->cidr_trouble, "the Node has no pod CIDR yet");
+    else if (!slice_equal(given, own))
+        (void)snprintf(r->cidr_trouble, sizeof r->cidr_trouble,
+                       "its pod CIDR %.*s was not free when its Node was created again; keelson join on this host "
+                       "switches to %.*s", SLICE_ARGS(own), SLICE_ARGS(given));
+    else
+        r->cidr_trouble[0] = '\0';
+}
+
 static void node_seen(struct report *r, struct slice body)
 {
     struct json_doc *d = json_doc_new();
     struct json *node = NULL;
     struct slice uid = json_parse(d, body, &node, NULL) == 0 ? json_string_at(node, "metadata.uid") : (struct slice){0};
     r->seen = true;
+    if (r->o.facts.requests_pod_cidr && uid.size > 0)
+        cidr_seen(r, json_string_at(node, "spec.podCIDR"));
     if (uid.size > 0 && uid.size < sizeof r->node_uid)
         (void)snprintf(r->node_uid, sizeof r->node_uid, "%.*s", SLICE_ARGS(uid));
     json_doc_free(d);
@@ -375,7 +404,7 @@ static struct json *status_body(struct report *r, struct json_doc *d)
     if (r->o.ends != NULL)
         r->o.facts.ends = r->o.ends(r->o.arg);
     if (r->o.trouble != NULL)
-        r->o.facts.trouble = r->o.trouble(r->o.arg);
+        r->o.facts.trouble = r->cidr_trouble[0] != '\0' ? r->cidr_trouble : r->o.trouble(r->o.arg);
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
     (void)extended_follow(r, d, json_at(body, "status.allocatable"));
@@ -425,7 +454,7 @@ static void step(struct report *r)
     default:
         r->seen = false;
         r->rested_at_ms = clock_monotonic_ms(&r->o.env->clock);
-        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : REPORT_LEASE_MS);
+        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : r->awaits_cidr ? REPORT_RETRY_MS : REPORT_LEASE_MS);
         r->stale = false;
     }
     json_doc_free(d);
@@ -441,7 +470,7 @@ static void on_timer(struct timer *t)
         uint64_t now = clock_monotonic_ms(&r->o.env->clock);
         /* Stopped for longer than a Lease lasts: the control plane has called this node Unknown meanwhile. */
         bool slept = now - r->rested_at_ms >= LEASE_SECONDS * 1000;
-        bool due = slept || now - r->written_at_ms >= REPORT_STATUS_MS;
+        bool due = slept || r->awaits_cidr || r->cidr_changed || now - r->written_at_ms >= REPORT_STATUS_MS;
         move(r, due || status_changed(r) ? REPORT_STATUS : REPORT_LEASE);
     }
     step(r);

@@ -92,6 +92,7 @@ struct pod_volume {
     const char *spec_name;   /* and its name */
     bool is_block;         /* containers get the disk itself */
     bool is_provisioned;   /* a folder that is made for its claim, once */
+    const char *volumes_id; /* and HOST_VOLUMES_ID_ANNOTATION of its PersistentVolume; NULL: none */
     const char *claim;     /* name of the PersistentVolumeClaim */
     bool ephemeral;        /* the claim is made for this pod */
     bool read_only;        /* for every container */

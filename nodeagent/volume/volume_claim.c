@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/volume/volume_claim.h"
 
+#include "common/kube/host_names.h"
 #include "common/kube/node_selector.h"
 
 #define LOCAL_PATH_MODE 0777 /* writable for any user that a container runs as */
@@ -76,6 +77,7 @@ static int source_take(const struct json *volume, struct arena *arena, struct po
     if (ret->options != NULL)
         ret->options = mount_options(json_at(volume, "spec.mountOptions"), arena);
     ret->is_provisioned = slice_is(provisioner, LOCAL_PATH_PROVISIONER);
+    ret->volumes_id = json_string(json_get(json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION)).data;
     if (ret->is_provisioned)
         ret->default_mode = LOCAL_PATH_MODE;
     return 0;

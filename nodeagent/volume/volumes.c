@@ -2,6 +2,10 @@
 #include "common/base.h"
 #include "nodeagent/volume/volumes.h"
 
+#include <stdio.h>
+
+#include "common/env/random.h"
+#include "common/mem.h"
 #include "nodeagent/pod/resources.h"
 #include "nodeagent/volume/csi_records.h"
 #include "nodeagent/host/host.h"
@@ -45,6 +49,38 @@ static int empty_source(const struct volumes *v, const struct pod_volume *volume
 
 /* --- hostPath, local --- */
 
+static bool id_read(const char *root, char ret[17])
+{
+    struct buf text = {0};
+    struct err ignored;
+    char *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
+    const bool found = host_read_file(path, 0, 64, &text, &ignored) >= 0 && text.size == 16;
+    (void)snprintf(ret, 17, "%.16s", found ? text.data : "");
+    buf_release(&text);
+    mem_free(path);
+    return found;
+}
+
+void volumes_id_make(const char *root, struct random *random, char ret[17])
+{
+    struct err ignored; /* an agent must start on a full disk, too */
+    if (id_read(root, ret))
+        return;
+    char *directory = mem_printf("%s/" VOLUMES_MADE, root), *path = mem_printf("%s/" VOLUMES_ID_FILE, root);
+    (void)snprintf(ret, 17, "%016llx", (unsigned long long)random_u64(random));
+    if (host_mkdirs(directory, 0700, &ignored) != 0 || host_write_file(path, slice_str(ret), 0600, &ignored) != 0)
+        ret[0] = '\0';
+    mem_free(directory);
+    mem_free(path);
+}
+
+/* True if the volume was provisioned for an earlier installation of this node. */
+static bool is_of_lost_disk(const struct volumes *v, const struct pod_volume *volume)
+{
+    char own[17];
+    return volume->volumes_id != NULL && (!id_read(v->root, own) || strcmp(own, volume->volumes_id) != 0);
+}
+
 /* See VOLUMES_MADE. */
 static int provisioned_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
@@ -55,6 +91,11 @@ static int provisioned_prepare(const struct volumes *v, const struct pod_volume 
     int there = host_stat(volume->path, &st);
     if (there == ERR_NOT_FOUND && was_made)
         return err_set(reterr, ERR_UNAVAILABLE, "%s is missing: is its disk mounted?", volume->path);
+    if (there == ERR_NOT_FOUND && is_of_lost_disk(v, volume))
+        return err_set(reterr, ERR_UNAVAILABLE,
+                       "%s is missing, because this node has been set up again: restore that directory, or create it "
+                       "to start with an empty volume",
+                       volume->path);
     int rv = there == ERR_NOT_FOUND ? host_mkdirs(volume->path, volume->default_mode, reterr) : 0;
     if (rv == 0 && !was_made)
         rv = host_mkdirs(directory, 0700, reterr);

@@ -47,6 +47,11 @@ int volumes_failed(const struct pod_volume *volume, int code,
 /* ROOT/VOLUMES_MADE/NAME marks that the directory NAME was created for a PVC. If the directory is missing later, its
  * disk is not mounted, and a new directory would look like an empty volume. */
 #define VOLUMES_MADE "volumes-made"
+/* Those marks are lost with the host's disk, and so is this file, which holds HOST_VOLUMES_ID_ANNOTATION. */
+#define VOLUMES_ID_FILE VOLUMES_MADE "/.id"
+struct random;
+/* Reads the ID, or creates it. `ret` is "" if it cannot be stored. */
+void volumes_id_make(const char *root, struct random *random, char ret[17]);
 
 /* `real` is the result of volumes_resolve. */
 int volumes_source(const struct volumes *v, const struct pod_volume *real, const char **ret, struct err *reterr);

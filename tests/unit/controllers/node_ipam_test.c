@@ -62,6 +62,31 @@ static void lowest_free(void **state)
     assert_given(v, "c=10.244.0.0/24 d=10.244.1.0/24 e=10.244.3.0/24 ");
 }
 
+static void request(struct fake_view *v, const char *name, const char *cidrs)
+{
+    fake_view_add(v, "nodes",
+                  "{\"metadata\":{\"name\":\"%s\",\"uid\":\"%s\",\"resourceVersion\":\"7\",\"annotations\":{"
+                  "\"keelson.io/requested-pod-cidrs\":\"%s\"}}}",
+                  name, name, cidrs);
+}
+
+/* Only exactly one free subnet is granted, and before others are served. */
+static void requested(void **state)
+{
+    struct fake_view *v = *state;
+    v->view.pod_networks = networks("10.244.0.0/16");
+    add(v, "a", "10.244.0.0/24");
+    add(v, "b", NULL);
+    request(v, "c", "10.244.1.0/24");
+    request(v, "d", "10.244.1.0/24");
+    request(v, "e", "10.244.0.0/24");
+    request(v, "f", "10.244.128.0/17");
+    request(v, "g", "192.168.0.0/24");
+    request(v, "h", "fd00::/64");
+    assert_given(v, "c=10.244.1.0/24 b=10.244.2.0/24 d=10.244.3.0/24 e=10.244.4.0/24 f=10.244.5.0/24 g=10.244.6.0/24 "
+                    "h=10.244.7.0/24 ");
+}
+
 /* A node gets a part of each, or nothing. What nodes brought before may be larger. */
 static void both_families(void **state)
 {
@@ -132,6 +157,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(lowest_free, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(both_families, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(requested, fake_view_setup, fake_view_teardown),
         cmocka_unit_test(flags),
         cmocka_unit_test_setup_teardown(not_asked, fake_view_setup, fake_view_teardown),
     };

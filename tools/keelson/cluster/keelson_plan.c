@@ -401,6 +401,8 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "%s", pods6);
     else
         arg(p, "10.244.%u.0/24%s%s", plan_pod_subnet(m), both ? "," : "", both ? pods6 : "");
+    if (c->installed)
+        arg(p, "--request-pod-cidr");
     if (m->kind == MEMBER_MASTER) {
         arg(p, "--register-with-taints");
         arg(p, KEELSON_MASTER_ROLE ":NoSchedule");
