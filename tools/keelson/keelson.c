@@ -13,7 +13,9 @@ const struct keelson_verb keelson_verbs[] = {
     {.about = "Install a cluster on your hosts"},
     {"init", keelson_init, KEELSON_INIT_USAGE, "make this host the first master of a new cluster",
      "keelson init --name k8s.example.com"},
-    {"join", keelson_join, KEELSON_JOIN_USAGE, "join this host to a cluster as a node, a master or a witness",
+    {"join", keelson_join, KEELSON_JOIN_USAGE,
+     "join this host to a cluster as a node, a master or a witness; on an installed host, resume an interrupted join "
+     "or take a new address, which needs no token",
      "keelson join https://10.0.0.11:6443 --token abcdef.0123456789abcdef --ca-hash sha256:…"},
     {"token", keelson_token, KEELSON_TOKEN_USAGE,
      "on a master: create a token, and print the command that joins another host with it", "keelson token --master"},
@@ -53,8 +55,8 @@ const struct keelson_verb keelson_verbs[] = {
      "when the command exits",
      "keelson up --masters 1 --nodes 1"},
     {"down", keelson_down, KEELSON_DOWN_USAGE,
-     "stop the cluster and delete it; on an installed host, remove its part of the cluster but keep volumes and "
-     "backups",
+     "stop the cluster and delete it; on an installed host, leave the cluster and remove this host's state, but keep "
+     "volumes and backups",
      "keelson down"},
     {"balance", keelson_balance, "balance --listen A:P --targets A:P,… --ca F --cert F --key F",
      "run the API load balancer, which forwards connections to the masters that are ready",

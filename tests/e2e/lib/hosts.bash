@@ -9,7 +9,8 @@ leave() {
     local i status=$?
     for ((i = hosts; i > 0; i--)); do
         [ "$status" = 0 ] || tail -n 3 "$work/$i/logs/"* 2>/dev/null
-        [ ! -e "$work/$i/cluster.json" ] || on "$i" "$bin/keelson" down --dir "$work/$i" >/dev/null
+        [ ! -e "$work/$i/cluster.json" ] || on "$i" "$bin/keelson" down --break-quorum --dir "$work/$i" >/dev/null 2>&1 ||
+            on "$i" "$bin/keelson" down --dir "$work/$i" >/dev/null # an older release has no such flag
         ip netns del "$name-$i" 2>/dev/null
         ip link del "$name.$i" 2>/dev/null
     done

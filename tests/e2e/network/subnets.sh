@@ -101,7 +101,7 @@ expect "and of IPv6" "packets 0 " "$(on 2 nft list table ip6 look)"
 expect "what the router saw of pods" "^0 0\$" "$(on 4 nft list table ip strict | grep -oE 'packets [0-9]+' | cut -d' ' -f2 | xargs)"
 ends=()
 for i in 1 2 3; do
-    host "$i" down >/dev/null &
+    host "$i" down --break-quorum >/dev/null &
     ends+=($!)
 done
 for one in "${ends[@]}"; do wait "$one" || fail "down"; done

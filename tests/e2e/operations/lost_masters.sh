@@ -57,17 +57,24 @@ expect "who is left" "^host-3 +$network.3:2379 +leader" "$(host 3 master list | 
 step "old masters cannot come back, new ones can"
 stale_leases() { (. "$work/3/rsctl.env" && on 3 "$bin/rsctl" get --prefix --keys-only /registry/masterleases/) | grep -v "$network.3$" | grep .; }
 until_true 20 "the old masters' leases are deleted" eval '! stale_leases'
-for i in 1 2; do host "$i" start master >/dev/null || fail "start"; done
+host 3 stop master >/dev/null || fail "stop"
+for i in 1 2; do # as if they had been off, and had no supervisor that stops them
+    host "$i" stop balance >/dev/null && rm -f "$work/$i/"{retired,apiservers.epoch} && host "$i" start master >/dev/null || fail "start"
+done
+host 3 start master >/dev/null || fail "start"
 old_quorum() { sed "s/127.0.0.1/$network.1/" "$KUBECONFIG" >"$work/old" && KUBECONFIG=$work/old request /api/v1/namespaces/default/configmaps/kept -X DELETE; }
 until_true 30 "the old masters take writes at their own addresses" old_quorum
 host 4 stop balance >/dev/null && host 4 start balance >/dev/null || fail "restart the node's load balancer"
 # Only the recovered cluster has that ConfigMap now. Each request opens a new connection.
-for at in 1 4 3; do
+for at in 4 3; do
     until_true 10 "host $at reaches the recovered cluster" request /api/v1/namespaces/default/configmaps/kept
     for i in {1..9}; do request /api/v1/namespaces/default/configmaps/kept || fail "host $at sent request $i to an old master"; done
 done
 told() { host 3 logs raftstore | grep "refused a peer connection.*another cluster"; }
 until_true 20 "an old master is refused" told
+host 1 start balance >/dev/null || fail "start"
+until_true 30 "its supervisor stops an old master" test ! -e "$work/1/pids/master.apiserver"
+at=1 && until_true 10 "host 1 reaches the recovered cluster" request /api/v1/namespaces/default/configmaps/kept && at=3
 for i in 1 2; do
     out=$(host "$i" down 2>&1) || fail "down: $out"
     out=$(host "$i" "${master[@]}" --host "new-$i" 2>&1) || fail "join again: $out"

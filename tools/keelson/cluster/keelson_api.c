@@ -24,6 +24,7 @@ struct api {
     int status;
     struct err err;
     bool interrupted;
+    struct buf *text; /* receives the body of the current response; NULL: nothing does */
 };
 
 struct api *api_open(const struct api_options *o)
@@ -104,10 +105,23 @@ int api_request(struct api *a, const char *method, const char *path, const struc
         (void)err_set(why, ERR_UNAVAILABLE, "%s %s: %d %.*s", method, path, status,
                       SLICE_ARGS(*ret == NULL ? slice_of(a->call.response.data, MIN(a->call.response.size, (size_t)300))
                                               : json_string_at(*ret, "message")));
+    if (a->text != NULL)
+        buf_append_slice(a->text, buf_slice(&a->call.response));
     buf_release(&a->call.response);
     buf_release(&a->call.content_type);
     buf_release(&text);
     mem_free(url);
+    return status;
+}
+
+int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *unused;
+    a->text = out;
+    const int status = api_request(a, "GET", path, NULL, d, &unused, why);
+    a->text = NULL;
+    json_doc_free(d);
     return status;
 }
 

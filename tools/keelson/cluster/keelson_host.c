@@ -14,6 +14,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/prctl.h>
 #include <sys/random.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
@@ -54,6 +55,7 @@ static int run_argv(struct buf *out, struct err *reterr, char *const *argv)
         return err_set_errno(reterr, errno, "create a pipe");
     pid_t pid = fork();
     if (pid == 0) {
+        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* an orphan would run beside the command's next attempt */
         (void)dup2(fds[1], 1);
         (void)dup2(fds[1], 2);
         (void)execvp(argv[0], argv);
@@ -476,6 +478,10 @@ static void child_main(const struct cluster *c, const struct member *m, const st
         inherited_take(c->inherited, p->name);
     else if (c->balancer_socket > 0)
         sockets_pass(&c->balancer_socket, 1);
+    /* Written here, because the parent may be killed before it could do so. */
+    char *pids = pid_file(c, m, p->name), *text = mem_printf("%d %llu\n", (int)getpid(), start_time((int)getpid()));
+    if (file_write(pids, slice_str(text), 0644, NULL) != 0)
+        child_fail(report_fd, pids);
     (void)execv(p->argv[0], p->argv);
     child_fail(report_fd, p->argv[0]);
 }
@@ -504,11 +510,7 @@ int process_start(const struct cluster *c, const struct member *m, const struct 
         (void)waitpid(pid, NULL, 0);
         return err_set(reterr, ERR_IO, "start %s of %s: %.*s", p->name, m->name, (int)n, why);
     }
-    char *path = pid_file(c, m, p->name), *text = mem_printf("%d %llu\n", (int)pid, start_time((int)pid));
-    int rv = file_write(path, slice_str(text), 0644, reterr);
-    mem_free(path);
-    mem_free(text);
-    return rv;
+    return 0;
 }
 
 /* The number may be another process' by now. */

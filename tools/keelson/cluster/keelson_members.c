@@ -62,6 +62,12 @@ static void end(struct batch *a, struct request *all, size_t count)
 
 static void text_set(char *text, size_t size, struct slice s) { (void)snprintf(text, size, "%.*s", SLICE_ARGS(s)); }
 
+static void cluster_text(const struct kv_header *header, char ret[33])
+{
+    for (size_t i = 0; i < sizeof header->cluster_id; i++)
+        (void)snprintf(ret + 2 * i, 3, "%02x", header->cluster_id[i]);
+}
+
 /* --- all members, then each about itself --- */
 
 struct list_request {
@@ -75,6 +81,8 @@ static void listed(struct store_call *call, int status, const struct err *why)
     q->request.status = status;
     if (status != 0)
         q->request.err = *why;
+    else
+        cluster_text(&call->header, q->found->cluster);
     for (size_t i = 0; status == 0 && i < MIN(call->members.count, ARRAY_LEN(q->found->list)); i++) {
         const struct store_member *m = &call->members.members[i];
         struct member_state *s = &q->found->list[q->found->count++];
@@ -88,6 +96,7 @@ static void listed(struct store_call *call, int status, const struct err *why)
 struct state_request {
     struct request request;
     struct member_state *member;
+    const char *cluster;
     uint64_t term, needed;
 };
 
@@ -95,7 +104,11 @@ static void on_status(struct store_call *call, int status, const struct err *why
 {
     struct state_request *q = container_of(call, struct state_request, request.call);
     (void)why; /* the member is reported as not responding */
-    if (status == 0) {
+    char cluster[33] = "";
+    if (status == 0)
+        cluster_text(&call->header, cluster);
+    /* After a recovery or a new installation, another store responds at the member's address. */
+    if (status == 0 && strcmp(cluster, q->cluster) == 0 && call->header.member_id == q->member->id) {
         q->member->responds = true;
         q->member->leads = call->status.role == STORE_LEADER;
         q->member->applied = call->status.applied_index;
@@ -115,6 +128,7 @@ static void look_at_each(struct batch *a, struct members_state *ret)
     for (size_t i = 0; i < ret->count; i++) {
         begin(a, &each[i].request, ret->list[i].address, on_status);
         each[i].member = &ret->list[i];
+        each[i].cluster = ret->cluster;
         each[i].term = each[i].needed = 0;
         store_status(each[i].request.client, &each[i].request.call, REQUEST_MS);
     }
@@ -150,17 +164,15 @@ static void batch_close(struct batch *a)
     tls_unref(a->tls);
 }
 
-int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)
+int members_fetch_at(const struct cluster *c, const char *address, struct members_state *ret, struct err *reterr)
 {
     struct batch a;
     struct list_request q = {.found = ret};
-    char own[80];
     *ret = (struct members_state){.count = 0};
     int rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
-    plan_store_address(&c->members[0], own, sizeof own);
-    begin(&a, &q.request, own, listed);
+    begin(&a, &q.request, address, listed);
     store_member_list(q.request.client, &q.request.call, true, REQUEST_MS);
     run(&a);
     end(&a, &q.request, 1);
@@ -168,9 +180,59 @@ int members_fetch(const struct cluster *c, struct members_state *ret, struct err
     if (rv == 0)
         look_at_each(&a, ret);
     else
-        (void)err_set(reterr, rv, "the store on this host: %s", q.request.err.message);
+        (void)err_set(reterr, rv, "%s", q.request.err.message);
     batch_close(&a);
     return rv;
+}
+
+int members_fetch(const struct cluster *c, struct members_state *ret, struct err *reterr)
+{
+    char own[80];
+    plan_store_address(&c->members[0], own, sizeof own);
+    const int rv = members_fetch_at(c, own, ret, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the store on this host");
+}
+
+/* --- several stores at once --- */
+
+void store_addresses_add(struct store_addresses *all, struct slice address)
+{
+    const char *colon = address.size == 0 ? NULL : memrchr(address.data, ':', address.size);
+    if (colon == NULL || all->count == STORE_ADDRESSES_MAX)
+        return;
+    char *next = all->list[all->count];
+    (void)snprintf(next, sizeof all->list[0], "%.*s:2379", (int)(colon - address.data), address.data);
+    for (size_t i = 0; i < all->count; i++)
+        if (strcmp(all->list[i], next) == 0)
+            return;
+    all->count++;
+}
+
+void store_addresses_add_own(struct store_addresses *all, const struct cluster *c)
+{
+    char own[80];
+    plan_store_address(&c->members[0], own, sizeof own);
+    store_addresses_add(all, slice_str(own));
+}
+
+void members_ask(const struct cluster *c, const struct store_addresses *all, bool serializable, unsigned timeout_ms,
+                 struct members_state *ret)
+{
+    struct batch a;
+    struct list_request each[STORE_ADDRESSES_MAX];
+    for (size_t i = 0; i < all->count; i++)
+        ret[i] = (struct members_state){.count = 0};
+    if (all->count == 0 || batch_open(c, &a, NULL) != 0)
+        return;
+    for (size_t i = 0; i < all->count; i++) {
+        each[i].found = &ret[i];
+        begin(&a, &each[i].request, all->list[i], listed);
+        store_member_list(each[i].request.client, &each[i].request.call, serializable, timeout_ms);
+    }
+    run(&a);
+    for (size_t i = 0; i < all->count; i++)
+        end(&a, &each[i].request, 1);
+    batch_close(&a);
 }
 
 /* --- removal, and single keys --- */
@@ -199,19 +261,32 @@ static int finish(struct batch *a, struct request *q, struct err *reterr)
     return q->status == 0 ? 0 : err_set(reterr, q->status, "%s", q->err.message);
 }
 
-int members_remove(const struct cluster *c, uint64_t id, struct err *reterr)
+static int change(const struct cluster *c, const char *through, const struct store_member_request *m,
+                  struct err *reterr)
 {
     struct batch a;
     struct single_request q = {.found = NULL};
-    char own[80];
     int rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
-    plan_store_address(&c->members[0], own, sizeof own);
-    begin(&a, &q.request, own, responded);
-    store_member_change(q.request.client, &q.request.call,
-                        &(struct store_member_request){.verb = STORE_MEMBER_REMOVE, .id = id}, CHANGE_MS);
+    begin(&a, &q.request, through, responded);
+    store_member_change(q.request.client, &q.request.call, m, CHANGE_MS);
     return finish(&a, &q.request, reterr);
+}
+
+int members_remove(const struct cluster *c, const char *through, uint64_t id, struct err *reterr)
+{
+    return change(c, through, &(struct store_member_request){.verb = STORE_MEMBER_REMOVE, .id = id}, reterr);
+}
+
+int members_move(const struct cluster *c, const char *through, uint64_t id, struct err *reterr)
+{
+    char peer[80], client[80];
+    ip_host_port(slice_str(c->members[0].address), 2380, peer, sizeof peer);
+    plan_store_address(&c->members[0], client, sizeof client);
+    const struct store_member_request m = {
+        .verb = STORE_MEMBER_UPDATE, .id = id, .peer_address = peer, .client_address = client};
+    return change(c, through, &m, reterr);
 }
 
 /* Finds a member that can serve keys. A witness has none, so it uses a master. */

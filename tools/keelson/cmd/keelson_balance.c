@@ -20,7 +20,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
-#define TARGETS_MAX 9
+#define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
 #define PROBE_MS 200
 #define LEARN_MIN_MS 1000
@@ -363,16 +363,30 @@ static void on_probe(struct timer *timer)
 
 /* --- discovery of masters --- */
 
+/* A new slot, or once all are used, that of a former master. NULL: there is none. */
+static struct target *target_slot(struct balance *b)
+{
+    if (b->target_count < TARGETS_MAX) {
+        struct target *t = &b->targets[b->target_count++];
+        t->balance = b;
+        list_init(&t->pairs);
+        timer_init(&t->timer, on_probe);
+        return t;
+    }
+    for (struct target *t = b->targets; t < b->targets + TARGETS_MAX; t++)
+        if ((t->state == TARGET_DEAD || t->state == TARGET_OBSOLETE) && !t->calling)
+            return t;
+    return NULL;
+}
+
 static int target_add(struct balance *b, struct slice address, struct err *reterr)
 {
-    if (b->target_count == TARGETS_MAX || address.size == 0 || address.size >= sizeof b->targets[0].address)
+    struct target *t = address.size > 0 && address.size < sizeof b->targets[0].address ? target_slot(b) : NULL;
+    if (t == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
-    struct target *t = &b->targets[b->target_count++];
-    t->balance = b;
-    list_init(&t->pairs);
+    t->state = TARGET_UNKNOWN;
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
     (void)snprintf(t->url, sizeof t->url, "https://%.*s/readyz?store-id", SLICE_ARGS(address));
-    timer_init(&t->timer, on_probe);
     loop_timer_start(&b->env->loop, &t->timer, 0);
     return 0;
 }

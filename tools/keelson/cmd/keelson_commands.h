@@ -6,11 +6,12 @@
 
 #define KEELSON_INIT_USAGE "init [--name k8s.example.com] [--virtual-address IP] [--address IP] [--pods]"
 int keelson_init(struct keelson_args a);
-#define KEELSON_JOIN_USAGE "join https://HOST:6443 --token TOKEN --ca-hash sha256:… [--master|--witness] [--address IP]"
+#define KEELSON_JOIN_USAGE                                                                                             \
+    "join [https://HOST:6443 --token TOKEN --ca-hash sha256:… [--master|--witness]] [--address IP]"
 int keelson_join(struct keelson_args a);
 #define KEELSON_TOKEN_USAGE "token [--master] [--valid 24h]"
 int keelson_token(struct keelson_args a);
-#define KEELSON_MASTER_USAGE "master list | remove NAME"
+#define KEELSON_MASTER_USAGE "master list | remove NAME|ADDRESS|ID"
 int keelson_master(struct keelson_args a);
 #define KEELSON_NODE_USAGE "node drain NAME | resume NAME"
 int keelson_node(struct keelson_args a);
@@ -30,7 +31,7 @@ int keelson_recover(struct keelson_args a);
 #define KEELSON_RUN_USAGE "run PROCESS [--prepare|--finish] [--dir DIR]"
 int keelson_run(struct keelson_args a);
 int keelson_up(struct keelson_args a);
-#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--dir .cluster]"
+#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--break-quorum] [--dir .cluster]"
 int keelson_down(struct keelson_args a);
 int keelson_balance(struct keelson_args a);
 int keelson_keep(struct keelson_args a);

@@ -395,10 +395,28 @@ static void pods(struct doctor *d)
     json_doc_free(doc);
 }
 
-static void (*const checks[])(struct doctor *d) = {
-    programs, forwarding,   doctor_firewalls,       doctor_mtu, swap,    space,         syncs,
-    time_set, files,        certificates_and_tasks, processes,  proxies, master_routes, virtual_address,
-    cluster,  pod_networks, server_certificates,    pods,
+static const struct {
+    void (*run)(struct doctor *d);
+    enum doctor_scope scope;
+} checks[] = {
+    {programs, DOCTOR_MACHINE},
+    {forwarding, DOCTOR_MACHINE},
+    {doctor_firewalls, DOCTOR_ALL},
+    {doctor_mtu, DOCTOR_ALL},
+    {swap, DOCTOR_MACHINE},
+    {space, DOCTOR_MACHINE},
+    {syncs, DOCTOR_MACHINE},
+    {time_set, DOCTOR_MACHINE},
+    {files, DOCTOR_MACHINE},
+    {certificates_and_tasks, DOCTOR_ALL},
+    {processes, DOCTOR_ALL},
+    {proxies, DOCTOR_ALL},
+    {master_routes, DOCTOR_ALL},
+    {virtual_address, DOCTOR_ALL},
+    {cluster, DOCTOR_CLUSTER},
+    {pod_networks, DOCTOR_ALL},
+    {server_certificates, DOCTOR_ALL},
+    {pods, DOCTOR_ALL},
 };
 
 int keelson_doctor(struct keelson_args a)
@@ -416,8 +434,10 @@ int keelson_doctor(struct keelson_args a)
         .c = &c,
         .api = tls == NULL ? NULL
                            : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+    const enum doctor_scope scope = doctor_standing(&d);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)
-        checks[i](&d);
+        if (checks[i].scope <= scope)
+            checks[i].run(&d);
     api_close(d.api);
     tls_unref(tls);
     if (d.found == 0)

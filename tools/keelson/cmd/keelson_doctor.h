@@ -18,6 +18,10 @@ void doctor_report(struct doctor *d, const char *remedy, const char *format, ...
 /* Prints a note and advice. It does not change the exit code. */
 void doctor_note(const char *advice, const char *format, ...) PRINTF_ARGS(2, 3);
 
+/* keelson_doctor_standing.c. Returns how much is still worth checking; each scope includes the one before it. */
+enum doctor_scope { DOCTOR_MACHINE, DOCTOR_CLUSTER, DOCTOR_ALL };
+enum doctor_scope doctor_standing(struct doctor *d);
+
 /* keelson_doctor_network.c */
 void doctor_firewalls(struct doctor *d);
 void doctor_mtu(struct doctor *d);

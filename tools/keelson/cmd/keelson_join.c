@@ -1,14 +1,26 @@
-/* keelson join: makes this host a node, a master or a witness. It resumes if it is run again after an interruption.
+/* keelson join: makes this host a node, a master or a witness.
  *
  *   fetch the CA and ─┬─▶ node: request certificates with the token ────────────────┬─▶ get a pod CIDR ──▶ start
  *   check its hash    ├─▶ master: decrypt the CAs with the token, sign its own ─────┤   (if it runs pods)
- *                     └─▶ witness: like a master, but keep only the store CA's key ─┘ */
+ *                     └─▶ witness: like a master, but keep only the store CA's key ─┘
+ *
+ * An installed host uses its own credentials instead (keelson_rejoin.c), unless they are of no use: a node's have
+ * expired, or a master is obsolete or removed. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_membership.h"
+#include "tools/keelson/install/keelson_names.h"
+#include "tools/keelson/install/keelson_rejoin.h"
+#include "tools/keelson/install/keelson_rotation.h"
+#include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_token.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
+#include <errno.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
@@ -21,13 +33,16 @@
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
 #define CLOCK_S 60 /* tolerated difference between the clocks */
 
 struct joining {
     struct cluster *c;
-    char address[320]; /* of a master, HOST:PORT */
+    char address[320]; /* of a master, HOST:PORT; "": the command has none, and no token */
+    uint64_t epoch;    /* of that master's store */
+    bool moves;        /* an installed host has got another address */
     const char *hash;
     struct join_token token;
     struct buf ca;
@@ -94,33 +109,39 @@ static bool is_locked_out(const struct cluster *c)
            (certificate_validity(c, "node", &validity, NULL) != 0 || validity.until_s <= time(NULL));
 }
 
-/* The approver compares the address with the request's source, which a load balancer such as the virtual address
- * would replace. So the request goes straight to an apiserver, and to `balancer` only if none is reachable. */
-static int serving_certificate(const struct cluster *c, struct tls *tls, struct api *balancer, struct err *reterr)
+static void remove_pki(const struct cluster *c, const char *name, const char *ending)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *health;
-    struct api *direct = NULL;
-    int64_t since_s;
-    for (struct slice rest = slice_str(c->apiservers); direct == NULL && rest.size > 0;) {
-        char *address = mem_slice_dup(slice_cut(&rest, ','));
-        direct = api_open(&(struct api_options){.address = address, .tls = tls});
-        if (api_request(direct, "GET", "/readyz", NULL, d, &health, reterr) != 200) {
-            api_close(direct);
-            direct = NULL;
-        }
-        mem_free(address);
-    }
-    const int rv = node_certificate(direct != NULL ? direct : balancer, c, "kubelet-node", true, &since_s, reterr);
-    api_close(direct);
-    json_doc_free(d);
-    return rv;
+    char *path = mem_printf("%s/pki/%s.%s", c->directory, name, ending);
+    (void)unlink(path); /* it may not exist */
+    mem_free(path);
+}
+
+/* A host that has not become a master must not keep a master's keys. */
+static void remove_master_keys(const struct cluster *c)
+{
+    static const char *const names[] = {"ca",
+                                        "store-ca",
+                                        "front-proxy-ca",
+                                        "service-account",
+                                        "admin",
+                                        "controller-manager",
+                                        "scheduler",
+                                        "kube-proxy",
+                                        "apiserver-kubelet-client",
+                                        "apiserver-master",
+                                        "store-client",
+                                        "store-master",
+                                        "store-witness",
+                                        "front-proxy-client"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        remove_pki(c, names[i], "key");
 }
 
 static int join_node(struct joining *j, struct err *reterr)
 {
     struct buf text = {0};
     int64_t since_s = 0;
+    remove_master_keys(j->c); /* left by an interrupted join --master */
     token_print(&j->token, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("requesting this node's certificates\n");
@@ -133,11 +154,13 @@ static int join_node(struct joining *j, struct err *reterr)
     if (tls == NULL)
         return rv != 0 ? rv : ERR_TLS;
     a = api_open(&(struct api_options){.address = j->address, .tls = tls});
-    rv = install_learn_masters(a, j->c, reterr);
+    rv = names_check_node(a, j->c, reterr);
     if (rv == 0)
-        rv = install_claim_pods(a, j->c, reterr);
+        rv = install_learn_masters(a, j->c, reterr);
     if (rv == 0)
-        rv = serving_certificate(j->c, tls, a, reterr);
+        rv = rejoin_pod_range(a, j->c, reterr);
+    if (rv == 0)
+        rv = rejoin_serving_certificate(j->c, tls, a, reterr);
     if (rv == 0)
         identities_join(a, j->c);
     j->c->stores[0] = '\0';
@@ -162,60 +185,88 @@ static int take_cas(struct joining *j, struct err *reterr)
     return rv == 0 ? certificates_issue(j->c, reterr) : rv;
 }
 
-static void remove_pki(const struct cluster *c, const char *file)
+static int check_with_masters(struct joining *j, struct api *a, struct err *reterr)
 {
-    char *path = mem_printf("%s/pki/%s", c->directory, file);
-    (void)unlink(path); /* it may not exist */
-    mem_free(path);
+    if (epoch_of(slice_str(j->c->id)) < j->epoch)
+        return err_set(reterr, ERR_CONFLICT,
+                       "--token is from before the cluster was recovered or restored: create a new one with keelson "
+                       "token --master");
+    int rv = install_learn_masters(a, j->c, reterr);
+    if (rv == 0)
+        rv = names_check_node(a, j->c, reterr);
+    if (rv == 0)
+        rv = rotation_join(a, j->c, buf_slice(&j->ca), reterr);
+    return rv == 0 ? names_check_master(j->c, reterr) : rv;
 }
 
-/* Only an administrator may read the masters' addresses. The witness deletes those credentials right afterwards. */
-static int join_witness(struct joining *j, struct err *reterr)
+/* Keeps the data of a retired store, under a name that no store uses. Its successor needs a new ID. */
+static int set_store_aside(struct cluster *c, struct err *reterr)
 {
-    static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
-    int rv = take_cas(j, reterr);
+    uint64_t id;
+    char *store = own_store_path(c), *aside = mem_printf("%s.retired.%s", store, c->members[0].store_id);
+    int rv = random_bytes(&id, sizeof id, reterr);
     if (rv == 0)
-        rv = leaf_issue(j->c, &admin, reterr);
-    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
-    if (rv == 0 && tls == NULL)
-        rv = ERR_TLS;
-    if (rv == 0) {
-        struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
-        rv = install_learn_masters(a, j->c, reterr);
+        rv = rejoin_stop(c, reterr);
+    if (rv == 0 && access(store, F_OK) == 0) {
+        rv = rename(store, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", store);
         if (rv == 0)
-            rv = reserved_publish(a, j->c, reterr);
-        api_close(a);
+            (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
+                         aside);
     }
-    tls_unref(tls);
-    static const char *const files[] = {"ca.key", "admin.crt", "admin.key"};
-    for (size_t i = 0; i < ARRAY_LEN(files); i++)
-        remove_pki(j->c, files[i]);
+    if (rv == 0)
+        (void)snprintf(c->members[0].store_id, sizeof c->members[0].store_id, "%016" PRIx64, id);
+    mem_free(store);
+    mem_free(aside);
     return rv;
 }
 
-static int join_master(struct joining *j, struct err *reterr)
+static int prepare_master(struct joining *j, struct api *a, struct err *reterr)
 {
-    int rv = take_cas(j, reterr);
-    if (rv == 0)
-        rv = front_proxy_make(j->c, reterr);
-    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "admin", reterr) : NULL;
-    if (tls == NULL)
-        return rv != 0 ? rv : ERR_TLS;
-    struct api *a = api_open(&(struct api_options){.address = j->address, .tls = tls});
-    rv = install_learn_masters(a, j->c, reterr);
-    if (rv == 0) { /* add its own address, which will serve soon */
-        char own[80], *others = mem_strdup(j->c->apiservers);
-        ip_host_port(slice_str(j->c->members[0].address), 6443, own, sizeof own);
-        (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others);
-        mem_free(others);
-    }
-    if (rv == 0)
-        rv = permissions_publish(a, j->c, reterr);
+    char own[80], *others = mem_strdup(j->c->apiservers);
+    ip_host_port(slice_str(j->c->members[0].address), 6443, own, sizeof own);
+    (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others); /* it will serve soon */
+    mem_free(others);
+    int rv = front_proxy_make(j->c, reterr);
     if (rv == 0 && j->c->nodes > 0)
-        rv = install_claim_pods(a, j->c, reterr);
+        rv = rejoin_pod_range(a, j->c, reterr);
+    return rv;
+}
+
+/* Only an administrator may read the masters' addresses. A witness deletes those credentials right afterwards. */
+static int join_store(struct joining *j, bool is_retired, struct err *reterr)
+{
+    static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
+    struct cluster *c = j->c;
+    int rv = take_cas(j, reterr);
+    if (rv == 0 && c->witness)
+        rv = leaf_issue(c, &admin, reterr);
+    struct tls *tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
+    struct api *a = tls == NULL ? NULL : api_open(&(struct api_options){.address = j->address, .tls = tls});
+    if (rv == 0)
+        rv = a == NULL ? ERR_TLS : check_with_masters(j, a, reterr);
+    if (rv == 0)
+        rv = c->witness ? reserved_publish(a, c, reterr) : prepare_master(j, a, reterr);
+    if (rv == 0 && is_retired)
+        rv = set_store_aside(c, reterr);
+    if (c->witness) {
+        remove_pki(c, "ca", "key");
+        remove_pki(c, "admin", "crt");
+        remove_pki(c, "admin", "key");
+    }
     api_close(a);
     tls_unref(tls);
-    return rv == 0 ? files_make(j->c, reterr) : rv;
+    return rv;
+}
+
+/* Only once cluster.json exists, because a reserved address keeps the host from joining as a node. */
+static int publish_master(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
 }
 
 /* --- the command --- */
@@ -235,51 +286,148 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
     return 0;
 }
 
-/* An earlier installation is resumed only if it was for the same cluster. */
-static int same_cluster(const struct joining *j, struct err *reterr)
+/* During a CA rotation the file has two certificates, and the hash may be that of either. */
+static int same_cluster(const struct joining *j, struct buf *ca, struct err *reterr)
 {
-    struct buf ca = {0};
-    char hash[PKI_HASH_TEXT] = "";
-    int rv = pki_read(j->c, "ca.crt", &ca, reterr);
+    char hash[PKI_HASH_TEXT];
+    const int rv = pki_read(j->c, "ca.crt", ca, reterr);
+    if (rv != 0)
+        return rv;
+    for (const char *at = ca->data; at != NULL && (at = strstr(at, "-----BEGIN")) != NULL; at++)
+        if (pki_key_hash(slice_str(at), hash, NULL) == 0 && strcmp(hash, j->hash) == 0)
+            return 0;
+    return err_set(reterr, ERR_EXISTS,
+                   "this host belongs to another cluster: keelson down removes it from there and deletes its data");
+}
+
+/* Masters of older releases do not report their store's ID. */
+static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = ca.data});
+    struct buf id = {0};
+    const int status = api_text(a, "/readyz?store-id", &id, reterr);
+    const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
+    const uint64_t own = j->c->masters > 0 || j->c->witness ? epoch_of(slice_str(j->c->id)) : 0;
+    int rv = MIN(status, 0);
+    j->epoch = is_known ? epoch_of(buf_slice(&id)) : 0;
+    if (is_known && j->epoch < MAX(own, epoch_seen(j->c)))
+        rv = err_set(reterr, ERR_CONFLICT,
+                     "the master at %s is obsolete: this host knows a later recovery or restore of the cluster. Use "
+                     "the command that keelson token prints on a current master",
+                     j->address);
+    buf_release(&id);
+    api_close(a);
+    return rv;
+}
+
+static int with_token(struct joining *j, bool is_installed, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    int rv = find_ca(j, reterr);
     if (rv == 0)
-        rv = pki_key_hash(buf_slice(&ca), hash, reterr);
-    if (rv == 0 && strcmp(hash, j->hash) != 0)
-        rv = err_set(reterr, ERR_EXISTS,
-                     "this host belongs to another cluster: keelson down removes it from there and deletes its data");
+        rv = check_epoch(j, buf_slice(&j->ca), reterr);
+    if (rv == 0 && is_installed && is_locked_out(c))
+        rv = rejoin_stop(c, reterr);
+    if (rv == 0)
+        rv = c->masters > 0 || c->witness ? join_store(j, is_installed, reterr) : join_node(j, reterr);
+    if (rv != 0 && !is_installed) {
+        remove_master_keys(c);
+        remove_pki(c, "node", "key");
+    }
+    if (rv == 0)
+        rv = unfinished_begin(c, "join", reterr);
+    if (rv == 0)
+        rv = c->masters > 0 ? files_make(c, reterr) : cluster_save(c, reterr);
+    if (rv == 0)
+        rv = install_reset_balancer(c, j->epoch, reterr);
+    if (rv == 0)
+        rv = install_start(c, reterr);
+    return rv == 0 && c->masters > 0 ? publish_master(c, reterr) : rv;
+}
+
+static int take_new_address(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    const char *old = j->c->members[0].address;
+    if (o->address == NULL && !install_has_address(old))
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "this host no longer has its address %s: give the new one with --address", old);
+    const int rv = o->address == NULL ? 0 : install_set_address(j->c, o->address, reterr);
+    j->moves = rv == 1;
+    return MIN(rv, 0);
+}
+
+static int check_master(struct joining *j, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    struct buf ca = {0};
+    int rv = same_cluster(j, &ca, reterr);
+    if (rv == 0)
+        rv = check_epoch(j, buf_slice(&ca), reterr);
+    if (rv == 0 && (c->masters > 0 || c->witness) && j->epoch > epoch_of(slice_str(c->id)))
+        standing_record(c, STANDING_OBSOLETE);
     buf_release(&ca);
-    return rv == 0 ? 1 : rv;
+    return rv;
+}
+
+static int join_installed(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    const bool has_token = j->address[0] != '\0', locked_out = is_locked_out(c);
+    int rv = standing_known(c) == STANDING_MEMBER ? unfinished_refuse(c, "join", reterr) : 0;
+    if (rv == 0)
+        rv = take_new_address(o, j, reterr);
+    if (rv == 0 && has_token && !locked_out)
+        rv = check_master(j, reterr);
+    if (rv != 0)
+        return rv;
+    const enum standing standing = standing_check(c);
+    if (standing == STANDING_MEMBER && !locked_out) {
+        (void)printf("this host has already joined\n");
+        return rejoin(c, &(struct rejoin_options){has_token ? j->address : NULL, j->epoch, j->moves}, reterr);
+    }
+    const char *why = locked_out ? "has already joined, but its certificates have expired" : standing_text(standing);
+    if (!has_token)
+        return err_set(reterr, ERR_CONFLICT, "this host %s: use the command that keelson token%s prints on a master",
+                       why, locked_out ? "" : " --master");
+    (void)printf("this host %s\n", why);
+    return with_token(j, true, reterr);
 }
 
 static int join(const struct install_options *o, struct joining *j, struct err *reterr)
 {
-    int rv = install_begin(o, j->c, reterr);
-    if (rv == 1 && is_locked_out(j->c)) {
-        (void)printf("this host has already joined, but its certificates have expired\n");
-        rv = 0;
-    }
-    if (rv == 1)
-        rv = same_cluster(j, reterr);
-    if (rv == 1)
-        (void)printf("this host has already joined: starting its stopped processes\n");
-    if (rv == 0) {
-        rv = find_ca(j, reterr);
-        if (rv == 0)
-            rv = o->master ? join_master(j, reterr) : o->witness ? join_witness(j, reterr) : join_node(j, reterr);
-        if (rv == 0)
-            rv = cluster_save(j->c, reterr);
-    }
+    struct cluster *c = j->c;
+    int rv = install_begin(o, c, reterr);
     if (rv >= 0)
-        rv = install_start(j->c, reterr);
-    if (rv == 0) {
-        j->c->exists = true;
-        rv = cluster_save(j->c, reterr);
-    }
+        rv = rv == 1 ? join_installed(o, j, reterr) : with_token(j, false, reterr);
+    if (rv != 0)
+        return rv;
+    c->exists |= !install_is_founder(c); /* only keelson init completes a founder */
+    rv = cluster_save(c, reterr);
+    if (rv == 0)
+        unfinished_end(c);
     return rv;
+}
+
+static int take_token(const char *text, const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    const int rv = token_parse(text, &j->token, reterr);
+    if (rv != 0 || (o->master || o->witness) == (j->token.key[0] != '\0'))
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   o->master || o->witness
+                       ? "--token is a node's token: create one for a master with keelson token --master"
+                       : "--token is a master's token: add --master or --witness, or use a node's token");
+}
+
+static bool has_cluster(const char *directory)
+{
+    struct cluster c = {0};
+    return cluster_load(directory, &c, NULL) != ERR_NOT_FOUND;
 }
 
 int keelson_join(struct keelson_args a)
 {
-    struct install_options o = {.directory = KEELSON_STATE_DIR};
+    struct install_options o = {.directory = KEELSON_STATE_DIR, .moves = true};
     struct cluster c = {0};
     struct joining j = {.c = &c, .hash = ""};
     const char *token = "";
@@ -299,7 +447,7 @@ int keelson_join(struct keelson_args a)
         {.name = "address",
          .type = FLAG_TEXT,
          .target = &o.address,
-         .help = "IP address at which other hosts reach this host"},
+         .help = "IP address at which other hosts reach this host; an installed host moves to it"},
         {.name = "host",
          .type = FLAG_TEXT,
          .target = &o.host,
@@ -313,25 +461,22 @@ int keelson_join(struct keelson_args a)
     if (take_flags(a, flags, &result, &err) < 0)
         return complain(&err) + 1;
     const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
+    const bool none = result.argument_count == 0 && token[0] == '\0' && j.hash[0] == '\0' && has_cluster(o.directory);
     int rv = one ? take_url(result.arguments[0], j.address, sizeof j.address, &err) : 0;
     flags_release(&result);
-    if (!one)
+    if (!one && !none)
         return complain_usage(KEELSON_JOIN_USAGE);
-    j.hash += 7;
-    o.node = pods || (!o.master && !o.witness);
+    j.hash += one ? 7 : 0;
+    o.master |= none && pods;
+    o.node = pods || (one && !o.master && !o.witness);
     o.ipv6 = j.address[0] == '[';
     if (rv == 0 && o.witness && (o.master || pods))
         rv = err_set(&err, ERR_BAD_REQUEST, "--witness cannot be combined with --master or --pods");
     if (rv == 0 && (o.master || o.witness) && o.pod_network != NULL)
         rv = err_set(&err, ERR_BAD_REQUEST,
                      "--pod-network is only for nodes: a master or a witness uses the setting of the existing masters");
-    if (rv == 0)
-        rv = token_parse(token, &j.token, &err);
-    if (rv == 0 && (o.master || o.witness) != (j.token.key[0] != '\0'))
-        rv = err_set(&err, ERR_BAD_REQUEST,
-                     o.master || o.witness
-                         ? "--token is a node's token: create one for a master with keelson token --master"
-                         : "--token is a master's token: add --master or --witness, or use a node's token");
+    if (rv == 0 && one)
+        rv = take_token(token, &o, &j, &err);
     if (rv == 0)
         rv = join(&o, &j, &err);
     buf_release(&j.ca);

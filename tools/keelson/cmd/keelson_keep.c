@@ -10,6 +10,7 @@
 #include "tools/keelson/install/keelson_address.h"
 #include "tools/keelson/install/keelson_report.h"
 #include "tools/keelson/install/keelson_rotation.h"
+#include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_backup.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_identities.h"
@@ -85,6 +86,7 @@ struct task {
     int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
     int (*run)(const struct cluster *c, struct err *reterr);
     int64_t pause_s; /* after it has succeeded; 0: due_s decides */
+    bool if_retired; /* it also runs on an obsolete or removed master */
     int64_t next_s;  /* 0: call due_s */
     unsigned failures;
     pid_t pid; /* 0: not running */
@@ -98,6 +100,10 @@ static void task_check(const struct cluster *c, struct task *w)
         w->next_s = w->due_s(c);
     if (w->next_s == 0 || time(NULL) < w->next_s)
         return;
+    if (!w->if_retired && standing_known(c) != STANDING_MEMBER) {
+        w->next_s = time(NULL) + STANDING_LOOK_S;
+        return;
+    }
     w->pid = fork();
     if (w->pid == 0) {
         struct err err;
@@ -151,7 +157,12 @@ int keelson_keep(struct keelson_args a)
     struct cluster c = {0};
     struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX] = {0};
     struct task tasks[] = {
-        {.name = "certificates", .due_s = renewal_due_s, .run = renewal_run},
+        {.name = "standing",
+         .due_s = standing_due_s,
+         .run = standing_run,
+         .pause_s = STANDING_LOOK_S,
+         .if_retired = true},
+        {.name = "certificates", .due_s = renewal_due_s, .run = renewal_run, .if_retired = true},
         {.name = "rotation", .due_s = rotation_due_s, .run = rotation_follow},
         {.name = "virtual-address", .due_s = virtual_address_due_s, .run = virtual_address_run},
         {.name = "identities", .due_s = identities_due_s, .run = identities_run},

@@ -1,6 +1,8 @@
 /* keelson down, start, stop and kill: they delete a cluster, or start and stop its members. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_leave.h"
+#include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_sandbox.h"
 
@@ -61,8 +63,8 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
-        "pki",       "pids",    "logs",  "apiservers",  "apiservers.epoch", "admin.kubeconfig",
-        "rsctl.env", "nemesis", ".lock", "cluster.json"};
+        "pki",       "pids",    "logs",    "apiservers", "apiservers.epoch", "admin.kubeconfig",
+        "rsctl.env", "nemesis", "retired", ".lock",      "cluster.json",     "unfinished"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         directory_remove(path);
@@ -82,13 +84,18 @@ int keelson_down(struct keelson_args a)
     struct err err;
     struct buf left = {0};
     const char *directory = cluster_directory();
-    bool delete_volumes = false;
+    bool delete_volumes = false, break_quorum = false;
     const struct flag flags[] = {
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {.name = "delete-volumes",
          .type = FLAG_BOOL,
          .target = &delete_volumes,
          .help = "also delete the persistent volumes of an installed host; those of keelson up are always deleted"},
+        {.name = "break-quorum",
+         .type = FLAG_BOOL,
+         .target = &break_quorum,
+         .help = "on a master or a witness: continue even if it cannot leave the membership, or if the last master "
+                 "cannot save a backup"},
         {0}};
     int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
@@ -99,6 +106,8 @@ int keelson_down(struct keelson_args a)
         return 1;
     }
     if (cluster_lock(c.directory, &err) < 0)
+        return complain(&err);
+    if (c.installed && leave_cluster(&c, break_quorum, delete_volumes ? "down --delete-volumes" : "down", &err) != 0)
         return complain(&err);
     for (size_t i = c.member_count; i > 0; i--) /* nodes first, so that their agents do not see the masters fail */
         if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
@@ -162,7 +171,7 @@ int keelson_start(struct keelson_args a)
     if (rv >= 0)
         return rv;
     c.exists = true;
-    if (member_start(&c, m, &err) < 0)
+    if (standing_allows_start(&c, m, true, &err) != 0 || member_start(&c, m, &err) < 0)
         return complain(&err);
     (void)printf("%s is started\n", m->name);
     return 0;

@@ -1,12 +1,9 @@
 /* keelson master: lists the masters, or removes one permanently. */
 #include "common/base.h"
-#include "tools/keelson/install/keelson_identities.h"
-#include "tools/keelson/install/keelson_install.h"
-#include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/install/keelson_membership.h"
 
 #include <stdio.h>
 
-#include "common/crypto/tls.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
 void members_print(const struct members_state *s)
@@ -27,72 +24,24 @@ void members_print(const struct members_state *s)
                      member_needed(s));
 }
 
-/* Users know masters by their host names. Only the member ID distinguishes two with the same name. */
-static const struct member_state *find(const struct members_state *s, const char *name)
+static int remove_one(const struct cluster *c, const struct members_state *s, const char *word)
 {
-    for (size_t i = 0; i < s->count; i++)
-        if (strcmp(s->list[i].name, name) == 0)
-            return &s->list[i];
-    return NULL;
-}
-
-/* Nodes keep a tunnel to each master in this ConfigMap (netproxy/routes/routes.c). The keys are IPv4 addresses. */
-static void remove_tunnel(const struct cluster *c, const struct member_state *m)
-{
-    char address[sizeof m->address];
-    struct tls *tls;
+    const struct member_state *m;
+    struct own_store own;
     struct err err;
-    struct api *a = install_admin(c, &tls, &err);
-    struct json_doc *d = json_doc_new();
-    struct json *patch = json_new_object(d), *response;
-    (void)snprintf(address, sizeof address, "%.*s", (int)strcspn(m->address, ":"), m->address);
-    json_set(d, json_ensure_object(d, patch, "data"), address, json_new_null(d));
-    const int status = a == NULL ? ERR_TLS
-                                 : api_request(a, "PATCH", "/api/v1/namespaces/kube-system/configmaps/keelson-masters",
-                                               patch, d, &response, &err);
-    if (status != 200 && status != 404)
-        (void)fprintf(stderr,
-                      "keelson: cannot remove %s from the ConfigMap kube-system/keelson-masters, so nodes keep their "
-                      "tunnel to it: %s\n",
-                      address, err.message);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-}
-
-/* Otherwise the host could not join again as a node. */
-static void release_address(const struct cluster *c, const char *name)
-{
-    struct tls *tls;
-    struct err err;
-    struct api *a = install_admin(c, &tls, &err);
-    if (a == NULL || reserved_remove(a, name, &err) != 0)
-        (void)fprintf(stderr, "keelson: cannot remove %s from the ConfigMap kube-system/" HOST_RESERVED_NAMES ": %s\n",
-                      name, err.message);
-    api_close(a);
-    tls_unref(tls);
-}
-
-static int remove_one(const struct cluster *c, const struct members_state *s, const char *name)
-{
-    const struct member_state *m = find(s, name);
-    struct err err;
-    if (m == NULL) {
-        (void)fprintf(stderr, "keelson: there is no master %s: keelson master list shows the masters\n", name);
-        return 1;
-    }
-    if (strcmp(name, c->host) == 0) {
-        (void)fprintf(
-            stderr, "keelson: %s is this host: run this command on another master, then run keelson down here\n", name);
-        return 1;
-    }
-    if (members_remove(c, m->id, &err) != 0)
+    if (membership_find(s, word, &m, &err) != 0)
         return complain(&err);
-    if (c->installed && !c->ipv6 && !m->witness)
-        remove_tunnel(c, m);
-    if (c->installed)
-        release_address(c, m->name);
-    (void)printf("%s is no longer a master%s\n", name, m->responds ? ": run keelson down there" : "");
+    own_store_read(c, &own);
+    if (c->installed && m->id == own.id) {
+        (void)fprintf(stderr,
+                      "keelson: %s is this host: run keelson down here, or run this command on another master\n", word);
+        return 1;
+    }
+    if (membership_remove(c, s, m, &err) != 0)
+        return complain(&err);
+    if (c->installed && membership_forget(c, s, m, &err) != 0)
+        (void)complain(&err); /* the supervisor tries again */
+    (void)printf("%s is no longer a master%s\n", m->name, m->responds ? ": run keelson down there" : "");
     return 0;
 }
 

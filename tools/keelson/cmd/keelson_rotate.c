@@ -24,7 +24,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
-#define WAIT_S 300 /* without progress; a node polls once a minute until it knows of a rotation */
+#define WAIT_S 300 /* without progress; a node of an older release polls only once a minute */
 #define NAMED_MAX 200
 #define LOOKS 4 /* retries for masters that do not respond */
 

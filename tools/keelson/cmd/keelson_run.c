@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "tools/keelson/cluster/keelson_sandbox.h"
+#include "tools/keelson/install/keelson_standing.h"
 
 /* Replaces this process with the planned one. Returns only if that fails. */
 static int become(const struct cluster *c, const struct process_plan *p)
@@ -54,7 +55,10 @@ int keelson_run(struct keelson_args a)
         struct process_plan plans[KEELSON_PROCESSES_MAX];
         size_t count = plan_processes(&c, &c.members[i], plans);
         for (size_t j = 0; j < count; j++) {
-            if (rv < 0 && c.installed && strcmp(plans[j].name, name) == 0)
+            const bool is_named = rv < 0 && c.installed && strcmp(plans[j].name, name) == 0;
+            if (is_named && standing_allows_start(&c, &c.members[i], strcmp(name, "raftstore") == 0, &err) != 0)
+                rv = complain(&err);
+            else if (is_named)
                 rv = prepares   ? prepare(&c, &c.members[i], &plans[j])
                      : finishes ? sandbox_finish(&c, &c.members[i], name)
                                 : become(&c, &plans[j]);

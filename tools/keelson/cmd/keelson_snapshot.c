@@ -10,6 +10,7 @@
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 #include "tools/keelson/install/keelson_verdict.h"
 
 #include <errno.h>
@@ -83,6 +84,23 @@ static int restore_store(struct restoring *r, struct err *reterr)
 
 /* --- the host --- */
 
+/* Keeps the key first, so that the recorded command does not contain it. */
+static int record_command(const struct restoring *r, struct err *reterr)
+{
+    struct buf arguments = {0};
+    char key[ARCHIVE_KEY_TEXT], *file = realpath(r->file, NULL);
+    archive_key_print(r->archive.key, key);
+    buf_append_str(&arguments, "snapshot restore");
+    unfinished_append(&arguments, file != NULL ? file : r->file);
+    buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    int rv = backup_key_keep(r->c, key, reterr);
+    if (rv == 0)
+        rv = unfinished_begin(r->c, arguments.data, reterr);
+    buf_release(&arguments);
+    free(file);
+    return rv;
+}
+
 static int make_master(struct restoring *r, const struct json *all, struct err *reterr)
 {
     struct cluster *c = r->c;
@@ -116,10 +134,14 @@ static int restore(struct restoring *r, struct err *reterr)
     int rv = open_backup(r, d, &all, reterr);
     if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
-    if (rv == 1 && c->exists)
+    if (rv == 1 && !unfinished_is(c, "snapshot") &&
+        (c->exists || epoch_of(slice_str(c->id)) == 0 || !install_is_founder(c)))
         rv = err_set(reterr, ERR_EXISTS, "%s already holds a cluster: restore the backup on an empty host",
                      c->directory);
-    if (rv == 0)
+    const bool is_new = rv == 0;
+    if (rv >= 0)
+        rv = record_command(r, reterr);
+    if (rv == 0 && is_new)
         rv = make_master(r, all, reterr);
     json_doc_free(d);
     if (rv < 0)
@@ -152,18 +174,17 @@ static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err 
 static int run_restore(struct restoring *r, const char *key, struct err *reterr)
 {
     struct archive *a = &r->archive;
-    char text[ARCHIVE_KEY_TEXT];
     int rv = take_key(key, a->key, reterr);
     if (rv == 0)
         rv = restore(r, reterr);
     archive_close(a);
-    if (rv == 0) {
-        archive_key_print(a->key, text);
-        rv = backup_key_keep(r->c, text, reterr);
-    }
     mem_free(r->store);
     mem_free(r->half);
-    return rv == 0 ? install_finish(r->c, reterr) : rv;
+    if (rv == 0)
+        rv = install_finish(r->c, reterr);
+    if (rv == 0)
+        unfinished_end(r->c);
+    return rv;
 }
 
 /* The decrypted snapshot is written to a private directory, because rsctl reads only files. */

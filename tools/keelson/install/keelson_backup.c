@@ -36,10 +36,28 @@ static int key_read(const struct cluster *c, struct buf *out, struct err *reterr
     return rv;
 }
 
+/* Backups of an earlier cluster on this host may need the key that is replaced. */
+static int set_other_key_aside(const struct cluster *c, const char *path, const char *key, struct err *reterr)
+{
+    struct buf old = {0};
+    char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
+    int rv = 0;
+    if (key_read(c, &old, NULL) == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
+        rv = rename(path, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", path);
+        if (rv == 0)
+            (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
+    }
+    buf_release(&old);
+    mem_free(aside);
+    return rv;
+}
+
 int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr)
 {
     char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
-    int rv = file_write(path, slice_str(line), 0600, reterr);
+    int rv = set_other_key_aside(c, path, key, reterr);
+    if (rv == 0)
+        rv = file_write(path, slice_str(line), 0600, reterr);
     mem_free(path);
     mem_free(line);
     return rv;

@@ -51,6 +51,14 @@ uint64_t epoch_load(const char *masters_file)
     return epoch;
 }
 
+uint64_t epoch_seen(const struct cluster *c)
+{
+    char *masters = mem_printf("%s/apiservers", c->directory);
+    const uint64_t epoch = epoch_load(masters);
+    mem_free(masters);
+    return epoch;
+}
+
 int epoch_save(const char *masters_file, uint64_t epoch, struct err *reterr)
 {
     char *path = mem_printf(EPOCH_FILE, masters_file), *text = mem_printf("%" PRIu64 "\n", epoch);

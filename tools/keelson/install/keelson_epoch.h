@@ -20,5 +20,6 @@ int epoch_advance(struct cluster *c, struct err *reterr);
 
 uint64_t epoch_load(const char *masters_file); /* 0 if none was saved */
 int epoch_save(const char *masters_file, uint64_t epoch, struct err *reterr);
+uint64_t epoch_seen(const struct cluster *c); /* by the load balancer of this installed host */
 
 #endif

@@ -35,6 +35,7 @@ int permissions_follow_run(const struct cluster *c, struct err *reterr);
 
 /* --- keelson_reserved.c: the ConfigMap HOST_RESERVED_NAMES; `a` is an administrator --- */
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr);
+int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr);
 int reserved_remove(struct api *a, const char *host, struct err *reterr); /* `host` NULL: all masters */
 
 #endif

@@ -3,6 +3,8 @@
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_standing.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 #include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
@@ -14,6 +16,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -65,6 +68,13 @@ static bool is_global(const struct sockaddr *a)
            !IN6_IS_ADDR_LINKLOCAL(&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr);
 }
 
+static bool address_text(const struct sockaddr *a, char *ret, size_t size)
+{
+    const void *in = a->sa_family == AF_INET6 ? (const void *)&((const struct sockaddr_in6 *)(const void *)a)->sin6_addr
+                                              : &((const struct sockaddr_in *)(const void *)a)->sin_addr;
+    return inet_ntop(a->sa_family, in, ret, (socklen_t)size) != NULL;
+}
+
 /* Finds the address at which other hosts reach this one: the only one that is neither loopback nor on a container
  * network. */
 static int find_address(int family, char *ret, size_t size, struct err *reterr)
@@ -82,10 +92,7 @@ static int find_address(int family, char *ret, size_t size, struct err *reterr)
             skip = strncmp(i->ifa_name, inner[n], strlen(inner[n])) == 0;
         if (skip)
             continue;
-        const void *in = family == AF_INET6
-                             ? (const void *)&((const struct sockaddr_in6 *)(const void *)i->ifa_addr)->sin6_addr
-                             : &((const struct sockaddr_in *)(const void *)i->ifa_addr)->sin_addr;
-        (void)inet_ntop(family, in, ret, (socklen_t)size);
+        (void)address_text(i->ifa_addr, ret, size); /* its family was checked */
         buf_printf(&others, "%s%s", count++ > 0 ? ", " : "", ret);
     }
     freeifaddrs(all);
@@ -123,6 +130,44 @@ static int choose_address(const struct install_options *o, char *ret, size_t siz
         return take_address(o->address, ret, reterr);
     int rv = find_address(o->ipv6 ? AF_INET6 : AF_INET, ret, size, reterr);
     return rv == ERR_NOT_FOUND && !o->ipv6 ? find_address(AF_INET6, ret, size, reterr) : rv;
+}
+
+int install_find_address(bool ipv6, char ret[IP_TEXT_MAX], struct err *reterr)
+{
+    return find_address(ipv6 ? AF_INET6 : AF_INET, ret, IP_TEXT_MAX, reterr);
+}
+
+/* True also if that is unknown. A bind would not tell, because some hosts allow it for any address. */
+bool install_has_address(const char *address)
+{
+    struct ifaddrs *all = NULL;
+    bool has = getifaddrs(&all) != 0;
+    for (const struct ifaddrs *i = all; !has && i != NULL; i = i->ifa_next) {
+        char text[IP_TEXT_MAX];
+        has = i->ifa_addr != NULL && address_text(i->ifa_addr, text, sizeof text) && strcmp(text, address) == 0;
+    }
+    if (all != NULL)
+        freeifaddrs(all);
+    return has;
+}
+
+int install_set_address(struct cluster *c, const char *text, struct err *reterr)
+{
+    char address[IP_TEXT_MAX];
+    const int rv = take_address(text, address, reterr);
+    if (rv != 0)
+        return rv;
+    if (!install_has_address(address))
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this host has no such address", address);
+    if ((strchr(address, ':') != NULL) != c->ipv6)
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this cluster uses IPv%c", address, c->ipv6 ? '6' : '4');
+    if (strcmp(address, c->virtual_address) == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--address %s: this is the masters' virtual address", address);
+    const bool differs = strcmp(address, c->members[0].address) != 0;
+    for (struct member *m = c->members; m < c->members + c->member_count; m++)
+        if (m->kind != MEMBER_BALANCE)
+            (void)snprintf(m->address, sizeof m->address, "%s", address);
+    return differs;
 }
 
 /* --- ports --- */
@@ -194,6 +239,54 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
     return rv == 0 ? ports_check(c, c->members[0].address, reterr) : rv;
 }
 
+bool install_is_founder(const struct cluster *c) { return c->masters > 0 && c->stores[0] == '\0'; }
+
+int install_refuse_change(const char *flag, const char *given, const char *has, struct err *reterr)
+{
+    return err_set(reterr, ERR_CONFLICT,
+                   "--%s %s: this host is installed with %s. Leave out the flag, or run keelson down and install the "
+                   "host again",
+                   flag, given, has);
+}
+
+int install_check_same(const struct install_options *o, const struct cluster *c, struct err *reterr)
+{
+    const char *is = c->witness ? "witness" : c->masters > 0 ? "master" : "node";
+    const char *wanted = o->witness ? "witness" : o->master ? "master" : o->node ? "node" : is;
+    char address[IP_TEXT_MAX];
+    if (strcmp(is, wanted) != 0)
+        return err_set(reterr, ERR_CONFLICT,
+                       "this host has already joined a cluster as a %s: to make it a %s, run keelson down first", is,
+                       wanted);
+    if (o->node && c->nodes == 0)
+        return err_set(reterr, ERR_CONFLICT,
+                       "--pods: this master is installed without pods. Leave out the flag, or run keelson down and "
+                       "install the host again");
+    if (o->host != NULL && strcasecmp(o->host, c->host) != 0)
+        return install_refuse_change("host", o->host, c->host, reterr);
+    if (o->pod_network != NULL && strcmp(o->pod_network, c->pod_network) != 0)
+        return install_refuse_change("pod-network", o->pod_network, c->pod_network, reterr);
+    if (o->address == NULL || o->moves)
+        return 0;
+    const int rv = take_address(o->address, address, reterr);
+    if (rv != 0 || strcmp(address, c->members[0].address) == 0)
+        return rv;
+    return err_set(reterr, ERR_CONFLICT,
+                   "--address %s: this host is installed with %s; to change that, run keelson join --address %s",
+                   address, c->members[0].address, address);
+}
+
+/* An interrupted or older `keelson down` may have left these. */
+static void remove_stale_files(const struct cluster *c)
+{
+    static const char *const names[] = {"apiservers", "apiservers.epoch", "unfinished"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        (void)unlink(path); /* it usually does not exist */
+        mem_free(path);
+    }
+}
+
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr)
 {
     struct cluster old = {0};
@@ -211,8 +304,11 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
         return err_set(reterr, ERR_EXISTS, "%s holds a cluster of keelson up: choose another --dir", c->directory);
     if (rv == 0) {
         *c = old;
-        return 1;
+        rv = unfinished_is(c, "down") ? unfinished_refuse(c, "", reterr) : install_check_same(o, c, reterr);
+        return rv == 0 ? 1 : rv;
     }
+    if (rv == ERR_NOT_FOUND)
+        remove_stale_files(c);
     rv = rv == ERR_NOT_FOUND ? plan_new(o, c, reterr) : rv;
     return rv == 0 ? subdirectories_make(c, reterr) : rv;
 }
@@ -259,8 +355,9 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
     struct json *node;
     char *path = kube_path("/api/v1/nodes/%s", c->host);
     char *body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"%s\",\"labels\":{"
-                            "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"}}}",
-                            c->host, c->host);
+                            "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"},"
+                            "\"annotations\":{\"" HOST_POD_CIDRS_ANNOTATION "\":\"%s\"}}}",
+                            c->host, c->host, c->pod_cidr);
     int rv = api_make(a, "/api/v1/nodes", body, reterr);
     if (rv == 0)
         rv = api_await(a, path, has_pod_addresses, POD_ADDRESSES_MS, d, &node, reterr);
@@ -356,15 +453,21 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-int install_start_alone(struct cluster *c, struct err *reterr)
+int install_reset_balancer(const struct cluster *c, uint64_t epoch, struct err *reterr)
 {
     char *masters = mem_printf("%s/apiservers", c->directory);
     /* The load balancer reads both files only when it starts. */
     int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
-    if (rv == 0)
-        rv = epoch_save(masters, epoch_of(slice_str(c->id)), reterr);
-    (void)unlink(masters); /* a restored host has none */
+    if (rv == 0 && epoch > epoch_load(masters))
+        rv = epoch_save(masters, epoch, reterr);
+    (void)unlink(masters); /* a new host has none */
     mem_free(masters);
+    return rv;
+}
+
+int install_start_alone(struct cluster *c, struct err *reterr)
+{
+    int rv = install_reset_balancer(c, epoch_of(slice_str(c->id)), reterr);
     if (rv == 0)
         rv = install_start(c, reterr);
     return rv == 0 ? forget_masters(c, reterr) : rv;
@@ -389,7 +492,7 @@ static int await_vote(const struct cluster *c, struct err *reterr)
 int install_start(struct cluster *c, struct err *reterr)
 {
     char place[600];
-    int rv = 0;
+    int rv = standing_allows_start(c, &c->members[0], false, reterr);
     c->own_identities = cluster_has_identities(c);
     for (size_t i = 0; rv == 0 && i < c->member_count; i++)
         if (c->members[i].kind != MEMBER_NODE ||

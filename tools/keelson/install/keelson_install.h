@@ -10,12 +10,27 @@ struct install_options {
     const char *directory, *host, *address; /* host and address: NULL to detect them */
     const char *pod_network;                /* NULL: the default, or the masters' setting */
     bool master, node, witness;
-    bool ipv6; /* detect an IPv6 address */
+    bool ipv6;  /* detect an IPv6 address */
+    bool moves; /* the caller can give an installed host another address */
 };
 
 /* Locks the directory and plans the host. Returns 1 if an earlier command started or finished the installation; `c`
- * is then its plan. */
+ * is then its plan, and install_check_same has accepted `o`. */
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr);
+/* ERR_CONFLICT names the first option that is set and differs from the installed host `c`. */
+int install_check_same(const struct install_options *o, const struct cluster *c, struct err *reterr);
+/* Returns the ERR_CONFLICT for a flag whose value an installed host cannot take. `has` is the installed value. */
+int install_refuse_change(const char *flag, const char *given, const char *has, struct err *reterr);
+bool install_is_founder(const struct cluster *c); /* its store was created by init, restore or recover */
+
+bool install_has_address(const char *address);
+/* Finds the only address at which other hosts can reach this one. */
+int install_find_address(bool ipv6, char ret[IP_TEXT_MAX], struct err *reterr);
+/* Validates `text` as an address of this host, and sets it in `c`. Returns 1 if `c` had another one. */
+int install_set_address(struct cluster *c, const char *text, struct err *reterr);
+
+/* Stops the load balancer, and makes its next start use only `apiservers`, and no master before this epoch. */
+int install_reset_balancer(const struct cluster *c, uint64_t epoch, struct err *reterr);
 
 /* /readyz succeeds shortly before the apiserver lists itself in the Service kubernetes, which joining hosts read. */
 int install_await_masters(struct api *a, struct err *reterr);

@@ -9,6 +9,19 @@
 #define MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEY_PREFIX "master."
 
+int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    char *key = mem_printf(KEY_PREFIX "%s", host);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
+    json_set_string(d, json_ensure_object(d, map, "data"), key, names);
+    const int rv = api_ensure(a, MAPS, map, reterr);
+    mem_free(key);
+    json_doc_free(d);
+    return rv;
+}
+
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
     const char *const words[] = {c->host, c->virtual_address, c->public_name, KEELSON_SERVICE_NETWORK,
@@ -18,16 +31,9 @@ int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (words[i][0] != '\0')
             buf_printf(&names, " %s", words[i]);
-    struct json_doc *d = json_doc_new();
-    struct json *map = json_new_object(d);
-    char *key = mem_printf(KEY_PREFIX "%s", c->host);
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
-    json_set_string(d, json_ensure_object(d, map, "data"), key, buf_slice(&names));
-    const int rv = api_ensure(a, MAPS, map, reterr);
+    const int rv = reserved_set(a, c->host, buf_slice(&names), reterr);
     if (rv == 0)
         serving_warn(a, c);
-    mem_free(key);
-    json_doc_free(d);
     buf_release(&names);
     return rv;
 }

@@ -22,7 +22,7 @@
 
 /* Polling intervals while no rotation is in progress. There may be thousands of nodes. */
 #define LOOK_S 10
-#define NODE_LOOK_S 60
+#define NODE_LOOK_S 15
 
 static const char *const steps[] = {"", "trust", "issue", "alone"};
 
@@ -354,6 +354,53 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
+    return rv;
+}
+
+/* --- a master or a witness that joins --- */
+
+static bool is_finishing(const struct json *data)
+{
+    for (struct json_iterator i = json_iterate(data); json_next(&i);)
+        if (rotation_step_of(json_string(i.value)) == ROTATION_ALONE)
+            return true;
+    return false;
+}
+
+static int check_joining(const struct cluster *c, const struct json *data, struct slice published, struct err *reterr)
+{
+    struct buf ca = {0};
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0 && data != NULL && (json_get(data, "since") == NULL || is_finishing(data)))
+        rv = err_set(reterr, ERR_CONFLICT,
+                     "a CA rotation is changing the masters' certificates: complete keelson pki rotate-ca%s on a "
+                     "master, and then join with a new command of keelson token --master",
+                     is_finishing(data) ? " --finish" : "");
+    else if (rv == 0 && (data != NULL ? !slice_has_prefix(buf_slice(&ca), json_string_at(data, "new"))
+                                      : ca.size > published.size && slice_has_prefix(buf_slice(&ca), published)))
+        rv = err_set(
+            reterr, ERR_CONFLICT,
+            "--token is from before the last step of a CA rotation: create a new one with keelson token --master");
+    buf_release(&ca);
+    return rv;
+}
+
+int rotation_join(struct api *a, const struct cluster *c, struct slice published, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map, *patch = json_new_object(d), *steps_of = json_ensure_object(d, patch, "data");
+    char *wanted = mem_printf("master.%s", c->host), *done = mem_printf("done.%s", c->host);
+    const int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
+    int rv = status == 404 ? 0 : api_result(status, reterr);
+    if (rv == 0)
+        rv = check_joining(c, status == 200 ? json_get(map, "data") : NULL, published, reterr);
+    json_set_str(d, steps_of, wanted, rotation_step_name(ROTATION_ISSUE));
+    json_set_str(d, steps_of, done, rotation_step_name(ROTATION_ISSUE));
+    if (rv == 0 && status == 200)
+        rv = api_result(api_request(a, "PATCH", ROTATION_MAPS "/" ROTATION_NAME, patch, d, &map, reterr), reterr);
+    mem_free(wanted);
+    mem_free(done);
+    json_doc_free(d);
     return rv;
 }
 

@@ -48,6 +48,11 @@ int rotation_witness_put(const struct cluster *c, const char *host, struct slice
 int rotation_witness_get(const struct cluster *c, const char *host, struct buf *ret, struct err *reterr);
 int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* deletes the keys of all witnesses */
 
+/* For a master or a witness that has just taken its CAs from a token. Between the steps issue and alone it records
+ * that the host has completed issue. ERR_CONFLICT: a step is in progress, or the token's CAs are outdated. `a` is an
+ * administrator, and `published` is the CA of cluster-info. */
+int rotation_join(struct api *a, const struct cluster *c, struct slice published, struct err *reterr);
+
 /* The supervisor's task. The master that runs the command also calls it, instead of waiting for its supervisor. */
 int64_t rotation_due_s(const struct cluster *c);
 int rotation_follow(const struct cluster *c, struct err *reterr);
