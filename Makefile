@@ -1,6 +1,15 @@
 # keelson: one Makefile. CONFIG=release|san|tsan picks the compiler flags and build/<config>/; `make help` lists the targets.
 CONFIG ?= release
 CC ?= gcc
+# ARCH=arm64 on the command line builds for that architecture, into build/arm64. The scripts learn it from tools/target.bash.
+ARCH :=
+export KEELSON_CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(ARCH)))
+ifeq ($(KEELSON_CROSS),arm64)
+CC := aarch64-linux-gnu-gcc
+SYSROOT := --sysroot=$(shell tools/deps_sysroot.sh arm64)
+else ifneq ($(KEELSON_CROSS),)
+$(error ARCH=$(ARCH): the only other architecture that can be built here is arm64)
+endif
 # The one C++ file, common/cel/regex.cc, is built by the same family of compilers.
 CXX_OF_CC = $(subst clang,clang++,$(subst gcc,g++,$(CC)))
 # Objects of another clone or branch are taken from its cache, where it is installed. That they name the folder of their first build is nothing to us.
@@ -11,7 +20,7 @@ SEED ?= 1
 PREFIX ?= /usr/local
 VERSION ?= 0.$(or $(shell git rev-list --count HEAD 2>/dev/null),0)
 
-B := build/$(CONFIG)
+B := build/$(or $(KEELSON_CROSS),$(CONFIG))
 WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
 # A newer compiler's warnings must not stop a user's build. Tests set WERROR=1, and sanitized builds are only for tests.
 WERROR ?= $(filter-out release,$(CONFIG))
@@ -27,9 +36,9 @@ CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
 # Counts basic blocks, for tests/cost.
 CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
-CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(EXTRA_CFLAGS)
+CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
-CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(EXTRA_CFLAGS)
+CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 MSGPACK := $(shell pkg-config --exists msgpack-c 2>/dev/null && echo msgpack-c || echo msgpackc)
 LDLIBS := -Wl,--as-needed -luv -lssl -lcrypto -llz4 -lxxhash -l$(MSGPACK) -lllhttp -lyyjson -lyaml -lz -lraft -lnftables -lnftnl -lmnl -lldns -lnghttp2 -lre2 -lcrypt -lstdc++ -lpthread -lm
 
@@ -38,7 +47,7 @@ FOLDERS := common $(COMPONENTS)
 # The ingress controller is a program and a library of its own inside netproxy's directory.
 directory = $(if $(filter ingress,$(1)),netproxy/ingress,$(1))
 find = $(sort $(shell find $(1) $(foreach skipped,$(3),-path $(skipped) -prune -o) -name '$(2)' -print))
-sources = $(filter-out %/main.c,$(foreach suffix,c cc,$(call find,$(call directory,$(1)),*.$(suffix),$(if $(filter netproxy,$(1)),netproxy/ingress) nodeagent/pause)))
+sources = $(filter-out %/main.c,$(foreach suffix,c cc,$(call find,$(call directory,$(1)),*.$(suffix),$(if $(filter netproxy,$(1)),netproxy/ingress))))
 objects = $(patsubst %.cc,$(B)/%.o,$(patsubst %.c,$(B)/%.o,$(1)))
 LIBS := $(FOLDERS:%=$(B)/lib%.a)
 SUPPORT := $(call objects,$(wildcard tests/support/*.c))

@@ -4,8 +4,10 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "common/process/flags.h"
+#include "common/process/health.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define FLAGS_MAX 64
 #define INFLIGHT_MAX 1000000
@@ -177,6 +179,11 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->service_account_issuer = "https://kubernetes.default.svc.cluster.local";
     const struct flag flags[] = {
         {.name = "listen", .type = FLAG_TEXT, .target = &o->listen, .help = "numeric HOST:PORT to listen on"},
+        {.name = "listen-http",
+         .type = FLAG_TEXT,
+         .target = &o->listen_http,
+         .environment = HEALTH_ADDRESS_VARIABLE,
+         .help = "HOST:PORT on which to serve /livez, /readyz and the metrics of the process without TLS; if empty, there is no such listener"},
         {.name = "advertise",
          .type = FLAG_TEXT,
          .target = &o->advertise,
@@ -296,7 +303,7 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
     struct flags_result given = {0};
     *ret = (struct command_line){.listen = NULL};
     table(ret, flags);
-    int code = flags_parse(flags, argc, argv, NULL, &given, reterr);
+    int code = flags_parse(flags, argc, argv, getenv, &given, reterr);
     *ret_help = code == 0 && given.help;
     if (code == 0 && given.argument_count > 0)
         code = err_set(reterr, ERR_BAD_REQUEST, "unexpected argument \"%s\"; see --help", given.arguments[0]);

@@ -6,6 +6,7 @@
 #include "common/uv/http_server.h"
 #include "common/crypto/jwt.h"
 #include "common/crypto/tls.h"
+#include "common/process/health.h"
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
@@ -23,6 +24,7 @@ const char *malloc_conf = "narenas:1,background_thread:true,dirty_decay_ms:5000"
 struct process {
     struct uv_env *uv;
     struct http_server *http;
+    struct health *health; /* may be NULL */
     struct apiserver *api;
     struct store_client *store;
     struct tls *store_tls, *server_tls, *kubelet_tls;
@@ -44,7 +46,8 @@ struct process {
 static void store_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
 static void audit_closed(void *arg) { store_client_close(((struct process *)arg)->store, store_closed, arg); }
 static void api_closed(void *arg) { audit_close(((struct process *)arg)->audit, audit_closed, arg); }
-static void http_closed(void *arg) { apiserver_close(((struct process *)arg)->api, api_closed, arg); }
+static void health_closed(void *arg) { apiserver_close(((struct process *)arg)->api, api_closed, arg); }
+static void http_closed(void *arg) { health_close(((struct process *)arg)->health, health_closed, arg); }
 
 /* Requests under way are answered first, if that does not take long. */
 static void stop(struct timer *t)
@@ -77,6 +80,9 @@ static bool is_ready(void *arg)
     const struct process *p = arg;
     return !p->stopping && apiserver_ready(p->api);
 }
+
+/* The other metrics require authorization, which the plain listener cannot do. */
+static void loop_metrics(void *arg, struct buf *out) { health_loop_metrics("apiserver", &uv_env_env(((struct process *)arg)->uv)->loop, out); }
 
 static void on_request(void *core, struct http_exchange *x) { api_handle(((struct process *)core)->api, x); }
 
@@ -205,7 +211,10 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
         .address = o->listen, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
         .identify = identify, .on_head_only = on_head_only};
     tls_watch_on_change(&p->credentials, trust_anew, p);
-    return http_server_new(p->uv, &http, &p->http, why);
+    if ((code = http_server_new(p->uv, &http, &p->http, why)) != 0 || o->listen_http == NULL || o->listen_http[0] == '\0')
+        return code;
+    const struct health_options health = {.address = o->listen_http, .ready = is_ready, .metrics = loop_metrics, .arg = p};
+    return health_new(p->uv, &health, &p->health, why);
 }
 
 int main(int argc, char **argv)

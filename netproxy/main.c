@@ -98,10 +98,7 @@ static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
 {
     struct process *me = component;
     closing_begin(&me->close, closed, arg);
-    if (me->dns_health != NULL)
-        health_close(me->dns_health, health_closed, me);
-    else
-        health_closed(me);
+    health_close(me->dns_health, health_closed, me);
 }
 
 static void stop(void *uv) { uv_env_stop(uv); }

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/process/flags.h"
+#include "common/process/health.h"
 #include "common/uv/http_server.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -24,12 +25,14 @@ struct process {
     struct uv_env *uv;
     struct nodeagent *agent;
     struct http_server *server;
+    struct health *health; /* may be NULL */
     struct tls_watch credentials;
     bool closing;
 };
 
 static void on_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
-static void on_server_closed(void *arg) { nodeagent_close(((struct process *)arg)->agent, on_closed, arg); }
+static void on_health_closed(void *arg) { nodeagent_close(((struct process *)arg)->agent, on_closed, arg); }
+static void on_server_closed(void *arg) { health_close(((struct process *)arg)->health, on_health_closed, arg); }
 
 static void on_signal(void *arg)
 {
@@ -45,6 +48,9 @@ static bool is_ready(void *arg)
     const struct process *p = arg;
     return !p->closing && nodeagent_ready(p->agent);
 }
+
+/* The other metrics require authorization, which the plain listener cannot do. */
+static void loop_metrics(void *arg, struct buf *out) { health_loop_metrics("nodeagent", &uv_env_env(((struct process *)arg)->uv)->loop, out); }
 
 static int open_all(struct process *p, const struct options *o, struct err *reterr)
 {
@@ -77,6 +83,9 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     struct http_server_options http = {.address = o->listen, .tls = server, .on_request = nodeagent_handle, .core = p->agent,
                                        .identify = server_auth_identify, .on_head_only = nodeagent_handle};
     rv = http_server_new(p->uv, &http, &p->server, reterr);
+    const struct health_options health = {.address = o->listen_http, .ready = is_ready, .metrics = loop_metrics, .arg = p};
+    if (rv == 0 && o->listen_http != NULL && o->listen_http[0] != '\0') /* only now: a process with threads cannot join a mount namespace */
+        rv = health_new(p->uv, &health, &p->health, reterr);
     if (rv < 0)
         goto out;
     tls_watch_start(&p->credentials, uv_env_env(p->uv));

@@ -6,6 +6,7 @@
 
 #include "common/buf.h"
 #include "common/process/flags.h"
+#include "common/process/health.h"
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
@@ -159,6 +160,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "cert", .type = FLAG_TEXT, .target = &ret->cert, .help = "client certificate file for system:node:NAME (PEM)"},
         {.name = "key", .type = FLAG_TEXT, .target = &ret->key, .help = "private key file for --cert (PEM)"},
         {.name = "listen", .type = FLAG_TEXT, .target = &ret->listen, .help = "HOST:PORT of the HTTPS server for logs, exec, metrics and health checks"},
+        {.name = "listen-http", .type = FLAG_TEXT, .target = &ret->listen_http, .environment = HEALTH_ADDRESS_VARIABLE,
+         .help = "HOST:PORT on which to serve /livez, /readyz and the metrics of the process without TLS; if empty, there is no such listener"},
         {.name = "server-cert", .type = FLAG_TEXT, .target = &ret->server_cert, .help = "serving certificate file for --listen (PEM)"},
         {.name = "server-key", .type = FLAG_TEXT, .target = &ret->server_key, .help = "private key file for --server-cert (PEM)"},
         {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "data directory for pod state, images and logs"},

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/process/flags.h"
+#include "common/process/health.h"
 #include "common/uv/http_server.h"
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
@@ -23,7 +24,8 @@ struct program {
     struct roles *granted;
     struct uv_env *uv;
     struct raftstore *store;
-    struct http_server *http;
+    struct health *health;           /* --listen-http */
+    struct http_server *http;        /* the same with --http-tls */
     struct http_server *client_http; /* for clients of etcd; since the first that speaks HTTP/1.1 */
     struct tls_watch credentials;
     bool closing, done, unsynced, formats;
@@ -68,7 +70,7 @@ static void stop(void *arg)
     if (p->http != NULL)
         http_server_close(p->http, http_stopped, p);
     else
-        http_stopped(p);
+        health_close(p->health, http_stopped, p);
 }
 
 static void failed(void *arg, const struct err *why)
@@ -96,9 +98,12 @@ static int start(struct program *p, struct err *err)
     }
     if (status == 0)
         status = raftstore_new(uv_env_env(p->uv), &p->options, &p->store, err);
-    if (status == 0 && p->http_address != NULL)
+    if (status == 0 && p->http_address != NULL && !p->options.http_tls)
+        status = health_new(p->uv, &(struct health_options){
+            .address = p->http_address, .metrics = raftstore_metrics, .handle = raftstore_http, .arg = p->store}, &p->health, err);
+    else if (status == 0 && p->http_address != NULL)
         status = http_server_new(p->uv, &(struct http_server_options){
-            .address = p->http_address, .tls = p->options.http_tls ? p->options.tls : NULL, .on_request = raftstore_http, .core = p->store}, &p->http, err);
+            .address = p->http_address, .tls = p->options.tls, .on_request = raftstore_http, .core = p->store}, &p->http, err);
     return status;
 }
 

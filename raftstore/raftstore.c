@@ -656,7 +656,6 @@ static void put_metrics(struct raftstore *r, const struct driver_status *d, stru
     metrics_print(r->metrics, out);
     put_peers(r, out);
     etcd_limits_print(etcd_front_limits(r->etcd), out);
-    health_process_metrics(out);
 }
 
 static void put_state(struct raftstore *r, const struct driver_status *d, struct buf *out)
@@ -712,6 +711,16 @@ bool raftstore_ready(const struct raftstore *r)
     return d.leader != 0 && !d.catching_up && d.needed == 0 && !server_quarantined(r->server);
 }
 
+void raftstore_metrics(void *core, struct buf *out)
+{
+    struct raftstore *r = core;
+    struct driver_status d;
+    if (!is_up(r))
+        return;
+    driver_status(r->driver, &d);
+    put_metrics(r, &d, out);
+}
+
 void raftstore_http(void *core, struct http_exchange *x)
 {
     static const struct http_header text = {{"Content-Type", 12}, {"text/plain", 10}};
@@ -739,6 +748,7 @@ void raftstore_http(void *core, struct http_exchange *x)
                                                                    : d.leader != 0 ? "catching up with the leader\n" : "no leader\n"));
     } else if (up && slice_is(path, "/metrics")) {
         put_metrics(r, &d, &out);
+        health_process_metrics(&out);
     } else if (up && slice_is(path, "/debug/state")) {
         put_state(r, &d, &out);
     } else {

@@ -101,6 +101,7 @@ bool raftstore_ready(const struct raftstore *r); /* there is a leader, which can
 
 /* /healthz, /livez, /readyz, /health, /metrics, /debug/state, and /v2/keys (http_keys.h) for whoever has a certificate. `core` is the struct raftstore. */
 void raftstore_http(void *core, struct http_exchange *x);
+void raftstore_metrics(void *core, struct buf *out); /* appends those of /metrics that are not the process's own */
 /* The client port's: /v3/ (docs/etcd.md), /version, /health and /metrics. */
 void raftstore_client_http(void *core, struct http_exchange *x);
 void raftstore_client_http_limit(void *core, enum http_server_limit which); /* its server met a bound: counts it */

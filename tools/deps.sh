@@ -5,6 +5,7 @@
 #   deps.sh run      the build and the product: `make up`
 #   deps.sh bench    all, the peer that `make bench-store` compares with, and what tests/bench/throughput sends by
 #   deps.sh long     all, and what only `make check-all` uses
+#   deps.sh arm64    as run, with a cross compiler, qemu-user and a sysroot (deps_sysroot.sh): `make ARCH=arm64`
 set -euo pipefail
 
 die() { echo "deps: $*" >&2; exit 1; }
@@ -14,24 +15,29 @@ here=$(cd "$(dirname "$0")" && pwd)
 [ "${ID:-}" = debian ] || die "this script supports Debian 12 and 13, not '${PRETTY_NAME:-this system}'"
 
 what=${1:-tests}
-case "$what" in run | tests | bench | long) ;; *) die "deps.sh $what: the argument must be run, tests, bench or long" ;; esac
+case "$what" in run | tests | bench | long | arm64) ;; *) die "deps.sh $what: the argument must be run, tests, bench, long or arm64" ;; esac
+cross=""
+[ "$what" != arm64 ] || cross=$what what=run
 
-build="gcc g++ make pkg-config libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
+build="gcc g++ make pkg-config dpkg-dev patchelf"
+libraries="libc6-dev libuv1-dev libssl-dev liblz4-dev libxxhash-dev libllhttp-dev \
 libyaml-dev zlib1g-dev libnftables-dev libnftnl-dev libmnl-dev libldns-dev libnghttp2-dev libraft-dev libyyjson-dev \
-libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev"
+libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev"
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh dpkg-dev \
+carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
-libmicrohttpd-dev libcurl4-openssl-dev" # the last two: for the released version, which tests/e2e/operations/mixed_versions.sh builds
+libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
 case "${VERSION_ID:-}" in
-12) build="$build libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;
-13) build="$build libmsgpack-c-dev" ;;
+12) libraries="$libraries libmsgpack-dev" tests=${tests/libclang-rt-dev/libclang-rt-14-dev} ;;
+13) libraries="$libraries libmsgpack-c-dev" ;;
 *) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
 esac
 peer="golang-etcd-server-dev golang-go iperf3"
-want="$build $run"
+want="$build $libraries $run"
+[ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ "$what" = run ] || want="$want $tests"
 [ "$what" != bench ] || want="$want $peer"
 [ "$what" != long ] || want="$want user-mode-linux nfs-ganesha-vfs nfs-common kmod qemu-system-x86 apparmor cpio python3-dnspython ipvsadm bind9-dnsutils"
@@ -57,6 +63,8 @@ report() {
 
 # apt must know Debian 13's packages to load the clients' libraries. They, and the released version, are compiled here, once, and not within a test.
 clients() {
+    # shellcheck disable=SC2086 # one word for each package
+    [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
     [ "$what" != run ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh"; }; } &&

@@ -24,9 +24,10 @@ umoci unpack --image "$work/layout:master" "$work/b" 2>/dev/null
 root=$work/b/rootfs
 mkdir -p "$root"/{bin,tmp,etc/ssl/certs,usr/share}
 chmod 1777 "$root/tmp"
+loaded=$(realpath -s "$(gcc -print-file-name=libmicrohttpd.so.12)") # with dlopen, so ldd does not name it
 for part in "${parts[@]}"; do
     strip -o "$root/bin/$part" "$programs/$part"
-    ldd "$programs/$part" | grep -oE '/[^ ]+'
+    ldd "$programs/$part" "$loaded" | sed 's/:$//' | grep -vxF "$programs/$part" | grep -oE '/[^ ]+'
 done | sort -u | while read -r library; do
     mkdir -p "$root$(dirname "$library")"
     cp -L "$library" "$root$library"

@@ -2,17 +2,16 @@
 
 #include "common/process/health.h"
 #include "common/closing.h"
-#include "common/uv/http_server.h"
+#include "common/uv/http_thread.h"
 #include "common/env/loop.h"
 #include "common/mem.h"
 
-#include <stdio.h>
 #include <sys/resource.h>
-#include <unistd.h>
 
 struct health {
     struct health_options options;
-    struct http_server *server;
+    struct http_thread *server;
+    struct buf last_metrics; /* the component's; only the server's thread uses them */
     struct closing close;
 };
 
@@ -31,22 +30,20 @@ void health_loop_metrics(const char *component, const struct loop *loop, struct 
 {
     if (loop->turns == NULL)
         return;
-    buf_printf(out, "# TYPE %s_loop_longest_turn_milliseconds gauge\n%s_loop_longest_turn_milliseconds %llu\n", component,
-               component, (unsigned long long)loop->turns->longest_ms);
-    buf_printf(out, "# TYPE %s_loop_longest_turn_cpu_milliseconds gauge\n%s_loop_longest_turn_cpu_milliseconds %llu\n", component,
-               component, (unsigned long long)loop->turns->longest_cpu_ms);
+    buf_printf(out, "# TYPE %s_loop_longest_turn_milliseconds gauge\n%s_loop_longest_turn_milliseconds %llu\n",
+               component, component, (unsigned long long)loop->turns->longest_ms);
+    buf_printf(out, "# TYPE %s_loop_longest_turn_cpu_milliseconds gauge\n%s_loop_longest_turn_cpu_milliseconds %llu\n",
+               component, component, (unsigned long long)loop->turns->longest_cpu_ms);
     buf_printf(out, "# TYPE %s_loop_long_turns_total counter\n%s_loop_long_turns_total %llu\n", component, component,
                (unsigned long long)loop->turns->long_count);
 }
 
 static void serve_metrics(struct health *h, struct http_exchange *x)
 {
-    struct http_header headers[] = {{SLICE("Content-Type"), SLICE("text/plain; version=0.0.4")}};
     struct buf text = {0};
-    health_process_metrics(&text);
     if (h->options.metrics != NULL)
         h->options.metrics(h->options.arg, &text);
-    http_respond(x, 200, headers, 1, buf_slice(&text), NULL);
+    http_respond(x, 200, NULL, 0, buf_slice(&text), NULL);
     buf_release(&text);
 }
 
@@ -68,6 +65,8 @@ static void on_request(void *core, struct http_exchange *x)
     struct slice path = x->request.path;
     if (slice_is(path, "/metrics"))
         serve_metrics(h, x);
+    else if (h->options.handle != NULL)
+        h->options.handle(h->options.arg, x);
     else if (slice_is(path, "/healthz") || slice_is(path, "/livez"))
         http_respond(x, 200, NULL, 0, SLICE("ok"), NULL);
     else if (slice_is(path, "/readyz") && h->options.ready(h->options.arg))
@@ -78,12 +77,38 @@ static void on_request(void *core, struct http_exchange *x)
         http_respond(x, 404, NULL, 0, SLICE("404 page not found\n"), NULL);
 }
 
+/* On the server's thread. */
+static void finish_metrics(struct health *h, uint64_t stall_ms, struct http_thread_response *r)
+{
+    if (r->status == 200) {
+        buf_release(&h->last_metrics);
+        h->last_metrics = r->body;
+        r->body = (struct buf){0};
+    }
+    r->status = 200;
+    http_thread_add_header(r, SLICE("Content-Type"), SLICE("text/plain; version=0.0.4"));
+    health_process_metrics(&r->body);
+    buf_printf(&r->body, "# TYPE keelson_loop_stall_seconds gauge\nkeelson_loop_stall_seconds %.3f\n", (double)stall_ms / 1000);
+    buf_append_slice(&r->body, buf_slice(&h->last_metrics));
+}
+
+/* On the server's thread. /health is etcd's, whose clients parse the response. */
+static void finish(void *core, struct slice path, uint64_t stall_ms, struct http_thread_response *r)
+{
+    const bool json = slice_is(path, "/health");
+    if (slice_is(path, "/metrics"))
+        finish_metrics(core, stall_ms, r);
+    else if (stall_ms > 0)
+        buf_printf(&r->body, "%sthe event loop is stuck: it has not completed an iteration for %.1f s%s\n",
+                   json ? "{\"health\":\"false\",\"reason\":\"" : "", (double)stall_ms / 1000, json ? "\"}" : "");
+}
+
 int health_new(struct uv_env *uv, const struct health_options *o, struct health **ret, struct err *reterr)
 {
     struct health *h = NEW(struct health);
     h->options = *o;
-    struct http_server_options server = {.address = o->address, .connections_max = 64, .on_request = on_request, .core = h};
-    int rv = http_server_new(uv, &server, &h->server, reterr);
+    struct http_thread_options server = {.address = o->address, .on_request = on_request, .finish = finish, .core = h};
+    int rv = http_thread_new(uv, &server, &h->server, reterr);
     if (rv != 0) {
         mem_free(h);
         return rv;
@@ -92,14 +117,21 @@ int health_new(struct uv_env *uv, const struct health_options *o, struct health 
     return 0;
 }
 
+int health_port(const struct health *h) { return http_thread_port(h->server); }
+
 static void server_closed(void *arg)
 {
     struct health *h = arg;
+    buf_release(&h->last_metrics);
     closing_free(h->close, h);
 }
 
 void health_close(struct health *h, void (*closed)(void *arg), void *arg)
 {
+    if (h == NULL) {
+        closed(arg);
+        return;
+    }
     closing_begin(&h->close, closed, arg);
-    http_server_close(h->server, server_closed, h);
+    http_thread_close(h->server, server_closed, h);
 }

@@ -1,4 +1,5 @@
-/* /healthz, /livez, /readyz and /metrics of a process, on an address of their own, plain HTTP. */
+/* /healthz, /livez, /readyz and /metrics of a process, on an address of their own, plain HTTP. They also respond when the event
+ * loop is stuck (common/uv/http_thread.h): /metrics with the last figures, and every other path with 503. */
 #ifndef COMMON_HEALTH_H
 #define COMMON_HEALTH_H
 
@@ -6,20 +7,26 @@
 #include "common/buf.h"
 #include "common/err.h"
 
+#define HEALTH_ADDRESS_VARIABLE "KEELSON_LISTEN_HTTP" /* for --listen-http of the API server and the node agent */
+
 struct health;
+struct http_exchange;
 struct loop;
 struct uv_env;
 
+/* The callbacks run on the loop. */
 struct health_options {
     const char *address;
     bool (*ready)(void *arg);
     void (*waits)(void *arg, struct buf *out);   /* appends why it is not ready, for people; NULL: it does not tell */
     void (*metrics)(void *arg, struct buf *out); /* appends Prometheus text; NULL: none */
+    void (*handle)(void *arg, struct http_exchange *x); /* serves all paths but /metrics, instead of `ready` and `waits`; may be NULL */
     void *arg;
 };
 
 int health_new(struct uv_env *uv, const struct health_options *o, struct health **ret, struct err *reterr);
-void health_close(struct health *h, void (*closed)(void *arg), void *arg);
+int health_port(const struct health *h);
+void health_close(struct health *h, void (*closed)(void *arg), void *arg); /* with NULL it calls `closed` at once */
 
 /* Appends the process's own figures: resident memory, CPU seconds. */
 void health_process_metrics(struct buf *out);

@@ -13,7 +13,6 @@
 
 #define HTTP_SERVER_BODY_MAX (3 * 1024 * 1024)
 #define HTTP_SERVER_CONNECTIONS_MAX 16384
-#define HTTP_SERVER_BACKLOG 1024
 #define HTTP_SERVER_TUNNELS_MAX 1024
 #define HTTP_SERVER_OWN_FILES 256 /* of the process' descriptors: for files, for connections that it makes itself */
 #define HTTP_SERVER_FULL_TOLD_MS 60000 /* at most one line in so long */
@@ -156,31 +155,6 @@ static void look(struct timer *t)
     loop_timer_start(&s->env->loop, t, MIN(shortest, (unsigned)HTTP_SERVER_LOOK_MS));
 }
 
-static int open_listener(struct http_server *s, const char *text, struct err *reterr)
-{
-    struct sockaddr_storage address;
-    socklen_t size = sizeof address;
-    const int one = 1;
-    int rv = uv_net_address(text, &address, reterr);
-    if (rv != 0)
-        return rv;
-    int fd = uv_inherited_listener((const struct sockaddr *)&address);
-    if (fd < 0) {
-        fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-        if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) != 0 ||
-            bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, HTTP_SERVER_BACKLOG) != 0) {
-            int number = errno;
-            if (fd >= 0)
-                close(fd);
-            return err_set_errno(reterr, number, "cannot listen on %s", text);
-        }
-    }
-    (void)getsockname(fd, (struct sockaddr *)&address, &size); /* it is a socket, and there is room */
-    s->port = uv_net_port(&address);
-    s->listen_fd = fd;
-    return 0;
-}
-
 static void set_options(struct http_server *s, const struct http_server_options *o)
 {
     const size_t files_max = uv_env_files_max(s->uv);
@@ -204,15 +178,14 @@ int http_server_new(struct uv_env *uv, const struct http_server_options *o, stru
     struct http_server *s = NEW(struct http_server);
     s->uv = uv;
     s->env = uv_env_env(uv);
-    s->listen_fd = -1;
     set_options(s, o);
     list_init(&s->connections);
     list_init(&s->unused);
     timer_init(&s->look, look);
-    int rv = o->address == NULL ? 0 : open_listener(s, o->address, reterr);
-    if (rv != 0) {
+    const int fd = s->listen_fd = o->address == NULL ? -1 : uv_listener_open(o->address, &s->port, reterr);
+    if (fd < 0 && o->address != NULL) {
         mem_free(s);
-        return rv;
+        return fd;
     }
     if (o->tls != NULL) {
         s->tls = tls_ref(o->tls);

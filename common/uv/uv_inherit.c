@@ -3,6 +3,10 @@
 
 #include "common/uv/uv_inherit.h"
 
+#include "common/buf.h"
+#include "common/uv/uv_net.h"
+
+#include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -10,6 +14,7 @@
 #include <unistd.h>
 
 #define FIRST_FD 3
+#define BACKLOG 1024
 
 static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
 {
@@ -44,4 +49,28 @@ int uv_inherited_listener(const struct sockaddr *address)
         if (listens_on(fd, address) && fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 && fcntl(fd, F_SETFL, O_NONBLOCK) == 0)
             return fd;
     return -1;
+}
+
+int uv_listener_open(const char *text, int *ret_port, struct err *reterr)
+{
+    struct sockaddr_storage address;
+    socklen_t size = sizeof address;
+    const int one = 1;
+    const int rv = uv_net_address(text, &address, reterr);
+    if (rv != 0)
+        return rv;
+    int fd = uv_inherited_listener((const struct sockaddr *)&address);
+    if (fd < 0) {
+        fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+        if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) != 0 ||
+            bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, BACKLOG) != 0) {
+            const int number = errno;
+            if (fd >= 0)
+                close(fd);
+            return err_set_errno(reterr, number, "cannot listen on %s", text);
+        }
+    }
+    (void)getsockname(fd, (struct sockaddr *)&address, &size); /* it is a socket, and the address fits */
+    *ret_port = uv_net_port(&address);
+    return fd;
 }

@@ -5,11 +5,15 @@
 #define COMMON_UV_UV_INHERIT_H
 
 #include "common/base.h"
+#include "common/err.h"
 
 struct sockaddr;
 
 /* Returns the non-blocking socket that listens on `address`, which the caller then owns. -1: there is none, and the
  * caller binds its own. */
 int uv_inherited_listener(const struct sockaddr *address);
+/* Returns a non-blocking socket that listens on the numeric "host:port": an inherited one, or else a new one. Port 0
+ * picks one. ERR_BAD_REQUEST, ERR_ADDRESS_IN_USE, ERR_PERMISSION; the message names the address. */
+int uv_listener_open(const char *text, int *ret_port, struct err *reterr);
 
 #endif

@@ -522,6 +522,7 @@ static void webhooks_admit_token_requests_and_reviews(void **state)
                   HOOK("/deny", "'serviceaccounts/token','selfsubjectreviews'")),
            {TOKEN_OF("a"), "{'spec':{}}", 403, "no TokenRequest"},
            {"POST /apis/authentication.k8s.io/v1/selfsubjectreviews", "{}", 403, "no SelfSubjectReview"});
+    f->d.env.http = (struct http_client){0}; /* `http` ends here */
 }
 
 /* --- keelson's own endpoints --- */

@@ -60,7 +60,7 @@ static void add_pod(struct fake_view *v, const char *name, char is, int used_mil
 
 static void add_pods(struct fake_view *v, const char *kinds, int used_milli)
 {
-    char name[8];
+    char name[32];
     for (size_t i = 0; kinds[i] != '\0'; i++) {
         (void)snprintf(name, sizeof name, "p%zu", i);
         add_pod(v, name, kinds[i], used_milli, "\"cpu\":\"100m\",\"memory\":\"100Ki\"");
@@ -133,7 +133,7 @@ static void metrics_want_pods(void **state)
         if (reason != NULL || is != cases[i].wanted)
             fail_msg("%s at %dm: %lld (%s)", cases[i].pods, cases[i].used_milli, (long long)is, reason);
         for (size_t n = 0; cases[i].pods[n] != '\0'; n++) {
-            char key[8];
+            char key[32];
             (void)snprintf(key, sizeof key, "ns/p%zu", n);
             fake_view_remove(v, "pods", key);
             if (view_get(&v->view, "pods.metrics.k8s.io", slice_str(key)) != NULL)

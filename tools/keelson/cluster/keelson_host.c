@@ -24,6 +24,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/process/health.h"
 #include "tools/keelson/cluster/keelson_uplink.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_inherit.h"
@@ -482,6 +483,8 @@ static void child_main(const struct cluster *c, const struct member *m, const st
     char *pids = pid_file(c, m, p->name), *text = mem_printf("%d %llu\n", (int)getpid(), start_time((int)getpid()));
     if (file_write(pids, slice_str(text), 0644, NULL) != 0)
         child_fail(report_fd, pids);
+    plan_health_address(c, m, p->name, name, sizeof name);
+    (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
     (void)execv(p->argv[0], p->argv);
     child_fail(report_fd, p->argv[0]);
 }

@@ -9,7 +9,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 
-#define PORTS_PER_MASTER 10
+#define PORT_API_HEALTH 10251
+#define PORT_NODE_HEALTH 10248 /* as the kubelet's */
 
 enum port { PORT_API, PORT_PEER, PORT_CLIENT, PORT_STORE_HTTP, PORT_CONTROLLERS, PORT_SCHEDULER };
 static const unsigned ports[KEELSON_PORTS] = {6443, 2380, 2379, 2381, 10257, 10259};
@@ -190,6 +191,15 @@ void plan_store_address(const struct member *m, char *text, size_t size)
 void plan_api_address(const struct member *m, char *text, size_t size)
 {
     host_port(m->address, port_of(m, PORT_API), text, size);
+}
+
+void plan_health_address(const struct cluster *c, const struct member *m, const char *process, char *text, size_t size)
+{
+    text[0] = '\0';
+    if (strcmp(process, "nodeagent") == 0)
+        host_port("127.0.0.1", PORT_NODE_HEALTH, text, size);
+    else if (strcmp(process, "apiserver") == 0 && c->inherited == NULL) /* an ephemeral cluster has no spare port */
+        host_port("127.0.0.1", m->port_base == 0 ? PORT_API_HEALTH : m->port_base + KEELSON_PORTS, text, size);
 }
 
 /* --- command lines --- */

@@ -9,6 +9,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "common/process/health.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -55,6 +56,15 @@ static void put_probe(struct json_doc *d, struct json *container, const struct m
     json_set_int(d, probe, "timeoutSeconds", 15);
 }
 
+static void put_health_address(struct json_doc *d, struct json *container, const char *address)
+{
+    struct json *variables = json_new_array(d), *variable = json_new_object(d);
+    json_set_str(d, variable, "name", HEALTH_ADDRESS_VARIABLE);
+    json_set_str(d, variable, "value", address);
+    json_append(variables, variable);
+    json_set(d, container, "env", variables);
+}
+
 static struct json *manifest(struct json_doc *d, const struct cluster *c, const struct member *m,
                              const struct process_plan *p, const struct part *part, const char *data)
 {
@@ -62,7 +72,7 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
                 *spec = json_ensure_object(d, pod, "spec");
     struct json *container = json_new_object(d), *containers = json_new_array(d), *command = json_new_array(d),
                 *mounts = json_new_array(d);
-    char program[64], pki[600];
+    char program[64], pki[600], health[64];
     json_set_str(d, pod, "apiVersion", "v1");
     json_set_str(d, pod, "kind", "Pod");
     json_set_str(d, meta, "name", part->name);
@@ -85,6 +95,9 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
     json_set_str(d, container, "image", IMAGE);
     json_set(d, container, "command", command);
     json_set(d, container, "volumeMounts", mounts);
+    plan_health_address(c, m, part->name, health, sizeof health);
+    if (health[0] != '\0')
+        put_health_address(d, container, health);
     put_probe(d, container, m, part);
     json_append(containers, container);
     json_set(d, spec, "containers", containers);

@@ -198,7 +198,8 @@ static int ports_check(const struct cluster *c, const char *address, struct err 
         bool master, loopback;
         unsigned port;
     } rows[] = {{true, false, 6443}, {true, false, 2379}, {true, false, 2380},   {true, true, 2381},
-                {true, true, 10257}, {true, true, 10259}, {false, false, 10250}, {false, false, 10256}};
+                {true, true, 10257}, {true, true, 10259}, {false, false, 10250}, {false, false, 10256},
+                {true, true, 10251}, {false, true, 10248}};
     int rv = c->witness ? 0 : port_check("127.0.0.1", 6443, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(rows); i++)
         if (rows[i].master ? c->masters > 0 || (c->witness && rows[i].port / 10 == 238) : c->nodes > 0)
