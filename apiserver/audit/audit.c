@@ -276,12 +276,12 @@ void audit_acts_as(struct api_request *r)
 static void set_status(struct audit_event *e, int status, struct slice body)
 {
     static const char *const logged[] = {"status", "message", "reason", "details"};
-    struct json *answer = NULL, *out = json_new_object(e->doc);
+    struct json *response = NULL, *out = json_new_object(e->doc);
     json_set(e->doc, out, "metadata", json_new_object(e->doc));
-    if (status >= 400 && body.size > 0 && json_parse(e->doc, body, &answer, NULL) == 0) {
+    if (status >= 400 && body.size > 0 && json_parse(e->doc, body, &response, NULL) == 0) {
         for (size_t i = 0; i < ARRAY_LEN(logged); i++) {
-            if (json_get(answer, logged[i]) != NULL)
-                json_set(e->doc, out, logged[i], json_copy(e->doc, json_get(answer, logged[i])));
+            if (json_get(response, logged[i]) != NULL)
+                json_set(e->doc, out, logged[i], json_copy(e->doc, json_get(response, logged[i])));
         }
     }
     json_set_int(e->doc, out, "code", status);
@@ -310,13 +310,13 @@ static void set_name(const struct api_request *r, struct slice body)
 {
     struct audit_event *e = r->audit;
     static const char *const paths[] = {"kind", "details.name", "metadata.name", "metadata.namespace", "metadata.uid"};
-    struct json *answer = NULL, *ref = json_get(e->event, "objectRef");
+    struct json *response = NULL, *ref = json_get(e->event, "objectRef");
     if (r->route.verb != ROUTE_CREATE || r->route.name.size > 0 || ref == NULL || body.size == 0 ||
-        json_parse_paths(e->doc, body, paths, ARRAY_LEN(paths), &answer, NULL) != 0)
+        json_parse_paths(e->doc, body, paths, ARRAY_LEN(paths), &response, NULL) != 0)
         return;
-    bool refused = slice_is(json_string_at(answer, "kind"), "Status");
-    member_set_nonempty(e->doc, ref, "name", json_string_at(answer, refused ? "details.name" : "metadata.name"));
-    member_set_nonempty(e->doc, ref, "uid", json_string_at(answer, "metadata.uid"));
+    bool refused = slice_is(json_string_at(response, "kind"), "Status");
+    member_set_nonempty(e->doc, ref, "name", json_string_at(response, refused ? "details.name" : "metadata.name"));
+    member_set_nonempty(e->doc, ref, "uid", json_string_at(response, "metadata.uid"));
 }
 
 /* A large list is streamed too, but is not a long-running request. */

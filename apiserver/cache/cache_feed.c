@@ -32,15 +32,15 @@ static void texts_free(struct cache_feed *f)
  * corrupt objects. */
 static void put_in(struct cache_feed *f, struct feed_batch *b)
 {
-    size_t n = 0, at = 0, asked = 0;
+    size_t n = 0, at = 0, requested = 0;
     for (size_t i = 0; i < b->count; i++) {
         struct kv_event e = b->events[i];
         if (!e.is_delete && e.kv.value.size == 0)
             continue;
         if (!e.is_delete) {
             e.kv.value = buf_slice(&f->originals[at++]);
-            if (asked < f->conversion.count && f->texts[asked].data == e.kv.value.data)
-                e.kv.value = buf_slice(&f->converted[asked++]);
+            if (requested < f->conversion.count && f->texts[requested].data == e.kv.value.data)
+                e.kv.value = buf_slice(&f->converted[requested++]);
         }
         b->events[n++] = e;
     }

@@ -167,7 +167,7 @@ static void catch_up(struct definitions *s)
 
 /* ---- what is done for one ---- */
 
-struct asking {
+struct requesting {
     const struct definitions *definitions;
     const struct defined *self;
     struct slice group;
@@ -182,7 +182,7 @@ static bool holds(const char *names, struct slice name)
     return found;
 }
 
-static bool is_taken(const struct asking *a, struct slice name, bool of_kind)
+static bool is_taken(const struct requesting *a, struct slice name, bool of_kind)
 {
     struct map_entry *e;
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
@@ -329,8 +329,8 @@ static bool is_clean(struct definitions *s, const struct json *tree)
 static bool reconcile_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
                            const struct json *tree)
 {
-    struct asking asking = {s, d, json_string_at(tree, "spec.group")};
-    struct custom_taken taken = {resource_is_taken, kind_is_taken, &asking};
+    struct requesting requesting = {s, d, json_string_at(tree, "spec.group")};
+    struct custom_taken taken = {resource_is_taken, kind_is_taken, &requesting};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
     const struct slice cleanup = slice_str(kind_customresourcedefinition.cleanup);
     if (ending && !json_has_slice(json_at(tree, "metadata.finalizers"), cleanup)) /* only other finalizers remain */

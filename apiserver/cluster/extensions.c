@@ -29,7 +29,7 @@
 #define ASK_TIMEOUT_MS 5000
 #define OPENAPI_V2_AGAIN_MS 60000 /* the document is large, and few read it */
 
-enum asking { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
+enum requesting { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
 
 /* The state of one aggregated server. */
 struct probed {
@@ -41,8 +41,8 @@ struct probed {
     struct verdict verdict; /* without a reason: no result yet */
     bool counted_down;      /* the latest change to unavailable is counted */
     uint64_t due_ms;        /* when to probe again; 0: at once */
-    enum asking asking;
-    enum asking next; /* the call to make at the next scan */
+    enum requesting requesting;
+    enum requesting next; /* the call to make at the next scan */
     uint64_t openapi_v2_due_ms;
     char address[POD_TARGET_ADDRESS_MAX];
     char *path;
@@ -116,7 +116,7 @@ static void see(struct extensions *s, const struct cached *o)
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     struct extension e;
-    if (t != NULL && (t->revision == o->revision || t->asking != ASKS_NOTHING)) {
+    if (t != NULL && (t->revision == o->revision || t->requesting != ASKS_NOTHING)) {
         t->round = s->round; /* a call in flight still uses it, so it is read again after the call */
     } else if (json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 && extension_read(tree, &e)) {
         if (t == NULL && s->count == EXTENSIONS_MAX) {
@@ -140,7 +140,7 @@ static void forget_gone(struct extensions *s)
     for (size_t i = 0; i < s->count; i++) {
         struct probed *t = s->list[i];
         t->gone = t->round != s->round;
-        if (t->gone && t->asking == ASKS_NOTHING)
+        if (t->gone && t->requesting == ASKS_NOTHING)
             probed_free(t);
         else
             s->list[n++] = t;
@@ -223,31 +223,31 @@ static void take_openapi_v2(struct probed *t, struct slice document)
     t->e.openapi_v2_hash = hash;
 }
 
-static enum asking after(const struct probed *t, enum asking asked, bool good, uint64_t now)
+static enum requesting after(const struct probed *t, enum requesting requested, bool good, uint64_t now)
 {
-    if (asked == ASKS_RESOURCES && good)
+    if (requested == ASKS_RESOURCES && good)
         return ASKS_OPENAPI;
-    return asked == ASKS_OPENAPI && now >= t->openapi_v2_due_ms ? ASKS_OPENAPI_V2 : ASKS_NOTHING;
+    return requested == ASKS_OPENAPI && now >= t->openapi_v2_due_ms ? ASKS_OPENAPI_V2 : ASKS_NOTHING;
 }
 
 static void answered(struct http_dial *dial, int status, const struct err *why)
 {
     struct probed *t = dial->data;
     struct extensions *s = t->all;
-    enum asking asked = t->asking;
+    enum requesting requested = t->requesting;
     bool good = status == 0 && dial->http_status >= 200 && dial->http_status < 300;
     uint64_t now = clock_monotonic_ms(&s->api->env->clock);
-    t->asking = ASKS_NOTHING;
+    t->requesting = ASKS_NOTHING;
     s->api->ops_open--;
     if (s->stopped) {
         loop_defer(&s->api->env->loop, &s->api->finish);
         return;
     }
     s->seen = UINT64_MAX; /* its object may have changed meanwhile */
-    if (asked == ASKS_OPENAPI) {
+    if (requested == ASKS_OPENAPI) {
         if (!good || extension_take_openapi(&t->e, dial->body) != 0)
             buf_reset(&t->e.openapi);
-    } else if (asked == ASKS_OPENAPI_V2) {
+    } else if (requested == ASKS_OPENAPI_V2) {
         if (good)
             take_openapi_v2(t, dial->body);
         t->openapi_v2_due_ms = now + (good ? OPENAPI_V2_AGAIN_MS : 0);
@@ -264,12 +264,12 @@ static void answered(struct http_dial *dial, int status, const struct err *why)
         verdict_set(&t->verdict, "FailedDiscoveryCheck", "failing or missing response from https://%s%s: %s",
                     t->address, t->path, why->message);
     }
-    t->next = after(t, asked, good, now);
+    t->next = after(t, requested, good, now);
     t->due_ms = now + (t->verdict.available ? ASK_AGAIN_MS : ASK_SOON_MS);
     reconciler_wake(&s->reconciler);
 }
 
-static void ask(struct probed *t, enum asking what)
+static void ask(struct probed *t, enum requesting what)
 {
     /* Uses a user with all permissions, so that the server's authorizer does not reject the probe. */
     static const struct http_header headers[] = {{SLICE("Accept"), SLICE("application/json")},
@@ -283,7 +283,7 @@ static void ask(struct probed *t, enum asking what)
                   ? mem_strdup("/openapi/v2")
                   : mem_printf("/apis/%.*s/%.*s", SLICE_ARGS(t->e.group), SLICE_ARGS(t->e.version));
     (void)tls_refresh(t->e.tls, NULL); /* after an error the previous certificates stay in use */
-    t->asking = what;
+    t->requesting = what;
     t->next = ASKS_NOTHING;
     t->dial = (struct http_dial){.env = a->env,
                                  .address = t->address,
@@ -304,7 +304,7 @@ static void ask(struct probed *t, enum asking what)
 static void check_availability(struct probed *t)
 {
     struct verdict v;
-    if (t->asking != ASKS_NOTHING)
+    if (t->requesting != ASKS_NOTHING)
         return;
     if (t->e.tls == NULL) {
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
@@ -415,7 +415,7 @@ void extensions_stop(struct apiserver *a)
     s->stopped = true;
     reconciler_stop(&s->reconciler);
     for (size_t i = 0; i < s->count; i++)
-        if (s->list[i]->asking != ASKS_NOTHING)
+        if (s->list[i]->requesting != ASKS_NOTHING)
             http_dial_cancel(&s->list[i]->dial);
 }
 

@@ -215,7 +215,7 @@ static void keep_all(struct usages *u, struct slice node, const struct json *sum
     buf_release(&key);
 }
 
-static void asked(struct http_call *call, int status, const struct err *why)
+static void requested(struct http_call *call, int status, const struct err *why)
 {
     struct usage_ask *ask = container_of(call, struct usage_ask, call);
     struct usages *u = ask->owner;
@@ -276,7 +276,7 @@ static void ask_agent(struct usages *u, struct map_entry *node, const char *addr
                                    .tls = a->kubelet_tls,
                                    .timeout_ms = AGENT_MS,
                                    .body_bytes_max = SUMMARY_BYTES_MAX,
-                                   .done = asked};
+                                   .done = requested};
     node->value = ask;
     u->open++;
     a->usage_asks++;

@@ -294,9 +294,9 @@ static void default_message(const struct json *rule, struct buf *out)
 static void message_of(struct cel_run *run, const struct rule *rule, const struct cel_value *variables, struct buf *out)
 {
     struct cel_value text = rule->message == NULL ? cel_null() : cel_eval(run, rule->message, variables);
-    struct slice said = text.kind == CEL_STRING ? slice_trim(text.text) : SLICE("");
-    if (said.size > 0 && slice_find(said, '\n') == said.size)
-        buf_append_slice(out, said);
+    struct slice given = text.kind == CEL_STRING ? slice_trim(text.text) : SLICE("");
+    if (given.size > 0 && slice_find(given, '\n') == given.size)
+        buf_append_slice(out, given);
     else
         default_message(rule->json, out);
 }

@@ -135,7 +135,7 @@ static void make_v2(const struct apiserver *a, struct document *d, bool protobuf
 #define V2_PROTOBUF "application/com.github.proto-openapi.spec.v2.v1.0+protobuf"
 
 /* Clients use two spellings of the protobuf type. A client that accepts JSON, or sends no Accept header, gets JSON. */
-static void answer_v2(struct api_request *r)
+static void respond_v2(struct api_request *r)
 {
     struct openapi_cache *c = r->api->openapi;
     struct slice accept = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept");
@@ -209,7 +209,7 @@ static void add_extensions(struct api_request *r, struct buf *out)
     buf_append_char(out, '\n');
 }
 
-static void answer_index(struct api_request *r)
+static void respond_index(struct api_request *r)
 {
     struct buf out = {0}, path = {0};
     const char *comma = "";
@@ -240,13 +240,13 @@ static void answer_index(struct api_request *r)
 
 /* A document that is requested with its content hash may be cached for a year. A wrong hash is redirected to the
  * right one. Without a hash, the client must revalidate. */
-static void answer_document(struct api_request *r, struct slice path, const struct document *d)
+static void respond_document(struct api_request *r, struct slice path, const struct document *d)
 {
     char hash[17];
-    struct buf asked = {0}, location = {0};
+    struct buf requested = {0}, location = {0};
     (void)snprintf(hash, sizeof hash, "%016" PRIX64, d->hash); /* fits */
-    bool given = request_query(r, "hash", &asked) && asked.size > 0;
-    if (given && strcmp(asked.data, hash) != 0) {
+    bool given = request_query(r, "hash", &requested) && requested.size > 0;
+    if (given && strcmp(requested.data, hash) != 0) {
         buf_printf(&location, "%.*s?hash=%s", SLICE_ARGS(path), hash);
         r->cache.location = location.data;
         request_answer(r, 301, "text/plain; charset=utf-8", SLICE(""));
@@ -254,12 +254,12 @@ static void answer_document(struct api_request *r, struct slice path, const stru
         r->cache.control = given ? "public, max-age=31536000, immutable" : NULL;
         request_answer_tagged(r, "application/json", bytes_slice(d->bytes), d->hash);
     }
-    buf_release(&asked);
+    buf_release(&requested);
     buf_release(&location);
 }
 
 /* `name`: "apis/apps/v1" */
-static bool answer_version(struct api_request *r, struct slice path, struct slice name)
+static bool respond_version(struct api_request *r, struct slice path, struct slice name)
 {
     struct buf text = {0}, out = {0};
     const struct kind *const *k = registry_kinds(r->api->registry);
@@ -273,11 +273,11 @@ static bool answer_version(struct api_request *r, struct slice path, struct slic
     if (hash != 0) {
         openapi_document(registry_kinds(r->api->registry), (*k)->group, (*k)->version, &out);
         made.bytes = bytes_new(buf_slice(&out));
-        answer_document(r, path, &made);
+        respond_document(r, path, &made);
         bytes_unref(made.bytes);
     } else if (d != NULL) {
         document_make(d);
-        answer_document(r, path, d);
+        respond_document(r, path, d);
     }
     buf_release(&text);
     buf_release(&out);
@@ -288,12 +288,12 @@ bool openapi_answer(struct api_request *r, struct slice path)
 {
     struct slice v3 = SLICE("/openapi/v3/");
     if (slice_is(path, "/openapi/v2")) {
-        answer_v2(r);
+        respond_v2(r);
         return true;
     }
     if (slice_is(path, "/openapi/v3")) {
-        answer_index(r);
+        respond_index(r);
         return true;
     }
-    return slice_has_prefix(path, v3) && answer_version(r, path, slice_from(path, v3.size));
+    return slice_has_prefix(path, v3) && respond_version(r, path, slice_from(path, v3.size));
 }

@@ -374,7 +374,7 @@ static void report_all(struct blockers *b)
     }
 }
 
-static void answer(struct blockers *b)
+static void response(struct blockers *b)
 {
     struct api_request *r = b->request;
     static const char *const kept[] = {"namespace", "name", "uid", "deletionTimestamp"};
@@ -410,7 +410,7 @@ static void reported(struct survey *survey)
         return;
     report_all(b);
     if (b->after == NULL) {
-        answer(b);
+        response(b);
         return;
     }
     if (r->notes.count > before)

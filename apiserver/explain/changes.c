@@ -27,7 +27,7 @@
 #include <stdlib.h>
 
 #define CHANGES_MAX 100 /* per response */
-#define ANSWER_BYTES_MAX (1024 * 1024)
+#define RESPONSE_BYTES_MAX (1024 * 1024)
 #define FIELDS_MAX 200 /* per change */
 #define VALUE_BYTES_MAX 256
 #define DELETIONS_WAIT_MS 3000
@@ -291,7 +291,7 @@ static void report_earlier(struct changes *c, const struct version *oldest)
 
 /* --- the answer --- */
 
-static void answer(struct changes *c)
+static void response(struct changes *c)
 {
     struct api_request *r = c->request;
     struct buf out = {0};
@@ -327,7 +327,10 @@ static void answer(struct changes *c)
 
 static void find_deletion(struct changes *c, int64_t before);
 
-static bool is_enough(const struct changes *c) { return c->count >= c->count_max || c->items.size >= ANSWER_BYTES_MAX; }
+static bool is_enough(const struct changes *c)
+{
+    return c->count >= c->count_max || c->items.size >= RESPONSE_BYTES_MAX;
+}
 
 static void read_version(const struct kv *kv, struct version *ret)
 {
@@ -345,11 +348,11 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
     struct version old;
     if (status == ERR_COMPACTED && c->newer.d != NULL) {
         report_earlier(c, &c->newer);
-        answer(c);
+        response(c);
         return;
     }
     if (status == ERR_COMPACTED && c->count > 0) {
-        answer(c);
+        response(c);
         return;
     }
     if (status != 0) {
@@ -365,7 +368,7 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
             read_version(&call->range.kvs[0], &c->newer);
         if (c->newer.d != NULL)
             report_earlier(c, &c->newer);
-        answer(c);
+        response(c);
         return;
     }
     read_version(&call->range.kvs[0], &old);
@@ -375,7 +378,7 @@ static void got(struct api_request *r, struct store_call *call, int status, cons
     c->newer = old;
     if (is_enough(c)) {
         c->next = old.revision;
-        answer(c);
+        response(c);
     } else if (old.number > 1) {
         ask(c, old.revision - 1);
     } else {
@@ -454,7 +457,7 @@ static void on_closed(struct store_watch *w, int status, int64_t compact_revisio
     } else if (c->status != ERR_CANCELED) {
         request_fail_store(r, c->status != 0 ? c->status : status, why);
     } else if (c->deletion == 0) {
-        answer(c);
+        response(c);
     } else {
         report_deletion(c);
         ask(c, c->deletion - 1);
@@ -466,7 +469,7 @@ static void find_deletion(struct changes *c, int64_t before)
 {
     c->before = before;
     if (c->floor == NO_HISTORY)
-        answer(c);
+        response(c);
     else
         start_watch(c);
 }

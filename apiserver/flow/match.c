@@ -134,7 +134,7 @@ static bool is_subject(const struct flow_subject *s, const struct user *u)
     return false;
 }
 
-static bool is_asked(const struct flow_rule *rule, const struct route *r, struct slice verb, struct slice path)
+static bool is_requested(const struct flow_rule *rule, const struct route *r, struct slice verb, struct slice path)
 {
     for (size_t i = 0; r->is_resource && i < rule->resource_count; i++) {
         const struct flow_resources *one = &rule->resources[i];
@@ -155,7 +155,7 @@ bool flow_schema_matches(const struct flow_schema *s, const struct user *u, cons
         bool theirs = false;
         for (size_t k = 0; !theirs && k < rule->subject_count; k++)
             theirs = is_subject(&rule->subjects[k], u);
-        if (theirs && is_asked(rule, r, slice_str(route_verb_name(r)), path))
+        if (theirs && is_requested(rule, r, slice_str(route_verb_name(r)), path))
             return true;
     }
     return false;

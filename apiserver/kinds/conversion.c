@@ -120,8 +120,8 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
     return code;
 }
 
-int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
-                      size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr)
+int conversion_response(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
+                        size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *review = NULL;

@@ -13,8 +13,8 @@ void conversion_question(const struct kind *to, const char *uid, const struct sl
 
 /* Reads the response: each object in version `to`, in canonical form, into ret[i]. Of the metadata, the webhook may
  * change only labels and annotations. ERR_UNEXPLAINED with Kubernetes' message. */
-int conversion_answer(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
-                      size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr);
+int conversion_response(const struct kind *from, const struct kind *to, const char *uid, const struct slice *objects,
+                        size_t n, int http_status, struct slice body, struct buf *ret, struct err *reterr);
 
 /* "conversion webhook for example.com/v1, Kind=Widget failed: …" */
 int conversion_failed(const struct kind *from, const char *why, struct err *reterr);

@@ -13,7 +13,7 @@
 #define TIMEOUT_S 30
 #define OBJECTS_MAX 500
 #define QUESTION_BYTES_MAX (1024 * 1024) /* a single object may be larger */
-#define ANSWER_BYTES_MAX (8 * 1024 * 1024)
+#define RESPONSE_BYTES_MAX (8 * 1024 * 1024)
 
 struct converting {
     struct http_call http;
@@ -23,7 +23,7 @@ struct converting {
     struct webhook_server server;
     struct buf body;
     struct deferred turn;
-    size_t at, asked; /* objects that are converted, and objects in the current call */
+    size_t at, requested; /* objects that are converted, and objects in the current call */
     char uid[UUID_TEXT_SIZE];
     int status;
     struct err why;
@@ -61,18 +61,18 @@ static int failed(struct converting *t, const struct err *why)
     return code;
 }
 
-static void answered(struct http_call *http, int status, const struct err *why)
+static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct converting *t = container_of(http, struct converting, http);
     struct conversion *c = t->c;
     if (status != 0)
         status = failed(t, why);
     else
-        status = conversion_answer(c->from, c->to, t->uid, c->objects + t->at, t->asked, http->http_status,
-                                   buf_slice(&http->response), c->converted + t->at, &t->why);
+        status = conversion_response(c->from, c->to, t->uid, c->objects + t->at, t->requested, http->http_status,
+                                     buf_slice(&http->response), c->converted + t->at, &t->why);
     buf_release(&http->response);
     buf_release(&http->content_type);
-    t->at += t->asked;
+    t->at += t->requested;
     if (status != 0 || t->at == c->count)
         finish(t, status);
     else
@@ -84,9 +84,9 @@ static void ask(struct converting *t)
     const struct conversion *c = t->c;
     struct err why;
     size_t bytes = 0;
-    for (t->asked = 0; t->at + t->asked < c->count && t->asked < OBJECTS_MAX; t->asked++) {
-        bytes += c->objects[t->at + t->asked].size;
-        if (t->asked > 0 && bytes > QUESTION_BYTES_MAX)
+    for (t->requested = 0; t->at + t->requested < c->count && t->requested < OBJECTS_MAX; t->requested++) {
+        bytes += c->objects[t->at + t->requested].size;
+        if (t->requested > 0 && bytes > QUESTION_BYTES_MAX)
             break;
     }
     webhook_server_release(&t->server);
@@ -101,10 +101,10 @@ static void ask(struct converting *t)
     }
     random_uuid(&t->api->env->random, t->uid);
     buf_reset(&t->body);
-    conversion_question(c->to, t->uid, c->objects + t->at, t->asked, &t->body);
+    conversion_question(c->to, t->uid, c->objects + t->at, t->requested, &t->body);
     webhook_server_call(&t->server, buf_slice(&t->body), TIMEOUT_S, &t->http);
-    t->http.body_bytes_max = ANSWER_BYTES_MAX;
-    t->http.done = answered;
+    t->http.body_bytes_max = RESPONSE_BYTES_MAX;
+    t->http.done = responded;
     metric_add(t->api->count.webhooks, 1);
     http_call_start(&t->api->env->http, &t->http);
 }

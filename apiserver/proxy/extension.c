@@ -206,11 +206,11 @@ static void add_resource(struct json_doc *d, const struct extension *e, struct j
 
 static bool is_subresource(struct slice name) { return slice_find(name, '/') < name.size; }
 
-int extension_take_resources(struct extension *e, struct slice answer)
+int extension_take_resources(struct extension *e, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *list = json_new_array(d);
-    int code = json_parse(d, answer, &tree, NULL);
+    int code = json_parse(d, response, &tree, NULL);
     if (code != 0 || !slice_is(json_string_at(tree, "kind"), "APIResourceList"))
         code = ERR_FORMAT;
     for (int subs = false; code == 0 && subs <= true;
@@ -228,13 +228,13 @@ int extension_take_resources(struct extension *e, struct slice answer)
     return code;
 }
 
-int extension_take_openapi(struct extension *e, struct slice answer)
+int extension_take_openapi(struct extension *e, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     char *path = mem_printf("apis/%.*s/%.*s", SLICE_ARGS(e->group), SLICE_ARGS(e->version));
     char *wanted = mem_printf("/openapi/v3/%s", path);
-    int code = json_parse(d, answer, &tree, NULL) == 0 ? 0 : ERR_FORMAT;
+    int code = json_parse(d, response, &tree, NULL) == 0 ? 0 : ERR_FORMAT;
     struct slice url = json_string(json_get(json_get(json_get(tree, "paths"), path), "serverRelativeURL")), rest = url;
     buf_reset(&e->openapi);
     /* Only a URL of exactly this document is proxied to that server. */

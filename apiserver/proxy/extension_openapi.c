@@ -82,13 +82,13 @@ static struct json *own_paths(struct json_doc *d, const struct extension *e, con
     return own;
 }
 
-int extension_take_openapi_v2(struct extension *e, struct slice answer)
+int extension_take_openapi_v2(struct extension *e, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *out = json_new_object(d);
     struct pruning p = {.d = d};
     int code =
-        json_parse(d, answer, &tree, NULL) == 0 && slice_is(json_string_at(tree, "swagger"), "2.0") ? 0 : ERR_FORMAT;
+        json_parse(d, response, &tree, NULL) == 0 && slice_is(json_string_at(tree, "swagger"), "2.0") ? 0 : ERR_FORMAT;
     buf_reset(&e->openapi_v2);
     for (size_t s = 0; code == 0 && s < SECTIONS; s++) {
         index_members(json_get(tree, sections[s].name), &p.all[s]);

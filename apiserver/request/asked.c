@@ -8,7 +8,7 @@ struct answer *answer_new(const char *key)
 {
     struct answer *a = NEW(struct answer);
     size_t size = strlen(key);
-    ASSERT(size < ANSWER_KEY_MAX);
+    ASSERT(size < RESPONSE_KEY_MAX);
     memcpy(a->key, key, size + 1);
     a->references = 1;
     list_init(&a->waiting);

@@ -8,13 +8,13 @@
 #include "common/buf.h"
 #include "common/list.h"
 
-#define ANSWER_KEY_MAX 65
+#define RESPONSE_KEY_MAX 65
 
 struct answer {
     uint32_t references;
-    char key[ANSWER_KEY_MAX]; /* identifies the call; empty: none */
-    bool here;                /* it has arrived or failed */
-    struct buf text;          /* validated JSON; empty after a failure, which `why` describes */
+    char key[RESPONSE_KEY_MAX]; /* identifies the call; empty: none */
+    bool here;                  /* it has arrived or failed */
+    struct buf text;            /* validated JSON; empty after a failure, which `why` describes */
     struct buf why;
     struct list waiting; /* of answer_wait */
 };

@@ -126,7 +126,7 @@ static void print_certificates(const struct request_counts *c, struct buf *out)
                c->certificate_seconds, name, count);
 }
 
-void counts_answered(struct api_request *r, int status)
+void counts_responded(struct api_request *r, int status)
 {
     struct apiserver *a = r->api;
     const struct labels l = labels_of(&r->route);

@@ -21,7 +21,7 @@ struct request_counts {
     double certificate_seconds; /* the sum of these lifetimes */
 };
 
-void counts_answered(struct api_request *r, int status);
+void counts_responded(struct api_request *r, int status);
 void counts_release(struct request_counts *c);
 /* Prints the gauges: requests in flight, long-running requests, and objects of each kind. */
 void counts_print_open(const struct apiserver *a, struct buf *out);

@@ -141,22 +141,23 @@ static bool wants_pretty(const struct api_request *r, const char *content_type)
                                                                                                  "Mozilla/5.0"};
     struct slice agent = http_header_get(r->x->request.headers, r->x->request.header_count, "User-Agent");
     struct buf text = {0};
-    bool said = request_query(r, "pretty", &text) && text.size > 0;
-    bool wanted = !said && r->route.about != ABOUT_NOTHING;
-    for (size_t i = 0; said && i < ARRAY_LEN(yes); i++)
+    bool given = request_query(r, "pretty", &text) && text.size > 0;
+    bool wanted = !given && r->route.about != ABOUT_NOTHING;
+    for (size_t i = 0; given && i < ARRAY_LEN(yes); i++)
         wanted |= slice_is(buf_slice(&text), yes[i]);
-    for (size_t i = 0; !said && i < ARRAY_LEN(people); i++)
+    for (size_t i = 0; !given && i < ARRAY_LEN(people); i++)
         wanted |= slice_has_prefix(agent, slice_str(people[i]));
     buf_release(&text);
     return wanted && slice_has_prefix(slice_str(content_type), SLICE("application/json"));
 }
 
-static void answer(struct api_request *r, int status, const char *content_type, struct slice body, struct bytes *shared)
+static void response(struct api_request *r, int status, const char *content_type, struct slice body,
+                     struct bytes *shared)
 {
     struct headers h = {.count = 0};
     if (r->x == NULL)
         return;
-    counts_answered(r, status);
+    counts_responded(r, status);
     r->api->hooks->responded(r, status, body);
     struct buf small = {0}, pretty = {0};
     if (wants_pretty(r, content_type)) {
@@ -188,7 +189,7 @@ static void answer(struct api_request *r, int status, const char *content_type, 
 
 void request_answer(struct api_request *r, int status, const char *content_type, struct slice body)
 {
-    answer(r, status, content_type, body, NULL);
+    response(r, status, content_type, body, NULL);
 }
 
 /* If-None-Match: a list of tags, or "*"; weak ones count as well (RFC 9110, section 13.1.2). */
@@ -219,7 +220,7 @@ void request_answer_tagged(struct api_request *r, const char *content_type, stru
 
 void request_answer_bytes(struct api_request *r, int status, struct bytes *json)
 {
-    answer(r, status, "application/json", bytes_slice(json), json);
+    response(r, status, "application/json", bytes_slice(json), json);
 }
 
 void request_fail(struct api_request *r)
@@ -316,8 +317,8 @@ struct shown {
 };
 
 /* `stored` is in the version of `k`. */
-static void answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
-                          int64_t revision);
+static void respond_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                           int64_t revision);
 
 static void shown_converted(struct conversion *c, int status, const struct err *why)
 {
@@ -364,9 +365,9 @@ void request_convert(struct api_request *r, const struct kind *k, struct slice s
     r->api->converter.start(r->api->converter.impl, &s->conversion);
 }
 
-static void answer_converted(struct api_request *r, struct slice object, int64_t revision)
+static void respond_converted(struct api_request *r, struct slice object, int64_t revision)
 {
-    answer_object(r, r->converted_status, r->route.kind, object, revision);
+    respond_object(r, r->converted_status, r->route.kind, object, revision);
 }
 
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
@@ -377,11 +378,11 @@ void request_answer_object(struct api_request *r, int status, const struct kind 
     if (convert_needs_webhook(k, stored)) {
         ASSERT(k == r->route.kind);
         r->converted_status = status;
-        request_convert(r, k, stored, revision, answer_converted);
+        request_convert(r, k, stored, revision, respond_converted);
     } else if (!convert_reads(k)) {
-        answer_object(r, status, k, stored, revision);
+        respond_object(r, status, k, stored, revision);
     } else if (convert_bytes(k, stored, &own, &why) == 0) {
-        answer_object(r, status, k, buf_slice(&own), revision);
+        respond_object(r, status, k, buf_slice(&own), revision);
     } else {
         failure_from(&r->failure, &why);
         request_fail(r);
@@ -389,8 +390,8 @@ void request_answer_object(struct api_request *r, int status, const struct kind 
     buf_release(&own);
 }
 
-static void answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
-                          int64_t revision)
+static void respond_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
+                           int64_t revision)
 {
     struct buf json = {0}, out = {0};
     struct err why;
@@ -416,7 +417,7 @@ static void answer_object(struct api_request *r, int status, const struct kind *
 void request_begin_stream(struct api_request *r, const char *content_type)
 {
     struct headers h = {.count = 0, .gzip = r->gzip != NULL};
-    counts_answered(r, 200);
+    counts_responded(r, 200);
     r->api->hooks->stream_began(r, 200);
     headers_make(r, content_type, &h);
     r->streaming = true;
@@ -426,7 +427,7 @@ void request_begin_stream(struct api_request *r, const char *content_type)
 
 void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n)
 {
-    counts_answered(r, status);
+    counts_responded(r, status);
     r->api->hooks->stream_began(r, status);
     r->api->hooks->release_seats(r); /* relaying costs little */
     r->streaming = true;
@@ -478,7 +479,7 @@ int request_upgrade(struct api_request *r, const struct http_header *headers, si
     int rv = http_upgrade(r->x, headers, n, t);
     if (rv < 0)
         return rv;
-    counts_answered(r, 101);
+    counts_responded(r, 101);
     r->api->hooks->stream_began(r, 101);
     r->x = NULL;
     request_settle(r);
@@ -495,7 +496,7 @@ int request_upgrade_to(struct api_request *r, const struct http_header *headers,
     int rv = http_upgrade(x, headers, n, t);
     if (rv < 0)
         return rv;
-    counts_answered(r, 101);
+    counts_responded(r, 101);
     r->streaming = true;
     r->x = next;
     return 0;

@@ -48,10 +48,10 @@ static bool has_running_node(const struct json *pod)
 void resize_take(struct json_doc *d, struct json *to, const struct json *from)
 {
     struct json *spec = json_ensure_object(d, to, "spec");
-    const struct json *asked = json_get(from, "spec");
+    const struct json *requested = json_get(from, "spec");
     bool changed = false;
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
-        const struct json *new = json_get(asked, lists[l]);
+        const struct json *new = json_get(requested, lists[l]);
         if (same_names(json_get(spec, lists[l]), new))
             changed |= take_list(d, json_get(spec, lists[l]), new);
         else

@@ -18,7 +18,7 @@ struct expiry {
     int64_t lease;
     uint64_t used_until_ms;
     size_t objects;
-    bool asking;
+    bool requesting;
     struct list waiting; /* of struct expiry_wait */
 };
 
@@ -33,7 +33,7 @@ static void granted(struct apiserver *a, struct store_call *call, int status, co
     struct expiry *e = a->expiry;
     struct list waiting;
     list_init(&waiting);
-    e->asking = false;
+    e->requesting = false;
     if (status == 0 && call->leases.count != 1)
         status = ERR_CORRUPT; /* an invalid response of the store */
     if (status == 0) {
@@ -57,7 +57,7 @@ static void granted(struct apiserver *a, struct store_call *call, int status, co
 static void ask(struct apiserver *a)
 {
     uint64_t ttl_ms = a->event_ttl_ms + reuse_ms(a);
-    a->expiry->asking = true;
+    a->expiry->requesting = true;
     store_lease_grant(a->store, &own_op(a, granted)->call, 0, (int64_t)((ttl_ms + 999) / 1000), STORE_TIMEOUT_MS);
 }
 
@@ -77,7 +77,7 @@ bool expiry_join(struct api_request *r)
     *w = (struct expiry_wait){.request = r};
     list_init(&w->link);
     list_push_back(&e->waiting, &w->link);
-    if (!e->asking)
+    if (!e->requesting)
         ask(a);
     return false;
 }

@@ -47,7 +47,7 @@ static bool is_domain(struct slice name, const char *domain)
 /* In Kubernetes' domains, a node may set only the labels that describe it. */
 static bool label_allowed(struct slice key)
 {
-    static const char *const told[] = {
+    static const char *const reported[] = {
         "kubernetes.io/hostname",
         "kubernetes.io/os",
         "kubernetes.io/arch",
@@ -60,8 +60,8 @@ static bool label_allowed(struct slice key)
         "beta.kubernetes.io/arch",
         "beta.kubernetes.io/instance-type",
     };
-    for (size_t i = 0; i < ARRAY_LEN(told); i++)
-        if (slice_is(key, told[i]))
+    for (size_t i = 0; i < ARRAY_LEN(reported); i++)
+        if (slice_is(key, reported[i]))
             return true;
     struct slice name = key, domain = slice_cut(&name, '/');
     if (name.data == NULL || is_domain(domain, "kubelet.kubernetes.io") || is_domain(domain, "node.kubernetes.io"))
@@ -291,13 +291,13 @@ static int check_certificate_request(struct api_request *r, struct slice node, c
     const struct slice signer = json_string_at(csr, "spec.signerName");
     struct buf pem = {0};
     struct arena arena = {0};
-    struct pki_csr asked = {0};
+    struct pki_csr requested = {0};
     if (!slice_is(signer, "kubernetes.io/kubelet-serving") &&
         !slice_is(signer, "kubernetes.io/kube-apiserver-client-kubelet"))
         return 0;
     const bool own = base64_decode(json_string_at(csr, "spec.request"), &pem) == 0 &&
-                     pki_csr_read(buf_slice(&pem), &arena, &asked, NULL) == 0 &&
-                     slice_is(r->user.name, asked.common_name);
+                     pki_csr_read(buf_slice(&pem), &arena, &requested, NULL) == 0 &&
+                     slice_is(r->user.name, requested.common_name);
     arena_clear(&arena);
     buf_release(&pem);
     return own ? 0

@@ -74,7 +74,7 @@ static struct api_request *call_over(struct hook_call *c)
 }
 
 /* Returns 0, or the error that rejects the request. */
-static int take_answer(struct api_request *r, struct hook *h, const struct kind *as, const struct webhook_answer *a)
+static int take_response(struct api_request *r, struct hook *h, const struct kind *as, const struct webhook_response *a)
 {
     struct write *w = r->write;
     struct json_iterator i = json_iterate(a->warnings);
@@ -104,22 +104,22 @@ static void note_failure(struct api_request *r, const struct hook *h, const char
         webhook_failed(name_of(h), why, &r->failure);
 }
 
-static void answered(struct http_call *http, int status, const struct err *why)
+static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct hook_call *c = container_of(http, struct hook_call, http);
     struct api_request *r = c->request;
-    struct webhook_answer a;
+    struct webhook_response a;
     struct err bad;
     if (r->x != NULL) {
         struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
         if (status != 0)
             webhook_server_failure(&c->server, why, &text);
-        else if ((status = webhook_answer_read(r->doc, http->http_status, buf_slice(&http->response), c->uid, &a,
-                                               &bad)) != 0)
+        else if ((status = webhook_response_read(r->doc, http->http_status, buf_slice(&http->response), c->uid, &a,
+                                                 &bad)) != 0)
             buf_append_str(&text, bad.message);
         if (status == 0)
-            (void)take_answer(r, c->hook, c->as, &a); /* a denial is recorded in r->failure */
+            (void)take_response(r, c->hook, c->as, &a); /* a denial is recorded in r->failure */
         else
             note_failure(r, c->hook, text.data);
         buf_release(&text);
@@ -159,8 +159,8 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     random_uuid(&r->api->env->random, c->uid);
     webhook_question(q, as, c->uid, &c->body);
     webhook_server_call(&c->server, buf_slice(&c->body), timeout_s, &c->http);
-    c->http.body_bytes_max = WEBHOOK_ANSWER_MAX;
-    c->http.done = answered;
+    c->http.body_bytes_max = WEBHOOK_RESPONSE_MAX;
+    c->http.done = responded;
     c->began_ms = clock_monotonic_ms(&r->api->env->clock);
     r->ops++;
     r->write->hooks->pending++;

@@ -175,7 +175,7 @@ static bool refused(struct api_request *r, int code)
     return add_strict_failure(r) || code != 0;
 }
 
-static void answer_scale(struct api_request *r, int64_t revision)
+static void respond_scale(struct api_request *r, int64_t revision)
 {
     struct json *scale;
     struct buf text = {0};
@@ -192,7 +192,7 @@ static bool gets_warnings(const struct api_request *r)
            slice_has_prefix(r->user.name, SLICE("system:serviceaccount:"));
 }
 
-static void answer_explained(struct api_request *r) { write_answer(r, r->write->answered); }
+static void respond_explained(struct api_request *r) { write_response(r, r->write->answered); }
 
 /* A deletion that leaves its object in place is explained with warnings. */
 static bool wants_explanation(const struct api_request *r)
@@ -202,7 +202,7 @@ static bool wants_explanation(const struct api_request *r)
            gets_warnings(r);
 }
 
-void write_answer(struct api_request *r, int64_t revision)
+void write_response(struct api_request *r, int64_t revision)
 {
     struct write *w = r->write;
     if (w->collection) {
@@ -212,7 +212,7 @@ void write_answer(struct api_request *r, int64_t revision)
     if (wants_explanation(r)) {
         w->explained = true;
         w->answered = revision;
-        blockers_warn(r, w->result.object, json_at(w->tree, "metadata.deletionTimestamp") != NULL, answer_explained);
+        blockers_warn(r, w->result.object, json_at(w->tree, "metadata.deletionTimestamp") != NULL, respond_explained);
         return;
     }
     if (w->kind == WRITE_BIND || w->evicting) {
@@ -220,7 +220,7 @@ void write_answer(struct api_request *r, int64_t revision)
             r, 201, "application/json",
             SLICE("{\"kind\":\"Status\",\"apiVersion\":\"v1\",\"metadata\":{},\"status\":\"Success\",\"code\":201}\n"));
     } else if (w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH) {
-        answer_scale(r, revision);
+        respond_scale(r, revision);
     } else if (w->kind == WRITE_DELETE && w->result.answer_status) {
         struct buf text = {0};
         status_deleted(r->route.kind, buf_slice(&w->name), slice_str(w->result.uid), &text);
@@ -458,7 +458,7 @@ static enum stage_end reserve(struct api_request *r)
 static enum stage_end commit(struct api_request *r)
 {
     if (changes_nothing(r->write)) {
-        write_answer(r, r->write->revision);
+        write_response(r, r->write->revision);
         return STAGE_OVER;
     }
     write_commit(r);
@@ -480,7 +480,7 @@ static enum stage_end connect(struct api_request *r)
     return STAGE_OVER;
 }
 
-/* Loading is not in this list: it has several paths, which all lead to write_decide. write_answer responds. The last
+/* Loading is not in this list: it has several paths, which all lead to write_decide. write_response responds. The last
  * stage never returns STAGE_DONE, because a callback continues the write. */
 typedef enum stage_end stage_fn(struct api_request *r);
 static stage_fn *const stages[] = {change, call_mutating_webhooks, validate, admit, call_validating_webhooks, reserve,

@@ -171,7 +171,7 @@ static void committed(struct api_request *r, struct store_call *call, int status
     } else {
         quota_paid(r, call->header.revision);
         unserved_events_record(r);
-        write_answer(r, r->write->dry_run ? r->write->revision : call->header.revision);
+        write_response(r, r->write->dry_run ? r->write->revision : call->header.revision);
     }
 }
 

@@ -136,7 +136,7 @@ void write_load_from_store(struct api_request *r);
 void write_load_fresh(struct api_request *r, int status);
 /* The object's key in its kind's cache; borrows w->key. */
 struct slice write_cache_key(const struct api_request *r);
-void write_answer(struct api_request *r, int64_t revision);
+void write_response(struct api_request *r, int64_t revision);
 /* Fails a create because its namespace is missing or `terminating`. */
 void write_fail_namespace(struct api_request *r, bool terminating);
 

@@ -227,12 +227,12 @@ static int check_ready(struct api_request *r, const struct charge *c, const stru
     return code;
 }
 
-static int exceed(struct api_request *r, const struct json *quota, const struct amounts *asked,
+static int exceed(struct api_request *r, const struct json *quota, const struct amounts *requested,
                   const struct amounts *used, const struct amounts *hard)
 {
     struct buf text = {0};
     buf_append_str(&text, ", requested: ");
-    amounts_print(asked, &text);
+    amounts_print(requested, &text);
     buf_append_str(&text, ", used: ");
     amounts_print(used, &text);
     buf_append_str(&text, ", limited: ");

@@ -277,10 +277,10 @@ int pki_csr_sign(const struct pki_signing *s, int64_t now_s, struct buf *ret_pem
     X509 *ca = NULL, *certificate = NULL;
     EVP_PKEY *ca_key = NULL;
     struct arena arena = {0};
-    struct pki_csr asked;
+    struct pki_csr requested;
     int code = parse(s->request, &request, reterr);
     if (code == 0)
-        code = judge(request, &arena, &asked, reterr);
+        code = judge(request, &arena, &requested, reterr);
     if (code == 0)
         code = pki_load_authority(s->ca_certificate_file, s->ca_key_file, &ca, &ca_key, reterr);
     if (code == 0)

@@ -64,7 +64,7 @@ static void on_headers_end(struct http2_exchange *x)
     struct grpc_serving *g = of(x);
     g->over = !g->is_post || !g->is_grpc;
     if (g->over)
-        http2_exchange_answer(x, no_grpc, ARRAY_LEN(no_grpc), true);
+        http2_exchange_respond(x, no_grpc, ARRAY_LEN(no_grpc), true);
     else
         g->ops->called(g);
 }
@@ -128,13 +128,13 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
     http2_exchange_gathers(x, (uint32_t)g->in.size, (uint32_t)(whole - g->in.size));
 }
 
-static void on_said_all(struct http2_exchange *x)
+static void on_sent_all(struct http2_exchange *x)
 {
     struct grpc_serving *g = of(x);
     if (!g->over && g->in.size > 0)
         refuse(g, GRPC_INTERNAL, "grpc: the last message is truncated");
     else if (!g->over)
-        g->ops->said_all(g);
+        g->ops->sent_all(g);
 }
 
 void grpc_serving_end(struct grpc_serving *g)
@@ -152,7 +152,7 @@ static void on_gone(struct http2_exchange *x) { grpc_serving_end(of(x)); }
 struct http2_exchange *grpc_serving_begin(struct grpc_serving *g)
 {
     static const struct http2_exchange_ops ops = {
-        .header = on_header, .headers_end = on_headers_end, .data = on_data, .said_all = on_said_all, .gone = on_gone};
+        .header = on_header, .headers_end = on_headers_end, .data = on_data, .sent_all = on_sent_all, .gone = on_gone};
     g->exchange.ops = &ops;
     return &g->exchange;
 }
@@ -164,7 +164,7 @@ static void begin_response(struct grpc_serving *g)
     static const struct http2_header headers[] = {{SLICE(":status"), SLICE("200")},
                                                   {SLICE("content-type"), SLICE("application/grpc")}};
     if (!g->began)
-        http2_exchange_answer(&g->exchange, headers, ARRAY_LEN(headers), false);
+        http2_exchange_respond(&g->exchange, headers, ARRAY_LEN(headers), false);
     g->began = true;
 }
 
@@ -286,10 +286,10 @@ void grpc_finish(struct grpc_serving *g, enum grpc_status status, struct slice m
                                            {SLICE("content-type"), SLICE("application/grpc")},
                                            {SLICE("grpc-status"), slice_str(number)},
                                            {SLICE("grpc-message"), buf_slice(&text)}};
-    const size_t told = message.size > 0 ? 2 : 1;
+    const size_t reported = message.size > 0 ? 2 : 1;
     if (g->began)
-        http2_exchange_end(&g->exchange, headers + 2, told);
+        http2_exchange_end(&g->exchange, headers + 2, reported);
     else
-        http2_exchange_answer(&g->exchange, headers, 2 + told, true);
+        http2_exchange_respond(&g->exchange, headers, 2 + reported, true);
     buf_release(&text);
 }

@@ -16,7 +16,7 @@ struct grpc_serving;
 struct grpc_serving_ops {
     void (*called)(struct grpc_serving *g); /* `method` and the other headers are known */
     void (*message)(struct grpc_serving *g, struct slice message);
-    void (*said_all)(struct grpc_serving *g);
+    void (*sent_all)(struct grpc_serving *g);
     void (*gone)(struct grpc_serving *g); /* memory is the caller's again */
     /* For metrics; may be NULL. The call ends with this status, because a message is too long, compressed or
      * truncated. */

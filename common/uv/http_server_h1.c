@@ -141,7 +141,7 @@ static void taken(struct h1 *h)
 }
 
 /* The core has returned the exchange. */
-static void answered(struct h1 *h)
+static void responded(struct h1 *h)
 {
     h->state = h->keeps && !(h->left && h->early.size == 0) ? READS_HEAD : LAST;
     h->ended = h->chunked = h->bare = false;
@@ -179,7 +179,7 @@ static void flush(struct h1 *h)
         const struct slice end = SLICE("0\r\n\r\n");
         net_write(net_of(h), net, &end, 1);
     }
-    answered(h);
+    responded(h);
 }
 
 static void flush_later(struct deferred *d)
@@ -259,7 +259,7 @@ static void exchange_respond(struct http_exchange *x, int status, const struct h
     }
     const struct slice parts[] = {buf_slice(put_head(h, status, headers, n, length)), content};
     net_write(net_of(h), &h->connection->net, parts, h->bare || content.size == 0 ? 1 : 2);
-    answered(h);
+    responded(h);
 }
 
 /* --- tunnels --- */
@@ -350,7 +350,7 @@ static struct slice without_authority(struct slice target)
     return path == NULL ? target : slice_from(target, (size_t)(path - target.data));
 }
 
-static struct http_asked asked(const struct h1 *h)
+static struct http_asked requested(const struct h1 *h)
 {
     const struct http1_request *q = &h->in.request;
     return (struct http_asked){.target = without_authority(q->target),
@@ -385,7 +385,7 @@ static void check_head(struct h1 *h, size_t arrived)
     struct http_server *s = server_of(h);
     const struct http1_request *q = &h->in.request;
     const struct http_identity *who = http_connection_who(h->connection);
-    const struct http_asked a = asked(h);
+    const struct http_asked a = requested(h);
     const bool expects = http_header_get(q->headers, q->header_count, "Expect").size > 0;
     char text[256];
     int status = 0;
@@ -421,7 +421,7 @@ static void check_head(struct h1 *h, size_t arrived)
 
 static void refuse_unread(struct h1 *h, enum http1_event error)
 {
-    struct http_asked a = asked(h);
+    struct http_asked a = requested(h);
     struct slice query;
     char text[256];
     int status = 400;

@@ -33,7 +33,7 @@ struct stream {
     struct list link;
     struct arena texts;
     struct slice method;
-    struct http_asked asked;
+    struct http_asked requested;
     struct http_header *headers;
     size_t header_count;
     struct buf path, body;
@@ -64,8 +64,8 @@ static bool is_of_connections(struct slice name)
     return false;
 }
 
-static void answer(struct stream *s, int status, const struct http_header *headers, size_t n, const char *length,
-                   bool end)
+static void response(struct stream *s, int status, const struct http_header *headers, size_t n, const char *length,
+                     bool end)
 {
     struct http2_header out[HTTP2_HEADERS_MAX];
     size_t count = 0, bytes = 0;
@@ -89,7 +89,7 @@ static void answer(struct stream *s, int status, const struct http_header *heade
             name[c] = (char)(name[c] | (name[c] >= 'A' && name[c] <= 'Z' ? 0x20 : 0));
         out[count++] = (struct http2_header){{name, headers[i].name.size}, headers[i].value};
     }
-    http2_exchange_answer(&s->exchange, out, count, end);
+    http2_exchange_respond(&s->exchange, out, count, end);
     buf_release(&names);
 }
 
@@ -109,7 +109,7 @@ static void exchange_respond(struct http_exchange *x, int status, const struct h
     ASSERT(s->state == STREAM_HANDED);
     s->state = STREAM_OVER;
     (void)snprintf(length, sizeof length, "%zu", content.size);
-    answer(s, status, headers, n, status == 204 || status == 304 ? NULL : length, is_bare);
+    response(s, status, headers, n, status == 204 || status == 304 ? NULL : length, is_bare);
     if (is_bare)
         return;
     if (shared != NULL)
@@ -125,7 +125,7 @@ static void exchange_begin(struct http_exchange *x, int status, const struct htt
     struct stream *s = of_exchange(x);
     ASSERT(s->state == STREAM_HANDED);
     s->state = STREAM_BEGUN;
-    answer(s, status, headers, n, NULL, false);
+    response(s, status, headers, n, NULL, false);
 }
 
 static void exchange_write_all(struct http_exchange *x, struct bytes *const *parts, size_t n)
@@ -191,9 +191,9 @@ static bool read_head(struct stream *s)
     struct slice query = {0};
     char text[256];
     int status = 0;
-    s->asked.header_bytes = s->exchange.header_bytes;
+    s->requested.header_bytes = s->exchange.header_bytes;
     buf_reset(&s->path);
-    const char *why = http_server_refusal(s->server, &s->asked, who, &s->path, &query, text, &status);
+    const char *why = http_server_refusal(s->server, &s->requested, who, &s->path, &query, text, &status);
     if (why != NULL) {
         refuse(s, status, why);
         return false;
@@ -228,8 +228,8 @@ static void identify(struct stream *s)
 
 static void add_header(struct stream *s, struct slice name, struct slice value)
 {
-    s->asked.too_many_headers = s->asked.too_many_headers || s->header_count == HTTP_SERVER_HEADERS_MAX;
-    if (s->asked.too_many_headers)
+    s->requested.too_many_headers = s->requested.too_many_headers || s->header_count == HTTP_SERVER_HEADERS_MAX;
+    if (s->requested.too_many_headers)
         return;
     if (s->header_count % HEADERS_STEP == 0)
         s->headers = mem_realloc(s->headers, (s->header_count + HEADERS_STEP) * sizeof s->headers[0]);
@@ -244,7 +244,7 @@ static void on_header(struct http2_exchange *x, struct slice name, struct slice 
     if (slice_is(name, ":method"))
         s->method = arena_slice(&s->texts, value);
     else if (slice_is(name, ":path"))
-        s->asked.target = arena_slice(&s->texts, value);
+        s->requested.target = arena_slice(&s->texts, value);
     else if (slice_is(name, ":authority"))
         add_header(s, SLICE("Host"), value);
     else if (name.size > 0 && name.data[0] != ':')
@@ -264,8 +264,9 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
     struct stream *s = of_http2(x);
     if (s->state != STREAM_READING)
         return;
-    s->asked.body_too_large = s->asked.body_too_large || s->body.size + bytes.size > s->server->options.body_bytes_max;
-    if (s->asked.body_too_large)
+    s->requested.body_too_large =
+        s->requested.body_too_large || s->body.size + bytes.size > s->server->options.body_bytes_max;
+    if (s->requested.body_too_large)
         drop_body(s);
     else if (!http_body_hold(connection_of(s), &s->charge, s->body.size + bytes.size))
         refuse(s, 429, HTTP_STATUS_BUSY);
@@ -274,10 +275,10 @@ static void on_data(struct http2_exchange *x, struct slice bytes)
     http2_exchange_gathers(x, (uint32_t)s->body.size, UINT32_MAX);
 }
 
-static void on_said_all(struct http2_exchange *x)
+static void on_sent_all(struct http2_exchange *x)
 {
     struct stream *s = of_http2(x);
-    if (s->state != STREAM_READING || (s->asked.body_too_large && !read_head(s)))
+    if (s->state != STREAM_READING || (s->requested.body_too_large && !read_head(s)))
         return;
     if (s->body.size == 0)
         drop_body(s);
@@ -317,7 +318,7 @@ static struct http2_exchange *on_begin(struct http2_serving *serving)
     static const struct http2_exchange_ops ops = {.header = on_header,
                                                   .headers_end = on_headers_end,
                                                   .data = on_data,
-                                                  .said_all = on_said_all,
+                                                  .sent_all = on_sent_all,
                                                   .sent = on_sent,
                                                   .gone = on_gone};
     struct h2 *c = container_of(serving, struct h2, serving);

@@ -47,7 +47,7 @@ int arp_announce(const char *address, struct err *reterr)
     struct in_addr parsed;
     struct ifaddrs *all = NULL;
     uint8_t frame[ARP_FRAME_BYTES];
-    size_t told = 0;
+    size_t reported = 0;
     int error = 0;
     if (inet_pton(AF_INET, address, &parsed) != 1)
         return err_set(reterr, ERR_BAD_REQUEST, "'%s' is not an IPv4 address", address);
@@ -64,10 +64,10 @@ int arp_announce(const char *address, struct err *reterr)
         if (to.sll_halen == ARP_HARDWARE_BYTES && sendto(fd, frame, sizeof frame, 0, (void *)&to, sizeof to) < 0)
             error = errno;
         else
-            told++;
+            reported++;
     }
     freeifaddrs(all);
     if (fd >= 0)
         (void)close(fd); /* nothing is left in it */
-    return told > 0 || error == 0 ? 0 : err_set_errno(reterr, error, "announce %s", address);
+    return reported > 0 || error == 0 ? 0 : err_set_errno(reterr, error, "announce %s", address);
 }

@@ -283,7 +283,7 @@ static void accept_some(struct uv_carry *c)
 struct flow {
     struct uv_carry *owner;
     struct carry_address client, server;
-    struct in_addr asked; /* the local address; the client ignores replies from any other */
+    struct in_addr requested; /* the local address; the client ignores replies from any other */
     uv_poll_t poll;
     int fd;
     struct timer silence;
@@ -319,10 +319,10 @@ union word {
     struct cmsghdr head;
 };
 
-static void answer(const struct flow *f, char *bytes, size_t size)
+static void response(const struct flow *f, char *bytes, size_t size)
 {
     struct sockaddr_in to = to_kernel(f->client);
-    const struct in_pktinfo from = {.ipi_spec_dst = f->asked};
+    const struct in_pktinfo from = {.ipi_spec_dst = f->requested};
     struct iovec part = {bytes, size};
     union word word = {.bytes = {0}};
     const struct msghdr m = {.msg_name = &to,
@@ -337,7 +337,7 @@ static void answer(const struct flow *f, char *bytes, size_t size)
 }
 
 /* Negative if nothing is queued, or an earlier reply was undeliverable. */
-static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct in_addr *ret_asked)
+static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct in_addr *ret_requested)
 {
     struct iovec part = {bytes, PIECE_BYTES};
     union word word;
@@ -348,12 +348,12 @@ static ssize_t receive(int fd, char *bytes, struct sockaddr_in *ret_from, struct
                        .msg_control = &word,
                        .msg_controllen = sizeof word.bytes};
     const ssize_t n = recvmsg(fd, &m, 0);
-    ret_asked->s_addr = 0;
+    ret_requested->s_addr = 0;
     for (struct cmsghdr *c = n < 0 ? NULL : CMSG_FIRSTHDR(&m); c != NULL; c = CMSG_NXTHDR(&m, c))
         if (c->cmsg_level == IPPROTO_IP && c->cmsg_type == IP_PKTINFO) {
             struct in_pktinfo info;
             memcpy(&info, CMSG_DATA(c), sizeof info);
-            *ret_asked = info.ipi_addr;
+            *ret_requested = info.ipi_addr;
         }
     return n;
 }
@@ -373,7 +373,7 @@ static void on_response(uv_poll_t *poll, int status, int events)
         if (n < 0)
             break;
         f->heard_ms = clock_monotonic_ms(&f->owner->env->clock);
-        answer(f, bytes, (size_t)n);
+        response(f, bytes, (size_t)n);
     }
     mem_free(bytes);
 }
@@ -405,8 +405,8 @@ static void receive_some(struct uv_carry *c)
     char *bytes = mem_alloc(PIECE_BYTES);
     for (unsigned i = 0; i < ROUNDS_MAX; i++) {
         struct sockaddr_in in;
-        struct in_addr asked;
-        const ssize_t n = receive(c->fd, bytes, &in, &asked);
+        struct in_addr requested;
+        const ssize_t n = receive(c->fd, bytes, &in, &requested);
         if (n < 0)
             break;
         const struct carry_address client = from_kernel(&in);
@@ -416,7 +416,7 @@ static void receive_some(struct uv_carry *c)
             f = flow_new(c, client);
         if (f == NULL)
             continue;
-        f->asked = asked;
+        f->requested = requested;
         f->heard_ms = clock_monotonic_ms(&c->env->clock);
         (void)send(f->fd, bytes, (size_t)n, 0); /* what the kernel refuses is lost, as on any network */
     }

@@ -127,7 +127,7 @@ static bool is_available(struct daemons *s, const struct object *pod)
     return pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
 }
 
-static bool has_room(struct daemons *s)
+static bool has_capacity(struct daemons *s)
 {
     s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
     return !s->plan->cut;
@@ -136,7 +136,7 @@ static bool has_room(struct daemons *s)
 static void create(struct daemons *s, struct slice node)
 {
     struct json_doc *d = s->plan->doc;
-    if (!has_room(s))
+    if (!has_capacity(s))
         return;
     struct json *pod = pod_of_template(d, s->set, json_at(s->set, "spec.template"));
     struct json *metadata = json_get(pod, "metadata"), *spec = json_copy(d, s->spec);
@@ -159,7 +159,7 @@ static void create(struct daemons *s, struct slice node)
 static void delete(struct daemons *s, const struct object *pod, const char *reason, const char *text)
 {
     s->moved = true;
-    if (pod->deleting || !has_room(s))
+    if (pod->deleting || !has_capacity(s))
         return;
     plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
     char *message = arena_printf(&s->plan->arena, "%s%.*s", text, SLICE_ARGS(pod->name));

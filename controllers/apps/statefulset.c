@@ -93,7 +93,7 @@ static bool is_of(const struct object *pod, const struct revision *r)
     return slice_equal(object_label(pod, SLICE(STATEFULSET_REVISION_LABEL)), r->object->name);
 }
 
-static bool has_room(struct stateful *s)
+static bool has_capacity(struct stateful *s)
 {
     s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
     return !s->plan->cut;
@@ -105,7 +105,7 @@ static void create(struct stateful *s, int64_t ordinal)
     struct json_doc *d = s->plan->doc;
     const struct revision *r = ordinal < s->start + s->partition ? s->current : s->update;
     struct slice set = json_string_at(s->set, "metadata.name");
-    if (!has_room(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal))
+    if (!has_capacity(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal))
         return;
     char *made = arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
                               (long long)ordinal, SLICE_ARGS(set));
@@ -121,7 +121,7 @@ static void create(struct stateful *s, int64_t ordinal)
 static void delete(struct stateful *s, const struct object *pod, const char *reason)
 {
     struct slice set = json_string_at(s->set, "metadata.name");
-    if (pod->deleting || !has_room(s))
+    if (pod->deleting || !has_capacity(s))
         return;
     plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
     char *message = arena_printf(&s->plan->arena, "delete Pod %.*s in StatefulSet %.*s successful",

@@ -36,42 +36,42 @@ static int validate_usages(const struct json *csr, const char *purpose, struct e
                    client ? "client auth " : "", client ? "" : " server auth");
 }
 
-static int validate_node(const struct pki_csr *asked, struct err *reterr)
+static int validate_node(const struct pki_csr *requested, struct err *reterr)
 {
-    if (asked->organization_count != 1 || strcmp(asked->organizations[0], "system:nodes") != 0)
+    if (requested->organization_count != 1 || strcmp(requested->organizations[0], "system:nodes") != 0)
         return err_set(reterr, ERR_INVALID, "subject organization is not system:nodes");
-    if (!slice_has_prefix(slice_str(asked->common_name), SLICE("system:node:")))
+    if (!slice_has_prefix(slice_str(requested->common_name), SLICE("system:node:")))
         return err_set(reterr, ERR_INVALID, "subject common name does not begin with system:node:");
-    if (asked->email_count > 0)
+    if (requested->email_count > 0)
         return err_set(reterr, ERR_INVALID, "Email subjectAltNames are not allowed");
-    if (asked->uri_count > 0)
+    if (requested->uri_count > 0)
         return err_set(reterr, ERR_INVALID, "URI subjectAltNames are not allowed");
     return 0;
 }
 
-static int validate_kubelet_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_kubelet_client(const struct json *csr, const struct pki_csr *requested, struct err *reterr)
 {
-    int code = validate_node(asked, reterr);
-    if (code == 0 && asked->dns_name_count > 0)
+    int code = validate_node(requested, reterr);
+    if (code == 0 && requested->dns_name_count > 0)
         code = err_set(reterr, ERR_INVALID, "DNS subjectAltNames are not allowed");
-    if (code == 0 && asked->address_count > 0)
+    if (code == 0 && requested->address_count > 0)
         code = err_set(reterr, ERR_INVALID, "IP subjectAltNames are not allowed");
     return code != 0 ? code : validate_usages(csr, "client auth", reterr);
 }
 
-static int validate_kubelet_serving(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_kubelet_serving(const struct json *csr, const struct pki_csr *requested, struct err *reterr)
 {
-    int code = validate_node(asked, reterr);
-    if (code == 0 && asked->dns_name_count + asked->address_count == 0)
+    int code = validate_node(requested, reterr);
+    if (code == 0 && requested->dns_name_count + requested->address_count == 0)
         code = err_set(reterr, ERR_INVALID, "DNS or IP subjectAltName is required");
     return code != 0 ? code : validate_usages(csr, "server auth", reterr);
 }
 
 /* Allows any subject, because the approver has checked it. */
-static int validate_client(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_client(const struct json *csr, const struct pki_csr *requested, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "spec.usages"));
-    (void)asked;
+    (void)requested;
     while (json_next(&i)) {
         struct slice usage = json_string(i.value);
         if (!slice_is(usage, "client auth") && !slice_is(usage, "digital signature") &&
@@ -83,15 +83,15 @@ static int validate_client(const struct json *csr, const struct pki_csr *asked, 
                : err_set(reterr, ERR_INVALID, "missing required usage for client certificate: client auth");
 }
 
-static int validate_nothing(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+static int validate_nothing(const struct json *csr, const struct pki_csr *requested, struct err *reterr)
 {
-    (void)csr, (void)asked, (void)reterr;
+    (void)csr, (void)requested, (void)reterr;
     return 0;
 }
 
 static const struct {
     const char *name;
-    int (*validate)(const struct json *csr, const struct pki_csr *asked, struct err *reterr);
+    int (*validate)(const struct json *csr, const struct pki_csr *requested, struct err *reterr);
 } signers[] = {
     {CSR_CLIENT_SIGNER, validate_client},
     {CSR_KUBELET_SIGNER, validate_kubelet_client},
@@ -107,11 +107,11 @@ bool csr_signer_is_ours(struct slice signer)
     return false;
 }
 
-int csr_validate(const struct json *csr, const struct pki_csr *asked, struct err *reterr)
+int csr_validate(const struct json *csr, const struct pki_csr *requested, struct err *reterr)
 {
     struct slice signer = json_string_at(csr, "spec.signerName");
     for (size_t i = 0; i < ARRAY_LEN(signers); i++)
         if (slice_is(signer, signers[i].name))
-            return signers[i].validate(csr, asked, reterr);
+            return signers[i].validate(csr, requested, reterr);
     return err_set(reterr, ERR_INVALID, "%.*s is not a built-in signer", SLICE_ARGS(signer));
 }

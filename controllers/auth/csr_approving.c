@@ -43,15 +43,15 @@ static const struct controller_watch approving_watches[] = {
 /* A SubjectAccessReview: may the requester create certificatesigningrequests/`subresource`? */
 static struct json *question(struct json_doc *d, const struct json *csr, const char *subresource)
 {
-    static const char *const asked[][2] = {
+    static const char *const requested[][2] = {
         {"username", "user"}, {"uid", "uid"}, {"groups", "groups"}, {"extra", "extra"}};
     struct json *review = json_new_object(d), *spec = json_ensure_object(d, review, "spec");
     json_set_str(d, review, "apiVersion", "authorization.k8s.io/v1");
     json_set_str(d, review, "kind", "SubjectAccessReview");
-    for (size_t i = 0; i < ARRAY_LEN(asked); i++) {
-        const struct json *value = json_get(json_get(csr, "spec"), asked[i][0]);
+    for (size_t i = 0; i < ARRAY_LEN(requested); i++) {
+        const struct json *value = json_get(json_get(csr, "spec"), requested[i][0]);
         if (value != NULL)
-            json_set(d, spec, asked[i][1], json_copy(d, value));
+            json_set(d, spec, requested[i][1], json_copy(d, value));
     }
     struct json *resource = json_ensure_object(d, spec, "resourceAttributes");
     json_set_str(d, resource, "group", "certificates.k8s.io");
@@ -78,13 +78,13 @@ static struct slice requesting_node(const struct json *csr)
 }
 
 /* True for the client certificate of the requesting node's netproxy, ingress or API load balancer. */
-static bool is_of_own_component(const struct json *csr, const struct pki_csr *asked)
+static bool is_of_own_component(const struct json *csr, const struct pki_csr *requested)
 {
-    const struct slice node = requesting_node(csr), user = slice_str(asked->common_name);
-    if (node.size == 0 || asked->organization_count != 1 ||
-        asked->dns_name_count + asked->address_count + asked->email_count + asked->uri_count > 0)
+    const struct slice node = requesting_node(csr), user = slice_str(requested->common_name);
+    if (node.size == 0 || requested->organization_count != 1 ||
+        requested->dns_name_count + requested->address_count + requested->email_count + requested->uri_count > 0)
         return false;
-    const struct slice group = slice_str(asked->organizations[0]);
+    const struct slice group = slice_str(requested->organizations[0]);
     return (slice_is(group, HOST_NETPROXY) || slice_is(group, HOST_INGRESS) || slice_is(group, HOST_BALANCE)) &&
            user.size > group.size && slice_has_prefix(user, group) && user.data[group.size] == ':' &&
            slice_equal(slice_from(user, group.size + 1), node);
@@ -92,24 +92,24 @@ static bool is_of_own_component(const struct json *csr, const struct pki_csr *as
 
 /* Every release of `keelson` asks for the node's name, but needs only the address. A kubelet must get all that it asks
  * for, or it repeats its request without end. */
-static bool does_without_name(const struct json *csr, const struct pki_csr *asked)
+static bool does_without_name(const struct json *csr, const struct pki_csr *requested)
 {
-    return asked->dns_name_count == 1 && asked->address_count == 1 &&
+    return requested->dns_name_count == 1 && requested->address_count == 1 &&
            slice_is(json_string_at(csr, "metadata.generateName"), HOST_REQUEST_PREFIX);
 }
 
 /* The reason for approving a server certificate. NULL: the request stays pending, so that an administrator can still
  * approve it or confirm its names. */
 static const char *serving_reason(const struct view *v, struct plan *plan, const struct object *o,
-                                  const struct json *csr, const struct pki_csr *asked)
+                                  const struct json *csr, const struct pki_csr *requested)
 {
     struct err why;
-    struct pki_csr address = *asked;
+    struct pki_csr address = *requested;
     address.dns_name = NULL;
     address.dns_name_count = 0;
-    if (csr_names_check(v, requesting_node(csr), csr, asked, &why) == 0)
+    if (csr_names_check(v, requesting_node(csr), csr, requested, &why) == 0)
         return "AutoApproved";
-    if (does_without_name(csr, asked) && csr_names_check(v, requesting_node(csr), csr, &address, &why) == 0)
+    if (does_without_name(csr, requested) && csr_names_check(v, requesting_node(csr), csr, &address, &why) == 0)
         return CSR_APPROVED_ADDRESS;
     plan_event_once(plan, plan_about(plan, CSRS, o), "csr-approving", "Warning", "NotAutoApproved", why.message,
                     v->wall_us);
@@ -118,11 +118,12 @@ static const char *serving_reason(const struct view *v, struct plan *plan, const
 }
 
 static void approve(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
-                    const struct pki_csr *asked)
+                    const struct pki_csr *requested)
 {
     const struct slice signer = json_string_at(csr, "spec.signerName");
-    const bool own = slice_is(json_string_at(csr, "spec.username"), asked->common_name);
-    const char *serving = slice_is(signer, CSR_SERVING_SIGNER) && own ? serving_reason(v, plan, o, csr, asked) : NULL;
+    const bool own = slice_is(json_string_at(csr, "spec.username"), requested->common_name);
+    const char *serving =
+        slice_is(signer, CSR_SERVING_SIGNER) && own ? serving_reason(v, plan, o, csr, requested) : NULL;
     const struct {
         bool applies;
         const char *subresource, *message;
@@ -133,7 +134,7 @@ static void approve(const struct view *v, struct plan *plan, const struct object
          "Auto approving self kubelet client certificate after SubjectAccessReview."},
         {slice_is(signer, CSR_KUBELET_SIGNER), "nodeclient",
          "Auto approving kubelet client certificate after SubjectAccessReview."},
-        {slice_is(signer, CSR_CLIENT_SIGNER) && is_of_own_component(csr, asked), "selfnodecomponent",
+        {slice_is(signer, CSR_CLIENT_SIGNER) && is_of_own_component(csr, requested), "selfnodecomponent",
          "Auto approving node component client certificate after SubjectAccessReview."},
     };
     struct plan_review reviews[ARRAY_LEN(rows)];
@@ -155,12 +156,12 @@ static void approving_reconcile(const struct view *v, struct slice key, struct p
     struct object *o = view_get(v, CSRS, key);
     const struct json *csr = o == NULL || o->deleting ? NULL : object_tree(o, plan->doc);
     struct buf pem = {0};
-    struct pki_csr asked;
+    struct pki_csr requested;
     if (csr == NULL || csr_is_issued(csr) || csr_is(csr, "Approved") || csr_is(csr, "Denied") ||
         !csr_signer_is_ours(json_string_at(csr, "spec.signerName")))
         return;
-    if (csr_read(csr, &plan->arena, &pem, &asked, NULL) == 0 && csr_validate(csr, &asked, NULL) == 0)
-        approve(v, plan, o, csr, &asked);
+    if (csr_read(csr, &plan->arena, &pem, &requested, NULL) == 0 && csr_validate(csr, &requested, NULL) == 0)
+        approve(v, plan, o, csr, &requested);
     buf_release(&pem);
 }
 

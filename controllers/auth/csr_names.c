@@ -203,20 +203,21 @@ static int check_evidence(const struct view *v, const struct search *s, const st
     return 0;
 }
 
-int csr_names_check(const struct view *v, struct slice node, const struct json *csr, const struct pki_csr *asked,
+int csr_names_check(const struct view *v, struct slice node, const struct json *csr, const struct pki_csr *requested,
                     struct err *reterr)
 {
-    struct search s = {.node = node, .name = asked->dns_name == NULL ? SLICE("") : slice_str(asked->dns_name)};
+    struct search s = {.node = node, .name = requested->dns_name == NULL ? SLICE("") : slice_str(requested->dns_name)};
     if (view_get(v, "nodes", node) == NULL)
         return err_set(reterr, ERR_FORBIDDEN, "the Node does not exist");
-    if (asked->address_count > 1 || asked->dns_name_count > 1 || (s.name.size > 0 && !slice_equal(s.name, node)))
+    if (requested->address_count > 1 || requested->dns_name_count > 1 ||
+        (s.name.size > 0 && !slice_equal(s.name, node)))
         return err_set(reterr, ERR_FORBIDDEN, "the request has more than the node's name and one address");
     /* ip_read refuses ::ffff:10.96.0.1, which Go's TLS accepts for 10.96.0.1. */
-    if (asked->address != NULL && (!ip_read(slice_str(asked->address), &s.address) || is_special_address(&s.address) ||
-                                   is_cluster_address(v, &s.address)))
-        return err_set(reterr, ERR_FORBIDDEN, "%s is not the address of a host", asked->address);
+    if (requested->address != NULL && (!ip_read(slice_str(requested->address), &s.address) ||
+                                       is_special_address(&s.address) || is_cluster_address(v, &s.address)))
+        return err_set(reterr, ERR_FORBIDDEN, "%s is not the address of a host", requested->address);
     if (s.name.size > 0 && is_special_name(v, s.name))
-        return err_set(reterr, ERR_FORBIDDEN, "%s is not the name of a host", asked->dns_name);
+        return err_set(reterr, ERR_FORBIDDEN, "%s is not the name of a host", requested->dns_name);
     const int rv = check_unused(v, &s, reterr);
     return rv != 0 ? rv : check_evidence(v, &s, csr, reterr);
 }

@@ -21,8 +21,8 @@ static void refuse(const struct view *v, struct plan *plan, const struct object 
 /* The requested validity, limited by the signer's. */
 static int64_t duration_s(const struct json *csr, const struct signer *signer)
 {
-    int64_t asked = json_int_at(csr, "spec.expirationSeconds", signer->duration_s);
-    return MIN(MAX(asked, (int64_t)DURATION_S_MIN), signer->duration_s);
+    int64_t requested = json_int_at(csr, "spec.expirationSeconds", signer->duration_s);
+    return MIN(MAX(requested, (int64_t)DURATION_S_MIN), signer->duration_s);
 }
 
 static void sign(const struct view *v, struct plan *plan, const struct object *o, struct json *csr, struct slice pem)
@@ -40,13 +40,13 @@ static void sign(const struct view *v, struct plan *plan, const struct object *o
                                   .duration_s = duration_s(csr, v->signer),
                                   .without_dns_names =
                                       slice_is(json_string_at(approval, "reason"), CSR_APPROVED_ADDRESS)};
-    struct plan_told told = {.about = plan_about(plan, CSRS, o),
-                             .component = COMPONENT,
-                             .failed_reason = "SigningFailed",
-                             .failed_text = "Cannot sign: "};
+    struct plan_told reported = {.about = plan_about(plan, CSRS, o),
+                                 .component = COMPONENT,
+                                 .failed_reason = "SigningFailed",
+                                 .failed_text = "Cannot sign: "};
     plan_update(plan, CSRS, o->namespace, o->name, "status", csr);
     plan_signed(plan, &signing);
-    plan_told(plan, &told);
+    plan_told(plan, &reported);
 }
 
 static void signing_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -54,7 +54,7 @@ static void signing_reconcile(const struct view *v, struct slice key, struct pla
     struct object *o = view_get(v, CSRS, key);
     struct json *csr = o == NULL || o->deleting ? NULL : object_tree(o, plan->doc);
     struct buf pem = {0};
-    struct pki_csr asked;
+    struct pki_csr requested;
     struct err why;
     if (csr == NULL || !csr_signer_is_ours(json_string_at(csr, "spec.signerName")) || csr_is_issued(csr) ||
         !csr_is(csr, "Approved") || csr_is(csr, "Denied") || csr_is(csr, "Failed"))
@@ -64,7 +64,7 @@ static void signing_reconcile(const struct view *v, struct slice key, struct pla
                         "The approved request cannot be signed: the controllers run without "
                         "--cluster-signing-cert-file and --cluster-signing-key-file.",
                         v->wall_us);
-    else if (csr_read(csr, &plan->arena, &pem, &asked, &why) != 0 || csr_validate(csr, &asked, &why) != 0)
+    else if (csr_read(csr, &plan->arena, &pem, &requested, &why) != 0 || csr_validate(csr, &requested, &why) != 0)
         refuse(v, plan, o, csr, why.message);
     else
         sign(v, plan, o, csr, buf_slice(&pem));

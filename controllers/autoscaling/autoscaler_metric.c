@@ -49,7 +49,7 @@ static int64_t quantity_of(const struct json *amounts, struct slice resource)
     return MIN(quantity_milli(q), (int64_t)AMOUNT_MAX);
 }
 
-static bool is_asked(const struct counting *c, const struct json *container)
+static bool is_requested(const struct counting *c, const struct json *container)
 {
     return c->container.size == 0 || slice_equal(json_string_at(container, "name"), c->container);
 }
@@ -59,7 +59,7 @@ static int64_t requested_by(struct counting *c, const struct json *pod, const st
     struct json_iterator i = json_iterate(json_at(pod, "spec.containers"));
     int64_t sum = 0;
     while (json_next(&i)) {
-        int64_t one = is_asked(c, i.value) ? quantity_of(json_at(i.value, "resources.requests"), c->resource) : 0;
+        int64_t one = is_requested(c, i.value) ? quantity_of(json_at(i.value, "resources.requests"), c->resource) : 0;
         if (one < 0 && c->wrong == NULL)
             c->wrong =
                 arena_printf(&c->target->plan->arena, "missing request for %.*s in container %.*s of Pod %.*s",
@@ -76,7 +76,7 @@ static int64_t used_by(struct counting *c, const struct json *metrics, const str
     int64_t sum = 0;
     bool found = false;
     while (json_next(&i)) {
-        if (!is_asked(c, i.value))
+        if (!is_requested(c, i.value))
             continue;
         int64_t one = quantity_of(json_get(i.value, "usage"), c->resource);
         if (one < 0)

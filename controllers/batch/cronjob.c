@@ -46,7 +46,7 @@ static const struct controller_watch cronjob_watches[] = {
     {0},
 };
 
-static void tell(struct cron_jobs *c, const char *type, const char *reason, const char *message)
+static void emit_event(struct cron_jobs *c, const char *type, const char *reason, const char *message)
 {
     plan_event(c->plan, c->tree, COMPONENT, type, reason, message, c->view->wall_us);
 }
@@ -108,9 +108,9 @@ static void add_job(void *arg, struct object *o)
     if (done.size > 0 && seconds_at(job, "status.completionTime") > seconds_at(c->status, "lastSuccessfulTime"))
         json_set_string(c->plan->doc, c->status, "lastSuccessfulTime", done);
     if (was_active(c, o->uid))
-        tell(c, "Normal", "SawCompletedJob",
-             arena_printf(&c->plan->arena, "Saw completed job: %.*s, condition: %.*s", SLICE_ARGS(o->name),
-                          SLICE_ARGS(json_string_at(end, "type"))));
+        emit_event(c, "Normal", "SawCompletedJob",
+                   arena_printf(&c->plan->arena, "Saw completed job: %.*s, condition: %.*s", SLICE_ARGS(o->name),
+                                SLICE_ARGS(json_string_at(end, "type"))));
 }
 
 static int newest_first(const void *x, const void *y)
@@ -179,8 +179,8 @@ static int64_t due(struct cron_jobs *c, int64_t from)
     for (int64_t at = from; missed <= MISSED_MAX && (at = next_until(c, at)) > 0;)
         missed++;
     if (missed > MISSED_MAX)
-        tell(c, "Warning", "TooManyMissedTimes",
-             "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
+        emit_event(c, "Warning", "TooManyMissedTimes",
+                   "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
     return newest;
 }
 
@@ -246,8 +246,8 @@ static void schedule(struct cron_jobs *c, const struct object *o)
     time_format(at * 1000000, 0, time);
     if (!has_job(c, at)) {
         if (busy && slice_is(policy, "Forbid")) { /* reconciled again when that Job finishes */
-            tell(c, "Normal", "JobAlreadyActive",
-                 "Not starting job because prior execution is running and concurrency policy is Forbid");
+            emit_event(c, "Normal", "JobAlreadyActive",
+                       "Not starting job because prior execution is running and concurrency policy is Forbid");
             return;
         }
         const bool replaces = busy && slice_is(policy, "Replace");

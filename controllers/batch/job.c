@@ -87,7 +87,7 @@ static void set(struct job *j, const char *type, const char *is, const char *rea
         json_set_time(j->plan->doc, condition, "lastProbeTime", j->view->wall_us);
 }
 
-static void tell(struct job *j, const char *type, const char *reason, const char *message)
+static void emit_event(struct job *j, const char *type, const char *reason, const char *message)
 {
     plan_event(j->plan, j->tree, JOB_COMPONENT, type, reason, message, j->view->wall_us);
 }
@@ -99,11 +99,11 @@ static void start_or_suspend(struct job *j)
     if (j->suspended && !has(j, "Suspended")) {
         set(j, "Suspended", "True", "JobSuspended", "Job suspended");
         json_remove(j->status, "startTime");
-        tell(j, "Normal", "Suspended", "Job suspended");
+        emit_event(j, "Normal", "Suspended", "Job suspended");
     } else if (!j->suspended && has(j, "Suspended")) {
         set(j, "Suspended", "False", "JobResumed", "Job resumed");
         json_set_str(j->plan->doc, j->status, "startTime", now);
-        tell(j, "Normal", "Resumed", "Job resumed");
+        emit_event(j, "Normal", "Resumed", "Job resumed");
     }
     if (!j->suspended && json_get(j->status, "startTime") == NULL)
         json_set_str(j->plan->doc, j->status, "startTime", now);
@@ -123,7 +123,8 @@ static void finish(struct job *j)
     if (good) {
         json_set_time(j->plan->doc, j->status, "completionTime", j->view->wall_us);
     }
-    tell(j, good ? "Normal" : "Warning", good ? "Completed" : j->end_reason, good ? "Job completed" : j->end_message);
+    emit_event(j, good ? "Normal" : "Warning", good ? "Completed" : j->end_reason,
+               good ? "Job completed" : j->end_message);
 }
 
 /* --- the whole --- */

@@ -76,7 +76,7 @@ void job_pods_release(struct job *j, const struct job_pod *p)
 
 /* --- removing --- */
 
-static bool has_room(struct job *j)
+static bool has_capacity(struct job *j)
 {
     j->plan->cut = j->plan->cut || j->plan->count >= 3 * BURST;
     return !j->plan->cut;
@@ -91,7 +91,7 @@ static void delete(struct job *j, const struct object *o)
 
 void job_pods_end(struct job *j)
 {
-    for (size_t i = 0; i < j->count && has_room(j); i++)
+    for (size_t i = 0; i < j->count && has_capacity(j); i++)
         if (j->pods[i].state == JOB_POD_ACTIVE)
             delete (j, j->pods[i].object);
 }
@@ -147,7 +147,7 @@ static uint64_t back_off(const struct job *j, int64_t index)
     return left_ms > 0 ? (uint64_t)left_ms : 0;
 }
 
-static void tell_index(struct json_doc *d, struct json *containers)
+static void notify_index(struct json_doc *d, struct json *containers)
 {
     struct json_iterator i = json_iterate(containers);
     while (json_next(&i)) {
@@ -183,8 +183,8 @@ static struct json *new_pod(struct job *j, int64_t index, int64_t failures)
                      arena_printf(&j->plan->arena, "%lld", (long long)failures));
     json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-%s-", SLICE_ARGS(job), text));
     json_set_str(d, spec, "hostname", arena_printf(&j->plan->arena, "%.*s-%s", SLICE_ARGS(job), text));
-    tell_index(d, json_get(spec, "containers"));
-    tell_index(d, json_get(spec, "initContainers"));
+    notify_index(d, json_get(spec, "containers"));
+    notify_index(d, json_get(spec, "initContainers"));
     return pod;
 }
 
@@ -207,7 +207,7 @@ static void create_indexed(struct job *j, int64_t n)
     for (size_t i = 0; i < j->count; i++)
         if (j->pods[i].index >= 0 && (j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING))
             index_set_add(&busy, j->pods[i].index);
-    for (int64_t index = 0; index < j->completions && n > 0 && has_room(j); index++) {
+    for (int64_t index = 0; index < j->completions && n > 0 && has_capacity(j); index++) {
         int64_t failures = 0;
         if (index_set_has(&busy, index) || index_set_has(&j->completed, index) || index_set_has(&j->given_up, index))
             continue;

@@ -24,7 +24,7 @@ struct resource_discovery {
     struct timer soon;
     struct deferred end;
     struct discovered_rows rows;
-    bool asking, again;
+    bool requesting, again;
     bool patient; /* `soon` is set for a server that is down */
     struct closing close;
 };
@@ -174,10 +174,10 @@ int discovered_read(struct discovered_rows *rows, struct slice document, const s
     return code;
 }
 
-static void answered(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct resource_discovery *l = call->data;
-    l->asking = false;
+    l->requesting = false;
     if (l->close.begun) {
         loop_defer(&l->env->loop, &l->end);
         return;
@@ -199,16 +199,16 @@ static void answered(struct kube_call *call, int status, struct slice body, cons
 static void ask(struct timer *t)
 {
     struct resource_discovery *l = container_of(t, struct resource_discovery, soon);
-    l->asking = true;
+    l->requesting = true;
     l->patient = false;
     l->call = (struct kube_call){
-        .done = answered, .data = l, .accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"};
+        .done = responded, .data = l, .accept = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList"};
     kube_get(l->client, &l->call, "/apis");
 }
 
 void resource_discovery_refresh(struct resource_discovery *l)
 {
-    if (l->asking)
+    if (l->requesting)
         l->again = true;
     else if (!timer_armed(&l->soon) || l->patient) {
         l->patient = false;
@@ -242,7 +242,7 @@ void resource_discovery_close(struct resource_discovery *l, void (*closed)(void 
     closing_begin(&l->close, closed, arg);
     l->rows.count = l->rows.resources.count = 0;
     loop_timer_stop(&l->env->loop, &l->soon);
-    if (l->asking)
+    if (l->requesting)
         kube_cancel(l->client, &l->call);
     else
         loop_defer(&l->env->loop, &l->end);

@@ -11,7 +11,7 @@ struct poll_list {
     struct poll *poll;
     struct kube_call call;
     const char *path; /* in `paths` */
-    bool asking;
+    bool requesting;
 };
 
 struct poll {
@@ -21,7 +21,7 @@ struct poll {
     struct cache cache, coming; /* `coming` replaces `cache` when all lists have arrived */
     struct timer timer;
     struct poll_list lists[POLL_LISTS_MAX];
-    size_t asking;
+    size_t requesting;
     struct arena paths;
     struct deferred end;
     struct closing close;
@@ -77,13 +77,13 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
 {
     struct poll_list *l = call->data;
     struct poll *p = l->poll;
-    l->asking = false;
-    p->asking--;
+    l->requesting = false;
+    p->requesting--;
     if (status == 0)
         fill(&p->coming, l->path, body);
     else if (!p->close.begun)
         log_warn(p->env->log, "cannot list a resource", "path=%s why=\"%s\"", l->path, why->message);
-    if (p->asking > 0)
+    if (p->requesting > 0)
         return;
     if (p->close.begun) {
         loop_defer(&p->env->loop, &p->end);
@@ -98,16 +98,16 @@ static void ask(struct timer *t)
     struct poll *p = container_of(t, struct poll, timer);
     const char *paths[POLL_LISTS_MAX];
     loop_timer_start(&p->env->loop, &p->timer, p->options.every_ms);
-    if (p->asking > 0)
+    if (p->requesting > 0)
         return;
     arena_clear(&p->paths);
-    p->asking = p->options.lists(p->options.arg, &p->paths, paths);
-    ASSERT(p->asking <= POLL_LISTS_MAX);
-    if (p->asking == 0)
+    p->requesting = p->options.lists(p->options.arg, &p->paths, paths);
+    ASSERT(p->requesting <= POLL_LISTS_MAX);
+    if (p->requesting == 0)
         take_over(p); /* of nothing */
-    for (size_t i = 0; i < p->asking; i++) {
+    for (size_t i = 0; i < p->requesting; i++) {
         struct poll_list *l = &p->lists[i];
-        *l = (struct poll_list){.poll = p, .path = paths[i], .asking = true};
+        *l = (struct poll_list){.poll = p, .path = paths[i], .requesting = true};
         l->call = (struct kube_call){.done = listed, .data = l, .timeout_ms = p->options.every_ms, .gives_up = true};
         kube_get(p->client, &l->call, l->path);
     }
@@ -141,9 +141,9 @@ void poll_close(struct poll *p, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&p->close, closed, arg);
     loop_timer_stop(&p->env->loop, &p->timer);
-    if (p->asking == 0)
+    if (p->requesting == 0)
         loop_defer(&p->env->loop, &p->end);
     for (size_t i = 0; i < POLL_LISTS_MAX; i++)
-        if (p->lists[i].asking)
+        if (p->lists[i].requesting)
             kube_cancel(p->client, &p->lists[i].call);
 }

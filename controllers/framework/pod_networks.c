@@ -16,9 +16,9 @@ static int parse_one(struct slice text, const struct pod_network_sizes *sizes, s
                        "--cluster-cidr: '%.*s' is not a CIDR such as 10.244.0.0/16 or fd00:10:244::/48",
                        SLICE_ARGS(text));
     const enum ip_family family = ip_family(&all.first);
-    const int64_t said = sizes->family_bits[family] != 0 ? sizes->family_bits[family] : sizes->bits,
+    const int64_t given = sizes->family_bits[family] != 0 ? sizes->family_bits[family] : sizes->bits,
                   own = ip_network_bits(&all), most = ip_family_bits(family);
-    const int64_t bits = said != 0 ? said : MAX(usual_bits[family], own);
+    const int64_t bits = given != 0 ? given : MAX(usual_bits[family], own);
     if (bits < own || bits > own + NODE_NUMBER_BITS_MAX || bits >= most)
         return err_set(
             reterr, ERR_BAD_REQUEST,

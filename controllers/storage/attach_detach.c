@@ -193,8 +193,8 @@ static void want_pod(void *arg, struct object *pod)
     view_owned(l->v, CLAIMS, slice_str(pod->uid), want_claim, l); /* its ephemeral volumes */
 }
 
-static void tell_pods(const struct look *l, const struct json *want, const char *type, const char *reason,
-                      const char *text)
+static void notify_pods(const struct look *l, const struct json *want, const char *type, const char *reason,
+                        const char *text)
 {
     struct json_iterator at = json_iterate(json_get(want, "pods"));
     while (json_next(&at)) {
@@ -313,13 +313,13 @@ static void attach_volume(const struct view *v, struct slice name, struct plan *
 static void keep_attached(struct look *l, const struct json *tree, const struct json *want, const char *volume)
 {
     struct json_doc *d = l->plan->doc;
-    struct slice said = json_string_at(tree, "status.attachError.message");
+    struct slice given = json_string_at(tree, "status.attachError.message");
     struct slice name = json_string_at(tree, "spec.source.persistentVolumeName");
     if (!json_bool_at(tree, "status.attached", false)) {
-        if (said.size > 0)
-            tell_pods(l, want, "Warning", "FailedAttachVolume",
-                      arena_printf(&l->plan->arena, "AttachVolume.Attach failed for volume \"%.*s\" : %.*s",
-                                   SLICE_ARGS(name), SLICE_ARGS(said)));
+        if (given.size > 0)
+            notify_pods(l, want, "Warning", "FailedAttachVolume",
+                        arena_printf(&l->plan->arena, "AttachVolume.Attach failed for volume \"%.*s\" : %.*s",
+                                     SLICE_ARGS(name), SLICE_ARGS(given)));
         return;
     }
     struct json *entry = json_new_object(d);
@@ -327,7 +327,7 @@ static void keep_attached(struct look *l, const struct json *tree, const struct 
     json_set_str(d, entry, "devicePath", "");
     json_append(l->attached, entry);
     if (json_find(l->listed, "name", slice_str(volume)) == NULL)
-        tell_pods(
+        notify_pods(
             l, want, "Normal", "SuccessfulAttachVolume",
             arena_printf(&l->plan->arena, "AttachVolume.Attach succeeded for volume \"%.*s\" ", SLICE_ARGS(name)));
 }

@@ -82,7 +82,7 @@ static const struct controller_watch binder_watches[] = {
 
 /* --- steps --- */
 
-static void tell(struct binding *b, const char *type, const char *reason, const char *message)
+static void emit_event(struct binding *b, const char *type, const char *reason, const char *message)
 {
     plan_event_once(b->plan, b->claim, COMPONENT, type, reason, message, b->view->wall_us);
 }
@@ -200,12 +200,13 @@ static void ask_provisioner(struct binding *b, struct slice provisioner)
     if (!json_equal(body, b->claim))
         plan_update(b->plan, CLAIMS, json_string_at(b->claim, "metadata.namespace"),
                     json_string_at(b->claim, "metadata.name"), NULL, body);
-    tell(b, "Normal", "ExternalProvisioning",
-         arena_printf(&b->plan->arena,
-                      "Waiting for a volume to be created either by the external provisioner '%s' or manually by the "
-                      "system administrator. If volume creation is delayed, please verify that the provisioner is "
-                      "running and correctly registered.",
-                      name));
+    emit_event(
+        b, "Normal", "ExternalProvisioning",
+        arena_printf(&b->plan->arena,
+                     "Waiting for a volume to be created either by the external provisioner '%s' or manually by the "
+                     "system administrator. If volume creation is delayed, please verify that the provisioner is "
+                     "running and correctly registered.",
+                     name));
 }
 
 /* local_path.c provisions without any action here. */
@@ -213,11 +214,11 @@ static void provision(struct binding *b, const struct json *class)
 {
     struct slice name = volume_class_name(b->claim), provisioner = json_string_at(class, "provisioner");
     if (class == NULL)
-        tell(b, "Warning", "ProvisioningFailed",
-             arena_printf(&b->plan->arena, "storageclass.storage.k8s.io \"%.*s\" not found", SLICE_ARGS(name)));
+        emit_event(b, "Warning", "ProvisioningFailed",
+                   arena_printf(&b->plan->arena, "storageclass.storage.k8s.io \"%.*s\" not found", SLICE_ARGS(name)));
     else if (slice_has_prefix(provisioner, SLICE("kubernetes.io/")))
-        tell(b, "Warning", "ProvisioningFailed",
-             arena_printf(&b->plan->arena, "no volume plugin matched name: %.*s", SLICE_ARGS(provisioner)));
+        emit_event(b, "Warning", "ProvisioningFailed",
+                   arena_printf(&b->plan->arena, "no volume plugin matched name: %.*s", SLICE_ARGS(provisioner)));
     else if (!slice_is(provisioner, LOCAL_PATH_PROVISIONER))
         ask_provisioner(b, provisioner);
 }
@@ -227,12 +228,12 @@ static void wait_for_volume(struct binding *b, const struct json *class)
     if (give_class(b))
         return;
     if (volume_class_waits(class) && volume_annotation(b->claim, SELECTED_NODE).size == 0)
-        tell(b, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
+        emit_event(b, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
     else if (volume_class_name(b->claim).size > 0)
         provision(b, class);
     else
-        tell(b, "Normal", "FailedBinding",
-             "no persistent volumes available for this claim and no storage class is set");
+        emit_event(b, "Normal", "FailedBinding",
+                   "no persistent volumes available for this claim and no storage class is set");
 }
 
 /* --- the whole --- */
@@ -245,11 +246,13 @@ static void bind_named(struct binding *b, struct slice name)
     bool free = json_at(volume, "spec.claimRef") == NULL;
     const char *mismatch = volume == NULL || !free ? NULL : volume_mismatch(volume, b->claim);
     if (mismatch != NULL)
-        tell(b, "Warning", "VolumeMismatch",
-             arena_printf(&b->plan->arena, "Cannot bind to requested volume \"%.*s\": %s", SLICE_ARGS(name), mismatch));
+        emit_event(
+            b, "Warning", "VolumeMismatch",
+            arena_printf(&b->plan->arena, "Cannot bind to requested volume \"%.*s\": %s", SLICE_ARGS(name), mismatch));
     else if (volume != NULL && !free && !volume_is_for(volume, b->claim))
-        tell(b, "Warning", "FailedBinding",
-             arena_printf(&b->plan->arena, "volume \"%.*s\" already bound to a different claim.", SLICE_ARGS(name)));
+        emit_event(
+            b, "Warning", "FailedBinding",
+            arena_printf(&b->plan->arena, "volume \"%.*s\" already bound to a different claim.", SLICE_ARGS(name)));
     else if (volume != NULL && !o->deleting)
         bind(b, o);
 }
@@ -260,7 +263,7 @@ static void lose(struct binding *b, const char *reason, const char *message)
 {
     struct slice name = json_string_at(b->claim, "spec.volumeName");
     if (is_in(b, "Lost")) {
-        tell(b, "Warning", reason, message);
+        emit_event(b, "Warning", reason, message);
         return;
     }
     set_status(b, "Lost", NULL);

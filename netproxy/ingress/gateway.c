@@ -524,14 +524,14 @@ static void add_route(struct work *w, const struct json *route)
 {
     struct attached a = {.route = route};
     struct json *parents = json_new_array(w->d);
-    struct json_iterator said = json_iterate(json_at(route, "status.parents")),
+    struct json_iterator given = json_iterate(json_at(route, "status.parents")),
                          i = json_iterate(json_at(route, "spec.parentRefs"));
     bool was_ours = false;
-    while (json_next(&said))
-        if (slice_is(json_string_at(said.value, "controllerName"), INGRESS_CONTROLLER))
+    while (json_next(&given))
+        if (slice_is(json_string_at(given.value, "controllerName"), INGRESS_CONTROLLER))
             was_ours = true;
         else
-            json_append(parents, json_copy(w->d, said.value));
+            json_append(parents, json_copy(w->d, given.value));
     for (size_t count = 0; count < PARENTS_MAX && json_next(&i);) {
         if (!is_ours(w, i.value, route))
             continue;

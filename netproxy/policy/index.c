@@ -44,7 +44,7 @@ struct pod_class {
     struct {
         struct entry **places; /* NULL: free */
         size_t count, taken;
-    } asked[POLICY_DIRECTIONS];
+    } requested[POLICY_DIRECTIONS];
 };
 
 struct pod {
@@ -96,16 +96,16 @@ static void emit_pod(struct policy_index *b, const struct pod *p, bool there)
     const struct pod_class *s = p->pod_class;
     for (enum policy_direction direction = POLICY_INGRESS; p->local && !there && direction < POLICY_DIRECTIONS;
          direction++)
-        if (s->asked[direction].taken > 0)
+        if (s->requested[direction].taken > 0)
             b->table->isolate(b->arg, direction, &p->address, false);
     for (size_t i = 0; i < s->member_count; i++)
         b->table->element(b->arg, s->members[i].set->name, &p->address, s->members[i].port, there);
     for (enum policy_direction direction = POLICY_INGRESS; p->local && direction < POLICY_DIRECTIONS; direction++) {
-        for (size_t i = 0; i < s->asked[direction].count; i++)
-            if (s->asked[direction].places[i] != NULL)
-                ask(b, p, direction, i, there ? NULL : s->asked[direction].places[i],
-                    there ? s->asked[direction].places[i] : NULL);
-        if (there && s->asked[direction].taken > 0)
+        for (size_t i = 0; i < s->requested[direction].count; i++)
+            if (s->requested[direction].places[i] != NULL)
+                ask(b, p, direction, i, there ? NULL : s->requested[direction].places[i],
+                    there ? s->requested[direction].places[i] : NULL);
+        if (there && s->requested[direction].taken > 0)
             b->table->isolate(b->arg, direction, &p->address, true);
     }
 }
@@ -202,40 +202,40 @@ static void join_if_fits(struct policy_index *b, struct pod_class *s, struct nam
 
 /* --- the pods that policies select --- */
 
-static void begin_asking(struct policy_index *b, struct pod_class *s, enum policy_direction direction, struct entry *e)
+static void begin_request(struct policy_index *b, struct pod_class *s, enum policy_direction direction, struct entry *e)
 {
     size_t place = 0;
-    while (place < s->asked[direction].count && s->asked[direction].places[place] != NULL)
+    while (place < s->requested[direction].count && s->requested[direction].places[place] != NULL)
         place++;
-    if (place == s->asked[direction].count) {
-        s->asked[direction].places =
-            mem_realloc(s->asked[direction].places, ++s->asked[direction].count * sizeof(struct entry *));
+    if (place == s->requested[direction].count) {
+        s->requested[direction].places =
+            mem_realloc(s->requested[direction].places, ++s->requested[direction].count * sizeof(struct entry *));
     }
-    s->asked[direction].places[place] = e;
-    s->asked[direction].taken++;
+    s->requested[direction].places[place] = e;
+    s->requested[direction].taken++;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
         if (!p->known || !p->local)
             continue;
         ask(b, p, direction, place, NULL, e);
-        if (s->asked[direction].taken == 1)
+        if (s->requested[direction].taken == 1)
             b->table->isolate(b->arg, direction, &p->address, true);
         b->table->whole(b->arg);
     }
 }
 
-static void end_asking(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place)
+static void end_request(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place)
 {
-    const struct entry *e = s->asked[direction].places[place];
-    s->asked[direction].places[place] = NULL;
-    s->asked[direction].taken--;
+    const struct entry *e = s->requested[direction].places[place];
+    s->requested[direction].places[place] = NULL;
+    s->requested[direction].taken--;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
         if (!p->known || !p->local)
             continue;
-        if (s->asked[direction].taken == 0)
+        if (s->requested[direction].taken == 0)
             b->table->isolate(b->arg, direction, &p->address, false);
         ask(b, p, direction, place, e, NULL);
         b->table->whole(b->arg);
@@ -245,8 +245,8 @@ static void end_asking(struct policy_index *b, struct pod_class *s, enum policy_
 static void ask_newer(struct policy_index *b, struct pod_class *s, enum policy_direction direction, size_t place,
                       struct entry *e)
 {
-    const struct entry *before = s->asked[direction].places[place];
-    s->asked[direction].places[place] = e;
+    const struct entry *before = s->requested[direction].places[place];
+    s->requested[direction].places[place] = e;
     LIST_FOR_EACH(at, &s->pods)
     {
         const struct pod *p = container_of(at, struct pod, link);
@@ -258,21 +258,23 @@ static void ask_newer(struct policy_index *b, struct pod_class *s, enum policy_d
 }
 
 /* Replaces the policy `before` with `after` for a class. Either may be NULL. */
-static void change_asked(struct policy_index *b, struct pod_class *s, const struct entry *before, struct entry *after)
+static void change_requested(struct policy_index *b, struct pod_class *s, const struct entry *before,
+                             struct entry *after)
 {
     const bool selected = after != NULL && object_matches(s->like, &after->pods);
     for (enum policy_direction direction = POLICY_INGRESS; direction < POLICY_DIRECTIONS; direction++) {
         const bool is = selected && after->asks[direction] != NULL;
         size_t place = 0;
-        while (before != NULL && place < s->asked[direction].count && s->asked[direction].places[place] != before)
+        while (before != NULL && place < s->requested[direction].count &&
+               s->requested[direction].places[place] != before)
             place++;
-        const bool was = before != NULL && place < s->asked[direction].count;
+        const bool was = before != NULL && place < s->requested[direction].count;
         if (was && is)
             ask_newer(b, s, direction, place, after);
         else if (was)
-            end_asking(b, s, direction, place);
+            end_request(b, s, direction, place);
         else if (is)
-            begin_asking(b, s, direction, after);
+            begin_request(b, s, direction, after);
     }
 }
 
@@ -305,7 +307,7 @@ static struct pod_class *sort_of(struct policy_index *b, const struct object *po
         LIST_FOR_EACH(at, &s->space->sets)
         join_if_fits(b, s, container_of(at, struct named_set, link));
         LIST_FOR_EACH(at, &s->space->entries)
-        change_asked(b, s, NULL, container_of(at, struct entry, link));
+        change_requested(b, s, NULL, container_of(at, struct entry, link));
     }
     buf_release(&key);
     return s;
@@ -314,7 +316,7 @@ static struct pod_class *sort_of(struct policy_index *b, const struct object *po
 static void free_sort(struct pod_class *s)
 {
     for (enum policy_direction direction = POLICY_INGRESS; direction < POLICY_DIRECTIONS; direction++)
-        mem_free(s->asked[direction].places);
+        mem_free(s->requested[direction].places);
     list_remove(&s->link);
     object_unref(s->like);
     mem_free(s->members);
@@ -692,7 +694,7 @@ static void free_entry(struct policy_index *b, struct entry *e, bool emits)
 static void replace(struct policy_index *b, struct space *space, struct entry *before, struct entry *after)
 {
     LIST_FOR_EACH(at, &space->classes)
-    change_asked(b, container_of(at, struct pod_class, link), before, after);
+    change_requested(b, container_of(at, struct pod_class, link), before, after);
     free_entry(b, before, true);
 }
 

@@ -220,9 +220,9 @@ static void sandbox_end(struct runtime_work *w, int status)
 
 static void on_sandbox_status(struct call *c, int status)
 {
-    const struct json *said = json_get(c->query.response, "status");
-    const struct slice address = json_string_at(said, "network.ip"),
-                       second = json_string_at(json_element(json_at(said, "network.additional_ips"), 0), "ip");
+    const struct json *given = json_get(c->query.response, "status");
+    const struct slice address = json_string_at(given, "network.ip"),
+                       second = json_string_at(json_element(json_at(given, "network.additional_ips"), 0), "ip");
     const int pid = cri_info_pid(c->query.response);
     char text[32];
     if (status < 0) {
@@ -434,9 +434,9 @@ static const char *runtime_name(struct call *c)
 }
 
 /* containerd reports the user from version 2 on. The response omits a UID or GID of 0. */
-static int user_note(struct call *c, const struct json *said)
+static int user_note(struct call *c, const struct json *given)
 {
-    struct json *user = json_copy(c->doc, json_at(said, "user.linux"));
+    struct json *user = json_copy(c->doc, json_at(given, "user.linux"));
     if (user == NULL)
         return 0;
     json_set_int(c->doc, user, "uid", json_int_at(user, "uid", 0));
@@ -446,8 +446,8 @@ static int user_note(struct call *c, const struct json *said)
 
 static void on_container_status(struct call *c, int status)
 {
-    const struct json *said = json_get(c->query.response, "status");
-    const int64_t started_ms = json_int_at(said, "started_at", 0) / 1000000;
+    const struct json *given = json_get(c->query.response, "status");
+    const int64_t started_ms = json_int_at(given, "started_at", 0) / 1000000;
     char text[32];
     if (status < 0) { /* it may be running: the retry removes it first */
         responded(c, status);
@@ -455,7 +455,7 @@ static void on_container_status(struct call *c, int status)
     }
     (void)snprintf(text, sizeof text, "%lld",
                    (long long)(started_ms > 0 ? started_ms : clock_wall_ms(&c->rt->env->clock)));
-    int rv = user_note(c, said);
+    int rv = user_note(c, given);
     if (rv == 0)
         rv = host_write_file(arena_printf(&c->w.arena, "%s/started", c->directory), slice_str(text), 0640, &c->w.err);
     if (rv < 0) {
@@ -467,7 +467,7 @@ static void on_container_status(struct call *c, int status)
                                         .container = runtime_work_container(&c->w)->name,
                                         .image_id = c->w.request->image_id,
                                         .attempt = c->w.request->attempt};
-    const bool runs = json_int_at(said, "state", 0) == CRI_RUNNING;
+    const bool runs = json_int_at(given, "state", 0) == CRI_RUNNING;
     (void)cri_watch_new(c->rt, &found, c->id, c->directory, runs ? cri_info_pid(c->query.response) : 0);
     finish(c, 0);
 }
@@ -610,7 +610,7 @@ static void old_next(struct call *c, int status)
         image_get(c, false, on_container_image);
 }
 
-static void on_room(struct runtime_work *w, int status)
+static void on_capacity(struct runtime_work *w, int status)
 {
     struct call *c = container_of(w, struct call, w);
     if (status < 0)
@@ -626,7 +626,7 @@ static void on_begun(struct call *c, int status)
     else if (status < 0 && status != ERR_NOT_FOUND)
         responded(c, status);
     else
-        runtime_work_attempt_begin(&c->w, on_room);
+        runtime_work_attempt_begin(&c->w, on_capacity);
 }
 
 /* The runtime may have started this attempt while the agent was killed, or after the call timed out. Then that
@@ -652,7 +652,7 @@ static void on_old(struct call *c, int status)
         query(c, &cri_container_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_begun);
         return;
     }
-    runtime_work_attempt_begin(&c->w, on_room);
+    runtime_work_attempt_begin(&c->w, on_capacity);
 }
 
 static void container_start(struct call *c)
@@ -667,7 +667,7 @@ static void container_start(struct call *c)
     if (host_stat(c->directory, &st) == 0)
         query(c, &cri_container_list, by_labels(c, runtime_work_container(&c->w)->name), c->rt->request_ms, on_old);
     else
-        runtime_work_attempt_begin(&c->w, on_room);
+        runtime_work_attempt_begin(&c->w, on_capacity);
 }
 
 /* --- calls for a running container --- */

@@ -29,7 +29,7 @@ struct stream {
     struct http_tunnel tunnel;
     struct spdy *spdy;
     struct buf waiting; /* frames written before the connection was up */
-    struct buf said;    /* of the error stream */
+    struct buf given;   /* of the error stream */
     char *address, *target;
     struct http_header headers[4];
     bool is_open[CHANNEL_COUNT];   /* the streams in use */
@@ -58,7 +58,7 @@ static void on_finished(struct deferred *d)
     list_remove(&s->link);
     spdy_free(s->spdy);
     buf_release(&s->waiting);
-    buf_release(&s->said);
+    buf_release(&s->given);
     mem_free(s->address);
     mem_free(s->target);
     mem_free(s->id);
@@ -90,20 +90,20 @@ static struct slice cause_of(struct slice text)
 static int verdict(struct stream *s)
 {
     struct json_doc *d = json_doc_new();
-    struct json *said = NULL;
-    const struct slice text = buf_slice(&s->said);
+    struct json *given = NULL;
+    const struct slice text = buf_slice(&s->given);
     int rv = 0;
     if (text.size > 0 && s->request->port > 0) {
         const struct slice cause = cause_of(text);
         rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", (int)MIN(cause.size, CAUSE_BYTES_MAX), cause.data);
-    } else if (text.size > 0 && json_parse(d, text, &said, NULL) == 0 &&
-               !slice_is(json_string(json_get(said, "status")), "Success")) {
-        const struct json *cause = json_element(json_at(said, "details.causes"), 0);
+    } else if (text.size > 0 && json_parse(d, text, &given, NULL) == 0 &&
+               !slice_is(json_string(json_get(given, "status")), "Success")) {
+        const struct json *cause = json_element(json_at(given, "details.causes"), 0);
         const struct slice code = json_string(json_get(cause, "message"));
-        if (slice_is(json_string(json_get(said, "reason")), "NonZeroExitCode") && code.size > 0)
+        if (slice_is(json_string(json_get(given, "reason")), "NonZeroExitCode") && code.size > 0)
             s->request->exit_code = (int)strtol(code.data, NULL, 10);
         else
-            rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(json_string(json_get(said, "message"))));
+            rv = err_set(&s->err, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(json_string(json_get(given, "message"))));
     }
     json_doc_free(d);
     return rv;
@@ -153,8 +153,8 @@ static void on_event(struct stream *s, const struct spdy_event *e)
     }
     if (!is_ours || (e->kind != SPDY_DATA && e->kind != SPDY_RESET && e->kind != SPDY_REPLY))
         return;
-    if (channel == CHANNEL_ERROR && s->said.size + e->bytes.size <= ERROR_BYTES_MAX) {
-        buf_append_slice(&s->said, e->bytes); /* only data frames have bytes */
+    if (channel == CHANNEL_ERROR && s->given.size + e->bytes.size <= ERROR_BYTES_MAX) {
+        buf_append_slice(&s->given, e->bytes); /* only data frames have bytes */
     } else if (e->bytes.size > 0 && !s->canceled) {
         s->heard = true;
         s->request->on_output(s->request, channel == CHANNEL_ERRORS, e->bytes);

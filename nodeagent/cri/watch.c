@@ -106,8 +106,8 @@ static void process_watch(struct cri_watch *w, int pid)
 static void on_status(struct cri_query *q, int status, const struct err *why)
 {
     struct cri_watch *w = container_of(q, struct cri_watch, status);
-    const struct json *said = json_get(q->query.response, "status");
-    const int64_t state = json_int_at(said, "state", 0);
+    const struct json *given = json_get(q->query.response, "status");
+    const int64_t state = json_int_at(given, "state", 0);
     (void)why; /* the monitor reports a runtime that is down */
     if (status == ERR_NOT_FOUND) {
         ended(w, NULL);
@@ -118,7 +118,7 @@ static void on_status(struct cri_query *q, int status, const struct err *why)
         return;
     }
     if (w->container == NULL ? state == CRI_SANDBOX_NOT_READY : state == CRI_EXITED || state == CRI_UNKNOWN) {
-        ended(w, said);
+        ended(w, given);
         return;
     }
     process_watch(w, cri_info_pid(q->query.response));

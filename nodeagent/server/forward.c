@@ -198,12 +198,12 @@ static struct pair *pair_make(struct forward *f, uint32_t request, uint32_t port
 static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
 {
     struct forward *f = l->data;
-    struct slice type = spdy_header_get(e, "streamtype"), asked = spdy_header_get(e, "requestid");
+    struct slice type = spdy_header_get(e, "streamtype"), requested = spdy_header_get(e, "requestid");
     struct pod_worker *w = map_get(&f->agent->workers, slice_str(f->uid));
     uint32_t port, request = slice_is(type, "data") ? e->stream - 2 : e->stream;
     if ((!slice_is(type, "data") && !slice_is(type, "error")) ||
         !number(spdy_header_get(e, "port"), UINT16_MAX, &port) || port == 0 ||
-        (asked.size > 0 && !number(asked, UINT32_MAX, &request)))
+        (requested.size > 0 && !number(requested, UINT32_MAX, &request)))
         return false;
     if (w == NULL || pod_worker_pod(w) == NULL)
         return false;

@@ -333,19 +333,19 @@ static void plugin_drop(struct plugin *p)
 static void scan(struct timer *t)
 {
     struct csi_drivers *d = container_of(t, struct csi_drivers, timer);
-    bool asking = false;
+    bool requesting = false;
     LIST_FOR_EACH(link, &d->plugins)
     container_of(link, struct plugin, link)->seen = false;
     (void)host_list(d->directory, see, d, NULL); /* missing until a driver has registered */
     LIST_FOR_EACH(link, &d->plugins)
     {
         struct plugin *p = container_of(link, struct plugin, link);
-        asking |= is_querying(p);
+        requesting |= is_querying(p);
         if (!p->seen && !p->gone)
             plugin_drop(p);
     }
     loop_timer_start(&d->env->loop, &d->timer, CSI_SCAN_MS);
-    if (!asking && !d->notified_first) {
+    if (!requesting && !d->notified_first) {
         d->notified_first = true;
         d->changed(d->arg);
     }

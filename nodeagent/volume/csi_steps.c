@@ -92,9 +92,9 @@ void csi_poll_again(struct timer *timer)
 static void attachment_wait(struct csi_task *t)
 {
     struct err err;
-    struct slice said = json_string_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.message");
-    if (said.size > 0)
-        (void)err_set(&err, ERR_UNAVAILABLE, "the volume cannot be attached: %.*s", SLICE_ARGS(said));
+    struct slice given = json_string_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.message");
+    if (given.size > 0)
+        (void)err_set(&err, ERR_UNAVAILABLE, "the volume cannot be attached: %.*s", SLICE_ARGS(given));
     else if (t->polls < ATTACH_POLLS_MAX) {
         t->polls++;
         t->waits_for = CSI_FOR_TIMER;
@@ -172,7 +172,7 @@ static void on_token(struct kube_call *call, int status, struct slice body, cons
 
 /* --- calls to the driver --- */
 
-static void on_asked(struct grpc_query *a, int status, const struct err *why)
+static void on_requested(struct grpc_query *a, int status, const struct err *why)
 {
     struct csi_task *t = a->data;
     if (status < 0)
@@ -184,7 +184,7 @@ static void on_asked(struct grpc_query *a, int status, const struct err *why)
 static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
 {
     t->waits_for = CSI_FOR_DRIVER;
-    t->query = (struct grpc_query){.done = on_asked, .data = t};
+    t->query = (struct grpc_query){.done = on_requested, .data = t};
     grpc_query_start(t->csi->env, &t->query, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
 }
 

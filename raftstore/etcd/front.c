@@ -215,7 +215,7 @@ static void on_refused(struct grpc_serving *g, enum grpc_status status)
 struct etcd_call *etcd_call_new(struct etcd_front *f, const struct net_peer *peer)
 {
     static const struct grpc_serving_ops ops = {
-        .called = on_called, .message = on_message, .said_all = on_half_closed, .gone = on_gone, .refused = on_refused};
+        .called = on_called, .message = on_message, .sent_all = on_half_closed, .gone = on_gone, .refused = on_refused};
     struct etcd_call *c = NEW(struct etcd_call);
     c->front = f;
     c->grpc.ops = &ops;
@@ -242,7 +242,7 @@ static struct http2_exchange *on_begin(struct http2_serving *s)
 {
     static const struct grpc_serving_ops plain = {.called = on_called_plain,
                                                   .message = on_message,
-                                                  .said_all = on_half_closed,
+                                                  .sent_all = on_half_closed,
                                                   .gone = on_gone,
                                                   .refused = on_refused};
     const struct etcd_connection *connection = of_serving(s);
@@ -258,7 +258,7 @@ static void on_limit(struct http2_serving *s, enum http2_limit which)
 }
 
 /* Any caller will do: the server checks all that wait for buffer space. */
-static void on_room(struct http2_serving *s) { caller_drained(&of_serving(s)->front->identity.caller); }
+static void on_capacity(struct http2_serving *s) { caller_drained(&of_serving(s)->front->identity.caller); }
 
 static void on_over(struct http2_serving *s) { frames_guest_close(of_serving(s)->net); }
 
@@ -280,7 +280,7 @@ static void detect_protocol(struct etcd_connection *c)
     if (memcmp(c->first.data, "PRI", 3) == 0) {
         c->state = CONNECTION_HTTP2;
         c->serving = (struct http2_serving){.begin = on_begin,
-                                            .room = on_room,
+                                            .room = on_capacity,
                                             .over = on_over,
                                             .limit = on_limit,
                                             .silent_ms = SILENT_MS,

@@ -213,7 +213,7 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     if (!g->over && (!j->streams || has_body))
         g->ops->message(g, message);
     if (!g->over)
-        g->ops->said_all(g);
+        g->ops->sent_all(g);
 }
 
 void etcd_call_detached(struct etcd_front *f, const char *method, struct slice message)

@@ -163,12 +163,12 @@ static void on_events(struct caller *caller, uint64_t id, int64_t revision, bool
     look_soon(of_caller(caller));
 }
 
-static void on_progress(struct caller *caller, uint64_t id, int64_t revision, bool asked)
+static void on_progress(struct caller *caller, uint64_t id, int64_t revision, bool requested)
 {
     (void)caller;
     (void)id;
     (void)revision;
-    (void)asked;
+    (void)requested;
 }
 
 static void on_closed(struct caller *caller, uint64_t id, int status, int64_t compact_revision, const char *message)

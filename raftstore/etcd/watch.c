@@ -12,7 +12,7 @@ struct etcd_watch {
     uint64_t id;
     bool fragment;          /* the events of one revision may be split over several responses */
     bool notify, confirmed; /* confirmed: its creation has been confirmed */
-    unsigned asked;         /* progress requests that the stream is waiting for */
+    unsigned requested;     /* progress requests that the stream is waiting for */
     struct buf held;        /* events of a revision that is not complete yet */
 };
 
@@ -106,18 +106,18 @@ static void send_progress(struct etcd_call *c, uint64_t id, int64_t revision)
 static void progress_received(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
 {
     struct etcd_watches *all = c->watches;
-    w->asked--;
+    w->requested--;
     all->least = MIN(all->least, revision);
     if (--all->awaited == 0 && all->least != INT64_MAX) /* otherwise all watches have closed */
         send_progress(c, OF_THE_STREAM, all->least);
 }
 
-void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, bool asked)
+void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, bool requested)
 {
     struct etcd_call *c = of_caller(caller);
     struct etcd_watch *w = find(c, id);
     confirm(c, w);
-    if (asked)
+    if (requested)
         progress_received(c, w, revision);
     else if (w->notify)
         send_progress(c, id, revision);
@@ -149,7 +149,7 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
     else if (status != ERR_CANCELED)
         proto_put_bytes(out, 6, slice_str(row != NULL ? row->text : message));
     end(c, mark);
-    while (w->asked > 0)
+    while (w->requested > 0)
         progress_received(c, w, INT64_MAX);
     (void)map_remove(&c->watches->by_id, key_of(&id)); /* is `w` */
     drop(w);
@@ -159,7 +159,7 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
 
 static void ask(struct etcd_call *c, struct etcd_watch *w)
 {
-    w->asked++;
+    w->requested++;
     c->watches->awaited++;
     serve_watch_ask(&c->caller, w->id);
 }

@@ -57,13 +57,13 @@ static int make_sum(struct reading *r, uint64_t size, uint8_t ret[SHA256_SIZE], 
 
 static int check_sum(struct reading *r, uint64_t size, struct err *reterr)
 {
-    uint8_t said[SHA256_SIZE];
-    int status = read_exact(r, size, said, sizeof said, reterr);
+    uint8_t given[SHA256_SIZE];
+    int status = read_exact(r, size, given, sizeof given, reterr);
     if (status == 0)
         status = make_sum(r, size, r->sum, reterr);
     r->has_sum = status == 0;
 #ifndef FUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION /* fuzzing accepts every checksum */
-    if (status == 0 && memcmp(r->sum, said, sizeof said) != 0)
+    if (status == 0 && memcmp(r->sum, given, sizeof given) != 0)
         return err_set(reterr, ERR_CORRUPT, "its checksum is wrong: it is damaged or truncated");
 #endif
     return status;

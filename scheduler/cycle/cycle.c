@@ -52,7 +52,7 @@ bool cycle_minds_pods(const struct cycle *c)
 }
 
 /* Plugins that count pods count them again, in separate memory. */
-bool cycle_fits_anew(struct cycle *c, const struct node_info *node)
+bool cycle_fits_uncached(struct cycle *c, const struct node_info *node)
 {
     struct cycle now = *c;
     now.memory = (struct arena){0};
@@ -95,9 +95,10 @@ static bool look_at_pod(struct cycle *c)
 {
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
-        enum pre_filter answer = p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &c->obstacle);
-        c->skips[i] = answer == PRE_FILTER_SKIP || !plugin_filters(c->pod, i);
-        if (answer == PRE_FILTER_NEVER && !c->skips[i]) {
+        enum pre_filter response =
+            p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &c->obstacle);
+        c->skips[i] = response == PRE_FILTER_SKIP || !plugin_filters(c->pod, i);
+        if (response == PRE_FILTER_NEVER && !c->skips[i]) {
             ASSERT(c->obstacle != NULL);
             c->obstacle_of = p;
             return false;

@@ -32,7 +32,7 @@ struct cycle {
     uint8_t *verdicts;        /* by slot: 0: feasible; else VERDICT_ABSENT, or 1 + the place of the refusing plugin */
     void *state[PLUGINS_MAX]; /* of each plugin, by its place */
     bool skips[PLUGINS_MAX];  /* it has nothing to filter for this pod */
-    bool anew;                /* set by cycle_fits_anew: extenders see the victims later */
+    bool anew;                /* set by cycle_fits_uncached: extenders see the victims later */
     const char *obstacle;     /* why no node can fit, whatever its state; NULL: it depends on the nodes */
     const struct plugin *obstacle_of;
     struct rated *rated;           /* of each plugin, by its place; once there are scores */
@@ -58,8 +58,8 @@ const struct plugin *cycle_refused_by(const struct cycle *c, const struct node_i
 bool cycle_refuses(struct cycle *c, size_t place, const struct node_info *node);
 const struct plugin *cycle_refused_at(const struct cycle *c, uint32_t slot); /* the same; also NULL for an empty slot */
 /* True if the pod fits on the node after pods were added or removed since the cycle began. */
-bool cycle_fits_anew(struct cycle *c, const struct node_info *node);
-bool cycle_minds_pods(const struct cycle *c); /* true if cycle_fits_anew must recount the pod's neighbours */
+bool cycle_fits_uncached(struct cycle *c, const struct node_info *node);
+bool cycle_minds_pods(const struct cycle *c); /* true if cycle_fits_uncached must recount the pod's neighbours */
 void cycle_release(struct cycle *c);
 
 #endif

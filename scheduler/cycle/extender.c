@@ -121,12 +121,12 @@ static int64_t number(const struct json *v)
 }
 
 /* Drops the nodes that are not in the response, which may give the reasons. */
-static void take_filter(struct consultation *c, const struct json *answer)
+static void take_filter(struct consultation *c, const struct json *response)
 {
-    const struct json *names = extender_member(answer, "NodeNames"),
-                      *items = json_get(extender_member(answer, "Nodes"), "items"),
-                      *failed = extender_member(answer, "FailedNodes"),
-                      *hopeless = extender_member(answer, "FailedAndUnresolvableNodes");
+    const struct json *names = extender_member(response, "NodeNames"),
+                      *items = json_get(extender_member(response, "Nodes"), "items"),
+                      *failed = extender_member(response, "FailedNodes"),
+                      *hopeless = extender_member(response, "FailedAndUnresolvableNodes");
     struct json *stay = json_new_object(c->doc);
     struct json_iterator i = json_iterate(json_type(names) == JSON_ARRAY ? names : items);
     while (json_next(&i)) {
@@ -150,10 +150,10 @@ static void take_filter(struct consultation *c, const struct json *answer)
     c->nodes = stay;
 }
 
-static void take_scores(struct consultation *c, const struct json *answer)
+static void take_scores(struct consultation *c, const struct json *response)
 {
     const struct extender *e = &c->all->extenders[c->extender];
-    struct json_iterator i = json_iterate(answer);
+    struct json_iterator i = json_iterate(response);
     while (json_next(&i)) {
         struct slice host = json_string(extender_member(i.value, "Host"));
         const uintptr_t before = (uintptr_t)map_get(&c->advice->scores, host);
@@ -179,10 +179,10 @@ static const struct placed_pod *pod_on(const struct snapshot *s, struct slice no
 }
 
 /* Each remaining node must have victims, and they must exist. */
-static int take_victims(struct consultation *c, const struct json *answer, struct err *reterr)
+static int take_victims(struct consultation *c, const struct json *response, struct err *reterr)
 {
     struct json *left = json_new_object(c->doc);
-    struct json_iterator i = json_iterate(extender_member(answer, "NodeNameToMetaVictims"));
+    struct json_iterator i = json_iterate(extender_member(response, "NodeNameToMetaVictims"));
     while (json_next(&i)) {
         struct json *victims = json_new_object(c->doc), *pods = json_new_array(c->doc);
         struct json_iterator p = json_iterate(extender_member(i.value, "Pods"));
@@ -215,17 +215,17 @@ static void pass_on(struct consultation *c)
     c->stage = c->stage == PRIORITIZE ? FILTER : PRIORITIZE;
 }
 
-static void answered(struct extender_call *call, int status, const struct json *answer, const struct err *why)
+static void responded(struct extender_call *call, int status, const struct json *response, const struct err *why)
 {
     struct consultation *c = container_of(call, struct consultation, call);
     const struct extender *e = &c->all->extenders[c->extender];
     struct err own = *why;
     if (status == 0 && c->stage == FILTER)
-        take_filter(c, answer);
+        take_filter(c, response);
     else if (status == 0 && c->stage == PRIORITIZE)
-        take_scores(c, answer);
+        take_scores(c, response);
     else if (status == 0)
-        status = take_victims(c, answer, &own);
+        status = take_victims(c, response, &own);
     if (c->canceled || (status != 0 && !e->ignorable && c->stage != PRIORITIZE)) {
         end(c, status != 0 ? status : ERR_CANCELED, own.message);
         return;
@@ -290,7 +290,7 @@ static void ask(struct consultation *c, const struct extender *e, const char *ve
     buf_append_str(body, "{\"Pod\":");
     json_print(c->tree, body);
     (c->stage == PREEMPT ? put_victims : put_nodes)(c, e, body);
-    c->call.done = answered;
+    c->call.done = responded;
     extender_call_start(c->all->env, &c->call, e, verb);
 }
 

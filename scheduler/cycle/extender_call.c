@@ -18,7 +18,7 @@ const struct json *extender_member(const struct json *object, const char *name)
     return NULL;
 }
 
-static void answered(struct http_call *http, int status, const struct err *why)
+static void responded(struct http_call *http, int status, const struct err *why)
 {
     struct extender_call *c = container_of(http, struct extender_call, http);
     struct json_doc *d = json_doc_new();
@@ -51,7 +51,7 @@ void extender_call_start(struct env *env, struct extender_call *c, const struct 
                                  .body = buf_slice(&c->body),
                                  .timeout_ms = e->timeout_ms,
                                  .body_bytes_max = RESPONSE_BYTES_MAX,
-                                 .done = answered};
+                                 .done = responded};
     http_call_start(&env->http, &c->http);
 }
 

@@ -103,7 +103,7 @@ static void change_lists(struct groups *g, const struct pod_group *group,
         buf_reset(&label);
         for (size_t n = 0; n < pods->count && label.size == 0; n++)
             demanded(&pods->terms[n], &label);
-        change(&g->asking, label.size == 0 ? SLICE("") : buf_slice(&label),
+        change(&g->requesting, label.size == 0 ? SLICE("") : buf_slice(&label),
                (struct listed){group, &group->terms.all[t]});
     }
     buf_release(&label);
@@ -155,7 +155,7 @@ void groups_release(struct groups *g)
 {
     MAP_RELEASE_WITH(&g->all, group_free);
     MAP_RELEASE_WITH(&g->labelled, list_free);
-    MAP_RELEASE_WITH(&g->asking, list_free);
+    MAP_RELEASE_WITH(&g->requesting, list_free);
 }
 
 /* Finds the shortest list that contains all of the selector's matches. NULL means that nothing can match. */
@@ -194,24 +194,24 @@ void groups_matching(const struct groups *g, const struct selector *s, groups_ea
             each(arg, e->value);
 }
 
-static void tell_all(const struct map *lists, struct slice label, groups_each_term_fn *each, void *arg)
+static void notify_all(const struct map *lists, struct slice label, groups_each_term_fn *each, void *arg)
 {
     const struct group_list *l = map_get(lists, label);
     for (size_t i = 0; l != NULL && i < l->count; i++)
         each(arg, l->all[i].group, l->all[i].term);
 }
 
-void groups_asking_for(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg)
+void groups_requesting(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg)
 {
     struct buf label = {0};
     struct json_iterator i = json_iterate(labels);
-    if (g->asking.size == 0)
+    if (g->requesting.size == 0)
         return;
-    tell_all(&g->asking, SLICE(""), each, arg);
+    notify_all(&g->requesting, SLICE(""), each, arg);
     while (json_next(&i)) {
         buf_reset(&label);
         buf_printf(&label, "%.*s=%.*s", SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)));
-        tell_all(&g->asking, buf_slice(&label), each, arg);
+        notify_all(&g->requesting, buf_slice(&label), each, arg);
     }
     buf_release(&label);
 }

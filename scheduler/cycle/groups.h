@@ -30,9 +30,9 @@ struct pod_group {
 
 /* Zero-initialised is empty. */
 struct groups {
-    struct map all;      /* key → struct pod_group * */
-    struct map labelled; /* "app=web" → a list of the groups with that label */
-    struct map asking;   /* the groups' terms, by a label that the term requires; "": any */
+    struct map all;        /* key → struct pod_group * */
+    struct map labelled;   /* "app=web" → a list of the groups with that label */
+    struct map requesting; /* the groups' terms, by a label that the term requires; "": any */
 };
 
 void groups_release(struct groups *g);
@@ -45,6 +45,6 @@ typedef void groups_each_fn(void *arg, const struct pod_group *group);
 void groups_matching(const struct groups *g, const struct selector *s, groups_each_fn *each, void *arg);
 /* Visits the groups' terms that may match pods with these labels. */
 typedef void groups_each_term_fn(void *arg, const struct pod_group *group, const struct pod_term *term);
-void groups_asking_for(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg);
+void groups_requesting(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg);
 
 #endif

@@ -33,7 +33,7 @@ static int by_importance(const void *a, const void *b)
     return x->created_us != y->created_us ? (x->created_us < y->created_us ? -1 : 1) : strcmp(x->key, y->key);
 }
 
-static bool fits(struct trial *t) { return cycle_fits_anew(t->c, t->node); }
+static bool fits(struct trial *t) { return cycle_fits_uncached(t->c, t->node); }
 
 /* Restores the pods that can stay, first those whose disruption budgets would be violated. */
 static void reprieve(struct trial *t, bool violating)

@@ -319,11 +319,11 @@ static void print_change(struct buf *change, struct buf *changes)
 }
 
 /* Prints what each node lacks, up to the size limit, and the changes that would help. */
-static void print_nodes_and_changes(struct looking *l, bool makes_room, struct buf *out)
+static void print_nodes_and_changes(struct looking *l, bool frees_capacity, struct buf *out)
 {
     struct buf line = {0}, evictions = {0}, changes = {0};
     struct change all[CHANGES_MAX];
-    size_t told = 0, count = 0;
+    size_t reported = 0, count = 0;
     buf_append_str(out, ",\"refused\":[");
     for (size_t i = 0; i < l->count; i++) {
         struct refusal words = {0};
@@ -333,8 +333,8 @@ static void print_nodes_and_changes(struct looking *l, bool makes_room, struct b
         buf_reset(&line);
         print_refused(l->all[i], &words.says, &line);
         if (out->size + line.size < WHY_BYTES_MAX / 2) {
-            buf_printf(out, "%s%s", told == 0 ? "" : ",", line.data);
-            told += l->all[i]->count;
+            buf_printf(out, "%s%s", reported == 0 ? "" : ",", line.data);
+            reported += l->all[i]->count;
         }
         buf_release(&words.says);
         buf_release(&words.change);
@@ -344,11 +344,11 @@ static void print_nodes_and_changes(struct looking *l, bool makes_room, struct b
         print_nodes(&all[i].at, &all[i].what);
         print_change(&all[i].what, &changes);
     }
-    if (!makes_room)
+    if (!frees_capacity)
         try_evictions(l, &evictions);
     if (evictions.size > 0)
         print_change(&evictions, &changes);
-    buf_printf(out, "],\"others\":%zu,\"changes\":[%s]", l->c->snapshot->known - told,
+    buf_printf(out, "],\"others\":%zu,\"changes\":[%s]", l->c->snapshot->known - reported,
                changes.size > 0 ? changes.data : "");
     buf_release(&changes);
     buf_release(&line);

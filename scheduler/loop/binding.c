@@ -140,11 +140,11 @@ static void bind(struct flight *f)
     json_doc_free(d);
 }
 
-static void delegated(struct extender_call *call, int status, const struct json *answer, const struct err *why)
+static void delegated(struct extender_call *call, int status, const struct json *response, const struct err *why)
 {
     struct flight *f = container_of(call, struct flight, delegate);
     struct err own;
-    (void)answer;
+    (void)response;
     if (status == 0) {
         succeed(f);
     } else if (status != ERR_CANCELED && f->binder->ignorable) {

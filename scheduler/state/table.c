@@ -117,7 +117,7 @@ void needs_read(struct table *t, const struct amounts *all, bool of_node, struct
         ret->all[NEEDS_MAX - 1].kind = RESOURCES_MAX - 1;
 }
 
-static int64_t *room_column(struct table *t, uint32_t kind)
+static int64_t *free_column(struct table *t, uint32_t kind)
 {
     if (t->room[kind] == NULL)
         t->room[kind] = widen(NULL, sizeof *t->room[kind], 0, t->capacity);
@@ -136,7 +136,7 @@ bool table_set_room(struct table *t, uint32_t slot, const struct needs *room)
     bool more = false;
     for (size_t i = 0; i < room->count; i++) {
         const struct need *a = &room->all[i];
-        more |= a->kind < RESOURCES_MAX - 1 && a->value > room_column(t, a->kind)[slot];
+        more |= a->kind < RESOURCES_MAX - 1 && a->value > free_column(t, a->kind)[slot];
     }
     for (uint32_t k = 0; k < RESOURCES_MAX - 1; k++)
         if (t->room[k] != NULL)

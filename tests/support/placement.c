@@ -94,8 +94,8 @@ static int64_t has_free(const struct placement *p, const struct json *node, stru
     return room;
 }
 
-static bool has_room(const struct placement *p, const struct json *pod, const struct json *node,
-                     struct placement_reasons *why)
+static bool has_capacity(const struct placement *p, const struct json *pod, const struct json *node,
+                         struct placement_reasons *why)
 {
     static const char *const resources[][2] = {{"cpu", "Insufficient cpu"},
                                                {"memory", "Insufficient memory"},
@@ -349,7 +349,7 @@ bool placement_fits(const struct placement *p, const struct json *pod, const str
         return refuse(ret, true, "node(s) didn't match Pod's node affinity/selector");
     if (!has_ports(p, pod, node))
         return refuse(ret, false, "node(s) didn't have free ports for the requested pod ports");
-    return has_room(p, pod, node, ret) && spreads(p, pod, node, ret) && gets_along(p, pod, node, ret);
+    return has_capacity(p, pod, node, ret) && spreads(p, pod, node, ret) && gets_along(p, pod, node, ret);
 }
 
 /* Containers that ask for nothing count a little, so that they spread as well. */

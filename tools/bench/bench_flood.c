@@ -60,7 +60,7 @@ static void note(struct caller *c)
 }
 
 /* All clients connect first, so that handshakes are not measured. */
-static int run(struct bench *b, const char *name, struct flood *f, void (*answered)(struct bench_http *h))
+static int run(struct bench *b, const char *name, struct flood *f, void (*responded)(struct bench_http *h))
 {
     const char *endpoints[STORE_ENDPOINTS_MAX];
     char *text = mem_strdup(b->endpoints);
@@ -72,7 +72,7 @@ static int run(struct bench *b, const char *name, struct flood *f, void (*answer
     for (int64_t i = 0; i < f->count; i++) {
         f->callers[i].flood = f;
         f->callers[i].http =
-            (struct bench_http){.b = b, .host = endpoints[(size_t)i % count], .on_open = opened, .on_end = answered};
+            (struct bench_http){.b = b, .host = endpoints[(size_t)i % count], .on_open = opened, .on_end = responded};
         timer_init(&f->callers[i].again, go_again);
         bench_http_open(&f->callers[i].http);
     }
@@ -109,7 +109,7 @@ static void list_sent(struct caller *c)
     bench_http_send(&c->http, "GET", SLICE("/api/v1/namespaces/bench/pods"), (struct slice){NULL, 0});
 }
 
-static void list_answered(struct bench_http *h)
+static void list_responded(struct bench_http *h)
 {
     struct caller *c = container_of(h, struct caller, http);
     struct flood *f = c->flood;
@@ -133,7 +133,7 @@ int bench_api_flood(struct bench *b, const struct bench_load *load)
 {
     struct flood f = {.send = list_sent};
     b->gzip = true;
-    return run(b, load->name, &f, list_answered);
+    return run(b, load->name, &f, list_responded);
 }
 
 /* Records the Lease's current version, which the next renewal must name. */
@@ -165,7 +165,7 @@ static void lease_sent(struct caller *c)
     buf_release(&body);
 }
 
-static void lease_answered(struct bench_http *h)
+static void lease_responded(struct bench_http *h)
 {
     struct caller *c = container_of(h, struct caller, http);
     struct bench *b = h->b;
@@ -187,5 +187,5 @@ int bench_api_lease(struct bench *b, const struct bench_load *load)
 {
     struct flood f = {.send = lease_sent, .open_counts = true};
     b->clients = 1;
-    return run(b, load->name, &f, lease_answered);
+    return run(b, load->name, &f, lease_responded);
 }

@@ -16,14 +16,14 @@ struct oidc {
     const struct oidc_issuer *issuer;
     void (*idle)(void *arg);
     void *arg;
-    char key[ANSWER_KEY_MAX];           /* identifies its fetches in a request's struct asked */
+    char key[RESPONSE_KEY_MAX];         /* identifies its fetches in a request's struct asked */
     char *configuration_url, *keys_url; /* keys_url: NULL until the configuration was read */
     struct jwt_key *keys[OIDC_KEYS_MAX];
     char *ids[OIDC_KEYS_MAX];
     size_t key_count;
     struct http_call http;
     struct answer *fetch; /* in flight, or scheduled because a request waits for it; NULL: neither */
-    bool asking;
+    bool requesting;
     struct timer next;
     uint64_t fetched_ms; /* when the last fetch completed */
     bool closing;
@@ -76,7 +76,7 @@ static void fetch_over(struct oidc *o, const struct err *why)
 {
     struct answer *a = o->fetch;
     o->fetch = NULL;
-    o->asking = false;
+    o->requesting = false;
     o->fetched_ms = clock_monotonic_ms(&o->env->clock);
     if (why != NULL && !o->closing)
         log_warn(o->env->log, "cannot fetch the keys of an OIDC issuer", "issuer=%s why=\"%s\"", o->issuer->url,
@@ -127,7 +127,7 @@ static int take_keys(struct oidc *o, const struct json *answer, struct err *rete
     return 0;
 }
 
-static void answered(struct http_call *c, int status, const struct err *why)
+static void responded(struct http_call *c, int status, const struct err *why)
 {
     struct oidc *o = container_of(c, struct oidc, http);
     struct json_doc *d = json_doc_new();
@@ -157,18 +157,18 @@ static void ask(struct oidc *o)
                                  .tls = o->issuer->tls,
                                  .external = true,
                                  .timeout_ms = OIDC_CALL_MS,
-                                 .body_bytes_max = OIDC_ANSWER_BYTES_MAX,
-                                 .done = answered};
+                                 .body_bytes_max = OIDC_RESPONSE_BYTES_MAX,
+                                 .done = responded};
     http_call_start(&o->env->http, &o->http);
 }
 
 static void fetch(struct oidc *o)
 {
-    if (o->asking || o->closing)
+    if (o->requesting || o->closing)
         return;
     if (o->fetch == NULL)
         o->fetch = answer_new(o->key);
-    o->asking = true;
+    o->requesting = true;
     ask(o);
 }
 
@@ -176,7 +176,7 @@ void oidc_close(struct oidc *o)
 {
     o->closing = true;
     loop_timer_stop(&o->env->loop, &o->next);
-    if (o->asking)
+    if (o->requesting)
         http_call_cancel(&o->env->http, &o->http);
     else if (o->fetch != NULL)
         fetch_over(o, NULL);

@@ -13,7 +13,7 @@ struct oidc;
 #define OIDC_AGAIN_MS 10000    /* after a fetch that failed */
 #define OIDC_REFRESH_MS 600000 /* the longest time for which a revoked key stays valid */
 #define OIDC_PAUSE_MS 2000     /* between two fetches for unknown keys */
-#define OIDC_ANSWER_BYTES_MAX (256 * 1024)
+#define OIDC_RESPONSE_BYTES_MAX (256 * 1024)
 #define OIDC_KEYS_MAX 64
 
 /* Borrows the issuer until oidc_free. After oidc_close, `idle` is called when no fetch is in flight. */

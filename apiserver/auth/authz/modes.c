@@ -22,12 +22,12 @@ static enum decision by_node(const struct authorizer *z, const struct user *u, c
                              struct ruling *r)
 {
     struct buf why = {0};
-    enum node_answer answer = node_authz(z->nodes, u, a, &why);
-    r->unsure |= answer == NODE_UNSURE;
-    if (answer != NODE_YES)
+    enum node_response response = node_authz(z->nodes, u, a, &why);
+    r->unsure |= response == NODE_UNSURE;
+    if (response != NODE_YES)
         ruling_reason(r, buf_slice(&why));
     buf_release(&why);
-    return answer == NODE_YES ? DECISION_YES : DECISION_NONE;
+    return response == NODE_YES ? DECISION_YES : DECISION_NONE;
 }
 
 /* The fixed table replaces the default bindings with which Kubernetes authorizes its system users. */

@@ -15,14 +15,14 @@ struct question {
     const struct attributes *a;
 };
 
-static enum node_answer no(struct buf *why, const char *text)
+static enum node_response no(struct buf *why, const char *text)
 {
     if (why != NULL)
         buf_append_str(why, text);
     return NODE_NO;
 }
 
-static enum node_answer related(const struct question *q, bool found, struct buf *why)
+static enum node_response related(const struct question *q, bool found, struct buf *why)
 {
     if (found)
         return NODE_YES;
@@ -31,7 +31,7 @@ static enum node_answer related(const struct question *q, bool found, struct buf
     return NODE_UNSURE;
 }
 
-static enum node_answer used(const struct question *q, enum pod_use use, struct buf *why)
+static enum node_response used(const struct question *q, enum pod_use use, struct buf *why)
 {
     if (q->a->namespace.size == 0)
         return no(why, "can only read namespaced object of this type");
@@ -40,12 +40,12 @@ static enum node_answer used(const struct question *q, enum pod_use use, struct 
     return related(q, node_graph_uses(q->z->graph, q->node, use, q->a->namespace, q->a->name), why);
 }
 
-static enum node_answer used_config_map(const struct question *q, struct buf *why)
+static enum node_response used_config_map(const struct question *q, struct buf *why)
 {
     return used(q, POD_USES_CONFIG_MAP, why);
 }
-static enum node_answer used_claim(const struct question *q, struct buf *why) { return used(q, POD_USES_CLAIM, why); }
-static enum node_answer used_account(const struct question *q, struct buf *why)
+static enum node_response used_claim(const struct question *q, struct buf *why) { return used(q, POD_USES_CLAIM, why); }
+static enum node_response used_account(const struct question *q, struct buf *why)
 {
     return used(q, POD_USES_ACCOUNT, why);
 }
@@ -96,16 +96,16 @@ static bool claim_needs_secret(void *arg, struct slice namespace, struct slice n
            names_secret(json_get(tree_of(s->doc, s->q->z->volumes, volume), "spec"), namespace, s->q->a);
 }
 
-static enum node_answer used_secret(const struct question *q, struct buf *why)
+static enum node_response used_secret(const struct question *q, struct buf *why)
 {
-    enum node_answer answer = used(q, POD_USES_SECRET, NULL);
-    if (answer == NODE_UNSURE) {
+    enum node_response response = used(q, POD_USES_SECRET, NULL);
+    if (response == NODE_UNSURE) {
         struct volume_search s = {q, json_doc_new()};
         bool found = node_graph_any(q->z->graph, q->node, POD_USES_CLAIM, claim_needs_secret, &s);
         json_doc_free(s.doc);
         return related(q, found, why);
     }
-    return answer == NODE_NO ? used(q, POD_USES_SECRET, why) : answer;
+    return response == NODE_NO ? used(q, POD_USES_SECRET, why) : response;
 }
 
 /* A local-path directory of this node, which its agent removes. */
@@ -115,7 +115,7 @@ static bool is_own_directory(const struct question *q)
     return volume != NULL && slice_equal(cached_field(&kind_persistentvolume, volume, SLICE("spec.nodeName")), q->node);
 }
 
-static enum node_answer own_directory(const struct question *q, struct buf *why)
+static enum node_response own_directory(const struct question *q, struct buf *why)
 {
     if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
         return NODE_YES;
@@ -124,7 +124,7 @@ static enum node_answer own_directory(const struct question *q, struct buf *why)
     return related(q, is_own_directory(q), why);
 }
 
-static enum node_answer used_volume(const struct question *q, struct buf *why)
+static enum node_response used_volume(const struct question *q, struct buf *why)
 {
     if (is_own_directory(q))
         return NODE_YES;
@@ -136,7 +136,7 @@ static enum node_answer used_volume(const struct question *q, struct buf *why)
     return related(q, found, why);
 }
 
-static enum node_answer own_attachment(const struct question *q, struct buf *why)
+static enum node_response own_attachment(const struct question *q, struct buf *why)
 {
     struct json_doc *d = json_doc_new();
     bool own = slice_equal(json_string_at(tree_of(d, q->z->attachments, q->a->name), "spec.nodeName"), q->node);
@@ -146,7 +146,7 @@ static enum node_answer own_attachment(const struct question *q, struct buf *why
 
 /* --- pods, and what has the node's name --- */
 
-static enum node_answer own_pod(const struct question *q, struct buf *why)
+static enum node_response own_pod(const struct question *q, struct buf *why)
 {
     struct buf key = {0};
     if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
@@ -159,7 +159,7 @@ static enum node_answer own_pod(const struct question *q, struct buf *why)
     return related(q, pod != NULL && slice_equal(cached_field(&kind_pod, pod, SLICE("spec.nodeName")), q->node), why);
 }
 
-static enum node_answer own_node(const struct question *q, struct buf *why)
+static enum node_response own_node(const struct question *q, struct buf *why)
 {
     if (slice_equal(q->a->name, q->node))
         return NODE_YES;
@@ -169,7 +169,7 @@ static enum node_answer own_node(const struct question *q, struct buf *why)
     return NODE_NO;
 }
 
-static enum node_answer own_lease(const struct question *q, struct buf *why)
+static enum node_response own_lease(const struct question *q, struct buf *why)
 {
     if (!slice_is(q->a->namespace, LEASES_NAMESPACE))
         return no(why, "can only access leases in the \"" LEASES_NAMESPACE "\" system namespace");
@@ -179,7 +179,7 @@ static enum node_answer own_lease(const struct question *q, struct buf *why)
                : no(why, "can only access node lease with the same name as the requesting node");
 }
 
-static enum node_answer own_csi_node(const struct question *q, struct buf *why)
+static enum node_response own_csi_node(const struct question *q, struct buf *why)
 {
     return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
                ? NODE_YES
@@ -188,7 +188,7 @@ static enum node_answer own_csi_node(const struct question *q, struct buf *why)
 
 static const struct row {
     const char *group, *resource, *subresource, *verbs;
-    enum node_answer (*condition)(const struct question *q, struct buf *why); /* a further condition; NULL: none */
+    enum node_response (*condition)(const struct question *q, struct buf *why); /* a further condition; NULL: none */
 } rows[] = {
     {"", "secrets", "", READ, used_secret},
     {"", "configmaps", "", READ, used_config_map},
@@ -246,8 +246,8 @@ static bool has_verb(const char *verbs, struct slice verb)
     return false;
 }
 
-enum node_answer node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
-                            struct buf *why)
+enum node_response node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
+                              struct buf *why)
 {
     struct question q = {.z = z, .a = a};
     if (a->is_resource && netproxy_identity(u, &q.node) && slice_is(a->verb, "patch") && a->group.size == 0 &&

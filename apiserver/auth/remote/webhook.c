@@ -14,7 +14,7 @@
 
 #include <stdio.h>
 
-_Static_assert(TLS_SHA256_TEXT <= ANSWER_KEY_MAX, "a question's hash is its key");
+_Static_assert(TLS_SHA256_TEXT <= RESPONSE_KEY_MAX, "a question's hash is its key");
 
 struct kept {
     struct list link; /* in order of arrival */
@@ -38,7 +38,7 @@ struct webhook {
     struct webhook_options options;
     struct map by_key; /* review → struct kept */
     struct list kept, questions;
-    struct metric *answered, *failed, *found;
+    struct metric *responded, *failed, *found;
     bool closing;
 };
 
@@ -54,7 +54,7 @@ struct webhook *webhook_new(struct env *env, const struct webhook_options *o)
     struct webhook *w = NEW(struct webhook);
     w->env = env;
     w->options = *o;
-    w->answered = counter(o, "answers", "Responses from authentication and authorization webhooks.");
+    w->responded = counter(o, "answers", "Responses from authentication and authorization webhooks.");
     w->failed = counter(o, "failures", "Calls to authentication and authorization webhooks that failed.");
     w->found = counter(o, "kept", "Authentication and authorization reviews that were served from the cache.");
     list_init(&w->kept);
@@ -136,7 +136,7 @@ static bool is_worth_another(const struct question *q, int status)
            (status == ERR_EOF || (status == 0 && (http == 429 || http >= 500)));
 }
 
-static void answered(struct http_call *c, int status, const struct err *why)
+static void responded(struct http_call *c, int status, const struct err *why)
 {
     struct question *q = container_of(c, struct question, http);
     struct webhook *w = q->webhook;
@@ -152,7 +152,7 @@ static void answered(struct http_call *c, int status, const struct err *why)
         status = err_set(&reason, ERR_UNAVAILABLE, "%s responded with status %d", c->url, c->http_status);
     else
         status = take(q, &reason);
-    metric_add(status == 0 ? w->answered : w->failed, 1);
+    metric_add(status == 0 ? w->responded : w->failed, 1);
     if (status != 0)
         buf_append_str(&q->kept->answer->why, reason.message);
     if (status != 0 && !w->closing)
@@ -182,8 +182,8 @@ static void ask(struct webhook *w, struct kept *k, struct slice review)
                                  .unverified = e->unverified,
                                  .external = true,
                                  .timeout_ms = WEBHOOK_CALL_MS,
-                                 .body_bytes_max = WEBHOOK_ANSWER_BYTES_MAX,
-                                 .done = answered};
+                                 .body_bytes_max = WEBHOOK_RESPONSE_BYTES_MAX,
+                                 .done = responded};
     list_push_back(&w->questions, &q->link);
     send(q);
 }
@@ -209,7 +209,7 @@ static void evict_oldest(struct webhook *w)
     LIST_FOR_EACH(node, &w->kept)
     {
         struct kept *k = container_of(node, struct kept, link);
-        if (w->by_key.size < WEBHOOK_ANSWERS_MAX)
+        if (w->by_key.size < WEBHOOK_RESPONSES_MAX)
             return;
         if (k->answer->here)
             forget(w, k);

@@ -11,8 +11,8 @@
 
 struct webhook;
 
-#define WEBHOOK_ANSWERS_MAX 8192
-#define WEBHOOK_ANSWER_BYTES_MAX (1024 * 1024)
+#define WEBHOOK_RESPONSES_MAX 8192
+#define WEBHOOK_RESPONSE_BYTES_MAX (1024 * 1024)
 #define WEBHOOK_CALL_MS 30000
 #define WEBHOOK_TRIES 5      /* if the server returns 429 or 5xx, or closes the connection */
 #define WEBHOOK_AGAIN_MS 500 /* before the second attempt; each later pause is 1.5 times as long */

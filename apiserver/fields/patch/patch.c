@@ -197,24 +197,24 @@ static struct json *arrange(struct merger *m, const struct type *t, struct slice
                             const struct json *live, struct json *value)
 {
     static const char *const words[] = {"$deleteFromPrimitiveList/", "$setElementOrder/"};
-    const struct json *said[ARRAY_LEN(words)];
+    const struct json *given[ARRAY_LEN(words)];
     struct buf name = {0};
     if (json_type(value) != JSON_ARRAY)
         return value;
     for (size_t i = 0; i < ARRAY_LEN(words); i++) {
         buf_reset(&name);
         buf_printf(&name, "%s%.*s", words[i], SLICE_ARGS(key));
-        said[i] = json_get_slice(patch, buf_slice(&name));
+        given[i] = json_get_slice(patch, buf_slice(&name));
     }
     buf_release(&name);
-    const struct field *f = t == NULL || said[1] == NULL ? NULL : schema_field(t, key);
-    if (said[0] != NULL)
-        value = without(m, value, said[0]);
+    const struct field *f = t == NULL || given[1] == NULL ? NULL : schema_field(t, key);
+    if (given[0] != NULL)
+        value = without(m, value, given[0]);
     if (f == NULL || (f->type == FIELD_OBJECT && f->merge_key == NULL))
         return value;
     struct patch_list list;
     patch_list_init(&list, f->type == FIELD_OBJECT ? f->merge_key : NULL, value);
-    value = patch_list_ordered(&list, said[1], live, m->d);
+    value = patch_list_ordered(&list, given[1], live, m->d);
     patch_list_release(&list);
     return value;
 }

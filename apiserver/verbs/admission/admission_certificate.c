@@ -13,12 +13,12 @@ static bool asks_for_group(const struct json *csr, const char *group)
 {
     struct buf pem = {0};
     struct arena arena = {0};
-    struct pki_csr asked = {0};
+    struct pki_csr requested = {0};
     bool found = false;
     if (base64_decode(json_string_at(csr, "spec.request"), &pem) == 0 &&
-        pki_csr_read(buf_slice(&pem), &arena, &asked, NULL) == 0)
-        for (size_t i = 0; i < asked.organization_count; i++)
-            found = found || strcmp(asked.organizations[i], group) == 0;
+        pki_csr_read(buf_slice(&pem), &arena, &requested, NULL) == 0)
+        for (size_t i = 0; i < requested.organization_count; i++)
+            found = found || strcmp(requested.organizations[i], group) == 0;
     arena_clear(&arena);
     buf_release(&pem);
     return found;

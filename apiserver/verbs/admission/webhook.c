@@ -45,11 +45,11 @@ static int read_patch(struct json_doc *d, const struct json *response, const str
     return code;
 }
 
-int webhook_answer_read(struct json_doc *d, int http_status, struct slice body, const char *uid,
-                        struct webhook_answer *ret, struct err *reterr)
+int webhook_response_read(struct json_doc *d, int http_status, struct slice body, const char *uid,
+                          struct webhook_response *ret, struct err *reterr)
 {
     struct json *review = NULL;
-    struct webhook_answer a = {.allowed = false};
+    struct webhook_response a = {.allowed = false};
     if (http_status != 200)
         return err_set(reterr, ERR_BAD_REQUEST, "the server responded with status %d", http_status);
     int code = json_parse(d, body, &review, reterr);
@@ -88,7 +88,7 @@ static int code_of(int64_t http)
     return http >= 500 ? ERR_INTERNAL : ERR_BAD_REQUEST;
 }
 
-int webhook_refuses(struct slice name, const struct webhook_answer *a, struct failure *f)
+int webhook_refuses(struct slice name, const struct webhook_response *a, struct failure *f)
 {
     struct buf text = {0};
     struct slice why = json_string_at(a->status, "message");

@@ -4,23 +4,23 @@
 
 #include "apiserver/verbs/admission/review.h"
 
-#define WEBHOOK_ANSWER_MAX (4 * 1024 * 1024)
+#define WEBHOOK_RESPONSE_MAX (4 * 1024 * 1024)
 
 /* The request body. The response must repeat `uid`. */
 void webhook_question(const struct review *q, const struct kind *as, const char *uid, struct buf *out);
 
-struct webhook_answer {
+struct webhook_response {
     bool allowed;
     const struct json *patch;    /* operations of a JSON patch; NULL: none */
     const struct json *warnings; /* a list of strings */
     const struct json *status;   /* the reason for a denial; may be NULL */
 };
 /* Parses into `d`. ERR_BAD_REQUEST with the reason for an invalid response. */
-int webhook_answer_read(struct json_doc *d, int http_status, struct slice body, const char *uid,
-                        struct webhook_answer *ret, struct err *reterr);
+int webhook_response_read(struct json_doc *d, int http_status, struct slice body, const char *uid,
+                          struct webhook_response *ret, struct err *reterr);
 
 /* Set the failure for a webhook's denial, or for a failed call. */
-int webhook_refuses(struct slice name, const struct webhook_answer *a, struct failure *f);
+int webhook_refuses(struct slice name, const struct webhook_response *a, struct failure *f);
 int webhook_failed(struct slice name, const char *why, struct failure *f);
 
 /* Applies the response's patch to an object that is defaulted but not yet validated. *ret_changed is true if it

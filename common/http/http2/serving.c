@@ -155,7 +155,7 @@ static void response_sent(struct http2_serving *s, const nghttp2_frame_hd *head)
 {
     const struct http2_exchange *x = nghttp2_session_get_stream_user_data(s->session, head->stream_id);
     http2_guard_sent(s, head->length);
-    if (x != NULL && (head->flags & NGHTTP2_FLAG_END_STREAM) != 0 && !x->heard_all)
+    if (x != NULL && (head->flags & NGHTTP2_FLAG_END_STREAM) != 0 && !x->received_all)
         (void)nghttp2_submit_rst_stream(s->session, NGHTTP2_FLAG_NONE, x->id,
                                         NGHTTP2_NO_ERROR); /* fails only when out of memory */
 }
@@ -265,9 +265,9 @@ static void take_content(struct http2_exchange *x, const nghttp2_frame *frame)
     if (begins)
         x->ops->headers_end(x);
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0) {
-        x->heard_all = true;
+        x->received_all = true;
         http2_windows_whole(x);
-        x->ops->said_all(x);
+        x->ops->sent_all(x);
         return;
     }
     if (is_data)
@@ -447,7 +447,7 @@ void http2_serving_farewell(struct http2_serving *s)
 
 /* --- responses --- */
 
-void http2_exchange_answer(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end)
+void http2_exchange_respond(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end)
 {
     nghttp2_nv pairs[HTTP2_HEADERS_MAX];
     nghttp2_data_provider data = {.source = {.ptr = x}, .read_callback = next_data};

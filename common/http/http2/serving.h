@@ -26,7 +26,7 @@ struct http2_exchange_ops {
     void (*header)(struct http2_exchange *x, struct slice name, struct slice value); /* pseudo-headers first */
     void (*headers_end)(struct http2_exchange *x);
     void (*data)(struct http2_exchange *x, struct slice bytes); /* report buffered bytes with http2_exchange_gathers */
-    void (*said_all)(struct http2_exchange *x);
+    void (*sent_all)(struct http2_exchange *x);
     void (*sent)(struct http2_exchange *x); /* all output has passed to the connection; may be NULL */
     void (*gone)(struct http2_exchange *x); /* the stream ended or was canceled, or the connection closed */
 };
@@ -45,7 +45,7 @@ struct http2_exchange {
     size_t copied, shared;         /* of `out` and `pieces`, as counted in the connection's sums */
     struct http2_header *trailers; /* followed by their texts */
     size_t trailer_count;
-    bool answered, ended, idle, heard_all, is_reset;
+    bool answered, ended, idle, received_all, is_reset;
     bool moved; /* some output was sent since guard.c last checked */
 };
 
@@ -114,7 +114,7 @@ static inline void http2_exchange_gathers(struct http2_exchange *x, uint32_t byt
 }
 
 /* ":status" comes first. `end`: there is no body. */
-void http2_exchange_answer(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end);
+void http2_exchange_respond(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end);
 /* The buffer for the body, between the response's headers and its end. Call http2_exchange_flush after appending. */
 struct buf *http2_exchange_out(struct http2_exchange *x);
 /* The same without a copy, after all appended bytes. Nothing can be appended until these are sent. */

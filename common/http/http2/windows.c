@@ -96,7 +96,7 @@ void http2_windows_agreed(struct http2_serving *s)
     LIST_FOR_EACH(at, &s->exchanges)
     {
         struct http2_exchange *x = container_of(at, struct http2_exchange, link);
-        if (!x->heard_all)
+        if (!x->received_all)
             http2_windows_data(x);
     }
 }

@@ -156,7 +156,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     a->terms = pod_terms_read(c->pod->tree, c->pod->doc);
     if (a->terms.count > 0)
         look_at_own_terms(c, a);
-    groups_asking_for(&c->snapshot->groups, c->pod->labels, look_at_their_term,
+    groups_requesting(&c->snapshot->groups, c->pod->labels, look_at_their_term,
                       &(struct looking){.cycle = c, .state = a});
     pod_terms_release(&a->terms);
     return a->beside_count + a->apart_count + a->repelling_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;

@@ -262,8 +262,8 @@ static void wrong_answers(void **state)
         char *answer = quoted(rows[i].answer);
         struct buf out = {0};
         struct err why;
-        int code = conversion_answer(&kinds->list[0].kind, &kinds->list[1].kind, "u", objects, 1, 200,
-                                     slice_str(answer), &out, &why);
+        int code = conversion_response(&kinds->list[0].kind, &kinds->list[1].kind, "u", objects, 1, 200,
+                                       slice_str(answer), &out, &why);
         assert_int_equal(code, rows[i].text == NULL ? 0 : ERR_UNEXPLAINED);
         if (code != 0)
             assert_string_equal(why.message, rows[i].text);

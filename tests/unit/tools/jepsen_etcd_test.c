@@ -39,7 +39,7 @@ static void message(struct grpc_serving *g, struct slice m)
     (void)m;
 }
 static void gone(struct grpc_serving *g) { (void)g; }
-static void said_all(struct grpc_serving *g)
+static void sent_all(struct grpc_serving *g)
 {
     struct fixture *f = container_of(g, struct fixture, grpc);
     if (f->end == ANSWERS)
@@ -50,7 +50,7 @@ static void said_all(struct grpc_serving *g)
 
 static struct http2_exchange *begin(struct http2_serving *s)
 {
-    static const struct grpc_serving_ops ops = {called, message, said_all, gone, NULL};
+    static const struct grpc_serving_ops ops = {called, message, sent_all, gone, NULL};
     struct fixture *f = container_of(s, struct fixture, serving);
     f->grpc = (struct grpc_serving){.ops = &ops, .message_max = 1024 * 1024};
     return grpc_serving_begin(&f->grpc);

@@ -64,7 +64,7 @@ static void message(struct grpc_serving *g, struct slice m)
     grpc_flush(g);
 }
 
-static void said_all(struct grpc_serving *g) { grpc_finish(g, GRPC_OK, SLICE("")); }
+static void sent_all(struct grpc_serving *g) { grpc_finish(g, GRPC_OK, SLICE("")); }
 
 static void gone(struct grpc_serving *g)
 {
@@ -75,7 +75,7 @@ static void gone(struct grpc_serving *g)
 
 static struct http2_exchange *begin(struct http2_serving *s)
 {
-    static const struct grpc_serving_ops ops = {called, message, said_all, gone, NULL};
+    static const struct grpc_serving_ops ops = {called, message, sent_all, gone, NULL};
     struct echo *e = NEW(struct echo);
     e->fixture = container_of(s, struct fixture, serving);
     e->grpc.ops = &ops;
