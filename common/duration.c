@@ -4,7 +4,10 @@
 #include "common/duration.h"
 #include "common/mem.h"
 
+#include <stdlib.h>
+
 #define SECOND INT64_C(1000000000)
+#define DAY_DIGITS_MAX 6
 
 static const struct {
     const char *name;
@@ -66,7 +69,10 @@ bool duration_parse_ns(struct slice text, int64_t *ret)
 static int64_t parse_setting(const char *text, int64_t unit_ns, int64_t max)
 {
     const bool has_unit = text[strspn(text, "+-0123456789")] != '\0';
-    char *with_unit = mem_printf("%s%s", text, has_unit ? "" : "s");
+    const size_t digits = strspn(text, "0123456789");
+    const bool has_days = digits > 0 && digits <= DAY_DIGITS_MAX && text[digits] == 'd';
+    char *with_unit = has_days ? mem_printf("%ldh%s", strtol(text, NULL, 10) * 24, text + digits + 1)
+                               : mem_printf("%s%s", text, has_unit ? "" : "s");
     int64_t ns;
     const bool valid = duration_parse_ns(slice_str(with_unit), &ns);
     mem_free(with_unit);

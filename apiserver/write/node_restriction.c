@@ -8,6 +8,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/write/write_parts.h"
+#include "common/kube/node_labels.h"
 #include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
 #include "common/crypto/pki_csr.h"
@@ -37,38 +38,6 @@ static const struct json *find(struct api_request *r, const struct kind *k, stru
 
 /* --- its Node --- */
 
-static bool is_domain(struct slice name, const char *domain)
-{
-    struct slice end = slice_str(domain);
-    return slice_equal(name, end) || (name.size > end.size && name.data[name.size - end.size - 1] == '.' &&
-                                      slice_equal(slice_from(name, name.size - end.size), end));
-}
-
-/* In Kubernetes' domains, a node may set only the labels that describe it. */
-static bool label_allowed(struct slice key)
-{
-    static const char *const reported[] = {
-        "kubernetes.io/hostname",
-        "kubernetes.io/os",
-        "kubernetes.io/arch",
-        "topology.kubernetes.io/zone",
-        "topology.kubernetes.io/region",
-        "failure-domain.beta.kubernetes.io/zone",
-        "node.kubernetes.io/instance-type",
-        "failure-domain.beta.kubernetes.io/region",
-        "beta.kubernetes.io/os",
-        "beta.kubernetes.io/arch",
-        "beta.kubernetes.io/instance-type",
-    };
-    for (size_t i = 0; i < ARRAY_LEN(reported); i++)
-        if (slice_is(key, reported[i]))
-            return true;
-    struct slice name = key, domain = slice_cut(&name, '/');
-    if (name.data == NULL || is_domain(domain, "kubelet.kubernetes.io") || is_domain(domain, "node.kubernetes.io"))
-        return true;
-    return !is_domain(domain, "kubernetes.io") && !is_domain(domain, "k8s.io");
-}
-
 /* Finds the protected labels of `a` that are missing or different in `b`. */
 static void forbidden_labels(const struct json *a, const struct json *b, bool both, struct buf *out)
 {
@@ -76,7 +45,7 @@ static void forbidden_labels(const struct json *a, const struct json *b, bool bo
     while (json_next(&i)) {
         const struct json *other = json_get_slice(b, i.key);
         bool touched = other == NULL || (both && !json_equal(i.value, other));
-        if (touched && !label_allowed(i.key))
+        if (touched && !node_may_set_label(i.key))
             buf_printf(out, "%s%.*s", out->size == 0 ? "" : ", ", SLICE_ARGS(i.key));
     }
 }

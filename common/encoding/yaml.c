@@ -35,6 +35,7 @@ struct walk {
     struct err *reterr;
     size_t bytes_max; /* of the result */
     size_t brackets, work;
+    bool texts; /* no scalar is a boolean or a number */
 };
 
 static bool one_of(const char *text, const char *const *words)
@@ -84,6 +85,8 @@ static void print_scalar(struct walk *w, struct slice value, bool plain)
     int64_t number;
     if (plain && one_of(text, nulls))
         buf_append_str(w->out, "null");
+    else if (w->texts)
+        json_print_string(value, w->out);
     else if (plain && (one_of(text, yes) || one_of(text, no)))
         buf_append_str(w->out, one_of(text, yes) ? "true" : "false");
     else if (plain && is_int(text, &number))
@@ -212,6 +215,20 @@ static int print_document(struct walk *w)
     return rv == 0 ? next_event(w) : rv; /* the document's end */
 }
 
+/* An empty document, as after a final "---", is allowed. */
+static int refuse_more_documents(struct walk *w)
+{
+    int rv = 0;
+    while (rv == 0 && w->event.type != YAML_STREAM_END_EVENT && w->event.type != YAML_NO_EVENT) {
+        const bool is_empty = w->event.type == YAML_SCALAR_EVENT && w->event.data.scalar.length == 0;
+        if (w->event.type != YAML_DOCUMENT_START_EVENT && w->event.type != YAML_DOCUMENT_END_EVENT && !is_empty)
+            return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: only one document is allowed: remove the ---",
+                           w->event.start_mark.line + 1);
+        rv = next_event(w);
+    }
+    return rv;
+}
+
 static void parser_open(yaml_parser_t *parser, struct slice text)
 {
     if (yaml_parser_initialize(parser) == 0)
@@ -238,17 +255,71 @@ static bool has_too_many_directives(struct slice text)
     return bytes > TAG_DIRECTIVES_BYTES_MAX;
 }
 
-int yaml_to_json(struct slice text, struct buf *out, struct err *reterr)
+static int convert(struct slice text, bool texts, struct buf *out, struct err *reterr)
 {
-    struct walk w = {.out = out, .begin = out->size, .reterr = reterr,
+    struct walk w = {.out = out, .begin = out->size, .reterr = reterr, .texts = texts,
                      .bytes_max = YAML_JSON_TIMES_MAX * text.size + YAML_JSON_BYTES_FREE};
     if (has_too_many_directives(text))
         return err_set(reterr, ERR_TOO_LARGE, "yaml: %%TAG directives are longer than %d bytes", TAG_DIRECTIVES_BYTES_MAX);
     parser_open(&w.parser, text);
-    const int rv = print_document(&w);
+    int rv = print_document(&w);
+    if (rv == 0 && texts)
+        rv = refuse_more_documents(&w);
     yaml_event_delete(&w.event);
     yaml_parser_delete(&w.parser);
     map_release(&w.anchors);
     arena_clear(&w.memory);
     return rv;
+}
+
+int yaml_to_json(struct slice text, struct buf *out, struct err *reterr) { return convert(text, false, out, reterr); }
+
+int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr) { return convert(text, true, out, reterr); }
+
+/* --- lines --- */
+
+/* Returns what follows `name` in the path; data is NULL if the path does not begin with it. */
+static struct slice path_below(struct slice path, struct slice name)
+{
+    if (path.size == 0 || !slice_has_prefix(path, name) || (path.size > name.size && path.data[name.size] != '.'))
+        return (struct slice){0};
+    return slice_from(path, MIN(path.size, name.size + 1));
+}
+
+/* Reads the node that begins with the current event. */
+static int find_line(struct walk *w, struct slice path, unsigned depth, unsigned *line)
+{
+    const bool mapping = w->event.type == YAML_MAPPING_START_EVENT;
+    const yaml_event_type_t end = mapping ? YAML_MAPPING_END_EVENT : YAML_SEQUENCE_END_EVENT;
+    if (!mapping && w->event.type != YAML_SEQUENCE_START_EVENT)
+        return 0;
+    int rv = depth > JSON_DEPTH_MAX ? ERR_TOO_LARGE : 0;
+    for (int64_t n = 0; rv == 0 && (rv = next_event(w)) == 0 && w->event.type != end; n++) {
+        char room[DECIMAL_TEXT_SIZE];
+        if (mapping && w->event.type != YAML_SCALAR_EVENT)
+            return ERR_BAD_REQUEST;
+        const struct slice below = path_below(
+            path, mapping ? slice_of(w->event.data.scalar.value, w->event.data.scalar.length) : decimal_text(n, room));
+        if (below.data != NULL)
+            *line = (unsigned)w->event.start_mark.line + 1;
+        rv = mapping ? next_event(w) : 0;
+        if (rv == 0)
+            rv = find_line(w, below, depth + 1, line);
+    }
+    return rv;
+}
+
+unsigned yaml_line_of(struct slice text, const char *path)
+{
+    struct walk w = {.out = NULL};
+    unsigned line = 0;
+    int rv = has_too_many_directives(text) ? ERR_TOO_LARGE : 0;
+    parser_open(&w.parser, text);
+    for (int i = 0; rv == 0 && i < 3; i++) /* the starts of the stream, the document and its node */
+        rv = next_event(&w);
+    if (rv == 0)
+        (void)find_line(&w, slice_str(path), 0, &line); /* a later error leaves the line that was found */
+    yaml_event_delete(&w.event);
+    yaml_parser_delete(&w.parser);
+    return line;
 }

@@ -15,5 +15,12 @@
 /* Appends the JSON of the first document to `out`; an empty text is "null". ERR_BAD_REQUEST with the parser's complaint,
  * "yaml: line 2: mapping values are not allowed in this context"; ERR_TOO_LARGE beyond the bounds. */
 int yaml_to_json(struct slice text, struct buf *out, struct err *reterr);
+/* The same for a configuration file, whose reader knows the types: every scalar but null stays the string that it is,
+ * and a second document is an error. */
+int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr);
+
+/* Returns the line, from 1, of the key or element at `path`, such as "arguments.store.0", or else of its nearest
+ * parent. 0: there is none. JSON is YAML too. */
+unsigned yaml_line_of(struct slice text, const char *path);
 
 #endif

@@ -72,7 +72,8 @@ static int set_bool(const struct flag *f, const char *text)
 static const char *wanted(enum flag_type type)
 {
     switch (type) {
-    case FLAG_TEXT: return "a string";
+    case FLAG_TEXT:
+    case FLAG_LIST: return "a string";
     case FLAG_BOOL: return "true or false";
     case FLAG_INT: return "an integer";
     case FLAG_SIZE: return "a size such as 4096, 64k, 16m or 1g";
@@ -89,6 +90,7 @@ static int set_value(const struct flag *f, const char *text)
     case FLAG_INT: return set_int(f, text);
     case FLAG_SIZE: return set_size(f, text);
     case FLAG_MS: return set_ms(f, text);
+    case FLAG_LIST: buf_printf(f->target, "%s%s", ((struct buf *)f->target)->size > 0 ? "," : "", text); return 0;
     }
     return ERR_BAD_REQUEST;
 }
@@ -176,7 +178,8 @@ static void describe_default(const struct flag *f, struct buf *out)
         if (*(const char **)f->target != NULL && **(const char **)f->target != '\0')
             buf_printf(out, " (default %s)", *(const char **)f->target);
         break;
-    case FLAG_BOOL: break;
+    case FLAG_BOOL:
+    case FLAG_LIST: break;
     case FLAG_INT:
         if (*(int64_t *)f->target != FLAG_INT_NONE && *(int64_t *)f->target != 0)
             buf_printf(out, " (default %lld)", (long long)*(int64_t *)f->target);
@@ -196,7 +199,7 @@ static void describe_default(const struct flag *f, struct buf *out)
 
 void flags_help(const struct flag *flags, const char *usage, struct buf *out)
 {
-    static const char *const value_names[] = {" TEXT", "", " N", " SIZE", " TIME"};
+    static const char *const value_names[] = {" TEXT", "", " N", " SIZE", " TIME", " LIST"};
     buf_printf(out, "%s\n\nFlags:\n", usage);
     for (const struct flag *f = flags; f->name != NULL; f++) {
         char letter[6] = "    ";

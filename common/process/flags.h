@@ -14,6 +14,7 @@ enum flag_type {
     FLAG_INT,  /* int64_t, decimal, may be negative */
     FLAG_SIZE, /* uint64_t, decimal, with an optional suffix k, m or g (powers of 1024) */
     FLAG_MS,   /* unsigned, milliseconds: 250ms, 5s, 1h30m; a bare number is in seconds */
+    FLAG_LIST, /* struct buf, the caller's to release: the values of a repeated flag, separated by commas */
 };
 
 /* In a target: nothing is given, and there is no default to tell of. */
