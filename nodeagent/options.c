@@ -112,6 +112,7 @@ static int runtime_check(struct options *o, struct err *reterr)
                {"pause-image", strcmp(o->pause_image, PAUSE_DEFAULT) != 0},
                {"cni-plugins", strcmp(o->cni_plugins, PLUGINS_DEFAULT) != 0},
                {"cni-conf-dir", o->cni_conf_dir != NULL},
+               {"registries-conf", o->registries_conf != NULL},
                {"insecure-registry", o->insecure_registry}};
     int rv = socket_take("container-runtime-endpoint", &o->runtime_endpoint, reterr);
     if (rv == 0)
@@ -193,6 +194,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "pod-max-pids", .type = FLAG_INT, .target = &ret->pod_pids_max, .environment = "KEELSON_POD_MAX_PIDS",
          .help = "maximum number of processes and threads in one pod; -1: unlimited"},
         {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull images without verifying TLS certificates, or over HTTP"},
+        {.name = "registries-conf", .type = FLAG_TEXT, .target = &ret->registries_conf, .help = "file of mirrors and insecure registries that replaces /etc/containers/registries.conf"},
         {.name = "image-credential-provider-config", .type = FLAG_TEXT, .target = &ret->provider_config, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG",
          .help = "CredentialProviderConfig file, or a directory of such files, for plugins that supply registry credentials"},
         {.name = "image-credential-provider-bin-dir", .type = FLAG_TEXT, .target = &ret->provider_directory, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR",
@@ -295,6 +297,7 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .manifests_every_ms = o->manifests_every_ms,
         .manifest_url_every_ms = o->manifest_url_every_ms,
         .insecure_registry = o->insecure_registry,
+        .registries_conf = o->registries_conf,
         .provider_config = o->provider_config,
         .provider_directory = o->provider_directory,
         .gc_high_percent = (unsigned)o->gc_high_percent,

@@ -28,6 +28,7 @@ struct options {
     struct node_amounts reserved;
     unsigned manifests_every_ms, manifest_url_every_ms, runtime_request_ms;
     bool insecure_registry;
+    const char *registries_conf;
     int64_t gc_high_percent, gc_low_percent;
     enum log_level level;
     char *endpoints[KUBE_ENDPOINTS_MAX];

@@ -28,6 +28,7 @@ struct image_store {
     char *root, *own, *imported, *preloaded, *layers, *self;
     char architecture[32];
     bool insecure_registry;
+    const char *registries_conf;
     unsigned pull_stall_ms;
     struct credential_providers *providers;
     struct map urls; /* canonical name → URL of its manifest at the last pull */
@@ -408,6 +409,7 @@ static void pull_start(struct job *j)
                                    .blobs = arena_printf(&j->arena, "%s/blobs", s->own),
                                    .layout = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++),
                                    .insecure = s->insecure_registry,
+                                   .registries_conf = s->registries_conf,
                                    .stall_ms = s->pull_stall_ms,
                                    .ref = &j->ref,
                                    .credentials = j->request->credentials,
@@ -621,6 +623,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->preloaded = mem_strdup(o->preloaded);
     s->self = mem_strdup(o->self);
     s->insecure_registry = o->insecure_registry;
+    s->registries_conf = o->registries_conf;
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
     s->providers = o->providers;
     list_init(&s->jobs);

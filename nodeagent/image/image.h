@@ -33,6 +33,7 @@ struct image_store_options {
     const char *preloaded;  /* an OCI layout, or NULL */
     const char *self;       /* this program, for its helpers (host.h) */
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
+    const char *registries_conf; /* outlives the store; NULL: skopeo's own */
     unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */
     struct credential_providers *providers; /* outlives the store; NULL: none */
 };

@@ -104,6 +104,8 @@ static void skopeo_run(struct image_pull *p, const char *const *command, const c
         p->argv[n++] = *command;
     if (p->insecure)
         p->argv[n++] = arena_printf(&p->arena, "--%stls-verify=false", prefix);
+    if (p->registries_conf != NULL)
+        p->argv[n++] = arena_printf(&p->arena, "--registries-conf=%s", p->registries_conf);
     if (p->authfile >= 0)
         p->argv[n++] = arena_printf(&p->arena, "--%sauthfile=%s", prefix, path);
     ASSERT(n < ARRAY_LEN(p->argv));

@@ -23,7 +23,8 @@ struct image_pull {
     const char *blobs;  /* the directory that all pulls share */
     const char *layout; /* a new directory: gets the index */
     bool insecure;
-    unsigned stall_ms; /* the pull fails after this long without progress */
+    const char *registries_conf; /* NULL: skopeo's own */
+    unsigned stall_ms;           /* the pull fails after this long without progress */
     const struct image_ref *ref;
     struct slice credentials;                       /* a keyring of credentials.h */
     struct credential_providers *providers;         /* NULL: none */
@@ -40,7 +41,7 @@ struct image_pull {
     struct credential_query query;
     struct image_head head;
     struct proc_run run;
-    const char *argv[20];
+    const char *argv[21];
     struct arena arena;
     struct json_doc *doc;
     struct json *logins;

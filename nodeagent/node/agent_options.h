@@ -29,6 +29,7 @@ struct nodeagent_options {
     const char *image_endpoint;   /* socket of the CRI image service; NULL: runtime_endpoint */
     unsigned runtime_request_ms;  /* timeout of a runtime operation, except pulls and exec */
     bool insecure_registry;
+    const char *registries_conf;                      /* outlives the agent; NULL: the host's */
     const char *provider_config, *provider_directory; /* of image credential providers; NULL: none */
     unsigned gc_high_percent, gc_low_percent;         /* disk usage at which image collection starts and stops */
     const char *manifests, *manifest_url;             /* sources of static pods (static_pods.h) */

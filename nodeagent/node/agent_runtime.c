@@ -22,6 +22,7 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
                                                .preloaded = o->images,
                                                .self = o->self,
                                                .insecure_registry = o->insecure_registry,
+                                               .registries_conf = o->registries_conf,
                                                .providers = a->providers};
     int rv = image_store_new(a->env, &images, &a->images, reterr);
     if (rv < 0)
