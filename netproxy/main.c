@@ -23,6 +23,7 @@ struct process {
     const char *master_ip;
     bool masquerade, open_firewall;
     int64_t dns_port, dns_metrics_port;
+    struct conntrack_limits conntrack;
     struct kube_process *process;
     struct health *dns_health; /* the port "metrics" of the Service kube-dns */
     struct closing close;
@@ -58,6 +59,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--dns-metrics-port must be from 0 to 65535");
     if (me->dns_port < 1 || me->dns_port > UINT16_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--dns-port must be from 1 to 65535");
+    if (MIN(me->conntrack.per_core, me->conntrack.min) < 0 || MAX(me->conntrack.per_core, me->conntrack.min) > CONNTRACK_ENTRIES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--conntrack-max-per-core and --conntrack-min must be from 0 to %d", CONNTRACK_ENTRIES_MAX);
     uv_env_add_proc(p->uv);
     int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &resolv_conf, reterr);
     if (rv != 0)
@@ -79,6 +82,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .master_ip = me->master_ip,
         .masquerade = me->masquerade,
         .open_firewall = me->open_firewall,
+        .conntrack = me->conntrack,
         .serving = serving,
         .arg = me,
     };
@@ -103,16 +107,21 @@ static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
 
 static void stop(void *uv) { uv_env_stop(uv); }
 
-/* It is given alone, so the addresses are those that clusters have by default: the second where there is IPv6 alone. */
+/* The default address of an IPv6-only cluster is removed too, unless `dns_address` is another one. */
 static int clean_up(const char *dns_address)
 {
     struct buf script = {0};
+    struct ip address;
+    if (!ip_read(slice_str(dns_address), &address)) {
+        (void)fprintf(stderr, "netproxy: --dns-address '%s' is not an IP address\n", dns_address);
+        return 2;
+    }
     struct uv_env *uv = uv_env_new("netproxy", LOG_WARN);
     uv_env_add_proc(uv);
     firewall_remove(uv_env_env(uv), stop, uv);
     uv_env_run(uv, NULL, NULL);
     uv_env_free(uv);
-    netproxy_cleanup_script(dns_address, "fd00:10:96::a", &script);
+    netproxy_cleanup_script(dns_address, ip_family(&address) == IP_V6 ? dns_address : "fd00:10:96::a", &script);
     (void)execlp("sh", "sh", "-c", script.data, NULL);
     (void)fprintf(stderr, "netproxy: sh: %s\n", strerror(errno));
     return 1;
@@ -133,6 +142,7 @@ int main(int argc, char **argv)
         .ipvs_scheduler = "rr",
         .pod_network = "",
         .open_firewall = true,
+        .conntrack = {.per_core = 32768, .min = 131072, .established_ms = 24 * 3600 * 1000, .close_wait_ms = 3600 * 1000},
     };
     bool cleanup = false; /* it asks for nothing else, so it is not among the others' */
     const struct flag flags[] = {
@@ -156,15 +166,24 @@ int main(int argc, char **argv)
          "masquerade traffic from pods to destinations outside --cluster-cidr; --pod-network implies it", 0, NULL},
         {"open-firewall", FLAG_BOOL, &me.open_firewall,
          "accept pod traffic before the default DROP of an iptables firewall, such as Docker's or ufw's", 0, "KEELSON_OPEN_FIREWALL"},
+        {"conntrack-max-per-core", FLAG_INT, &me.conntrack.per_core,
+         "entries per CPU core to which the connection tracking table is enlarged; 0 leaves its size", 0, NULL},
+        {"conntrack-min", FLAG_INT, &me.conntrack.min, "minimum number of entries to which that table is enlarged", 0, NULL},
+        {"conntrack-tcp-timeout-established", FLAG_MS, &me.conntrack.established_ms,
+         "how long an idle TCP connection is tracked; 0 leaves the kernel's value", 0, NULL},
+        {"conntrack-tcp-timeout-close-wait", FLAG_MS, &me.conntrack.close_wait_ms,
+         "how long a half-closed TCP connection is tracked; 0 leaves the kernel's value", 0, NULL},
         {"master-ip", FLAG_TEXT, &me.master_ip,
          "IP address of a master without pods, on which netproxy maintains only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
-        {"cleanup", FLAG_BOOL, &cleanup, "remove netproxy's rules, routes and addresses from this host, and exit; must be the only flag", 0, NULL},
+        {"cleanup", FLAG_BOOL, &cleanup, "remove netproxy's rules, routes and addresses from this host, and exit; must be the first flag, and only --dns-address ADDRESS may follow", 0, NULL},
         {0},
     };
     if (argc > 1 && strcmp(argv[1], DNS_CHILD_FLAG) == 0)
         return dns_child_main(argc, argv);
     if (argc == 2 && strcmp(argv[1], "--cleanup") == 0)
         return clean_up(me.dns_address);
+    if (argc == 4 && strcmp(argv[1], "--cleanup") == 0 && strcmp(argv[2], "--dns-address") == 0)
+        return clean_up(argv[3]);
     const struct kube_process_spec spec = {
         .component = "netproxy",
         .usage = "netproxy: implements Services, NetworkPolicies and the cluster DNS on one node\nusage: netproxy --node-name NAME --apiservers URL,URL --ca FILE --cert FILE --key FILE",

@@ -44,7 +44,7 @@
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
 
-enum step { STEP_CLOSED, STEP_CLOSED6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_ADDRESS, STEP_COUNT };
+enum step { STEP_CLOSED, STEP_CLOSED6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
 
 /* The rules of one IP family. */
 struct stack {
@@ -62,6 +62,7 @@ struct netproxy {
     size_t upstream_count;
     enum netproxy_state state;
     enum step step;
+    struct buf conntrack_script; /* empty: the limits stay */
     struct proc_run command;
     const char *words[COMMAND_WORDS_MAX]; /* of the command */
     bool command_runs;
@@ -628,6 +629,11 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
                n->step == STEP_BRIDGE || n->step == STEP_BRIDGE6) { /* without bridge filtering there is none, nor any need */
         n->step++;
         next_step(n);
+    } else if (n->step == STEP_CONNTRACK) { /* Services work with the kernel's limits too */
+        log_warn(n->env->log, "cannot set the limits of connection tracking", "reason=\"%.200s\"",
+                 status != 0 ? run->err.message : why);
+        n->step++;
+        next_step(n);
     } else {
         try_again(n, run->argv[0], status != 0 ? run->err.message : why);
     }
@@ -644,6 +650,7 @@ static void next_step(struct netproxy *n)
         [STEP_MODULE] = {"modprobe", "-q", "br_netfilter"}, /* no kernel loads it by itself */
         [STEP_BRIDGE] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=1"},
         [STEP_BRIDGE6] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-ip6tables=1"},
+        [STEP_CONNTRACK] = {"sh", "-c"},
         [STEP_ADDRESS] = {"ip", "addr", "replace", NULL, "dev", "lo"},
     };
     struct err why;
@@ -654,6 +661,8 @@ static void next_step(struct netproxy *n)
     if (n->step == STEP_LOCALNET && n->cidr == NULL) /* nothing of 127.0.0.1 is asked for by others */
         n->step++;
     if (n->step == STEP_BRIDGE6 && n->cidr6 == NULL)
+        n->step++;
+    if (n->step == STEP_CONNTRACK && n->conntrack_script.size == 0)
         n->step++;
     if (n->step == STEP_LOCALNET && backend_guard_loopback(n->stacks[0].backend, &why) != 0) {
         try_again(n, "loopback guard", why.message);
@@ -667,6 +676,8 @@ static void next_step(struct netproxy *n)
         return;
     }
     memcpy(n->words, commands[n->step], sizeof n->words);
+    if (n->step == STEP_CONNTRACK)
+        n->words[2] = n->conntrack_script.data;
     if (n->step == STEP_ADDRESS)
         n->words[3] = n->dns_address;
     if (n->step == STEP_CLOSED || n->step == STEP_CLOSED6)
@@ -701,6 +712,7 @@ static void free_all(struct netproxy *n)
     }
     watched_release(&n->watched);
     mem_pool_release(&n->pool);
+    buf_release(&n->conntrack_script);
     mem_free(n->node_name);
     mem_free(n->node_zone);
     mem_free(n->cluster_cidr);
@@ -868,6 +880,7 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
         ip_host_port(slice_str(usual), o->dns_port, n->dns_own, sizeof n->dns_own);
     }
     n->opens_firewall = o->open_firewall;
+    conntrack_limits_script(&o->conntrack, CONNTRACK_DIRECTORY, &n->conntrack_script);
     n->upstream_count = upstream_count;
     memcpy(n->upstreams, upstreams, sizeof upstreams);
     if (upstream_count == 0)

@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "netproxy/services/conntrack_limits.h"
 
 struct netproxy;
 struct uv_env;
@@ -30,6 +31,7 @@ struct netproxy_options {
     const char *master_ip;      /* of a master without pods: only the routes to pods are kept. NULL on a node */
     bool masquerade;            /* what pods send out of the pod network gets the node's address; pod_network implies it */
     bool open_firewall;         /* let pod traffic through the host's iptables firewall (firewall.h) */
+    struct conntrack_limits conntrack;
     void (*serving)(void *arg); /* once: the DNS address is there and answers; NULL: nobody asks */
     void *arg;
 };
