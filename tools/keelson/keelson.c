@@ -17,6 +17,10 @@ const struct keelson_verb keelson_verbs[] = {
      "join this host to a cluster as a node, a master or a witness; on an installed host, resume an interrupted join "
      "or take a new address, which needs no token",
      "keelson join https://10.0.0.11:6443 --token abcdef.0123456789abcdef --ca-hash sha256:…"},
+    {"config", keelson_config, KEELSON_CONFIG_USAGE,
+     "check a configuration file, print the effective settings, or apply a file and restart what it affects; on a "
+     "master, the cluster's settings reach the other masters one at a time",
+     "keelson config apply keelson.yaml"},
     {"token", keelson_token, KEELSON_TOKEN_USAGE,
      "on a master: create a token, and print the command that joins another host with it", "keelson token --master"},
     {"master", keelson_master, KEELSON_MASTER_USAGE,
@@ -61,7 +65,7 @@ const struct keelson_verb keelson_verbs[] = {
     {"balance", keelson_balance, "balance --listen A:P --targets A:P,… --ca F --cert F --key F",
      "run the API load balancer, which forwards connections to the masters that are ready",
      "keelson balance --listen 127.0.0.1:6443 --targets 10.0.0.11:6443 --ca ca.crt --cert a.crt --key a.key"},
-    {"keep", keelson_keep, "keep [--dir .cluster]",
+    {"keep", keelson_keep, "keep [--dir DIR]",
      "run the supervisor, which restarts processes that exit, and on an installed host renews certificates and takes "
      "backups; up and init start it",
      "keelson keep"},
@@ -84,13 +88,13 @@ const struct keelson_verb keelson_verbs[] = {
     {"why", keelson_why, KEELSON_WHY_USAGE,
      "explain why a pod is pending and what would help, or why it was scheduled to its node",
      "keelson why pod/web-0 -n shop"},
-    {"start", keelson_start, "start MEMBER [--dir .cluster]",
+    {"start", keelson_start, "start MEMBER [--dir DIR]",
      "start a member's stopped processes; MEMBER is master-N, node-N or balance, or on an installed host master, node "
      "or balance",
      "keelson start master-1"},
-    {"stop", keelson_stop, "stop MEMBER [--dir .cluster]",
-     "stop a member's processes; a node's containers keep running", "keelson stop node-2"},
-    {"kill", keelson_kill, "kill MEMBER [--dir .cluster]", "send SIGKILL to a member's processes and containers",
+    {"stop", keelson_stop, "stop MEMBER [--dir DIR]", "stop a member's processes; a node's containers keep running",
+     "keelson stop node-2"},
+    {"kill", keelson_kill, "kill MEMBER [--dir DIR]", "send SIGKILL to a member's processes and containers",
      "keelson kill master-1"},
     {"completion", keelson_completion, KEELSON_COMPLETION_USAGE, "print a shell completion script",
      ". <(keelson completion bash)"},

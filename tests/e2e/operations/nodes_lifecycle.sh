@@ -33,7 +33,7 @@ until_true 60 "the pod writes to its volume" kubectl exec db-0 -- sh -c 'echo pr
 
 step "arguments that an installed host cannot take"
 is_refused "--host other: this host is installed with h2" 2 "${node[@]}" --host other
-is_refused "--pod-network vxlan: this host is installed with auto" 2 "${node[@]}" --pod-network vxlan
+is_refused '--pod-network: this host is installed, and has "auto": .*keelson config apply' 2 "${node[@]}" --pod-network vxlan
 is_refused "as a node: to make it a master" 2 "${master[@]}"
 is_refused "as a master: to make it a node" 1 "${node[@]}"
 is_refused "this master is installed without pods" 1 init --pods

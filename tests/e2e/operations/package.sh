@@ -8,6 +8,7 @@ online=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/roots.bash
 . tests/e2e/lib/package_upgrade.bash
+. tests/e2e/lib/package_directory.bash
 name=kp$(printf %05d "$RANDOM")
 network=172.28.$((RANDOM % 250 + 1))
 first="" # the host's first process
@@ -97,6 +98,7 @@ for suite in "$@"; do
     out=$(on keelson down --dir /var/lib/keelson 2>&1) || fail "down: $out"
     [ -z "$(on systemctl list-units --no-legend 'keelson-*')" ] || fail "units are left: $(on systemctl list-units 'keelson-*')"
     upgrade_and_roll_back "$package"
+    directory_elsewhere "$pure"
     off
     rm -rf "$root"
 done

@@ -20,15 +20,18 @@ int complain_usage(const char *usage)
     return 2;
 }
 
-const char *cluster_directory(void)
-{
-    return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? KEELSON_STATE_DIR : ".cluster";
-}
+static const char installed[] = KEELSON_STATE_DIR, local[] = ".cluster";
+
+const char *cluster_directory(void) { return access(KEELSON_STATE_DIR "/cluster.json", F_OK) == 0 ? installed : local; }
 
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
 {
     if (a.description == NULL)
         return flags_parse(flags, a.argc, a.argv, NULL, ret, reterr);
+    for (const struct flag *f = flags; f->name != NULL; f++) /* the help is the same on every host */
+        if (strcmp(f->name, "dir") == 0 &&
+            (*(const char **)f->target == installed || *(const char **)f->target == local))
+            *(const char **)f->target = KEELSON_STATE_DIR " on an installed host, otherwise .cluster";
     flags_help(flags, a.description->text, &a.description->help);
     for (size_t i = 0; flags[i].name != NULL; i++) {
         ASSERT(i + 1 < KEELSON_FLAGS_MAX);
@@ -53,7 +56,10 @@ int cluster_open(struct keelson_args a, const struct flag *flags, const char *us
     flags_release(&result);
     if (!fits)
         return complain_usage(usage);
-    return cluster_load(*directory, ret, &err) < 0 ? complain(&err) : -1;
+    if (cluster_load(*directory, ret, &err) < 0)
+        return complain(&err);
+    cluster_warn(ret);
+    return -1;
 }
 
 int cluster_args(struct keelson_args a, const char *usage, struct cluster *ret, const char **ret_argument)

@@ -131,16 +131,27 @@ int cluster_try_lock(const char *directory)
     return fd;
 }
 
+static int no_cluster(const char *directory, struct err *reterr)
+{
+    if (strcmp(directory, KEELSON_STATE_DIR) == 0)
+        return err_set(reterr, ERR_NOT_FOUND,
+                       "there is no cluster in %s: install this host with keelson init or keelson join, or name its "
+                       "directory with --dir",
+                       directory);
+    return err_set(reterr, ERR_NOT_FOUND,
+                   "there is no cluster in %s: install this host with keelson init or keelson join, start a local "
+                   "cluster with keelson up, or name another directory with --dir",
+                   directory);
+}
+
 int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
 {
     char absolute[4096];
     if (realpath(directory, absolute) == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", directory);
+        return no_cluster(directory, reterr);
     char *path = mem_printf("%s/cluster.json", absolute);
     struct buf text = {0};
-    int rv = access(path, F_OK) != 0
-                 ? err_set(reterr, ERR_NOT_FOUND, "there is no cluster in %s: start one with keelson up", directory)
-                 : text_file_read(path, &text, reterr);
+    int rv = access(path, F_OK) != 0 ? no_cluster(directory, reterr) : text_file_read(path, &text, reterr);
     if (rv == 0 && (rv = plan_parse(buf_slice(&text), ret, reterr)) < 0)
         (void)err_wrap(reterr, rv, "%s", path);
     if (rv == 0 && strcmp(ret->directory, absolute) != 0)
@@ -153,12 +164,28 @@ int cluster_load(const char *directory, struct cluster *ret, struct err *reterr)
     return rv;
 }
 
+void cluster_warn(const struct cluster *c)
+{
+    char *path = mem_printf("%s/cluster.json", c->directory);
+    struct buf text = {0}, warnings = {0};
+    if (text_file_read(path, &text, NULL) == 0)
+        plan_warnings(buf_slice(&text), &warnings);
+    for (struct slice rest = buf_slice(&warnings); rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        (void)fprintf(stderr, "keelson: warning: %s: %.*s\n", path, SLICE_ARGS(line));
+    }
+    buf_release(&text);
+    buf_release(&warnings);
+    mem_free(path);
+}
+
 int cluster_save(const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
     char *path = mem_printf("%s/cluster.json", c->directory);
     plan_print(c, &text);
-    int rv = file_write(path, buf_slice(&text), 0644, reterr);
+    const bool has_password = strchr(c->http_proxy, '@') != NULL || strchr(c->https_proxy, '@') != NULL;
+    int rv = file_write(path, buf_slice(&text), has_password ? 0600 : 0644, reterr);
     buf_release(&text);
     mem_free(path);
     return rv;

@@ -28,6 +28,7 @@ int cluster_lock(const char *directory, struct err *reterr);
 int cluster_try_lock(const char *directory);
 /* Reads cluster.json. ERR_NOT_FOUND: the directory has no cluster. */
 int cluster_load(const char *directory, struct cluster *ret, struct err *reterr);
+void cluster_warn(const struct cluster *c); /* prints the keys of cluster.json that have no effect */
 int cluster_save(const struct cluster *c, struct err *reterr);
 int kubeconfig_make(const struct cluster *c, struct err *reterr); /* writes admin.kubeconfig */
 int files_make(const struct cluster *c, struct err *reterr); /* writes admin.kubeconfig, rsctl.env, then cluster.json */

@@ -214,7 +214,9 @@ static void host_network_leave(const struct cluster *c)
     struct buf text = {0};
     struct slice pods = slice_str(c->pod_cidr);
     char *proxy = mem_printf("%s/netproxy", c->programs), *first = mem_slice_dup(slice_cut(&pods, ','));
-    (void)host_run(NULL, proxy, "--cleanup", NULL); /* absent is as good */
+    char dns[IP_TEXT_MAX];
+    (void)host_run(NULL, proxy, "--cleanup", c->service_cidr[0] == '\0' ? NULL : "--dns-address", /* NULL ends the list */
+                   plan_service_address(c, SERVICE_DNS, dns), NULL); /* absent is as good */
     if (first[0] != '\0' &&
         host_output(&text, NULL, "ip", "-o", "addr", "show", "dev", "cni0", "to", first, NULL) == 0 && text.size > 0)
         (void)host_run(NULL, "ip", "link", "del", "cni0", NULL);
@@ -485,6 +487,8 @@ static void child_main(const struct cluster *c, const struct member *m, const st
         child_fail(report_fd, pids);
     plan_health_address(c, m, p->name, name, sizeof name);
     (void)setenv(HEALTH_ADDRESS_VARIABLE, name, 1);
+    for (size_t i = 0; i < p->variable_count; i++)
+        (void)putenv(p->variables[i]);
     (void)execv(p->argv[0], p->argv);
     child_fail(report_fd, p->argv[0]);
 }
@@ -494,7 +498,7 @@ int process_start(const struct cluster *c, const struct member *m, const struct 
     if (access(p->argv[0], X_OK) != 0)
         return err_set(reterr, ERR_NOT_FOUND, "program %s is missing: run make", p->argv[0]);
     if (c->units)
-        return unit_start(p->name, reterr);
+        return units_link(c, reterr) == 0 ? unit_start(p->name, reterr) : ERR_IO;
     int report[2];
     char why[512];
     if (pipe2(report, O_CLOEXEC) != 0)

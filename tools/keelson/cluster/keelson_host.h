@@ -55,8 +55,11 @@ int static_possible(const struct cluster *c, struct err *reterr);
 
 /* --- keelson_units.c: the processes of an installed host as systemd units --- */
 
-/* True if systemd runs this machine, the units are installed, and `directory` is the default directory. */
-bool units_wanted(const char *directory);
+/* True if systemd can run the processes of a host in `directory`. Otherwise `why` gives the reason. */
+bool units_possible(const char *directory, struct err *why);
+/* The units know only KEELSON_STATE_DIR, so for another directory that becomes a link. */
+int units_link(const struct cluster *c, struct err *reterr);
+void units_unlink(const struct cluster *c); /* the link stays while the directory has volumes or backups */
 enum process_state unit_state(const char *process, int *ret_pid, unsigned *ret_restarts); /* outputs may be NULL */
 int unit_start(const char *process, struct err *reterr);
 int unit_end(const char *process, bool kill, struct err *reterr);

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -144,7 +143,48 @@ void plan_pods6(const struct member *m, char *text, size_t size)
     (void)snprintf(text, size, "fd00:10:244:%x::/64", plan_pod_subnet(m));
 }
 
-const char *plan_dns_address(const struct cluster *c) { return c->ipv6 ? KEELSON_DNS_ADDRESS6 : KEELSON_DNS_ADDRESS; }
+struct ip_range plan_range(const struct cluster *c, enum range_kind kind, enum ip_family family)
+{
+    static const char *const defaults[][IP_FAMILIES] = {
+        [RANGE_PODS] = {"10.244.0.0/16", "fd00:10:244::/48"}, [RANGE_SERVICES] = {"10.96.0.0/16", "fd00:10:96::/112"}};
+    struct ip_range range;
+    for (struct slice rest = slice_str(kind == RANGE_PODS ? c->cluster_cidr : c->service_cidr); rest.size > 0;)
+        if (ip_network_read(slice_trim(slice_cut(&rest, ',')), &range) && ip_family(&range.first) == family)
+            return range;
+    const bool parses = ip_network_read(slice_str(defaults[kind][family]), &range);
+    ASSERT(parses);
+    return range;
+}
+
+/* A node that an older release has installed knows of dual-stack only by its pod CIDRs. */
+bool plan_has_family(const struct cluster *c, enum ip_family family)
+{
+    return family == IP_V4 ? !c->ipv6 : c->ipv6 || c->dual_stack || strchr(c->pod_cidr, ',') != NULL;
+}
+
+const char *plan_ranges(const struct cluster *c, enum range_kind kind, char text[RANGES_TEXT_MAX])
+{
+    size_t size = 0;
+    for (enum ip_family family = IP_V4; family < IP_FAMILIES; family++) {
+        const struct ip_range range = plan_range(c, kind, family);
+        if (!plan_has_family(c, family))
+            continue;
+        if (size > 0)
+            text[size++] = ',';
+        ip_network_print(&range, text + size);
+        size = strlen(text);
+    }
+    return text;
+}
+
+const char *plan_service_address(const struct cluster *c, enum service_offset which, char text[IP_TEXT_MAX])
+{
+    const struct ip address = ip_plus(plan_range(c, RANGE_SERVICES, c->ipv6 ? IP_V6 : IP_V4).first, which);
+    ip_print(&address, text);
+    return text;
+}
+
+const char *plan_domain(const struct cluster *c) { return c->domain[0] == '\0' ? KEELSON_DOMAIN : c->domain; }
 
 void plan_cgroup(const struct cluster *c, const struct member *m, char *text, size_t size)
 {
@@ -266,18 +306,85 @@ static void flag_apiservers(struct process_plan *p, const struct cluster *c)
 }
 
 /* Replaces "{master}" in an argument by the master's name, for files that each process needs for itself. */
-static void extra_arguments(struct process_plan *p, const struct member *m, const char *words)
+static void extra_arguments(struct process_plan *p, const struct member *m, const char *list)
 {
     static const char place[] = "{master}";
-    for (struct slice rest = slice_str(words); rest.size > 0 && p->argc < KEELSON_ARGS_MAX - 1;) {
-        struct slice word = slice_cut(&rest, ' ');
-        const char *at = word.size == 0 ? NULL : memmem(word.data, word.size, place, strlen(place));
+    struct buf word = {0};
+    for (struct slice rest = slice_str(list); p->argc < KEELSON_ARGS_MAX - 1 && list_next(&rest, &word);) {
+        const char *at = strstr(word.data, place);
         if (at != NULL)
-            arg(p, "%.*s%s%.*s", (int)(at - word.data), word.data, m->name,
-                SLICE_ARGS(slice_from(word, (size_t)(at - word.data) + strlen(place))));
-        else if (word.size > 0)
-            arg(p, "%.*s", SLICE_ARGS(word));
+            arg(p, "%.*s%s%s", (int)(at - word.data), word.data, m->name, at + strlen(place));
+        else
+            arg(p, "%s", word.data);
     }
+    buf_release(&word);
+}
+
+static void flag_ranges(struct process_plan *p, const char *flag, const struct cluster *c, enum range_kind kind)
+{
+    char ranges[RANGES_TEXT_MAX];
+    arg(p, "--%s", flag);
+    arg(p, "%s", plan_ranges(c, kind, ranges));
+}
+
+static void flags_dns(struct process_plan *p, const char *flag, const struct cluster *c)
+{
+    char address[IP_TEXT_MAX];
+    arg(p, "--%s", flag);
+    arg(p, "%s", plan_service_address(c, SERVICE_DNS, address));
+    if (c->domain[0] != '\0')
+        arg(p, "--cluster-domain=%s", c->domain);
+}
+
+/* A flag whose value is a list with commas; nothing if the list is empty. */
+static void flag_joined(struct process_plan *p, const char *flag, const char *list)
+{
+    struct buf text = {0};
+    list_join(list, ",", &text);
+    if (text.size > 0)
+        arg(p, "--%s=%s", flag, text.data);
+    buf_release(&text);
+}
+
+/* Programs differ in which spelling they prefer. */
+static void variable(struct process_plan *p, const char *lower, const char *upper, const char *value)
+{
+    ASSERT(p->variable_count + 2 <= KEELSON_VARIABLES_MAX);
+    if (value[0] == '\0')
+        return;
+    p->variables[p->variable_count++] = mem_printf("%s=%s", lower, value);
+    p->variables[p->variable_count++] = mem_printf("%s=%s", upper, value);
+}
+
+static void proxy_variables(struct process_plan *p, const struct cluster *c)
+{
+    char pods[RANGES_TEXT_MAX], services[RANGES_TEXT_MAX];
+    struct buf direct = {0};
+    if (c->http_proxy[0] == '\0' && c->https_proxy[0] == '\0')
+        return;
+    list_join(c->no_proxy, ",", &direct);
+    buf_printf(&direct, "%slocalhost,127.0.0.1,.svc,.%s,%s,%s", direct.size > 0 ? "," : "", plan_domain(c),
+               plan_ranges(c, RANGE_PODS, pods), plan_ranges(c, RANGE_SERVICES, services));
+    variable(p, "http_proxy", "HTTP_PROXY", c->http_proxy);
+    variable(p, "https_proxy", "HTTPS_PROXY", c->https_proxy);
+    variable(p, "no_proxy", "NO_PROXY", direct.data);
+    buf_release(&direct);
+}
+
+void plan_encryption_arguments(const struct cluster *c, struct buf *out)
+{
+    if (c->has_encryption_key)
+        buf_printf(out, "--encryption-provider-config=" KEELSON_ENCRYPTION_FILE " ", c->directory);
+}
+
+/* The apiserver's unit can write only to /var/log/keelson. */
+void plan_audit_arguments(const struct cluster *c, struct buf *out)
+{
+    if (audit_is_on(c))
+        buf_printf(out,
+                   "--audit-policy-file=" KEELSON_AUDIT_POLICY_FILE " --audit-log-path=%s%s/audit.log "
+                   "--audit-log-maxbackup=10 ",
+                   c->directory, c->units ? "" : c->directory, c->units ? "/var/log/keelson" : "/logs");
 }
 
 static void plan_raftstore(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -353,16 +460,22 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     flag_file(p, "requestheader-client-ca-file", c, "front-proxy-ca.crt");
     for (size_t i = 0; i < ARRAY_LEN(who); i++)
         arg(p, "%s", who[i]);
-    if (c->dual_stack || c->ipv6) {
-        arg(p, "--service-cluster-ip-range");
-        arg(p, c->ipv6 ? KEELSON_SERVICE_NETWORK6 : KEELSON_SERVICE_NETWORKS);
-    }
+    if (plan_has_family(c, IP_V6) || c->service_cidr[0] != '\0')
+        flag_ranges(p, "service-cluster-ip-range", c, RANGE_SERVICES);
+    if (c->domain[0] != '\0')
+        arg(p, "--service-account-issuer=https://kubernetes.default.svc.%s", c->domain);
     if (c->installed) {
         arg(p, "--enable-bootstrap-token-auth");
         arg(p, "--shutdown-delay-duration"); /* two health checks of every host's load balancer */
         arg(p, "500ms");
     }
+    struct buf generated = {0};
+    plan_encryption_arguments(c, &generated);
+    plan_audit_arguments(c, &generated);
+    extra_arguments(p, m, generated.size > 0 ? generated.data : "");
+    buf_release(&generated);
     extra_arguments(p, m, c->apiserver_arguments);
+    proxy_variables(p, c);
 }
 
 static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,
@@ -421,8 +534,7 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
     arg(p, "%s", c->images);
     arg(p, "--cgroup-root");
     arg(p, "%s", cgroup);
-    arg(p, "--cluster-dns");
-    arg(p, "%s", plan_dns_address(c));
+    flags_dns(p, "cluster-dns", c);
     if (c->installed && strcmp(c->pod_network, "none") == 0) {
         arg(p, "--cni-conf-dir");
         arg(p, "/etc/cni/net.d");
@@ -430,6 +542,12 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "--tunnel-bytes"); /* reserved now, because a host in another subnet may join later */
         arg(p, strcmp(c->pod_network, "wireguard") == 0 ? "60" : "50");
     }
+    flag_joined(p, "node-labels", c->labels); /* for a Node that was deleted */
+    flag_joined(p, "register-with-taints", c->taints);
+    if (c->mirrors[0] != '\0' || c->insecure_registries[0] != '\0')
+        arg(p, "--registries-conf=" KEELSON_REGISTRIES_FILE, c->directory);
+    extra_arguments(p, m, c->nodeagent_arguments);
+    proxy_variables(p, c);
 }
 
 static void flag_identity(struct process_plan *p, const struct cluster *c, const char *name)
@@ -452,17 +570,15 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
     flag_address(p, "listen-http", m->address, 10256);
     arg(p, "--node-ip");
     arg(p, "%s", m->address);
-    const bool both = c->installed ? strchr(c->pod_cidr, ',') != NULL : c->dual_stack;
-    arg(p, "--cluster-cidr"); /* on an installed host, the masters have assigned the pods' IP families */
-    arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : both ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
-    arg(p, "--dns-address");
-    arg(p, "%s", plan_dns_address(c));
+    flag_ranges(p, "cluster-cidr", c, RANGE_PODS);
+    flags_dns(p, "dns-address", c);
     if (c->installed && strcmp(c->pod_network, "none") != 0) {
         arg(p, "--pod-network");
         arg(p, "%s", c->pod_network);
     }
     if (!c->installed) /* `keelson up` creates routes only between its own members */
         arg(p, "--masquerade-pods");
+    extra_arguments(p, m, c->netproxy_arguments);
 }
 
 bool plan_routes_only(const struct cluster *c)
@@ -480,10 +596,10 @@ static void plan_master_netproxy(const struct cluster *c, const struct member *m
     flag_file(p, "ca", c, "ca.crt");
     flag_identity(p, c, c->own_identities ? "netproxy" : "controller-manager");
     flag_address(p, "listen-http", m->address, 10256);
-    arg(p, "--cluster-cidr");
-    arg(p, c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+    flag_ranges(p, "cluster-cidr", c, RANGE_PODS);
     arg(p, "--pod-network");
     arg(p, "%s", c->pod_network);
+    extra_arguments(p, m, c->netproxy_arguments);
 }
 
 static void plan_ingress(const struct cluster *c, const struct member *m, struct process_plan *p)
@@ -571,10 +687,11 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
         arg(&ret[n - 1], "--cluster-signing-duration"); /* nodes request certificates without a duration */
         arg(&ret[n - 1], "%us", c->certificate_s);
         arg(&ret[n - 1], "--allocate-node-cidrs");
-        arg(&ret[n - 1], "--cluster-cidr");
-        arg(&ret[n - 1], c->ipv6 ? KEELSON_POD_NETWORK6 : c->dual_stack ? KEELSON_POD_NETWORKS : KEELSON_POD_NETWORK);
+        flag_ranges(&ret[n - 1], "cluster-cidr", c, RANGE_PODS);
     }
+    extra_arguments(&ret[n - 1], m, c->controllers_arguments);
     plan_client(c, m, begin(c, ret, &n, "scheduler", "scheduler"), "scheduler", PORT_SCHEDULER);
+    extra_arguments(&ret[n - 1], m, c->scheduler_arguments);
     return n;
 }
 
@@ -618,182 +735,12 @@ void plan_release(struct process_plan *p)
 {
     for (size_t i = 0; i < p->argc; i++)
         mem_free(p->argv[i]);
-    p->argc = 0;
+    for (size_t i = 0; i < p->variable_count; i++)
+        mem_free(p->variables[i]);
+    p->argc = p->variable_count = 0;
 }
 
 /* --- files --- */
-
-static void host_print(const struct cluster *c, struct json_doc *d, struct json *installed)
-{
-    json_set_str(d, installed, "host", c->host);
-    json_set_str(d, installed, "publicName", c->public_name);
-    if (c->virtual_address[0] != '\0')
-        json_set_str(d, installed, "virtualAddress", c->virtual_address);
-    json_set_str(d, installed, "apiservers", c->apiservers);
-    json_set_str(d, installed, "stores", c->stores);
-    json_set_str(d, installed, "podCIDR", c->pod_cidr);
-    json_set_str(d, installed, "podNetwork", c->pod_network);
-    json_set_bool(d, installed, "exists", c->exists);
-    json_set_bool(d, installed, "units", c->units);
-    if (c->witness)
-        json_set_bool(d, installed, "witness", true);
-    json_set_int(d, installed, "certificateSeconds", c->certificate_s);
-    json_set_int(d, installed, "backupSeconds", c->backup_s);
-    json_set_str(d, installed, "backupCommand", c->backup_command);
-}
-
-void plan_print(const struct cluster *c, struct buf *out)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *object = json_new_object(d), *members = json_new_array(d);
-    json_set_int(d, object, "format", 1);
-    json_set_str(d, object, "folder", c->directory);
-    json_set_str(d, object, "programs", c->programs);
-    json_set_str(d, object, "images", c->images);
-    json_set_str(d, object, "id", c->id);
-    if (c->store_roles[0] != '\0')
-        json_set_str(d, object, "storeRoles", c->store_roles);
-    if (c->store_arguments[0] != '\0')
-        json_set_str(d, object, "storeArguments", c->store_arguments);
-    if (c->apiserver_arguments[0] != '\0')
-        json_set_str(d, object, "apiserverArguments", c->apiserver_arguments);
-    json_set_bool(d, object, "networked", c->networked);
-    json_set_bool(d, object, "kept", c->kept);
-    if (c->balances)
-        json_set_bool(d, object, "loadBalancer", true);
-    if (c->dns_relay)
-        json_set_bool(d, object, "dnsRelay", true);
-    if (c->static_masters)
-        json_set_bool(d, object, "staticMasters", true);
-    if (c->dual_stack)
-        json_set_bool(d, object, "dualStack", true);
-    if (c->ipv6)
-        json_set_bool(d, object, "ipv6", true);
-    if (c->ingress)
-        json_set_bool(d, object, "ingress", true);
-    if (c->ingress_arguments[0] != '\0')
-        json_set_str(d, object, "ingressArguments", c->ingress_arguments);
-    json_set_int(d, object, "subnet", c->subnet);
-    json_set_int(d, object, "masters", c->masters);
-    json_set_int(d, object, "nodes", c->nodes);
-    if (c->installed)
-        host_print(c, d, json_ensure_object(d, object, "installed"));
-    for (size_t i = 0; i < c->member_count; i++) {
-        struct json *m = json_new_object(d);
-        json_set_str(d, m, "name", c->members[i].name);
-        json_set_str(d, m, "address", c->members[i].address);
-        json_set_str(d, m, "storeId", c->members[i].store_id);
-        json_set_int(d, m, "portBase", c->members[i].port_base);
-        json_append(members, m);
-    }
-    json_set(d, object, "members", members);
-    json_print_pretty(object, out);
-    json_doc_free(d);
-}
-
-static bool text_take(const struct json *object, const char *key, char *text, size_t size)
-{
-    struct slice s = json_string(json_get(object, key));
-    if (s.data == NULL || s.size >= size)
-        return false;
-    memcpy(text, s.data, s.size + 1);
-    return true;
-}
-
-bool pod_network_is(const char *text)
-{
-    static const char *const all[] = {POD_NETWORK_DEFAULT, "routes", "vxlan", "wireguard", "none"};
-    for (size_t i = 0; i < ARRAY_LEN(all); i++)
-        if (strcmp(text, all[i]) == 0)
-            return true;
-    return false;
-}
-
-static bool host_take(const struct json *installed, struct cluster *c)
-{
-    c->exists = json_bool_at(installed, "exists", false);
-    c->units = json_bool_at(installed, "units", false);
-    const int64_t valid_s = json_int_at(installed, "certificateSeconds", CERTIFICATE_S_DEFAULT);
-    const int64_t backup_s = json_int_at(installed, "backupSeconds", BACKUP_S_DEFAULT);
-    c->certificate_s = (unsigned)valid_s;
-    c->backup_s = (unsigned)backup_s;
-    return valid_s >= CERTIFICATE_S_MIN && valid_s <= CERTIFICATE_S_MAX &&
-           (backup_s == 0 || (backup_s >= BACKUP_S_MIN && backup_s <= BACKUP_S_MAX)) &&
-           (json_get(installed, "virtualAddress") == NULL ||
-            text_take(installed, "virtualAddress", c->virtual_address, sizeof c->virtual_address)) &&
-           (json_get(installed, "podNetwork") == NULL ||
-            (text_take(installed, "podNetwork", c->pod_network, sizeof c->pod_network) &&
-             pod_network_is(c->pod_network))) &&
-           (json_get(installed, "backupCommand") == NULL ||
-            text_take(installed, "backupCommand", c->backup_command, sizeof c->backup_command)) &&
-           text_take(installed, "host", c->host, sizeof c->host) &&
-           text_take(installed, "publicName", c->public_name, sizeof c->public_name) &&
-           text_take(installed, "apiservers", c->apiservers, sizeof c->apiservers) &&
-           text_take(installed, "stores", c->stores, sizeof c->stores) &&
-           text_take(installed, "podCIDR", c->pod_cidr, sizeof c->pod_cidr);
-}
-
-static bool members_take(const struct json *list, struct cluster *c)
-{
-    struct json_iterator at = json_iterate(list);
-    for (size_t i = 0; json_next(&at); i++) {
-        if (i >= c->member_count || !slice_is(json_string(json_get(at.value, "name")), c->members[i].name) ||
-            !text_take(at.value, "address", c->members[i].address, sizeof c->members[i].address) ||
-            !text_take(at.value, "storeId", c->members[i].store_id, sizeof c->members[i].store_id))
-            return false;
-        c->members[i].port_base = (unsigned)json_int_at(at.value, "portBase", 0);
-    }
-    return json_size(list) == c->member_count;
-}
-
-int plan_parse(struct slice text, struct cluster *c, struct err *reterr)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *object;
-    uint64_t ids[KEELSON_MASTERS_MAX + 2] = {0};
-    int rv = json_parse(d, text, &object, reterr);
-    if (rv == 0 && json_int_at(object, "format", 0) != 1)
-        rv = err_set(reterr, ERR_FORMAT, "unknown format");
-    if (rv == 0) {
-        c->networked = json_bool_at(object, "networked", false);
-        c->kept = json_bool_at(object, "kept", false); /* a cluster of the first release has no supervisor */
-        c->balances = json_bool_at(object, "loadBalancer", false);
-        c->dns_relay = json_bool_at(object, "dnsRelay", false);
-        c->static_masters = json_bool_at(object, "staticMasters", false);
-        c->dual_stack = json_bool_at(object, "dualStack", false);
-        c->ipv6 = json_bool_at(object, "ipv6", false);
-        c->ingress = json_bool_at(object, "ingress", false);
-        c->subnet = (unsigned)json_int_at(object, "subnet", 0);
-        c->witness = json_bool_at(json_get(object, "installed"), "witness", false);
-        if (json_get(object, "installed") != NULL)
-            plan_host(c, json_int_at(object, "masters", 0) != 0, json_int_at(object, "nodes", 0) != 0, "", 0);
-        else
-            rv = plan_members(c, (unsigned)json_int_at(object, "masters", 0), (unsigned)json_int_at(object, "nodes", 0),
-                              ids, reterr);
-    }
-    if (rv == 0 && (!text_take(object, "folder", c->directory, sizeof c->directory) ||
-                    !text_take(object, "id", c->id, sizeof c->id) ||
-                    !text_take(object, "programs", c->programs, sizeof c->programs) ||
-                    !text_take(object, "images", c->images, sizeof c->images) ||
-                    (json_get(object, "storeRoles") != NULL &&
-                     !text_take(object, "storeRoles", c->store_roles, sizeof c->store_roles)) ||
-                    (json_get(object, "storeArguments") != NULL &&
-                     !text_take(object, "storeArguments", c->store_arguments, sizeof c->store_arguments)) ||
-                    (json_get(object, "apiserverArguments") != NULL &&
-                     !text_take(object, "apiserverArguments", c->apiserver_arguments, sizeof c->apiserver_arguments)) ||
-                    (json_get(object, "ingressArguments") != NULL &&
-                     !text_take(object, "ingressArguments", c->ingress_arguments, sizeof c->ingress_arguments)) ||
-                    (c->installed && !host_take(json_get(object, "installed"), c)) ||
-                    !members_take(json_get(object, "members"), c)))
-        rv = err_set(reterr, ERR_CORRUPT, "a field is missing or invalid");
-    if (rv == 0)
-        plan_tag(c->directory, c->tag);
-    else
-        rv = err_wrap(reterr, ERR_CORRUPT,
-                      "cluster.json is corrupt (stop the cluster's processes, then remove its directory)");
-    json_doc_free(d);
-    return rv;
-}
 
 static void put_base64(struct buf *out, const char *key, struct slice bytes)
 {

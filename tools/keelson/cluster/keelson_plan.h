@@ -12,10 +12,9 @@
 #define KEELSON_MASTERS_MAX 5
 #define KEELSON_NODES_MAX 64
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
-#define KEELSON_DNS_ADDRESS "10.96.0.10"     /* the Service kube-system/kube-dns, served by every node's netproxy */
-#define KEELSON_DNS_ADDRESS6 "fd00:10:96::a" /* the same in an IPv6-only cluster */
-#define KEELSON_PROCESSES_MAX 5              /* per member */
-#define KEELSON_ARGS_MAX 64
+#define KEELSON_PROCESSES_MAX 5 /* per member */
+#define KEELSON_ARGS_MAX 256
+#define KEELSON_VARIABLES_MAX 6
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
@@ -65,26 +64,33 @@ struct cluster {
     bool witness;          /* the host runs only a witness of the store; set it before plan_host */
     char host[64];         /* name of its Node and of its store member */
     char public_name[256]; /* a DNS name of the masters; "" for none */
-    char virtual_address[64];          /* held by one master at a time (keelson_address.h); "" for none */
-    char apiservers[512];              /* HOST:PORT,… known when it joined; keelson balance discovers others */
-    char stores[512];                  /* client addresses of the store that it joined; "": it created the cluster */
-    char pod_cidr[64];                 /* of its node */
-    char pod_network[16];              /* netproxy --pod-network; the same on all hosts */
-    unsigned certificate_s;            /* how long new certificates are valid */
-    unsigned backup_s;                 /* interval between backups; 0: none */
-    char backup_command[512];          /* copies a backup off the host; {} stands for the file; may be "" */
+    char virtual_address[64]; /* held by one master at a time (keelson_address.h); "" for none */
+    char apiservers[512];     /* HOST:PORT,… known when it joined; keelson balance discovers others */
+    char stores[512];         /* client addresses of the store that it joined; "": it created the cluster */
+    char pod_cidr[64];        /* of its node */
+    char pod_network[16];     /* netproxy --pod-network; the same on all hosts */
+    unsigned certificate_s;   /* how long new certificates are valid */
+    unsigned backup_s;        /* interval between backups; 0: none */
+    char backup_command[512]; /* copies a backup off the host; {} stands for the file; may be "" */
+    /* More settings (keelson_settings.h, which also describes lists). "" stands for the default. */
+    char cluster_cidr[96], service_cidr[96], domain[200];
+    char audit[16]; /* the level of the audit policy */
+    char labels[2048], taints[1024];
+    char mirrors[2048], insecure_registries[1024];
+    char http_proxy[512], https_proxy[512], no_proxy[1024];
+    char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
+    bool encrypt_secrets;
+    bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
+    unsigned generation;     /* of the published settings that this master has (keelson_shared.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (keelson_inherit.h) */
     int balancer_socket;               /* listening socket for the next API load balancer to inherit; 0: none */
 };
 
-#define KEELSON_POD_NETWORK "10.244.0.0/16"
-#define KEELSON_SERVICE_NETWORK "10.96.0.0/16"
-/* For dual-stack clusters. */
-#define KEELSON_POD_NETWORKS KEELSON_POD_NETWORK ",fd00:10:244::/48"
-#define KEELSON_SERVICE_NETWORKS KEELSON_SERVICE_NETWORK "," KEELSON_SERVICE_NETWORK6
-/* For IPv6-only clusters. */
-#define KEELSON_POD_NETWORK6 "fd00:10:244::/48"
-#define KEELSON_SERVICE_NETWORK6 "fd00:10:96::/112"
+#define KEELSON_DOMAIN "cluster.local"
+/* Generated from the settings (keelson_generated.h), in the cluster's directory. */
+#define KEELSON_ENCRYPTION_FILE "%s/pki/encryption.json"
+#define KEELSON_AUDIT_POLICY_FILE "%s/data/audit-policy.json"
+#define KEELSON_REGISTRIES_FILE "%s/data/registries.conf"
 #define KEELSON_INGRESS_LABEL "keelson.io/ingress" /* on Nodes whose hosts run an ingress controller */
 #define KEELSON_MASTER_ROLE                                                                                            \
     "node-role.kubernetes.io/control-plane" /* label and taint of masters that run as static pods */
@@ -97,7 +103,14 @@ struct process_plan {
     const char *name; /* "apiserver" */
     char *argv[KEELSON_ARGS_MAX];
     size_t argc;
+    char *variables[KEELSON_VARIABLES_MAX]; /* NAME=VALUE, added to its environment */
+    size_t variable_count;
 };
+
+enum range_kind { RANGE_PODS, RANGE_SERVICES };
+/* The offsets of two Services in the range: default/kubernetes, and kube-system/kube-dns, which every netproxy serves. */
+enum service_offset { SERVICE_API = 1, SERVICE_DNS = 10 };
+#define RANGES_TEXT_MAX (2 * IP_NETWORK_TEXT_MAX)
 
 void plan_tag(const char *directory, char tag[8]);
 /* Finds the first free x of 172.30.x.0/24, starting at one derived from `tag`. `routes` is the text of the machine's
@@ -126,7 +139,20 @@ void plan_bridge(const struct cluster *c, char *text, size_t size);
 /* The IPv6 address of a member of `keelson up`, or of the machine itself if `m` is NULL. */
 void plan_address6(const struct cluster *c, const struct member *m, char *text, size_t size);
 void plan_pods6(const struct member *m, char *text, size_t size); /* the IPv6 subnet of a node's pods */
-const char *plan_dns_address(const struct cluster *c);
+/* The configured range of that IP family, or the default. */
+struct ip_range plan_range(const struct cluster *c, enum range_kind kind, enum ip_family family);
+static inline bool ranges_overlap(const struct ip_range *a, const struct ip_range *b)
+{
+    return ip_range_has(a, &b->first) || ip_range_has(b, &a->first);
+}
+bool plan_has_family(const struct cluster *c, enum ip_family family);
+/* Prints the ranges of the cluster's IP families, separated by a comma. These two functions return `text`. */
+const char *plan_ranges(const struct cluster *c, enum range_kind kind, char text[RANGES_TEXT_MAX]);
+const char *plan_service_address(const struct cluster *c, enum service_offset which, char text[IP_TEXT_MAX]);
+const char *plan_domain(const struct cluster *c);
+/* Appends the apiserver's arguments for encryption at rest, or for the audit log, as a list. */
+void plan_encryption_arguments(const struct cluster *c, struct buf *out);
+void plan_audit_arguments(const struct cluster *c, struct buf *out);
 void plan_cgroup(const struct cluster *c, const struct member *m, char *text,
                  size_t size);                                        /* m NULL: the parent of all members' cgroups */
 void plan_endpoint(const struct cluster *c, char *text, size_t size); /* "host:port" of the API on this machine */
@@ -137,9 +163,15 @@ void plan_api_address(const struct member *m, char *text, size_t size);   /* add
 /* The plain listener of an API server or a node agent, or "". It is passed as HEALTH_ADDRESS_VARIABLE, because after a
  * rollback this release's supervisor starts older programs, which would refuse a flag. The systemd units repeat it. */
 void plan_health_address(const struct cluster *c, const struct member *m, const char *process, char *text, size_t size);
-void plan_print(const struct cluster *c, struct buf *out);                /* cluster.json */
-int plan_parse(struct slice text, struct cluster *c, struct err *reterr); /* ERR_CORRUPT */
-void plan_ca_line(struct slice ca, struct buf *out);                      /* appends the CA's line of a kubeconfig */
+void plan_ca_line(struct slice ca, struct buf *out); /* appends the CA's line of a kubeconfig */
 void plan_rsctl_env(const struct cluster *c, struct buf *out);
+
+/* --- keelson_cluster_json.c --- */
+
+void plan_print(const struct cluster *c, struct buf *out);
+/* ERR_CORRUPT names the line, the key and the allowed values. */
+int plan_parse(struct slice text, struct cluster *c, struct err *reterr);
+/* Appends a line for each key that has no effect, because it is unknown or has the wrong type. */
+void plan_warnings(struct slice text, struct buf *out);
 
 #endif

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <pwd.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -31,8 +32,8 @@ static const struct sandbox {
 } sandboxes[] = {
     {"raftstore", "keelson-raftstore", true, "CAP_DAC_OVERRIDE"},
     {"apiserver", "keelson-apiserver", true, "CAP_DAC_OVERRIDE"},
-    {"controllers", "keelson-controllers", false, NULL},
-    {"scheduler", "keelson-scheduler", false, NULL},
+    {"controllers", "keelson-controllers", true, NULL},
+    {"scheduler", "keelson-scheduler", true, NULL},
     {"balance", "keelson-balance", false, NULL},
     {"netproxy", "keelson-netproxy", false, NULL},
     /* HAProxy makes a hard link to the socket that its predecessor has left. */
@@ -142,12 +143,14 @@ static const char *copy_value(struct copier *k, struct slice flag, const char *v
     return copy == path ? value : copy;
 }
 
-/* Appends the command line with the copies' names, each word with its NUL. */
+/* Appends the variables, as for env(1), and the command line with the copies' names. Each word has its NUL. */
 static int copy_all(const struct cluster *c, const struct sandbox *s, const struct process_plan *p, struct buf *out,
                     struct err *reterr)
 {
     struct copier k = {.c = c, .sandbox = s};
     const mode_t mask = umask(027); /* an administrator's umask may exclude the group */
+    for (size_t i = 0; i < p->variable_count; i++)
+        buf_append(out, p->variables[i], strlen(p->variables[i]) + 1);
     buf_append(out, p->argv[0], strlen(p->argv[0]) + 1);
     for (size_t i = 1; i < p->argc; i++) {
         const char *word = p->argv[i], *equals = word[0] == '-' ? strchr(word, '=') : NULL;
@@ -386,7 +389,10 @@ int sandbox_execute(const char *arguments_file, struct err *reterr)
     struct buf words = {0};
     char *argv[KEELSON_ARGS_MAX] = {NULL};
     int rv = text_file_read(arguments_file, &words, reterr);
-    for (size_t at = 0, n = 0; rv == 0 && at < words.size && n < KEELSON_ARGS_MAX - 1; at += strlen(argv[n++]) + 1)
+    size_t at = 0;
+    for (; rv == 0 && at < words.size && words.data[at] != '/'; at += strlen(words.data + at) + 1)
+        (void)putenv(words.data + at); /* it fails only without memory */
+    for (size_t n = 0; rv == 0 && at < words.size && n < KEELSON_ARGS_MAX - 1; at += strlen(argv[n++]) + 1)
         argv[n] = words.data + at;
     if (rv == 0 && argv[0] == NULL) {
         rv = err_set(reterr, ERR_CORRUPT, "%s is empty", arguments_file);

@@ -4,31 +4,120 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
+#include <dirent.h>
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_sandbox.h"
 
 #define UNIT_SIZE 64
+#define DROP_INS "/etc/systemd/system/keelson-.service.d" /* of all units */
+#define MOUNT_DROP_IN DROP_INS "/data-directory.conf"
 
 static void unit_name(const char *process, char text[UNIT_SIZE])
 {
     (void)snprintf(text, UNIT_SIZE, "keelson-%s.service", process);
 }
 
-bool units_wanted(const char *directory)
+/* --- the directory --- */
+
+static bool is_same_file(const char *a, const char *b)
+{
+    struct stat one, other;
+    return stat(a, &one) == 0 && stat(b, &other) == 0 && one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
+/* The units' sandboxes hide these directories or make them read-only, or they do not survive a boot. */
+static const char *hidden_parent(const char *directory)
+{
+    static const char *const parents[] = {"/home", "/root", "/tmp", "/var/tmp", "/run",
+                                          "/dev",  "/usr",  "/etc", "/boot"};
+    for (size_t i = 0; i < ARRAY_LEN(parents); i++) {
+        const size_t size = strlen(parents[i]);
+        if (strncmp(directory, parents[i], size) == 0 && (directory[size] == '/' || directory[size] == '\0'))
+            return parents[i];
+    }
+    return NULL;
+}
+
+/* True if the link would hide nothing. */
+static bool default_is_free(void)
+{
+    DIR *directory = opendir(KEELSON_STATE_DIR);
+    bool is_empty = true;
+    for (const struct dirent *e; is_empty && directory != NULL && (e = readdir(directory)) != NULL;)
+        is_empty = strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0;
+    if (directory != NULL)
+        (void)closedir(directory);
+    return is_empty;
+}
+
+static bool units_are_installed(void)
 {
     struct buf text = {0};
-    if (strcmp(directory, KEELSON_STATE_DIR) != 0 || access("/run/systemd/system", F_OK) != 0)
-        return false;
-    bool there = host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value",
-                             "keelson-raftstore.service", NULL) == 0 &&
-                 slice_has_prefix(buf_slice(&text), SLICE("loaded"));
+    const bool are = host_output(&text, NULL, "systemctl", "show", "-p", "LoadState", "--value",
+                                 "keelson-raftstore.service", NULL) == 0 &&
+                     slice_has_prefix(buf_slice(&text), SLICE("loaded"));
     buf_release(&text);
-    return there;
+    return are;
 }
+
+bool units_possible(const char *directory, struct err *why)
+{
+    const bool elsewhere = strcmp(directory, KEELSON_STATE_DIR) != 0;
+    int rv = 0;
+    if (access("/run/systemd/system", F_OK) != 0)
+        rv = err_set(why, ERR_NOT_FOUND, "systemd does not run on this host");
+    else if (!units_are_installed())
+        rv = err_set(why, ERR_NOT_FOUND, "systemd does not find keelson's units (install them in /usr or /usr/local)");
+    else if (elsewhere && hidden_parent(directory) != NULL)
+        rv = err_set(why, ERR_BAD_REQUEST, "the units cannot use a directory in %s", hidden_parent(directory));
+    else if (elsewhere && !is_same_file("/proc/self/ns/net", "/proc/1/ns/net"))
+        rv = err_set(why, ERR_BAD_REQUEST, "this command runs in another network namespace than systemd");
+    else if (!is_same_file(directory, KEELSON_STATE_DIR) && !default_is_free())
+        rv = err_set(why, ERR_EXISTS, "the units need a link at " KEELSON_STATE_DIR ", which holds other files");
+    return rv == 0;
+}
+
+int units_link(const struct cluster *c, struct err *reterr)
+{
+    if (strcmp(c->directory, KEELSON_STATE_DIR) == 0)
+        return 0;
+    if (!is_same_file(c->directory, KEELSON_STATE_DIR) &&
+        ((default_is_free() && remove(KEELSON_STATE_DIR) != 0 && errno != ENOENT) ||
+         symlink(c->directory, KEELSON_STATE_DIR) != 0))
+        return err_set_errno(reterr, errno, "make " KEELSON_STATE_DIR " a link to %s", c->directory);
+    if (access(MOUNT_DROP_IN, F_OK) == 0)
+        return 0;
+    struct buf text = {0};
+    buf_append_str(&text, "# Written by keelson. The units wait for the file system of the data directory.\n"
+                          "[Unit]\nRequiresMountsFor=");
+    for (const char *at = c->directory; *at != '\0'; at++) /* systemd expands %, and removes a backslash */
+        buf_printf(&text, *at == '%' || *at == '\\' ? "%1$c%1$c" : "%c", *at);
+    buf_append_char(&text, '\n');
+    int rv = directory_make(DROP_INS, 0755, reterr);
+    if (rv == 0)
+        rv = file_write(MOUNT_DROP_IN, buf_slice(&text), 0644, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+void units_unlink(const struct cluster *c)
+{
+    if (!c->units || strcmp(c->directory, KEELSON_STATE_DIR) == 0)
+        return;
+    if (unlink(MOUNT_DROP_IN) == 0)
+        (void)rmdir(DROP_INS); /* it may have other files */
+    if (default_is_free())
+        (void)unlink(KEELSON_STATE_DIR); /* this fails for a directory, such as a mount point */
+}
+
+/* --- units --- */
 
 /* "ActiveState=active\nMainPID=17\n…"; a property that is missing is "". */
 static struct slice property(const struct buf *all, const char *name)

@@ -4,11 +4,14 @@
 
 #include "tools/keelson/cluster/keelson_cli.h"
 
-#define KEELSON_INIT_USAGE "init [--name k8s.example.com] [--virtual-address IP] [--address IP] [--pods]"
+#define KEELSON_INIT_USAGE                                                                                             \
+    "init [--config FILE] [--name k8s.example.com] [--virtual-address IP] [--address IP] [--pods]"
 int keelson_init(struct keelson_args a);
 #define KEELSON_JOIN_USAGE                                                                                             \
     "join [https://HOST:6443 --token TOKEN --ca-hash sha256:… [--master|--witness]] [--address IP]"
 int keelson_join(struct keelson_args a);
+#define KEELSON_CONFIG_USAGE "config check [FILE] | show [FILE] | apply FILE"
+int keelson_config(struct keelson_args a);
 #define KEELSON_TOKEN_USAGE "token [--master] [--valid 24h]"
 int keelson_token(struct keelson_args a);
 #define KEELSON_MASTER_USAGE "master list | remove NAME|ADDRESS|ID"
@@ -31,13 +34,13 @@ int keelson_recover(struct keelson_args a);
 #define KEELSON_RUN_USAGE "run PROCESS [--prepare|--finish] [--dir DIR]"
 int keelson_run(struct keelson_args a);
 int keelson_up(struct keelson_args a);
-#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--break-quorum] [--dir .cluster]"
+#define KEELSON_DOWN_USAGE "down [--delete-volumes] [--break-quorum] [--dir DIR]"
 int keelson_down(struct keelson_args a);
 int keelson_balance(struct keelson_args a);
 int keelson_keep(struct keelson_args a);
 #define KEELSON_ENVTEST_USAGE "envtest etcd|kube-apiserver FLAGS…"
 int keelson_envtest(struct keelson_args a);
-#define KEELSON_STATUS_USAGE "status [-o json] [--dir .cluster]"
+#define KEELSON_STATUS_USAGE "status [-o json] [--dir DIR]"
 int keelson_status(struct keelson_args a);
 #define KEELSON_DOCTOR_USAGE "doctor"
 int keelson_doctor(struct keelson_args a);
@@ -45,7 +48,7 @@ int keelson_doctor(struct keelson_args a);
 int keelson_logs(struct keelson_args a);
 #define KEELSON_IMAGE_USAGE "image import FILE | list | remove IMAGE"
 int keelson_image(struct keelson_args a);
-#define KEELSON_WHY_USAGE "why pod/NAME [-n NAMESPACE] [--dir .cluster]"
+#define KEELSON_WHY_USAGE "why pod/NAME [-n NAMESPACE] [--dir DIR]"
 int keelson_why(struct keelson_args a);
 int keelson_start(struct keelson_args a);
 int keelson_stop(struct keelson_args a);

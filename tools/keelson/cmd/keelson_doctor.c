@@ -360,12 +360,10 @@ static void pod_networks(struct doctor *d)
             json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
         if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
             (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_DEFAULT) != 0))
-            doctor_report(
-                d,
-                "set the same podNetwork in cluster.json of all hosts; then keelson stop node and keelson start node "
-                "(master, on a master without pods)",
-                "pods on this host and on %.*s cannot reach each other: the hosts differ in --pod-network",
-                SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+            doctor_report(d,
+                          "give all hosts the same podNetwork, with keelson config apply on a master and on each node",
+                          "pods on this host and on %.*s cannot reach each other: the hosts differ in --pod-network",
+                          SLICE_ARGS(json_string_at(i.value, "metadata.name")));
     }
     json_doc_free(doc);
 }
@@ -403,6 +401,7 @@ static const struct {
     {forwarding, DOCTOR_MACHINE},
     {doctor_firewalls, DOCTOR_ALL},
     {doctor_mtu, DOCTOR_ALL},
+    {doctor_ranges, DOCTOR_ALL},
     {swap, DOCTOR_MACHINE},
     {space, DOCTOR_MACHINE},
     {syncs, DOCTOR_MACHINE},

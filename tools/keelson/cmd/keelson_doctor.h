@@ -25,5 +25,6 @@ enum doctor_scope doctor_standing(struct doctor *d);
 /* keelson_doctor_network.c */
 void doctor_firewalls(struct doctor *d);
 void doctor_mtu(struct doctor *d);
+void doctor_ranges(struct doctor *d);
 
 #endif

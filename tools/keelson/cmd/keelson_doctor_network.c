@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_doctor.h"
 #include "tools/keelson/install/keelson_firewall.h"
+#include "tools/keelson/install/keelson_ranges.h"
 #include "tools/keelson/cluster/keelson_members.h"
 
 #include <net/if.h>
@@ -162,7 +163,10 @@ static void check_table(struct doctor *d, struct firewall f, struct slice line, 
 
 void doctor_firewalls(struct doctor *d)
 {
-    const struct firewall f = {.pods = d->c->ipv6 ? KEELSON_POD_NETWORK6 : KEELSON_POD_NETWORK};
+    const struct ip_range range = plan_range(d->c, RANGE_PODS, d->c->ipv6 ? IP_V6 : IP_V4);
+    char pods[IP_NETWORK_TEXT_MAX];
+    ip_network_print(&range, pods);
+    const struct firewall f = {.pods = pods};
     struct members_state members;
     struct buf tables = {0};
     if (!d->c->installed)
@@ -198,4 +202,15 @@ void doctor_mtu(struct doctor *d)
             d, "keelson node drain, reboot this host, keelson node resume: the pods' bridge keeps its MTU until then",
             "pods have an MTU of %lu and this host only %lu: large packets are lost wherever ICMP is filtered", pods,
             host);
+}
+
+void doctor_ranges(struct doctor *d)
+{
+    struct err why;
+    const enum overlap overlap = d->c->installed ? ranges_overlap_host(d->c, &why) : OVERLAP_NONE;
+    if (overlap == OVERLAP_WITHIN)
+        doctor_report(d, "move this host to another network, or create a new cluster with other ranges", "%s",
+                      why.message);
+    else if (overlap == OVERLAP_AROUND)
+        doctor_note("give no machine an address in that range", "%s", why.message);
 }

@@ -8,6 +8,7 @@
  * expired, or a master is obsolete or removed. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_configure.h"
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
@@ -46,6 +47,7 @@ struct joining {
     const char *hash;
     struct join_token token;
     struct buf ca;
+    struct config given;
 };
 
 /* --- the CA --- */
@@ -145,7 +147,9 @@ static int join_node(struct joining *j, struct err *reterr)
     token_print(&j->token, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("requesting this node's certificates\n");
-    int rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
+    int rv = configure_join(a, &j->given, j->c, reterr);
+    if (rv == 0)
+        rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
     if (rv == 0)
         rv = check_clock(since_s, reterr);
     api_close(a);
@@ -194,6 +198,8 @@ static int check_with_masters(struct joining *j, struct api *a, struct err *rete
     int rv = install_learn_masters(a, j->c, reterr);
     if (rv == 0)
         rv = names_check_node(a, j->c, reterr);
+    if (rv == 0)
+        rv = configure_join(a, &j->given, j->c, reterr);
     if (rv == 0)
         rv = rotation_join(a, j->c, buf_slice(&j->ca), reterr);
     return rv == 0 ? names_check_master(j->c, reterr) : rv;
@@ -427,11 +433,10 @@ static bool has_cluster(const char *directory)
 
 int keelson_join(struct keelson_args a)
 {
-    struct install_options o = {.directory = KEELSON_STATE_DIR, .moves = true};
+    struct install_options o = {.moves = true};
     struct cluster c = {0};
-    struct joining j = {.c = &c, .hash = ""};
+    struct joining j = {.c = &c, .hash = "", .given = {.joins = true}};
     const char *token = "";
-    bool pods = false;
     const struct flag flags[] = {
         {.name = "token",
          .type = FLAG_TEXT,
@@ -443,23 +448,13 @@ int keelson_join(struct keelson_args a)
          .type = FLAG_BOOL,
          .target = &o.witness,
          .help = "join as a witness: the third vote for two masters, which needs only a small host"},
-        {.name = "pods", .type = FLAG_BOOL, .target = &pods, .help = "also run pods on this master"},
-        {.name = "address",
-         .type = FLAG_TEXT,
-         .target = &o.address,
-         .help = "IP address at which other hosts reach this host; an installed host moves to it"},
-        {.name = "host",
-         .type = FLAG_TEXT,
-         .target = &o.host,
-         .help = "name of this host's Node; default: the hostname"},
-        {.name = "pod-network", .type = FLAG_TEXT, .target = &o.pod_network, .help = POD_NETWORK_HELP},
-        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "state directory of this host"},
         {0},
     };
     struct flags_result result;
     struct err err;
-    if (take_flags(a, flags, &result, &err) < 0)
+    if (configure_take_flags(a, flags, &j.given, &o, &result, &err) < 0)
         return complain(&err) + 1;
+    const bool pods = o.node;
     const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
     const bool none = result.argument_count == 0 && token[0] == '\0' && j.hash[0] == '\0' && has_cluster(o.directory);
     int rv = one ? take_url(result.arguments[0], j.address, sizeof j.address, &err) : 0;
@@ -472,14 +467,12 @@ int keelson_join(struct keelson_args a)
     o.ipv6 = j.address[0] == '[';
     if (rv == 0 && o.witness && (o.master || pods))
         rv = err_set(&err, ERR_BAD_REQUEST, "--witness cannot be combined with --master or --pods");
-    if (rv == 0 && (o.master || o.witness) && o.pod_network != NULL)
-        rv = err_set(&err, ERR_BAD_REQUEST,
-                     "--pod-network is only for nodes: a master or a witness uses the setting of the existing masters");
     if (rv == 0 && one)
         rv = take_token(token, &o, &j, &err);
     if (rv == 0)
         rv = join(&o, &j, &err);
     buf_release(&j.ca);
+    config_release(&j.given);
     if (rv != 0)
         return complain(&err);
     (void)printf("joined: %s is a %s\n", c.host,

@@ -29,6 +29,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
 
 #define LOOK_MS 250
 #define COPIES_MS 1000 /* between two refreshes of the units' credentials */
@@ -169,14 +170,15 @@ int keelson_keep(struct keelson_args a)
         {.name = "permissions", .due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
         {.name = "older-nodes", .due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
         {.name = "backup", .due_s = backup_due_s, .run = backup_run},
+        {.name = "settings", .due_s = rollout_due_s, .run = rollout_follow},
         {.name = "report", .due_s = report_due_s, .run = report_run},
     };
-    int rv = cluster_args(a, "keep [--dir .cluster]", &c, NULL);
+    int rv = cluster_args(a, "keep [--dir DIR]", &c, NULL);
     if (rv >= 0)
         return rv;
     for (size_t i = 0; c.installed && i < ARRAY_LEN(tasks); i++)
         report_task(&c, tasks[i].name, NULL);
-    bool copies_fail = false;
+    bool copies_fail = false, file_is_wrong = false;
     for (unsigned looks = 0;; looks++) {
         sleep_ms(LOOK_MS);
         reap(tasks, ARRAY_LEN(tasks));
@@ -184,8 +186,15 @@ int keelson_keep(struct keelson_args a)
             continue;
         struct err err;
         struct cluster now = {0};
-        if (cluster_load(c.directory, &now, &err) != 0)
-            return err.code == ERR_NOT_FOUND ? 0 : complain(&err);
+        rv = cluster_load(c.directory, &now, &err);
+        if (rv == ERR_NOT_FOUND)
+            return 0;
+        if (rv != 0 && !file_is_wrong)
+            (void)complain(&err);
+        file_is_wrong = rv != 0;
+        if (file_is_wrong) /* it is being edited, so the last valid version stays in use */
+            now = c;
+        c = now;
         now.exists = true;
         if (looks % (COPIES_MS / LOOK_MS) == 0)
             refresh_copies(&now, &copies_fail);

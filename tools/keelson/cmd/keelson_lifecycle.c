@@ -127,6 +127,7 @@ int keelson_down(struct keelson_args a)
         sandboxes_uninstall();
     const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
     files_remove(&c, volumes > 0);
+    units_unlink(&c);
     char *backups = mem_printf("%s/backups", c.directory);
     if (access(backups, F_OK) == 0)
         (void)printf("cluster in %s is down; its backups and their key are kept there\n", c.directory);
@@ -167,7 +168,7 @@ int keelson_start(struct keelson_args a)
     struct cluster c = {0};
     const struct member *m;
     struct err err;
-    int rv = with_member(a, "start master-N|node-N|balance [--dir .cluster]", &c, &m);
+    int rv = with_member(a, "start master-N|node-N|balance [--dir DIR]", &c, &m);
     if (rv >= 0)
         return rv;
     c.exists = true;
@@ -193,10 +194,10 @@ static int end_verb(struct keelson_args a, const char *usage, int signal, bool a
 
 int keelson_stop(struct keelson_args a)
 {
-    return end_verb(a, "stop master-N|node-N|balance [--dir .cluster]", SIGTERM, false, "stopped");
+    return end_verb(a, "stop master-N|node-N|balance [--dir DIR]", SIGTERM, false, "stopped");
 }
 
 int keelson_kill(struct keelson_args a)
 {
-    return end_verb(a, "kill master-N|node-N|balance [--dir .cluster]", SIGKILL, true, "killed");
+    return end_verb(a, "kill master-N|node-N|balance [--dir DIR]", SIGKILL, true, "killed");
 }

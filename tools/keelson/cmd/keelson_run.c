@@ -14,6 +14,8 @@
 static int become(const struct cluster *c, const struct process_plan *p)
 {
     struct err err;
+    for (size_t i = 0; i < p->variable_count; i++)
+        (void)putenv(p->variables[i]); /* it fails only without memory */
     if (chdir(c->directory) == 0)
         (void)execv(p->argv[0], p->argv);
     (void)err_set_errno(&err, errno, "start %s", p->argv[0]);

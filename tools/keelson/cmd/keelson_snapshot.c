@@ -9,6 +9,7 @@
 #include "tools/keelson/install/keelson_handover.h"
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_ranges.h"
 #include "tools/keelson/install/keelson_report.h"
 #include "tools/keelson/install/keelson_unfinished.h"
 #include "tools/keelson/install/keelson_verdict.h"
@@ -105,6 +106,8 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
 {
     struct cluster *c = r->c;
     int rv = handover_take(all, c, reterr);
+    if (rv == 0)
+        rv = ranges_admit_host(c, reterr);
     if (rv == 0)
         rv = epoch_advance(c, reterr);
     ip_host_port(slice_str(c->members[0].address), 6443, c->apiservers, sizeof c->apiservers);

@@ -26,7 +26,6 @@
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
 #define LEASE_S 180 /* how long a master that dies during its upgrade blocks the others */
-#define WAIT_S 900
 #define LAG_MAX 1000
 
 /* --- old processes --- */
@@ -100,24 +99,24 @@ static int lease_try(struct api *a, const char *host, char *ret_holder, size_t s
     return rv;
 }
 
-static int lease_acquire(struct api *a, const char *host, struct err *reterr)
+int upgrade_lease_acquire(struct api *a, const char *host, unsigned wait_s, struct err *reterr)
 {
     char holder[64], printed[64] = "";
-    for (unsigned waited = 0; waited < WAIT_S; waited++) {
+    for (unsigned waited = 0; waited < wait_s; waited++) {
         int rv = lease_try(a, host, holder, sizeof holder, reterr);
         if (rv != 1)
             return rv;
         if (strcmp(holder, printed) != 0)
-            (void)printf("waiting for %s to finish its upgrade\n", holder);
+            (void)printf("waiting for %s to finish its upgrade or its change of settings\n", holder);
         (void)fflush(stdout);
         (void)snprintf(printed, sizeof printed, "%s", holder);
         sleep_ms(1000);
     }
-    return err_set(reterr, ERR_TIMEOUT, "%s has held the upgrade lease for %d minutes: check that host", printed,
-                   WAIT_S / 60);
+    return err_set(reterr, ERR_TIMEOUT, "%s has held the upgrade lease for %u minutes: check that host", printed,
+                   wait_s / 60);
 }
 
-static void lease_release(struct api *a)
+void upgrade_lease_release(struct api *a)
 {
     struct json_doc *d = json_doc_new();
     struct json *lease, *response;
@@ -195,7 +194,7 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
 {
     struct tls *tls;
     struct api *a = install_admin(c, &tls, reterr);
-    int rv = a == NULL ? ERR_TLS : lease_acquire(a, c->host, reterr);
+    int rv = a == NULL ? ERR_TLS : upgrade_lease_acquire(a, c->host, UPGRADE_WAIT_S, reterr);
     if (rv == 0) {
         rv = masters_check_health(c, reterr);
         if (rv == 0)
@@ -204,7 +203,7 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
             rv = permissions_publish(a, c, reterr);
         if (rv == 0)
             rv = restart(c, &c->members[0], reterr);
-        lease_release(a);
+        upgrade_lease_release(a);
     }
     api_close(a);
     tls_unref(tls);

@@ -1,11 +1,17 @@
-/* What the three files of `keelson upgrade` share. */
+/* What the three files of `keelson upgrade` share. `keelson config apply` takes turns in the same way. */
 #ifndef TOOLS_KEELSON_UPGRADE_H
 #define TOOLS_KEELSON_UPGRADE_H
 
 #include "common/base.h"
+#include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_plan.h"
 
+#define UPGRADE_WAIT_S 900
+
 /* --- keelson_upgrade.c --- */
+/* The Lease that a master holds while it restarts processes. `a` is an administrator. */
+int upgrade_lease_acquire(struct api *a, const char *host, unsigned wait_s, struct err *reterr);
+void upgrade_lease_release(struct api *a);
 /* Counts the member's processes that run another release, and prints them if `names`. */
 unsigned count_old(const struct cluster *c, const struct member *m, bool names);
 /* Checks that all stores respond and have caught up. ERR_UNAVAILABLE names one that has not. */

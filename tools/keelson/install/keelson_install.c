@@ -6,6 +6,8 @@
 #include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_unfinished.h"
 #include "tools/keelson/cluster/keelson_members.h"
+#include "tools/keelson/install/keelson_configure.h"
+#include "tools/keelson/install/keelson_marks.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
 #include <arpa/inet.h>
@@ -220,23 +222,15 @@ static int plan_new(const struct install_options *o, struct cluster *c, struct e
         rv = random_bytes(ids, sizeof ids, reterr);
     if (rv != 0)
         return rv;
-    if (strchr(address, ':') != NULL && o->pod_network != NULL && strcmp(o->pod_network, POD_NETWORK_IPV6) != 0)
-        return err_set(reterr, ERR_BAD_REQUEST,
-                       "--pod-network %s: an IPv6-only host (%s) supports only " POD_NETWORK_IPV6, o->pod_network,
-                       address);
-    if (o->pod_network != NULL && strcmp(o->pod_network, "wireguard") == 0 &&
-        host_run(NULL, "wg", "--version", NULL) != 0)
-        return err_set(reterr, ERR_NOT_FOUND, "--pod-network wireguard: wg is missing: apt install wireguard-tools");
-    c->units = units_wanted(c->directory);
-    c->kept = !c->units; /* systemd restarts processes itself */
     plan_tag(c->directory, c->tag);
     c->witness = o->witness;
-    (void)snprintf(c->pod_network, sizeof c->pod_network, "%s", o->pod_network == NULL ? "" : o->pod_network);
     plan_host(c, o->master, o->node, address, ids[0]);
     (void)snprintf(c->id, sizeof c->id, "%016llx%016llx", (unsigned long long)ids[1], (unsigned long long)ids[2]);
     rv = programs_find(c, reterr);
     if (rv == 0 && o->node)
         rv = images_find(c, reterr);
+    if (rv == 0)
+        rv = configure_plan(o->config, c, reterr);
     return rv == 0 ? ports_check(c, c->members[0].address, reterr) : rv;
 }
 
@@ -265,8 +259,6 @@ int install_check_same(const struct install_options *o, const struct cluster *c,
                        "install the host again");
     if (o->host != NULL && strcasecmp(o->host, c->host) != 0)
         return install_refuse_change("host", o->host, c->host, reterr);
-    if (o->pod_network != NULL && strcmp(o->pod_network, c->pod_network) != 0)
-        return install_refuse_change("pod-network", o->pod_network, c->pod_network, reterr);
     if (o->address == NULL || o->moves)
         return 0;
     const int rv = take_address(o->address, address, reterr);
@@ -291,9 +283,6 @@ static void remove_stale_files(const struct cluster *c)
 int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr)
 {
     struct cluster old = {0};
-    if (o->pod_network != NULL && !pod_network_is(o->pod_network))
-        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s: must be auto, routes, vxlan, wireguard or none",
-                       o->pod_network);
     if (geteuid() != 0)
         return err_set(reterr, ERR_PERMISSION, "run this as root: it installs and starts this host's services");
     int rv = directory_prepare(o->directory, c, reterr);
@@ -306,6 +295,8 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
     if (rv == 0) {
         *c = old;
         rv = unfinished_is(c, "down") ? unfinished_refuse(c, "", reterr) : install_check_same(o, c, reterr);
+        if (rv == 0)
+            rv = configure_compare(o->config, c, reterr);
         return rv == 0 ? 1 : rv;
     }
     if (rv == ERR_NOT_FOUND)
@@ -359,7 +350,7 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr)
                             "\"kubernetes.io/hostname\":\"%s\",\"kubernetes.io/os\":\"linux\"},"
                             "\"annotations\":{\"" HOST_POD_CIDRS_ANNOTATION "\":\"%s\"}}}",
                             c->host, c->host, c->pod_cidr);
-    int rv = api_make(a, "/api/v1/nodes", body, reterr);
+    int rv = marks_create_node(a, c, body, reterr);
     if (rv == 0)
         rv = api_await(a, path, has_pod_addresses, POD_ADDRESSES_MS, d, &node, reterr);
     if (rv == 0) {

@@ -6,9 +6,11 @@
 #include "tools/keelson/cluster/keelson_plan.h"
 #include "tools/keelson/cluster/keelson_api.h"
 
+struct config;
+
 struct install_options {
     const char *directory, *host, *address; /* host and address: NULL to detect them */
-    const char *pod_network;                /* NULL: the default, or the masters' setting */
+    const struct config *config;            /* the other settings (keelson_configure.h); NULL: none */
     bool master, node, witness;
     bool ipv6;  /* detect an IPv6 address */
     bool moves; /* the caller can give an installed host another address */

@@ -46,6 +46,7 @@ static int make_map(struct api *a, const char *name, const char *key, char *text
 int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
+    char dns[IP_TEXT_MAX];
     int rv = 0;
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
         rv = api_ensure(a, permissions[i].path, object_of(d, permissions[i].object), reterr);
@@ -62,7 +63,7 @@ int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
                                  "authentication: {x509: {clientCAFile: /etc/kubernetes/pki/ca.crt}}\n"
                                  "cgroupDriver: systemd\nhealthzBindAddress: 127.0.0.1\nhealthzPort: 10248\n"
                                  "rotateCertificates: true\nstaticPodPath: /etc/kubernetes/manifests\n",
-                                 plan_dns_address(c), "cluster.local"),
+                                 plan_service_address(c, SERVICE_DNS, dns), plan_domain(c)),
                       reterr);
     return rv;
 }

@@ -12,6 +12,7 @@
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_shared.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
 #define NODE_USER "system:node:"
@@ -38,6 +39,11 @@ static const struct {
      BINDING(IDENTITIES_MASTER_NETPROXY, "Role", IDENTITIES_MASTER_NETPROXY, GROUP(IDENTITIES_MASTER_NETPROXY))},
     /* `keelson init` creates the Role, which reads the masters' addresses. */
     {RBAC "namespaces/default/rolebindings", BINDING(HOST_BALANCE, "Role", "keelson:masters", GROUP(HOST_BALANCE))},
+    {RBAC "namespaces/kube-public/roles",
+     "{metadata: {name: 'keelson:network'}, rules: [{apiGroups: [''], resources: [configmaps], "
+     "resourceNames: [" SHARED_NETWORK_NAME "], verbs: [get]}]}"},
+    {RBAC "namespaces/kube-public/rolebindings",
+     BINDING("keelson:network", "Role", "keelson:network", GROUP("system:bootstrappers:keelson:nodes"))},
     {RBAC "clusterroles", "{metadata: {name: 'keelson:node-components'}, rules: [{apiGroups: [certificates.k8s.io], "
                           "resources: [certificatesigningrequests/selfnodecomponent], verbs: [create]}]}"},
     {BINDINGS, BINDING("keelson:node-components", "ClusterRole", "keelson:node-components", GROUP("system:nodes"))},
@@ -220,6 +226,8 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
 {
     struct json_doc *d = json_doc_new();
     int rv = reserved_publish(a, c, reterr);
+    if (rv == 0)
+        rv = shared_network_publish(a, c, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(objects); i++)
         rv = api_ensure(a, objects[i].path, object_of(d, objects[i].object), reterr);
     if (rv == 0)

@@ -24,8 +24,11 @@ int reserved_set(struct api *a, const char *host, struct slice names, struct err
 
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    const char *const words[] = {c->host, c->virtual_address, c->public_name, KEELSON_SERVICE_NETWORK,
-                                 KEELSON_SERVICE_NETWORK6};
+    const struct ip_range four = plan_range(c, RANGE_SERVICES, IP_V4), six = plan_range(c, RANGE_SERVICES, IP_V6);
+    char services[IP_FAMILIES][IP_NETWORK_TEXT_MAX];
+    ip_network_print(&four, services[IP_V4]);
+    ip_network_print(&six, services[IP_V6]);
+    const char *const words[] = {c->host, c->virtual_address, c->public_name, services[IP_V4], services[IP_V6]};
     struct buf names = {0};
     buf_append_str(&names, c->members[0].address);
     for (size_t i = 0; i < ARRAY_LEN(words); i++)

@@ -50,7 +50,7 @@ const char *rotation_ca(size_t at, const char **ret_name)
 
 /* --- encryption --- */
 
-static int seal(struct slice key, struct slice text, struct buf *ret, struct err *reterr)
+int rotation_encrypt(struct slice key, struct slice text, struct buf *ret, struct err *reterr)
 {
     struct buf sealed = {0};
     uint8_t nonce[CIPHER_GCM_NONCE_SIZE];
@@ -64,7 +64,7 @@ static int seal(struct slice key, struct slice text, struct buf *ret, struct err
     return rv;
 }
 
-static bool unseal(struct slice key, struct slice base64, struct buf *ret)
+bool rotation_decrypt(struct slice key, struct slice base64, struct buf *ret)
 {
     struct buf sealed = {0};
     const bool opens = base64_decode(base64, &sealed) == 0 && sealed.size > CIPHER_GCM_NONCE_SIZE &&
@@ -94,13 +94,13 @@ int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all,
     char shared[TLS_SHA256_TEXT];
     int rv = shared_key(c, shared, reterr);
     if (rv == 0)
-        rv = seal(slice_of(shared, SHARED_KEY_SIZE), json_string_at(store, "key"), &sealed, reterr);
+        rv = rotation_encrypt(slice_of(shared, SHARED_KEY_SIZE), json_string_at(store, "key"), &sealed, reterr);
     json_set_string(d, store, "sealed", buf_slice(&sealed));
     if (rv == 0)
         rv = backup_key_bytes(c, key, reterr);
     json_print(all, &text);
     if (rv == 0)
-        rv = seal(slice_of((const char *)key, sizeof key), buf_slice(&text), ret, reterr);
+        rv = rotation_encrypt(slice_of((const char *)key, sizeof key), buf_slice(&text), ret, reterr);
     buf_release(&text);
     buf_release(&sealed);
     return rv;
@@ -112,7 +112,7 @@ int rotation_open(const struct cluster *c, struct slice base64, struct json_doc 
     struct buf text = {0};
     uint8_t key[ARCHIVE_KEY_SIZE];
     int rv = backup_key_bytes(c, key, reterr);
-    if (rv == 0 && !unseal(slice_of((const char *)key, sizeof key), base64, &text))
+    if (rv == 0 && !rotation_decrypt(slice_of((const char *)key, sizeof key), base64, &text))
         rv = err_set(reterr, ERR_CORRUPT,
                      "cannot decrypt the new CAs with %s/backup.key: copy that file from another master", c->directory);
     if (rv == 0)
@@ -210,7 +210,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
     if (rv == 0 && slice_has_prefix(buf_slice(&certificates), json_string_at(a, "new")))
         rv = pki_read(c, "store-ca.key", &key, reterr);
     else if (rv == 0 && (rv = shared_key(c, shared, reterr)) == 0 &&
-             !unseal(slice_of(shared, SHARED_KEY_SIZE), json_string_at(a, "sealed"), &key))
+             !rotation_decrypt(slice_of(shared, SHARED_KEY_SIZE), json_string_at(a, "sealed"), &key))
         rv = err_set(reterr, ERR_CORRUPT,
                      "cannot decrypt the key of the store's new CA with the old key: join this witness again");
     json_set_string(d, a, "key", buf_slice(&key));

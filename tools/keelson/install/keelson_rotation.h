@@ -36,6 +36,10 @@ const char *rotation_step_name(enum rotation_step step);
  * one. */
 const char *rotation_ca(size_t at, const char **ret_name);
 
+/* Encrypt a text as base64 for an object in the API, and decrypt it. Both append to `ret`. */
+int rotation_encrypt(struct slice key, struct slice text, struct buf *ret, struct err *reterr);
+bool rotation_decrypt(struct slice key, struct slice base64, struct buf *ret);
+
 /* Encrypt and decrypt the Secret's JSON, which has old, new, key and cross for each CA. rotation_seal adds "sealed"
  * to the store's CA: its key, encrypted for a witness. */
 int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all, struct buf *ret, struct err *reterr);

@@ -20,6 +20,7 @@
 /* `kubectl cluster-info` lists this Service, and pods query its address. netproxy serves it, so it has no endpoints. */
 void dns_service_print(const struct cluster *c, struct buf *out)
 {
+    char address[IP_TEXT_MAX];
     buf_printf(
         out,
         "{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"kube-dns\",\"namespace\":\"kube-system\","
@@ -29,7 +30,7 @@ void dns_service_print(const struct cluster *c, struct buf *out)
         "{\"name\":\"dns\",\"port\":53,\"protocol\":\"UDP\",\"targetPort\":53},"
         "{\"name\":\"dns-tcp\",\"port\":53,\"protocol\":\"TCP\",\"targetPort\":53},"
         "{\"name\":\"metrics\",\"port\":9153,\"protocol\":\"TCP\",\"targetPort\":9153}]}}",
-        plan_dns_address(c));
+        plan_service_address(c, SERVICE_DNS, address));
 }
 
 /* Pods need it. A controller creates it in every namespace, but slightly later. */

@@ -209,19 +209,17 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
 {
     const bool api = is_api(l);
     const struct member *balance = plan_find(c, "balance");
-    const char *const names[] = {"kubernetes",
-                                 "kubernetes.default",
-                                 "kubernetes.default.svc",
-                                 "kubernetes.default.svc.cluster.local",
-                                 "localhost",
-                                 c->public_name[0] == '\0' ? NULL : c->public_name,
+    char full_name[256], service[IP_TEXT_MAX];
+    (void)snprintf(full_name, sizeof full_name, "kubernetes.default.svc.%s", plan_domain(c));
+    const char *const names[] = {"kubernetes", "kubernetes.default", "kubernetes.default.svc",
+                                 full_name,    "localhost",          c->public_name[0] == '\0' ? NULL : c->public_name,
                                  NULL};
     const char *const organizations[] = {l->organization, NULL};
     const char *const own_address[] = {l->address, NULL};
     const char *const addresses[] = {"127.0.0.1",
                                      l->address,
                                      api ? balance->address : NULL,
-                                     c->ipv6 ? "fd00:10:96::1" : "10.96.0.1",
+                                     plan_service_address(c, SERVICE_API, service),
                                      c->virtual_address[0] == '\0' ? NULL : c->virtual_address,
                                      NULL};
     char ca[PATH_SIZE], ca_key[PATH_SIZE], certificate[PATH_SIZE], key[PATH_SIZE];

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# `keelson config check` and `show` on a host without a cluster, the example of the manual, and what other commands say there.
+. tests/e2e/lib/lib.sh
+config() { "$bin/keelson" config "$@" --dir "$work/none" 2>&1; }
+refused() { # expected, YAML
+    local said
+    printf '%s\n' "$2" >"$work/bad.yaml"
+    said=$(config check "$work/bad.yaml") && fail "this was accepted: $2"
+    expect "$2" "$1" "$said"
+}
+
+step "the manual's example is valid, and the manual has every key"
+awk '/^```/ { on = $0 == "```yaml" && !seen++; next } on' docs/configuration.md >"$work/example.yaml"
+expect "check" "example.yaml is valid" "$(config check "$work/example.yaml")"
+"$bin/keelson" config show "$work/example.yaml" --dir "$work/none" >"$work/shown.yaml" || fail "show"
+expect "show" '^clusterDomain: shop.internal$' "$(cat "$work/shown.yaml")"
+config show "$work/shown.yaml" | grep -v '^keelson: warning' | diff - "$work/shown.yaml" || fail "the output of show reads back differently"
+keys=$(config show | awk -F '[ :]+' '/^[a-z].*:$/ { group = $1 "."; next } /^[a-z]/ { print $1 } /^  [a-z]/ { print group $2 }')
+[ "$(wc -l <<<"$keys")" -gt 20 ] || fail "too few keys: $keys"
+for key in $keys; do grep -qF "| \`$key\` |" docs/configuration.md || fail "the manual has no row for $key"; done
+
+step "each program judges its own arguments"
+for program in apiserver controllers scheduler store nodeagent netproxy ingress; do
+    refused "line 4: arguments.$program: .*unknown flag --no-such-flag" "arguments:
+  $program:
+  - --log-level=info
+  - --no-such-flag"
+done
+refused 'line 1: arguments.nodeagent: .*"many", but must be an integer' 'arguments: {nodeagent: [--max-pods, many]}'
+refused 'flag --max-pods needs an integer' 'arguments: {nodeagent: [--max-pods]}'
+refused '"false" is neither a flag nor the value of one' 'arguments: {apiserver: [--anonymous-auth, false]}'
+refused 'is one argument: write --FLAG=VALUE' 'arguments: {apiserver: [--event-ttl 10m]}'
+refused 'is neither a flag' 'arguments: {store: [--]}'
+
+step "other commands"
+expect "a missing file" "missing.yaml" "$(config check "$work/missing.yaml")"
+expect "apply" "keelson init or keelson join" "$(config apply "$work/example.yaml")"
+expect "token" "keelson init or keelson join" "$("$bin/keelson" token --dir "$work/none" 2>&1)"
+for command in recover doctor down; do
+    expect "help $command" "default /var/lib/keelson on an installed host" "$("$bin/keelson" help "$command")"
+done
+[ ! -e "$work/none" ] || fail "a directory was created"

@@ -1,0 +1,203 @@
+/* keelson config: checks a configuration file, prints the effective settings, or applies a file to an installed host.
+ * A setting that the file leaves out keeps its value. */
+#include "common/base.h"
+#include "tools/keelson/cmd/keelson_commands.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <strings.h>
+#include <unistd.h>
+
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_configure.h"
+#include "tools/keelson/install/keelson_ranges.h"
+#include "tools/keelson/install/keelson_unfinished.h"
+
+/* --- a host that is not installed --- */
+
+static bool is_ipv6_only(const struct config *g)
+{
+    const char *address = config_value(g, setting_find("address")),
+               *pods = config_value(g, setting_find("clusterCIDR")),
+               *services = config_value(g, setting_find("serviceCIDR"));
+    const char *telling = address != NULL ? address : pods != NULL ? pods : services;
+    return telling != NULL && strchr(telling, ':') != NULL && strchr(telling, ',') == NULL;
+}
+
+/* Plans a first master with pods, on which every setting has an effect. */
+static int plan_any_host(const struct config *g, const char *directory, struct cluster *c, struct err *reterr)
+{
+    struct err why;
+    *c = (struct cluster){.ipv6 = is_ipv6_only(g)};
+    plan_host(c, true, true, "", 0);
+    (void)snprintf(c->directory, sizeof c->directory, "%s", directory);
+    config_overlay(g, c);
+    int rv = programs_find(c, reterr);
+    if (rv == 0)
+        rv = configure_check(g, c, reterr);
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->scope == SCOPE_IDENTITY && config_value(g, s) != NULL && s->type == SETTING_TEXT)
+            setting_set(s, c, slice_str(config_value(g, s)));
+    if (rv == 0 && ranges_overlap_host(c, &why) != OVERLAP_NONE)
+        (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
+    return rv;
+}
+
+/* --- an installed host --- */
+
+static bool is_same_identity(const struct setting *s, const char *given, const struct cluster *c)
+{
+    struct ip one, other;
+    if (s->type == SETTING_BOOL)
+        return c->masters == 0 || setting_is_true(slice_str(given)) == (c->nodes > 0);
+    if (strcmp(s->key, "dataDir") == 0) {
+        char *real = realpath(given, NULL);
+        const bool is = real != NULL && strcmp(real, c->directory) == 0;
+        free(real);
+        return is;
+    }
+    if (ip_read(slice_str(given), &one) && ip_read(slice_str(setting_field(s, c)), &other))
+        return ip_order(&one, &other) == 0;
+    return strcasecmp(given, setting_field(s, c)) == 0;
+}
+
+static int refuse_fixed(const struct config *g, const struct cluster *c, const struct cluster *wanted,
+                        struct err *reterr)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        const char *given = config_value(g, s);
+        struct buf has = {0};
+        if (given == NULL || !s->fixed ||
+            (s->scope == SCOPE_IDENTITY ? is_same_identity(s, given, c) : !setting_differs(s, c, wanted)))
+            continue;
+        setting_get(s, c, &has);
+        (void)err_set(reterr, ERR_CONFLICT, "is %s, and cannot change %s", has.data,
+                      s->scope == SCOPE_CLUSTER ? "on a running cluster: that needs a new cluster"
+                      : strcmp(s->key, "address") == 0
+                          ? "this way: run keelson join with --address"
+                          : "on an installed host: run keelson down, and install it again");
+        buf_release(&has);
+        return config_blame(g, s, NULL, reterr);
+    }
+    return 0;
+}
+
+static int plan_change(const struct config *g, const struct cluster *c, struct cluster *wanted, struct err *reterr)
+{
+    *wanted = *c;
+    config_overlay(g, wanted);
+    int rv = refuse_fixed(g, c, wanted, reterr);
+    if (rv == 0)
+        rv = configure_check(g, wanted, reterr);
+    if (rv == 0 && wanted->virtual_address[0] != '\0' && strcmp(wanted->virtual_address, c->virtual_address) != 0 &&
+        virtual_address_is_free(wanted->virtual_address, reterr) != 0)
+        rv = config_blame(g, setting_find("virtualAddress"), NULL, reterr);
+    return rv;
+}
+
+/* Values are left out, because they may hold passwords. */
+static void print_changes(const struct cluster *c, const struct cluster *wanted, bool with_restarts)
+{
+    struct buf keys = {0}, names = {0}, text = {0};
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (setting_differs(s, c, wanted))
+            buf_printf(&keys, "%s%s", keys.size > 0 ? ", " : "", s->key);
+    (void)printf("changes on this host: %s\n", keys.size > 0 ? keys.data : "none");
+    reconfigure_processes(c, wanted, &names);
+    list_join(names.size > 0 ? names.data : "", ", ", &text);
+    if (with_restarts)
+        (void)printf("restarts on this host: %s\n", text.size > 0 ? text.data : "none");
+    if (strcmp(c->pod_network, wanted->pod_network) != 0)
+        (void)printf("all hosts need the same podNetwork: apply it on every node, too\n");
+    buf_release(&keys);
+    buf_release(&names);
+    buf_release(&text);
+}
+
+/* --- the command --- */
+
+static void print_settings(const struct cluster *c)
+{
+    struct buf text = {0};
+    config_print(c, &text);
+    (void)fputs(text.data, stdout);
+    buf_release(&text);
+}
+
+static int load(const char *verb, const char *directory, struct cluster *c, struct err *reterr)
+{
+    int rv = cluster_load(directory, c, reterr);
+    if (rv == 0 && !c->installed)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s holds a cluster of keelson up, whose settings are its flags",
+                       c->directory);
+    if (rv == 0 && strcmp(verb, "apply") == 0) {
+        rv = geteuid() == 0 ? cluster_lock(c->directory, reterr)
+                            : err_set(reterr, ERR_PERMISSION, "run this as root: it restarts this host's services");
+        if (rv == 0) /* the supervisor may have changed it before the lock */
+            rv = cluster_load(directory, c, reterr);
+        if (rv == 0)
+            rv = unfinished_refuse(c, "", reterr);
+    }
+    if (rv == 0)
+        cluster_warn(c);
+    return rv;
+}
+
+static int run(const char *verb, const struct config *g, const char *directory, struct err *reterr)
+{
+    struct cluster c, wanted;
+    const bool shows = strcmp(verb, "show") == 0, applies = strcmp(verb, "apply") == 0;
+    int rv = load(verb, directory, &c, reterr);
+    const bool is_installed = rv == 0;
+    if (rv == ERR_NOT_FOUND && !applies && (shows || g->file != NULL))
+        rv = plan_any_host(g, directory, &wanted, reterr);
+    else if (rv == 0 && shows && g->file == NULL)
+        wanted = c;
+    else if (rv == 0)
+        rv = plan_change(g, &c, &wanted, reterr);
+    if (rv != 0)
+        return rv;
+    if (shows) {
+        print_settings(&wanted);
+        return 0;
+    }
+    if (is_installed && g->file != NULL)
+        print_changes(&c, &wanted, !applies);
+    rv = applies ? rollout_apply(&c, g, reterr) : 0;
+    if (rv == 0)
+        (void)printf("%s is %s\n", g->file == NULL ? "cluster.json" : g->file, applies ? "applied" : "valid");
+    return rv;
+}
+
+/* An installed host is found without dataDir, so that another dataDir is refused by name. */
+static const char *choose_directory(const char *flag, const struct config *g)
+{
+    const char *given = config_value(g, setting_find("dataDir"));
+    return flag != NULL                                                            ? flag
+           : given != NULL && access(KEELSON_STATE_DIR "/cluster.json", F_OK) != 0 ? given
+                                                                                   : KEELSON_STATE_DIR;
+}
+
+int keelson_config(struct keelson_args a)
+{
+    const char *directory = NULL;
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = setting_find("dataDir")->help}, {0}};
+    struct flags_result result;
+    struct config g = {0};
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    const size_t count = result.argument_count;
+    const char *verb = count > 0 ? result.arguments[0] : "", *file = count > 1 ? result.arguments[1] : NULL;
+    flags_release(&result);
+    if (count > 2 || !list_has(file == NULL ? "check show" : "check show apply", slice_str(verb)))
+        return complain_usage(KEELSON_CONFIG_USAGE);
+    int rv = file == NULL ? 0 : configure_read(file, &g, &err);
+    if (rv == 0)
+        rv = run(verb, &g, choose_directory(directory, &g), &err);
+    config_release(&g);
+    return rv == 0 ? 0 : complain(&err);
+}

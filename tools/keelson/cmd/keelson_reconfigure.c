@@ -1,0 +1,268 @@
+/* Changes the settings of this host; see keelson_reconfigure.h.
+ *
+ *   note the processes ──▶ write the files ──▶ restart each ──ready──▶ done
+ *                                                  └──exits, or is not ready──▶ the same with the old settings */
+#include "common/base.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_generated.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_marks.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+
+#define PENDING_FILE "%s/pids/reconfiguring" /* the processes that may not have the saved settings yet */
+#define READY_MS 60000
+#define LOOK_MS 200
+#define PROBE_MS 2000
+#define LOG_LINES 20
+
+/* --- processes --- */
+
+/* Where each serves /readyz, in the order of their restarts. */
+static const struct process {
+    const char *name;
+    bool on_loopback;
+    unsigned port;
+    const char *identity; /* the certificate for HTTPS; NULL: plain HTTP */
+} processes[] = {
+    {"raftstore", true, 2381, NULL},     {"apiserver", false, 6443, "admin"}, {"balance", true, 6443, "admin"},
+    {"controllers", true, 10257, NULL},  {"scheduler", true, 10259, NULL},    {"netproxy", false, 10256, NULL},
+    {"nodeagent", false, 10250, "node"}, {"ingress", false, 10254, NULL},
+};
+
+/* Returns the member that has this process, or NULL. `ret`, which may be NULL, gets a plan to release. */
+static const struct member *find_process(const struct cluster *c, const char *name, struct process_plan *ret)
+{
+    const struct member *found = NULL;
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        for (size_t j = 0, count = plan_processes(c, &c->members[i], plans); j < count; j++) {
+            const bool is = found == NULL && strcmp(plans[j].name, name) == 0;
+            found = is ? &c->members[i] : found;
+            if (is && ret != NULL)
+                *ret = plans[j];
+            else
+                plan_release(&plans[j]);
+        }
+    }
+    return found;
+}
+
+static bool settings_restart(const struct cluster *c, const struct cluster *wanted, const char *process)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->restarts != NULL && list_has(s->restarts, slice_str(process)) && setting_differs(s, c, wanted))
+            return true;
+    return c->has_encryption_key != wanted->has_encryption_key && strcmp(process, "apiserver") == 0;
+}
+
+/* A process that `keelson stop` has stopped stays so. One that is new starts if its member runs. */
+static bool is_stopped(const struct cluster *c, const struct cluster *wanted, const char *name)
+{
+    const struct member *m = find_process(c, name, NULL);
+    if (m != NULL)
+        return process_state(c, m, name, NULL) == PROCESS_STOPPED;
+    return find_process(wanted, name, NULL) == NULL ||
+           process_state(c, &c->members[0], "apiserver", NULL) == PROCESS_STOPPED;
+}
+
+void reconfigure_processes(const struct cluster *c, const struct cluster *wanted, struct buf *out)
+{
+    char *path = mem_printf(PENDING_FILE, c->directory);
+    struct buf pending = {0};
+    (void)text_file_read(path, &pending, NULL); /* it exists only after an interruption */
+    for (const struct process *p = processes; p < processes + ARRAY_LEN(processes); p++)
+        if ((pending.size > 0 && list_has(pending.data, slice_str(p->name))) ||
+            (settings_restart(c, wanted, p->name) && !is_stopped(c, wanted, p->name)))
+            list_append(out, slice_str(p->name));
+    buf_release(&pending);
+    mem_free(path);
+}
+
+/* Returns the HTTP status of its /readyz, or an error. */
+static int probe(const struct cluster *c, const struct process *p, struct err *why)
+{
+    char address[80];
+    struct tls *tls = p->identity == NULL ? NULL : cluster_identity(c, "ca", p->identity, why);
+    if (p->identity != NULL && tls == NULL)
+        return ERR_TLS;
+    ip_host_port(slice_str(p->on_loopback ? "127.0.0.1" : c->members[0].address), p->port, address, sizeof address);
+    struct api *a =
+        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = PROBE_MS});
+    struct json_doc *d = json_doc_new();
+    struct json *response;
+    const int status = api_request(a, "GET", "/readyz", NULL, d, &response, why);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return status;
+}
+
+bool reconfigure_host_serves(const struct cluster *c)
+{
+    struct err why;
+    return (c->masters > 0 || c->witness) && probe(c, &processes[c->witness ? 0 : 1], &why) == 200;
+}
+
+/* A program that cannot start prints "NAME: reason". Under systemd, lines of systemd follow that. */
+static int report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
+{
+    struct buf log = {0};
+    struct slice reason = SLICE("its log has the reason");
+    log_tail(c, m, name, LOG_LINES, &log);
+    for (struct slice rest = buf_slice(&log); rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n');
+        if (slice_is(slice_cut(&line, ':'), name) && line.size > 0)
+            reason = slice_trim(line);
+    }
+    (void)err_set(reterr, ERR_INVALID, "%s exited: %.*s", name, (int)MIN(reason.size, (size_t)250), reason.data);
+    buf_release(&log);
+    return ERR_INVALID;
+}
+
+/* Without `needs_ready`, any response is enough: the process was not ready before either. */
+static int await_ready(const struct cluster *c, const struct member *m, const struct process *p, bool needs_ready,
+                       struct err *reterr)
+{
+    const uint64_t end_ms = monotonic_ms() + READY_MS;
+    struct err why;
+    for (unsigned before = restarts_of(c, m, p->name);; sleep_ms(LOOK_MS)) {
+        const int status = probe(c, p, &why);
+        const unsigned restarts = restarts_of(c, m, p->name);
+        /* A unit has no process while it is being prepared, but systemd counts each exit. */
+        if (c->units ? restarts > before : process_state(c, m, p->name, NULL) == PROCESS_DIED)
+            return report_exit(c, m, p->name, reterr);
+        if (status == 200 || (status > 0 && !needs_ready))
+            return 0;
+        if (status == ERR_CANCELED)
+            return err_set(reterr, status, "%s", why.message);
+        if (monotonic_ms() >= end_ms)
+            return err_set(reterr, ERR_TIMEOUT, "%s was not ready within %d s: %s", p->name, READY_MS / 1000,
+                           why.message);
+        before = restarts;
+    }
+}
+
+static int restart(const struct cluster *from, const struct cluster *to, const struct process *p, struct err *reterr)
+{
+    struct process_plan plan = {0};
+    struct err why;
+    const struct member *old = find_process(from, p->name, NULL), *m = find_process(to, p->name, &plan);
+    const bool was_unready = old != NULL && probe(from, p, &why) == 503;
+    (void)printf("%s %s\n", m == NULL ? "stopping" : old == NULL ? "starting" : "restarting", p->name);
+    (void)fflush(stdout);
+    int rv = old == NULL ? 0 : process_end(from, old, p->name, reterr);
+    if (rv == 0 && m != NULL)
+        rv = process_start(to, m, &plan, reterr);
+    if (rv == 0 && m != NULL)
+        rv = await_ready(to, m, p, !was_unready, reterr);
+    plan_release(&plan);
+    return rv;
+}
+
+/* --- files and objects --- */
+
+static bool names_differ(const struct cluster *a, const struct cluster *b)
+{
+    return a->masters > 0 &&
+           (strcmp(a->public_name, b->public_name) != 0 || strcmp(a->virtual_address, b->virtual_address) != 0);
+}
+
+static int issue_server_certificates(const struct cluster *c, struct err *reterr)
+{
+    struct leaf leaves[LEAVES_MAX];
+    const int lock = certificates_lock(c, reterr);
+    int rv = lock < 0 ? ERR_IO : 0;
+    for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
+        if (leaves[i].server)
+            rv = leaf_issue(c, &leaves[i], reterr);
+    if (lock >= 0)
+        (void)close(lock);
+    return rv;
+}
+
+static int update_objects(const struct cluster *from, const struct cluster *to, struct err *reterr)
+{
+    const bool marks =
+        to->nodes > 0 && (strcmp(from->labels, to->labels) != 0 || strcmp(from->taints, to->taints) != 0);
+    if (!marks && !names_differ(from, to))
+        return 0;
+    char address[80];
+    struct tls *tls = cluster_identity(to, "ca", to->masters > 0 ? "admin" : "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_endpoint(to, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    int rv = marks ? marks_update(a, from, to, reterr) : 0;
+    if (rv == 0 && names_differ(from, to))
+        rv = reserved_publish(a, to, reterr);
+    if (rv == 0 && names_differ(from, to))
+        rv = install_publish_ca(a, to, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* Appends each process to `touched` before it restarts it. */
+static int switch_to(const struct cluster *from, const struct cluster *to, const char *names, struct buf *touched,
+                     struct err *reterr)
+{
+    int rv = generated_write(to, reterr);
+    if (rv == 0 && names_differ(from, to))
+        rv = issue_server_certificates(to, reterr);
+    if (rv == 0)
+        rv = cluster_save(to, reterr);
+    for (const struct process *p = processes; rv == 0 && p < processes + ARRAY_LEN(processes); p++) {
+        if (!list_has(names, slice_str(p->name)))
+            continue;
+        list_append(touched, slice_str(p->name));
+        rv = restart(from, to, p, reterr);
+    }
+    return rv;
+}
+
+/* Returns true if the host runs with its old settings again. `failure` gets that, or the second error, appended. */
+static bool switch_back(const struct cluster *c, const struct cluster *failed, const char *touched, struct err *failure)
+{
+    const struct err first = *failure;
+    struct buf unused = {0};
+    struct err why;
+    (void)printf("restoring the previous settings\n");
+    int rv = switch_to(failed, c, touched, &unused, &why);
+    if (rv == 0)
+        rv = update_objects(failed, c, &why);
+    (void)err_set(
+        failure, first.code, "%.300s; %s%.150s", first.message,
+        rv == 0 ? "the previous settings are restored" : "with the previous settings: ", rv == 0 ? "" : why.message);
+    buf_release(&unused);
+    return rv == 0;
+}
+
+int reconfigure(struct cluster *c, const struct cluster *wanted, struct err *reterr)
+{
+    char *pending = mem_printf(PENDING_FILE, c->directory);
+    struct buf names = {0}, touched = {0};
+    reconfigure_processes(c, wanted, &names);
+    int rv = update_objects(c, wanted, reterr);
+    if (rv == 0)
+        rv = file_write(pending, buf_slice(&names), 0644, reterr);
+    if (rv == 0) {
+        rv = switch_to(c, wanted, names.size > 0 ? names.data : "", &touched, reterr);
+        if (rv == 0 || switch_back(c, wanted, touched.size > 0 ? touched.data : "", reterr))
+            (void)unlink(pending); /* otherwise the next change restarts more than it needs to */
+    }
+    if (rv == 0)
+        *c = *wanted;
+    buf_release(&names);
+    buf_release(&touched);
+    mem_free(pending);
+    return rv;
+}
