@@ -22,6 +22,7 @@
 /* A ConfigMap in kube-system. Its values list DNS names, addresses and networks for which no node gets a server
  * certificate, separated by spaces. */
 #define HOST_RESERVED_NAMES "keelson-reserved-names"
+#define HOST_RESERVED_MASTER "master." /* followed by a host's name: the key of a master or a witness */
 
 /* A ConfigMap in kube-system. Its keys are node names. A value lists the DNS names, addresses and networks that an
  * administrator confirms for that node's server certificate, separated by spaces. */

@@ -117,6 +117,30 @@ static const char *serving_reason(const struct view *v, struct plan *plan, const
     return NULL;
 }
 
+/* True if `keelson join` asks with a token for the name of a master or a witness. Most of these have no Node, so the
+ * joining host cannot see the conflict itself. */
+static bool takes_master_name(const struct view *v, struct plan *plan, const struct json *csr,
+                              const struct pki_csr *requested)
+{
+    const struct slice user = slice_str(requested->common_name), prefix = SLICE("system:node:");
+    const struct object *reserved = view_get(v, "configmaps", SLICE("kube-system/" HOST_RESERVED_NAMES));
+    if (reserved == NULL || requesting_node(csr).size > 0 || !slice_has_prefix(user, prefix) ||
+        !slice_is(json_string_at(csr, "metadata.generateName"), HOST_REQUEST_PREFIX))
+        return false;
+    const char *key = arena_printf(&plan->arena, HOST_RESERVED_MASTER "%s", requested->common_name + prefix.size);
+    return json_get(json_get(object_tree(reserved, plan->doc), "data"), key) != NULL;
+}
+
+static void deny_name(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr)
+{
+    struct json *body = json_copy(plan->doc, csr);
+    (void)condition_set(plan->doc, json_ensure_object(plan->doc, body, "status"), "Denied", "True", "NameOfMaster",
+                        "a master or a witness has this name: choose another with --host, or remove that master with "
+                        "keelson master remove",
+                        v->wall_us);
+    plan_update(plan, CSRS, o->namespace, o->name, "approval", body);
+}
+
 static void approve(const struct view *v, struct plan *plan, const struct object *o, const struct json *csr,
                     const struct pki_csr *requested)
 {
@@ -160,7 +184,11 @@ static void approving_reconcile(const struct view *v, struct slice key, struct p
     if (csr == NULL || csr_is_issued(csr) || csr_is(csr, "Approved") || csr_is(csr, "Denied") ||
         !csr_signer_is_ours(json_string_at(csr, "spec.signerName")))
         return;
-    if (csr_read(csr, &plan->arena, &pem, &requested, NULL) == 0 && csr_validate(csr, &requested, NULL) == 0)
+    const bool is_valid =
+        csr_read(csr, &plan->arena, &pem, &requested, NULL) == 0 && csr_validate(csr, &requested, NULL) == 0;
+    if (is_valid && takes_master_name(v, plan, csr, &requested))
+        deny_name(v, plan, o, csr);
+    else if (is_valid)
         approve(v, plan, o, csr, &requested);
     buf_release(&pem);
 }
