@@ -53,6 +53,18 @@ succeeds 1 pki rotate-ca --finish
 succeeds 3 kubeconfig
 is_refused "is from before the last step of a CA rotation" 4 "${master[@]}" --host h4
 
+step "recover refuses, and stops nothing, while another master responds"
+new_lines 1
+succeeds 4 "${master[@]}" --host h4
+until_true 30 "four masters" masters_are "h1 11 h2 12 h3 3 h4 14"
+power_off 3 && power_off 4
+store=$(cat "$work/1/pids/master.raftstore")
+is_refused "h2 .* also responds.*keelson stop master on h2" 1 recover
+expect "its store's process" "^$store$" "$(cat "$work/1/pids/master.raftstore")"
+power_on 3 && power_on 4
+until_true 30 "four masters again" masters_are "h1 11 h2 12 h3 3 h4 14"
+succeeds 4 down
+
 step "a removed master stays stopped, and joins anew"
 until_true 30 "three masters" masters_are "h1 11 h2 12 h3 3"
 succeeds 1 master remove "$network.3"

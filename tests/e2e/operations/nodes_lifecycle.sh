@@ -41,6 +41,8 @@ is_refused "this host has no such address" 2 join --address "$network.99"
 
 step "a taken name"
 is_refused "a node named h2 is running at $network.2" 3 "${node[@]}" --host h2
+is_refused "a master or a witness has this name" 3 "${node[@]}" --host h1
+is_refused "a node named h2 is running at $network.2" 3 "${master[@]}" --host h2
 [ ! -e "$work/3/pki/node.key" ] || fail "the refused host keeps that node's key"
 
 step "a new address"
@@ -74,12 +76,23 @@ succeeds 1 snapshot save "$work/saved"
 succeeds 4 snapshot restore "$work/saved" --key "$work/1/backup.key" --host h4
 old=("${node[@]}")
 take_lines "$out"
+# The supervisor writes this file before it looks for old masters, so the second one follows a complete pass.
+for i in 1 2; do
+    rm -f "$work/4/pids/members"
+    until_true 30 "a pass of the new master's supervisor" test -e "$work/4/pids/members"
+done
+refuse_output "a restore without nodes stops the original" "has been told" cat "$work/4/logs/balance.keeper.log"
 succeeds 2 "${node[@]}"
 use 4
 kubectl create configmap restored >/dev/null || fail "create"
 expect "the node's masters" "^$network.4:6443$" "$(jq -r .installed.apiservers "$work/2/cluster.json")"
 at=2 && until_true 30 "the node reaches the restored cluster" request /api/v1/namespaces/default/configmaps/restored && at=4
 has_volume
+until_true 60 "the old master has stopped" test ! -e "$work/1/pids/master.apiserver"
+expect "its doctor" "this master is obsolete" "$(host 1 doctor)"
+succeeds 1 stop balance # so that it serves, like a master of an older release
+rm "$work/1/retired" && succeeds 1 start master
+until_true 30 "it is ready" on 1 curl -fsk -m 2 "https://$network.1:6443/readyz"
 is_refused "the master at $network.1:6443 is obsolete" 2 "${old[@]}"
 succeeds 1 "${master[@]}"
 expect "the old master" "is obsolete" "$out"

@@ -305,19 +305,24 @@ static int find_keys(const struct cluster *c, char *ret, size_t size, struct err
     return rv != 0 ? rv : err_set(reterr, ERR_UNAVAILABLE, "no master responds");
 }
 
-int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr)
+int members_do_at(const struct cluster *c, const char *address, const struct kv_op *op, struct buf *ret_value,
+                  struct err *reterr)
 {
     struct batch a;
     struct single_request q = {.found = op->kind == KV_OP_RANGE ? ret_value : NULL};
-    char address[80];
-    int rv = find_keys(c, address, sizeof address, reterr);
-    if (rv == 0)
-        rv = batch_open(c, &a, reterr);
+    const int rv = batch_open(c, &a, reterr);
     if (rv != 0)
         return rv;
     begin(&a, &q.request, address, responded);
     store_txn(q.request.client, &q.request.call, &(struct kv_txn){.success = op, .success_count = 1}, CHANGE_MS);
     return finish(&a, &q.request, reterr);
+}
+
+int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr)
+{
+    char address[80];
+    const int rv = find_keys(c, address, sizeof address, reterr);
+    return rv == 0 ? members_do_at(c, address, op, ret_value, reterr) : rv;
 }
 
 const char *member_role(const struct member_state *m)

@@ -63,8 +63,8 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
-        "pki",       "pids",    "logs",    "apiservers", "apiservers.epoch", "admin.kubeconfig",
-        "rsctl.env", "nemesis", "retired", ".lock",      "cluster.json",     "unfinished"};
+        "pki",     "pids",    "logs",           "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env",
+        "nemesis", "retired", "former-masters", ".lock",      "cluster.json",     "unfinished"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         directory_remove(path);

@@ -36,6 +36,8 @@ int permissions_follow_run(const struct cluster *c, struct err *reterr);
 /* --- keelson_reserved.c: the ConfigMap HOST_RESERVED_NAMES; `a` is an administrator --- */
 int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr);
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr);
-int reserved_remove(struct api *a, const char *host, struct err *reterr); /* `host` NULL: all masters */
+struct store_addresses;
+int reserved_addresses(struct api *a, struct store_addresses *all, struct err *reterr); /* adds those of all masters */
+int reserved_remove(struct api *a, const char *host, struct err *reterr);               /* `host` NULL: all masters */
 
 #endif

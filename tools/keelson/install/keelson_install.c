@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_epoch.h"
+#include "tools/keelson/install/keelson_former.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_unfinished.h"
@@ -272,7 +273,7 @@ int install_check_same(const struct install_options *o, const struct cluster *c,
 /* An interrupted or older `keelson down` may have left these. */
 static void remove_stale_files(const struct cluster *c)
 {
-    static const char *const names[] = {"apiservers", "apiservers.epoch", "unfinished"};
+    static const char *const names[] = {"apiservers", "apiservers.epoch", "former-masters", "unfinished"};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         (void)unlink(path); /* it usually does not exist */
@@ -435,6 +436,8 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
                                  &response, reterr);
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
+    if (rv == 0)
+        rv = former_remember(a, c, reterr);
     if (rv == 0)
         rv = reserved_remove(a, NULL, reterr);
     if (rv == 0)

@@ -20,6 +20,7 @@ struct leaving {
     struct own_store own;
     struct members_state members;
     const struct member_state *self; /* in `members`; NULL: it is not a member */
+    bool resumes;                    /* an earlier run has decided to continue, and may not have tidied the API */
     bool has_left;                   /* and other masters remain */
 };
 
@@ -70,6 +71,8 @@ static int leave(struct leaving *l, struct err *reterr)
     if (rv != 0)
         return rv;
     l->self = membership_own(&l->members, &l->own);
+    if (l->self != NULL && l->resumes)
+        return 0;
     if (l->self != NULL && is_elsewhere(l)) {
         (void)printf("this host is a clone, so %s stays a member\n", l->self->address);
         return 0;
@@ -101,11 +104,10 @@ static bool is_needed(const struct leaving *l)
 
 int leave_cluster(const struct cluster *c, bool force, const char *command, struct err *reterr)
 {
-    struct leaving l = {.c = c};
+    struct leaving l = {.c = c, .resumes = unfinished_is(c, "down")};
     struct err why;
-    const bool tries =
-        (c->masters > 0 || c->witness) && !unfinished_is(c, "down") && standing_known(c) != STANDING_OBSOLETE;
-    if (tries && leave(&l, &why) != 0) {
+    const bool tries = (c->masters > 0 || c->witness) && standing_known(c) != STANDING_OBSOLETE;
+    if (tries && leave(&l, &why) != 0 && !l.resumes) {
         if (force)
             (void)fprintf(stderr, "keelson: continuing because of --break-quorum: %s\n", why.message);
         else if (is_needed(&l))

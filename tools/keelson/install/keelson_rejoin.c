@@ -229,6 +229,9 @@ static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struc
         rv = member_start(c, plan_find(c, "balance"), reterr);
     if (rv == 0 && has_moved)
         rv = membership_move(c, reterr);
+    if (rv == 0 && has_moved && c->masters > 0 && strchr(c->apiservers, ',') == NULL)
+        (void)printf("this is the only master, so nodes do not find it at its new address: run the command that "
+                     "keelson token prints on each node\n");
     return rv == 0 && c->masters > 0 ? update_master(c, has_moved, reterr) : rv;
 }
 

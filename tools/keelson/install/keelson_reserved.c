@@ -4,16 +4,16 @@
 #include "tools/keelson/install/keelson_identities.h"
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/install/keelson_serving.h"
 
 #define MAPS "/api/v1/namespaces/kube-system/configmaps"
-#define KEY_PREFIX "master."
 
 int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *map = json_new_object(d);
-    char *key = mem_printf(KEY_PREFIX "%s", host);
+    char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
     json_set_string(d, json_ensure_object(d, map, "data"), key, names);
     const int rv = api_ensure(a, MAPS, map, reterr);
@@ -41,14 +41,30 @@ int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+int reserved_addresses(struct api *a, struct store_addresses *all, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map;
+    const int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);) {
+        struct slice words = json_string(i.value);
+        char address[80];
+        ip_host_port(slice_cut(&words, ' '), 2379, address, sizeof address);
+        if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)))
+            store_addresses_add(all, slice_str(address));
+    }
+    json_doc_free(d);
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
 int reserved_remove(struct api *a, const char *host, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
     int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
     for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);)
-        if (slice_has_prefix(i.key, SLICE(KEY_PREFIX)) &&
-            (host == NULL || slice_is(slice_from(i.key, strlen(KEY_PREFIX)), host)))
+        if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)) &&
+            (host == NULL || slice_is(slice_from(i.key, strlen(HOST_RESERVED_MASTER)), host)))
             json_set(d, data, i.key.data, json_new_null(d));
     if (json_size(data) > 0)
         status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);

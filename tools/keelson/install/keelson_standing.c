@@ -11,6 +11,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/keelson_epoch.h"
+#include "tools/keelson/install/keelson_former.h"
 #include "tools/keelson/install/keelson_membership.h"
 #include "tools/keelson/install/keelson_unfinished.h"
 
@@ -185,7 +186,12 @@ int standing_run(const struct cluster *c, struct err *reterr)
         store_addresses_add_own(&own, c);
         members_ask(c, &own, true, ASK_MS, &s);
     }
-    if ((s.count == 0 || !balancer_watches(c, &s)) && standing_check(c) != STANDING_MEMBER)
+    if (s.count > 0 && former_successor(c) > epoch_of(slice_str(c->id)))
+        standing_record(c, STANDING_OBSOLETE);
+    if ((s.count > 0 && balancer_watches(c, &s) ? standing_known(c) : standing_check(c)) != STANDING_MEMBER)
         return stop_retired(c, reterr);
-    return s.count == 0 ? 0 : membership_follow(c, &s, reterr);
+    if (s.count == 0)
+        return 0;
+    const int rv = membership_follow(c, &s, reterr);
+    return rv == 0 ? former_notify(c, &s, reterr) : rv;
 }

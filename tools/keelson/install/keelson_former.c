@@ -1,0 +1,124 @@
+/* Tells the masters from before a restore or a recovery that they are obsolete; see keelson_former.h. */
+#include "common/base.h"
+#include "tools/keelson/install/keelson_former.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/crypto/tls.h"
+#include "common/env/clock.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/install/keelson_epoch.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_install.h"
+
+#define FORMER_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+#define REMEMBER_S (30 * 86400) /* afterwards other hosts probably have their addresses */
+#define ASK_MS 1000
+
+/* Returns the revision. */
+static int64_t read_file(const struct cluster *c, struct store_addresses *all)
+{
+    struct buf text = {0};
+    char *path = mem_printf(FORMER_FILE, c->directory);
+    (void)text_file_read(path, &text, NULL); /* most masters have none */
+    struct slice rest = buf_slice(&text);
+    const int64_t revision = slice_cut(&rest, '\n').size > 0 ? strtoll(text.data, NULL, 10) : INT64_MAX;
+    while (rest.size > 0)
+        store_addresses_add(all, slice_cut(&rest, '\n'));
+    buf_release(&text);
+    mem_free(path);
+    return revision;
+}
+
+static int64_t revision_of(const struct json *object)
+{
+    const struct slice version = json_string_at(object, "metadata.resourceVersion");
+    return version.size == 0 ? 0 : strtoll(version.data, NULL, 10);
+}
+
+int former_remember(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct store_addresses all = {0};
+    struct buf text = {0};
+    struct json_doc *d = json_doc_new();
+    struct json *leases;
+    char *path = mem_printf(FORMER_FILE, c->directory);
+    int rv = api_result(api_request(a, "GET", LEASES "?limit=1", NULL, d, &leases, reterr), reterr);
+    if (rv == 0)
+        rv = reserved_addresses(a, &all, reterr);
+    (void)read_file(c, &all); /* of an interrupted attempt, or an earlier recovery */
+    buf_printf(&text, "%lld\n", (long long)revision_of(leases));
+    for (size_t i = 0; i < all.count; i++)
+        buf_printf(&text, "%s\n", all.list[i]);
+    if (rv == 0)
+        rv = file_write(path, buf_slice(&text), 0644, reterr);
+    json_doc_free(d);
+    buf_release(&text);
+    mem_free(path);
+    return rv;
+}
+
+static bool is_before(const struct json *lease, const char *field, uint64_t epoch)
+{
+    int64_t us;
+    return time_parse(json_string_at(lease, field), &us) != 0 || us / 1000 < (int64_t)epoch;
+}
+
+/* Looks for a Lease of another host that was created before this epoch, and has been renewed in it. The
+ * revision proves that also if the node's clock is ahead. */
+static bool has_taken_over(const struct cluster *c, uint64_t epoch, int64_t revision)
+{
+    struct tls *tls = NULL;
+    struct err why;
+    struct api *a = install_admin(c, &tls, &why);
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    bool has = false;
+    if (a != NULL) /* an error lists no Leases */
+        (void)api_request(a, "GET", LEASES, NULL, d, &list, &why);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); !has && json_next(&i);)
+        has = !slice_is(json_string_at(i.value, "metadata.name"), c->host) && revision_of(i.value) > revision &&
+              is_before(i.value, "metadata.creationTimestamp", epoch) && !is_before(i.value, "spec.renewTime", epoch);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return has;
+}
+
+int former_notify(const struct cluster *c, const struct members_state *current, struct err *reterr)
+{
+    const uint64_t epoch = epoch_of(slice_str(c->id));
+    const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = SLICE(FORMER_KEY), .value = slice_str(c->id)}};
+    struct store_addresses all = {0}, former = {0};
+    struct members_state lists[STORE_ADDRESSES_MAX];
+    if (time(NULL) - (int64_t)(epoch / 1000) > REMEMBER_S)
+        return 0;
+    for (size_t i = 0; i < current->count; i++)
+        store_addresses_add(&all, slice_str(current->list[i].address));
+    const size_t current_count = all.count;
+    const int64_t revision = read_file(c, &all);
+    for (size_t i = current_count; i < all.count; i++)
+        store_addresses_add(&former, slice_str(all.list[i]));
+    members_ask(c, &former, false, ASK_MS, lists); /* without a quorum they serve nothing, and take no key */
+    for (size_t i = 0; i < former.count; i++)
+        if (lists[i].count > 0 && epoch_of(slice_str(lists[i].cluster)) < epoch && has_taken_over(c, epoch, revision)) {
+            const int rv = members_do_at(c, former.list[i], &put, NULL, reterr);
+            if (rv != 0)
+                return err_wrap(reterr, rv, "stop the obsolete master at %s (run keelson down there)", former.list[i]);
+            (void)fprintf(stderr, "the master at %s has been told that it is obsolete\n", former.list[i]);
+        }
+    return 0;
+}
+
+uint64_t former_successor(const struct cluster *c)
+{
+    const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(FORMER_KEY)}, .serializable = true}};
+    struct buf id = {0};
+    const uint64_t epoch = members_do(c, &get, &id, NULL) == 0 ? epoch_of(buf_slice(&id)) : 0;
+    buf_release(&id);
+    return epoch;
+}
