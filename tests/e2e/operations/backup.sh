@@ -60,7 +60,7 @@ host "$at" snapshot save "$work/saved" >/dev/null || fail "save"
 [ "$(stat -c %a "$work/saved")" = 600 ] || fail "others may read it"
 expect "verify" "saved is intact: [1-9][0-9]+ keys at revision" "$(host "$at" snapshot verify "$work/saved" 2>&1)"
 refuse_output "what is in it" "hidden|PRIVATE KEY" strings "$work/saved"
-for i in 1 2 3; do host "$i" down >/dev/null || fail "down"; done
+for i in 1 2 3; do host "$i" down --break-quorum >/dev/null 2>&1 || fail "down"; done
 
 step "restored on an empty host"
 wrong() { # what, expected, arguments
