@@ -68,7 +68,7 @@ succeeds 4 down
 step "a removed master stays stopped, and joins anew"
 until_true 30 "three masters" masters_are "h1 11 h2 12 h3 3"
 succeeds 1 master remove "$network.3"
-until_true 30 "it has stopped" is_stopped 3
+until_true 90 "it has stopped" is_stopped 3
 is_refused "has been removed from its cluster" 3 start master
 expect "doctor" "on h3: the printed command$" "$(host 3 doctor)"
 new_lines 1
@@ -93,7 +93,7 @@ is_refused "is obsolete" 2 start master
 succeeds 3 start master # no host that it can reach knows better
 succeeds 3 start balance
 succeeds 1 start master
-until_true 40 "h3 has stopped" is_stopped 3
+until_true 90 "h3 has stopped" is_stopped 3
 is_refused "is obsolete" 3 recover
 [ -e "$work/3/data/master/store/members" ] || fail "an obsolete master has lost its data"
 has_data

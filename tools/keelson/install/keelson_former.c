@@ -18,6 +18,7 @@
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 #define REMEMBER_S (30 * 86400) /* afterwards other hosts probably have their addresses */
 #define ASK_MS 1000
+#define PUT_MS 10000
 
 /* Returns the revision. */
 static int64_t read_file(const struct cluster *c, struct store_addresses *all)
@@ -106,7 +107,7 @@ int former_notify(const struct cluster *c, const struct members_state *current, 
     members_ask(c, &former, false, ASK_MS, lists); /* without a quorum they serve nothing, and take no key */
     for (size_t i = 0; i < former.count; i++)
         if (lists[i].count > 0 && epoch_of(slice_str(lists[i].cluster)) < epoch && has_taken_over(c, epoch, revision)) {
-            const int rv = members_do_at(c, former.list[i], &put, NULL, reterr);
+            const int rv = members_do_at(c, former.list[i], &put, PUT_MS, NULL, reterr);
             if (rv != 0)
                 return err_wrap(reterr, rv, "stop the obsolete master at %s (run keelson down there)", former.list[i]);
             (void)fprintf(stderr, "the master at %s has been told that it is obsolete\n", former.list[i]);
@@ -118,7 +119,9 @@ uint64_t former_successor(const struct cluster *c)
 {
     const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(FORMER_KEY)}, .serializable = true}};
     struct buf id = {0};
-    const uint64_t epoch = members_do(c, &get, &id, NULL) == 0 ? epoch_of(buf_slice(&id)) : 0;
+    char own[80];
+    plan_store_address(&c->members[0], own, sizeof own);
+    const uint64_t epoch = members_do_at(c, own, &get, ASK_MS, &id, NULL) == 0 ? epoch_of(buf_slice(&id)) : 0;
     buf_release(&id);
     return epoch;
 }

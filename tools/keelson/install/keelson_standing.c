@@ -17,7 +17,7 @@
 
 #define RETIRED_FILE "%s/retired"
 #define ASK_MS 1000 /* delays every start of a store while another master is down */
-#define CONFIRM_MS 3000
+#define PATIENT_MS 3000
 
 static bool has_store(const struct cluster *c) { return c->installed && (c->masters > 0 || c->witness); }
 
@@ -76,18 +76,18 @@ static bool leader_lacks(const struct cluster *c, const char *address, const str
     struct store_addresses one = {0};
     struct members_state s;
     store_addresses_add(&one, slice_str(address));
-    members_ask(c, &one, false, CONFIRM_MS, &s);
+    members_ask(c, &one, false, PATIENT_MS, &s);
     return lacks(c, &s, own);
 }
 
-static enum standing ask(const struct cluster *c)
+static enum standing ask(const struct cluster *c, unsigned timeout_ms)
 {
     struct own_store own;
     struct store_addresses others;
     struct members_state lists[STORE_ADDRESSES_MAX];
     own_store_read(c, &own);
     membership_addresses(c, &own, &others);
-    members_ask(c, &others, true, ASK_MS, lists);
+    members_ask(c, &others, true, timeout_ms, lists);
     for (size_t i = 0; i < others.count; i++)
         if (epoch_of(slice_str(lists[i].cluster)) > epoch_of(slice_str(c->id)))
             return STANDING_OBSOLETE;
@@ -97,15 +97,17 @@ static enum standing ask(const struct cluster *c)
     return STANDING_MEMBER;
 }
 
-enum standing standing_check(const struct cluster *c)
+static enum standing check(const struct cluster *c, unsigned timeout_ms)
 {
     enum standing s = standing_known(c);
     if (s == STANDING_MEMBER && has_store(c))
-        s = ask(c);
+        s = ask(c, timeout_ms);
     if (s != STANDING_MEMBER && !is_recorded(c, s))
         standing_record(c, s);
     return s;
 }
+
+enum standing standing_check(const struct cluster *c) { return check(c, ASK_MS); }
 
 /* --- enforcing --- */
 
@@ -177,18 +179,18 @@ static bool balancer_watches(const struct cluster *c, const struct members_state
     return watches;
 }
 
-/* A healthy master asks only its own store, which would have exited if it had been removed. */
+/* A healthy master asks only its own store. That list is linearizable, so a removed store cannot give it. */
 int standing_run(const struct cluster *c, struct err *reterr)
 {
     struct store_addresses own = {0};
     struct members_state s = {.count = 0};
     if (c->masters > 0 && standing_known(c) == STANDING_MEMBER) {
         store_addresses_add_own(&own, c);
-        members_ask(c, &own, true, ASK_MS, &s);
+        members_ask(c, &own, false, ASK_MS, &s);
+        if (former_successor(c) > epoch_of(slice_str(c->id)))
+            standing_record(c, STANDING_OBSOLETE);
     }
-    if (s.count > 0 && former_successor(c) > epoch_of(slice_str(c->id)))
-        standing_record(c, STANDING_OBSOLETE);
-    if ((s.count > 0 && balancer_watches(c, &s) ? standing_known(c) : standing_check(c)) != STANDING_MEMBER)
+    if ((s.count > 0 && balancer_watches(c, &s) ? standing_known(c) : check(c, PATIENT_MS)) != STANDING_MEMBER)
         return stop_retired(c, reterr);
     if (s.count == 0)
         return 0;
