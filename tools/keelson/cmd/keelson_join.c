@@ -43,7 +43,7 @@ struct joining {
     struct cluster *c;
     char address[320]; /* of a master, HOST:PORT; "": the command has none, and no token */
     uint64_t epoch;    /* of that master's store */
-    bool moves;        /* an installed host has got another address */
+    char from[64];     /* the former address of an installed host that moves; otherwise "" */
     const char *hash;
     struct join_token token;
     struct buf ca;
@@ -357,8 +357,10 @@ static int take_new_address(const struct install_options *o, struct joining *j, 
     if (o->address == NULL && !install_has_address(old))
         return err_set(reterr, ERR_BAD_REQUEST,
                        "this host no longer has its address %s: give the new one with --address", old);
+    (void)snprintf(j->from, sizeof j->from, "%s", old);
     const int rv = o->address == NULL ? 0 : install_set_address(j->c, o->address, reterr);
-    j->moves = rv == 1;
+    if (rv != 1)
+        j->from[0] = '\0';
     return MIN(rv, 0);
 }
 
@@ -389,7 +391,9 @@ static int join_installed(const struct install_options *o, struct joining *j, st
     const enum standing standing = standing_check(c);
     if (standing == STANDING_MEMBER && !locked_out) {
         (void)printf("this host has already joined\n");
-        return rejoin(c, &(struct rejoin_options){has_token ? j->address : NULL, j->epoch, j->moves}, reterr);
+        return rejoin(
+            c, &(struct rejoin_options){has_token ? j->address : NULL, j->epoch, j->from[0] != '\0' ? j->from : NULL},
+            reterr);
     }
     const char *why = locked_out ? "has already joined, but its certificates have expired" : standing_text(standing);
     if (!has_token)

@@ -173,6 +173,11 @@ static int remove_key(struct api *a, const char *map, struct slice key, struct e
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
+int membership_forget_tunnel(struct api *a, struct slice host, struct err *reterr)
+{
+    return slice_find(host, ':') < host.size ? 0 : remove_key(a, TUNNELS_PATH, host, reterr); /* tunnels need IPv4 */
+}
+
 /* A witness has no credentials to publish its new address. */
 static int follow_witness(struct api *a, const struct member_state *witness, struct err *reterr)
 {
@@ -199,8 +204,8 @@ int membership_forget(const struct cluster *c, const struct members_state *s, co
     struct tls *tls;
     struct api *a = open_admin(c, s, gone->id, &tls, reterr);
     int rv = a == NULL ? ERR_TLS : 0;
-    if (rv == 0 && !has_address && !c->ipv6) /* tunnels need IPv4 addresses */
-        rv = remove_key(a, TUNNELS_PATH, membership_host(slice_str(gone->address)), reterr);
+    if (rv == 0 && !has_address)
+        rv = membership_forget_tunnel(a, membership_host(slice_str(gone->address)), reterr);
     if (rv == 0 && !has_id)
         rv = remove_key(a, REPORTS_PATH, slice_str(id), reterr);
     if (rv == 0 && namesake == NULL) /* otherwise the host could not join again as a node */

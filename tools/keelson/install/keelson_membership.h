@@ -45,6 +45,7 @@ int membership_move(const struct cluster *c, struct err *reterr);
 /* Removes the entries of `gone` from the API, except those that another member of `s` shares. */
 int membership_forget(const struct cluster *c, const struct members_state *s, const struct member_state *gone,
                       struct err *reterr);
+int membership_forget_tunnel(struct api *a, struct slice host, struct err *reterr); /* `a` is an administrator */
 /* For a master's supervisor: forgets the members that have left or moved since its last call. A witness cannot do
  * that itself, and neither can rsctl. */
 int membership_follow(const struct cluster *c, const struct members_state *s, struct err *reterr);

@@ -132,7 +132,7 @@ static int update_node(struct cluster *c, const struct rejoin_options *o, struct
     if (rv == 0)
         rv = install_learn_masters(a, c, reterr);
     c->stores[0] = '\0';
-    if (rv == 0 && o->moves)
+    if (rv == 0 && o->from != NULL)
         rv = move_node(c, tls, a, reterr);
     if (rv == 0)
         rv = rejoin_pod_range(a, c, reterr);
@@ -195,11 +195,13 @@ static int move_store(struct cluster *c, struct err *reterr)
     return files_make(c, reterr);
 }
 
-static int update_master(struct cluster *c, bool has_moved, struct err *reterr)
+static int update_master(struct cluster *c, const char *from, bool has_moved, struct err *reterr)
 {
     struct tls *tls = NULL;
     struct api *a = install_admin(c, &tls, reterr);
     int rv = a == NULL ? ERR_TLS : await_api(a, MASTER_MS, reterr);
+    if (rv == 0 && from != NULL) /* after an interruption, a supervisor does this */
+        rv = membership_forget_tunnel(a, slice_str(from), reterr);
     if (rv == 0 && has_moved) /* it may name the old address */
         rv = install_publish_ca(a, c, reterr);
     if (rv == 0 && has_moved)
@@ -221,7 +223,7 @@ static bool is_moving(const struct cluster *c)
 
 static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struct err *reterr)
 {
-    int rv = o->moves ? move_store(c, reterr) : 0;
+    int rv = o->from != NULL ? move_store(c, reterr) : 0;
     const bool has_moved = is_moving(c);
     if (rv == 0)
         rv = member_start(c, &c->members[0], reterr);
@@ -232,7 +234,7 @@ static int rejoin_store(struct cluster *c, const struct rejoin_options *o, struc
     if (rv == 0 && has_moved && c->masters > 0 && strchr(c->apiservers, ',') == NULL)
         (void)printf("this is the only master, so nodes do not find it at its new address: run the command that "
                      "keelson token prints on each node\n");
-    return rv == 0 && c->masters > 0 ? update_master(c, has_moved, reterr) : rv;
+    return rv == 0 && c->masters > 0 ? update_master(c, o->from, has_moved, reterr) : rv;
 }
 
 int rejoin(struct cluster *c, const struct rejoin_options *o, struct err *reterr)

@@ -11,7 +11,7 @@
 struct rejoin_options {
     const char *master; /* HOST:PORT; NULL: the masters that the host knows */
     uint64_t epoch;     /* of that master */
-    bool moves;         /* `c` has another address than cluster.json */
+    const char *from;   /* the address in cluster.json if `c` has another one; otherwise NULL */
 };
 
 /* Returns when the host is ready. It may leave the command recorded as unfinished, which the caller ends. */
