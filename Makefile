@@ -7,6 +7,7 @@ export KEELSON_CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architect
 ifeq ($(KEELSON_CROSS),arm64)
 CC := aarch64-linux-gnu-gcc
 SYSROOT := --sysroot=$(shell tools/deps_sysroot.sh arm64)
+$(foreach goal,$(filter-out all build unit deb dist build/%,$(MAKECMDGOALS)),$(error make $(goal) cannot be used with ARCH=arm64))
 else ifneq ($(KEELSON_CROSS),)
 $(error ARCH=$(ARCH): the only other architecture that can be built here is arm64)
 endif
@@ -71,7 +72,7 @@ JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 UNIT_SOURCES := $(call find,tests/unit,*_test.c)
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: help deps deps-run all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all clean images demo-images install deb jepsen jepsen-full fuzz fuzz-build
+.PHONY: help deps deps-run all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all clean images demo-images install deb dist jepsen jepsen-full fuzz fuzz-build
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -87,7 +88,7 @@ deps-run: # what `make up` needs: no tests, nothing from npm
 
 all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
-	@ln -sfn release/bin build/bin
+	@$(if $(KEELSON_CROSS),,ln -sfn release/bin build/bin)
 
 build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(FAULTS)
 
@@ -143,9 +144,13 @@ bench-store: all ## raftstore beside etcd in one run; SECTIONS="speed watch size
 install: all demo-images ## PREFIX=/usr/local DESTDIR=: programs, images, systemd units, manual pages
 	@tools/install.sh $(B)/bin build/images $(PREFIX) $(DESTDIR)
 
-deb: all ## VERSION=0.N: a package for Debian 12 and 13, in build
-	@tools/images.sh build/deb-images >/dev/null
-	@tools/deb.sh $(B)/bin build/deb-images $(VERSION) build
+deb: all ## VERSION=0.N ARCH=arm64: a package for Debian 12 and 13, in build
+	@tools/images.sh $(B)/packaged-images >/dev/null
+	@tools/deb.sh $(B)/bin $(B)/packaged-images $(VERSION) build
+
+dist: all ## VERSION=0.N ARCH=arm64: an archive for any Linux with systemd and glibc, in build
+	@tools/images.sh $(B)/packaged-images >/dev/null
+	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n
 	@SEED=$(SEED) tests/isolated jepsen/campaign selection

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "common/buf.h"
+#include "common/carried.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
 #include "common/ip.h"
@@ -14,8 +15,8 @@
 
 #define RUNTIME_DEFAULT "crun"
 #define PAUSE_DEFAULT "keelson/pause:1"
-#define PLUGINS_DEFAULT "/usr/lib/cni:/opt/cni/bin"
-#define PLUGINS_OF_NETWORKS "/opt/cni/bin:/usr/lib/cni" /* a network installs the versions that it needs there */
+#define PLUGINS_DEFAULT "/usr/lib/cni:/opt/cni/bin:" CARRIED_CNI_PLUGINS
+#define PLUGINS_OF_NETWORKS "/opt/cni/bin:/usr/lib/cni:" CARRIED_CNI_PLUGINS /* a network installs the versions that it needs there */
 #define SOCKET_PATH_MAX 100 /* the kernel takes little more */
 
 #define PIDS_MAX_MAX 4194304 /* the kernel's PID_MAX_LIMIT */

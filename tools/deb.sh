@@ -8,6 +8,7 @@ set -euo pipefail
     exit 2
 }
 here=$(cd "$(dirname "$0")" && pwd)
+. "$here/target.bash"
 bin=$1 images=$2 version=$3 folder=$4
 for program in dpkg-deb dpkg-shlibdeps; do
     command -v "$program" >/dev/null || {
@@ -27,12 +28,13 @@ find "$root/usr/share/man" -type f -exec gzip -9n {} +
 install -D -m 644 "$here/../LICENSE" "$doc/copyright"
 
 exclude=()
+mapfile -t programs < <(find "$lib" -maxdepth 1 -type f)
 while read -r library; do
-    install -m 644 "$library" "$lib/"
-    package=$(dpkg-query -S "$(realpath "$library")" | cut -d: -f1)
-    cp "/usr/share/doc/$package/copyright" "$doc/copyright.$package"
+    install -m 644 "$sysroot$library" "$lib/"
+    package=$(target_packages "$sysroot$library")
+    cp "$sysroot/usr/share/doc/$package/copyright" "$doc/copyright.$package"
     exclude+=("-x$package")
-done < <(find "$lib" -maxdepth 1 -type f -exec ldd {} + | awk '$1 ~ /^lib(raft|yyjson|re2|llhttp)\.so/ {print $3}' | sort -u)
+done < <(target_libraries "${programs[@]}" | grep -E '/lib(raft|yyjson|re2|llhttp)\.so')
 [ "${#exclude[@]}" = 4 ] || {
     echo "deb: libraft, libyyjson, libre2 and libllhttp must be next to the programs, but found: ${exclude[*]}" >&2
     exit 1
@@ -40,11 +42,12 @@ done < <(find "$lib" -maxdepth 1 -type f -exec ldd {} + | awk '$1 ~ /^lib(raft|y
 
 mkdir "$work/debian" "$root/DEBIAN"
 printf 'Source: keelson\n\nPackage: keelson\nArchitecture: any\n' >"$work/debian/control"
-libraries=$(cd "$work" && find root/usr/lib/keelson -maxdepth 1 -type f -exec dpkg-shlibdeps -O "${exclude[@]}" {} + | sed -n 's/^shlibs:Depends=//p')
+search=(--admindir="$sysroot/var/lib/dpkg" -l"$sysroot"{,/usr}"/lib/$triplet")
+libraries=$(cd "$work" && find root/usr/lib/keelson -maxdepth 1 -type f -exec env DEB_HOST_ARCH="$architecture" dpkg-shlibdeps -O "${search[@]}" "${exclude[@]}" {} + | sed -n 's/^shlibs:Depends=//p')
 cat >"$root/DEBIAN/control" <<CONTROL
 Package: keelson
 Version: $version
-Architecture: $(dpkg --print-architecture)
+Architecture: $architecture
 Maintainer: keelson's maintainers <keelson@localhost>
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
 Depends: $libraries, $runs
@@ -73,4 +76,4 @@ cat >"$root/DEBIAN/postrm" <<'SCRIPT'
 SCRIPT
 chmod 755 "$root/DEBIAN"/post* "$root/DEBIAN/prerm"
 mkdir -p "$folder"
-dpkg-deb --root-owner-group -Zxz --build "$root" "$folder/keelson_${version}_$(dpkg --print-architecture).deb"
+dpkg-deb --root-owner-group -Zxz --build "$root" "$folder/keelson_${version}_$architecture.deb"

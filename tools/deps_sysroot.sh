@@ -11,7 +11,7 @@ architecture=$1
 shift
 sysroot=$("$(dirname "$0")/deps_clients.sh" folder)/sysroot-$architecture
 [ $# -gt 0 ] || { echo "$sysroot" && exit; }
-stamp=$({ echo "$*" && cat /etc/debian_version; } | sha256sum | cut -d' ' -f1)
+stamp=$({ echo "$*" && cat /etc/debian_version "$0"; } | sha256sum | cut -d' ' -f1)
 [ "$(cat "$sysroot/stamp" 2>/dev/null)" != "$stamp" ] || exit 0
 
 mkdir -p "$(dirname "$sysroot")"
@@ -36,7 +36,7 @@ apt() {
 apt update
 apt install --download-only --no-install-recommends "$@"
 
-# The database has what dpkg-query and dpkg-shlibdeps read: each package's description, files and symbols.
+# The database has what dpkg-query and dpkg-shlibdeps read: each package's description, symbols, and files by their paths here.
 echo 1 >"$database/info/format"
 for package in "$work"/archives/*.deb; do
     rm -rf "$work/control"
@@ -46,7 +46,7 @@ for package in "$work"/archives/*.deb; do
     { echo "Status: install ok installed" && cat "$work/control/control" && echo; } >>"$database/status"
     for part in shlibs symbols; do [ ! -e "$work/control/$part" ] || cp "$work/control/$part" "$database/info/$name.$part"; done
     dpkg-deb --fsys-tarfile "$package" | tar -xv --keep-directory-symlink --no-same-owner --quoting-style=literal -C "$root" |
-        sed 's,^\./$,/.,; s,^\./,/,; s,/$,,' >"$database/info/$name.list"
+        awk -v sysroot="$sysroot" '!/\/$/ { print sysroot substr($0, 2) }' >"$database/info/$name.list"
 done
 # An absolute link would lead to this machine's own files.
 find "$root" -type l -lname '/*' | while read -r link; do ln -sfn "$(realpath -ms --relative-to="${link%/*}" "$root$(readlink "$link")")" "$link"; done

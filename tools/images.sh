@@ -9,16 +9,18 @@
 set -euo pipefail
 [ $# = 1 ] || { echo "usage: tools/images.sh DIR" >&2; exit 2; }
 here=$(cd "$(dirname "$0")" && pwd)
-for program in umoci busybox curl gcc jq; do
+for program in umoci gcc jq; do
     command -v "$program" >/dev/null || { echo "images: $program is missing: run make deps" >&2; exit 1; }
 done
-busybox=$(command -v busybox)
+. "$here/target.bash"
+busybox=$(target_program busybox)
+curl=$(target_program curl)
 file -L "$busybox" 2>/dev/null | grep -q 'dynamically' && { echo "images: $busybox is not static: install busybox-static" >&2; exit 1; }
 mkdir -p "$1"
 dir=$(cd "$1" && pwd)
 exec 9>"$dir.lock"
 flock 9 # stories of a new clone come here at the same time; the second finds all of it made
-stamp=$(cat "$here/images.sh" "$here/demo/demo.c" "$here/../nodeagent/pause/main.c" "$busybox" "$(command -v curl)" | sha256sum | cut -d' ' -f1)
+stamp=$(cat "$here/images.sh" "$here/demo/demo.c" "$here/../nodeagent/pause/main.c" "$busybox" "$curl" | sha256sum | cut -d' ' -f1)
 [ "$(cat "$dir/.stamp" 2>/dev/null)" = "$stamp" ] && exit 0
 
 work=$(mktemp -d)
@@ -37,30 +39,30 @@ finish() { # tag
 
 umoci new --image "$layout:pause"
 begin pause
-gcc -Os -static -s -o "$root/pause" "$here/../nodeagent/pause/main.c"
+"${toolchain}gcc" -Os -static -s -o "$root/pause" "$here/../nodeagent/pause/main.c"
 finish pause
-umoci config --image "$layout:pause" --config.entrypoint /pause --config.workingdir /
+umoci config --image "$layout:pause" --architecture "$architecture" --config.entrypoint /pause --config.workingdir /
 
 umoci new --image "$layout:base"
 begin base
 mkdir -p "$root"/{bin,dev,proc,sys,tmp,etc,www,root,usr/bin,etc/ssl/certs}
 chmod 1777 "$root/tmp"
 cp "$busybox" "$root/bin/busybox"
-for applet in $(busybox --list); do
+for applet in $($emulator "$busybox" --list); do
     [ "$applet" = busybox ] || ln -sf busybox "$root/bin/$applet"
 done
 echo 'root:x:0:0:root:/root:/bin/sh' >"$root/etc/passwd"
 echo 'root:x:0:' >"$root/etc/group"
-cp "$(command -v curl)" "$root/usr/bin/curl"
-ldd "$(command -v curl)" | grep -oE '/[^ ]+' | sort -u | while read -r library; do
+cp "$curl" "$root/usr/bin/curl"
+{ target_libraries "$curl" && target_loader "$curl"; } | sort -u | while read -r library; do
     mkdir -p "$root$(dirname "$library")"
-    cp -L "$library" "$root$library"
+    cp -L "$sysroot$library" "$root$library"
 done
 [ -e /etc/ssl/certs/ca-certificates.crt ] && cp -L /etc/ssl/certs/ca-certificates.crt "$root/etc/ssl/certs/"
-gcc -O2 -D_GNU_SOURCE -static -s -o "$root/bin/demo" "$here/demo/demo.c"
+"${toolchain}gcc" -O2 -D_GNU_SOURCE -static -s -o "$root/bin/demo" "$here/demo/demo.c"
 cp "$root/bin/demo" "$work/demo"
 finish base
-umoci config --image "$layout:base" --config.env PATH=/bin:/usr/bin --config.workingdir / --config.cmd /bin/demo \
+umoci config --image "$layout:base" --architecture "$architecture" --config.env PATH=/bin:/usr/bin --config.workingdir / --config.cmd /bin/demo \
     --config.exposedports 8080/tcp
 for version in 1 2; do
     umoci config --image "$layout:base" --tag "demo$version" --config.env "DEMO_VERSION=$version"

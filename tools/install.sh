@@ -13,6 +13,7 @@ set -euo pipefail
     exit 2
 }
 here=$(cd "$(dirname "$0")" && pwd)
+. "$here/target.bash"
 bin=$1 images=$2 prefix=$3 root=${4:-}$3
 [[ $prefix == /* ]] || {
     echo "install: PREFIX=$prefix: must be an absolute path" >&2
@@ -24,13 +25,13 @@ zsh=$root/share/zsh/$([ "$prefix" = /usr ] && echo vendor-completions || echo si
 install -d "$root/bin" "$lib/images" "$lib/envtest" "$units/keelson-.service.d" "$man/man1" "$man/man8" "$completions" "$zsh"
 
 for program in keelson rsctl $components; do
-    install ${STRIP:+-s} "$bin/$program" "$lib/$program.new"
+    install ${STRIP:+-s --strip-program="${toolchain}strip"} "$bin/$program" "$lib/$program.new"
     mv -f "$lib/$program.new" "$lib/$program" # a running program cannot be overwritten, but it can be replaced
 done
 for program in keelson rsctl; do
     ln -sfn "../lib/keelson/$program" "$root/bin/$program"
-    "$bin/$program" completion bash >"$completions/$program"
-    "$bin/$program" completion zsh >"$zsh/_$program"
+    $emulator "$bin/$program" completion bash >"$completions/$program"
+    $emulator "$bin/$program" completion zsh >"$zsh/_$program"
 done
 install -m 644 "$bin"/../man/man1/* "$man/man1/"
 install -m 644 "$bin"/../man/man8/* "$man/man8/"

@@ -6,7 +6,8 @@ set -euo pipefail
     echo "usage: tools/man.sh PROGRAM PAGE SECTION" >&2
     exit 2
 }
-"$1" --help | awk -v program="$1" -v page="$2" -v section="$3" '
+. "$(dirname "$0")/target.bash"
+$emulator "$1" --help | awk -v program="$emulator $1" -v page="$2" -v section="$3" '
     function plain(text) { gsub(/\\/, "\\e", text); gsub(/-/, "\\-", text); sub(/^ +/, "", text); return "\\&" text "\n" }
     function bold(text) { sub(/\n$/, "", text); return "\\fB" text "\\fR\n" }
     function row(line,   at) { # "  --flag TEXT     what it does"

@@ -347,13 +347,19 @@ static bool answer_resources(struct api_request *r, struct slice group, struct s
     return any;
 }
 
+#ifdef __aarch64__
+#define ARCHITECTURE "arm64"
+#else
+#define ARCHITECTURE "amd64"
+#endif
+
 static void answer_version(struct api_request *r)
 {
     request_answer(r, 200, "application/json",
                    SLICE("{\"major\":\"" SERVER_MAJOR "\",\"minor\":\"" SERVER_MINOR
                          "\",\"gitVersion\":\"" SERVER_VERSION
                          "\",\"gitCommit\":\"\",\"gitTreeState\":\"clean\",\"buildDate\":\"1970-01-01T00:00:00Z\","
-                         "\"goVersion\":\"none\",\"compiler\":\"gcc\",\"platform\":\"linux/amd64\"}\n"));
+                         "\"goVersion\":\"none\",\"compiler\":\"gcc\",\"platform\":\"linux/" ARCHITECTURE "\"}\n"));
 }
 
 /* One line per check; the whole is what a load balancer asks for. */

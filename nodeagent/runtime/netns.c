@@ -7,6 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/carried.h"
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/kube/quantity.h"
@@ -315,7 +316,7 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     c->environment[3] = mem_strdup("CNI_IFNAME=eth0");
     c->environment[4] = mem_printf("CNI_PATH=%s", c->o->plugins);
     c->environment[5] = mem_printf("CNI_ARGS=%s", c->args);
-    c->environment[6] = mem_strdup("PATH=/usr/sbin:/usr/bin:/sbin:/bin");
+    c->environment[6] = mem_strdup("PATH=/usr/sbin:/usr/bin:/sbin:/bin:" CARRIED_PROGRAMS);
     c->environment[7] = NULL;
     c->argv[0] = c->program;
     c->argv[1] = NULL;

@@ -41,8 +41,8 @@ static void a_chosen_network_finds_its_own_plugins_first(void **state)
 {
     (void)state;
     static const char *const rows[][3] = {
-        {NULL, NULL, "/usr/lib/cni:/opt/cni/bin"},
-        {"--cni-conf-dir=/etc/cni/net.d", NULL, "/opt/cni/bin:/usr/lib/cni"},
+        {NULL, NULL, "/usr/lib/cni:/opt/cni/bin:/usr/local/lib/keelson/carried/cni"},
+        {"--cni-conf-dir=/etc/cni/net.d", NULL, "/opt/cni/bin:/usr/lib/cni:/usr/local/lib/keelson/carried/cni"},
         {"--cni-conf-dir=/etc/cni/net.d", "--cni-plugins=/mine", "/mine"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

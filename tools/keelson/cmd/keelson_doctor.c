@@ -19,6 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/carried.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -90,7 +91,7 @@ static void programs(struct doctor *d)
         doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, and the ingress controller needs it");
     if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
         doctor_report(d, "apt install wireguard-tools", "wg is missing: this host cannot reach pods on other hosts");
-    if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0)
+    if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0 && access(CARRIED_CNI_PLUGINS "/bridge", X_OK) != 0)
         doctor_report(d, "apt install containernetworking-plugins",
                       "the CNI plugins are missing from /usr/lib/cni: pods get no network");
 }

@@ -1,0 +1,110 @@
+#!/usr/bin/env bash
+# The archive of `make dist` on a host that has systemd and none of the package's dependencies: a bare root of Debian 13, booted in
+# namespaces of its own. Needs root and a Debian mirror.
+#   tests/e2e/operations/archive.sh          BARE_ROOT=DIRECTORY keeps the bare root there, and uses it again
+# check-all: dist
+online=1
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/roots.bash
+name=kd$(printf %05d "$RANDOM")
+network=172.26.$((RANDOM % 250 + 1))
+root=$work/root bare=${BARE_ROOT:-$work/bare}
+first="" # the host's first process
+off() {
+    [ -z "$first" ] || halt "$first" "$name"
+    first=""
+}
+leave() {
+    local status=$?
+    [ "$status" = 0 ] || [ -z "$first" ] || on journalctl -q --no-pager -n 40 -u 'keelson-*'
+    off
+    ip netns del "$name" 2>/dev/null
+    ip link del "$name" 2>/dev/null
+    return "$status"
+}
+trap 'leave; cleanup' EXIT
+on() { nsenter -t "$first" --all --root --wd env -i PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin "$@"; }
+in_network() { nsenter -t "$first" --net "$@"; }
+kubectl() { KUBECONFIG=/proc/$first/root/var/lib/keelson/admin.kubeconfig in_network "$kubectl_program" "$@"; }
+start() {
+    local options=() # where this machine keeps the controllers in cgroup v1, systemd must be told to use that
+    [ "$v2" = yes ] || options=(SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1 systemd.unified_cgroup_hierarchy=0)
+    boot "$root" "$name" "$v2" /sbin/init "${options[@]}"
+    until_true 60 "the system runs" on systemctl is-system-running
+}
+must() { out=$(on "$@" 2>&1) || fail "$*: $out"; }
+outside() { (cd "$root" && find bin/ sbin/ usr/lib usr/share etc/ld.so.* | sort); }
+serves() {
+    until_true 60 "the pod runs" running app=web 1
+    until_output 60 "the Service responds to a pod, by its name" '^keelson demo 1' kubectl exec deployment/web -- curl -sS -m 5 http://web
+    until_output 60 "the host port responds" '^keelson demo 1' in_network curl -sS -m 5 "http://$network.2:8088"
+}
+
+make dist VERSION=0.0.1 >"$work/log" 2>&1 || fail "make dist: $(tail -n 5 "$work/log")"
+archive=keelson-0.0.1-linux-$(dpkg --print-architecture)
+if [ ! -e "$bare/sbin/init" ]; then
+    debootstrap --variant=minbase trixie "$bare" "$mirror" >"$work/log" 2>&1 || fail "debootstrap: $(tail -n 5 "$work/log")"
+    install_with "$bare" systemd systemd-sysv
+fi
+cp -a "$bare" "$root" && tar -C "$root/root" -xzf "build/$archive.tar.gz" || fail "the host's root"
+echo host-1 >"$root/etc/hostname"
+{ ip netns add "$name" && ip link add "$name" type veth peer name eth0 netns "$name" && ip addr add "$network.1/24" dev "$name" && ip link set "$name" up &&
+    ip -n "$name" link set lo up && ip -n "$name" addr add "$network.2/24" dev eth0 && ip -n "$name" link set eth0 up &&
+    ip -n "$name" route add default via "$network.1"; } || fail "the host's network"
+start
+
+step "unfit hosts are refused"
+for row in "getconf:glibc 2.17:has glibc 2.17: keelson needs 2\.[0-9]+" "uname:riscv64:this host is riscv64" "systemctl:systemd 239 (239):has systemd 239"; do
+    IFS=: read -r program prints message <<<"$row"
+    mkdir "$root/root/$program" && printf '#!/bin/sh\necho "%s"\n' "$prints" >"$root/root/$program/$program" && chmod +x "$root/root/$program/$program"
+    out=$(on env "PATH=/root/$program:/usr/bin" "/root/$archive/install.sh" 2>&1) && fail "installed with $prints"
+    expect "the refusal" "$message" "$out"
+done
+[ ! -e "$root/usr/local/lib/keelson" ] || fail "a refused installation has left files"
+
+step "install"
+before=$(outside)
+must "/root/$archive/install.sh"
+[ "$(outside)" = "$before" ] || fail "files outside /usr/local have changed: $(diff <(echo "$before") <(outside))"
+for program in crun skopeo curl zstd ip nft iptables sysctl; do
+    ! on sh -c "command -v $program" || fail "the host has $program in its PATH"
+    must "/usr/local/lib/keelson/carried/bin/$program" "$([ "$program" = ip ] && echo -V || echo --version)"
+done
+must sh -c 'find /usr/local/lib/keelson -maxdepth 1 -type f -perm -100 ! -name "*.sh" -exec ldd {} + && ldd /usr/local/lib/keelson/carried/bin/*-multi'
+refuse "libraries of the host besides glibc's" . "$(grep ' => ' <<<"$out" | grep -vE '/carried/lib/|lib(c|m|resolv)\.so')"
+for package in crun skopeo iptables libmicrohttpd12 libraft0; do
+    expect "the list of carried packages" "^$package(t64)? .*: source " "$(cat "$root/usr/local/share/doc/keelson/CARRIED")"
+    grep -qi 'licen[cs]e' "$root/usr/local/share/doc/keelson/carried/$package"* || fail "the license of $package is missing"
+done
+
+step "a pod behind a Service"
+must keelson init --pods
+expect "keelson init" "ready: https://$network.2:6443" "$out"
+{ kubectl create deployment web --image=keelson/demo:1 --port=8080 --dry-run=client -o json |
+    jq '.spec.template.spec.containers[0].ports[0].hostPort = 8088' | kubectl create -f - &&
+    kubectl expose deployment web --port=80 --target-port=8080; } >/dev/null || fail "a Deployment and its Service"
+serves
+for port in 10251 10248; do expect "the health port $port" '^ok$' "$(in_network curl -sS "http://127.0.0.1:$port/livez")"; done
+refuse "keelson doctor" "is missing|are missing" "$(on keelson doctor 2>&1)"
+
+step "install again while it runs"
+echo lib/keelson/obsolete >>"$root/usr/local/lib/keelson/files" && touch "$root/usr/local/lib/keelson/obsolete"
+must "/root/$archive/install.sh"
+expect "the next step" "next: keelson upgrade" "$out"
+[ ! -e "$root/usr/local/lib/keelson/obsolete" ] || fail "a file of the earlier release was kept"
+must keelson upgrade
+serves
+
+step "after a power cut"
+off
+start
+serves
+
+step "uninstall, and install again"
+must /usr/local/lib/keelson/install.sh --uninstall
+refuse "files that are left" . "$(find "$root/usr/local" -name '*keelson*' -o -name '*rsctl*')"
+refuse_output "units that still run" running on systemctl list-units --no-legend 'keelson-*'
+must "/root/$archive/install.sh"
+off
+start
+serves

@@ -1,0 +1,14 @@
+#!/usr/bin/env bash
+# A master whose programs are for arm64, under qemu-user, runs a Deployment on a node of this machine. It needs `make ARCH=arm64`.
+# check-all: arm64 E2E_PATIENCE=3
+. tests/e2e/lib/lib.sh
+. tests/support/arm64.bash
+tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+export KEELSON_IMAGES=$PWD/build/images
+arm64_programs "$work/bin" raftstore apiserver controllers scheduler
+cp "$bin"/{keelson,rsctl,nodeagent,netproxy} "$work/bin/"
+bin=$work/bin
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+expect "the API server's platform" '"platform":"linux/arm64"' "$(kubectl get --raw /version)"
+kubectl create deployment web --image=keelson/demo:1 --replicas=2 >/dev/null || fail "a Deployment"
+until_true 60 "its pods run" running app=web 2

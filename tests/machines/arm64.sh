@@ -1,0 +1,89 @@
+#!/usr/bin/env bash
+# Checks the build for arm64 under qemu-user. tests/check-all runs it, after `tools/deps.sh arm64` and `make ARCH=arm64`.
+#   tests/machines/arm64.sh units [NAME...]    the unit tests, except those of arm64_skipped.txt
+#   tests/machines/arm64.sh sim                a seed gives the same history as on this machine
+#   tests/machines/arm64.sh packages           the package and the archive hold only arm64's code, and their programs start
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. tests/support/arm64.bash
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+fail() { echo "FAILED: $*" && exit 1; }
+skipped=tests/machines/arm64_skipped.txt
+
+# A listed case runs too, and its failure is ignored. The test must still reach its end.
+unit() { # name
+    local listed failed
+    listed=$(awk -v test="$1" '$1 == test { print $2 }' "$skipped")
+    [ "$listed" != '*' ] || { echo "skip   $1" && return; }
+    timeout -k 5 900 tests/isolated "$emulator" "build/arm64/unit/$1" >"$work/$1" 2>&1 </dev/null && echo "ok     $1" && return
+    failed=$(sed -nE 's/^\[ +(FAILED|ERROR) +\] ([a-z0-9_]+)$/\2/p' "$work/$1" | sort -u)
+    if [ -n "$failed" ] && grep -q 'test(s) run\.$' "$work/$1" && ! grep -qvxF "$listed" <<<"$failed"; then
+        echo "ok     $1, without ${failed//$'\n'/, }"
+    else
+        tail -n 30 "$work/$1" && echo "FAILED $1" && return 1
+    fi
+}
+
+units() {
+    local all name
+    all=$(find tests/unit -name '*_test.c' -printf '%f\n' | sed 's/\.c$//' | sort)
+    for name in $(awk '/^[a-z]/ { print $1 }' "$skipped"); do
+        grep -qx "$name" <<<"$all" || fail "$skipped names $name, which does not exist"
+    done
+    export -f unit
+    export work skipped emulator
+    # shellcheck disable=SC2016 # the inner shell expands it
+    xargs -P "$(nproc)" -n 1 bash -c 'unit "$0"' <<<"${*:-$all}"
+}
+
+sim() {
+    local kind seed here there
+    for kind in "" --store --witness; do
+        for seed in $(seq "${SEEDS:-20}"); do
+            here=$(build/release/sim $kind --seed "$seed" 2>&1) || fail "sim $kind --seed $seed: $here"
+            there=$("$emulator" build/arm64/sim $kind --seed "$seed" 2>&1) || fail "sim $kind --seed $seed on arm64: $there"
+            grep -qE '[0-9a-f]{16}' <<<"$here" || fail "sim prints no hash: $here"
+            [ "$here" = "$there" ] || fail "sim $kind --seed $seed: '$here' here, but '$there' on arm64"
+        done
+    done
+    echo "the last history: $there"
+}
+
+only_arm64() { # directory
+    local machines
+    machines=$(find "$1" -type f -exec readelf -h {} + 2>/dev/null | sed -n 's/^ *Machine: *//p' | sort -u || true)
+    [ "$machines" = AArch64 ] || fail "$1 has code for: $machines"
+}
+
+packages() {
+    local deb=build/keelson_0.0.1_arm64.deb lib=$work/keelson-0.0.1-linux-arm64/lib/keelson blob program
+    make --no-print-directory ARCH=arm64 VERSION=0.0.1 deb dist
+    [ "$(dpkg-deb --field "$deb" Architecture)" = arm64 ] || fail "the package's architecture"
+    grep -qE 'libc6 \(>= .*libssl3' <<<"$(dpkg-deb --field "$deb" Depends)" || fail "the package depends on: $(dpkg-deb --field "$deb" Depends)"
+    dpkg-deb --extract "$deb" "$work/deb"
+    tar -C "$work" -xzf build/keelson-0.0.1-linux-arm64.tar.gz
+    mkdir "$work/layers"
+    for blob in "$lib"/images/blobs/sha256/*; do
+        if gzip -t "$blob" 2>/dev/null; then tar -C "$work/layers" -xzf "$blob"; else jq -r '.architecture // empty' "$blob" >>"$work/architectures"; fi
+    done
+    [ "$(sort -u "$work/architectures")" = arm64 ] || fail "the images are for: $(cat "$work/architectures")"
+    for directory in "$work/deb" "$lib" "$work/layers"; do only_arm64 "$directory"; done
+    QEMU_LD_PREFIX=$work/layers "$emulator" "$work/layers/usr/bin/curl" --version >/dev/null || fail "the demo image's curl"
+
+    mkdir "$work/glibc" # all that a host needs for the archive
+    target_query -L libc6 | grep -v /gconv/ | sed "s,^$sysroot/,," | tar -C "$sysroot" --no-recursion -cf - -T - | tar -C "$work/glibc" -xf -
+    for program in keelson rsctl raftstore apiserver controllers scheduler nodeagent netproxy ingress; do
+        "$emulator" "$work/deb/usr/lib/keelson/$program" --help >/dev/null || fail "the package's $program"
+        QEMU_LD_PREFIX=$work/glibc "$emulator" "$lib/$program" --help >/dev/null || fail "the archive's $program"
+    done
+    for program in crun skopeo curl zstd nft sysctl; do
+        QEMU_LD_PREFIX=$work/glibc "$emulator" -E "LD_LIBRARY_PATH=$lib/carried/lib" "$lib/carried/bin/$program" --version >/dev/null ||
+            fail "the archive's $program"
+    done
+}
+
+case "${1:-}" in
+units | sim | packages) "$@" ;;
+*) echo "usage: tests/machines/arm64.sh units [NAME...] | sim | packages" >&2 && exit 2 ;;
+esac
