@@ -147,11 +147,27 @@ static void limits(void **state)
     assert_ok(parse_repeated(CHUNKED, "1\r\na\r\n", HTTP_RESPONSE_HEAD_MAX));
 }
 
+static void body_without_length_ends_the_connection(void **state)
+{
+    struct http_response r = {0};
+    struct buf out = {0};
+    (void)state;
+    assert_ok(parse(&r, "GET", SLICE("HTTP/1.1 200 OK\r\n\r\nbody"), 100, &out));
+    assert_int_equal(r.framing, HTTP_BODY_TO_END);
+    assert_false(r.keeps_alive);
+    http_response_release(&r);
+    buf_release(&out);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(framing), cmocka_unit_test(what_go_accepts), cmocka_unit_test(malformed),
-        cmocka_unit_test(headers), cmocka_unit_test(limits),
+        cmocka_unit_test(body_without_length_ends_the_connection),
+        cmocka_unit_test(framing),
+        cmocka_unit_test(what_go_accepts),
+        cmocka_unit_test(malformed),
+        cmocka_unit_test(headers),
+        cmocka_unit_test(limits),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
