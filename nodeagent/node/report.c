@@ -35,6 +35,7 @@ struct report {
     enum report_state state;
     struct kube_call call;
     bool calling, told;
+    bool lapsed;       /* the Lease may have expired since the status was last written */
     bool stale;        /* report_changed came meanwhile */
     bool seen;         /* the Node was there since the last rest */
     char node_uid[64]; /* "": not known */
@@ -312,11 +313,16 @@ static void advance(struct report *r)
         mem_free(r->written);
         r->written = mem_slice_dup(buf_slice(&r->sending));
         r->written_at_ms = clock_monotonic_ms(&r->o.env->clock);
+        r->lapsed = false;
         if (!r->told)
             log_line(r->o.env->log, r->o.as_node != NULL ? LOG_DEBUG : LOG_INFO, "node is registered", "name=%s",
                      r->o.facts.name); /* who is many nodes tells of all at once */
         r->told = true;
     }
+    /* After a partition, the control plane has marked the Node Unknown, and renewing the Lease does not undo that. */
+    if (r->state == REPORT_LEASE &&
+        clock_monotonic_ms(&r->o.env->clock) - MAX(r->rested_at_ms, r->written_at_ms) >= LEASE_SECONDS * 1000 - REPORT_LEASE_MS)
+        r->lapsed = r->stale = true;
     move(r, next[r->state]);
 }
 
@@ -419,7 +425,7 @@ static bool status_changed(struct report *r)
 {
     struct json_doc *d = json_doc_new();
     struct json *before = NULL;
-    bool changed = r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
+    bool changed = r->lapsed || r->written == NULL || json_parse(d, slice_str(r->written), &before, NULL) < 0;
     struct json *body = status_body(r, d);
     struct json_iterator at = json_iterate(json_at(body, "status.conditions"));
     while (!changed && json_next(&at)) {

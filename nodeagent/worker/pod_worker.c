@@ -14,6 +14,7 @@
 #include <signal.h>
 #include <stdio.h>
 
+#include "common/kube/condition.h"
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -1108,6 +1109,11 @@ void pod_worker_update(struct pod_worker *w, struct pod *p)
     } else {
         pod_free(w->next);
         w->next = p;
+        /* The control plane marked the pod while this node was unreachable, so the stored status is not the one written last. */
+        if (slice_is(json_string_at(condition_find(json_get(p->tree, "status"), "Ready"), "reason"), "NodeNotReady")) {
+            mem_free(w->written);
+            w->written = NULL;
+        }
         if (p->deleting)
             wait_cancel(w);
     }
