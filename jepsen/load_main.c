@@ -101,8 +101,22 @@ static int open_files(struct settings *s, const struct workload *w, struct err *
     return s->load.history != NULL ? 0 : err_set_errno(reterr, errno, "%s", s->history);
 }
 
-static const char *wrong(const struct settings *s)
+static bool is_name(const char *text)
 {
+    const size_t size = strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    return size > 0 && size <= LOAD_NAME_MAX && text[size] == '\0';
+}
+
+static const char *wrong(const struct settings *s, const struct workload *w)
+{
+    if (!is_name(s->load.prefix) || !is_name(s->load.namespace))
+        return "--prefix and --namespace must be 1 to 40 lower-case letters, digits or '-'";
+    if (strcmp(s->load.prefix, "jepsen") != 0 && (!w->confined || w->kube))
+        return "--prefix has no effect on this workload";
+    if (strcmp(s->load.namespace, "default") != 0 && (!w->confined || !w->kube))
+        return "--namespace has no effect on this workload";
+    if ((s->load.service != NULL) != (w == &workload_statefulset))
+        return "the workload statefulset needs --service, and no other takes it";
     if (s->load.concurrency < 1 || s->load.concurrency > LOAD_CONCURRENCY_MAX)
         return "--concurrency must be 1 to 64";
     if (s->load.rate < 1 || s->load.rate > LOAD_RATE_MAX)
@@ -128,7 +142,7 @@ static int usage(const struct flag *flags, bool asked)
 int main(int argc, char **argv)
 {
     struct settings s = {.workload = "", .endpoints = "127.0.0.1:2379", .history = "history.edn", .seed = 1,
-                         .load = {.concurrency = 10, .rate = 100, .timeout_ms = 3000}};
+                         .load = {.concurrency = 10, .rate = 100, .timeout_ms = 3000, .prefix = "jepsen", .namespace = "default"}};
     const struct flag flags[] = {
         {"workload", FLAG_TEXT, &s.workload, "name of the workload to run", 'w', NULL},
         {"endpoints", FLAG_TEXT, &s.endpoints, "client addresses of the members, or https://… URLs of the API servers for their workloads", 0, "RSCTL_ENDPOINTS"},
@@ -137,6 +151,9 @@ int main(int argc, char **argv)
         {"key", FLAG_TEXT, &s.key, "private key of --cert", 0, "RSCTL_KEY"},
         {"principals", FLAG_TEXT, &s.principals, "access, rbac: directory with 1.crt, 1.key, 2.crt, …", 0, NULL},
         {"etcd", FLAG_BOOL, &s.load.etcd, "access the store through etcd's API (gRPC)", 0, NULL},
+        {"prefix", FLAG_TEXT, &s.load.prefix, "first segment of the keys in the store", 0, NULL},
+        {"namespace", FLAG_TEXT, &s.load.namespace, "api, statefulset: namespace of the objects", 0, NULL},
+        {"service", FLAG_TEXT, &s.load.service, "statefulset: http://NODE:PORT,… of the Service", 0, NULL},
         {"history", FLAG_TEXT, &s.history, "file to write the history to", 0, NULL},
         {"concurrency", FLAG_INT, &s.load.concurrency, "number of concurrent client processes", 0, NULL},
         {"rate", FLAG_INT, &s.load.rate, "maximum number of operations started per second", 0, NULL},
@@ -157,8 +174,8 @@ int main(int argc, char **argv)
         code = usage(flags, parsed.help);
     else if (w->kube && s.load.etcd)
         fprintf(stderr, "jepsen-load: --etcd: %s uses the apiservers, not the store\n", w->name);
-    else if (wrong(&s) != NULL)
-        fprintf(stderr, "jepsen-load: %s\n", wrong(&s));
+    else if (wrong(&s, w) != NULL)
+        fprintf(stderr, "jepsen-load: %s\n", wrong(&s, w));
     else if (open_files(&s, w, &err) != 0)
         fprintf(stderr, "jepsen-load: %s\n", err.message), code = 1;
     else

@@ -2,6 +2,7 @@
 # Installs a finished build, for `make install` and tools/deb.sh. keelson finds the other programs and the images next to itself.
 #   PREFIX/lib/keelson                        all programs, and images/
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
+#   PREFIX/lib/keelson/jepsen                 the scripts and fault libraries of keelson chaos
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
 #   PREFIX/lib/sysusers.d                     their users
@@ -24,7 +25,7 @@ lib=$root/lib/keelson units=$root/lib/systemd/system man=$root/share/man complet
 zsh=$root/share/zsh/$([ "$prefix" = /usr ] && echo vendor-completions || echo site-functions)
 install -d "$root/bin" "$lib/images" "$lib/envtest" "$units/keelson-.service.d" "$man/man1" "$man/man8" "$completions" "$zsh"
 
-for program in keelson rsctl $components; do
+for program in keelson rsctl $components jepsen-{load,check,merge,plot,leaders}; do
     install ${STRIP:+-s --strip-program="${toolchain}strip"} "$bin/$program" "$lib/$program.new"
     mv -f "$lib/$program.new" "$lib/$program" # a running program cannot be overwritten, but it can be replaced
 done
@@ -38,6 +39,10 @@ install -m 644 "$bin"/../man/man8/* "$man/man8/"
 
 install "$here/envtest/etcd" "$here/envtest/kubectl" "$lib/envtest/"
 install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
+
+(cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
+install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{disk.so,clock.so,powercut,packets}
+chmod -R a+rX,go-w "$lib/jepsen"
 
 # The index comes last, because running node agents read it.
 cp -R "$images/blobs" "$images/oci-layout" "$lib/images/"

@@ -63,6 +63,6 @@ const struct check *check_at(size_t i); /* NULL after the last */
 void check_history(const struct check *c, const struct history *h, const struct check_options *o, struct report *r);
 
 extern const struct check checker_register, checker_append, checker_set, checker_watch, checker_lease, checker_lock, checker_election, checker_api,
-    checker_controllers, checker_access, checker_rbac;
+    checker_controllers, checker_access, checker_rbac, checker_statefulset;
 
 #endif

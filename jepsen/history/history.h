@@ -9,6 +9,8 @@
 
 #define HISTORY_OPERATIONS_MAX (1u << 26)
 #define PROCESS_NEMESIS (-1)
+/* Begins the :error of an operation that lost against another client, as it does in a healthy cluster too. */
+#define HISTORY_CONFLICT "conflict: "
 
 enum operation_type {
     OPERATION_INVOKE,

@@ -60,7 +60,7 @@ static void note(struct operation *o, double at_s, struct slice f, struct slice 
 static size_t operations_of(struct history *h, const struct window *w, struct operation ret[4])
 {
     struct slice words = w->name, script;
-    bool failed = slice_has_prefix(words, SLICE("failed: "));
+    bool failed = !window_was_run(w);
     words = slice_from(words, failed ? strlen("failed: ") : 0);
     script = slice_cut(&words, ' ');
     struct slice start = slice_str(arena_printf(&h->arena, "start-%.*s", SLICE_ARGS(script)));

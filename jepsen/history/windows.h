@@ -15,6 +15,8 @@ struct window {
     struct slice name;              /* "partition leader --direction in"; "failed: …": it could not be started */
 };
 
+static inline bool window_was_run(const struct window *w) { return !slice_has_prefix(w->name, SLICE("failed: ")); }
+
 /* A line each: four times in seconds since 1970, and the fault. `began_s` is when the history's time 0 was. *ret refers
  * to `text` and is freed with mem_free. ERR_BAD_REQUEST, ERR_TOO_LARGE. */
 int windows_read(struct slice text, double began_s, struct window **ret, size_t *ret_count, struct err *reterr);

@@ -16,7 +16,7 @@
 
 static const struct workload *const workloads[] = {
     &workload_register, &workload_append, &workload_set, &workload_watch, &workload_lease, &workload_lock, &workload_election,
-    &workload_api, &workload_controllers, &workload_access, &workload_rbac,
+    &workload_api, &workload_controllers, &workload_access, &workload_rbac, &workload_statefulset,
 };
 
 const struct workload *workload_at(size_t i) { return i < ARRAY_LEN(workloads) ? workloads[i] : NULL; }
@@ -50,6 +50,17 @@ struct slice load_key(struct process *p, const char *format, ...)
     va_end(args);
     ASSERT(n >= 0 && (size_t)n < sizeof text);
     return arena_slice(&p->arena, (struct slice){text, (size_t)n});
+}
+
+struct slice load_store_key(struct process *p, const char *format, ...)
+{
+    char text[80];
+    va_list args;
+    va_start(args, format);
+    int n = vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    ASSERT(n >= 0 && (size_t)n < sizeof text);
+    return load_key(p, "%s/%s", p->load->options.prefix, text);
 }
 
 int64_t load_number(struct slice text)
@@ -128,6 +139,11 @@ void load_denied(struct process *p, const struct err *why)
     char text[ERR_MESSAGE_MAX + 16];
     (void)snprintf(text, sizeof text, "denied: %s", why->message);
     load_complete(p, OPERATION_FAIL, p->operation.value, text);
+}
+
+void load_conflict(struct process *p, const char *why)
+{
+    load_complete(p, OPERATION_FAIL, p->operation.value, arena_printf(&p->arena, HISTORY_CONFLICT "%s", why));
 }
 
 /* --- calls --- */
@@ -279,7 +295,7 @@ static void begin_due(struct load *l)
     uint64_t due = now_ns(l) / 1000 * (uint64_t)l->options.rate / 1000000;
     size_t n = (size_t)l->options.concurrency, from = (size_t)load_below(l, n);
     size_t idle = 0;
-    l->begun = MAX(l->begun, due - MIN(due, (uint64_t)l->options.rate / 10)); /* what could not begin for a while is not made up for */
+    l->begun = MAX(l->begun, due - MIN(due, MAX((uint64_t)l->options.rate / 10, (uint64_t)1))); /* what could not begin for a while is not made up for */
     while (l->begun < due && idle < n) {
         struct process *p = &l->processes[from++ % n];
         if (!p->busy && load_now_ms(l) >= p->rests_until_ms && l->workload->begin(p)) {

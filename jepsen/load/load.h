@@ -15,6 +15,7 @@
 #define LOAD_RATE_MAX 100000
 #define LOAD_PRINCIPALS_MAX 8
 #define LOAD_FINAL_TRIES 30
+#define LOAD_NAME_MAX 40 /* of the prefix and the namespace */
 
 struct etcd_client;
 struct tls;
@@ -39,6 +40,9 @@ struct load_options {
     unsigned timeout_ms;       /* of an operation */
     unsigned time_ms;          /* of all of it before the final reads; 0: until load_finish */
     bool etcd;                 /* the store is asked through etcd's API */
+    const char *prefix;        /* first segment of the store's keys */
+    const char *namespace;     /* of API objects */
+    const char *service;       /* statefulset: "http://NODE:PORT,…" */
     FILE *history;             /* borrowed */
 };
 
@@ -63,6 +67,7 @@ struct process {
 struct workload {
     const char *name, *help;
     bool kube; /* over HTTP, against apiservers */
+    bool confined; /* it changes nothing outside the prefix or the namespace of its options */
     /* `load.shared` and every process's `own` are the workload's; open and close may be NULL. */
     void (*open)(struct load *l);
     void (*close)(struct load *l);
@@ -130,8 +135,11 @@ struct edn load_pair(struct process *p, struct edn a, struct edn b);
 /* Refused for want of rights: that it did not happen is what the checker looks at. */
 void load_denied(struct process *p, const struct err *why);
 struct slice load_key(struct process *p, const char *format, ...) PRINTF_ARGS(2, 3);
+struct slice load_store_key(struct process *p, const char *format, ...) PRINTF_ARGS(2, 3); /* below the prefix */
+/* Ends the operation as failed because another client came first, which is no error of the cluster. */
+void load_conflict(struct process *p, const char *why);
 
 extern const struct workload workload_register, workload_append, workload_set, workload_watch, workload_lease, workload_lock, workload_election, workload_api, workload_controllers,
-    workload_access, workload_rbac;
+    workload_access, workload_rbac, workload_statefulset;
 
 #endif

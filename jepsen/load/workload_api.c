@@ -9,7 +9,7 @@
 
 #define ACTIVE 4
 #define OPERATIONS_EACH 150
-#define OBJECTS "/api/v1/namespaces/default/configmaps"
+#define OBJECTS "/api/v1/namespaces/%s/configmaps"
 #define WATCH_MS 2000
 
 struct objects {
@@ -65,7 +65,7 @@ static int64_t version_seen(struct process *p, int64_t name)
 
 static const char *path_of(struct process *p, int64_t name)
 {
-    return load_key(p, OBJECTS "/jepsen-%lld-%lld", (long long)shared(p)->run, (long long)name).data;
+    return load_key(p, OBJECTS "/jepsen-%lld-%lld", p->load->options.namespace, (long long)shared(p)->run, (long long)name).data;
 }
 
 static int64_t version_of(const struct json *object) { return load_number(json_string_at(object, "metadata.resourceVersion")); }
@@ -88,6 +88,9 @@ static bool refused(int status)
             return true;
     return false;
 }
+
+/* Only give_up cancels a call. */
+static const char *error_of(int status, const struct err *why) { return status == ERR_CANCELED ? "no response within the client's timeout" : why->message; }
 
 static void give_up(struct timer *t)
 {
@@ -119,7 +122,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     if (status == ERR_NOT_FOUND) {
         load_complete(p, OPERATION_OK, answer(p, (int64_t[]){c->name, 0, 0}, 3), NULL);
     } else if (status != 0) {
-        load_complete(p, OPERATION_FAIL, p->operation.value, why->message);
+        load_complete(p, OPERATION_FAIL, p->operation.value, error_of(status, why));
     } else {
         const struct json *object = answer_object(d, body);
         saw(p, c->name, version_of(object));
@@ -146,8 +149,10 @@ static void written(struct kube_call *call, int status, struct slice body, const
     struct process *p = call->data;
     struct json_doc *d = json_doc_new();
     loop_timer_stop(&p->load->env->loop, &p->wait);
-    if (status != 0) {
-        load_complete(p, refused(status) ? OPERATION_FAIL : OPERATION_INFO, p->operation.value, why->message);
+    if (status == ERR_CONFLICT || status == ERR_EXISTS) {
+        load_conflict(p, "another client has written the object first");
+    } else if (status != 0) {
+        load_complete(p, refused(status) ? OPERATION_FAIL : OPERATION_INFO, p->operation.value, error_of(status, why));
     } else {
         const struct json *object = answer_object(d, body);
         saw(p, c->name, version_of(object));
@@ -171,7 +176,7 @@ static void begin_write(struct process *p, int64_t name, int64_t from)
     load_invoke(p, from == 0 ? "create" : "update", answer(p, (int64_t[]){name, c->value, from, 0}, 4));
     started(p);
     if (from == 0)
-        kube_create(p->kube, &c->call, OBJECTS, buf_slice(&body));
+        kube_create(p->kube, &c->call, load_key(p, OBJECTS, p->load->options.namespace).data, buf_slice(&body));
     else
         kube_update(p->kube, &c->call, path_of(p, name), buf_slice(&body));
     buf_release(&body);
@@ -233,7 +238,7 @@ static bool begin_watch(struct process *p, int64_t from)
     load_invoke(p, "watch", edn_vector(arena_dup(&p->arena, items, sizeof items), 2));
     timer_init(&p->wait, watch_enough);
     loop_timer_start(&p->load->env->loop, &p->wait, WATCH_MS + load_below(p->load, WATCH_MS));
-    kube_watch(p->kube, &c->stream, load_key(p, OBJECTS "?watch=1&resourceVersion=%lld", (long long)from).data);
+    kube_watch(p->kube, &c->stream, load_key(p, OBJECTS "?watch=1&resourceVersion=%lld", p->load->options.namespace, (long long)from).data);
     return true;
 }
 
@@ -259,4 +264,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_api = {.name = "api", .help = "objects with resourceVersion through several apiservers, and watches of them", .kube = true, .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_api = {.name = "api", .help = "objects with resourceVersion through several apiservers, and watches of them", .kube = true, .confined = true, .open = open, .close = close, .begin = begin, .final = final};

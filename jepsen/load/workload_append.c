@@ -28,7 +28,7 @@ struct lists {
 };
 
 static struct lists *shared(struct process *p) { return p->load->shared; }
-static struct slice key_of(struct process *p, int64_t key) { return load_key(p, "jepsen/append/%08lld", (long long)key); }
+static struct slice key_of(struct process *p, int64_t key) { return load_store_key(p, "append/%08lld", (long long)key); }
 
 static void open(struct load *l)
 {
@@ -92,7 +92,7 @@ static void written(struct store_call *call, int status, const struct err *why)
     else if (++a->tries < TRIES)
         begin_reading(p);
     else
-        load_complete(p, OPERATION_FAIL, p->operation.value, "a list was changed meanwhile");
+        load_conflict(p, "a list was changed meanwhile");
 }
 
 static void begin_writing(struct process *p)
@@ -194,4 +194,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_append = {.name = "append", .help = "transactions that append to lists and read them", .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_append = {.name = "append", .confined = true, .help = "transactions that append to lists and read them", .open = open, .close = close, .begin = begin, .final = final};

@@ -313,7 +313,7 @@ static void victim_chosen(struct kube_call *call, int status, struct slice body,
         return;
     note_pods(p, body);
     if (a->pods == 0) {
-        load_complete(p, OPERATION_FAIL, p->operation.value, "there is no pod");
+        load_conflict(p, "there is no pod");
         return;
     }
     p->operation.value = edn_string(load_key(p, "%s", a->victim));
@@ -346,7 +346,7 @@ static void unready_chosen(struct kube_call *call, int status, struct slice body
         return;
     note_pods(p, body);
     if (a->unready[0] == '\0') {
-        load_complete(p, OPERATION_FAIL, p->operation.value, "all pods are ready");
+        load_conflict(p, "all pods are ready");
         return;
     }
     p->operation.value = edn_string(load_key(p, "%s", a->unready));

@@ -20,7 +20,7 @@ struct leases {
 
 static struct leases *shared(struct process *p) { return p->load->shared; }
 static int64_t id_of(struct process *p, int64_t number) { return shared(p)->base + number; }
-static struct slice key_of(struct process *p, int64_t number) { return load_key(p, "jepsen/lease/%lld", (long long)number); }
+static struct slice key_of(struct process *p, int64_t number) { return load_store_key(p, "lease/%lld", (long long)number); }
 
 static void open(struct load *l)
 {
@@ -185,4 +185,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_lease = {.name = "lease", .help = "leases granted, renewed, left alone, revoked", .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_lease = {.name = "lease", .confined = true, .help = "leases granted, renewed, left alone, revoked", .open = open, .close = close, .begin = begin, .final = final};

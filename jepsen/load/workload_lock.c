@@ -51,8 +51,8 @@ static struct slice lock_key(struct process *p)
 {
     const struct holder *h = p->own;
     if (shared(p)->election)
-        return load_key(p, "jepsen/election/%lld/%lld", (long long)h->lock, (long long)h->lease);
-    return load_key(p, "jepsen/lock/%lld", (long long)h->lock);
+        return load_store_key(p, "election/%lld/%lld", (long long)h->lock, (long long)h->lease);
+    return load_store_key(p, "lock/%lld", (long long)h->lock);
 }
 
 static struct slice token_text(struct process *p, int64_t token) { return load_key(p, "%020lld", (long long)token); }
@@ -104,14 +104,14 @@ static void leader_read(struct store_call *call, int status, const struct err *w
         timer_init(&p->wait, look_who_leads);
         loop_timer_start(&p->load->env->loop, &p->wait, LOOK_MS);
     } else {
-        give_up(p, status == 0 ? "somebody else leads" : why->code == 0 ? "" : err_text(why->code));
+        give_up(p, status == 0 ? HISTORY_CONFLICT "somebody else leads" : why->code == 0 ? "" : err_text(why->code));
     }
 }
 
 static void read_leader(struct process *p, int64_t election)
 {
     load_range(p, &(struct kv_range){
-        .span = {load_key(p, "jepsen/election/%lld/", (long long)election), load_key(p, "jepsen/election/%lld0", (long long)election)},
+        .span = {load_store_key(p, "election/%lld/", (long long)election), load_store_key(p, "election/%lld0", (long long)election)},
         .limit = 1, .order = KV_ORDER_ASCEND, .sort = KV_SORT_CREATE});
 }
 
@@ -130,7 +130,7 @@ static void made(struct store_call *call, int status, const struct err *why)
     if (status != 0)
         load_failed(p, true, status, why);
     else if (!call->txn.succeeded)
-        give_up(p, "somebody else holds it");
+        give_up(p, HISTORY_CONFLICT "somebody else holds it");
     else {
         h->token = call->header.revision;
         if (shared(p)->election)
@@ -179,14 +179,14 @@ static void used(struct store_call *call, int status, const struct err *why)
         return;
     }
     h->holds = h->holds && accepted;
-    load_complete(p, accepted ? OPERATION_OK : OPERATION_FAIL, p->operation.value, accepted ? NULL : "refused: the token is an old one");
+    load_complete(p, accepted ? OPERATION_OK : OPERATION_FAIL, p->operation.value, accepted ? NULL : HISTORY_CONFLICT "the token is an old one");
 }
 
 /* Takes the token when it is no smaller than the one that was seen last. */
 static void begin_write(struct process *p)
 {
     const struct holder *h = p->own;
-    struct slice guarded = load_key(p, "jepsen/guarded/%lld", (long long)h->lock);
+    struct slice guarded = load_store_key(p, "guarded/%lld", (long long)h->lock);
     struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = guarded, .value = token_text(p, h->token)}};
     struct kv_compare first = {.span = {.key = guarded}, .target = KV_COMPARE_VERSION, .result = KV_EQUAL, .number = 0};
     struct kv_compare older = {.span = {.key = guarded}, .target = KV_COMPARE_VALUE, .result = KV_LESS, .value = token_text(p, h->token + 1)};
@@ -232,7 +232,7 @@ static void renewed(struct store_call *call, int status, const struct err *why)
         return;
     }
     h->holds = call->leases.count != 0;
-    load_complete(p, h->holds ? OPERATION_OK : OPERATION_FAIL, p->operation.value, h->holds ? NULL : "the lease is gone");
+    load_complete(p, h->holds ? OPERATION_OK : OPERATION_FAIL, p->operation.value, h->holds ? NULL : HISTORY_CONFLICT "the lease is gone");
 }
 
 static void begin_renewal(struct process *p)
@@ -302,5 +302,5 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_lock = {.name = "lock", .help = "locks with fencing tokens, whose holders sometimes pause", .open = open_lock, .close = close, .begin = begin, .final = final};
-const struct workload workload_election = {.name = "election", .help = "elections: campaign, proclaim, observe, resign", .open = open_election, .close = close, .begin = begin, .final = final};
+const struct workload workload_lock = {.name = "lock", .confined = true, .help = "locks with fencing tokens, whose holders sometimes pause", .open = open_lock, .close = close, .begin = begin, .final = final};
+const struct workload workload_election = {.name = "election", .confined = true, .help = "elections: campaign, proclaim, observe, resign", .open = open_election, .close = close, .begin = begin, .final = final};

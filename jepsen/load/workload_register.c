@@ -15,7 +15,7 @@ struct registers {
 static void open(struct load *l) { l->shared = NEW(struct registers); }
 static void close(struct load *l) { mem_free(l->shared); }
 
-static struct slice key_of(struct process *p, int64_t key) { return load_key(p, "jepsen/register/%08lld", (long long)key); }
+static struct slice key_of(struct process *p, int64_t key) { return load_store_key(p, "register/%08lld", (long long)key); }
 static struct registers *shared(struct process *p) { return p->load->shared; }
 static int64_t key_now(struct process *p) { return p->operation.value.items[0].number; }
 static void note(struct process *p, int64_t value) { shared(p)->seen[key_now(p) % (2 * ACTIVE)] = value; }
@@ -49,7 +49,7 @@ static void write_done(struct store_call *call, int status, const struct err *wh
     if (status != 0)
         load_failed(p, true, status, why);
     else if (!call->txn.succeeded)
-        load_complete(p, OPERATION_FAIL, p->operation.value, "the value is another one");
+        load_conflict(p, "the value is another one");
     else {
         note(p, what.kind == EDN_INT ? what.number : what.items[1].number);
         load_complete(p, OPERATION_OK, p->operation.value, NULL);
@@ -88,4 +88,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_register = {.name = "register", .help = "reads, writes, compare-and-sets of registers", .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_register = {.name = "register", .confined = true, .help = "reads, writes, compare-and-sets of registers", .open = open, .close = close, .begin = begin, .final = final};

@@ -26,7 +26,7 @@ static void begin_add(struct process *p)
 {
     int64_t element = shared(p)->adds++, set = element / ELEMENTS_EACH;
     struct kv_op put = {.kind = KV_OP_PUT,
-                        .put = {.key = load_key(p, "jepsen/set/%08lld/%lld", (long long)set, (long long)element), .value = SLICE("x")}};
+                        .put = {.key = load_store_key(p, "set/%08lld/%lld", (long long)set, (long long)element), .value = SLICE("x")}};
     load_invoke(p, "add", load_pair(p, edn_int(set), edn_int(element)));
     p->call.done = added;
     load_txn(p, &(struct kv_txn){.success = &put, .success_count = 1});
@@ -51,7 +51,7 @@ static void listed(struct store_call *call, int status, const struct err *why)
 
 static void begin_read(struct process *p, int64_t set)
 {
-    struct kv_range all = {.span = {load_key(p, "jepsen/set/%08lld/", (long long)set), load_key(p, "jepsen/set/%08lld0", (long long)set)},
+    struct kv_range all = {.span = {load_store_key(p, "set/%08lld/", (long long)set), load_store_key(p, "set/%08lld0", (long long)set)},
                            .keys_only = true};
     load_invoke(p, "read", load_pair(p, edn_int(set), (struct edn){0}));
     p->call.done = listed;
@@ -76,4 +76,4 @@ static bool final(struct process *p, size_t index)
     return true;
 }
 
-const struct workload workload_set = {.name = "set", .help = "unique inserts, and reads of all of them", .open = open, .close = close, .begin = begin, .final = final};
+const struct workload workload_set = {.name = "set", .confined = true, .help = "unique inserts, and reads of all of them", .open = open, .close = close, .begin = begin, .final = final};

@@ -155,7 +155,7 @@ static void on_closed(struct store_watch *watch, int status, int64_t compact_rev
     (void)compact_revision;
     loop_timer_stop(&p->load->env->loop, &p->wait);
     if (w->from == 0 || w->to == 0) {
-        load_complete(p, OPERATION_FAIL, p->operation.value, status == ERR_COMPACTED ? "compacted" : why->message);
+        load_complete(p, OPERATION_FAIL, p->operation.value, status == ERR_COMPACTED ? HISTORY_CONFLICT "compacted" : why->message);
         return;
     }
     const struct edn answer[] = {edn_keyword("from"), edn_int(w->from), edn_keyword("to"), edn_int(w->to), edn_keyword("log"), edn_vector(w->log, w->count)};

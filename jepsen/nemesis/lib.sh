@@ -5,14 +5,28 @@
 # lines, last first; each may run any number of times. A script killed at any point has therefore left what `heal` needs.
 # $state/FAULT.active holds "starting WORDS" and then "active WORDS"; $state/timeline one line per thing done.
 #
-# A fault script defines usage(), fault_start() and its undo functions, and ends with: main "$@".
+# With --for SECONDS, each step is preceded by a timer on its host, which undoes it without this machine (host.bash).
+#
+# A fault script defines usage(), fault_start() and its undo functions, and ends with: main "$@". In $timed it lists the variants
+# whose steps are all `guarded`; the others refuse --for.
 # Exit codes: 0 done, 1 failed, 2 wrong use, 3 (status) a fault is active, 4 this machine or cluster cannot have that fault.
 set -uo pipefail
+export LC_NUMERIC=C # $EPOCHREALTIME has the locale's decimal mark
+[ -z "${LC_ALL:-}" ] || LC_ALL=C.UTF-8
 nemesis=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 repository=$(cd "$nemesis/../.." && pwd)
 fault=$(basename "$0")
-declare -A address peer_port client_port http netns device via pid_file data start_command store_id option=()
-members=() variant='' rsctl_flags=() api_port=6443 inventory_file=''
+bin=${KEELSON_BIN:-$repository/build/bin}
+[ -n "${KEELSON_BIN:-}" ] || [ ! -f "$repository/keelson" ] || bin=$repository # installed next to the programs
+host_script=$(<"$nemesis/host.bash")
+carried=$bin/carried/bin # the archive's nft and curl, at the same path on all hosts
+if [ -d "$carried" ]; then PATH+=:$carried; else carried=''; fi
+observer_gid=27566
+run_directory=/run/keelson-chaos
+declare -A address peer_port client_port api_port http netns device via pid_file data start_command option=()
+declare -A role networks self unit keeper timers
+# $hosts has all names, $members those with a store, and $nodes those that run pods.
+hosts=() members=() nodes=() variant='' rsctl_flags=() api_flags=() inventory_file='' timed='' observer=() draws=0
 
 say() { # what was done: one line, and one of the timeline
     printf '%s: %s\n' "$fault" "$*"
@@ -29,72 +43,89 @@ pause() { read -rt "${1:-0.05}" <> <(:) || true; } # seconds; only between two l
 
 # --- the cluster ---
 
-# name=m1 address=10.0.0.1 peer=2380 client=2379 http=127.0.0.1:2381 netns=- device=eth0 via=ssh+root@10.0.0.1 pid=FILE data=FOLDER
-#   start=COMMAND…            (start= is last; the command may have spaces)
-# tls=CA,CERT,KEY             (for rsctl)
+quoted() { # words, for any POSIX shell
+    local word
+    for word in "$@"; do printf "'%s' " "${word//\'/\'\\\'\'}"; done
+}
+decode() { # text → $decoded
+    decoded=$1
+    [ -z "$encoded" ] || printf -v decoded %b "${decoded//%/\\x}"
+}
+decode_list() { # separator, text → $list
+    local i
+    IFS=$1 read -ra list <<<"$2"
+    for i in "${!list[@]}"; do decode "${list[i]}" && list[i]=$decoded; done
+}
+# The format is in jepsen/README.md. Commands are kept as quoted words.
 inventory_load() { # file
-    local line word name key value
-    while IFS= read -r line; do
+    local line words word name key value decoded list encoded=''
+    while IFS= read -r line || [ -n "$line" ]; do
         name=''
-        for word in $line; do
-            key=${word%%=*} value=${word#*=}
-            case $key in name | tls | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name= or tls=: $line" ;; esac
+        read -ra words <<<"$line"
+        for word in "${words[@]}"; do
+            key=${word%%=*}
+            decode "${word#*=}" && value=$decoded
+            case $key in name | tls | kube | encoding | \#*) ;; *) [ -n "$name" ] || die 2 "$1: each line must begin with name=, tls=, kube= or encoding=: $line" ;; esac
             case $key in
             \#*) break ;;
-            tls) IFS=, read -r ca cert cert_key <<<"$value"; rsctl_flags=(--cacert "$ca" --cert "$cert" --key "$cert_key") ;;
+            encoding) [ "$value" = percent ] || die 2 "$1: $word: the only encoding is percent"; encoded=1 ;;
+            tls | kube)
+                decode_list , "${word#*=}"
+                list=(--cacert "${list[0]:-}" --cert "${list[1]:-}" --key "${list[2]:-}")
+                if [ "$key" = tls ]; then rsctl_flags=("${list[@]}"); else api_flags=("${list[@]}"); fi
+                ;;
             name)
                 [[ $value =~ ^[A-Za-z0-9._-]+$ ]] || die 2 "$1: name=$value: use only letters, digits, '.', '_' and '-'"
+                [ -z "${role[$value]:-}" ] || die 2 "$1: $value is listed twice"
                 name=$value
-                members+=("$name")
-                peer_port[$name]=2380 client_port[$name]=2379 netns[$name]=- device[$name]=eth0 via[$name]='' http[$name]=''
-                pid_file[$name]='' data[$name]='' start_command[$name]='' store_id[$name]=''
+                hosts+=("$name")
+                peer_port[$name]=2380 client_port[$name]=2379 api_port[$name]=6443 netns[$name]=- device[$name]=eth0 via[$name]='' http[$name]=''
+                pid_file[$name]='' data[$name]='' start_command[$name]='' role[$name]=master networks[$name]='' self[$name]=''
+                unit[$name]='' keeper[$name]='' timers[$name]=$run_directory
                 ;;
-            address) address[$name]=$value ;;
+            role) [[ $value =~ ^(master|witness|node|master,node)$ ]] || die 2 "$1: $word: must be master, witness, node or master,node"; role[$name]=$value ;;
+            address) [[ $value =~ ^[][A-Za-z0-9.:-]+$ ]] || die 2 "$1: $word is not an address"; address[$name]=${value//[][]/} ;;
+            networks) [[ $value =~ ^[0-9a-f.:/,]*$ ]] || die 2 "$1: $word: must be addresses or CIDRs"; networks[$name]=${value//,/ } ;;
             peer) peer_port[$name]=$value ;;
             client) client_port[$name]=$value ;;
+            api) api_port[$name]=$value ;;
             http) http[$name]=$value ;;
             netns) netns[$name]=$value ;;
             device) device[$name]=$value ;;
-            via) via[$name]=${value//+/ } ;;
+            via) decode_list + "${word#*=}"; via[$name]=$(quoted "${list[@]}"); via[$name]=${via[$name]/#\'ssh\' \'-n\'/ssh} ;; # commands are its input
+            self) [ "$value" != yes ] || self[$name]=yes observer=(setpriv --regid "$observer_gid" --keep-groups) ;;
             pid) pid_file[$name]=$value ;;
+            unit) unit[$name]=$value ;;
+            keeper) keeper[$name]=$value ;;
+            timers) timers[$name]=$value ;;
             data) data[$name]=$value ;;
-            start) start_command[$name]=${line#*start=}; break ;;
+            start) decode_list $' \t' "${line#*start=}"; start_command[$name]=$(quoted "${list[@]}"); break ;;
             *) die 2 "$1: unknown field $word" ;;
             esac
         done
-        [ -z "$name" ] || [ -n "${address[$name]:-}" ] || die 2 "$1: $name has no address="
+        [ -n "$name" ] || continue
+        [ -n "${address[$name]:-}" ] || die 2 "$1: $name has no address="
+        [ "${role[$name]}" = node ] || members+=("$name")
+        [[ ${role[$name]} != *node ]] || nodes+=("$name")
     done <"$1"
     [ "${#members[@]}" -gt 0 ] || die 2 "$1 lists no members"
+    [[ ${via[*]} != *"$run_directory/"* ]] || (umask 077 && mkdir -p "$run_directory") || die 1 "cannot create $run_directory for ssh's sockets: run this as root"
 }
 
 cluster_load() { # folder with cluster.json, made by keelson up
-    local name where id base tag bridge networked
-    command -v jq >/dev/null || die 1 "jq is missing: run make deps"
-    bin=$(jq -re .programs "$1/cluster.json") || die 1 "$1/cluster.json is corrupt"
-    networked=$(jq -r .networked "$1/cluster.json")
-    bridge=$(jq -r .subnet "$1/cluster.json")
-    if [ "$networked" = true ]; then
-        tag=$(ip -o -4 addr | grep -F " 172.30.$bridge.254/" | grep -oE 'kn[0-9a-f]{6}' | head -n 1)
-        [ -n "$tag" ] || die 1 "the cluster in $1 is down: start it with keelson up"
-    fi
-    while read -r name where id base; do
-        members+=("$name")
-        address[$name]=$where store_id[$name]=$id
-        peer_port[$name]=2380 client_port[$name]=2379 http[$name]=127.0.0.1:2381 netns[$name]=- device[$name]=eth0 via[$name]=''
-        if [ "$networked" = true ]; then
-            netns[$name]=$tag-$name
-        else
-            peer_port[$name]=$((base + 1)) client_port[$name]=$((base + 2)) http[$name]=127.0.0.1:$((base + 3)) device[$name]=lo
-        fi
-        pid_file[$name]=$1/pids/$name.raftstore data[$name]=$1/data/$name/store
-        start_command[$name]="$bin/keelson start $name --dir $1"
-    done < <(jq -r '.members[] | select(.storeId != "") | "\(.name) \(.address) \(.storeId) \(.portBase)"' "$1/cluster.json")
-    rsctl_flags=(--cacert "$1/pki/store-ca.crt" --cert "$1/pki/store-client.crt" --key "$1/pki/store-client.key")
+    local text name
+    # The directory `nemesis`, which these scripts create, would stop an installed host's supervisor and its backups.
+    ! grep -q '"installed": *{' "$1/cluster.json" ||
+        die 2 "$1 belongs to an installed host: use keelson chaos, or save the output of keelson chaos inventory in another directory and give --inventory FILE"
+    text=$("$bin/keelson" chaos inventory --dir "$1") || exit 1
+    inventory_load <(echo "$text")
+    for name in "${members[@]}"; do keeper[$name]=''; done # that directory already keeps the supervisor from restarting them
+    name=${netns[${members[0]}]}
+    [ "$name" = - ] || [ -e "/run/netns/$name" ] || die 1 "the cluster in $1 is down: start it with keelson up"
 }
 
 cluster_open() {
     local folder=${CLUSTER_DIR:-$repository/.cluster}
-    bin=$repository/build/bin
     if [ -n "$inventory_file" ]; then
         [ -r "$inventory_file" ] || die 2 "cannot read the inventory $inventory_file"
         folder=$(cd "$(dirname "$inventory_file")" && pwd)
@@ -105,6 +136,7 @@ cluster_open() {
         cluster_load "$folder"
     fi
     cluster=$folder state=$folder/nemesis faults=${NEMESIS_FAULTS:-$bin/../faults}
+    [ -n "${NEMESIS_FAULTS:-}" ] || [ ! -e "$repository/jepsen/faults/disk.so" ] || faults=$repository/jepsen/faults
     mkdir -p "$state" || die 1 "cannot create $state"
     exec 9>"$state/.lock"
     flock -w 60 9 || die 1 "another fault script has held this cluster's lock for 60 s"
@@ -112,60 +144,81 @@ cluster_open() {
 
 # --- reaching a member ---
 
+# The command goes to the standard input of `sh`. That one word suits both a prefix that joins its arguments into a command line, as
+# ssh does, and one that keeps them apart, as nsenter does.
 on() { # member, command…: on its machine
     local name=$1
     shift
     if [ -n "${via[$name]}" ]; then
-        # shellcheck disable=SC2086 # the prefix is several words
-        ${via[$name]} "$(printf '%q ' "$@")" 9>&-
+        eval "${via[$name]} sh" <<<"${carried:+PATH=\$PATH:$(quoted "$carried");} exec $(quoted "$@") </dev/null" 9>&-
     else
         "$@" 9>&-
     fi
 }
-inside() { # member, command…: in its network
-    local name=$1
-    shift
-    if [ "${netns[$name]}" = - ]; then
-        on "$name" "$@"
-    else
-        on "$name" nsenter --net="/run/netns/${netns[$name]}" -- "$@"
-    fi
+within() { # member, command… → $within: the command that runs it in the member's network
+    within=("${@:2}")
+    [ "${netns[$1]}" = - ] || within=(nsenter --net="/run/netns/${netns[$1]}" -- "${within[@]}")
 }
-endpoints() { # member…
+inside() { # member, command…: in its network
+    local within
+    within "$@"
+    on "$1" "${within[@]}"
+}
+host() { on "$1" sh -c "$host_script" host "${@:2}"; } # member, function of host.bash, arguments…
+requires() { # member, program…
+    local said
+    said=$(host "$1" missing "${@:2}" 2>&1) ||
+        cannot "cannot run commands on $1 (${address[$1]}): ${said%$'\r'}"
+    [ "${said##*$'\n'}" = nothing ] || cannot "$1 has no program ${said##*$'\n'}: install it there"
+}
+guarded() { # member, name of the fault, shell text that undoes it, command or function of host.bash…
+    [ -n "${option[for]:-}" ] || { host "$1" "${@:4}"; return $?; }
+    host "$1" guard "${timers[$1]}" "${1:0:150}@$2" "$(number for 0 1 999999)" "$([ "${timers[$1]}" != $run_directory ] || echo yes)" "${@:3}"
+    local code=$?
+    [ $code != 5 ] || cannot "cannot start a healing timer in ${timers[$1]} on $1"
+    return $code
+}
+may_have_timers() { [ -n "${via[$1]}" ] || [ -d "${timers[$1]}" ]; }
+disarm() { ! may_have_timers "$1" || host "$1" disarm "${timers[$1]}" "${1:0:150}@$2"; } # member, name of the fault
+at_once() { # function, member…: returns the last failure
+    local name pids=() pid code=0
+    for name in "${@:2}"; do
+        "$1" "$name" &
+        pids+=($!)
+    done
+    for pid in "${pids[@]}"; do wait "$pid" || code=$?; done
+    return $code
+}
+host_port() { if [[ ${address[$1]} == *:* ]]; then echo "[${address[$1]}]:$2"; else echo "${address[$1]}:$2"; fi; } # member, port
+endpoints() { # member…; a witness serves no clients
     local name list=''
-    for name in "$@"; do list+=,${address[$name]}:${client_port[$name]}; done
+    for name in "$@"; do [ "${role[$name]}" = witness ] || list+=,$(host_port "$name" "${client_port[$name]}"); done
     printf '%s' "${list#,}"
 }
-rs() { "$bin/rsctl" --endpoints "${rs_endpoints:-$(endpoints "${members[@]}")}" "${rsctl_flags[@]}" "$@" 9>&-; }
-status_lines() { timeout 10 "$bin/rsctl" --endpoints "$(endpoints "${members[@]}")" "${rsctl_flags[@]}" --command-timeout 1s endpoint status 2>/dev/null 9>&-; }
+# $observer runs a client under a group whose packets pass the partitions of this machine (links.bash).
+rs() { "${observer[@]}" "$bin/rsctl" --endpoints "${rs_endpoints:-$(endpoints "${members[@]}")}" "${rsctl_flags[@]}" "$@" 9>&-; }
+status_lines() { rs --command-timeout 1s endpoint status 2>/dev/null; }
 leader() { # prints the name of the leading member; of two that say so (one may be cut off) the one with the later term
     local line best='' name deadline=$((SECONDS + 20))
     while [ $SECONDS -lt "$deadline" ]; do
         best=$(status_lines | awk -F', ' '$5 == "true" {print $7, $1}' | sort -n | tail -n 1)
         line=${best#* }
         for name in "${members[@]}"; do
-            [ "$line" = "${address[$name]}:${client_port[$name]}" ] && { echo "$name"; return; }
+            [ -n "$line" ] && [ "$line" = "$(endpoints "$name")" ] && { echo "$name"; return; }
         done
         pause 0.1
     done
     return 1
 }
-pid_of() { # member: its store's process, nothing when it does not run
-    local pid ticks now
-    read -r pid ticks < <(on "$1" cat "${pid_file[$1]}" 2>/dev/null) || return 1
-    [[ $pid =~ ^[0-9]+$ ]] || return 1
-    now=$(on "$1" cat "/proc/$pid/stat" 2>/dev/null) || return 1
-    now=${now##*) }
-    [[ ${now%% *} == [ZX] ]] && return 1
-    # shellcheck disable=SC2086 # fields
-    set -- $now
-    [ -z "${ticks:-}" ] || [ "${20}" = "$ticks" ] || return 1
-    echo "$pid"
-}
-signal() { # member, signal
-    local pid
-    pid=$(pid_of "$1") || return 0
-    on "$1" kill "-$2" "$pid" 2>/dev/null || true
+pid_of() { host "$1" store_pid "${pid_file[$1]}" "${unit[$1]}"; } # member: its store's process, nothing when it does not run
+signal() { host "$1" store_signal "${pid_file[$1]}" "${unit[$1]}" "$2" 2>/dev/null || true; } # member, signal
+controllable() { # member: its store runs, and can be started again
+    local words
+    eval "words=(${start_command[$1]})"
+    [ "${#words[@]}" -gt 0 ] || cannot "the inventory has no start= for $1, so its store could not be started again"
+    requires "$1" "${words[0]}"
+    pid_of "$1" >/dev/null ||
+        cannot "found no running store on $1: neither the pid file ${pid_file[$1]:-(pid=)} nor the systemd unit ${unit[$1]:-(unit=)} names one"
 }
 await_end() { # member, seconds
     local deadline=$((SECONDS + $2))
@@ -174,17 +227,21 @@ await_end() { # member, seconds
         pause
     done
 }
-member_kill() { # member: kill -9, and wait until it is gone
-    signal "$1" KILL
-    await_end "$1" 10 || die 1 "$1 did not exit after kill -9"
+member_end() { # member, signal: waits until it is gone; 4: it was not running
+    guarded "$1" store "${start_command[$1]}" store_end "${pid_file[$1]}" "${unit[$1]}" "${keeper[$1]}" "$2"
+    local code=$?
+    [ $code = 0 ] || [ $code = 4 ] || die 1 "$1 did not exit after SIG$2"
+    return $code
 }
+member_kill() { member_end "$1" KILL || true; } # member
 # Starts what of it does not run, with the libraries that faults put under it ($state/preload.NAME: one per line).
 member_start() { # member
-    local libraries='' deadline=$((SECONDS + 20)) out
+    local libraries='' deadline=$((SECONDS + 20)) out words
     [ -e "$state/preload.$1" ] && libraries=$(paste -sd: "$state/preload.$1")
-    # shellcheck disable=SC2086 # a command line
-    until out=$(on "$1" env ${libraries:+LD_PRELOAD=$libraries} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$state/control.$1" \
-        ${start_command[$1]} 2>&1); do
+    eval "words=(${start_command[$1]})"
+    [ "${#words[@]}" -gt 0 ] || { echo "$fault: cannot start $1: the inventory has no start= for it" >&2; return 1; }
+    until out=$(on "$1" env ${libraries:+"LD_PRELOAD=$libraries"} NEMESIS_FOLDER="${data[$1]}" NEMESIS_CONTROL="$state/control.$1" \
+        "${words[@]}" 2>&1); do
         if [[ $out != *"another keelson"* ]] || [ $SECONDS -ge "$deadline" ]; then
             echo "$fault: cannot start $1: $out" >&2
             return 1
@@ -205,7 +262,7 @@ preloaded() { # member, library: does its process have it?
     pid=$(pid_of "$1") && on "$1" grep -qF "$2" "/proc/$pid/maps"
 }
 ready() { # member: it serves
-    inside "$1" curl -fs --max-time 1 "http://${http[$1]}/readyz" >/dev/null 2>&1
+    inside "$1" curl -fs --noproxy '*' --max-time 1 "http://${http[$1]}/readyz" >/dev/null 2>&1
 }
 await_ready() { # member, seconds
     local deadline=$((SECONDS + $2))
@@ -223,6 +280,7 @@ await_all() { # seconds: all are ready; else $slow is one that is not
 
 shuffled() { # words: in an order that --seed decides
     local list=("$@") i j swap
+    [ -z "${option[seed]:-}" ] || RANDOM=$((10#${option[seed]} + draws)) # bash seeds every subshell again
     for ((i = ${#list[@]} - 1; i > 0; i--)); do
         j=$((RANDOM % (i + 1)))
         swap=${list[i]} list[i]=${list[j]} list[j]=$swap
@@ -230,14 +288,20 @@ shuffled() { # words: in an order that --seed decides
     echo "${list[@]}"
 }
 minority_size() { echo $(((${#members[@]} - 1) / 2)); }
-# NAME[,NAME…], leader, followers, one, minority, majority, all → $chosen
+# NAME[,NAME…], leader, followers, one, minority, majority, all, node → $chosen
 choose() { # selector
     local names lead count name
+    draws=$((draws + 1))
     # shellcheck disable=SC2046 # words
     set -- "$1" $(shuffled "${members[@]}")
     names=("${@:2}")
     case $1 in
     all) chosen=("${members[@]}") ;;
+    node)
+        # shellcheck disable=SC2086 # names
+        read -r name _ <<<"$(shuffled ${NEMESIS_NODES:-${nodes[*]}})"
+        chosen=(${name:+"$name"})
+        ;;
     one) chosen=("${names[0]}") ;;
     minority) count=$(minority_size); [ "$count" -gt 0 ] || cannot "a cluster of ${#members[@]} has no minority"; chosen=("${names[@]:0:count}") ;;
     majority) count=$((${#members[@]} / 2 + 1)); chosen=("${names[@]:0:count}") ;;
@@ -251,10 +315,24 @@ choose() { # selector
         ;;
     *)
         IFS=, read -ra chosen <<<"$1"
-        for name in "${chosen[@]}"; do [ -n "${address[$name]:-}" ] || die 2 "unknown member $name: the members are ${members[*]}"; done
+        for name in "${chosen[@]}"; do [ -n "${address[$name]:-}" ] || die 2 "unknown member $name: the hosts are ${hosts[*]}"; done
         ;;
     esac
+    for name in "${chosen[@]}"; do
+        [ "${role[$name]}" != node ] || [ "$variant" = isolate ] || die 2 "$name runs no store: only partition start isolate acts on nodes"
+    done
     [ "${#chosen[@]}" -gt 0 ] || cannot "no member matches $1"
+}
+choose_several() { # selectors and names, separated by commas → $chosen
+    local selectors selector all=()
+    IFS=, read -ra selectors <<<"$1"
+    for selector in "${selectors[@]}"; do
+        choose "$selector"
+        all+=("${chosen[@]}")
+    done
+    mapfile -t chosen < <(printf '%s\n' "${all[@]}" | awk 'NF && !seen[$0]++')
+    [ "${#chosen[@]}" -gt 0 ] || die 2 "no host was named: the hosts are ${hosts[*]}"
+    [ "${#chosen[@]}" -lt "${#hosts[@]}" ] || cannot "$1 selects every host, so none is left to be cut off from"
 }
 number() { # option, default, least, most → its value
     local value=${option[$1]:-$2}
@@ -318,29 +396,16 @@ undo_loop() { # file of its number
     fi
     rm -f "$1"
 }
-undo_table() { # member, name of an nft table
-    ! inside "$1" nft list table inet "$2" >/dev/null 2>&1 || inside "$1" nft delete table inet "$2"
-}
-table_set() { # member, table, rules of the input chain: replaces it whole
-    undo undo_table "$1" "$2"
-    inside "$1" nft "add table inet $2; delete table inet $2; table inet $2 { chain input { type filter hook input priority -300; $3 }; }" ||
-        die 1 "nft rejected the rules on $1"
-}
-apart() { # each member must have its own address and network, or rules cannot tell them apart
-    local name other
-    for name in "${members[@]}"; do
-        for other in "${members[@]}"; do
-            [ "$name" = "$other" ] || [ "${address[$name]}" != "${address[$other]}" ] ||
-                cannot "$name and $other share the address ${address[$name]}: packets between them cannot be distinguished"
-        done
-        inside "$name" nft list tables >/dev/null 2>&1 || cannot "cannot run nft on $name (is it installed, are you root?)"
-    done
-}
 # Does the fault that is to begin build on the one that is active ($1)? Then that is not undone first. A script may say otherwise.
 continues() { false; }
 undo_run() { # member: it runs, and goes on if it was stopped
     signal "$1" CONT
-    pid_of "$1" >/dev/null || member_start "$1"
+    { pid_of "$1" >/dev/null || member_start "$1"; } && disarm "$1" store
+}
+wrong_use() { # message
+    echo "$fault: $*" >&2
+    usage >&2
+    exit 2
 }
 
 main() {
@@ -349,7 +414,8 @@ main() {
     case $verb in
     -h | --help | help) usage; exit 0 ;;
     start | stop | heal | status) ;;
-    *) usage >&2; exit 2 ;;
+    '') wrong_use "a command is missing" ;;
+    *) wrong_use "unknown command $verb" ;;
     esac
     [[ ${1:-} == -* ]] || { variant=${1:-}; shift || true; }
     while [ $# -gt 0 ]; do
@@ -374,16 +440,23 @@ main() {
         say "healed: ${was#* }"
         ;;
     start)
-        [ -n "$variant" ] || { usage >&2; exit 2; }
+        [ -n "$variant" ] || wrong_use "a variant is missing"
+        usage | awk -v name="$variant" '/^  [a-z]/ && $1 == name { found = 1 } END { exit !found }' || wrong_use "unknown variant $variant"
+        if [ -n "${option[for]:-}" ]; then
+            number for 0 1 999999 >/dev/null
+            [[ " $timed " == *" $variant "* ]] || cannot "$variant has no healing timer, which --for needs"
+        fi
         words=$variant
         for was in $(printf '%s\n' "${!option[@]}" | sort); do words+=" --$was ${option[$was]}"; done
         was=$(cat "$state/$fault.active" 2>/dev/null)
         if continues "$was"; then
             words=${was#* }
         else
-            [ "$was" != "active $words" ] || { echo "$fault: $words is already active"; return; }
+            # A timer may have healed the earlier one.
+            [ "$was" != "active $words" ] || [ -n "${option[for]:-}" ] || { echo "$fault: $words is already active"; return; }
             undo_all || die 1 "the earlier $was could not be undone: run jepsen/nemesis/heal"
         fi
+        rm -f "$state/$fault.links"
         echo "starting $words" >"$state/$fault.active"
         trap 'code=$?; trap - EXIT; [ $code = 0 ] || undo_all; exit $code' EXIT # half a fault is none
         fault_start

@@ -89,6 +89,10 @@ const struct keelson_verb keelson_verbs[] = {
     {"why", keelson_why, KEELSON_WHY_USAGE,
      "explain why a pod is pending and what would help, or why it was scheduled to its node",
      "keelson why pod/web-0 -n shop"},
+    {"chaos", keelson_chaos, KEELSON_CHAOS_USAGE,
+     "break the cluster on purpose: isolate hosts for a while, or run a checked load under faults and write a report; "
+     "on installed hosts, run it on a master that reaches the others by ssh",
+     "keelson chaos partition --isolate leader --for 30s"},
     {"start", keelson_start, "start MEMBER [--dir DIR]",
      "start a member's stopped processes; MEMBER is master-N, node-N or balance, or on an installed host master, node "
      "or balance",

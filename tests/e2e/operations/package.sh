@@ -89,6 +89,17 @@ for suite in "$@"; do
     until_true 30 "the store is back" kubectl get configmap kept
     expect "status" "raftstore +running +[0-9]+ +1" "$(on keelson status)"
 
+    step "$suite: keelson chaos kills the store under systemd, and a timer unit starts it again"
+    on mkdir /root/chaos && on sh -c 'keelson chaos inventory >/root/chaos/inventory' || fail "keelson chaos inventory"
+    out=$(on /usr/lib/keelson/jepsen/nemesis/process start kill --inventory /root/chaos/inventory --for 5 2>&1) || fail "a kill: $out"
+    until_true 60 "the timer has fired" on grep 'healed by its timer' /run/keelson-chaos/log
+    until_output 20 "it was a unit" "keelson chaos: heals host-1@store" on journalctl -q --no-pager
+    until_true 30 "the store is back" kubectl get configmap kept
+    out=$(on keelson chaos run --faults kill --time 20s --for 20s --rate 20 --out /root/chaos --yes 2>&1) || fail "keelson chaos run: $out"
+    expect "keelson chaos run" "^faults: 1 injected" "$out"
+    expect "systemd has not restarted it" "raftstore +running +[0-9]+ +0" "$(on keelson status)"
+    is_gone namespace keelson-chaos || fail "the load is left"
+
     step "$suite: after a power cut"
     off
     boot "$root" "$name" "$pure" /sbin/init

@@ -25,7 +25,11 @@ valid set $leader,partition:halves 20
 valid access $leader 8
 valid register $leader 12 --etcd
 grep -qE ':type :ok, .*:f :cas' "$folder/history.edn" || fail "nothing was written through etcd's API"
-valid register $leader,partition:leader 20
+valid register kill,partition 20
+# Each nemesis has its turn before any has a second, and begins with the fault that it is named after.
+[ "$(head -n 2 "$folder/faults" | cut -d' ' -f5- | grep -cxE 'partition leader|process kill --member leader')" = "$(head -n 2 "$folder/faults" | wc -l)" ] ||
+    fail "the first faults: $(cat "$folder/faults")"
+grep -q '<h1>Passed' "$folder/report.html" || fail "no report"
 grep -q ':process :nemesis, :type :info, :f :start-' "$folder/history.edn" || fail "the faults are not in the history"
 
 # One read of a real history answers with what nobody wrote, or with what had been overwritten.

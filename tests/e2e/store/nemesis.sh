@@ -54,6 +54,8 @@ helpers+=("$writer")
 
 step "what is refused"
 out=$($n/partition start nonsense 2>&1); [ $? = 2 ] || fail "an unknown variant: $out"
+expect "an unknown variant" "^partition: unknown variant nonsense" "$out"
+out=$($n/process start restart-loop --for 5 2>&1); [ $? = 4 ] || fail "a fault without a timer: $out"
 out=$($n/partition start one --member nobody 2>&1); [ $? = 2 ] || fail "an unknown member: $out"
 out=$(CLUSTER_DIR=$work/none $n/heal 2>&1); [ $? = 2 ] || fail "no cluster: $out"
 out=$($n/administration stop 2>&1) || fail "nothing to undo: $out"
@@ -112,6 +114,10 @@ until_true 10 "inventory: writes" put "$(except "$lead")" 5s
 nemesis process start kill --member "$lead" --inventory "$work/hosts/inventory"
 died "$lead" || fail "$lead runs on"
 $n/heal --inventory "$work/hosts/inventory" >/dev/null || fail "heal of an inventory"
+sed -i 's/via=sh+-c/via=env/' "$work/hosts/inventory" # keeps its arguments apart, as nsenter does
+nemesis process start kill --member master-1 --inventory "$work/hosts/inventory"
+out=$($n/process start pause --member master-1 2>&1); [ $? = 4 ] || fail "a pause without a process: $out"
+$n/heal --inventory "$work/hosts/inventory" >/dev/null || fail "heal through a prefix that keeps its arguments apart"
 echo "address=nameless" >"$work/hosts/bad"
 out=$($n/partition start one --inventory "$work/hosts/bad" 2>&1); [ $? = 2 ] || fail "a bad inventory: $out"
 settled

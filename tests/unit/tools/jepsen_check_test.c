@@ -582,13 +582,40 @@ static void large_appends(void **state)
         mem_free(lists[i]);
 }
 
+static void statefulsets(void **state)
+{
+#define ADD(element, ...) I(0, add, element) O(0, add, __VA_ARGS__)
+#define SETTLE(ordinal, ...) I(0, settle, [ordinal "node"]) O(0, settle, __VA_ARGS__)
+    static const struct planted cases[] = {
+        {NULL, VERDICT_VALID, ADD(1, [0 7]) ADD(2, [1 9]) ADD(3, [0 8]) SETTLE(0, [0 8 [1 3] [7 8]]) SETTLE(1, [1 9 [2] [9]])},
+        /* an unknown write may be there or not */
+        {NULL, VERDICT_VALID, ADD(1, [0 7]) I(1, add, 2) U(1, add, 2) I(2, add, 3) U(2, add, 3) SETTLE(0, [0 7 [1 3] [7]])},
+        /* the response of the old pod arrives after that of its successor */
+        {NULL, VERDICT_VALID, ADD(1, [0 7]) I(1, add, 2) ADD(3, [0 8]) O(1, add, [0 7]) SETTLE(0, [0 8 [1 2 3] [7 8]])},
+        {"two-pods", VERDICT_INVALID, ADD(1, [0 7]) ADD(2, [0 8]) ADD(3, [0 7]) SETTLE(0, [0 7 [1 2 3] [7]])},
+        {"two-pods", VERDICT_INVALID, ADD(1, [0 7]) SETTLE(0, [0 8 [1] [7 8 7 8]])},
+        {"lost", VERDICT_INVALID, ADD(1, [0 7]) ADD(2, [0 8]) SETTLE(0, [0 8 [2] [8]])},
+        /* the pods have exchanged their volumes */
+        {"lost", VERDICT_INVALID, ADD(1, [0 7]) ADD(2, [1 9]) SETTLE(0, [0 7 [2] [7]]) SETTLE(1, [1 9 [1] [9]])},
+        {"unexpected", VERDICT_INVALID, ADD(1, [0 7]) SETTLE(0, [0 7 [1 5] [7]])},
+        {"unexpected", VERDICT_INVALID, ADD(1, [0 7]) I(0, add, 2) F(0, add, 2) SETTLE(0, [0 7 [1 2] [7]])},
+        {"unreachable", VERDICT_INVALID, ADD(1, [0 7]) SETTLE(0, [0 7 [1] [7]]) SETTLE(0, nil)},
+        {NULL, VERDICT_UNKNOWN, ADD(1, [0 7])},
+        {NULL, VERDICT_UNKNOWN, SETTLE(0, [0 7 [] [7]])},
+        {NULL, VERDICT_UNKNOWN, ADD(1, [64 7])},
+        {NULL, VERDICT_UNKNOWN, ADD(1, [0 7]) SETTLE(0, [0 7 "1" [7]])},
+    };
+    (void)state;
+    JUDGE("statefulset", cases);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(registers), cmocka_unit_test(appends), cmocka_unit_test(sets), cmocka_unit_test(watches), cmocka_unit_test(leases),
         cmocka_unit_test(locks), cmocka_unit_test(objects), cmocka_unit_test(controllers), cmocka_unit_test(access_by_roles), cmocka_unit_test(access_by_rbac),
         cmocka_unit_test(large_registers), cmocka_unit_test(one_wrong_read), cmocka_unit_test(budget),
-        cmocka_unit_test(large_appends),
+        cmocka_unit_test(large_appends), cmocka_unit_test(statefulsets),
     };
     return RUN_TESTS(tests);
 }

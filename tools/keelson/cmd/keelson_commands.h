@@ -50,6 +50,9 @@ int keelson_logs(struct keelson_args a);
 int keelson_image(struct keelson_args a);
 #define KEELSON_WHY_USAGE "why pod/NAME [-n NAMESPACE] [--dir DIR]"
 int keelson_why(struct keelson_args a);
+#define KEELSON_CHAOS_USAGE                                                                                            \
+    "chaos partition [--isolate leader] [--for 30s] | run [--faults partition,kill] [--time 5m] | heal | inventory"
+int keelson_chaos(struct keelson_args a);
 int keelson_start(struct keelson_args a);
 int keelson_stop(struct keelson_args a);
 int keelson_kill(struct keelson_args a);
