@@ -230,14 +230,16 @@ static void members_saved(struct file_save *s, int status, const struct err *why
         save_members(r);
 }
 
+/* The newest configuration, because after a restart the committed one is old or empty until a leader is heard. */
 static void save_members(struct raftstore *r)
 {
+    const struct configuration *newest = driver_newest(r->driver, NULL);
     r->save_again = r->saving;
-    if (r->saving)
+    if (r->saving || newest->count == 0)
         return;
     r->saving = true;
     r->save.done = members_saved;
-    identity_members_save(&r->save, &r->env->disk, driver_configuration(r->driver, NULL));
+    identity_members_save(&r->save, &r->env->disk, newest);
 }
 
 static void removed(struct raftstore *r)
