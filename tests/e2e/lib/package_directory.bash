@@ -28,7 +28,7 @@ directory_elsewhere() { # yes: with cgroup v2 alone
     expect "a change that fails" "apiserver exited: --event-ttl must be at least 1s; the previous settings are restored" \
         "$(on keelson config apply /root/change.yaml 2>&1)"
     until_true 30 "the apiserver is back" elsewhere get secret kept
-    on keelson stop balance >/dev/null && on rm -rf /srv/keelson/backups || fail "remove the backups"
     out=$(on keelson down 2>&1) || fail "down: $out"
-    expect "what is left" '^$' "$(on find /var/lib /srv /etc/systemd/system -maxdepth 1 -name 'keelson*')"
+    expect "the drop-in" '^$' "$(on find /etc/systemd/system -maxdepth 1 -name 'keelson*')"
+    on test -s /var/lib/keelson/backup.key || fail "the link to the kept backups is gone"
 }
