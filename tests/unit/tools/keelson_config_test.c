@@ -226,6 +226,7 @@ static void mistakes_name_line_key_and_values(void **state)
         {"audit: None\nname: a\naudit: Request", "line 3: audit: the key is there twice"},
         {"audit: None\n---\nname: a", "f: line 3: only one document is allowed"},
         {"audit: None\n  name: a", "f: line 2: mapping values are not allowed"},
+        {"backup:\n\tevery: 1h", "line 2: found character that cannot start any token: indent with spaces"},
         {"- audit", "f: line 1: the file must be a map"},
         {"encryptSecrets: maybe", "encryptSecrets: \"maybe\" must be true or false"},
         {"name: [a]", "line 1: name: a single value is needed"},

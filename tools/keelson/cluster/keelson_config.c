@@ -192,8 +192,10 @@ static int parse_yaml(const struct config *g, struct json_doc *d, struct json **
     buf_release(&json);
     if (rv == 0)
         return 0;
-    return err_set(reterr, ERR_BAD_REQUEST, "%s: %s", g->file,
-                   why.message + (strncmp(why.message, prefix, strlen(prefix)) == 0 ? strlen(prefix) : 0));
+    const bool may_be_tab = strstr(why.message, "cannot start any token") != NULL;
+    return err_set(reterr, ERR_BAD_REQUEST, "%s: %s%s", g->file,
+                   why.message + (strncmp(why.message, prefix, strlen(prefix)) == 0 ? strlen(prefix) : 0),
+                   may_be_tab ? ": indent with spaces, not tabs, and quote a value that begins with @, % or `" : "");
 }
 
 int config_parse(struct config *g, struct err *reterr)
