@@ -11,8 +11,8 @@ timer_grace=15 # seconds by which a host's timer waits longer than the controlli
 pause() { sleep "${1:-0.05}"; }
 hurried=''
 rest_for() { # seconds, in steps between which traps run; setting $hurried ends it early
-    local i
-    for ((i = 0; i < $1 * 4; i++)); do [ -n "$hurried" ] || pause 0.25; done
+    local end_us=$((${EPOCHREALTIME/./} + $1 * 1000000))
+    while [ -z "$hurried" ] && [ "${EPOCHREALTIME/./}" -lt $end_us ]; do pause 0.25; done
 }
 
 confirm() { # yes to skip the question, exit code for a refusal
