@@ -11,18 +11,17 @@ trap 'rm -rf "$work"' EXIT
 fail() { echo "FAILED: $*" && exit 1; }
 skipped=tests/machines/arm64_skipped.txt
 
-# A listed case runs too, and its failure is ignored. The test must still reach its end.
+# A test with a skipped case runs its other cases one by one.
 unit() { # name
-    local listed failed
+    local listed cases="*" one
     listed=$(awk -v test="$1" '$1 == test { print $2 }' "$skipped")
     [ "$listed" != '*' ] || { echo "skip   $1" && return; }
-    timeout -k 5 900 tests/isolated "$emulator" "build/arm64/unit/$1" >"$work/$1" 2>&1 </dev/null && echo "ok     $1" && return
-    failed=$(sed -nE 's/^\[ +(FAILED|ERROR) +\] ([a-z0-9_]+)$/\2/p' "$work/$1" | sort -u)
-    if [ -n "$failed" ] && grep -q 'test(s) run\.$' "$work/$1" && ! grep -qvxF "$listed" <<<"$failed"; then
-        echo "ok     $1, without ${failed//$'\n'/, }"
-    else
-        tail -n 30 "$work/$1" && echo "FAILED $1" && return 1
-    fi
+    [ -z "$listed" ] || cases=$(grep -rhoP --include="$1.c" 'cmocka_unit_test\w*\(\K\w+' tests/unit | grep -vxF "$listed")
+    while read -r one; do
+        TEST_FILTER=$one timeout -k 5 900 tests/isolated "$emulator" "build/arm64/unit/$1" >"$work/$1" 2>&1 </dev/null &&
+            grep -q '^\[ RUN ' "$work/$1" || { tail -n 30 "$work/$1" && echo "FAILED $1" && return 1; }
+    done <<<"$cases"
+    echo "ok     $1${listed:+, without ${listed//$'\n'/, }}"
 }
 
 units() {
@@ -72,12 +71,12 @@ packages() {
     QEMU_LD_PREFIX=$work/layers "$emulator" "$work/layers/usr/bin/curl" --version >/dev/null || fail "the demo image's curl"
 
     mkdir "$work/glibc" # all that a host needs for the archive
-    target_query -L libc6 | grep -v /gconv/ | sed "s,^$sysroot/,," | tar -C "$sysroot" --no-recursion -cf - -T - | tar -C "$work/glibc" -xf -
+    target_query -L libc6 | grep -v /gconv/ | sed "s,^$sysroot/,," | tar -C "$sysroot" --no-recursion --dereference --hard-dereference -cf - -T - | tar -C "$work/glibc" -xf -
     for program in keelson rsctl raftstore apiserver controllers scheduler nodeagent netproxy ingress; do
         "$emulator" "$work/deb/usr/lib/keelson/$program" --help >/dev/null || fail "the package's $program"
         QEMU_LD_PREFIX=$work/glibc "$emulator" "$lib/$program" --help >/dev/null || fail "the archive's $program"
     done
-    for program in crun skopeo curl zstd nft sysctl; do
+    for program in crun skopeo curl zstd sysctl; do # nft needs a netlink socket that qemu-user lacks
         QEMU_LD_PREFIX=$work/glibc "$emulator" -E "LD_LIBRARY_PATH=$lib/carried/lib" "$lib/carried/bin/$program" --version >/dev/null ||
             fail "the archive's $program"
     done

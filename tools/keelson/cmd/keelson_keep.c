@@ -24,7 +24,6 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -154,9 +153,6 @@ static bool broken_on_purpose(const struct cluster *c)
     return there;
 }
 
-/* OpenSSL's first use costs more than a whole task. After this call, the tasks inherit its tables. */
-static void warm_up(const struct cluster *c) { tls_unref(cluster_identity(c, "ca", "admin", NULL)); }
-
 int keelson_keep(struct keelson_args a)
 {
     struct cluster c = {0};
@@ -182,8 +178,6 @@ int keelson_keep(struct keelson_args a)
         return rv;
     for (size_t i = 0; c.installed && i < ARRAY_LEN(tasks); i++)
         report_task(&c, tasks[i].name, NULL);
-    if (c.installed && c.masters > 0)
-        warm_up(&c);
     bool copies_fail = false, file_is_wrong = false;
     for (unsigned looks = 0;; looks++) {
         sleep_ms(LOOK_MS);
