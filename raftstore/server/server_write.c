@@ -288,7 +288,7 @@ void write_bounced(struct server *s, const uint8_t *client, uint64_t sequence, i
     if (w->caller != NULL && status == ERR_FORMAT)
         caller_error(w->caller, w->id, knows_no_users(&why), why.message);
     else if (w->caller != NULL)
-        caller_refuse(w->caller, w->id, STORE_NO_SPACE, "the leader, or too many members, lack free disk space");
+        caller_refuse(w->caller, w->id, STORE_NO_SPACE, "the leader or too many members lack free disk space, or the state exceeds the quota");
     write_drop(s, w);
 }
 
