@@ -2,7 +2,7 @@
 # hosts.bash by operator_model.sh. Host N has the directory $work/N on a disk of its own.
 declare -a off=()   # by host: 1 while it has no power
 quorum_is_lost=''   # most masters are known not to return
-masters_replaced='' # the cluster was restored, perhaps at another address
+masters_replaced='' # the cluster was restored, or its only master has moved
 printed=()          # the words of the last join command that a master printed
 DISK=2g
 
@@ -40,7 +40,7 @@ holds() { # the condition of a step
     'once it is up') false ;; # every host that is up is asked anyway
     'if h'?' is permanently lost') ! is_up "${1:4:1}" ;;
     'if a quorum cannot return') [ -n "$quorum_is_lost" ] ;;
-    'if the masters have been replaced') [ -n "$masters_replaced" ] ;;
+    'if the masters have been replaced or moved') [ -n "$masters_replaced" ] ;;
     *) echo "the operator does not understand the condition \"$1\"" >>"$work/unclear" && false ;;
     esac
 }

@@ -151,6 +151,7 @@ attempt_or_settle() { (attempt "$@") >>"$work/operator.log" || ! is_installed "$
 addresses=10
 do_address() {
     pick_among is_up
+    [ "$(those is_master)" != "$picked" ] || masters_replaced=1
     power_off "$picked"
     on "$picked" ip addr flush dev eth0 && on "$picked" ip addr add "$network.$((addresses += 1))/24" dev eth0 || fail "a new address"
     ip link set "$name.$picked" up && on "$picked" ip route add default via "$network.254" || fail "its route"

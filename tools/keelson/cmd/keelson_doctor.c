@@ -316,8 +316,8 @@ static void second_master(const struct members_state *s)
 static void no_master(struct doctor *d, const struct err *why)
 {
     char *remedy = mem_printf("on a master: keelson doctor\n"
-                              "if the masters have been replaced, on a master: keelson token\n"
-                              "if the masters have been replaced, on %s: the printed command",
+                              "if the masters have been replaced or moved, on a master: keelson token\n"
+                              "if the masters have been replaced or moved, on %s: the printed command",
                               d->c->host);
     doctor_report(d, remedy, "the API does not respond: %s", why->message);
     mem_free(remedy);

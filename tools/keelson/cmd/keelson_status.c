@@ -82,8 +82,8 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
     if (!c->installed || (c->masters == 0 && !c->witness))
         return;
     all->problems = json_new_array(all->facts.d);
-    verdict_on_report(c->host, report_make(c, all->facts.d), all->facts.now_s, &v);
     verdict_give(&all->facts, &v);
+    verdict_on_report(c->host, report_make(c, all->facts.d), all->facts.now_s, &v);
 }
 
 static void responses_release(struct responses *all)
