@@ -344,8 +344,9 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
     const int64_t now_s = time(NULL);
     const bool mine = slice_is(json_string(json_get(r->data, "by")), c->host);
     const bool copies = mine && c->backup_command[0] != '\0' && json_string(json_get(r->data, "failure")).size > 0;
-    const bool claimed = now_s - time_of(r, "claimed") < MIN((unsigned)CLAIM_S, c->backup_s) &&
-                         !slice_is(json_string(json_get(r->data, "claims")), c->host);
+    const struct slice claims = json_string(json_get(r->data, "claims"));
+    const bool claimed = claims.size > 0 && !slice_is(claims, c->host) &&
+                         now_s - time_of(r, "claimed") < MIN((unsigned)CLAIM_S, c->backup_s);
     const bool due = !claimed && is_due(c, r);
     int rv = 0;
     if (!due && !copies)
