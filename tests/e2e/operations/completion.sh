@@ -79,7 +79,7 @@ offers "snapshot" rsctl --hex sn
 offers "join" keelson jo
 offers "list remove" keelson master ""
 offers "drain" keelson node d
-offers "restore save" keelson snapshot ""
+offers "list restore save verify" keelson snapshot ""
 offers "etcd kube-apiserver" keelson envtest ""
 offers "apiserver" keelson logs a
 offers "keeper" keelson logs -n 5 k
