@@ -66,9 +66,14 @@ check_writes() { # host
 volume_has() { [ "$(kubectl --request-timeout=10s exec db-0 -- cat /data/file)" = "$1" ]; }
 has_more_writes() { [ "$(wc -l <"$work/acknowledged")" -gt "$1" ]; }
 settle() {
-    local h shown
+    local h shown problems begun=$SECONDS
     shown=$(wc -l <"$work/operator.log")
-    until_true 150 "healthy" follow_doctor
+    # Not until_true, which allows a number of tries: one try may run a command that takes minutes.
+    until problems=$(follow_doctor); do
+        [ $((SECONDS - begun)) -lt $((300 * patience)) ] || fail "the cluster is not healthy after five minutes: $problems"
+        sleep 0.3
+    done
+    echo "  healthy after $((SECONDS - begun)) s"
     tail -n "+$((shown + 1))" "$work/operator.log" | grep -E '^    h[0-9]'
     [ ! -e "$work/unclear" ] || fail "$(sort -u "$work/unclear")"
     quorum_is_lost='' masters_replaced=''
@@ -209,7 +214,7 @@ do_recover() { # all masters but one are taken for lost, and boot again after th
     (. "$work/$survivor/rsctl.env" && on "$survivor" "$bin/rsctl" get keelson/any) || fail "h$survivor does not catch up"
     for h in $old; do power_off "$h"; done
     write_through "$survivor"
-    quorum_is_lost=1
+    quorum_is_lost=1 masters_replaced=1
     [ -z "$interrupted" ] || attempt "$survivor" recover
     settle
     for h in $old; do power_on "$h"; done

@@ -420,6 +420,15 @@ static void learn(struct balance *b, struct slice response)
     json_doc_free(d);
 }
 
+/* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */
+static bool knows_few(const struct balance *b)
+{
+    size_t ready = 0;
+    for (size_t i = 0; i < b->target_count; i++)
+        ready += b->targets[i].state == TARGET_READY;
+    return ready < 3;
+}
+
 static void on_learned(struct http_call *call, int status, const struct err *why)
 {
     struct balance *b = call->data;
@@ -430,7 +439,7 @@ static void on_learned(struct http_call *call, int status, const struct err *why
     buf_release(&call->response);
     buf_release(&call->content_type);
     if (!b->closing)
-        loop_timer_start(&b->env->loop, &b->learn, b->learn_ms);
+        loop_timer_start(&b->env->loop, &b->learn, knows_few(b) ? LEARN_MIN_MS : b->learn_ms);
     b->learn_ms = MIN(b->learn_ms * 2, (unsigned)LEARN_MAX_MS);
 }
 

@@ -18,6 +18,7 @@
 #include "tools/keelson/pki/keelson_certificates.h"
 
 #define BALANCER_MS 15000
+#define PROBE_MS 3000
 #define MASTER_MS 60000
 
 /* --- all kinds of hosts --- */
@@ -105,29 +106,23 @@ static int move_node(struct cluster *c, struct tls *tls, struct api *a, struct e
 }
 
 /* The load balancer finds new masters by itself as long as it reaches one. */
-static bool balancer_is_lost(const struct cluster *c, const char *before, uint64_t epoch)
+static bool balancer_is_lost(const struct cluster *c, struct tls *tls, uint64_t epoch)
 {
-    struct buf known = {0};
-    char *path = mem_printf("%s/apiservers", c->directory);
-    bool knows = false;
-    buf_printf(&known, ",%s,", before);
-    (void)text_file_read(path, &known, NULL); /* it may have learned nothing yet */
-    buf_append_char(&known, ',');
-    for (struct slice rest = slice_str(c->apiservers); !knows && rest.size > 0;) {
-        const struct slice master = slice_cut(&rest, ',');
-        char *word = mem_printf(",%.*s,", SLICE_ARGS(master));
-        knows = strstr(known.data, word) != NULL;
-        mem_free(word);
-    }
-    buf_release(&known);
-    mem_free(path);
-    return !knows || epoch > epoch_seen(c);
+    char balancer[80];
+    struct json_doc *d = json_doc_new();
+    struct json *health;
+    struct err why;
+    plan_endpoint(c, balancer, sizeof balancer);
+    struct api *a = api_open(&(struct api_options){.address = balancer, .tls = tls, .timeout_ms = PROBE_MS});
+    const bool is_lost = epoch > epoch_seen(c) || api_request(a, "GET", "/readyz", NULL, d, &health, &why) != 200;
+    api_close(a);
+    json_doc_free(d);
+    return is_lost;
 }
 
 static int update_node(struct cluster *c, const struct rejoin_options *o, struct tls *tls, struct api *a,
                        struct err *reterr)
 {
-    char *before = mem_strdup(c->apiservers);
     int rv = await_api(a, BALANCER_MS, reterr);
     if (rv == 0)
         rv = install_learn_masters(a, c, reterr);
@@ -136,9 +131,8 @@ static int update_node(struct cluster *c, const struct rejoin_options *o, struct
         rv = move_node(c, tls, a, reterr);
     if (rv == 0)
         rv = rejoin_pod_range(a, c, reterr);
-    if (rv == 0 && o->master != NULL && balancer_is_lost(c, before, o->epoch))
+    if (rv == 0 && o->master != NULL && balancer_is_lost(c, tls, o->epoch))
         rv = install_reset_balancer(c, o->epoch, reterr);
-    mem_free(before);
     return rv == 0 ? cluster_save(c, reterr) : rv;
 }
 
