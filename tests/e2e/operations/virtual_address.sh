@@ -10,7 +10,7 @@ address=$network.100 second=$network.101
 step "one that is no good"
 wrong() { # what, wanted, address
     local said
-    said=$(host 1 init --virtual-address "$3" 2>&1) && fail "$1 was taken: $said"
+    said=$(host 1 init --virtual-address "$3" 2>&1 >/dev/null) && fail "$1 was taken: $said"
     expect "$1" "$2" "$said"
     [ "$(grep -c . <<<"$said")" = 1 ] || fail "$1: more than a line: $said"
     [ ! -e "$work/1/cluster.json" ] || fail "$1 has left a cluster"

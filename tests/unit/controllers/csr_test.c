@@ -231,7 +231,7 @@ static void flags_of_the_signer(void **state)
                  {"10", 0},
                  {"h", 0},
                  {"-10h", 0},
-                 {"1d", 0},
+                 {"1d", 86400},
                  {"99999999999999999999h", 0}};
     struct signer s = {0};
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
