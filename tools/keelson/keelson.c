@@ -74,7 +74,7 @@ const struct keelson_verb keelson_verbs[] = {
      "stand in for etcd or kube-apiserver in test suites that use KUBEBUILDER_ASSETS", "keelson envtest etcd --help"},
     {.about = "Inspect and operate either kind of cluster"},
     {"status", keelson_status, KEELSON_STATUS_USAGE,
-     "show processes, leaders, nodes and certificates, and on an installed master judge the whole cluster; exit code 3 "
+     "show processes, leaders, nodes and certificates, and on an installed master check the whole cluster; exit code 3 "
      "if a process has died or the cluster has a problem",
      "keelson status"},
     {"doctor", keelson_doctor, KEELSON_DOCTOR_USAGE,
