@@ -7,6 +7,7 @@
 #include "apiserver/auth/authz/rbac.h"
 #include "apiserver/auth/servers.h"
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/health.h"
 #include "apiserver/core.h"
 #include "apiserver/discovery/discovery.h"
 #include "apiserver/flow/flow.h"
@@ -19,16 +20,8 @@
 #include "common/crypto/tls.h"
 
 #define PROBE_MS 2000
-#define STORE_SILENCE_MS 10000
 
-bool apiserver_ready(const struct apiserver *a)
-{
-    uint64_t now = clock_monotonic_ms(&a->env->clock);
-    for (size_t i = 0; i < KINDS_MAX; i++)
-        if (a->caches[i] != NULL && !watch_cache_synced(a->caches[i]))
-            return false;
-    return !a->closing && !a->leaving && a->bootstrapped && node_graph_complete(a->authorizer->nodes->graph) && now - a->store_seen_ms < STORE_SILENCE_MS;
-}
+bool apiserver_ready(const struct apiserver *a) { return health_ready(a); }
 
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca)
 {

@@ -19,6 +19,7 @@
 #include "apiserver/request/request.h"
 #include "apiserver/ui/ui.h"
 #include "apiserver/write/write.h"
+#include "common/duration.h"
 #include "common/encoding/gzip.h"
 #include "common/mem.h"
 
@@ -235,11 +236,25 @@ static void discover(struct api_request *r)
 
 static bool is_read(const struct http_request *q) { return slice_is(q->method, "GET") || slice_is(q->method, "HEAD"); }
 
+/* Long-running requests ignore the parameter. */
+static bool timeout_is_invalid(const struct api_request *r)
+{
+    struct buf scratch = {0};
+    struct slice text;
+    int64_t ns;
+    const bool invalid = http_query_get(r->x->request.query, "timeout", &scratch, &text) && text.size > 0 &&
+                         !duration_parse_ns(text, &ns);
+    buf_release(&scratch);
+    return invalid && r->route.verb != ROUTE_WATCH && !flow_lasts(&r->route);
+}
+
 static void serve(struct api_request *r)
 {
     const struct extension *e = slice_is(r->user.name, SELF_USER) ? NULL : extensions_find(r->api, r->x->request.path);
     if (r->head_only && !is_read(&r->x->request)) /* it was allowed only after its body had been dropped */
         request_fail_crowded(r, LIMIT_BODY_SHARE);
+    else if (timeout_is_invalid(r))
+        request_fail_with(r, ERR_BAD_REQUEST, "invalid timeout specified in the request URL - use a duration such as 30s");
     else if (e != NULL)
         extension_begin(r, e);
     else if (negotiate(r) != 0)
@@ -415,7 +430,6 @@ const struct api_hooks core_hooks = {
     .release_seats = flow_leave,
     .restart = begin_again,
     .handle = api_handle,
-    .ready = apiserver_ready,
     .bootstrapped = start_background_work,
     .definitions_changed = metadata_definitions_changed,
 };

@@ -64,6 +64,7 @@ void old_events_free(struct old_events *o);
 /* compaction.c: compacts revisions that are older than `age_ms` (0: never). A small store keeps the newest `keeps`. */
 void compaction_start(struct apiserver *a, unsigned age_ms, int64_t keeps);
 void compaction_stop(struct apiserver *a);
+bool compaction_expired(const struct apiserver *a, int64_t revision); /* it was superseded over `age_ms` ago */
 void compaction_free(struct compaction *c);
 
 /* ComponentStatuses, and the resource metrics of nodes and pods. `_leave` detaches a request that is being freed; its calls in

@@ -1,7 +1,10 @@
 /* Compacts the store's history. Watches and paginated lists need the last minutes, so each replica notes the newest
  * revision and compacts up to it one interval later. The history of changes (explain/changes.c) needs more, so a
  * small store also keeps a fixed number of the newest revisions. Replicas need not coordinate: each compacts only
- * revisions that were old enough, and a repeated compaction fails harmlessly. */
+ * revisions that were old enough, and a repeated compaction fails harmlessly.
+ *
+ * A continue token expires after one interval whether or not the store still has its revision, so that clients do not
+ * come to rely on the history of a small store. */
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
@@ -10,13 +13,16 @@
 
 #include <inttypes.h>
 
+#define STEPS 5 /* notes in one interval: a token expires at most one step late */
+
 struct compaction {
     struct apiserver *api;
     struct timer timer;
-    unsigned age_ms;
-    int64_t keeps; /* revisions that a small store keeps longer */
-    int64_t noted; /* the newest revision one interval ago; 0: not known */
-    int64_t old;   /* two intervals ago, while the store's size is being read */
+    unsigned step_ms;
+    int64_t keeps;        /* revisions that a small store keeps longer */
+    int64_t noted[STEPS]; /* a ring of the newest revision at each step; 0: not known */
+    uint64_t step;
+    int64_t old; /* the newest revision between one interval and one more step ago */
 };
 
 static void compacted(struct apiserver *a, struct store_call *call, int status, const struct err *why)
@@ -43,11 +49,17 @@ static void look(struct timer *t)
 {
     struct compaction *c = container_of(t, struct compaction, timer);
     struct apiserver *a = c->api;
-    c->old = c->noted;
-    c->noted = a->store_revision;
-    if (c->old != 0)
+    const size_t slot = ++c->step % STEPS;
+    c->old = c->noted[slot];
+    c->noted[slot] = a->store_revision;
+    if (slot == 0 && c->old != 0)
         store_status(a->store, &own_op(a, measured)->call, STORE_TIMEOUT_MS);
-    loop_timer_start(&a->env->loop, &c->timer, c->age_ms);
+    loop_timer_start(&a->env->loop, &c->timer, c->step_ms);
+}
+
+bool compaction_expired(const struct apiserver *a, int64_t revision)
+{
+    return a->compaction != NULL && revision < a->compaction->old;
 }
 
 void compaction_start(struct apiserver *a, unsigned age_ms, int64_t keeps)
@@ -56,10 +68,10 @@ void compaction_start(struct apiserver *a, unsigned age_ms, int64_t keeps)
         return;
     struct compaction *c = a->compaction = NEW(struct compaction);
     c->api = a;
-    c->age_ms = age_ms;
+    c->step_ms = (age_ms - 1) / STEPS + 1;
     c->keeps = keeps;
     timer_init(&c->timer, look);
-    loop_timer_start(&a->env->loop, &c->timer, age_ms);
+    loop_timer_start(&a->env->loop, &c->timer, c->step_ms);
 }
 
 void compaction_stop(struct apiserver *a)

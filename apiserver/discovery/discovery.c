@@ -1,9 +1,10 @@
-/* What every client asks before it can ask anything: groups, resources, version, health, metrics (openapi_serve.c: schemas).
+/* What every client asks before it can ask anything: groups, resources, version, metrics (openapi_serve.c: schemas).
  * All of it is read off the registry of kinds, and what aggregated servers have told (discovery_extensions.h). */
 #include "common/base.h"
 
 #include "apiserver/discovery/discovery.h"
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/health.h"
 #include "apiserver/discovery/discovery_extensions.h"
 #include "apiserver/fields/version.h"
 #include "apiserver/flow/flow.h"
@@ -362,35 +363,6 @@ static void answer_version(struct api_request *r)
                          "\"goVersion\":\"none\",\"compiler\":\"gcc\",\"platform\":\"linux/" ARCHITECTURE "\"}\n"));
 }
 
-/* One line per check; the whole is what a load balancer asks for. */
-static void answer_health(struct api_request *r, struct slice path)
-{
-    struct buf out = {0}, scratch = {0};
-    /* As with Kubernetes, /healthz is bad until the server has begun, and good from then on. */
-    bool ready = slice_has_prefix(path, SLICE("/readyz")), begun = slice_has_prefix(path, SLICE("/livez")) || r->api->bootstrapped,
-         good = ready ? r->api->hooks->ready(r->api) : begun;
-    bool verbose = request_query(r, "verbose", &scratch);
-    if (request_query(r, "store-id", &scratch)) { /* load balancers must not mix a recovered cluster with its origin */
-        store_client_print_cluster(r->api->store, &out);
-    } else if (good && !verbose) {
-        buf_append_str(&out, "ok");
-    } else {
-        buf_append_str(&out, "[+]ping ok\n");
-        for (const struct kind *const *k = kinds_all(); ready && *k != NULL; k++) {
-            const struct watch_cache *c = r->api->caches[kinds_index(*k)];
-            if (c != NULL && (verbose || !watch_cache_synced(c)))
-                buf_printf(&out, "[%s]cache-%s %s\n", watch_cache_synced(c) ? "+" : "-", (*k)->plural,
-                           watch_cache_synced(c) ? "ok" : "not synced");
-        }
-        if (ready || !good)
-            buf_printf(&out, "[%s]bootstrap\n", r->api->bootstrapped ? "+" : "-");
-        buf_printf(&out, "%.*s check %s\n", SLICE_ARGS(slice_from(path, 1)), good ? "passed" : "failed");
-    }
-    request_answer(r, good ? 200 : 500, "text/plain; charset=utf-8", buf_slice(&out));
-    buf_release(&out);
-    buf_release(&scratch);
-}
-
 static void answer_metrics(struct api_request *r)
 {
     struct buf out = {0};
@@ -489,13 +461,6 @@ static bool answer_flow_table(struct api_request *r, struct slice path)
     return known;
 }
 
-static bool is_health(struct slice path)
-{
-    return slice_is(path, "/healthz") || slice_is(path, "/livez") || slice_is(path, "/readyz") ||
-           slice_has_prefix(path, SLICE("/readyz/")) || slice_has_prefix(path, SLICE("/livez/")) ||
-           slice_has_prefix(path, SLICE("/healthz/"));
-}
-
 static bool answer_groups(struct api_request *r, struct slice path)
 {
     struct slice rest = path;
@@ -525,9 +490,9 @@ bool discovery_answer(struct api_request *r)
         return false;
     if (path.size > 1 && path.data[path.size - 1] == '/')
         path.size--;
-    if (is_health(path))
-        answer_health(r, path);
-    else if (slice_is(path, "/version"))
+    if (health_answer(r, path))
+        return true;
+    if (slice_is(path, "/version"))
         answer_version(r);
     else if (slice_is(path, "/metrics"))
         answer_metrics(r);

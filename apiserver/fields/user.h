@@ -22,6 +22,8 @@ struct user {
 /* The list is allocated in `d`. Copies of a user share it, so only one copy may add groups. Groups beyond
  * USER_GROUPS_MAX are dropped: a caller whose list may be longer must reject it first. */
 void user_add_group(struct user *u, struct json_doc *d, struct slice group);
+/* Adds a value that came in a header. `name` is the rest of the header's name. Returns the key, which lives in `d`. */
+struct slice user_add_extra(struct json_doc *d, struct json *extra, struct slice name, struct slice value);
 bool user_in_group(const struct user *u, struct slice group);
 struct json *user_groups(const struct user *u, struct json_doc *d); /* as a JSON array */
 

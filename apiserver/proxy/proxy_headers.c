@@ -110,6 +110,8 @@ bool proxy_add_user(const struct user *u, struct json_doc *d, struct http_header
         if (!says_who(headers[i].name))
             headers[s.count++] = headers[i];
     say(&s, SLICE("X-Remote-User"), u->name);
+    if (u->uid.size > 0)
+        say(&s, SLICE("X-Remote-Uid"), u->uid);
     for (size_t i = 0; i < u->group_count; i++)
         say(&s, SLICE("X-Remote-Group"), u->groups[i]);
     say_extra(&s, d, u->extra);

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/continue_token.h"
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
@@ -540,6 +541,8 @@ void read_list(struct api_request *r)
     /* A namespaced list's key range ends with the namespace; one over all ends with the resource. */
     if (list_parameters(r, l) != 0)
         request_fail(r);
+    else if (l->start.size > 0 && l->wanted != CONTINUE_LATEST && compaction_expired(r->api, l->wanted))
+        fail_expired(r);
     else if (l->exact && l->wanted == CONTINUE_LATEST && r->route.kind->webhook == NULL)
         list_exact_more(r);
     else if (l->exact && l->wanted == CONTINUE_LATEST)

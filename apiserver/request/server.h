@@ -38,7 +38,6 @@ struct api_hooks {
     void (*restart)(struct answer_wait *w);
 
     void (*handle)(struct apiserver *a, struct http_exchange *x); /* api_handle */
-    bool (*ready)(const struct apiserver *a);                     /* apiserver_ready */
     void (*bootstrapped)(struct apiserver *a);
     void (*definitions_changed)(struct apiserver *a);
 };

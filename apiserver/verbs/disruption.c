@@ -110,7 +110,7 @@ int disruption_decide(struct json_doc *d, const struct json *pod, struct json **
 {
     size_t found = SIZE_MAX;
     *ret_spent = SIZE_MAX;
-    if (unprotected(pod) || json_size(json_at(pod, "metadata.labels")) == 0)
+    if (unprotected(pod))
         return 0;
     for (size_t i = 0; i < n; i++) {
         if (!selects(budgets[i], pod))

@@ -54,6 +54,7 @@ int verb_apply_converted(const struct verb_facts *v, const struct kind *applied_
 struct delete_options {
     int64_t grace_seconds; /* -1: not said */
     struct slice uid, resource_version;
+    bool evicts;   /* an Eviction asks for it: the pod gets the condition DisruptionTarget */
     bool cascades; /* orphanDependents was false: a deletion that is not over is answered 202 */
     enum { PROPAGATE_DEFAULT, PROPAGATE_BACKGROUND, PROPAGATE_FOREGROUND, PROPAGATE_ORPHAN } propagation;
 };

@@ -4,6 +4,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/env/clock.h"
+#include "common/kube/condition.h"
 #include "common/saturate.h"
 
 #include <inttypes.h>
@@ -117,6 +118,9 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
     if (v->kind->cleanup != NULL && !again)
         add_finalizer(d, meta, v->kind->cleanup);
     mark_deleting(v, d, gone, grace);
+    if (o->evicts)
+        condition_set(d, json_ensure_object(d, gone, "status"), "DisruptionTarget", "True", "EvictionByEvictionAPI",
+                      "Eviction API: evicting", v->now_us);
     if (v->kind->prepare_delete != NULL)
         v->kind->prepare_delete(d, gone);
     code = verb_store(v, d, gone, old, ret, f);

@@ -196,7 +196,7 @@ static int parse_eviction(struct api_request *r)
     struct err why;
     int code = parse_object(r);
     w->kind = WRITE_DELETE;
-    w->evicting = true;
+    w->evicting = w->options.evicts = true;
     w->options.grace_seconds = -1;
     if (code == 0 && schema_decode(r->doc, kind_eviction.type, w->body, NULL, &eviction, &why) != 0)
         code = decode_failure(&r->failure, &kind_eviction, &why);

@@ -4,7 +4,6 @@
 #include "apiserver/auth/authn/front_proxy.h"
 #include "common/encoding/json.h"
 
-#include <ctype.h>
 #include <strings.h>
 
 static bool same_name(struct slice a, struct slice b)
@@ -50,28 +49,6 @@ static int add_groups(const struct front_proxy *p, const struct http_request *q,
     return 0;
 }
 
-/* The key is the rest of the header's name. It is in lower case and percent-encoded, because header names allow only
- * some characters. */
-static void add_extra(struct json_doc *d, struct json *extra, struct slice name, struct slice value)
-{
-    struct buf small = {0}, key = {0};
-    for (size_t i = 0; i < name.size; i++)
-        buf_append_char(&small, (char)tolower((unsigned char)name.data[i]));
-    if (http_percent_decode(buf_slice(&small), false, &key) != 0) {
-        buf_reset(&key);
-        buf_append_slice(&key, buf_slice(&small)); /* an invalid escape is kept, as in Kubernetes */
-    }
-    struct json *list = json_get_slice(extra, buf_slice(&key));
-    if (list == NULL) {
-        list = json_new_array(d);
-        json_set_slice(d, extra, buf_slice(&key), list);
-        list = json_get_slice(extra, buf_slice(&key));
-    }
-    json_append(list, json_new_string(d, value));
-    buf_release(&small);
-    buf_release(&key);
-}
-
 static const struct json *extra_of(const struct front_proxy *p, const struct http_request *q, struct json_doc *d)
 {
     struct json *extra = json_new_object(d);
@@ -80,7 +57,7 @@ static const struct json *extra_of(const struct front_proxy *p, const struct htt
         for (size_t i = 0; i < q->header_count; i++) {
             struct slice name = q->headers[i].name;
             if (name.size > prefix.size && strncasecmp(name.data, prefix.data, prefix.size) == 0)
-                add_extra(d, extra, slice_from(name, prefix.size), q->headers[i].value);
+                (void)user_add_extra(d, extra, slice_from(name, prefix.size), q->headers[i].value); /* key unused */
         }
     }
     return json_size(extra) > 0 ? extra : NULL;

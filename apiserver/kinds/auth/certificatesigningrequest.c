@@ -291,11 +291,6 @@ static void check_update(struct check *c, const struct json *object, const struc
                           "updates may not remove a condition of type \"%s\"", final[i]);
 }
 
-static bool is_decision(const struct json *condition)
-{
-    return slice_is(json_string_at(condition, "type"), "Approved") ||
-           slice_is(json_string_at(condition, "type"), "Denied");
-}
 
 /* Times that a client leaves out; of a condition that was there before, what stood there. */
 static void fill_times(struct json_doc *d, struct json *list, const struct json *old, const char *now)
@@ -316,22 +311,40 @@ static void fill_times(struct json_doc *d, struct json *list, const struct json 
     elements_release(&before);
 }
 
+/* Restores the conditions of one type. They keep their places in `list`, unless their number has changed. */
+static struct json *restore(struct json_doc *d, const struct json *list, const struct json *before, const char *type)
+{
+    struct json *kept = json_new_array(d), *out = json_new_array(d);
+    size_t sent = 0;
+    struct json_iterator i = json_iterate(before);
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "type"), type))
+            json_append(kept, json_copy(d, i.value));
+    for (i = json_iterate(list); json_next(&i);)
+        sent += slice_is(json_string_at(i.value, "type"), type);
+    struct json_iterator old = json_iterate(kept);
+    for (i = json_iterate(list); json_next(&i);) {
+        if (!slice_is(json_string_at(i.value, "type"), type))
+            json_append(out, json_copy(d, i.value));
+        else if (sent == json_size(kept) && json_next(&old))
+            json_append(out, json_copy(d, old.value));
+    }
+    while (json_next(&old))
+        json_append(out, json_copy(d, old.value));
+    return out;
+}
+
 /* `approval` writes the conditions alone, `status` everything but decisions, which it takes from before. */
 static void keep(struct json_doc *d, struct json *object, const struct json *old, const char *subresource,
                  const char *now)
 {
     bool of_approval = strcmp(subresource, "approval") == 0;
-    struct json *mine = json_copy(d, json_at(object, "status.conditions")), *merged = json_new_array(d);
+    struct json *merged = json_copy(d, json_at(object, "status.conditions"));
     const struct json *before = json_at(old, "status.conditions");
     struct json *status = json_ensure_object(d, object, "status");
-    fill_times(d, mine, before, now);
-    struct json_iterator own = json_iterate(mine), decided = json_iterate(of_approval ? NULL : before);
-    while (json_next(&own))
-        if (of_approval || !is_decision(own.value))
-            json_append(merged, json_copy(d, own.value));
-    while (json_next(&decided))
-        if (is_decision(decided.value))
-            json_append(merged, json_copy(d, decided.value));
+    fill_times(d, merged, before, now);
+    if (!of_approval)
+        merged = restore(d, restore(d, merged, before, "Approved"), before, "Denied");
     if (json_size(merged) > 0)
         json_set(d, status, "conditions", merged);
     else
