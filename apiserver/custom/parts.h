@@ -80,8 +80,12 @@ struct custom_budget {
     size_t work; /* the cel_work that its rules have used */
     bool spent;  /* and told */
 };
+struct custom_change {
+    const struct json *value, *old; /* old: NULL if there was none, or if its list has no keys */
+    bool unchanged;                 /* it, or a value around it */
+};
 void custom_rules_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c,
-                           const struct json *v, const struct json *old, bool root, struct custom_budget *budget);
+                           const struct custom_change *change, bool root, struct custom_budget *budget);
 void custom_rules_free(void *rules);
 
 /* costs.c: the worst-case cost of a schema's rules, which the caller sums while it walks the schema. */

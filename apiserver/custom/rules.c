@@ -336,15 +336,15 @@ static void fail_budget(struct check *c, struct custom_budget *budget)
 }
 
 void custom_rules_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c,
-                           const struct json *v, const struct json *old, bool root, struct custom_budget *budget)
+                           const struct custom_change *change, bool root, struct custom_budget *budget)
 {
+    const struct json *v = change->value, *old = change->old;
     const struct json *list = json_get(schema, "x-kubernetes-validations");
     struct arena arena = {0};
     struct cel_run run = {0};
     if (json_size(list) == 0 || budget->spent)
         return;
     const struct custom_rules *rules = rules_of(compiled, schema, list, root);
-    bool same = old != NULL && json_equal(v, old);
     cel_run_begin(&run, &arena, CEL_COST_MAX);
     size_t work_max = run.work_max; /* shared by all rules of an object, however many values they see */
     struct cel_value variables[2] = {cel_from_json(&run, v, rules->self), cel_null()}, was = cel_null();
@@ -353,7 +353,7 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
     for (size_t i = 0; i < rules->count && !budget->spent; i++) {
         const struct rule *rule = &rules->list[i];
         if (rule->program == NULL || (rule->needs_old && old == NULL) ||
-            (same && !rule->needs_old && !rule->optional_old))
+            (change->unchanged && !rule->needs_old && !rule->optional_old))
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);
         run.work_max = work_max - MIN(work_max, budget->work);

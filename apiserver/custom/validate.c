@@ -17,6 +17,7 @@ struct validator {
     struct custom_compiled *compiled;
     struct check *c;
     struct custom_budget *budget; /* set in the second pass, which runs only CEL rules; NULL in the first */
+    bool unchanged;               /* the value is inside of one that the update leaves as it was */
 };
 
 static void validate_value(const struct validator *j, const struct json *schema, const struct json *v,
@@ -324,9 +325,14 @@ static void validate_items(const struct validator *j, const struct json *schema,
     struct map before = {0}, seen = {0};
     struct buf key = {0};
     struct json_iterator i = json_iterate(old);
-    while (keyed && json_next(&i)) {
-        key_text(schema, i.value, &key);
-        (void)map_put(&before, buf_slice(&key), i.value); /* the last duplicate wins */
+    bool had_duplicates = false; /* then the list's type is newer than the list, which may keep them */
+    while ((keyed || set) && json_next(&i)) {
+        buf_reset(&key);
+        if (keyed)
+            key_text(schema, i.value, &key);
+        else
+            value_text(i.value, &key);
+        had_duplicates |= map_put(&before, buf_slice(&key), i.value) != NULL; /* the last duplicate wins */
     }
     i = json_iterate(v);
     while (json_next(&i)) {
@@ -337,7 +343,7 @@ static void validate_items(const struct validator *j, const struct json *schema,
         else if (set)
             value_text(i.value, &key);
         validate_value(j, items, i.value, keyed ? map_get(&before, buf_slice(&key)) : NULL, false);
-        if (j->budget == NULL && (keyed || set) && map_put(&seen, buf_slice(&key), i.value) != NULL)
+        if (j->budget == NULL && (keyed || set) && !had_duplicates && map_put(&seen, buf_slice(&key), i.value) != NULL)
             fail_duplicate(j->c, i.value, keyed ? key.data : NULL);
         check_leave(j->c, mark);
     }
@@ -371,7 +377,7 @@ static void validate_members(const struct validator *j, const struct json *schem
         if (own == NULL || (root && custom_is_meta(i.key) && !slice_is(i.key, "metadata")))
             continue;
         char *name = mem_slice_dup(i.key);
-        size_t mark = check_enter(j->c, name);
+        size_t mark = j->budget != NULL && property == NULL ? check_enter_key(j->c, i.key) : check_enter(j->c, name);
         validate_value(j, own, i.value, json_get_slice(old, i.key), false);
         check_leave(j->c, mark);
         mem_free(name);
@@ -398,17 +404,21 @@ static void validate_itself(const struct validator *j, const struct json *schema
 static void validate_value(const struct validator *j, const struct json *schema, const struct json *v,
                            const struct json *old, bool root)
 {
-    bool changed = old == NULL || !json_equal(v, old), rules = j->budget != NULL;
-    if (schema == NULL || (!rules && (!changed || !validate_type(j->c, schema, v))))
+    const bool rules = j->budget != NULL;
+    struct validator inner = *j;
+    inner.unchanged = j->unchanged || (old != NULL && json_equal(v, old));
+    if (schema == NULL || (!rules && (inner.unchanged || !validate_type(j->c, schema, v))))
         return;
     if (!rules)
         validate_itself(j, schema, v);
+    else if (json_type(v) != JSON_NULL)
+        custom_rules_validate(j->compiled, schema, j->c,
+                              &(struct custom_change){v, json_type(old) == JSON_NULL ? NULL : old, inner.unchanged},
+                              root, j->budget);
     if (json_type(v) == JSON_OBJECT)
-        validate_members(j, schema, v, old, root);
+        validate_members(&inner, schema, v, old, root);
     if (json_type(v) == JSON_ARRAY)
-        validate_items(j, schema, v, old);
-    if (rules)
-        custom_rules_validate(j->compiled, schema, j->c, v, old, root, j->budget);
+        validate_items(&inner, schema, v, old);
 }
 
 static bool has_rules(const struct json *schema)

@@ -9,6 +9,7 @@
 #include "apiserver/fields/version.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
+#include "common/crypto/sha256.h"
 #include "common/encoding/base64.h"
 #include "common/process/health.h"
 #include "common/crypto/jwt.h"
@@ -44,7 +45,8 @@ static void verbs_list(const char *verbs, struct buf *out)
 
 static bool is_served(const struct kind *k) { return *k->plural != '\0'; }
 
-/* Tells clients whether two versions are stored as one; to them it is opaque. */
+/* Tells clients whether two versions are stored as one; to them it is opaque. The value is
+ * Kubernetes', so that it survives a migration of the cluster. */
 static void storage_hash(const struct kind *k, struct buf *out)
 {
     const struct kind *stored = kinds_stored(k);
@@ -52,9 +54,12 @@ static void storage_hash(const struct kind *k, struct buf *out)
     if (k->never_stored)
         return;
     buf_printf(&name, "%s/%s/%s", stored->group, stored->version, stored->name);
-    uint64_t hash = hash_bytes(buf_slice(&name));
+    uint8_t hash[SHA256_SIZE];
+    struct sha256 *sum = sha256_new();
+    sha256_add(sum, buf_slice(&name));
+    sha256_end(sum, hash);
     buf_append_str(out, ",\"storageVersionHash\":\"");
-    base64_append(out, slice_of((const char *)&hash, sizeof hash));
+    base64_append(out, slice_of((const char *)hash, 8));
     buf_append_char(out, '"');
     buf_release(&name);
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/discovery/openapi_parts.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/version.h"
 #include "apiserver/kinds/kinds.h"
@@ -174,18 +175,67 @@ static void add_properties(struct openapi *o, const struct type *t, struct json 
     }
 }
 
-/* Of a custom resource: what its definition says, and the members that every object has. */
-static struct json *custom_schema(struct openapi *o, const struct published *p)
+static bool is_opaque_in_v2(const struct openapi *o, const struct json *schema)
+{
+    return !o->v3 && json_bool_at(schema, "x-kubernetes-preserve-unknown-fields", false);
+}
+
+/* Adds the members that every object has. Kubernetes' conformance tests match the first words of the descriptions. */
+static void add_object_members(struct openapi *o, struct json *schema)
 {
     static const struct field members[] = {
-        {.name = "apiVersion", .type = FIELD_STRING},
-        {.name = "kind", .type = FIELD_STRING},
-        {.name = "metadata", .type = FIELD_OBJECT, .object = &type_object_meta, .flags = FIELD_ALWAYS},
+        {.name = "apiVersion", .type = FIELD_STRING, .doc = "APIVersion defines the group and version of the object."},
+        {.name = "kind", .type = FIELD_STRING, .doc = "Kind of the object, in camel case."},
+        {.name = "metadata",
+         .type = FIELD_OBJECT,
+         .object = &type_object_meta,
+         .doc = "Standard object's metadata: name, namespace, labels and annotations."},
     };
-    struct json *schema = p->type->rules->publish(p->type, o->d, o->v3);
     struct json *properties = json_ensure_object(o->d, schema, "properties");
-    for (size_t i = 0; i < ARRAY_LEN(members); i++)
-        json_set(o->d, properties, members[i].name, field_schema(o, &members[i]));
+    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
+        struct json *member = field_schema(o, &members[i]);
+        (void)json_remove(member, "default"); /* most have none */
+        json_set(o->d, properties, members[i].name, member);
+    }
+}
+
+static void complete_embedded(struct openapi *o, struct json *schema)
+{
+    static const char *const required[] = {"kind", "apiVersion"};
+    if (json_type(schema) != JSON_OBJECT)
+        return;
+    for (struct json_iterator i = json_iterate(json_get(schema, "properties")); json_next(&i);)
+        complete_embedded(o, i.value);
+    complete_embedded(o, json_get(schema, "items"));
+    complete_embedded(o, json_get(schema, "additionalProperties"));
+    if (!json_bool_at(schema, "x-kubernetes-embedded-resource", false) || is_opaque_in_v2(o, schema))
+        return;
+    add_object_members(o, schema);
+    for (size_t i = 0; i < ARRAY_LEN(required); i++)
+        if (!json_has_slice(json_get(schema, "required"), slice_str(required[i])))
+            member_append(o->d, schema, "required", json_new_str(o->d, required[i]));
+}
+
+static void add_selectable_fields(struct openapi *o, const struct kind *k, struct json *schema)
+{
+    for (const struct selectable *s = k == NULL ? NULL : k->selectable; s != NULL && s->label != NULL; s++) {
+        struct json *one = json_new_object(o->d);
+        json_set_str(o->d, one, "fieldPath", s->label);
+        member_append(o->d, schema, "x-kubernetes-selectable-fields", one);
+    }
+}
+
+/* Of a custom resource. kubectl would reject unknown fields beside the named ones of an OpenAPI 2 schema. */
+static struct json *custom_schema(struct openapi *o, const struct published *p)
+{
+    struct json *schema = p->type->rules->publish(p->type, o->d, o->v3);
+    if (is_opaque_in_v2(o, schema)) {
+        schema = plain(o, "object", NULL);
+    } else {
+        add_object_members(o, schema);
+        complete_embedded(o, schema);
+    }
+    add_selectable_fields(o, p->kind, schema);
     return schema;
 }
 
@@ -196,7 +246,8 @@ static struct json *table_schema(struct openapi *o, const struct published *p)
     if (p->type->doc != NULL)
         json_set_str(o->d, schema, "description", p->type->doc);
     add_properties(o, p->type, properties, required);
-    json_set(o->d, schema, "properties", properties);
+    if (json_size(properties) > 0)
+        json_set(o->d, schema, "properties", properties);
     if (json_size(required) > 0)
         json_set(o->d, schema, "required", required);
     if (p->type->atomic)

@@ -203,7 +203,8 @@ static struct json *operation_new(struct openapi *o, const struct operation *op,
         if (q->of & op->reads)
             json_append(list, parameter(o, "query", q->name, q->type, q->doc));
     }
-    json_set(o->d, operation, "parameters", list);
+    if (json_size(list) > 0) /* an empty list would not survive a round trip through Go's types */
+        json_set(o->d, operation, "parameters", list);
     set_responses(o, op, p, operation);
     json_set_str(o->d, operation, "x-kubernetes-action", p->sub != NULL && p->sub->connects ? "connect" : op->action);
     json_set(o->d, operation, "x-kubernetes-group-version-kind",

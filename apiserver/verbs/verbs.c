@@ -85,8 +85,13 @@ static void check_object(const struct verb_facts *v, struct check *c, const stru
 /* Earlier releases took values that are refused now: they may stay, and what is beside them may change. */
 static void forgive_old(const struct verb_facts *v, struct check *c, const struct json *old)
 {
-    struct check before = {0};
-    check_object(v, &before, old, old);
+    struct check before = {.custom = v->kind->type->rules != NULL};
+    if (before.custom) { /* its schema decides what may stay, and a transition rule forgives nothing */
+        meta_check(v, &before, old);
+        schema_check_member(&before, v->kind->type, "metadata", old);
+    } else {
+        check_object(v, &before, old, old);
+    }
     check_forgive(c, &before);
     check_clear(&before);
 }

@@ -27,6 +27,16 @@ static int parse_object(struct api_request *r)
     return code;
 }
 
+static int fail_repeated_keys(struct api_request *r)
+{
+    struct buf text = {0};
+    buf_append_str(&text, "error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:");
+    yaml_repeated_keys(r->x->request.body, &text);
+    int code = failure_set_text(&r->failure, ERR_BAD_REQUEST, buf_slice(&text));
+    buf_release(&text);
+    return code;
+}
+
 /* The configuration that is applied: YAML, and so JSON, of exactly the kind that the endpoint takes. */
 static int parse_apply(struct api_request *r)
 {
@@ -60,9 +70,7 @@ static int parse_apply(struct api_request *r)
                            memchr(version, '/', strlen(version)) == NULL ? "/" : "",
                            SLICE_ARGS(json_string_at(tree, "apiVersion")), SLICE_ARGS(json_string_at(tree, "kind")));
     else if (r->write->strict && json_duplicate(tree, &text))
-        code = failure_set(&r->failure, ERR_BAD_REQUEST,
-                           "error strict decoding YAML: error converting YAML to JSON: key \"%s\" already set in map",
-                           text.data);
+        code = fail_repeated_keys(r);
     buf_release(&text);
     r->write->body = tree;
     return code;

@@ -323,3 +323,45 @@ unsigned yaml_line_of(struct slice text, const char *path)
     yaml_parser_delete(&w.parser);
     return line;
 }
+
+#define REPEATED_KEYS_BYTES_MAX 4096
+
+/* Reads the node that begins with the current event. */
+static int find_repeated_keys(struct walk *w, unsigned depth)
+{
+    const bool mapping = w->event.type == YAML_MAPPING_START_EVENT;
+    const yaml_event_type_t end = mapping ? YAML_MAPPING_END_EVENT : YAML_SEQUENCE_END_EVENT;
+    if (!mapping && w->event.type != YAML_SEQUENCE_START_EVENT)
+        return 0;
+    struct map seen = {0};
+    struct buf key = {0};
+    int rv = depth > JSON_DEPTH_MAX ? ERR_TOO_LARGE : 0;
+    while (rv == 0 && (rv = next_event(w)) == 0 && w->event.type != end) {
+        buf_reset(&key);
+        if (mapping && w->event.type == YAML_SCALAR_EVENT)
+            json_print_string(slice_of(w->event.data.scalar.value, w->event.data.scalar.length), &key);
+        rv = mapping ? next_event(w) : 0;
+        const size_t line = w->event.start_mark.line + 1; /* of the value */
+        if (rv == 0)
+            rv = find_repeated_keys(w, depth + 1);
+        if (key.size > 0 && map_put(&seen, buf_slice(&key), w) != NULL &&
+            w->out->size - w->begin < REPEATED_KEYS_BYTES_MAX)
+            buf_printf(w->out, "\n  line %zu: key %s already set in map", line, key.data);
+    }
+    buf_release(&key);
+    map_release(&seen);
+    return rv;
+}
+
+void yaml_repeated_keys(struct slice text, struct buf *out)
+{
+    struct walk w = {.out = out, .begin = out->size};
+    int rv = has_too_many_directives(text) ? ERR_TOO_LARGE : 0;
+    parser_open(&w.parser, text);
+    for (int i = 0; rv == 0 && i < 3; i++) /* the starts of the stream, the document and its node */
+        rv = next_event(&w);
+    if (rv == 0)
+        (void)find_repeated_keys(&w, 0); /* a later error leaves what was found */
+    yaml_event_delete(&w.event);
+    yaml_parser_delete(&w.parser);
+}

@@ -23,4 +23,7 @@ int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr);
  * parent. 0: there is none. JSON is YAML too. */
 unsigned yaml_line_of(struct slice text, const char *path);
 
+/* Appends `\n  line 9: key "foo" already set in map` for each key that its mapping repeats, as Go's library words it. */
+void yaml_repeated_keys(struct slice text, struct buf *out);
+
 #endif

@@ -357,9 +357,9 @@ static const struct field fields_custom_resource_definition_condition[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_ZERO,
      .doc = "Type of the condition, such as Established or NamesAccepted."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
+    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
