@@ -13,10 +13,16 @@
  * in place, so that nothing moves under a thread that reads another variable. */
 static char variable[sizeof "TZ=:" + ZONE_NAME_MAX] = "TZ=:UTC";
 
+struct slice zone_plain_name(struct slice name)
+{
+    const bool copy = slice_has_prefix(name, SLICE("posix/")) || slice_has_prefix(name, SLICE("right/"));
+    return copy ? slice_from(name, strlen("posix/")) : name;
+}
+
 static void enter(struct slice name)
 {
     static bool is_there;
-    struct slice zone = name.size == 0 ? SLICE("UTC") : name;
+    struct slice zone = name.size == 0 ? SLICE("UTC") : zone_plain_name(name);
     ASSERT(zone.size < ZONE_NAME_MAX);
     (void)snprintf(variable, sizeof variable, "TZ=:%.*s", SLICE_ARGS(zone));
     if (!is_there && putenv(variable) != 0)
@@ -29,6 +35,7 @@ bool zone_exists(struct slice name)
 {
     char path[sizeof FOLDER + ZONE_NAME_MAX + 1];
     struct stat st;
+    name = zone_plain_name(name);
     if (name.size == 0 || name.size >= ZONE_NAME_MAX || name.data[0] == '/' || slice_is(name, "Local") ||
         memmem(name.data, name.size, "..", 2) != NULL || memchr(name.data, '\0', name.size) != NULL)
         return false;

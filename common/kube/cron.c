@@ -12,6 +12,7 @@
 #include <strings.h>
 
 #define FIELDS 5
+#define UNRESTRICTED ((uint64_t)1 << 63) /* in the bits of a field that has a star without a step */
 
 static const char *const month_names[] = {"jan", "feb", "mar", "apr", "may", "jun", "jul",
                                           "aug", "sep", "oct", "nov", "dec", NULL};
@@ -31,8 +32,9 @@ static int number(struct slice text, const struct bounds *b, unsigned *ret, stru
             return 0;
         }
     }
+    const size_t sign = text.size > 1 && text.data[0] == '+';
     bool good = text.size > 0 && text.size < 7;
-    for (size_t i = 0; i < text.size && good; i++) {
+    for (size_t i = sign; i < text.size && good; i++) {
         good = isdigit((unsigned char)text.data[i]);
         v = v * 10 + (unsigned)(text.data[i] - '0');
     }
@@ -43,12 +45,19 @@ static int number(struct slice text, const struct bounds *b, unsigned *ret, stru
     return 0;
 }
 
+/* Kubernetes ignores what follows a star's hyphen. */
+static bool is_star(struct slice range)
+{
+    const struct slice first = slice_cut(&range, '-');
+    return slice_is(first, "*") || slice_is(first, "?");
+}
+
 /* "*", "5" or "1-5", of the expression `whole`. *ret_open: it names one value only, so that a step goes on to the end. */
 static int range_of(struct slice range, struct slice whole, const struct bounds *b, unsigned *ret_from, unsigned *ret_to,
                     bool *ret_open, struct err *reterr)
 {
     *ret_open = false;
-    if (slice_is(range, "*") || slice_is(range, "?")) {
+    if (is_star(range)) {
         *ret_from = b->least;
         *ret_to = b->most;
         return 0;
@@ -88,6 +97,8 @@ static int expression(struct slice text, const struct bounds *b, uint64_t *bits,
         return err_set(reterr, ERR_INVALID, "step of range should be a positive number: %.*s", SLICE_ARGS(text));
     for (unsigned v = from; v <= to; v += step)
         *bits |= (uint64_t)1 << v;
+    if (is_star(range) && step == 1)
+        *bits |= UNRESTRICTED;
     return 0;
 }
 
@@ -95,7 +106,8 @@ static int field(struct slice text, const struct bounds *b, uint64_t *bits, stru
 {
     *bits = 0;
     while (text.data != NULL) {
-        int code = expression(slice_cut(&text, ','), b, bits, reterr);
+        const struct slice one = slice_cut(&text, ',');
+        int code = one.size == 0 ? 0 : expression(one, b, bits, reterr);
         if (code != 0)
             return code;
     }
@@ -168,8 +180,8 @@ int cron_parse(struct slice text, struct cron *ret, struct err *reterr)
         if (code != 0)
             return code;
     }
-    c.any_day = fields[2].data[0] == '*' || fields[2].data[0] == '?';
-    c.any_weekday = fields[4].data[0] == '*' || fields[4].data[0] == '?';
+    c.any_day = (c.days & UNRESTRICTED) != 0;
+    c.any_weekday = (c.weekdays & UNRESTRICTED) != 0;
     *ret = c;
     return 0;
 }
@@ -188,6 +200,8 @@ int64_t cron_next(const struct cron *c, struct slice zone, int64_t seconds)
 {
     if (c->every_seconds > 0)
         return seconds + c->every_seconds;
+    if (c->minutes == 0 || c->hours == 0)
+        return 0; /* a field of commas only; the search would visit every minute */
     struct tm t;
     int64_t at = seconds - seconds % 60 + 60, end = seconds + 5 * 366 * 86400;
     while (at < end) {

@@ -8,7 +8,7 @@
 
 struct cron {
     uint64_t minutes, hours, days, months, weekdays; /* a bit per value; Sunday is 0 */
-    bool any_day, any_weekday;                       /* the field begins with '*': it restricts nothing */
+    bool any_day, any_weekday;                       /* the field has a '*' without a step: it restricts nothing */
     int64_t every_seconds;                           /* of "@every"; else 0 */
 };
 

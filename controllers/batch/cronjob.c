@@ -51,6 +51,12 @@ static void emit_event(struct cron_jobs *c, const char *type, const char *reason
     plan_event(c->plan, c->tree, COMPONENT, type, reason, message, c->view->wall_us);
 }
 
+static void report_once(struct cron_jobs *c, const char *type, const char *reason, const char *text, struct slice job)
+{
+    const char *message = arena_printf(&c->plan->arena, "%s%.*s", text, SLICE_ARGS(job));
+    plan_event_once(c->plan, c->tree, COMPONENT, type, reason, message, c->view->wall_us);
+}
+
 static int64_t seconds_at(const struct json *v, const char *path)
 {
     int64_t us = 0;
@@ -82,15 +88,16 @@ static struct json *reference_to(struct json_doc *d, const struct json *job)
     return reference;
 }
 
-static bool was_active(const struct cron_jobs *c, const char *uid)
+/* The Job's entry in the stored list of active Jobs, or NULL. */
+static const struct json *listed(const struct cron_jobs *c, const char *uid)
 {
-    return json_find(json_at(c->tree, "status.active"), "uid", slice_str(uid)) != NULL;
+    return json_find(json_at(c->tree, "status.active"), "uid", slice_str(uid));
 }
 
 /* A Job from `kubectl create job --from` does not block scheduled ones. */
 static bool is_scheduled(const struct cron_jobs *c, const struct object *o, const struct json *job)
 {
-    return json_get(json_at(job, "metadata.annotations"), TIMESTAMP) != NULL || was_active(c, o->uid);
+    return json_get(json_at(job, "metadata.annotations"), TIMESTAMP) != NULL || listed(c, o->uid) != NULL;
 }
 
 static void add_job(void *arg, struct object *o)
@@ -98,8 +105,12 @@ static void add_job(void *arg, struct object *o)
     struct cron_jobs *c = arg;
     const struct json *job = object_tree(o, c->plan->doc), *end = end_of(job);
     if (end == NULL) {
+        const struct json *entry = listed(c, o->uid);
         if (is_scheduled(c, o, job))
-            json_append(c->active, reference_to(c->plan->doc, job));
+            json_append(c->active, entry != NULL ? json_copy(c->plan->doc, entry) : reference_to(c->plan->doc, job));
+        else
+            report_once(c, "Warning", "UnexpectedJob",
+                        "Saw a job that the controller did not create or forgot: ", o->name);
         return;
     }
     ARRAY_GROW(c->finished, c->finished_count, c->capacity, 8);
@@ -107,10 +118,20 @@ static void add_job(void *arg, struct object *o)
     struct slice done = json_string_at(job, "status.completionTime");
     if (done.size > 0 && seconds_at(job, "status.completionTime") > seconds_at(c->status, "lastSuccessfulTime"))
         json_set_string(c->plan->doc, c->status, "lastSuccessfulTime", done);
-    if (was_active(c, o->uid))
+    if (listed(c, o->uid) != NULL)
         emit_event(c, "Normal", "SawCompletedJob",
                    arena_printf(&c->plan->arena, "Saw completed job: %.*s, condition: %.*s", SLICE_ARGS(o->name),
                                 SLICE_ARGS(json_string_at(end, "type"))));
+}
+
+static void report_missing(struct cron_jobs *c, const struct object *o)
+{
+    for (struct json_iterator i = json_iterate(json_at(c->tree, "status.active")); json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "name");
+        const char *key = arena_printf(&c->plan->arena, "%.*s/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(name));
+        if (view_get(c->view, "jobs.batch", slice_str(key)) == NULL)
+            report_once(c, "Normal", "MissingJob", "Active job went missing: ", name);
+    }
 }
 
 static int newest_first(const void *x, const void *y)
@@ -159,13 +180,18 @@ static int64_t counts_from(struct cron_jobs *c, const struct object *o)
     return 0;
 }
 
+/* The times of "@every" are whole periods after `from`. Returns the last one up to `until`, or `from`. */
+static int64_t last_period(const struct cron_jobs *c, int64_t from, int64_t until)
+{
+    return until <= from ? from : until - (until - from) % c->schedule.every_seconds;
+}
+
 /* The latest scheduled time between `from` and now; 0 if none. It searches backwards, because a schedule may have
  * missed years of minutes. */
-static int64_t due(struct cron_jobs *c, int64_t from)
+static int64_t latest(const struct cron_jobs *c, int64_t from)
 {
-    const struct json *deadline = json_get(c->spec, "startingDeadlineSeconds");
-    if (deadline != NULL)
-        from = MAX(from, c->now_s - saturate_seconds(json_int_or(deadline, 0)) - 1);
+    if (c->schedule.every_seconds > 0)
+        return next_until(c, from) == 0 ? 0 : last_period(c, from, c->now_s);
     int64_t window = 60, newest, end = c->now_s;
     while (c->now_s - window > from && next_until(c, c->now_s - window) == 0)
         window *= 4;
@@ -175,13 +201,24 @@ static int64_t due(struct cron_jobs *c, int64_t from)
         newest = later > 0 ? later : newest;
         end = later > 0 ? end : middle;
     }
+    return newest;
+}
+
+/* The time for which a Job is to be started now; 0 if none. */
+static int64_t due(struct cron_jobs *c, int64_t from)
+{
+    const struct json *deadline = json_get(c->spec, "startingDeadlineSeconds");
+    if (deadline != NULL) {
+        const int64_t too_late = c->now_s - saturate_seconds(json_int_or(deadline, 0)) - 1;
+        from = c->schedule.every_seconds > 0 ? last_period(c, from, too_late) : MAX(from, too_late);
+    }
     int64_t missed = 0;
     for (int64_t at = from; missed <= MISSED_MAX && (at = next_until(c, at)) > 0;)
         missed++;
     if (missed > MISSED_MAX)
         emit_event(c, "Warning", "TooManyMissedTimes",
                    "too many missed start times. Set or decrease .spec.startingDeadlineSeconds or check clock skew");
-    return newest;
+    return latest(c, from);
 }
 
 static char *job_name(struct cron_jobs *c, int64_t at)
@@ -198,7 +235,21 @@ static bool has_job(struct cron_jobs *c, int64_t at)
     return view_get(c->view, "jobs.batch", slice_str(key)) != NULL;
 }
 
-static void start_job(struct cron_jobs *c, const char *time, int64_t at)
+/* RFC 3339 in the CronJob's zone. */
+static const char *local_time(struct cron_jobs *c, int64_t at)
+{
+    char text[TIME_TEXT_MAX];
+    struct tm local;
+    zone_local(c->zone, at, &local);
+    const long minutes = labs(local.tm_gmtoff) / 60;
+    time_format((at + local.tm_gmtoff) * 1000000, 0, text);
+    if (minutes == 0)
+        return arena_strdup(&c->plan->arena, slice_str(text));
+    return arena_printf(&c->plan->arena, "%.*s%c%02ld:%02ld", (int)strlen(text) - 1, text,
+                        local.tm_gmtoff < 0 ? '-' : '+', minutes / 60, minutes % 60);
+}
+
+static void start_job(struct cron_jobs *c, int64_t at)
 {
     struct json_doc *d = c->plan->doc;
     const struct json *template = json_get(c->spec, "jobTemplate");
@@ -209,7 +260,7 @@ static void start_job(struct cron_jobs *c, const char *time, int64_t at)
     json_set_str(d, metadata, "name", job_name(c, at));
     json_set_string(d, metadata, "namespace", json_string_at(c->tree, "metadata.namespace"));
     json_remove(metadata, "creationTimestamp");
-    json_set_str(d, json_ensure_object(d, metadata, "annotations"), TIMESTAMP, time);
+    json_set_str(d, json_ensure_object(d, metadata, "annotations"), TIMESTAMP, local_time(c, at));
     json_set(d, metadata, "ownerReferences", controller_reference(d, c->tree));
     json_set(d, job, "metadata", metadata);
     json_set(d, job, "spec", json_copy(d, json_get(template, "spec")));
@@ -228,6 +279,7 @@ static void replace_active(struct cron_jobs *c)
         char *message = arena_printf(&c->plan->arena, "Deleted job %.*s", SLICE_ARGS(name));
         plan_told(c->plan, &(struct plan_told){c->tree, COMPONENT, "SuccessfulDelete", message, false, NULL, NULL});
     }
+    c->active = json_new_array(c->plan->doc); /* or they would be reported as missing */
 }
 
 static void schedule(struct cron_jobs *c, const struct object *o)
@@ -235,7 +287,9 @@ static void schedule(struct cron_jobs *c, const struct object *o)
     int64_t from = counts_from(c, o);
     if (from == 0)
         return;
-    int64_t at = due(c, from), next = cron_next(&c->schedule, c->zone, c->now_s);
+    const int64_t at = due(c, from);
+    const int64_t next =
+        cron_next(&c->schedule, c->zone, c->schedule.every_seconds > 0 ? last_period(c, from, c->now_s) : c->now_s);
     struct slice policy = json_string_at(c->spec, "concurrencyPolicy");
     const bool busy = json_size(c->active) > 0;
     char time[TIME_TEXT_MAX];
@@ -253,7 +307,7 @@ static void schedule(struct cron_jobs *c, const struct object *o)
         const bool replaces = busy && slice_is(policy, "Replace");
         if (replaces)
             replace_active(c);
-        start_job(c, time, at);
+        start_job(c, at);
         if (replaces)
             plan_waits(c->plan); /* the Jobs must not overlap */
     }
@@ -284,7 +338,7 @@ static bool read_schedule(struct cron_jobs *c)
 static void cronjob_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "cronjobs.batch", key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return;
     struct cron_jobs c = {.view = v, .plan = plan, .tree = object_tree(o, plan->doc), .now_s = v->wall_us / 1000000};
     c.spec = json_get(c.tree, "spec");
@@ -294,7 +348,8 @@ static void cronjob_reconcile(const struct view *v, struct slice key, struct pla
     view_owned(v, "jobs.batch", slice_str(o->uid), add_job, &c);
     if (c.finished_count > 1)
         qsort(c.finished, c.finished_count, sizeof *c.finished, newest_first);
-    if (read_schedule(&c) && !json_bool_at(c.spec, "suspend", false))
+    report_missing(&c, o);
+    if (!o->deleting && read_schedule(&c) && !json_bool_at(c.spec, "suspend", false))
         schedule(&c, o);
     if (json_size(c.active) > 0)
         json_set(plan->doc, c.status, "active", c.active);

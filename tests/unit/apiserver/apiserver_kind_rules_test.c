@@ -203,6 +203,7 @@ static void test_workloads(void **state)
          "must be greater than or equal to 0"},
         {"'timeZone':'Europe/Berlin'", NULL, NULL, NULL},
         {"'timeZone':'Etc/UTC'", NULL, NULL, NULL},
+        {"'timeZone':'posix/Europe/Rome'", NULL, NULL, NULL},
     };
     RUN("/apis/apps/v1/namespaces/default/deployments", "{'metadata':{'name':'d'},'spec':{" TEMPLATE ",@}}",
         deployments);
