@@ -12,6 +12,7 @@
 
 #include <stdlib.h>
 
+#define COMPONENT "daemonset-controller"
 #define HASH_LABEL "controller-revision-hash"
 #define GENERATION_LABEL "pod-template-generation"
 #define BURST 250              /* pods created or deleted in one plan */
@@ -28,7 +29,7 @@ struct daemons {
     const struct json *set;
     struct json *spec;       /* of its pods */
     struct slice hash;       /* of the current template */
-    struct daemon_pod *pods; /* by node, oldest first */
+    struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
     size_t count, capacity;
     int64_t min_ready_s, surge, unavailable; /* the limits during an update */
     bool rolling, moved;                     /* moved: pods were created or deleted; an update waits for the cache */
@@ -69,8 +70,7 @@ static bool node_matters(const struct object *old, const struct object *new)
 
 static void revision_keys(const struct view *v, struct object *revision, controller_add_fn *add, void *arg)
 {
-    (void)v;
-    controller_owner_key(revision, "DaemonSet", add, arg);
+    revisions_keys(v, revision, "DaemonSet", "daemonsets.apps", add, arg);
 }
 
 static const struct controller_watch daemonset_watches[] = {
@@ -96,6 +96,8 @@ static int by_node(const void *x, const void *y)
 {
     const struct daemon_pod *a = x, *b = y;
     int order = slice_compare(a->node, b->node);
+    if (order == 0)
+        order = (a->object->node.size == 0) - (b->object->node.size == 0);
     if (order == 0)
         order = (a->object->created_us > b->object->created_us) - (a->object->created_us < b->object->created_us);
     return order != 0 ? order : strcmp(a->object->key, b->object->key);
@@ -151,24 +153,21 @@ static void create(struct daemons *s, struct slice node)
     daemonset_pin(d, spec, node);
     json_set(d, pod, "spec", spec);
     plan_create(s->plan, "pods", json_string_at(s->set, "metadata.namespace"), pod);
-    plan_told(s->plan, &(struct plan_told){s->set, "daemonset-controller", "SuccessfulCreate", "Created pod: ", true,
-                                           "FailedCreate", "Error creating: "});
+    plan_told(s->plan, &(struct plan_told){s->set, COMPONENT, "SuccessfulCreate", "Created pod: ", true, "FailedCreate",
+                                           "Error creating: "});
     s->moved = true;
 }
 
-static void delete(struct daemons *s, const struct object *pod, const char *reason, const char *text)
-{
-    s->moved = true;
-    if (pod->deleting || !has_capacity(s))
-        return;
-    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
-    char *message = arena_printf(&s->plan->arena, "%s%.*s", text, SLICE_ARGS(pod->name));
-    plan_told(s->plan, &(struct plan_told){s->set, "daemonset-controller", reason, message, false, NULL, NULL});
-}
-
+/* A pod that is terminating does not hold up an update: its node may never confirm the termination. */
 static void delete_surplus(struct daemons *s, const struct object *pod)
 {
-    delete (s, pod, "SuccessfulDelete", "Deleted pod: ");
+    if (pod->deleting || !has_capacity(s))
+        return;
+    s->moved = true;
+    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
+    char *message = arena_printf(&s->plan->arena, "Deleted pod: %.*s", SLICE_ARGS(pod->name));
+    plan_told(s->plan, &(struct plan_told){s->set, COMPONENT, "SuccessfulDelete", message, false, "FailedDelete",
+                                           "Error deleting: "});
 }
 
 /* --- one node --- */
@@ -177,11 +176,17 @@ static void delete_surplus(struct daemons *s, const struct object *pod)
 static void replace_ended(struct daemons *s, const struct object *pod)
 {
     int64_t rest_us = pod->created_us + FAILED_REST_US - s->view->wall_us;
-    if (rest_us > 0)
-        s->plan->again_ms = s->plan->again_ms == 0 ? (uint64_t)rest_us / 1000 + 1
-                                                   : MIN(s->plan->again_ms, (uint64_t)rest_us / 1000 + 1);
-    else
-        delete (s, pod, "FailedDaemonPod", "Found failed daemon pod, will try to kill it: ");
+    if (rest_us > 0) {
+        const uint64_t rest_ms = (uint64_t)rest_us / 1000 + 1;
+        s->plan->again_ms = s->plan->again_ms == 0 ? rest_ms : MIN(s->plan->again_ms, rest_ms);
+        return;
+    }
+    const char *message = arena_printf(&s->plan->arena, "Found %s daemon pod %s on node %.*s, will try to %s it",
+                                       pod->succeeded ? "succeeded" : "failed", pod->key, SLICE_ARGS(pod->node),
+                                       pod->succeeded ? "delete" : "kill");
+    delete_surplus(s, pod);
+    plan_event(s->plan, s->set, COMPONENT, pod->succeeded ? "Normal" : "Warning",
+               pod->succeeded ? "SucceededDaemonPod" : "FailedDaemonPod", message, s->view->wall_us);
 }
 
 /* Deletes surplus pods on a node and keeps the oldest. During a surge update it keeps the oldest of each template,
@@ -203,11 +208,20 @@ static void thin_out(struct daemons *s, struct daemon_pod *pods, size_t n)
         delete_surplus(s, old);
 }
 
+/* Where a surge is allowed, a pod need not wait until its predecessor is gone. */
+static bool needs_pod(const struct daemons *s, const struct daemon_pod *pods, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (s->surge == 0 || !pods[i].object->deleting)
+            return false;
+    return true;
+}
+
 static void look_at_node(void *arg, struct object *node)
 {
     struct daemons *s = arg;
     size_t n;
-    enum daemon_place place = node->deleting ? DAEMON_NOWHERE : daemonset_place(s->plan->doc, s->spec, node);
+    enum daemon_place place = daemonset_place(s->plan->doc, s->spec, node);
     struct daemon_pod *pods = pods_on(s, node->name, &n);
     s->desired += place == DAEMON_RUNS;
     s->misscheduled += place != DAEMON_RUNS && n > 0;
@@ -218,7 +232,7 @@ static void look_at_node(void *arg, struct object *node)
         s->available += is_available(s, first);
         s->updated += is_updated(s, first);
     }
-    if (place == DAEMON_RUNS && n == 0)
+    if (place == DAEMON_RUNS && needs_pod(s, pods, n))
         create(s, node->name);
     for (size_t i = 0; i < n; i++) {
         if (place == DAEMON_NOWHERE)
@@ -276,12 +290,21 @@ static void update_in_place(struct daemons *s, struct daemon_pod *pods, size_t n
     }
 }
 
+static bool takes_new_pods(const struct daemons *s, struct slice name)
+{
+    const struct object *node = view_get(s->view, "nodes", name);
+    return node != NULL && daemonset_place(s->plan->doc, s->spec, node) == DAEMON_RUNS;
+}
+
 /* Creates a new pod beside the old one, and deletes the old one when the new one is available. */
 static void update_with_surge(struct daemons *s, struct daemon_pod *pods, size_t n, bool serving)
 {
     const struct object *old, *new;
     bool clear = old_and_new(s, pods, n, &old, &new);
-    if (!serving) {
+    if (clear && old != NULL && new == NULL && !takes_new_pods(s, pods[0].node)) {
+        if (serving && (!is_available(s, old) || s->available == s->desired))
+            delete_surplus(s, old); /* it gets no successor, so it serves until all other nodes do */
+    } else if (!serving) {
         s->extra += !clear || (old != NULL && new != NULL && !is_available(s, new));
         if (clear && old != NULL && new != NULL &&is_available(s, new))
             delete_surplus(s, old);
@@ -341,7 +364,10 @@ static void write_status(struct daemons *s, int64_t collisions)
     set_count(d, status, "numberAvailable", s->available);
     set_count(d, status, "numberUnavailable", s->desired - s->available);
     set_count(d, status, "collisionCount", collisions);
+    const size_t before = s->plan->count;
     plan_status(s->plan, "daemonsets.apps", s->set, status);
+    if (s->plan->count > before)
+        plan_always(s->plan); /* also while pods are refused */
 }
 
 static void daemonset_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -366,7 +392,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
         drop_lost(&s);
         if (s.rolling && !s.moved)
             update(&s);
-        revisions_clean_up(&revisions, plan, s.set, has_pods, &s);
+        revisions_clean_up(&revisions, plan, s.set, true, has_pods, &s);
         write_status(&s, revisions.collisions);
     }
     mem_free(s.pods);

@@ -29,6 +29,23 @@ enum daemon_place daemonset_place(struct json_doc *d, const struct json *spec, c
     return taints_tolerated(taints, tolerations, "NoSchedule") ? DAEMON_RUNS : DAEMON_STAYS;
 }
 
+/* Replaces the template's own toleration of the same taint, which may be limited in time. */
+static void tolerate(struct json *list, struct json *toleration)
+{
+    static const char *const same[] = {"key", "operator", "value", "effect"};
+    for (struct json_iterator i = json_iterate(list); json_next(&i);) {
+        size_t k = 0;
+        while (k < ARRAY_LEN(same) &&
+               slice_equal(json_string_at(i.value, same[k]), json_string_at(toleration, same[k])))
+            k++;
+        if (k == ARRAY_LEN(same)) {
+            json_replace_element(list, i.position - 1, toleration);
+            return;
+        }
+    }
+    json_append(list, toleration);
+}
+
 struct json *daemonset_spec(struct json_doc *d, const struct json *template)
 {
     static const struct {
@@ -53,7 +70,7 @@ struct json *daemonset_spec(struct json_doc *d, const struct json *template)
         json_set_str(d, toleration, "key", always[i].key);
         json_set_str(d, toleration, "operator", "Exists");
         json_set_str(d, toleration, "effect", always[i].effect);
-        json_append(list, toleration);
+        tolerate(list, toleration);
     }
     return spec;
 }

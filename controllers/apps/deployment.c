@@ -26,18 +26,20 @@ static void add_deployment_of(void *arg, struct slice set_key)
         controller_owner_key(set, "Deployment", t->add, t->arg);
 }
 
-/* Only a pod that is gone matters: strategy Recreate waits for it. */
+/* Only a pod that has terminated or is gone matters: strategy Recreate waits for it. */
 static void pod_keys(const struct view *v, struct object *pod, void (*add)(void *arg, struct slice key), void *arg)
 {
     struct through t = {v, add, arg};
-    if (view_get(v, "pods", slice_str(pod->key)) == NULL)
+    if (pod->ended || view_get(v, "pods", slice_str(pod->key)) != pod)
         controller_owner_key(pod, "ReplicaSet", add_deployment_of, &t);
 }
+
+static bool has_ended(const struct object *old, const struct object *new) { return old->ended != new->ended; }
 
 static const struct controller_watch deployment_watches[] = {
     {.resource = "deployments.apps"},
     {.resource = "replicasets.apps", .keys = set_keys},
-    {.resource = "pods", .keys = pod_keys, .matters = controller_never},
+    {.resource = "pods", .keys = pod_keys, .matters = has_ended},
     {0},
 };
 
@@ -50,7 +52,7 @@ static void set_counts(struct rollout *r)
     set_count(d, r->status, "updatedReplicas", r->current == NULL ? 0 : r->current->replicas);
     set_count(d, r->status, "readyReplicas", rollout_sum(r, set_ready));
     set_count(d, r->status, "availableReplicas", available);
-    set_count(d, r->status, "unavailableReplicas", MAX(MAX(replicas, r->wanted) - available, (int64_t)0));
+    set_count(d, r->status, "unavailableReplicas", MAX(rollout_sum(r, set_wanted) - available, (int64_t)0));
 }
 
 /* The deployment shows the revision of its current set. False when it does already. */
@@ -88,7 +90,7 @@ static void act(struct rollout *r)
 static void deployment_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "deployments.apps", key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return;
     struct rollout r = {.plan = plan, .view = v, .object = o, .deployment = object_tree(o, plan->doc)};
     rollout_read_strategy(&r);
@@ -97,7 +99,8 @@ static void deployment_reconcile(const struct view *v, struct slice key, struct 
         r.status = json_new_object(plan->doc);
     if (rollout_collect(&r)) {
         set_counts(&r);
-        act(&r);
+        if (!o->deleting)
+            act(&r);
         rollout_conditions(&r);
         if (!plan_revision(&r)) /* both write the deployment: the status follows when the cache shows the patch */
             plan_status(plan, "deployments.apps", r.deployment, r.status);

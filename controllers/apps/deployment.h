@@ -52,9 +52,11 @@ int64_t set_available(const struct replica_set *s);
 
 /* deployment_progress.c: conditions, the deadline among them. */
 bool rollout_complete(const struct rollout *r);
+bool rollout_cannot_create(const struct rollout *r); /* the status says that the new set was refused */
 void rollout_conditions(struct rollout *r);
 void rollout_progress(struct rollout *r, const char *is, const char *reason, const char *message);
 
+#define DEPLOYMENT_CREATE_ERROR "ReplicaSetCreateError"
 #define DEPLOYMENT_DESIRED "deployment.kubernetes.io/desired-replicas"
 #define DEPLOYMENT_MAX "deployment.kubernetes.io/max-replicas"
 #define DEPLOYMENT_REVISION "deployment.kubernetes.io/revision"

@@ -4,6 +4,7 @@
 #include "common/env/clock.h"
 #include "common/kube/fields.h"
 #include "controllers/apps/deployment.h"
+#include "controllers/apps/replicas.h"
 
 #define NEW_SET_AVAILABLE "NewReplicaSetAvailable"
 #define DEADLINE_EXCEEDED "ProgressDeadlineExceeded"
@@ -30,6 +31,8 @@ void rollout_progress(struct rollout *r, const char *is, const char *reason, con
         return; /* without a deadline nobody asks for progress, as Kubernetes has it */
     touch(r, condition_set(r->plan->doc, r->status, "Progressing", is, reason, message, r->view->wall_us));
 }
+
+bool rollout_cannot_create(const struct rollout *r) { return has_reason(condition_find(r->status, "Progressing"), DEPLOYMENT_CREATE_ERROR); }
 
 bool rollout_complete(const struct rollout *r)
 {
@@ -84,13 +87,15 @@ static void judge_progress(struct rollout *r)
     const struct json *condition = condition_find(r->status, "Progressing");
     bool was_done = has_reason(condition, NEW_SET_AVAILABLE) &&
                     json_int_at(r->status, "replicas", 0) == json_int_at(r->status, "updatedReplicas", 0);
-    if (was_done || deadline_s(r) == NO_DEADLINE)
+    if (deadline_s(r) == NO_DEADLINE)
+        remove_condition(r->status, "Progressing");
+    if (was_done || deadline_s(r) == NO_DEADLINE || (r->current == NULL && rollout_cannot_create(r)))
         return;
     if (rollout_complete(r))
         rollout_progress(r, "True", NEW_SET_AVAILABLE, about_set(r, "has successfully progressed."));
     else if (has_reason(condition, DEADLINE_EXCEEDED) && !about_current(r, condition))
         rollout_progress(r, "True", "FoundNewReplicaSet", about_set(r, "is the new one."));
-    else if (condition == NULL || moved(r))
+    else if (condition == NULL || moved(r) || rollout_cannot_create(r))
         rollout_progress(r, "True", "ReplicaSetUpdated", about_set(r, "is progressing."));
     else if (has_reason(condition, NEW_SET_AVAILABLE) || has_reason(condition, DEADLINE_EXCEEDED))
         return;
@@ -115,6 +120,20 @@ static bool judge_pause(struct rollout *r)
     return r->paused;
 }
 
+/* Shows why a set cannot create or delete pods: the current set if it has a failure, else the oldest that has one. */
+static void copy_failure(struct rollout *r)
+{
+    const struct json *failure = r->current == NULL ? NULL : condition_find(json_get(r->current->tree, "status"), REPLICA_FAILURE);
+    for (size_t i = 0; i < r->count && failure == NULL; i++)
+        failure = condition_find(json_get(r->sets[i].tree, "status"), REPLICA_FAILURE);
+    const char *reason = arena_strdup(&r->plan->arena, json_string_at(failure, "reason"));
+    if (failure == NULL)
+        remove_condition(r->status, REPLICA_FAILURE);
+    else if (!has_reason(condition_find(r->status, REPLICA_FAILURE), reason) || condition_find(r->status, REPLICA_FAILURE) == NULL)
+        touch(r, condition_set(r->plan->doc, r->status, REPLICA_FAILURE, "True", reason,
+                               arena_strdup(&r->plan->arena, json_string_at(failure, "message")), r->view->wall_us));
+}
+
 void rollout_conditions(struct rollout *r)
 {
     bool available = rollout_sum(r, set_available) >= r->wanted - r->unavailable;
@@ -126,6 +145,8 @@ void rollout_conditions(struct rollout *r)
                                available ? "Deployment has minimum availability."
                                          : "Deployment does not have minimum availability.",
                                r->view->wall_us));
-    if (!judge_pause(r))
-        judge_progress(r);
+    if (r->object->deleting || judge_pause(r))
+        return;
+    judge_progress(r);
+    copy_failure(r);
 }

@@ -4,6 +4,8 @@
 #include "common/saturate.h"
 #include "controllers/apps/deployment.h"
 
+#include <stdlib.h>
+
 int64_t set_wanted(const struct replica_set *s) { return s->wanted; }
 int64_t set_scale_to(const struct replica_set *s) { return s->scale_to; }
 int64_t set_replicas(const struct replica_set *s) { return s->replicas; }
@@ -77,25 +79,39 @@ static int64_t share(const struct rollout *r, const struct replica_set *s)
     return saturate_int64((twice + before) / ((__int128)2 * before)) - s->wanted;
 }
 
+/* The sets are stored oldest first. Of sets of one size the newer ones grow first and the older ones shrink first. */
+static int larger_then_newer(const void *x, const void *y)
+{
+    const struct replica_set *a = *(struct replica_set *const *)x, *b = *(struct replica_set *const *)y;
+    return a->wanted != b->wanted ? (a->wanted < b->wanted) - (a->wanted > b->wanted) : (a < b) - (a > b);
+}
+
+static int larger_then_older(const void *x, const void *y)
+{
+    const struct replica_set *a = *(struct replica_set *const *)x, *b = *(struct replica_set *const *)y;
+    return a->wanted != b->wanted ? larger_then_newer(x, y) : (a > b) - (a < b);
+}
+
 /* Several sets have pods: the difference is spread in proportion, what rounding leaves goes to the largest. */
 static void resize_in_proportion(struct rollout *r)
 {
     int64_t allowed = r->wanted > 0 ? r->wanted + r->surge : 0;
     int64_t difference = allowed - rollout_sum(r, set_wanted), done = 0;
-    struct replica_set *largest = NULL;
-    /* Of sets of one size the newer ones grow first and the older ones shrink first. */
-    for (size_t n = 0; n < r->count && difference != 0; n++) {
-        struct replica_set *s = &r->sets[difference > 0 ? r->count - 1 - n : n];
-        if (s->wanted == 0)
-            continue;
-        int64_t change = share(r, s), left = difference - done;
+    struct replica_set **active = arena_alloc(&r->plan->arena, (r->count + 1) * sizeof(struct replica_set *));
+    size_t n = 0;
+    for (size_t i = 0; i < r->count; i++)
+        if (r->sets[i].wanted > 0)
+            active[n++] = &r->sets[i];
+    if (n == 0 || difference == 0)
+        return;
+    qsort(active, n, sizeof(struct replica_set *), difference > 0 ? larger_then_newer : larger_then_older);
+    for (size_t i = 0; i < n && done != difference; i++) {
+        int64_t change = share(r, active[i]), left = difference - done;
         change = difference > 0 ? MIN(change, left) : MAX(change, left);
-        s->scale_to = s->wanted + change;
+        active[i]->scale_to = active[i]->wanted + change;
         done += change;
-        largest = largest == NULL || s->wanted > largest->wanted ? s : largest;
     }
-    if (largest != NULL)
-        largest->scale_to = MAX(largest->scale_to + difference - done, (int64_t)0);
+    active[0]->scale_to = MAX(active[0]->scale_to + difference - done, (int64_t)0);
 }
 
 void rollout_resize(struct rollout *r)

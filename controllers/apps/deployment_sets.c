@@ -22,8 +22,6 @@ int64_t revision_of(const struct json *object) { return rollout_annotation(objec
 static void add_set(void *arg, struct object *o)
 {
     struct rollout *r = arg;
-    if (o->deleting)
-        return;
     struct json *tree = object_tree(o, r->plan->doc);
     ARRAY_GROW(r->sets, r->count, r->capacity, 8);
     int64_t wanted = json_int_at(tree, "spec.replicas", 1);
@@ -234,8 +232,15 @@ void rollout_create_set(struct rollout *r)
     int64_t replicas = rollout_new_size(r, 0, rollout_sum(r, set_held));
     plan_create(r->plan, "replicasets.apps", json_string_at(r->deployment, "metadata.namespace"),
                 new_set_body(r, name, hash, replicas));
-    tell_scaling(r, slice_str(name), 0, replicas);
-    rollout_progress(r, "True", "NewReplicaSetCreated", arena_printf(&r->plan->arena, "Created new replica set \"%s\"", name));
+    const char *scaled = arena_printf(&r->plan->arena, "Scaled up replica set %s from 0 to %lld", name, (long long)replicas);
+    const char *failed = arena_printf(&r->plan->arena, "Failed to create new replica set \"%s\": ", name);
+    const struct slice why = last_failure(r->view, "POST");
+    plan_told(r->plan, &(struct plan_told){r->deployment, "deployment-controller", replicas > 0 ? "ScalingReplicaSet" : NULL, scaled,
+                                           false, DEPLOYMENT_CREATE_ERROR, failed});
+    if (why.size == 0 && !rollout_cannot_create(r))
+        rollout_progress(r, "True", "NewReplicaSetCreated", arena_printf(&r->plan->arena, "Created new replica set \"%s\"", name));
+    else if (!rollout_cannot_create(r))
+        rollout_progress(r, "False", DEPLOYMENT_CREATE_ERROR, arena_printf(&r->plan->arena, "%s%.*s", failed, SLICE_ARGS(why)));
 }
 
 static int lower_revision(const void *x, const void *y)
@@ -252,7 +257,7 @@ void rollout_clean_up(struct rollout *r)
     struct replica_set **old = arena_alloc(&r->plan->arena, (r->count + 1) * sizeof(struct replica_set *));
     size_t n = 0;
     for (size_t i = 0; i < r->count; i++)
-        if (&r->sets[i] != r->current)
+        if (&r->sets[i] != r->current && !r->sets[i].object->deleting)
             old[n++] = &r->sets[i];
     if (n > 1)
         qsort(old, n, sizeof(struct replica_set *), lower_revision);

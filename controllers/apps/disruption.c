@@ -6,8 +6,10 @@
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/map.h"
+#include "controllers/apps/apps.h"
 #include "controllers/framework/claim.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
 #include <stdlib.h>
@@ -38,8 +40,15 @@ static void workload_keys(const struct view *v, struct object *o, controller_add
     claim_keys_of_template(v, BUDGETS, o, add, arg);
 }
 
+static void all_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    (void)o; /* always NULL: the Scales have been read */
+    view_each(v, BUDGETS, controller_add_key, &(struct controller_adder){add, arg});
+}
+
 static const struct controller_watch disruption_watches[] = {
     {.resource = BUDGETS},
+    {.resource = AUTOSCALER_SCALES, .keys = all_keys, .spare = true},
     {.resource = "pods", .keys = pod_keys, .matters = pod_counts_differently},
     {.resource = "deployments.apps", .keys = workload_keys},
     {.resource = "replicasets.apps", .keys = workload_keys},
@@ -47,6 +56,50 @@ static const struct controller_watch disruption_watches[] = {
     {.resource = "replicationcontrollers", .keys = workload_keys},
     {0},
 };
+
+/* The expected number of pods is the scale of their controllers. */
+static bool needs_scales(const struct json *budget)
+{
+    return json_at(budget, "spec.maxUnavailable") != NULL || json_type(json_at(budget, "spec.minAvailable")) == JSON_STRING;
+}
+
+/* The custom resource that a reference names; NULL: a built-in or unknown kind. */
+static const struct resource *custom_of(const struct view *v, const struct object_owner *owner)
+{
+    const struct resource *r = resources_of_kind(v->resources, owner->api_version, owner->kind);
+    return r == NULL || resource_find(r->name) != NULL ? NULL : r;
+}
+
+struct wanted_scales {
+    const struct view *view;
+    struct map *paths;
+    const char *last_uid; /* most pods have the controller of the one before */
+};
+
+static void want_scale(void *arg, struct object *pod)
+{
+    struct wanted_scales *w = arg;
+    if (pod->controller_uid == NULL || (w->last_uid != NULL && strcmp(w->last_uid, pod->controller_uid) == 0))
+        return;
+    const struct object_owner *owner = object_controller(pod);
+    const struct resource *r = custom_of(w->view, owner);
+    struct arena arena = {0};
+    w->last_uid = pod->controller_uid;
+    if (r != NULL)
+        (void)map_put(w->paths, slice_str(resource_path(&arena, r, pod->namespace, owner->name, "scale")), w->paths); /* a set */
+    arena_clear(&arena);
+}
+
+static void want_scales(void *arg, struct object *budget)
+{
+    const struct wanted_scales *w = arg;
+    struct json_doc *d = json_doc_new();
+    if (cache_selector(budget) != NULL && needs_scales(object_tree(budget, d)))
+        view_matching(w->view, "pods", budget->namespace, cache_selector(budget), want_scale, arg);
+    json_doc_free(d);
+}
+
+void disruption_scales(const struct view *v, struct map *paths) { view_each(v, BUDGETS, want_scales, &(struct wanted_scales){v, paths, NULL}); }
 
 /* What is counted for one budget. */
 struct counting {
@@ -56,12 +109,13 @@ struct counting {
     const struct json *budget;
     struct json *disrupted; /* those still waited for */
     int64_t pods, healthy, scale;
+    bool unmanaged;           /* a pod has no controller */
     bool scaled;              /* the expected count is the scale of the pods' controllers */
     struct map counted;       /* uids of those whose scale is in `scale` */
     const char *error;        /* why the scale is not known; NULL: it is */
 };
 
-/* The object that a reference names; NULL: another of that name, or of a kind that has no scale. */
+/* The object that a reference names, or the Scale of a custom resource; NULL: another of that name, or of a kind that has no scale. */
 static struct object *scaled_object(struct counting *c, const struct object_owner *owner)
 {
     for (size_t i = 0; i < ARRAY_LEN(scales); i++) {
@@ -71,7 +125,12 @@ static struct object *scaled_object(struct counting *c, const struct object_owne
         struct object *o = view_get(c->view, scales[i].resource, slice_str(key));
         return o != NULL && slice_is(owner->uid, o->uid) ? o : NULL;
     }
-    return NULL;
+    const struct resource *r = custom_of(c->view, owner);
+    if (r == NULL)
+        return NULL;
+    char *key = arena_printf(&c->plan->arena, "%.*s/%s:%.*s", SLICE_ARGS(c->object->namespace), r->name, SLICE_ARGS(owner->name));
+    struct object *scale = view_get(c->view, AUTOSCALER_SCALES, slice_str(key));
+    return scale != NULL && slice_is(owner->uid, scale->uid) ? scale : NULL;
 }
 
 static bool counted_before(struct counting *c, struct slice uid) { return map_put(&c->counted, uid, c) != NULL; }
@@ -81,17 +140,18 @@ static int64_t scale_of(const struct object *o)
     static const char *const paths[] = {"spec.replicas"};
     struct slice text;
     bool there = json_pick(bytes_slice(o->json), paths, 1, &text, NULL) == 0 && text.size > 0;
-    return there ? strtoll(text.data, NULL, 10) : 1;
+    return there ? strtoll(text.data, NULL, 10) : 0; /* only a Scale omits it */
 }
 
 /* A pod without a controller adds nothing to what is expected. */
 static void add_scale(struct counting *c, const struct object *pod)
 {
     const struct object_owner *controller = object_controller(pod);
+    c->unmanaged |= controller == NULL;
     if (controller == NULL || c->error != NULL || counted_before(c, controller->uid))
         return;
     const struct object *owner = scaled_object(c, controller);
-    const struct object_owner *above = owner == NULL ? NULL : object_controller(owner);
+    const struct object_owner *above = owner == NULL || !slice_is(controller->kind, "ReplicaSet") ? NULL : object_controller(owner);
     if (above != NULL && slice_is(above->kind, "Deployment")) {
         owner = scaled_object(c, above);
         if (counted_before(c, above->uid))
@@ -166,12 +226,17 @@ static void write_status(struct counting *c)
 {
     struct json_doc *d = c->plan->doc;
     struct json *status = status_copy(c);
-    int64_t expected = c->scaled ? c->scale : c->pods, generation = json_int_at(c->budget, "metadata.generation", 0);
+    int64_t counted = json_at(c->budget, "spec.minAvailable") != NULL ? c->pods : 0;
+    int64_t expected = c->scaled ? c->scale : counted, generation = json_int_at(c->budget, "metadata.generation", 0);
     int64_t wanted = desired(c, expected), allowed = expected > 0 ? MAX(c->healthy - wanted, INT64_C(0)) : 0;
     bool news =
         json_int_at(status, "observedGeneration", 0) != generation || json_int_at(status, "expectedPods", 0) > 0;
     if (c->pods == 0 && news)
         plan_event(c->plan, c->budget, COMPONENT, "Normal", "NoPods", "No matching pods found", c->view->wall_us);
+    if (c->unmanaged)
+        plan_event_once(c->plan, c->budget, COMPONENT, "Warning", "UnmanagedPods",
+                        "Some selected pods have no controller, so the expected number of pods is too low. Set spec.minAvailable to an integer.",
+                        c->view->wall_us);
     json_set_int(d, status, "observedGeneration", generation);
     json_set_int(d, status, "disruptionsAllowed", allowed);
     json_set_int(d, status, "currentHealthy", c->healthy);
@@ -190,15 +255,14 @@ static void write_status(struct counting *c)
 static void disruption_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, BUDGETS, key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return;
     struct counting c = {.view = v,
                          .plan = plan,
                          .object = o,
                          .budget = object_tree(o, plan->doc),
                          .disrupted = json_new_object(plan->doc)};
-    const struct json *least = json_at(c.budget, "spec.minAvailable");
-    c.scaled = json_at(c.budget, "spec.maxUnavailable") != NULL || json_type(least) == JSON_STRING;
+    c.scaled = needs_scales(c.budget);
     /* Without a selector it has no pods; an empty one has all of the namespace. */
     if (cache_selector(o) != NULL)
         view_matching(v, "pods", o->namespace, cache_selector(o), count_pod, &c);

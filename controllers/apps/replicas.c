@@ -39,26 +39,65 @@ static void create_pods(const struct replicas_kind *k, struct plan *plan, const 
     plan->cut = plan->cut || n > REPLICAS_BURST;
 }
 
+struct crowding {
+    const struct view *view;
+    struct map per_node; /* node name → the number of active pods there */
+};
+
+static void count_on_node(void *per_node, struct object *pod)
+{
+    if (!pod->ended && !pod->deleting && pod->node.size > 0)
+        (void)map_put(per_node, pod->node, (void *)((uintptr_t)map_get(per_node, pod->node) + 1)); /* the number itself is the value */
+}
+
+static void count_pods_of(void *arg, struct object *set)
+{
+    struct crowding *c = arg;
+    view_owned(c->view, "pods", slice_str(set->uid), count_on_node, &c->per_node);
+}
+
+/* Pods that share a node with others of their Deployment go first, so that the rest stays spread. */
+static void sort_for_deletion(const struct replicas_kind *k, const struct view *v, const struct object *set, struct pod_list *pods)
+{
+    struct crowding c = {.view = v};
+    if (set->controller_uid != NULL)
+        view_owned(v, k->resource, slice_str(set->controller_uid), count_pods_of, &c);
+    pod_list_sort_by_crowding(pods, &c.per_node);
+    map_release(&c.per_node);
+}
+
 static void delete_pods(const struct replicas_kind *k, struct plan *plan, const struct json *set, struct pod_list *pods, size_t n)
 {
-    pod_list_sort_for_deletion(pods);
     for (size_t i = 0; i < MIN(n, (size_t)REPLICAS_BURST); i++) {
         const struct object *o = pods->pods[i];
         plan_delete(plan, "pods", o->namespace, o->name, o->uid);
         char *message = arena_printf(&plan->arena, "Deleted pod: %.*s", SLICE_ARGS(o->name));
-        plan_told(plan, &(struct plan_told){set, k->component, "SuccessfulDelete", message, false, NULL, NULL});
+        plan_told(plan, &(struct plan_told){set, k->component, "SuccessfulDelete", message, false, "FailedDelete", "Error deleting: "});
     }
     plan->cut = plan->cut || n > REPLICAS_BURST;
 }
 
+/* The condition keeps its first message, because each refusal names another pod. It stays while the same request is needed. */
+static void report_failure(const struct view *v, struct plan *plan, struct json *status, int64_t missing)
+{
+    const char *reason = missing > 0 ? "FailedCreate" : "FailedDelete";
+    const struct slice why = last_failure(v, missing > 0 ? "POST" : "DELETE");
+    if (missing != 0 && slice_is(json_string_at(condition_find(status, REPLICA_FAILURE), "reason"), reason))
+        return;
+    remove_condition(status, REPLICA_FAILURE);
+    if (missing != 0 && why.size > 0)
+        condition_set(plan->doc, status, REPLICA_FAILURE, "True", reason, arena_strdup(&plan->arena, why), v->wall_us);
+}
+
 /* Counts over the active pods, as the status shows them. */
-static void write_status(const struct replicas_kind *k, struct plan *plan, const struct json *set, const struct pod_list *pods, int64_t wall_us)
+static void write_status(const struct replicas_kind *k, const struct view *v, struct plan *plan, const struct json *set,
+                         const struct pod_list *pods, int64_t missing)
 {
     struct json_doc *d = plan->doc;
     int64_t min_ready_s = json_int_at(set, "spec.minReadySeconds", 0), ready = 0, available = 0, labeled = 0;
     for (size_t i = 0; i < pods->count; i++) {
         ready += pods->pods[i]->ready == OBJECT_READY;
-        available += pod_available(pods->pods[i], min_ready_s, wall_us, &plan->again_ms);
+        available += pod_available(pods->pods[i], min_ready_s, v->wall_us, &plan->again_ms);
         labeled += pod_has_labels(pods->pods[i], json_at(set, "spec.template.metadata.labels"));
     }
     struct json *status = json_copy(d, json_get(set, "status"));
@@ -69,6 +108,7 @@ static void write_status(const struct replicas_kind *k, struct plan *plan, const
     set_count(d, status, "readyReplicas", ready);
     set_count(d, status, "availableReplicas", available);
     json_set_int(d, status, "observedGeneration", json_int_at(set, "metadata.generation", 0));
+    report_failure(v, plan, status, missing);
     plan_status(plan, k->resource, set, status);
 }
 
@@ -82,16 +122,18 @@ void replicas_reconcile(const struct replicas_kind *k, const struct view *v, str
         return; /* it would select everything there is, or nothing; validation refuses both */
     struct json *set = object_tree(o, plan->doc);
     struct pod_list pods = {0};
-    size_t claims = claim_owned(v, plan, "pods", set, selector, pod_list_add, &pods);
+    size_t claims = claim_active_pods(v, plan, set, selector, pod_list_add, &pods);
     if (claims > 0) {
         pod_list_release(&pods);
         return;
     }
-    int64_t wanted = json_int_at(set, "spec.replicas", 1), have = (int64_t)pods.count;
-    write_status(k, plan, set, &pods, v->wall_us);
-    if (!o->deleting && have < wanted)
-        create_pods(k, plan, set, (size_t)(wanted - have));
-    else if (!o->deleting && have > wanted)
-        delete_pods(k, plan, set, &pods, (size_t)(have - wanted));
+    const int64_t missing = o->deleting ? 0 : json_int_at(set, "spec.replicas", 1) - (int64_t)pods.count;
+    write_status(k, v, plan, set, &pods, missing);
+    if (missing > 0) {
+        create_pods(k, plan, set, (size_t)missing);
+    } else if (missing < 0) {
+        sort_for_deletion(k, v, o, &pods);
+        delete_pods(k, plan, set, &pods, (size_t)-missing);
+    }
     pod_list_release(&pods);
 }

@@ -6,6 +6,8 @@
 #include "controllers/framework/controller.h"
 #include "controllers/framework/plan.h"
 
+#define REPLICA_FAILURE "ReplicaFailure" /* the condition while pods cannot be created or deleted */
+
 struct replicas_kind {
     const char *resource, *kind, *component;
 };

@@ -44,6 +44,37 @@ static struct json *data_of(struct json_doc *d, const struct json *set)
     return data;
 }
 
+struct member {
+    struct slice key;
+    const struct json *value;
+};
+
+static int by_key(const void *x, const void *y)
+{
+    return slice_compare(((const struct member *)x)->key, ((const struct member *)y)->key);
+}
+
+/* kubectl and other clients compare a revision's bytes with a patch that Go printed from a map, so with sorted keys. */
+static struct json *sorted(struct json_doc *d, const struct json *v)
+{
+    if (json_type(v) != JSON_OBJECT && json_type(v) != JSON_ARRAY)
+        return json_copy(d, v);
+    struct json *copy = json_type(v) == JSON_OBJECT ? json_new_object(d) : json_new_array(d);
+    struct member *members = mem_alloc((json_size(v) + 1) * sizeof *members);
+    size_t n = 0;
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        members[n++] = (struct member){i.key, i.value};
+    if (json_type(v) == JSON_OBJECT)
+        qsort(members, n, sizeof *members, by_key);
+    for (size_t i = 0; i < n; i++)
+        if (json_type(v) == JSON_OBJECT)
+            json_add_slice(d, copy, members[i].key, sorted(d, members[i].value));
+        else
+            json_append(copy, sorted(d, members[i].value));
+    mem_free(members);
+    return copy;
+}
+
 static void create(struct plan *p, const struct json *set, const char *hash_label, const char *hash, const char *name,
                    struct json *data, int64_t number)
 {
@@ -63,7 +94,7 @@ static void create(struct plan *p, const struct json *set, const char *hash_labe
     if (annotations != NULL)
         json_set(d, metadata, "annotations", annotations);
     json_set(d, metadata, "ownerReferences", controller_reference(d, set));
-    json_set(d, revision, "data", data);
+    json_set(d, revision, "data", sorted(d, data));
     json_set_int(d, revision, "revision", number);
     plan_create(p, "controllerrevisions.apps", json_string_at(set, "metadata.namespace"), revision);
 }
@@ -75,7 +106,7 @@ static void create_next(const struct view *v, struct plan *p, const struct json 
     struct slice namespace = json_string_at(set, "metadata.namespace"), owner = json_string_at(set, "metadata.name");
     for (;; r->collisions++) {
         char hash[TEMPLATE_HASH_BYTES];
-        template_hash(data, r->collisions, hash);
+        template_hash(data, r->collisions, hash); /* unsorted, so that every release gives a template the same name */
         char *name = arena_printf(&p->arena, "%.*s-%s", SLICE_ARGS(owner), hash);
         char *key = arena_printf(&p->arena, "%.*s/%s", SLICE_ARGS(namespace), name);
         if (view_get(v, "controllerrevisions.apps", slice_str(key)) != NULL)
@@ -95,13 +126,15 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
     *ret = (struct revisions){.count = c.count, .collisions = json_int_at(set, "status.collisionCount", 0)};
     ret->list = arena_dup(&p->arena, c.list, c.count * sizeof *c.list);
     mem_free(c.list);
-    if (claims > 0 || json_at(set, "metadata.deletionTimestamp") != NULL)
+    if (claims > 0)
         return;
     struct json *data = data_of(p->doc, set);
     int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number, next = saturate_add(newest, 1);
     for (size_t i = ret->count; i-- > 0 && ret->update == NULL;)
         if (json_equal(json_get(ret->list[i].tree, "data"), data))
             ret->update = &ret->list[i];
+    if (json_at(set, "metadata.deletionTimestamp") != NULL)
+        return;
     if (ret->update == NULL) {
         create_next(v, p, set, hash_label, data, next, ret);
     } else if (ret->update->number < newest) { /* an old template is in use again */
@@ -128,12 +161,21 @@ struct json *revision_template(struct plan *p, const struct revision *r)
     return template;
 }
 
-void revisions_clean_up(const struct revisions *r, struct plan *p, const struct json *set,
+void revisions_keys(const struct view *v, struct object *revision, const char *kind, const char *resource,
+                    controller_add_fn *add, void *arg)
+{
+    if (revision->controller_uid != NULL)
+        controller_owner_key(revision, kind, add, arg);
+    else
+        claim_keys(v, resource, revision, add, arg);
+}
+
+void revisions_clean_up(const struct revisions *r, struct plan *p, const struct json *set, bool used_count,
                         bool (*used)(const void *arg, const struct revision *one), const void *arg)
 {
     int64_t limit = json_int_at(set, "spec.revisionHistoryLimit", HISTORY_LIMIT), idle = 0;
     for (size_t i = 0; i < r->count; i++)
-        idle += &r->list[i] != r->update && !used(arg, &r->list[i]);
+        idle += &r->list[i] != r->update && (used_count || !used(arg, &r->list[i]));
     for (size_t i = 0; i < r->count && idle > limit; i++) {
         const struct object *o = r->list[i].object;
         if (&r->list[i] == r->update || used(arg, &r->list[i]))

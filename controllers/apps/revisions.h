@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/kube/selector.h"
+#include "controllers/framework/controller.h"
 #include "controllers/framework/plan.h"
 #include "controllers/framework/view.h"
 
@@ -29,8 +30,12 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
 struct revision *revisions_find(const struct revisions *r, struct slice name);
 /* The revision's pod template, in the plan's document. */
 struct json *revision_template(struct plan *p, const struct revision *r);
-/* Deletes the oldest revisions beyond revisionHistoryLimit, except those that are `used`. */
-void revisions_clean_up(const struct revisions *r, struct plan *p, const struct json *set,
+/* Adds the key of the revision's owner of that kind, or the keys of those that would adopt it. */
+void revisions_keys(const struct view *v, struct object *revision, const char *kind, const char *resource,
+                    controller_add_fn *add, void *arg);
+/* Deletes the oldest revisions beyond revisionHistoryLimit, except those that are `used`. With `used_count` these count
+ * towards the limit, as for a DaemonSet. */
+void revisions_clean_up(const struct revisions *r, struct plan *p, const struct json *set, bool used_count,
                         bool (*used)(const void *arg, const struct revision *one), const void *arg);
 
 #endif

@@ -49,15 +49,27 @@ static bool pod_matters(const struct object *old, const struct object *new)
 
 static void revision_keys(const struct view *v, struct object *revision, controller_add_fn *add, void *arg)
 {
-    (void)v;
-    controller_owner_key(revision, "StatefulSet", add, arg);
+    revisions_keys(v, revision, "StatefulSet", "statefulsets.apps", add, arg);
+}
+
+/* A claim is named "TEMPLATE-SET-ORDINAL", and both names may contain hyphens. */
+static void volume_claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
+{
+    const char *last = memrchr(claim->name.data, '-', claim->name.size);
+    struct slice rest = slice_of(claim->name.data, last == NULL ? 0 : (size_t)(last - claim->name.data));
+    for ((void)slice_cut(&rest, '-'); rest.size > 0; (void)slice_cut(&rest, '-')) {
+        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(rest));
+        if (view_get(v, "statefulsets.apps", slice_str(key)) != NULL)
+            add(arg, slice_str(key));
+        mem_free(key);
+    }
 }
 
 static const struct controller_watch statefulset_watches[] = {
     {.resource = "statefulsets.apps"},
     {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
     {.resource = "controllerrevisions.apps", .keys = revision_keys},
-    {.resource = "persistentvolumeclaims", .keys = controller_no_keys},
+    {.resource = "persistentvolumeclaims", .keys = volume_claim_keys},
     {0},
 };
 
@@ -105,8 +117,10 @@ static void create(struct stateful *s, int64_t ordinal)
     struct json_doc *d = s->plan->doc;
     const struct revision *r = ordinal < s->start + s->partition ? s->current : s->update;
     struct slice set = json_string_at(s->set, "metadata.name");
-    if (!has_capacity(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal))
+    const size_t before = s->plan->count;
+    if (!has_capacity(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal, NULL))
         return;
+    const bool new_claims = s->plan->count > before;
     char *made = arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
                               (long long)ordinal, SLICE_ARGS(set));
     char *failed =
@@ -116,9 +130,25 @@ static void create(struct stateful *s, int64_t ordinal)
                 statefulset_pod(d, s->set, revision_template(s->plan, r), r->object->name, ordinal));
     plan_told(s->plan, &(struct plan_told){s->set, "statefulset-controller", "SuccessfulCreate", made, false,
                                            "FailedCreate", failed});
+    if (new_claims)
+        plan_waits(s->plan); /* no pod if a claim is refused */
 }
 
-static void delete(struct stateful *s, const struct object *pod, const char *reason)
+/* Services select a single member by this label. */
+static void restore_name_label(struct stateful *s, const struct object *pod)
+{
+    if (slice_equal(object_label(pod, SLICE(STATEFULSET_NAME_LABEL)), pod->name) || !has_capacity(s))
+        return;
+    struct json *labels = json_new_object(s->plan->doc);
+    json_set_string(s->plan->doc, labels, STATEFULSET_NAME_LABEL, pod->name);
+    plan_patch_metadata(s->plan, "pods", pod, "labels", labels);
+    char *message = arena_printf(&s->plan->arena, "update Pod %.*s in StatefulSet %.*s successful",
+                                 SLICE_ARGS(pod->name), SLICE_ARGS(json_string_at(s->set, "metadata.name")));
+    plan_told(s->plan,
+              &(struct plan_told){s->set, "statefulset-controller", "SuccessfulUpdate", message, false, NULL, NULL});
+}
+
+static void delete(struct stateful *s, const struct object *pod)
 {
     struct slice set = json_string_at(s->set, "metadata.name");
     if (pod->deleting || !has_capacity(s))
@@ -126,7 +156,8 @@ static void delete(struct stateful *s, const struct object *pod, const char *rea
     plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
     char *message = arena_printf(&s->plan->arena, "delete Pod %.*s in StatefulSet %.*s successful",
                                  SLICE_ARGS(pod->name), SLICE_ARGS(set));
-    plan_told(s->plan, &(struct plan_told){s->set, "statefulset-controller", reason, message, false, NULL, NULL});
+    plan_told(s->plan,
+              &(struct plan_told){s->set, "statefulset-controller", "SuccessfulDelete", message, false, NULL, NULL});
 }
 
 /* --- steps: each is true when the next one may begin --- */
@@ -143,9 +174,11 @@ static bool fill(struct stateful *s)
         if (pod == NULL)
             create(s, ordinal);
         else if (pod->ended)
-            delete (s, pod, "RecreatingFailedPod");
+            delete (s, pod);
         else if (!pod->running && !pod->deleting)
-            (void)statefulset_claims(s->view, s->plan, s->set, ordinal); /* a claim may have been deleted */
+            (void)statefulset_claims(s->view, s->plan, s->set, ordinal, pod); /* a claim may have been deleted */
+        else if (!pod->deleting)
+            restore_name_label(s, pod);
         bool serves = pod != NULL && !pod->ended && is_healthy(s, pod);
         whole = whole && serves;
         if (s->ordered && !serves)
@@ -177,7 +210,7 @@ static bool shrink(struct stateful *s)
             continue;
         if (s->ordered && (pod->deleting || (!is_healthy(s, pod) && i != first_unhealthy)))
             return false;
-        delete (s, pod, "SuccessfulDelete");
+        delete (s, pod);
         if (s->ordered)
             return false;
     }
@@ -193,7 +226,7 @@ static void update(struct stateful *s)
         if (!is_wanted(s, m) || m->ordinal < s->start + s->partition)
             continue;
         if (!is_of(m->pod, s->update) && !m->pod->deleting) {
-            delete (s, m->pod, "SuccessfulDelete");
+            delete (s, m->pod);
             missing++;
         } else {
             missing += !is_healthy(s, m->pod);
@@ -206,11 +239,11 @@ static void update(struct stateful *s)
 static void write_status(struct stateful *s)
 {
     struct json_doc *d = s->plan->doc;
-    int64_t wanted = s->end - s->start, replicas = 0, ready = 0, available = 0, current = 0, updated = 0;
+    int64_t wanted = s->end - s->start, replicas = (int64_t)s->count, ready = 0, available = 0, current = 0,
+            updated = 0;
     for (size_t i = 0; i < s->count; i++) {
         const struct object *pod = s->members[i].pod;
         bool serves = pod->running && pod->ready == OBJECT_READY;
-        replicas += !pod->ended;
         ready += serves;
         available += serves && pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
         current += !pod->deleting && is_of(pod, s->current);
@@ -227,7 +260,7 @@ static void write_status(struct stateful *s)
     set_count(d, status, "readyReplicas", ready);
     set_count(d, status, "currentReplicas", current);
     set_count(d, status, "updatedReplicas", updated);
-    set_count(d, status, "collisionCount", s->revisions.collisions);
+    json_set_int(d, status, "collisionCount", s->revisions.collisions);
     json_set_string(d, status, "currentRevision", s->current->object->name);
     json_set_string(d, status, "updateRevision", s->update->object->name);
     json_set_int(d, status, "observedGeneration", json_int_at(s->set, "metadata.generation", 0));
@@ -264,7 +297,7 @@ static void statefulset_reconcile(const struct view *v, struct slice key, struct
 {
     struct object *o = view_get(v, "statefulsets.apps", key);
     const struct selector *selector = o == NULL ? NULL : cache_selector(o);
-    if (selector == NULL || selector->count == 0 || o->deleting)
+    if (selector == NULL || selector->count == 0)
         return; /* no selector would match all pods or none; validation refuses it */
     struct stateful s = {.view = v, .plan = plan, .set = object_tree(o, plan->doc)};
     size_t claims = claim_owned_if(v, plan, "pods", s.set, selector, is_member, add_member, &s);
@@ -274,10 +307,10 @@ static void statefulset_reconcile(const struct view *v, struct slice key, struct
         if (s.count > 1)
             qsort(s.members, s.count, sizeof *s.members, by_ordinal);
         write_status(&s);
-        if (retain(&s) && fill(&s) && shrink(&s) &&
+        if (!o->deleting && retain(&s) && fill(&s) && shrink(&s) &&
             !slice_is(json_string_at(s.set, "spec.updateStrategy.type"), "OnDelete"))
             update(&s);
-        revisions_clean_up(&s.revisions, plan, s.set, has_pods, &s);
+        revisions_clean_up(&s.revisions, plan, s.set, false, has_pods, &s);
     }
     mem_free(s.members);
 }

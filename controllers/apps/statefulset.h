@@ -18,9 +18,10 @@ int64_t statefulset_ordinal(const struct json *set, const struct object *pod);
 struct json *statefulset_pod(struct json_doc *d, const struct json *set, const struct json *template,
                              struct slice revision, int64_t ordinal);
 
-/* Plans the member's missing claims. False if a claim of the same name is still being deleted, so the member cannot
- * start. */
-bool statefulset_claims(const struct view *v, struct plan *p, const struct json *set, int64_t ordinal);
+/* Plans the member's missing claims. `pod` is NULL if the member is still to be created. False if a claim of the same
+ * name is being deleted or is about to be, so the member cannot start. */
+bool statefulset_claims(const struct view *v, struct plan *p, const struct json *set, int64_t ordinal,
+                        const struct object *pod);
 
 /* Sets the owners of the member's claims according to persistentVolumeClaimRetentionPolicy; a claim is deleted with
  * its owner. `leaving`: the pod is removed by a scale-down. False if a change was planned. */

@@ -1,11 +1,15 @@
 /* The pods and claims of a StatefulSet; see statefulset.h. */
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "controllers/apps/statefulset.h"
+#include "controllers/framework/shared.h"
 #include "controllers/framework/template.h"
 
 #include <stdlib.h>
+
+#define COMPONENT "statefulset-controller"
 
 int64_t statefulset_ordinal(const struct json *set, const struct object *pod)
 {
@@ -67,6 +71,7 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
     char *index = mem_printf("%lld", (long long)ordinal);
     char *name = mem_printf("%.*s-%s", SLICE_ARGS(json_string_at(set, "metadata.name")), index);
     json_set_str(d, metadata, "name", name);
+    json_set_string(d, metadata, "generateName", slice_of(name, strlen(name) - strlen(index)));
     json_set_str(d, labels, STATEFULSET_NAME_LABEL, name);
     json_set_str(d, labels, "apps.kubernetes.io/pod-index", index);
     json_set_string(d, labels, STATEFULSET_REVISION_LABEL, revision);
@@ -95,15 +100,38 @@ static struct json *new_claim(struct json_doc *d, const struct json *set, const 
     return claim;
 }
 
-bool statefulset_claims(const struct view *v, struct plan *p, const struct json *set, int64_t ordinal)
+static bool deletes(const struct json *set, const char *when)
+{
+    return slice_is(json_string_at(json_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when), "Delete");
+}
+
+/* True if the claim belongs to an earlier pod of this name, so that the garbage collector will delete it. */
+static bool is_condemned(const struct object *claim, struct slice name, const struct object *pod)
+{
+    for (size_t i = 0; i < claim->owner_count; i++)
+        if (slice_is(claim->owners[i].kind, "Pod") && slice_equal(claim->owners[i].name, name))
+            return pod == NULL || !slice_is(claim->owners[i].uid, pod->uid);
+    return false;
+}
+
+bool statefulset_claims(const struct view *v, struct plan *p, const struct json *set, int64_t ordinal,
+                        const struct object *pod)
 {
     struct slice owner = json_string_at(set, "metadata.name");
+    const char *member = arena_printf(&p->arena, "%.*s-%lld", SLICE_ARGS(owner), (long long)ordinal);
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
         char *name = claim_name(p, set, i.value, ordinal);
         const struct object *claim = claim_get(v, p, set, name);
-        if (claim != NULL && claim->deleting)
+        if (claim != NULL && deletes(set, "whenScaled") && is_condemned(claim, slice_str(member), pod))
             return false;
+        if (claim != NULL && claim->deleting) {
+            const char *why =
+                arena_printf(&p->arena, "create Pod %s in StatefulSet %.*s failed error: pvc %s is being deleted",
+                             member, SLICE_ARGS(owner), name);
+            plan_event_once(p, set, COMPONENT, "Warning", "FailedCreate", why, v->wall_us);
+            return false;
+        }
         if (claim != NULL)
             continue;
         char *made = arena_printf(&p->arena, "create Claim %s Pod %.*s-%lld in StatefulSet %.*s success", name,
@@ -113,53 +141,78 @@ bool statefulset_claims(const struct view *v, struct plan *p, const struct json 
                          SLICE_ARGS(owner), (long long)ordinal, SLICE_ARGS(owner));
         plan_create(p, "persistentvolumeclaims", json_string_at(set, "metadata.namespace"),
                     new_claim(p->doc, set, i.value, name));
-        plan_told(p, &(struct plan_told){set, "statefulset-controller", "SuccessfulCreate", made, false, "FailedCreate",
-                                         failed});
+        plan_told(p, &(struct plan_told){set, COMPONENT, "SuccessfulCreate", made, false, "FailedCreate", failed});
     }
     return true;
 }
 
-static void set_owner(struct json_doc *d, struct json *owners, const char *api_version, const char *kind,
-                      struct slice name, struct slice uid, bool wanted)
+static bool refers_to(const struct json *reference, const struct json *owner)
 {
-    struct json_iterator i = json_iterate(owners);
-    while (json_next(&i))
-        if (slice_equal(json_string_at(i.value, "uid"), uid)) {
-            if (!wanted)
-                json_iterator_remove(&i);
-            wanted = false;
+    return slice_equal(json_string_at(reference, "kind"), json_string_at(owner, "kind")) &&
+           slice_equal(json_string_at(reference, "apiVersion"), json_string_at(owner, "apiVersion")) &&
+           slice_equal(json_string_at(reference, "name"), json_string_at(owner, "metadata.name"));
+}
+
+/* What a claim's owner references say, apart from those to the set and the member. */
+struct other_owners {
+    struct json *list;
+    bool stale;      /* one names an earlier set or pod of the same name */
+    bool controlled; /* one is a controller */
+};
+
+static struct other_owners other_owners(struct json_doc *d, const struct json *references, const struct json *set,
+                                        const struct json *pod)
+{
+    struct other_owners others = {.list = json_new_array(d)};
+    for (struct json_iterator i = json_iterate(references); json_next(&i);) {
+        const struct json *own = refers_to(i.value, set) ? set : refers_to(i.value, pod) ? pod : NULL;
+        if (own != NULL) {
+            others.stale |= !slice_equal(json_string_at(i.value, "uid"), json_string_at(own, "metadata.uid"));
+            continue;
         }
-    if (!wanted)
-        return;
-    struct json *owner = json_new_object(d);
-    json_set_str(d, owner, "apiVersion", api_version);
-    json_set_str(d, owner, "kind", kind);
-    json_set_string(d, owner, "name", name);
-    json_set_string(d, owner, "uid", uid);
-    json_append(owners, owner);
+        others.controlled |= json_bool_at(i.value, "controller", false);
+        json_append(others.list, json_copy(d, i.value));
+    }
+    return others;
+}
+
+static bool same_references(const struct json *a, const struct json *b)
+{
+    for (struct json_iterator i = json_iterate(a); json_next(&i);)
+        if (!json_equal(i.value, json_find(b, "uid", json_string_at(i.value, "uid"))))
+            return false;
+    return json_size(a) == json_size(b);
 }
 
 bool statefulset_retain(const struct view *v, struct plan *p, const struct json *set, const struct object *pod,
                         int64_t ordinal, bool leaving)
 {
-    const struct json *policy = json_at(set, "spec.persistentVolumeClaimRetentionPolicy");
-    bool by_set = slice_is(json_string_at(policy, "whenDeleted"), "Delete");
-    bool by_pod = slice_is(json_string_at(policy, "whenScaled"), "Delete") && leaving;
+    const bool by_set = deletes(set, "whenDeleted"), by_scaling = deletes(set, "whenScaled");
     bool settled = true;
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
         const struct object *claim = claim_get(v, p, set, claim_name(p, set, i.value, ordinal));
-        if (claim == NULL || claim->deleting)
+        if (claim == NULL || claim->deleting || (claim->owner_count == 0 && !by_set && !by_scaling))
             continue;
-        struct json *was = object_owners(claim, p->doc),
-                    *owners = was == NULL ? json_new_array(p->doc) : json_copy(p->doc, was);
-        set_owner(p->doc, owners, "apps/v1", "StatefulSet", json_string_at(set, "metadata.name"),
-                  json_string_at(set, "metadata.uid"), by_set && !by_pod);
-        set_owner(p->doc, owners, "v1", "Pod", pod->name, slice_str(pod->uid), by_pod);
-        if (was == NULL ? json_size(owners) == 0 : json_equal(was, owners))
+        const struct json *member = plan_about(p, "pods", pod), *was = object_owners(claim, p->doc);
+        const struct json *owner = by_scaling && leaving ? member : by_set ? set : NULL;
+        const struct other_owners others = other_owners(p->doc, was, set, member);
+        if (others.stale)
+            continue; /* the garbage collector decides */
+        if (others.controlled && (by_set || by_scaling))
+            plan_event_once(
+                p, set, COMPONENT, "Warning", "ConflictingController",
+                arena_printf(
+                    &p->arena,
+                    "PersistentVolumeClaim %.*s has another controller, so the retention policy does not apply to it",
+                    SLICE_ARGS(claim->name)),
+                v->wall_us);
+        else if (owner != NULL)
+            json_append(others.list, json_copy(p->doc, json_element(controller_reference(p->doc, owner), 0)));
+        if (same_references(others.list, was))
             continue;
         plan_patch_metadata(p, "persistentvolumeclaims", claim, "ownerReferences",
-                            json_size(owners) > 0 ? owners : NULL);
+                            json_size(others.list) > 0 ? others.list : NULL);
         settled = false;
     }
     return settled;

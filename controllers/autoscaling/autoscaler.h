@@ -66,8 +66,8 @@ void autoscaler_move(struct autoscaler_pace *p, int64_t wanted, struct autoscale
 /* Records that the target was scaled. */
 void autoscaler_moved(struct autoscaler_pace *p, int64_t replicas);
 
-/* The paths of the Scales of custom resources that autoscalers target. They cannot be watched, so the engine polls
+/* Adds the paths of the Scales of custom resources that autoscalers target to `paths`, a set. They cannot be watched, so the engine polls
  * them. Each is cached as "NAMESPACE/RESOURCE:NAME". */
-size_t autoscaler_scales(const struct view *v, struct arena *arena, const char **ret_paths, size_t most);
+void autoscaler_scales(const struct view *v, struct map *paths);
 
 #endif

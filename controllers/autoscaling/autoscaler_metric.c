@@ -54,11 +54,13 @@ static bool is_requested(const struct counting *c, const struct json *container)
     return c->container.size == 0 || slice_equal(json_string_at(container, "name"), c->container);
 }
 
-static int64_t requested_by(struct counting *c, const struct json *pod, const struct object *o)
+static int64_t requested_in(struct counting *c, const struct json *containers, bool sidecars, const struct object *o)
 {
-    struct json_iterator i = json_iterate(json_at(pod, "spec.containers"));
+    struct json_iterator i = json_iterate(containers);
     int64_t sum = 0;
     while (json_next(&i)) {
+        if (sidecars && !slice_is(json_string_at(i.value, "restartPolicy"), "Always"))
+            continue;
         int64_t one = is_requested(c, i.value) ? quantity_of(json_at(i.value, "resources.requests"), c->resource) : 0;
         if (one < 0 && c->wrong == NULL)
             c->wrong =
@@ -67,6 +69,13 @@ static int64_t requested_by(struct counting *c, const struct json *pod, const st
         sum = MIN(sum + MAX(one, (int64_t)0), (int64_t)AMOUNT_MAX);
     }
     return sum;
+}
+
+/* Sidecars count, because their usage is measured. Other init containers have exited. */
+static int64_t requested_by(struct counting *c, const struct json *pod, const struct object *o)
+{
+    const int64_t own = requested_in(c, json_at(pod, "spec.containers"), false, o);
+    return MIN(own + requested_in(c, json_at(pod, "spec.initContainers"), true, o), (int64_t)AMOUNT_MAX);
 }
 
 /* -1: it is not measured. */

@@ -99,9 +99,7 @@ static const struct resource *custom_of(const struct view *v, const struct json 
 
 struct scales {
     const struct view *view;
-    struct arena *arena;
-    const char **paths;
-    size_t count, most;
+    struct map *paths;
 };
 
 static void add_scale(void *arg, struct object *o)
@@ -110,17 +108,18 @@ static void add_scale(void *arg, struct object *o)
     struct json_doc *d = json_doc_new();
     const struct json *reference = json_at(object_tree(o, d), "spec.scaleTargetRef");
     const struct resource *r = custom_of(all->view, reference);
-    if (r != NULL && all->count < all->most)
-        all->paths[all->count++] =
-            resource_path(all->arena, r, o->namespace, json_string_at(reference, "name"), "scale");
+    struct arena arena = {0};
+    if (r != NULL) {
+        const char *path = resource_path(&arena, r, o->namespace, json_string_at(reference, "name"), "scale");
+        (void)map_put(all->paths, slice_str(path), all->paths); /* duplicates are harmless */
+    }
+    arena_clear(&arena);
     json_doc_free(d);
 }
 
-size_t autoscaler_scales(const struct view *v, struct arena *arena, const char **ret_paths, size_t most)
+void autoscaler_scales(const struct view *v, struct map *paths)
 {
-    struct scales all = {v, arena, ret_paths, 0, most};
-    view_each(v, RESOURCE, add_scale, &all);
-    return all.count;
+    view_each(v, RESOURCE, add_scale, &(struct scales){v, paths});
 }
 
 static const char *resource_of(const struct json *reference)

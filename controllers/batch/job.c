@@ -7,70 +7,100 @@
 #include "controllers/framework/claim.h"
 #include "controllers/batch/job.h"
 #include "controllers/framework/pods.h"
+#include "controllers/framework/resource.h"
 
 /* --- keys --- */
 
-#define JOB_NAME "batch.kubernetes.io/job-name"
+#define ADOPTION_MS 10000
+#define ORPHAN "pods|" /* begins the key of a pod whose Job may no longer count it */
+
+static bool is_managed_elsewhere(const struct json *spec)
+{
+    const struct slice manager = json_string_at(spec, "managedBy");
+    return manager.size > 0 && !slice_is(manager, "kubernetes.io/job-controller");
+}
+
+/* The Job that controls the pod, or NULL. */
+static const struct object *job_of(const struct view *v, const struct object *pod)
+{
+    const struct object_owner *owner = object_controller(pod);
+    if (owner == NULL)
+        return NULL;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(owner->name));
+    const struct object *job = view_get(v, "jobs.batch", slice_str(key));
+    mem_free(key);
+    return job != NULL && slice_is(owner->uid, job->uid) ? job : NULL;
+}
+
+static void add_orphan(void *adder, struct object *pod)
+{
+    const struct controller_adder *a = adder;
+    if (!job_pod_is_tracked(pod))
+        return;
+    char *key = mem_printf(ORPHAN "%s", pod->key);
+    a->add(a->arg, slice_str(key));
+    mem_free(key);
+}
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
-    const struct slice job = object_label(pod, SLICE(JOB_NAME));
-    if (pod->controller_uid != NULL) {
+    if (pod->controller_uid != NULL)
         controller_owner_key(pod, "Job", add, arg);
-        return;
-    }
-    if (!pod->deleting)
+    else if (!pod->deleting)
         claim_keys(v, "jobs.batch", pod, add, arg);
-    if (pod->finalizers && job.size > 0) { /* its Job may have been deleted */
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(job));
-        add(arg, slice_str(key));
-        mem_free(key);
-    }
+    if (pod->finalizers && job_of(v, pod) == NULL)
+        add_orphan(&(struct controller_adder){add, arg}, pod);
+}
+
+static void job_keys(const struct view *v, struct object *job, controller_add_fn *add, void *arg)
+{
+    add(arg, slice_str(job->key));
+    if (view_get(v, "jobs.batch", slice_str(job->key)) != job)
+        view_owned(v, "pods", slice_str(job->uid), add_orphan, &(struct controller_adder){add, arg});
 }
 
 static bool pod_matters(const struct object *old, const struct object *new)
 {
-    return old->finalizers != new->finalizers || old->restarts != new->restarts || pod_counts_differently(old, new);
+    return old->finalizers != new->finalizers || pod_counts_differently(old, new) ||
+           (new->finalizers &&
+            (job_pod_is_tracked(old) != job_pod_is_tracked(new) || job_pod_restarts(old) != job_pod_restarts(new)));
 }
 
 static const struct controller_watch job_watches[] = {
-    {.resource = "jobs.batch"},
+    {.resource = "jobs.batch", .keys = job_keys},
     {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
     {0},
 };
 
-/* --- pods whose Job is gone --- */
+/* --- pods without a Job --- */
 
-struct leaving {
-    struct job *job;
-    const char *uid; /* of the Job that has the name now; NULL: none */
-};
-
-static void release_orphan(void *arg, struct object *pod)
+static void note_key(void *found, struct slice key)
 {
-    const struct leaving *l = arg;
-    const struct object_owner *owner = object_controller(pod);
-    struct job_pod p = {.object = pod, .tracked = pod->finalizers};
-    const bool left = owner == NULL ? l->uid == NULL || pod->deleting
-                                    : slice_is(owner->kind, "Job") && (l->uid == NULL || !slice_is(owner->uid, l->uid));
-    if (p.tracked && left)
-        job_pods_release(l->job, &p);
+    (void)key;
+    *(bool *)found = true;
 }
 
-/* Removes the finalizer from pods without a Job, which would otherwise stay forever. */
-static void release_orphans(struct job *j, struct slice key)
+/* Removes the finalizer, which would otherwise keep the pod forever. A pod that a Job is about to adopt keeps it, and
+ * is checked again in case that Job is deleted first. */
+static void release_orphan(const struct view *v, struct slice key, struct plan *plan)
 {
-    struct selector s = {0};
-    size_t slash = slice_find(key, '/');
-    struct slice namespace = slice_of(key.data, slash), name = slice_from(key, MIN(slash + 1, key.size));
-    struct buf text = {0};
-    buf_append_str(&text, JOB_NAME "=");
-    buf_append_slice(&text, name);
-    if (name.size <= 63 && selector_parse_labels(buf_slice(&text), &s, NULL) == 0)
-        view_matching(j->view, "pods", namespace, &s, release_orphan,
-                      &(struct leaving){j, j->object == NULL ? NULL : j->object->uid});
-    selector_release(&s);
-    buf_release(&text);
+    const struct object *pod = view_get(v, "pods", key);
+    if (pod == NULL || !job_pod_is_tracked(pod) || job_of(v, pod) != NULL)
+        return;
+    const struct object_owner *owner = object_controller(pod);
+    bool adopted = false;
+    if (owner == NULL && !pod->deleting)
+        claim_keys(v, "jobs.batch", pod, note_key, &adopted);
+    if (adopted)
+        plan->again_ms = ADOPTION_MS;
+    else if (owner == NULL || (slice_is(owner->kind, "Job") && slice_is(owner->api_version, "batch/v1")))
+        job_pod_release(plan, pod);
+    if (owner == NULL || plan->count == 0)
+        return;
+    struct plan_owner *job = arena_alloc(&plan->arena, sizeof *job);
+    job->path = resource_path(&plan->arena, resource_find("jobs.batch"), pod->namespace, owner->name, NULL);
+    job->uid = arena_strdup(&plan->arena, owner->uid);
+    plan_if_gone(plan, job, 1);
 }
 
 /* --- status --- */
@@ -92,34 +122,28 @@ static void emit_event(struct job *j, const char *type, const char *reason, cons
     plan_event(j->plan, j->tree, JOB_COMPONENT, type, reason, message, j->view->wall_us);
 }
 
-static void start_or_suspend(struct job *j)
+static void suspend_or_resume(struct job *j)
 {
-    char now[TIME_TEXT_MAX];
-    time_format(j->view->wall_us, 0, now);
     if (j->suspended && !has(j, "Suspended")) {
         set(j, "Suspended", "True", "JobSuspended", "Job suspended");
         json_remove(j->status, "startTime");
         emit_event(j, "Normal", "Suspended", "Job suspended");
     } else if (!j->suspended && has(j, "Suspended")) {
         set(j, "Suspended", "False", "JobResumed", "Job resumed");
-        json_set_str(j->plan->doc, j->status, "startTime", now);
         emit_event(j, "Normal", "Resumed", "Job resumed");
     }
-    if (!j->suspended && json_get(j->status, "startTime") == NULL)
-        json_set_str(j->plan->doc, j->status, "startTime", now);
 }
 
 /* Records the Job's outcome first. The Job finishes when no pod is running or uncounted. */
 static void finish(struct job *j)
 {
-    bool good = slice_is(slice_str(j->end_type), "Complete");
+    bool good = job_ends_as(j, "Complete");
     const char *announced = good ? "SuccessCriteriaMet" : "FailureTarget";
     if (!has(j, announced))
         set(j, announced, "True", j->end_reason, j->end_message);
     if (j->active > 0 || j->terminating > 0 || j->uncounted)
         return;
     set(j, j->end_type, "True", j->end_reason, j->end_message);
-    json_remove(j->status, "uncountedTerminatedPods");
     if (good) {
         json_set_time(j->plan->doc, j->status, "completionTime", j->view->wall_us);
     }
@@ -166,53 +190,72 @@ static void manage(struct job *j)
     else if (j->succeeded > 0)
         wanted = j->active; /* after the first success no new pods start */
     int64_t missing = wanted - j->active - (j->replace_failed_only ? j->terminating : 0);
-    if (j->active > wanted)
-        job_pods_remove(j, wanted);
-    else if (missing > 0)
+    if (!job_pods_remove(j, wanted) && missing > 0)
         job_pods_create(j, missing);
 }
 
-static void release_all(struct job *j)
+/* Releases the pods that will not be counted: all of a finished Job, and those that still run when it is deleted or has
+ * succeeded. */
+static void release_uncounted(struct job *j, bool finished)
 {
     for (size_t i = 0; i < j->count; i++)
-        if (j->pods[i].state != JOB_POD_ACTIVE || j->object->deleting)
-            job_pods_release(j, &j->pods[i]);
+        if (finished || j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING)
+            job_pod_release(j->plan, j->pods[i].object);
 }
 
 static void reconcile(struct job *j)
 {
-    if (j->object->deleting || has(j, "Complete") || has(j, "Failed")) {
-        release_all(j);
+    if (has(j, "Complete") || has(j, "Failed")) {
+        release_uncounted(j, true);
         return;
     }
-    start_or_suspend(j);
+    if (!j->suspended && (json_get(j->status, "startTime") == NULL || has(j, "Suspended")))
+        json_set_time(j->plan->doc, j->status, "startTime", j->view->wall_us);
     job_count(j);
     job_decide_end(j);
+    if (j->object->deleting || job_ends_as(j, "Complete"))
+        release_uncounted(j, false);
     if (j->end_type != NULL) {
         job_pods_end(j);
         finish(j);
-    } else {
+    } else if (!j->object->deleting) {
+        suspend_or_resume(j);
         manage(j);
     }
     set_count(j->plan->doc, j->status, "active", j->active);
     json_set_int(j->plan->doc, j->status, "ready", j->ready);
     json_set_int(j->plan->doc, j->status, "terminating", j->terminating);
+    const size_t before = j->plan->count;
     plan_status(j->plan, "jobs.batch", j->tree, j->status);
+    if (j->plan->count > before)
+        plan_always(j->plan); /* it reports only what the cache shows, and must do so while pods are refused */
+}
+
+/* A Job that is being deleted disowns no pod, and a foreground deletion would wait for this one. */
+static void release_if_relabeled(void *arg, struct object *pod)
+{
+    const struct job *j = arg;
+    if (!object_matches(pod, cache_selector(j->object)))
+        job_pod_release(j->plan, pod);
 }
 
 static void job_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
+    if (slice_has_prefix(key, SLICE(ORPHAN))) {
+        release_orphan(v, slice_from(key, strlen(ORPHAN)), plan);
+        return;
+    }
     struct job j = {.view = v, .plan = plan, .object = view_get(v, "jobs.batch", key)};
     const struct selector *selector = j.object == NULL ? NULL : cache_selector(j.object);
-    release_orphans(&j, key);
     if (selector == NULL || selector->count == 0)
         return;
     size_t claims;
     j.tree = object_tree(j.object, plan->doc);
     read_spec(&j);
-    struct slice manager = json_string_at(j.spec, "managedBy");
-    if (manager.size == 0 || slice_is(manager, "kubernetes.io/job-controller")) {
+    if (!is_managed_elsewhere(j.spec)) {
         job_pods_collect(&j, selector, &claims);
+        if (j.object->deleting)
+            view_owned(v, "pods", slice_str(j.object->uid), release_if_relabeled, &j);
         if (claims == 0)
             reconcile(&j);
     }

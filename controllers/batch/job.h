@@ -9,6 +9,7 @@
 #define JOB_FINALIZER "batch.kubernetes.io/job-tracking" /* on each pod until it is counted */
 #define JOB_INDEX "batch.kubernetes.io/job-completion-index"
 #define JOB_FAILURES "batch.kubernetes.io/job-index-failure-count"
+#define JOB_IGNORED "batch.kubernetes.io/job-index-ignored-failure-count"
 #define JOB_COMPONENT "job-controller"
 
 enum job_pod_state {
@@ -23,6 +24,7 @@ struct job_pod {
     enum job_pod_state state;
     int64_t index;    /* of an Indexed Job; -1: none */
     int64_t failures; /* earlier failures of its index, with backoffLimitPerIndex */
+    int64_t ignored;  /* and those that podFailurePolicy ignored */
     bool tracked;     /* has the finalizer */
 };
 
@@ -48,8 +50,12 @@ struct job {
 
 /* job_pods.c */
 void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims);
-void job_pods_release(struct job *j, const struct job_pod *p); /* removes the finalizer */
-void job_pods_remove(struct job *j, int64_t wanted); /* deletes surplus active pods, which do not count as failures */
+bool job_pod_is_tracked(const struct object *pod);                 /* it has the finalizer */
+void job_pod_release(struct plan *plan, const struct object *pod); /* removes the finalizer */
+int64_t job_pod_restarts(const struct object *pod);                /* of all containers, init containers included */
+/* Deletes active pods beyond `wanted`, and those whose index is invalid or taken. They do not count as failures. False
+ * if there are none. */
+bool job_pods_remove(struct job *j, int64_t wanted);
 void job_pods_create(struct job *j, int64_t n);
 void job_pods_end(struct job *j); /* deletes all active pods of a finished Job */
 
@@ -57,7 +63,9 @@ void job_pods_end(struct job *j); /* deletes all active pods of a finished Job *
 void job_count(struct job *j);
 
 /* job_policy.c: pure. */
-enum job_failure job_failure_of(const struct json *spec, const struct json *pod, int64_t *ret_rule, char **ret_why);
+/* `ret_why` may be NULL. It gets the message for a Job that this pod ends, in the plan's arena. */
+enum job_failure job_failure_of(const struct job *j, const struct object *pod, const char **ret_why);
 void job_decide_end(struct job *j); /* sets end_type, end_reason and end_message */
+bool job_ends_as(const struct job *j, const char *type);
 
 #endif

@@ -39,7 +39,7 @@ static bool is_succeeded_by_another(const struct job *j, const struct job_pod *p
     if (j->index_limit < 0 || index_set_has(&j->given_up, p->index) || index_set_has(&j->completed, p->index))
         return true;
     for (size_t i = 0; i < j->count; i++)
-        if (j->pods[i].index == p->index && j->pods[i].failures > p->failures)
+        if (j->pods[i].index == p->index && j->pods[i].failures + j->pods[i].ignored > p->failures + p->ignored)
             return true;
     return j->end_type != NULL || j->object->deleting;
 }
@@ -52,49 +52,49 @@ static void count_success(struct job *j, const struct job_pod *p, const struct j
         if (valid)
             index_set_add(&j->completed, p->index);
         if (!valid || index_set_has(before, p->index))
-            job_pods_release(j, p);
+            job_pod_release(j->plan, p->object);
     } else if (json_has(named, p->object->uid)) {
-        job_pods_release(j, p);
+        job_pod_release(j->plan, p->object);
     } else if (json_size(list) < NAMES_MAX) {
         json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
     }
 }
 
-static void count_failure(struct job *j, const struct job_pod *p, const struct json *named, struct json *list)
+/* Returns whether the failure counts but is not listed yet. */
+static bool count_failure(struct job *j, const struct job_pod *p, const struct json *named, struct json *list)
 {
-    int64_t rule = 0;
-    char *why = NULL;
-    enum job_failure what = JOB_FAILURE_COUNTS;
-    if (json_get(j->spec, "podFailurePolicy") != NULL && p->object->ended)
-        what = job_failure_of(j->spec, object_tree(p->object, j->plan->doc), &rule, &why);
+    const char *why = NULL;
+    const enum job_failure what = job_failure_of(j, p->object, &why);
+    if (j->indexed && (p->index < 0 || p->index >= j->completions) && !json_has(named, p->object->uid)) {
+        job_pod_release(j->plan, p->object);
+        return false;
+    }
     if (what == JOB_FAILURE_ENDS_JOB && j->end_type == NULL) {
         j->end_type = "Failed";
         j->end_reason = "PodFailurePolicy";
-        j->end_message = arena_printf(&j->plan->arena, "%s of pod %s matching FailJob rule at index %lld", why,
-                                      p->object->key, (long long)rule);
+        j->end_message = why;
     }
-    mem_free(why);
-    if (what == JOB_FAILURE_IGNORED) {
-        job_pods_release(j, p);
-        return;
-    }
-    if (j->index_limit >= 0 && p->index >= 0 && p->index < j->completions &&
+    if (j->index_limit >= 0 && what != JOB_FAILURE_IGNORED && p->index >= 0 && p->index < j->completions &&
         (what == JOB_FAILURE_ENDS_INDEX || p->failures >= j->index_limit) && !index_set_has(&j->completed, p->index))
         index_set_add(&j->given_up, p->index);
-    if (!json_has(named, p->object->uid)) {
-        if (json_size(list) < NAMES_MAX)
-            json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
-    } else if (is_succeeded_by_another(j, p)) {
-        job_pods_release(j, p);
-    }
+    const bool listed = json_has(named, p->object->uid), counts = what != JOB_FAILURE_IGNORED && !listed;
+    if (!is_succeeded_by_another(j, p) || (counts && json_size(list) >= NAMES_MAX))
+        return counts;
+    if (counts)
+        json_append(list, json_new_string(j->plan->doc, slice_str(p->object->uid)));
+    else
+        job_pod_release(j->plan, p->object);
+    return false;
 }
 
-static void set_indexes(struct job *j, const char *name, const struct index_set *s)
+static void set_indexes(struct job *j, const char *name, const struct index_set *s, bool even_if_empty)
 {
     struct buf text = {0};
     index_set_print(s, &text);
-    if (text.size > 0)
-        json_set_string(j->plan->doc, j->status, name, buf_slice(&text));
+    if (text.size > 0 || even_if_empty)
+        json_set_string(j->plan->doc, j->status, name, text.size > 0 ? buf_slice(&text) : SLICE(""));
+    else
+        json_remove(j->status, name);
     buf_release(&text);
 }
 
@@ -106,28 +106,29 @@ void job_count(struct job *j)
     int64_t succeeded = json_int_at(old, "succeeded", 0), failed = json_int_at(old, "failed", 0);
     struct json *new_succeeded = settle(j, named_succeeded, &succeeded), *new_failed = settle(j, named_failed, &failed);
     struct index_set before;
+    int64_t unlisted = 0;
     index_set_parse(json_string_at(old, "completedIndexes"), MAX(j->completions, (int64_t)0), &before);
     for (size_t i = 0; i < j->count; i++) {
         if (j->pods[i].tracked && j->pods[i].state == JOB_POD_SUCCEEDED)
             count_success(j, &j->pods[i], named_succeeded, &before, new_succeeded);
         else if (j->pods[i].tracked && j->pods[i].state == JOB_POD_FAILED)
-            count_failure(j, &j->pods[i], named_failed, new_failed);
+            unlisted += count_failure(j, &j->pods[i], named_failed, new_failed);
     }
     index_set_release(&before);
     if (j->indexed) {
         succeeded = index_set_size(&j->completed);
-        set_indexes(j, "completedIndexes", &j->completed);
+        set_indexes(j, "completedIndexes", &j->completed, false);
     }
     if (j->index_limit >= 0)
-        set_indexes(j, "failedIndexes", &j->given_up);
+        set_indexes(j, "failedIndexes", &j->given_up, true);
     struct json *uncounted = json_new_object(d);
     if (json_size(new_succeeded) > 0)
         json_set(d, uncounted, "succeeded", new_succeeded);
     if (json_size(new_failed) > 0)
         json_set(d, uncounted, "failed", new_failed);
-    j->uncounted = json_size(uncounted) > 0;
+    j->uncounted = json_size(uncounted) > 0 || unlisted > 0;
     j->succeeded = succeeded + (int64_t)json_size(new_succeeded);
-    j->failed = failed + (int64_t)json_size(new_failed);
+    j->failed = failed + (int64_t)json_size(new_failed) + unlisted;
     set_count(d, j->status, "succeeded", succeeded);
     set_count(d, j->status, "failed", failed);
     json_set(d, j->status, "uncountedTerminatedPods", uncounted);

@@ -3,6 +3,7 @@
 
 #include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
+#include "common/kube/names.h"
 #include "common/saturate.h"
 #include "controllers/framework/claim.h"
 #include "controllers/batch/job.h"
@@ -21,7 +22,7 @@ static int64_t label_number(const struct object *o, const char *label)
     return text.size == 0 ? -1 : strtoll(text.data, NULL, 10);
 }
 
-static bool is_tracked(const struct object *o)
+bool job_pod_is_tracked(const struct object *o)
 {
     static const char *const paths[] = {"metadata.finalizers"};
     struct slice list;
@@ -29,15 +30,30 @@ static bool is_tracked(const struct object *o)
            memmem(list.data, list.size, JOB_FINALIZER, strlen(JOB_FINALIZER)) != NULL;
 }
 
-static int64_t failures_before(const struct object *o)
+static int64_t annotated_number(const struct object *o, const char *annotation)
 {
     static const char *const paths[] = {"metadata.annotations"};
     struct slice annotations, name, value;
     if (json_pick(bytes_slice(o->json), paths, 1, &annotations, NULL) == 0 && annotations.size > 0)
         for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);)
-            if (slice_is(name, "\"" JOB_FAILURES "\""))
+            if (slice_is(json_unquoted(name), annotation))
                 return saturate_int32(strtoll(value.data + 1, NULL, 10));
     return 0;
+}
+
+int64_t job_pod_restarts(const struct object *pod)
+{
+    static const char *const lists[] = {"status.initContainerStatuses", "status.containerStatuses"},
+                             *const path[] = {"restartCount"};
+    struct slice statuses[ARRAY_LEN(lists)], one, count;
+    int64_t sum = 0;
+    if (json_pick(bytes_slice(pod->json), lists, ARRAY_LEN(lists), statuses, NULL) != 0)
+        return 0;
+    for (size_t i = 0; i < ARRAY_LEN(lists); i++)
+        for (size_t at = 0; json_pick_element(statuses[i], &at, &one);)
+            if (json_pick(one, path, 1, &count, NULL) == 0 && count.size > 0)
+                sum += saturate_int32(strtoll(count.data, NULL, 10));
+    return sum;
 }
 
 static void add_pod(void *arg, struct object *o)
@@ -45,13 +61,17 @@ static void add_pod(void *arg, struct object *o)
     struct job *j = arg;
     ARRAY_GROW(j->pods, j->count, j->capacity, 16);
     struct job_pod *p = &j->pods[j->count++];
-    *p = (struct job_pod){.object = o, .tracked = is_tracked(o), .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
-    p->state = o->succeeded                            ? JOB_POD_SUCCEEDED
-               : o->ended                              ? JOB_POD_FAILED
-               : !o->deleting                          ? JOB_POD_ACTIVE
-               : j->replace_failed_only || !p->tracked ? JOB_POD_GOING
-                                                       : JOB_POD_FAILED;
-    p->failures = j->index_limit >= 0 ? failures_before(o) : 0;
+    *p = (struct job_pod){
+        .object = o, .tracked = job_pod_is_tracked(o), .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
+    /* The pods of a failed Job count as failed at once. Those of a successful one do not count. */
+    const bool awaited = job_ends_as(j, "Complete") || (j->replace_failed_only && !job_ends_as(j, "Failed"));
+    p->state = o->succeeded             ? JOB_POD_SUCCEEDED
+               : o->ended               ? JOB_POD_FAILED
+               : !o->deleting           ? JOB_POD_ACTIVE
+               : awaited || !p->tracked ? JOB_POD_GOING
+                                        : JOB_POD_FAILED;
+    p->failures = j->index_limit >= 0 ? annotated_number(o, JOB_FAILURES) : 0;
+    p->ignored = j->index_limit >= 0 ? annotated_number(o, JOB_IGNORED) : 0;
     j->active += p->state == JOB_POD_ACTIVE;
     j->ready += p->state == JOB_POD_ACTIVE && o->ready == OBJECT_READY;
     j->terminating += o->deleting && !o->ended;
@@ -62,16 +82,16 @@ void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claim
     *ret_claims = claim_owned(j->view, j->plan, "pods", j->tree, s, add_pod, j);
 }
 
-void job_pods_release(struct job *j, const struct job_pod *p)
+void job_pod_release(struct plan *plan, const struct object *pod)
 {
     static const char *const paths[] = {"metadata.finalizers"};
     struct slice text;
     struct json *list = NULL;
-    if (!p->tracked || json_pick(bytes_slice(p->object->json), paths, 1, &text, NULL) != 0 ||
-        json_parse(j->plan->doc, text, &list, NULL) != 0)
+    if (!job_pod_is_tracked(pod) || json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) != 0 ||
+        json_parse(plan->doc, text, &list, NULL) != 0)
         return;
     if (json_remove_all(list, NULL, slice_str(JOB_FINALIZER)))
-        plan_patch_metadata(j->plan, "pods", p->object, "finalizers", json_size(list) > 0 ? list : NULL);
+        plan_patch_metadata(plan, "pods", pod, "finalizers", json_size(list) > 0 ? list : NULL);
 }
 
 /* --- removing --- */
@@ -91,37 +111,64 @@ static void delete(struct job *j, const struct object *o)
 
 void job_pods_end(struct job *j)
 {
-    for (size_t i = 0; i < j->count && has_capacity(j); i++)
-        if (j->pods[i].state == JOB_POD_ACTIVE)
-            delete (j, j->pods[i].object);
+    bool first = true;
+    for (size_t i = 0, n = 0; i < j->count && !j->plan->cut; i++) {
+        if (j->pods[i].state != JOB_POD_ACTIVE)
+            continue;
+        delete (j, j->pods[i].object);
+        if (first)
+            plan_waits(j->plan); /* for the removal of finalizers */
+        first = false;
+        j->plan->cut = j->plan->cut || ++n == BURST;
+    }
 }
 
-static const struct job_pod *find(const struct job *j, const struct object *o)
+/* Moves the pods whose index is invalid or taken from `all` to `surplus`. Of one index the most advanced pod stays. */
+static void take_misplaced(const struct job *j, struct pod_list *all, struct pod_list *surplus)
 {
-    size_t i = 0;
-    while (j->pods[i].object != o)
-        i++;
-    return &j->pods[i];
+    struct index_set taken = {0};
+    size_t first_kept = all->count;
+    for (size_t i = all->count; i-- > 0;) {
+        const int64_t index = label_number(all->pods[i], JOB_INDEX);
+        if (index < 0 || index >= j->completions || index_set_has(&taken, index)) {
+            pod_list_add(surplus, all->pods[i]);
+        } else {
+            index_set_add(&taken, index);
+            all->pods[--first_kept] = all->pods[i];
+        }
+    }
+    all->count -= first_kept;
+    if (all->count > 0)
+        memmove(all->pods, all->pods + first_kept, all->count * sizeof(struct object *));
+    index_set_release(&taken);
 }
 
-void job_pods_remove(struct job *j, int64_t wanted)
+bool job_pods_remove(struct job *j, int64_t wanted)
 {
-    struct pod_list list = {0};
-    size_t first = j->plan->count;
+    struct pod_list list = {0}, surplus = {0};
+    const size_t first = j->plan->count;
+    if (!j->indexed && j->active <= wanted)
+        return false;
     for (size_t i = 0; i < j->count; i++)
         if (j->pods[i].state == JOB_POD_ACTIVE)
             pod_list_add(&list, j->pods[i].object);
     pod_list_sort_for_deletion(&list);
-    size_t n = MIN(list.count > (size_t)wanted ? list.count - (size_t)wanted : 0, (size_t)BURST);
+    if (j->indexed)
+        take_misplaced(j, &list, &surplus);
+    for (size_t i = 0; i + (size_t)wanted < list.count; i++)
+        pod_list_add(&surplus, list.pods[i]);
+    const size_t n = MIN(surplus.count, (size_t)BURST);
     for (size_t i = 0; i < n; i++)
-        job_pods_release(j, find(j, list.pods[i]));
+        job_pod_release(j->plan, surplus.pods[i]);
     for (size_t i = 0; i < n; i++) {
-        delete (j, list.pods[i]);
+        delete (j, surplus.pods[i]);
         if (i == 0 && j->plan->count > first)
             plan_waits(j->plan); /* until they can no longer be counted */
     }
     j->plan->cut = j->plan->cut || n == BURST;
     pod_list_release(&list);
+    pod_list_release(&surplus);
+    return n > 0;
 }
 
 /* --- making --- */
@@ -163,14 +210,35 @@ static void notify_index(struct json_doc *d, struct json *containers)
     }
 }
 
-static struct json *new_pod(struct job *j, int64_t index, int64_t failures)
+/* The failures of an index so far. Each pod takes them over from its predecessor. */
+struct attempts {
+    int64_t failures, ignored;
+};
+
+static struct attempts attempts_of(const struct job *j, int64_t index)
+{
+    struct attempts all = {0};
+    for (size_t i = 0; i < j->count && j->index_limit >= 0; i++) {
+        const struct job_pod *p = &j->pods[i];
+        if (p->index != index)
+            continue;
+        const bool failed = p->state == JOB_POD_FAILED;
+        const bool ignored = failed && job_failure_of(j, p->object, NULL) == JOB_FAILURE_IGNORED;
+        all.failures = MAX(all.failures, p->failures + (failed && !ignored));
+        all.ignored = MAX(all.ignored, p->ignored + ignored);
+    }
+    return all;
+}
+
+static struct json *new_pod(struct job *j, int64_t index)
 {
     struct json_doc *d = j->plan->doc;
     struct json *pod = pod_of_template(d, j->tree, json_get(j->spec, "template"));
     struct json *metadata = json_get(pod, "metadata"), *spec = json_get(pod, "spec");
     struct slice job = json_string_at(j->tree, "metadata.name");
     struct json *finalizers = json_ensure_array(d, metadata, "finalizers");
-    json_append(finalizers, json_new_string(d, SLICE(JOB_FINALIZER)));
+    if (!json_has(finalizers, JOB_FINALIZER))
+        json_append(finalizers, json_new_string(d, SLICE(JOB_FINALIZER)));
     if (index < 0) {
         json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-", SLICE_ARGS(job)));
         return pod;
@@ -178,19 +246,24 @@ static struct json *new_pod(struct job *j, int64_t index, int64_t failures)
     char *text = arena_printf(&j->plan->arena, "%lld", (long long)index);
     json_set_str(d, json_ensure_object(d, metadata, "labels"), JOB_INDEX, text);
     json_set_str(d, json_ensure_object(d, metadata, "annotations"), JOB_INDEX, text);
+    const struct attempts before = attempts_of(j, index);
     if (j->index_limit >= 0)
         json_set_str(d, json_get(metadata, "annotations"), JOB_FAILURES,
-                     arena_printf(&j->plan->arena, "%lld", (long long)failures));
-    json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-%s-", SLICE_ARGS(job), text));
+                     arena_printf(&j->plan->arena, "%lld", (long long)before.failures));
+    if (before.ignored > 0)
+        json_set_str(d, json_get(metadata, "annotations"), JOB_IGNORED,
+                     arena_printf(&j->plan->arena, "%lld", (long long)before.ignored));
+    const int kept = (int)MIN(job.size, NAME_BASE_MAX - strlen(text) - 2); /* a long name must not cut off the index */
+    json_set_str(d, metadata, "generateName", arena_printf(&j->plan->arena, "%.*s-%s-", kept, job.data, text));
     json_set_str(d, spec, "hostname", arena_printf(&j->plan->arena, "%.*s-%s", SLICE_ARGS(job), text));
     notify_index(d, json_get(spec, "containers"));
     notify_index(d, json_get(spec, "initContainers"));
     return pod;
 }
 
-static void create(struct job *j, int64_t index, int64_t failures)
+static void create(struct job *j, int64_t index)
 {
-    plan_create(j->plan, "pods", json_string_at(j->tree, "metadata.namespace"), new_pod(j, index, failures));
+    plan_create(j->plan, "pods", json_string_at(j->tree, "metadata.namespace"), new_pod(j, index));
     plan_told(j->plan, &(struct plan_told){j->tree, JOB_COMPONENT, "SuccessfulCreate", "Created pod: ", true,
                                            "FailedCreate", "Error creating: "});
 }
@@ -205,20 +278,17 @@ static void create_indexed(struct job *j, int64_t n)
 {
     struct index_set busy = {0};
     for (size_t i = 0; i < j->count; i++)
-        if (j->pods[i].index >= 0 && (j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING))
+        if (j->pods[i].index >= 0 &&
+            (j->pods[i].state == JOB_POD_ACTIVE || (j->pods[i].state == JOB_POD_GOING && j->replace_failed_only)))
             index_set_add(&busy, j->pods[i].index);
     for (int64_t index = 0; index < j->completions && n > 0 && has_capacity(j); index++) {
-        int64_t failures = 0;
         if (index_set_has(&busy, index) || index_set_has(&j->completed, index) || index_set_has(&j->given_up, index))
             continue;
-        for (size_t i = 0; i < j->count && j->index_limit >= 0; i++)
-            if (j->pods[i].index == index)
-                failures = MAX(failures, j->pods[i].failures + (j->pods[i].state == JOB_POD_FAILED));
         uint64_t wait_ms = j->index_limit >= 0 ? back_off(j, index) : 0;
         if (wait_ms > 0)
             again_in(j, wait_ms);
         else
-            create(j, index, failures);
+            create(j, index);
         n--;
     }
     index_set_release(&busy);
@@ -234,6 +304,6 @@ void job_pods_create(struct job *j, int64_t n)
     if (j->indexed)
         create_indexed(j, MIN(n, (int64_t)BURST));
     for (int64_t i = 0; !j->indexed && i < MIN(n, (int64_t)BURST); i++)
-        create(j, -1, 0);
+        create(j, -1);
     j->plan->cut = j->plan->cut || n > BURST;
 }

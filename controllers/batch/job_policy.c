@@ -18,7 +18,9 @@ static bool holds(const struct json *codes, int64_t code)
     return listed == slice_is(json_string_at(codes, "operator"), "In");
 }
 
-static bool exits_match(const struct json *codes, const struct json *statuses, char **ret_why)
+/* These two return what matched, or NULL. */
+static const char *exits_match(struct arena *arena, const struct json *codes, const struct json *statuses,
+                               const char *pod)
 {
     struct slice only = json_string_at(codes, "containerName");
     struct json_iterator i = json_iterate(statuses);
@@ -28,13 +30,14 @@ static bool exits_match(const struct json *codes, const struct json *statuses, c
         int64_t exit_code = json_int_or(code, 0);
         if (exit_code == 0 || (only.size > 0 && !slice_equal(only, name)) || !holds(codes, exit_code))
             continue; /* a successful container never matches */
-        *ret_why = mem_printf("Container %.*s failed with exit code %" PRId64, SLICE_ARGS(name), exit_code);
-        return true;
+        return arena_printf(arena, "Container %.*s for pod %s failed with exit code %" PRId64, SLICE_ARGS(name), pod,
+                            exit_code);
     }
-    return false;
+    return NULL;
 }
 
-static bool conditions_match(const struct json *patterns, const struct json *status, char **ret_why)
+static const char *conditions_match(struct arena *arena, const struct json *patterns, const struct json *status,
+                                    const char *pod)
 {
     struct json_iterator i = json_iterate(patterns);
     while (json_next(&i)) {
@@ -42,30 +45,34 @@ static bool conditions_match(const struct json *patterns, const struct json *sta
         struct json_iterator k = json_iterate(json_get(status, "conditions"));
         while (json_next(&k))
             if (slice_equal(json_string_at(k.value, "type"), type) &&
-                slice_equal(json_string_at(k.value, "status"), is.size > 0 ? is : SLICE("True"))) {
-                *ret_why = mem_printf("Condition %.*s", SLICE_ARGS(type));
-                return true;
-            }
+                slice_equal(json_string_at(k.value, "status"), is.size > 0 ? is : SLICE("True")))
+                return arena_printf(arena, "Pod %s has condition %.*s", pod, SLICE_ARGS(type));
     }
-    return false;
+    return NULL;
 }
 
-enum job_failure job_failure_of(const struct json *spec, const struct json *pod, int64_t *ret_rule, char **ret_why)
+enum job_failure job_failure_of(const struct job *j, const struct object *pod, const char **ret_why)
 {
-    const struct json *status = json_get(pod, "status");
-    struct json_iterator i = json_iterate(json_at(spec, "podFailurePolicy.rules"));
-    while (json_next(&i)) {
+    struct arena *arena = &j->plan->arena;
+    const struct json *rules = json_at(j->spec, "podFailurePolicy.rules");
+    const struct json *status = rules == NULL ? NULL : json_get(object_tree(pod, j->plan->doc), "status");
+    for (struct json_iterator i = json_iterate(rules); json_next(&i);) {
         const struct json *codes = json_get(i.value, "onExitCodes");
-        struct slice action = json_string_at(i.value, "action");
-        bool fits = codes != NULL ? exits_match(codes, json_get(status, "containerStatuses"), ret_why) ||
-                                        exits_match(codes, json_get(status, "initContainerStatuses"), ret_why)
-                                  : conditions_match(json_get(i.value, "onPodConditions"), status, ret_why);
-        *ret_rule = (int64_t)i.position - 1;
-        if (fits)
-            return slice_is(action, "Ignore")      ? JOB_FAILURE_IGNORED
-                   : slice_is(action, "FailIndex") ? JOB_FAILURE_ENDS_INDEX
-                   : slice_is(action, "FailJob")   ? JOB_FAILURE_ENDS_JOB
-                                                   : JOB_FAILURE_COUNTS;
+        const struct slice action = json_string_at(i.value, "action");
+        const char *match = codes != NULL
+                                ? exits_match(arena, codes, json_get(status, "containerStatuses"), pod->key)
+                                : conditions_match(arena, json_get(i.value, "onPodConditions"), status, pod->key);
+        if (match == NULL && codes != NULL)
+            match = exits_match(arena, codes, json_get(status, "initContainerStatuses"), pod->key);
+        if (match == NULL)
+            continue;
+        if (ret_why != NULL)
+            *ret_why =
+                arena_printf(arena, "%s matching %.*s rule at index %zu", match, SLICE_ARGS(action), i.position - 1);
+        return slice_is(action, "Ignore")      ? JOB_FAILURE_IGNORED
+               : slice_is(action, "FailIndex") ? JOB_FAILURE_ENDS_INDEX
+               : slice_is(action, "FailJob")   ? JOB_FAILURE_ENDS_JOB
+                                               : JOB_FAILURE_COUNTS;
     }
     return JOB_FAILURE_COUNTS;
 }
@@ -113,7 +120,7 @@ static bool restarts_too_often(const struct job *j)
     if (!slice_is(json_string_at(j->spec, "template.spec.restartPolicy"), "OnFailure"))
         return false;
     for (size_t i = 0; i < j->count; i++)
-        restarts += j->pods[i].state == JOB_POD_ACTIVE ? j->pods[i].object->restarts : 0;
+        restarts += j->pods[i].object->ended ? 0 : job_pod_restarts(j->pods[i].object);
     return j->backoff_limit == 0 ? restarts > 0 : restarts >= j->backoff_limit;
 }
 
@@ -131,12 +138,15 @@ static bool is_past_deadline(struct job *j)
     return left_us <= 0;
 }
 
+bool job_ends_as(const struct job *j, const char *type)
+{
+    return j->end_type != NULL && strcmp(j->end_type, type) == 0;
+}
+
 void job_decide_end(struct job *j)
 {
     int64_t given_up = index_set_size(&j->given_up);
     if (j->end_type != NULL)
-        return;
-    if (is_success_by_rule(j))
         return;
     if (j->failed > j->backoff_limit || restarts_too_often(j))
         end(j, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
@@ -146,6 +156,6 @@ void job_decide_end(struct job *j)
         end(j, "Failed", "MaxFailedIndexesExceeded", "Job has exceeded the specified maximal number of failed indexes");
     else if (given_up > 0 && given_up + j->succeeded >= j->completions)
         end(j, "Failed", "FailedIndexes", "Job has failed indexes");
-    else if (j->completions >= 0 ? j->succeeded >= j->completions : j->succeeded > 0 && j->active == 0)
+    else if (!is_success_by_rule(j) && j->active == 0 && j->succeeded >= (j->completions >= 0 ? j->completions : 1))
         end(j, "Complete", "CompletionsReached", "Reached expected number of succeeded pods");
 }

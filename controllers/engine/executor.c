@@ -239,7 +239,7 @@ static void name_new(struct action_call *c, const struct plan_action *a)
     if (base.size == 0 && json_string_at(metadata, "name").size == 0)
         return; /* a review, not a stored object */
     name_suffix(&c->execution->executor->env->random, suffix);
-    if (c->name == NULL && base.size == 0)
+    if (c->name == NULL && !a->generates_name)
         c->name = arena_strdup(&plan->arena, json_string_at(metadata, "name"));
     else if (c->name == NULL)
         c->name = arena_printf(&plan->arena, "%.*s%s", (int)MIN(base.size, (size_t)NAME_BASE_MAX), base.data, suffix);
@@ -281,13 +281,12 @@ static bool create_again(struct action_call *c, int status)
 {
     struct executor *e = c->execution->executor;
     const struct plan_action *a = action_of(c);
-    const bool named = json_string_at(a->body, "metadata.generateName").size > 0;
     if (a->kind != PLAN_CREATE || e->stopped || c->sent == CREATES_MAX)
         return false;
     c->unsure |= status == ERR_EOF || status == ERR_TIMEOUT || status == ERR_INTERNAL;
     if (status == ERR_EXISTS && c->unsure) {
         read_created(c);
-    } else if (status == ERR_EXISTS && named) {
+    } else if (status == ERR_EXISTS && a->generates_name) {
         c->name = NULL;
         send(c);
     } else if (c->unsure && says_nothing(status)) {

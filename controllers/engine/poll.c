@@ -22,6 +22,8 @@ struct poll {
     struct timer timer;
     struct poll_list lists[POLL_LISTS_MAX];
     size_t requesting;
+    const char *wanted[POLL_PATHS_MAX]; /* of this round, in `paths` */
+    size_t wanted_count, begun;
     struct arena paths;
     struct deferred end;
     struct closing close;
@@ -73,6 +75,16 @@ static void take_over(struct poll *p)
     p->coming = (struct cache){.indexed = true};
 }
 
+static void listed(struct kube_call *call, int status, struct slice body, const struct err *why);
+
+static void begin_next(struct poll *p, struct poll_list *l)
+{
+    *l = (struct poll_list){.poll = p, .path = p->wanted[p->begun++], .requesting = true};
+    l->call = (struct kube_call){.done = listed, .data = l, .timeout_ms = p->options.every_ms, .gives_up = true};
+    p->requesting++;
+    kube_get(p->client, &l->call, l->path);
+}
+
 static void listed(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct poll_list *l = call->data;
@@ -83,6 +95,8 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
         fill(&p->coming, l->path, body);
     else if (!p->close.begun)
         log_warn(p->env->log, "cannot list a resource", "path=%s why=\"%s\"", l->path, why->message);
+    if (p->begun < p->wanted_count && !p->close.begun)
+        begin_next(p, l);
     if (p->requesting > 0)
         return;
     if (p->close.begun) {
@@ -96,21 +110,17 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
 static void ask(struct timer *t)
 {
     struct poll *p = container_of(t, struct poll, timer);
-    const char *paths[POLL_LISTS_MAX];
     loop_timer_start(&p->env->loop, &p->timer, p->options.every_ms);
     if (p->requesting > 0)
         return;
     arena_clear(&p->paths);
-    p->requesting = p->options.lists(p->options.arg, &p->paths, paths);
-    ASSERT(p->requesting <= POLL_LISTS_MAX);
-    if (p->requesting == 0)
+    p->begun = 0;
+    p->wanted_count = p->options.lists(p->options.arg, &p->paths, p->wanted);
+    ASSERT(p->wanted_count <= POLL_PATHS_MAX);
+    if (p->wanted_count == 0)
         take_over(p); /* of nothing */
-    for (size_t i = 0; i < p->requesting; i++) {
-        struct poll_list *l = &p->lists[i];
-        *l = (struct poll_list){.poll = p, .path = paths[i], .requesting = true};
-        l->call = (struct kube_call){.done = listed, .data = l, .timeout_ms = p->options.every_ms, .gives_up = true};
-        kube_get(p->client, &l->call, l->path);
-    }
+    for (size_t i = 0; i < MIN(p->wanted_count, (size_t)POLL_LISTS_MAX); i++)
+        begin_next(p, &p->lists[i]);
 }
 
 static void free_poll(struct deferred *d)

@@ -9,15 +9,16 @@
 #include "common/kube/client/cache.h"
 #include "common/kube/client/client.h"
 
-#define POLL_LISTS_MAX 64 /* read concurrently */
+#define POLL_LISTS_MAX 64   /* read concurrently */
+#define POLL_PATHS_MAX 1024 /* read in one round */
 
 struct poll;
 
 struct poll_options {
     unsigned every_ms;
-    /* Returns at most POLL_LISTS_MAX paths to list now, such as "/api/v1/namespaces/a/pods". They live in the arena.
+    /* Returns at most POLL_PATHS_MAX paths to list now, such as "/api/v1/namespaces/a/pods". They live in the arena.
      * Without paths, this round is skipped. */
-    size_t (*lists)(void *arg, struct arena *arena, const char *ret_paths[POLL_LISTS_MAX]);
+    size_t (*lists)(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX]);
     void (*read)(void *arg); /* when all lists have completed or failed */
     void *arg;
 };

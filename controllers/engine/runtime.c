@@ -32,6 +32,8 @@
  * times as long at least. So a set whose pods change by the thousand is not counted anew for each of them. */
 #define COSTLY_NS 250000
 #define REST_UNFELT_MS 100
+#define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
+#define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
 #define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
 #define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
@@ -70,6 +72,7 @@ static const struct controller *const controllers_table[] = {
     &controller_root_ca,
     &controller_service_account,
     &controller_service_account_token,
+    &controller_stale_disruption,
     &controller_statefulset,
     &controller_storage_protection,
     &controller_taint_eviction,
@@ -189,16 +192,20 @@ static uint64_t view_version(const struct view *v, const char *resource)
 
 static void add_to_queue(void *arg, struct slice key) { workqueue_add(arg, key); }
 
+static void add_keys(const struct view *v, const struct controller_watch *w, const struct resource *resource, struct object *o,
+                     struct controller_adder a)
+{
+    if (w->keys_of != NULL)
+        w->keys_of(v, resource->name, o, a.add, a.arg);
+    else if (w->keys != NULL)
+        w->keys(v, o, a.add, a.arg);
+    else
+        a.add(a.arg, slice_str(o->key));
+}
+
 static void tell(struct controller_runtime *r, const struct interest *i, const struct resource *resource, struct object *o)
 {
-    const struct controller_watch *w = i->watch;
-    struct workqueue *queue = i->runner->queue;
-    if (w->keys_of != NULL)
-        w->keys_of(&r->view, resource->name, o, add_to_queue, queue);
-    else if (w->keys != NULL)
-        w->keys(&r->view, o, add_to_queue, queue);
-    else
-        workqueue_add(queue, slice_str(o->key));
+    add_keys(&r->view, i->watch, resource, o, (struct controller_adder){add_to_queue, i->runner->queue});
 }
 
 /* What an object was leads to other keys than what it is: another owner, other labels. */
@@ -234,8 +241,21 @@ static void changed(void *arg, struct object *old, struct object *new)
     executor_caches_moved(r->executor);
 }
 
+static size_t scales_needed(const struct view *v, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
+{
+    struct map paths = {0};
+    struct map_entry *e;
+    size_t n = 0;
+    autoscaler_scales(v, &paths);
+    disruption_scales(v, &paths);
+    for (size_t at = 0; n < POLL_PATHS_MAX && (e = map_next(&paths, &at)) != NULL;)
+        ret_paths[n++] = arena_strdup(arena, map_key(e));
+    map_release(&paths);
+    return n;
+}
+
 /* Where there is an object that needs them; everywhere when that is more than a few namespaces. */
-static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths[POLL_LISTS_MAX])
+static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
 {
     const struct watched *w = arg;
     const struct resource *polled = resource_at(w->index);
@@ -244,7 +264,7 @@ static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths
     struct map_entry *e;
     size_t n = 0;
     if (polled->seen->one_by_one)
-        return autoscaler_scales(&w->runtime->view, arena, ret_paths, POLL_LISTS_MAX);
+        return scales_needed(&w->runtime->view, arena, ret_paths);
     for (size_t at = 0; i != NULL && (e = map_next(informer_objects(i), &at)) != NULL;)
         (void)map_put(&namespaces, ((const struct object *)e->value)->namespace, arg); /* several may be in one */
     if (namespaces.size > POLL_LISTS_MAX)
@@ -388,6 +408,56 @@ static void work(void *arg, struct slice key)
     job->execution = (struct execution){
         .controller = runner->controller->name, .key = job->key, .plan = plan, .done = job_done, .data = job};
     executor_run(r->executor, &job->execution);
+}
+
+/* --- what a resync would do --- */
+
+struct audit {
+    struct runner *runner;
+    struct map seen; /* keys */
+    struct buf *out;
+};
+
+/* A terminating namespace repeats its last steps by a timer, because no cache shows all of its content. */
+static bool is_a_change(enum plan_kind kind) { return kind != PLAN_EVENT && kind != PLAN_DELETE_COLLECTION && kind != PLAN_FINALIZE; }
+
+static void audit_key(void *arg, struct slice key)
+{
+    struct audit *a = arg;
+    struct controller_runtime *r = a->runner->runtime;
+    if (map_put(&a->seen, key, a) != NULL || workqueue_is_pending(a->runner->queue, key, TIMER_SLACK_MS))
+        return;
+    struct plan *plan = plan_new();
+    plan->resources = r->view.resources;
+    a->runner->controller->reconcile(&r->view, key, plan);
+    const bool polls = plan->again_ms > 0 && plan->again_ms <= POLLING_MAX_MS; /* its timer is checked below */
+    for (size_t i = 0; i < plan->count && !polls; i++)
+        if (is_a_change(plan->actions[i].kind)) {
+            buf_printf(a->out, "%s %.*s: would send to %s ", a->runner->controller->name, SLICE_ARGS(key), plan->actions[i].path);
+            json_print(plan->actions[i].body, a->out);
+            buf_append_char(a->out, '\n');
+        }
+    if (plan->again_ms > 0 && !workqueue_is_pending(a->runner->queue, key, plan->again_ms + TIMER_SLACK_MS))
+        buf_printf(a->out, "%s %.*s: has no timer for its next step\n", a->runner->controller->name, SLICE_ARGS(key));
+    plan_free(plan);
+}
+
+void controller_runtime_audit(struct controller_runtime *r, struct buf *out)
+{
+    r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
+    r->view.failures = SLICE("");
+    for (struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(r->runners); runner++) {
+        struct audit a = {.runner = runner, .out = out};
+        for (size_t i = 0; runner->started && runner->resource >= watched_count(r) && i < watched_count(r); i++) {
+            const struct watched *w = watched_at(r, i);
+            const struct informer *cache = informer_at(r, i);
+            struct map_entry *e;
+            for (size_t n = 0; cache != NULL && n < w->count; n++)
+                for (size_t at = 0; w->interests[n].runner == runner && (e = map_next(informer_objects(cache), &at)) != NULL;)
+                    add_keys(&r->view, w->interests[n].watch, w->resource, e->value, (struct controller_adder){audit_key, &a});
+        }
+        map_release(&a.seen);
+    }
 }
 
 /* --- beginning and end --- */

@@ -24,6 +24,9 @@ struct controller_runtime_options {
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o);
 void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca); /* and looks at every object again */
+/* Appends a line for each key for which a resync would write something or set a timer, although no change has queued it. That is
+ * a fault in a controller's watches. It changes nothing, and takes as long as a resync: the simulations call it. */
+void controller_runtime_audit(struct controller_runtime *r, struct buf *out);
 void controller_runtime_metrics(const struct controller_runtime *r, struct buf *out);
 /* Starts nothing more, cancels what is under way, then calls `closed`. */
 void controller_runtime_close(struct controller_runtime *r, void (*closed)(void *arg), void *arg);

@@ -12,6 +12,8 @@ struct claiming {
     const struct selector *selector;
     struct object_match last; /* by the selector */
     size_t planned;
+    bool active_only;
+    bool going; /* the owner is being deleted: it adopts and releases nothing more */
     bool (*fits)(const struct json *owner, const struct object *o); /* NULL: all do */
     cache_each_fn *each;
     void *arg;
@@ -39,21 +41,33 @@ static bool belongs(struct claiming *c, const struct object *o)
     return object_matches_next(o, c->selector, &c->last) && (c->fits == NULL || c->fits(c->owner, o));
 }
 
+static bool is_ignored(const struct claiming *c, const struct object *o) { return c->active_only && (o->ended || o->deleting); }
+
 static void owned_one(void *arg, struct object *o)
 {
     struct claiming *c = arg;
-    if (o->controller_uid == NULL || !slice_is(c->uid, o->controller_uid))
+    if (is_ignored(c, o) || o->controller_uid == NULL || !slice_is(c->uid, o->controller_uid))
         return;
     if (belongs(c, o))
         c->each(c->arg, o);
-    else if (!o->deleting)
+    else if (!c->going)
         release(c, o);
 }
 
 static void orphan_one(void *arg, struct object *o)
 {
-    if (o->controller_uid == NULL && !o->deleting && !o->ended && belongs(arg, o))
+    if (o->controller_uid == NULL && !o->deleting && !is_ignored(arg, o) && belongs(arg, o))
         adopt(arg, o);
+}
+
+static size_t claim(const struct view *v, struct claiming c)
+{
+    c.uid = json_string_at(c.owner, "metadata.uid");
+    c.going = json_at(c.owner, "metadata.deletionTimestamp") != NULL;
+    view_owned(v, c.resource, c.uid, owned_one, &c);
+    if (!c.going)
+        view_matching(v, c.resource, json_string_at(c.owner, "metadata.namespace"), c.selector, orphan_one, &c);
+    return c.planned;
 }
 
 size_t claim_owned(const struct view *v, struct plan *p, const char *resource, const struct json *owner,
@@ -66,18 +80,13 @@ size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource
                       const struct selector *s, bool (*fits)(const struct json *owner, const struct object *o),
                       cache_each_fn *each, void *arg)
 {
-    struct claiming c = {.plan = p,
-                         .resource = resource,
-                         .owner = owner,
-                         .uid = json_string_at(owner, "metadata.uid"),
-                         .selector = s,
-                         .fits = fits,
-                         .each = each,
-                         .arg = arg};
-    view_owned(v, resource, c.uid, owned_one, &c);
-    if (json_at(owner, "metadata.deletionTimestamp") == NULL) /* an owner that goes away adopts nothing more */
-        view_matching(v, resource, json_string_at(owner, "metadata.namespace"), s, orphan_one, &c);
-    return c.planned;
+    return claim(v, (struct claiming){.plan = p, .resource = resource, .owner = owner, .selector = s, .fits = fits, .each = each, .arg = arg});
+}
+
+size_t claim_active_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                         cache_each_fn *each, void *arg)
+{
+    return claim(v, (struct claiming){.plan = p, .resource = "pods", .owner = owner, .selector = s, .active_only = true, .each = each, .arg = arg});
 }
 
 static void add_if_it_stays(void *arg, struct object *owner)

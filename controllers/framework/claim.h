@@ -18,6 +18,10 @@ size_t claim_owned_if(const struct view *v, struct plan *p, const char *resource
                       const struct selector *s, bool (*fits)(const struct json *owner, const struct object *o),
                       cache_each_fn *each, void *arg);
 
+/* The same of pods, except those that have terminated or are being deleted: they keep their owner, or stay without one. */
+size_t claim_active_pods(const struct view *v, struct plan *p, const struct json *owner, const struct selector *s,
+                         cache_each_fn *each, void *arg);
+
 /* The keys of those in `resource` that select `labelled` and are not going: same namespace, selector matching. */
 void claim_keys(const struct view *v, const char *resource, const struct object *labelled, controller_add_fn *add,
                 void *arg);

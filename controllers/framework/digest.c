@@ -9,6 +9,7 @@
 
 #define DELETION_COST "\"controller.kubernetes.io/pod-deletion-cost\""
 #define INDEX_FAILURES "\"batch.kubernetes.io/job-index-failure-count\""
+#define INDEX_IGNORED "\"batch.kubernetes.io/job-index-ignored-failure-count\""
 #define ROOT_CA "\"kube-root-ca.crt\""
 
 /* Only the annotations that controllers read. */
@@ -17,7 +18,7 @@ static void put_annotations(struct slice annotations, struct buf *out)
     struct slice name, value;
     bool open = false;
     for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);) {
-        if (!slice_is(name, DELETION_COST) && !slice_is(name, INDEX_FAILURES))
+        if (!slice_is(name, DELETION_COST) && !slice_is(name, INDEX_FAILURES) && !slice_is(name, INDEX_IGNORED))
             continue;
         if (!open)
             digest_open(out, "\"annotations\"", '{');
@@ -48,18 +49,23 @@ static void put_metadata(struct slice metadata, struct buf *out)
     buf_append_char(out, '}');
 }
 
-static void put_ready(struct buf *out, struct slice conditions)
+static void put_conditions(struct buf *out, struct slice conditions)
 {
     static const char *const paths[] = {"type"};
     struct slice one, type;
-    size_t at = 0;
-    while (json_pick_element(conditions, &at, &one))
-        if (json_pick(one, paths, 1, &type, NULL) == 0 && slice_is(type, "\"Ready\"")) {
+    bool open = false;
+    for (size_t at = 0; json_pick_element(conditions, &at, &one);) {
+        if (json_pick(one, paths, 1, &type, NULL) != 0 ||
+            !(slice_is(type, "\"Ready\"") || slice_is(type, "\"DisruptionTarget\"")))
+            continue;
+        if (!open)
             digest_open(out, "\"conditions\"", '[');
-            buf_append_slice(out, one);
-            buf_append_char(out, ']');
-            return;
-        }
+        open = true;
+        digest_separate(out);
+        buf_append_slice(out, one);
+    }
+    if (open)
+        buf_append_char(out, ']');
 }
 
 /* Keeps containers without ports and requests too, because an autoscaler must see that one has no requests. */
@@ -120,14 +126,14 @@ static bool has(struct slice text, const char *name)
     return text.size > 0 && memmem(text.data, text.size, name, strlen(name)) != NULL;
 }
 
-/* What quotas count and their scopes match. `more` has initContainers, overhead, priority class and deadline. */
+/* What quotas count and their scopes match, and all sidecars. `more` has initContainers, overhead, priority class and deadline. */
 static void put_counted(struct buf *out, const struct slice more[4])
 {
-    static const char *const paths[] = {"name", "resources", "restartPolicy"};
+    static const char *const paths[] = {"name", "resources", "restartPolicy", "ports"};
     struct slice one, v[ARRAY_LEN(paths)];
     bool open = false;
     for (size_t at = 0; json_pick_element(more[0], &at, &one);) {
-        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[1].size <= strlen("{}"))
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || (v[1].size <= strlen("{}") && v[2].size == 0))
             continue;
         if (!open)
             digest_open(out, "\"initContainers\"", '[');
@@ -137,6 +143,7 @@ static void put_counted(struct buf *out, const struct slice more[4])
         digest_put(out, "\"name\"", v[0]);
         digest_put(out, "\"resources\"", v[1]);
         digest_put(out, "\"restartPolicy\"", v[2]);
+        digest_put(out, "\"ports\"", v[3]);
         buf_append_char(out, '}');
     }
     if (open)
@@ -176,7 +183,9 @@ static void put_status(struct buf *out, const struct slice v[7])
         digest_put(out, "\"containerStatuses\"", v[3]);
         digest_put(out, "\"initContainerStatuses\"", v[4]);
     } else {
-        put_ready(out, v[2]);
+        put_conditions(out, v[2]);
+        if (v[4].size > 0)
+            digest_elements(out, "\"initContainerStatuses\"", v[4], "restartCount", "\"restartCount\"");
         digest_elements(out, "\"containerStatuses\"", v[3], "restartCount", "\"restartCount\"");
     }
     buf_append_char(out, '}');

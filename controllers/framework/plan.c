@@ -58,8 +58,18 @@ static struct plan_action *add(struct plan *p, enum plan_kind kind, const char *
 void plan_create(struct plan *p, const char *resource, struct slice namespace, struct json *body)
 {
     struct plan_action *a = add(p, PLAN_CREATE, resource, namespace, (struct slice){0}, NULL);
-    if (a != NULL)
-        a->body = body;
+    if (a == NULL)
+        return;
+    a->body = body;
+    a->generates_name = json_string_at(body, "metadata.generateName").size > 0 && json_at(body, "metadata.name") == NULL;
+}
+
+struct slice plan_error_text(struct slice error)
+{
+    struct slice rest = error;
+    (void)slice_cut(&rest, ' '); /* "POST /api/v1/…: 403: text" */
+    const struct slice path = slice_cut(&rest, ' '), status = slice_cut(&rest, ' ');
+    return slice_has_prefix(path, SLICE("/")) && status.size == strlen("403:") && status.data[3] == ':' && rest.size > 0 ? rest : error;
 }
 
 void plan_told(struct plan *p, const struct plan_told *told)
@@ -118,7 +128,7 @@ void plan_tell(struct plan *p, const struct plan_told *told, struct slice name, 
     bool rest = t != NULL && t->count > PLAN_TOLD_MAX;
     const char *prefix = rest ? "(combined from similar events): " : "";
     char *text = error == NULL ? arena_printf(&p->arena, "%s%s%.*s", prefix, told->text, told->names ? (int)name.size : 0, name.data)
-                               : arena_printf(&p->arena, "%s%s%s", prefix, told->failed_text, error);
+                               : arena_printf(&p->arena, "%s%s%.*s", prefix, told->failed_text, SLICE_ARGS(plan_error_text(slice_str(error))));
     plan_event(p, told->about, told->component, error == NULL ? "Normal" : "Warning", reason, text, wall_us);
     if (rest)
         t->rest = before;

@@ -57,6 +57,7 @@ struct plan_action {
     struct json *body;
     const struct plan_told *told; /* NULL: nothing is said */
     const char *const *empty;     /* of PLAN_FINALIZE: paths of collections; ends with NULL */
+    bool generates_name;          /* of creates: the body has a generateName and no name */
     bool waits;                   /* not begun before all earlier ones have ended */
     bool always;                  /* carried out even after another action failed */
     bool exact;                   /* of deletes: of no other version, which has to be judged anew */
@@ -90,6 +91,8 @@ void plan_create(struct plan *p, const char *resource, struct slice namespace, s
 void plan_told(struct plan *p, const struct plan_told *told);
 /* Appends the event of a create that has ended: `error` NULL, or why it failed. */
 void plan_tell(struct plan *p, const struct plan_told *told, struct slice name, const char *error, int64_t wall_us);
+/* The server's own words in the error of a request, without the method, path and status before them. */
+struct slice plan_error_text(struct slice error);
 /* The deletion planned last gives no grace. */
 void plan_without_grace(struct plan *p);
 /* The deletion or patch planned last, one of `o`, fails when `o` is no longer the version that was judged. */

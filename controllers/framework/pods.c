@@ -1,6 +1,8 @@
 #include "common/base.h"
 
+#include "common/kube/condition.h"
 #include "common/mem.h"
+#include "controllers/framework/plan.h"
 #include "controllers/framework/pods.h"
 
 #include <stdlib.h>
@@ -52,9 +54,15 @@ bool pod_counts_differently(const struct object *old, const struct object *new)
 
 static int compare(int64_t a, int64_t b) { return (a > b) - (a < b); }
 
+struct ranked {
+    struct object *pod;
+    int64_t neighbours;
+};
+
 static int cheaper_to_lose(const void *x, const void *y)
 {
-    const struct object *a = *(struct object *const *)x, *b = *(struct object *const *)y;
+    const struct ranked *first = x, *second = y;
+    const struct object *a = first->pod, *b = second->pod;
     bool ready = a->ready == OBJECT_READY;
     int order = compare(a->node.size > 0, b->node.size > 0);
     if (order == 0)
@@ -63,6 +71,8 @@ static int cheaper_to_lose(const void *x, const void *y)
         order = compare(ready, b->ready == OBJECT_READY);
     if (order == 0)
         order = compare(a->deletion_cost, b->deletion_cost);
+    if (order == 0)
+        order = compare(second->neighbours, first->neighbours);
     if (order == 0 && ready)
         order = compare(b->ready_since_us, a->ready_since_us);
     if (order == 0)
@@ -72,8 +82,26 @@ static int cheaper_to_lose(const void *x, const void *y)
     return order != 0 ? order : strcmp(a->key, b->key);
 }
 
-void pod_list_sort_for_deletion(struct pod_list *l)
+void pod_list_sort_by_crowding(struct pod_list *l, const struct map *per_node)
 {
-    if (l->count > 1)
-        qsort(l->pods, l->count, sizeof(struct object *), cheaper_to_lose);
+    if (l->count < 2)
+        return;
+    struct ranked *all = mem_alloc(l->count * sizeof *all);
+    for (size_t i = 0; i < l->count; i++)
+        all[i] = (struct ranked){l->pods[i], (intptr_t)map_get(per_node, l->pods[i]->node)};
+    qsort(all, l->count, sizeof *all, cheaper_to_lose);
+    for (size_t i = 0; i < l->count; i++)
+        l->pods[i] = all[i].pod;
+    mem_free(all);
+}
+
+void pod_list_sort_for_deletion(struct pod_list *l) { pod_list_sort_by_crowding(l, &(struct map){0}); }
+
+void pod_plan_disruption(const struct view *v, struct plan *p, const struct object *pod, struct json *status, const char *reason,
+                         const char *message)
+{
+    if (reason != NULL)
+        condition_set(p->doc, status, POD_DISRUPTION, "True", reason, message, v->wall_us);
+    plan_patch_status(p, "pods", pod, status);
+    plan_exact(p, pod);
 }

@@ -4,6 +4,7 @@
 
 #include "common/base.h"
 #include "common/kube/object.h"
+#include "common/map.h"
 #include "controllers/framework/controller.h"
 
 struct pod_list {
@@ -24,5 +25,13 @@ bool pod_counts_differently(const struct object *old, const struct object *new);
 /* Whom it costs least to lose comes first: unassigned, pending, unready, cheap, ready for the shortest time,
  * restarting, youngest (the order of Kubernetes' ActivePodsWithRanks). */
 void pod_list_sort_for_deletion(struct pod_list *l);
+/* The same, but after the deletion cost comes a node with more pods. `per_node`: node name → their number. */
+void pod_list_sort_by_crowding(struct pod_list *l, const struct map *per_node);
+
+#define POD_DISRUPTION "DisruptionTarget"
+/* Plans to write `status` into this version of the pod. With a `reason` it also gets the condition POD_DISRUPTION, by which
+ * a Job tells a disruption from a failure. */
+void pod_plan_disruption(const struct view *v, struct plan *p, const struct object *pod, struct json *status, const char *reason,
+                         const char *message);
 
 #endif

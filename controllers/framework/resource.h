@@ -13,7 +13,7 @@ struct resource_seen {
     enum cache_selects selects;                         /* by its spec.selector */
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
     const char *needed_for; /* and only while there is one of this resource */
-    bool one_by_one;        /* it cannot be listed: the engine reads the objects that autoscalers name */
+    bool one_by_one;        /* it cannot be listed: the engine reads the objects that autoscalers and budgets need */
     const char *fields;                                 /* a field selector: no others are asked for; NULL: all */
 };
 

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/fields.h"
 #include "common/saturate.h"
 #include "controllers/framework/shared.h"
 
@@ -64,6 +65,23 @@ int64_t count_or_percent(const struct json *v, int64_t total, bool up)
         return json_int_or(v, 0);
     const __int128 percent = strtoll(text.data, NULL, 10);
     return saturate_int32(saturate_int64((total * percent + (up ? 99 : 0)) / 100));
+}
+
+struct slice last_failure(const struct view *v, const char *method)
+{
+    for (struct slice rest = v->failures; rest.size > 0;) {
+        const struct slice line = slice_cut(&rest, '\n');
+        if (slice_has_prefix(line, slice_str(method)))
+            return plan_error_text(line);
+    }
+    return (struct slice){0};
+}
+
+void remove_condition(struct json *status, const char *type)
+{
+    struct json *list = json_get(status, "conditions");
+    if (json_remove_all(list, "type", slice_str(type)) && json_size(list) == 0)
+        json_remove(status, "conditions");
 }
 
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status)

@@ -19,6 +19,12 @@ void set_count(struct json_doc *d, struct json *status, const char *name, int64_
 /* A count, or a percentage of `total` rounded up or down, as maxSurge, maxUnavailable and minAvailable are written. */
 int64_t count_or_percent(const struct json *v, int64_t total, bool up);
 
+/* Why a request with this method failed in the last plan for the key; empty if none did. */
+struct slice last_failure(const struct view *v, const char *method);
+
+/* Removes a condition, and the list with its last one. */
+void remove_condition(struct json *status, const char *type);
+
 /* Plans a status write of `object` unless it has that status already. */
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status);
 

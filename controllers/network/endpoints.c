@@ -2,6 +2,7 @@
  */
 #include "common/base.h"
 
+#include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
 
@@ -9,8 +10,18 @@
 #define HEADLESS_LABEL "service.kubernetes.io/headless"
 #define OVER_CAPACITY "endpoints.kubernetes.io/over-capacity"
 
+#define DELETED "services|" /* begins the key of a Service that has just been deleted */
+
+static void service_keys(const struct view *v, struct object *service, controller_add_fn *add, void *arg)
+{
+    const bool gone = view_get(v, "services", slice_str(service->key)) == NULL;
+    char *key = mem_printf("%s%s", gone ? DELETED : "", service->key);
+    add(arg, slice_str(key));
+    mem_free(key);
+}
+
 static const struct controller_watch endpoints_watches[] = {
-    {.resource = "services"},
+    {.resource = "services", .keys = service_keys},
     {.resource = "pods", .keys = service_keys_of_pod, .matters = service_pod_matters},
     {.resource = "endpoints"},
     {0},
@@ -147,9 +158,12 @@ static void write_endpoints(const struct view *v, struct plan *plan, struct obje
         json_set_str(d, json_ensure_object(d, metadata, "annotations"), OVER_CAPACITY, "truncated");
     else
         json_remove(json_get(metadata, "annotations"), OVER_CAPACITY);
+    if (before != NULL && json_equal(body, before))
+        return;
+    service_set_trigger_time(d, metadata, o, l, old);
     if (before == NULL)
         plan_create(plan, "endpoints", o->namespace, body);
-    else if (!json_equal(body, before))
+    else
         plan_update(plan, "endpoints", o->namespace, o->name, NULL, body);
 }
 
@@ -163,14 +177,30 @@ static void keep_family(struct service_pods *l, enum ip_family f)
     l->count = kept;
 }
 
+/* Manual Endpoints have no owner, and go with their Service, too. Those that are created before a Service stay. */
+static void delete_manual(const struct view *v, struct slice key, struct plan *plan)
+{
+    const struct object *o = view_get(v, "endpoints", key);
+    if (o == NULL || o->deleting || o->owner_count > 0 || view_get(v, "services", key) != NULL)
+        return;
+    struct plan_owner *service = arena_alloc(&plan->arena, sizeof *service);
+    *service = (struct plan_owner){.path = resource_path(&plan->arena, resource_find("services"), o->namespace, o->name, NULL)};
+    plan_delete(plan, "endpoints", o->namespace, o->name, o->uid);
+    plan_if_gone(plan, service, 1);
+}
+
 static void endpoints_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
+    if (slice_has_prefix(key, SLICE(DELETED))) {
+        delete_manual(v, slice_from(key, strlen(DELETED)), plan);
+        return;
+    }
     struct object *o = view_get(v, "services", key), *old = view_get(v, "endpoints", key);
     struct service_pods pods = {0};
     if (o == NULL)
         return; /* its Endpoints belong to it and go with it */
     const struct json *service = object_tree(o, plan->doc);
-    if (o->deleting || !service_selects(service) || (old != NULL && old->deleting))
+    if (!service_selects(service) || (old != NULL ? old->deleting : o->deleting))
         return;
     service_pods_collect(&pods, v, plan, o, service, json_bool_at(service, "spec.publishNotReadyAddresses", false));
     keep_family(&pods, service_families(service).first);

@@ -395,6 +395,9 @@ static void write_part(struct slicing *s, const struct part *part)
     json_set(d, json_get(body, "metadata"), "labels", json_copy(d, s->labels));
     if (part->differs)
         json_set(d, body, "endpoints", endpoints_of(s, part));
+    if (part->count == 0)
+        json_remove(body, "ports");
+    service_set_trigger_time(d, json_get(body, "metadata"), s->object, &s->pods, o);
     plan_update(s->plan, SLICES, o->namespace, o->name, NULL, body);
 }
 
@@ -413,6 +416,8 @@ static void create_slice(struct slicing *s, enum ip_family family, size_t ports)
     json_set_string(d, metadata, "namespace", s->object->namespace);
     json_set(d, metadata, "labels", json_copy(d, s->labels));
     json_set(d, metadata, "ownerReferences", controller_reference(d, s->service));
+    if (s->count == 0)
+        service_set_trigger_time(d, metadata, s->object, &s->pods, NULL);
     json_set_str(d, body, "addressType", ip_family_name(family));
     if (ports < s->pods.ports_count && json_size(s->pods.ports[ports]) > 0)
         json_set(d, body, "ports", json_copy(d, s->pods.ports[ports]));
@@ -446,7 +451,7 @@ static void write_slices(struct slicing *s)
     for (size_t i = 0; i < s->count; i++)
         write_part(s, s->parts[i]);
     for (enum ip_family f = 0; f < IP_FAMILIES; f++)
-        if (s->families.has[f])
+        if (s->families.has[f] && !s->object->deleting)
             create_missing(s, f);
     mem_free(s->parts);
 }
@@ -454,7 +459,7 @@ static void write_slices(struct slicing *s)
 static void endpointslice_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "services", key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return; /* its slices go with it */
     struct slicing s = {.view = v, .plan = plan, .object = o, .service = object_tree(o, plan->doc)};
     if (!service_selects(s.service))

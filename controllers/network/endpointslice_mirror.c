@@ -60,7 +60,7 @@ struct mirroring {
     struct plan *plan;
     struct object *object; /* the Endpoints */
     const struct json *tree;
-    struct json *labels;
+    struct json *labels, *annotations;
     struct mirrored *slices;
     struct map unused; /* type and ports → existing slices that are not reused yet */
 };
@@ -149,7 +149,7 @@ static void add_existing(void *arg, struct object *o)
 static bool is_mirrored(const struct view *v, const struct object *o, const struct json *tree)
 {
     const struct object *service = view_get(v, "services", slice_str(o->key));
-    return service != NULL && !service->deleting && cache_selector(service) == NULL &&
+    return service != NULL && cache_selector(service) == NULL &&
            !slice_is(object_label(o, SLICE(SKIP_LABEL)), "true") &&
            json_get(json_at(tree, "metadata.annotations"), LEADER_ANNOTATION) == NULL;
 }
@@ -163,6 +163,8 @@ static void create(struct mirroring *m, const struct mirrored *s)
     json_set_str(d, metadata, "generateName", arena_printf(&m->plan->arena, "%.*s-", SLICE_ARGS(m->object->name)));
     json_set_string(d, metadata, "namespace", m->object->namespace);
     json_set(d, metadata, "labels", json_copy(d, m->labels));
+    if (json_size(m->annotations) > 0)
+        json_set(d, metadata, "annotations", json_copy(d, m->annotations));
     json_set(d, metadata, "ownerReferences", controller_reference(d, m->tree));
     json_set_str(d, body, "addressType", s->type);
     if (json_size(s->ports) > 0)
@@ -180,10 +182,14 @@ static void write(struct mirroring *m, const struct mirrored *s)
         plan_delete(m->plan, SLICES, o->namespace, o->name, o->uid);
     } else {
         struct json *body = object_tree(o, m->plan->doc);
-        bool same = json_equal(json_get(body, "endpoints"), s->endpoints);
+        const struct json *annotations = json_at(body, "metadata.annotations");
+        bool same =
+            json_equal(json_get(body, "endpoints"), s->endpoints) &&
+            (json_size(annotations) + json_size(m->annotations) == 0 || json_equal(annotations, m->annotations));
         if (same && o->label_count == json_size(m->labels) && pod_has_labels(o, m->labels))
             return;
         json_set(m->plan->doc, json_get(body, "metadata"), "labels", json_copy(m->plan->doc, m->labels));
+        json_set(m->plan->doc, json_get(body, "metadata"), "annotations", json_copy(m->plan->doc, m->annotations));
         json_set(m->plan->doc, body, "endpoints", s->endpoints);
         plan_update(m->plan, SLICES, o->namespace, o->name, NULL, body);
     }
@@ -200,6 +206,11 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
         m.labels = json_new_object(plan->doc);
     json_set_string(plan->doc, m.labels, SERVICE_LABEL, o->name);
     json_set_str(plan->doc, m.labels, MANAGER_LABEL, MANAGER);
+    m.annotations = json_copy(plan->doc, json_at(m.tree, "metadata.annotations"));
+    if (m.annotations == NULL)
+        m.annotations = json_new_object(plan->doc);
+    json_remove(m.annotations, SERVICE_TRIGGER_TIME);
+    json_remove(m.annotations, "kubectl.kubernetes.io/last-applied-configuration");
     view_owned(v, SLICES, slice_str(o->uid), add_existing, &m);
     if (is_mirrored(v, o, m.tree)) {
         struct json_iterator i = json_iterate(json_get(m.tree, "subsets"));

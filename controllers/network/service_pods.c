@@ -1,5 +1,7 @@
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "controllers/framework/claim.h"
 #include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
@@ -48,10 +50,12 @@ struct service_families service_families(const struct json *service)
     return f;
 }
 
-static int64_t port_named(const struct json *pod, struct slice name, struct slice protocol)
+static int64_t port_among(const struct json *containers, bool sidecars, struct slice name, struct slice protocol)
 {
-    struct json_iterator c = json_iterate(json_at(pod, "spec.containers"));
+    struct json_iterator c = json_iterate(containers);
     while (json_next(&c)) {
+        if (sidecars && !slice_is(json_string_at(c.value, "restartPolicy"), "Always"))
+            continue;
         struct json_iterator p = json_iterate(json_get(c.value, "ports"));
         while (json_next(&p)) {
             struct slice its = json_string_at(p.value, "protocol");
@@ -61,6 +65,12 @@ static int64_t port_named(const struct json *pod, struct slice name, struct slic
         }
     }
     return 0;
+}
+
+static int64_t port_named(const struct json *pod, struct slice name, struct slice protocol)
+{
+    const int64_t port = port_among(json_at(pod, "spec.containers"), false, name, protocol);
+    return port > 0 ? port : port_among(json_at(pod, "spec.initContainers"), true, name, protocol);
 }
 
 /* The ports of a Service on one pod; a named one that the pod does not have is left out. */
@@ -92,7 +102,7 @@ static struct json *resolve_ports(struct json_doc *d, const struct json *service
 
 /* Pods whose containers say the same of their ports. */
 struct service_shape {
-    struct slice containers;
+    struct slice containers, sidecars;
     size_t ports;
 };
 
@@ -126,14 +136,16 @@ static size_t ports_index(struct service_pods *l, struct json *ports)
 static size_t ports_on(struct gathering *g, const struct object *pod)
 {
     struct service_pods *l = g->list;
-    struct slice containers = g->by_name ? pod->containers : (struct slice){0};
+    struct slice containers = g->by_name ? pod->containers : (struct slice){0}, sidecars = {0};
+    if (g->by_name)
+        (void)json_pick(bytes_slice(pod->json), (const char *const[]){"spec.initContainers"}, 1, &sidecars, NULL); /* a cached object is valid */
     for (size_t i = 0; i < l->shape_count; i++)
-        if (slice_equal(l->shapes[i].containers, containers))
+        if (slice_equal(l->shapes[i].containers, containers) && slice_equal(l->shapes[i].sidecars, sidecars))
             return l->shapes[i].ports;
     struct json *tree = g->by_name ? object_tree(pod, g->plan->doc) : NULL;
     size_t ports = ports_index(l, resolve_ports(g->plan->doc, g->service, tree));
     l->shapes = mem_realloc(l->shapes, (l->shape_count + 1) * sizeof l->shapes[0]);
-    l->shapes[l->shape_count++] = (struct service_shape){containers, ports};
+    l->shapes[l->shape_count++] = (struct service_shape){containers, sidecars, ports};
     return ports;
 }
 
@@ -200,6 +212,19 @@ bool service_pod_matters(const struct object *old, const struct object *new)
            old->labels_hash != new->labels_hash || !slice_equal(old->ip, new->ip) ||
            !slice_equal(old->second_ip, new->second_ip) ||
            !slice_equal(old->node, new->node) || strcmp(old->uid, new->uid) != 0;
+}
+
+void service_set_trigger_time(struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
+                              const struct object *old)
+{
+    int64_t trigger_us = old == NULL ? service->created_us : INT64_MAX;
+    for (size_t i = 0; old != NULL && i < l->count; i++)
+        if (l->pods[i].object->ready_since_us / 1000000 >= old->seen_us / 1000000) /* conditions have whole seconds */
+            trigger_us = MIN(trigger_us, l->pods[i].object->ready_since_us);
+    if (trigger_us > 0 && trigger_us < INT64_MAX)
+        json_set_time(d, json_ensure_object(d, metadata, "annotations"), SERVICE_TRIGGER_TIME, trigger_us);
+    else
+        json_remove(json_get(metadata, "annotations"), SERVICE_TRIGGER_TIME);
 }
 
 static bool port_equal(const struct json *a, const struct json *b)

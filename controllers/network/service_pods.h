@@ -9,6 +9,8 @@
 
 #define SERVICE_PODS_MAX 10000 /* behind one Service; more are left out */
 
+#define SERVICE_TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
+
 struct service_pod {
     const struct object *object;
     size_t ports; /* index of the list of what the Service's ports are on this pod */
@@ -57,6 +59,11 @@ bool service_is_headless(const struct json *service);
 void service_keys_of_pod(const struct view *v, struct object *pod, controller_add_fn *add, void *arg);
 /* Does what an endpoint shows differ? */
 bool service_pod_matters(const struct object *old, const struct object *new);
+
+/* Sets the annotation by which proxies measure how long a change takes to reach them: the Service's creation for a new object,
+ * else the earliest change of a pod's readiness since `old` was written. Without such a change it is removed. */
+void service_set_trigger_time(struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
+                              const struct object *old);
 
 /* Equal lists of ports: name, port, protocol and appProtocol, absent as good as empty. */
 bool service_ports_equal(const struct json *a, const struct json *b);

@@ -160,7 +160,7 @@ static void write_taints(const struct view *v, struct plan *plan, struct object 
 {
     uint64_t again_ms = 0;
     bool evicts = o->ready != OBJECT_READY && node_zone_evicts(v, o, &again_ms);
-    if (!evicts && again_ms != 0)
+    if (again_ms != 0) /* also while it evicts: that stops when no node is ready */
         plan->again_ms = plan->again_ms == 0 ? again_ms : MIN(plan->again_ms, again_ms);
     struct json *taints = wanted_taints(v, plan->doc, &(struct judged){node, evicts});
     const struct json *before = json_at(node, "spec.taints");

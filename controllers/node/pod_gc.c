@@ -1,9 +1,11 @@
 /* pod-gc: pods on a node that is gone. No agent will ever confirm their end, so they are removed without grace: once
- * the server itself says that there is no such node, or somebody has said by a taint that it is out of service. */
+ * the server itself says that there is no such node, or somebody has said by a taint that it is out of service. The same
+ * holds for a pod that is deleted before it has a node. Each is set to Failed first, for its Job may wait for that. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
+#include "controllers/framework/pods.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
@@ -32,7 +34,7 @@ static bool has_lost_its_node(const struct view *v, const struct object *pod)
 static bool is_freed(const struct view *v, const struct object *pod)
 {
     const struct object *node = pod->deleting && pod->node.size > 0 ? view_get(v, "nodes", pod->node) : NULL;
-    return node != NULL && is_out_of_service(node);
+    return node != NULL ? is_out_of_service(node) : pod->deleting && pod->node.size == 0;
 }
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
@@ -65,14 +67,36 @@ static uint64_t waits_ms(const struct view *v, const struct object *pod)
     return age_ms >= 0 && age_ms < NODE_COMES_MS ? (uint64_t)(NODE_COMES_MS - age_ms) : 0;
 }
 
+/* Only finalizers keep it. */
+static bool is_collected(const struct object *pod)
+{
+    static const char *const paths[] = {"metadata.deletionGracePeriodSeconds"};
+    struct slice grace;
+    return pod->ended && json_pick(bytes_slice(pod->json), paths, 1, &grace, NULL) == 0 && slice_is(grace, "0");
+}
+
+/* `node`: it must be gone; NULL: there is no such condition. */
+static void collect(const struct view *v, struct plan *plan, const struct object *pod, const struct plan_owner *node)
+{
+    if (!pod->ended) {
+        struct json *status = json_new_object(plan->doc);
+        json_set_str(plan->doc, status, "phase", "Failed");
+        pod_plan_disruption(v, plan, pod, status, node != NULL ? "DeletionByPodGC" : NULL, "PodGC: node no longer exists");
+        plan_if_gone(plan, node, node != NULL);
+    }
+    plan_delete(plan, "pods", pod->namespace, pod->name, pod->uid);
+    plan_without_grace(plan);
+    plan_waits(plan);
+    plan_if_gone(plan, node, node != NULL);
+}
+
 static void pod_gc_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "pods", key);
-    if (o == NULL || (!has_lost_its_node(v, o) && !is_freed(v, o)))
+    if (o == NULL || (!has_lost_its_node(v, o) && !is_freed(v, o)) || is_collected(o))
         return;
     if (!has_lost_its_node(v, o)) {
-        plan_delete(plan, "pods", o->namespace, o->name, o->uid);
-        plan_without_grace(plan);
+        collect(v, plan, o, NULL);
         return;
     }
     plan->again_ms = waits_ms(v, o);
@@ -82,9 +106,7 @@ static void pod_gc_reconcile(const struct view *v, struct slice key, struct plan
     *owner = (struct plan_owner){
         .path = resource_path(&plan->arena, resource_find("nodes"), (struct slice){0}, o->node, NULL),
     };
-    plan_delete(plan, "pods", o->namespace, o->name, o->uid);
-    plan_without_grace(plan);
-    plan_if_gone(plan, owner, 1);
+    collect(v, plan, o, owner);
 }
 
 const struct controller controller_pod_gc = {

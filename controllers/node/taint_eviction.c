@@ -4,6 +4,7 @@
 
 #include "common/kube/taint.h"
 #include "common/saturate.h"
+#include "controllers/framework/pods.h"
 #include "controllers/framework/shared.h"
 
 /* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
@@ -29,16 +30,14 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
         add_pod(&(struct controller_adder){add, arg}, pod);
 }
 
-static bool was_placed(const struct object *old, const struct object *new) { return !slice_equal(old->node, new->node); }
-
 static const struct controller_watch taint_eviction_watches[] = {
-    {.resource = "pods", .keys = pod_keys, .matters = was_placed},
+    {.resource = "pods", .keys = pod_keys},
     {.resource = "nodes", .keys = node_keys},
     {0},
 };
 
 /* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */
-static int64_t deadline(const struct object *node, const struct tolerations *tolerations, const struct json *taint)
+static int64_t deadline(const struct object *node, const struct object *pod, const struct tolerations *tolerations, const struct json *taint)
 {
     const struct json *toleration = tolerations_find(tolerations, taint);
     struct slice key = json_string_at(taint, "key");
@@ -50,13 +49,15 @@ static int64_t deadline(const struct object *node, const struct tolerations *tol
         seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
     else if (of_node)
         seconds = DEFAULT_TOLERATION_S;
-    return object_taint_since(node, taint) + saturate_us(seconds);
+    return MAX(object_taint_since(node, taint), pod->created_us) + saturate_us(seconds);
 }
 
 static void evict(const struct view *v, struct plan *plan, struct object *o, const struct json *pod)
 {
     char *message = arena_printf(&plan->arena, "Marking for deletion Pod %s", o->key);
+    pod_plan_disruption(v, plan, o, json_new_object(plan->doc), "DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint");
     plan_delete(plan, "pods", o->namespace, o->name, o->uid);
+    plan_waits(plan);
     plan_event(plan, pod, "taint-eviction-controller", "Normal", "TaintManagerEviction", message, v->wall_us);
 }
 
@@ -76,7 +77,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     tolerations_init(&tolerations, json_at(pod, "spec.tolerations"), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
-            when = MIN(when, deadline(node, &tolerations, i.value));
+            when = MIN(when, deadline(node, o, &tolerations, i.value));
     tolerations_release(&tolerations);
     if (when <= v->wall_us)
         evict(v, plan, o, pod);

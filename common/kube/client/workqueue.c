@@ -240,6 +240,13 @@ void workqueue_add_after(struct workqueue *q, struct slice key, uint64_t delay_m
         loop_timer_start(&q->env->loop, &item->later, delay_ms);
 }
 
+bool workqueue_is_pending(const struct workqueue *q, struct slice key, uint64_t within_ms)
+{
+    const struct item *item = map_get(&q->items, key);
+    return item != NULL && (item->active || item->again || item->failures > 0 || !list_empty(&item->ready) ||
+                            (timer_armed(&item->later) && item->later.deadline_ms <= clock_monotonic_ms(&q->env->clock) + within_ms));
+}
+
 static uint64_t backoff_ms(unsigned failures)
 {
     return failures > 18 ? BACKOFF_MAX_MS : MIN((uint64_t)BACKOFF_MIN_MS << (failures - 1), (uint64_t)BACKOFF_MAX_MS);

@@ -24,6 +24,8 @@ void workqueue_done(struct workqueue *q, struct slice key, bool success); /* fai
 /* The key, which is handed out, is not handed out again for so long after its end, whoever adds it: it costs too much. */
 void workqueue_rest(struct workqueue *q, struct slice key, uint64_t rest_ms);
 void workqueue_pause(struct workqueue *q, bool paused); /* no `work` while paused */
+/* True if the key is handed out, has failed, or will be handed out within `within_ms`. */
+bool workqueue_is_pending(const struct workqueue *q, struct slice key, uint64_t within_ms);
 size_t workqueue_length(const struct workqueue *q); /* of all keys that it knows: delayed ones, too */
 const struct workqueue_stats *workqueue_stats(const struct workqueue *q);
 void workqueue_free(struct workqueue *q);

@@ -128,6 +128,15 @@ static UNUSED void end_leaders(struct sim *s)
     assert_int_equal(s->open, 0);
 }
 
+/* Every change must wake the controllers that it concerns, so a full resync must find nothing to do. */
+static UNUSED void check_resync(struct sim *s)
+{
+    struct buf found = {0};
+    controller_runtime_audit(s->controllers, &found);
+    if (found.size > 0)
+        broken(s, "a resync would find work:\n%.*s", SLICE_ARGS(buf_slice(&found)));
+}
+
 /* Another one leads from now on. */
 static UNUSED void change_scheduler(struct sim *s)
 {

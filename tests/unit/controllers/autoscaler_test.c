@@ -108,6 +108,25 @@ static int64_t wanted(struct fake_view *v, const char *metric, int64_t replicas,
     return w.replicas;
 }
 
+/* 100m are used of the 200m that the container and the sidecar request. The other init container has exited. */
+static void sidecars_count(void **state)
+{
+    struct fake_view *v = *state;
+    add_deployment(v, 1);
+    add_pods(v, "r", 100);
+    fake_view_add(
+        v, "pods",
+        "{\"metadata\":{\"name\":\"p0\",\"namespace\":\"ns\",\"labels\":{\"app\":\"web\"}},\"spec\":{"
+        "\"containers\":[{\"name\":\"c\",\"resources\":{\"requests\":{\"cpu\":\"10m\"}}}],\"initContainers\":["
+        "{\"name\":\"i\",\"resources\":{\"limits\":{\"cpu\":\"1\"}}},"
+        "{\"name\":\"s\",\"restartPolicy\":\"Always\",\"resources\":{\"requests\":{\"cpu\":\"190m\"}}}]},"
+        "\"status\":{\"phase\":\"Running\",\"startTime\":\"2020-01-01T00:00:00Z\",\"conditions\":[{\"type\":\"Ready\","
+        "\"status\":\"True\",\"lastTransitionTime\":\"2020-01-01T00:00:00Z\"}]}}");
+    const char *reason;
+    assert_int_equal(wanted(v, CPU_HALF, 1, &reason), 1);
+    assert_null(reason);
+}
+
 /* The aim is 50 % of 100m for each pod. */
 static void metrics_want_pods(void **state)
 {
@@ -443,6 +462,7 @@ int main(void)
         cmocka_unit_test(numbers_move_by_rules),
         cmocka_unit_test_setup_teardown(plans_a_step_and_says_so, setup, teardown),
         cmocka_unit_test_setup_teardown(says_why_it_does_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(sidecars_count, setup, teardown),
         cmocka_unit_test_setup_teardown(scales_workloads_of_four_kinds, setup, teardown),
         cmocka_unit_test_setup_teardown(does_not_fight_for_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(takes_any_numbers, setup, teardown),

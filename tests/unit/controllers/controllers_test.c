@@ -828,7 +828,7 @@ static void new_pods_wait_for_their_node(void **state)
     plan_free(p);
     v->view.wall_us += 31 * INT64_C(1000000);
     p = fake_view_reconcile(v, &controller_pod_gc, "ns/early");
-    assert_int_equal(p->count, 1);
+    assert_int_equal(fake_plan_count(p, PLAN_DELETE), 1);
     plan_free(p);
 }
 

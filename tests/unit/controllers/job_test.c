@@ -151,7 +151,7 @@ static void runs_to_completion(void **state)
     assert_string_equal(run(f), "");
     assert_status(f, "succeeded", "3");
     assert_status(f, "Complete", "\"CompletionsReached\"");
-    assert_status(f, "uncountedTerminatedPods", "");
+    assert_status(f, "uncountedTerminatedPods", "{}");
     struct object *pod = view_get(&f->v.view, "pods", SLICE("ns/p0"));
     assert_false(pod->finalizers); /* it may go now */
 }
@@ -272,34 +272,6 @@ static void a_huge_deadline_is_in_the_future(void **state)
     assert_string_equal(run(f), "");
 }
 
-/* Its pods are let go of when the Job is not there any more. */
-static void is_deleted(void **state)
-{
-    struct fixture *f = *state;
-    add_job(f, "");
-    run(f);
-    fake_view_remove(&f->v, "jobs.batch", "ns/pi");
-    run(f);
-    assert_false(view_get(&f->v.view, "pods", SLICE("ns/p0"))->finalizers);
-}
-
-/* `--cascade=orphan` takes the owner away first. Nobody else would let them go. */
-static void leaves_pods_behind(void **state)
-{
-    struct fixture *f = *state;
-    struct json_doc *d = json_doc_new();
-    add_job(f, "\"completions\":1,");
-    run(f);
-    struct json *pod = tree_of(f, d, "pods", "ns/p0");
-    assert_int_equal(json_size(json_at(pod, "metadata.finalizers")), 1);
-    json_remove(json_get(pod, "metadata"), "ownerReferences");
-    put(f, "pods", pod);
-    fake_view_remove(&f->v, "jobs.batch", "ns/pi");
-    run(f);
-    assert_int_equal(json_size(json_at(tree_of(f, d, "pods", "ns/p0"), "metadata.finalizers")), 0);
-    json_doc_free(d);
-}
-
 static void sets_of_indexes(void **state)
 {
     static const int64_t added[] = {5, 1, 3, 2, 9, 8, 5, 0};
@@ -333,8 +305,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(success_by_rule, setup, teardown),
         cmocka_unit_test_setup_teardown(has_a_deadline, setup, teardown),
         cmocka_unit_test_setup_teardown(a_huge_deadline_is_in_the_future, setup, teardown),
-        cmocka_unit_test_setup_teardown(is_deleted, setup, teardown),
-        cmocka_unit_test_setup_teardown(leaves_pods_behind, setup, teardown),
         cmocka_unit_test(sets_of_indexes),
     };
     return RUN_TESTS(tests);

@@ -72,7 +72,7 @@ static void cancel(void *impl, struct http_call *c)
 
 static const struct http_client_ops ops = {start, cancel};
 
-static size_t lists(void *arg, struct arena *arena, const char *ret_paths[POLL_LISTS_MAX])
+static size_t lists(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
 {
     const struct fixture *f = arg;
     for (size_t i = 0; i < f->needed; i++)
@@ -114,6 +114,15 @@ static int teardown(void **state)
     return 0;
 }
 
+static void lists_more_than_it_reads_at_once(void **state)
+{
+    struct fixture *f = *state;
+    f->needed = 3 * POLL_LISTS_MAX;
+    direct_run_ms(&f->d, 16000);
+    assert_int_equal(f->read, 1);
+    assert_int_equal(f->asked, f->needed);
+}
+
 static void lists_what_is_needed(void **state)
 {
     struct fixture *f = *state;
@@ -153,6 +162,7 @@ static void keeps_nothing_of_a_list_that_fails(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(lists_more_than_it_reads_at_once, setup, teardown),
         cmocka_unit_test_setup_teardown(lists_what_is_needed, setup, teardown),
         cmocka_unit_test_setup_teardown(keeps_nothing_of_a_list_that_fails, setup, teardown),
     };

@@ -102,7 +102,7 @@ static void old_one_comes_back(void **state)
     carry_out(f, "r1");
     const struct json *set = sync(f, "a:1");
     assert_int_equal(f->r.update->number, 3);
-    revisions_clean_up(&f->r, f->plan, set, not_used, NULL);
+    revisions_clean_up(&f->r, f->plan, set, false, not_used, NULL);
     assert_int_equal(f->plan->count, 0); /* one may stay */
 }
 
@@ -115,9 +115,9 @@ static void history_ends(void **state)
         carry_out(f, images[i]);
     }
     const struct json *set = sync(f, "a:4");
-    revisions_clean_up(&f->r, f->plan, set, not_used, "all of them");
+    revisions_clean_up(&f->r, f->plan, set, false, not_used, "all of them");
     assert_int_equal(f->plan->count, 0);
-    revisions_clean_up(&f->r, f->plan, set, not_used, NULL);
+    revisions_clean_up(&f->r, f->plan, set, false, not_used, NULL);
     assert_int_equal(fake_plan_count(f->plan, PLAN_DELETE), 2);
     assert_slice_equal(json_string_at(fake_plan_find(f->plan, PLAN_DELETE, 0)->body, "preconditions.uid"), "a:1");
 }

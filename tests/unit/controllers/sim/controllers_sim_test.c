@@ -278,6 +278,7 @@ static void settle(struct world *w, const char *when)
     const char *why = "";
     for (int i = 0; i < 360 && why != NULL; i++) {
         run(w, 5000, 500);
+        check_resync(&w->sim);
         why = anything_left(w);
     }
     if (why != NULL)
@@ -323,6 +324,7 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
     w->sim.http.refuses = w->sim.http.swallows = w->sim.http.cuts = 20 + (unsigned)below(&w->sim, 100);
     for (w->round = 0; w->round < 6; w->round++) {
         run(w, 500 + below(&w->sim, 60000), 100);
+        check_resync(&w->sim);
         EACH_SUBJECT(s, change)(w);
         if (chance(w, 2)) {
             run_into_work(w);

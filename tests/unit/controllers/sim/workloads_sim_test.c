@@ -406,6 +406,7 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
     w.sim.http.refuses = w.sim.http.swallows = w.sim.http.cuts = 20 + (unsigned)below(&w.sim, 100);
     for (int round = 0; round < 6; round++) {
         run(&w, 500 + below(&w.sim, 6000));
+        check_resync(&w.sim);
         change_something(&w);
         if (below(&w.sim, 2) > 0) {
             run(&w, below(&w.sim, 1000));
@@ -424,6 +425,7 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
         show(&w);
         broken(&w.sim, "half an hour without faults, and the workloads are not as they should be");
     }
+    check_resync(&w.sim);
     if (w.successes != COMPLETIONS)
         broken(&w.sim, "%u pods of the Job succeeded, for %u completions", w.successes, COMPLETIONS);
     end_leaders(&w.sim);

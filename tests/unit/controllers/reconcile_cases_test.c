@@ -1,0 +1,356 @@
+/* Single reconciles as a table: the objects in the caches, and what the plan must and must not contain. The expected
+ * values are those of kube-controller-manager, which tests/differential/controllers compares in whole scenarios. */
+#include "tests/test.h"
+
+#include "controllers/framework/resource.h"
+#include "tests/support/fake_view.h"
+
+#include <stdio.h>
+
+/* JSON is written with ' for ". The time is 2023-11-14T22:13:20Z. */
+#define META(name, more) "'metadata':{'name':'" name "','namespace':'ns','uid':'u-" name "'" more "}"
+#define OBJECT(resource, api, kind, name, more, rest)                                                                  \
+    resource " {'apiVersion':'" api "','kind':'" kind "'," META(name, more) "," rest "}"
+#define REFERENCE(api, kind, name)                                                                                     \
+    "{'apiVersion':'" api "','kind':'" kind "','name':'" name "','uid':'u-" name                                       \
+    "','controller':true,'blockOwnerDeletion':true}"
+#define OWNER(api, kind, name) ",'ownerReferences':[" REFERENCE(api, kind, name) "]"
+#define LABELED ",'labels':{'app':'a'}"
+#define GOING ",'deletionTimestamp':'2023-11-14T22:13:00Z'"
+#define TRACKED ",'finalizers':['batch.kubernetes.io/job-tracking']"
+#define SELECTOR "'selector':{'matchLabels':{'app':'a'}}"
+#define TEMPLATE(spec) SELECTOR ",'template':{'metadata':{'labels':{'app':'a'}},'spec':{" spec "}}"
+#define READY "'phase':'Running','conditions':[{'type':'Ready','status':'True'}]"
+
+#define POD(name, more, spec, status) OBJECT("pods", "v1", "Pod", name, more, "'spec':{" spec "},'status':{" status "}")
+#define NODE(name, spec) "nodes {'metadata':{'name':'" name "'},'spec':{" spec "}}"
+#define APP(resource, kind, name, more, spec, status)                                                                  \
+    OBJECT(resource ".apps", "apps/v1", kind, name, more, "'spec':{" spec "},'status':{" status "}")
+#define REPLICA_SET(more, replicas, status)                                                                            \
+    APP("replicasets", "ReplicaSet", "r", LABELED more, "'replicas':" replicas "," TEMPLATE(""), status)
+#define DEPLOYMENT                                                                                                     \
+    APP("deployments", "Deployment", "d", ",'annotations':{'deployment.kubernetes.io/revision':'1'}",                  \
+        "'replicas':1,'progressDeadlineSeconds':600," TEMPLATE(""), "")
+#define STATEFUL_SET(spec)                                                                                             \
+    APP("statefulsets", "StatefulSet", "my-db", "",                                                                    \
+        spec "'volumeClaimTemplates':[{'metadata':{'name':'a-b'}}]," TEMPLATE(""), "")
+#define DAEMON_SET(spec, pod) APP("daemonsets", "DaemonSet", "ds", "", spec TEMPLATE(pod), "")
+#define CLAIM(more) OBJECT("persistentvolumeclaims", "v1", "PersistentVolumeClaim", "a-b-my-db-0", more, "'spec':{}")
+#define JOB(spec, status)                                                                                              \
+    OBJECT("jobs.batch", "batch/v1", "Job", "j", "",                                                                   \
+           "'spec':{" spec TEMPLATE("'restartPolicy':'OnFailure'") "},'status':{" status "}")
+#define CRON_JOB(spec, status)                                                                                         \
+    OBJECT("cronjobs.batch", "batch/v1", "CronJob", "c", "",                                                           \
+           "'spec':{" spec ",'jobTemplate':{'spec':{}}},'status':{" status "}")
+#define SERVICE(more, spec) OBJECT("services", "v1", "Service", "s", more, "'spec':{'clusterIP':'10.96.0.9'," spec "}")
+#define ENDPOINTS(more, rest) OBJECT("endpoints", "v1", "Endpoints", "s", more, rest)
+#define BUDGET                                                                                                         \
+    OBJECT("poddisruptionbudgets.policy", "policy/v1", "PodDisruptionBudget", "b", "",                                 \
+           "'spec':{'maxUnavailable':1," SELECTOR "}")
+
+#define OF_SET LABELED OWNER("apps/v1", "ReplicaSet", "r")
+#define OF_DEPLOYMENT OWNER("apps/v1", "Deployment", "d") ",'annotations':{'deployment.kubernetes.io/revision':'1'}"
+#define OF_DB LABELED OWNER("apps/v1", "StatefulSet", "my-db")
+#define OF_DAEMONS LABELED OWNER("apps/v1", "DaemonSet", "ds")
+#define OF_JOB LABELED TRACKED OWNER("batch/v1", "Job", "j")
+#define INDEX(n)                                                                                                       \
+    ",'labels':{'app':'a','batch.kubernetes.io/job-completion-index':'" n "'}" TRACKED OWNER("batch/v1", "Job", "j")
+#define INDEXED "'completionMode':'Indexed','completions':2,'parallelism':2,"
+#define DELETES "'persistentVolumeClaimRetentionPolicy':{'whenDeleted':'Delete','whenScaled':'Delete'},"
+#define FAILURE "'conditions':[{'type':'ReplicaFailure','status':'True','reason':'FailedCreate','message':'no'}]"
+#define REFUSED "POST /api/v1/namespaces/ns/pods: 403: exceeded quota\n"
+#define RELEASED "'finalizers':null"
+#define SURGE "'updateStrategy':{'rollingUpdate':{'maxSurge':1,'maxUnavailable':0}},"
+#define MARKED(time) "'conditions':[{'type':'DisruptionTarget','status':'True','lastTransitionTime':'" time "'}]"
+
+struct row {
+    const char *name;
+    const struct controller *controller;
+    const char *key; /* NULL: the keys to which a change of the first object leads */
+    bool removed;    /* that change is its removal */
+    const char *objects[6];
+    const char *failures;
+    const char *has[4], *lacks; /* parts of the plan's text, `has` in this order */
+};
+
+static const struct row rows[] = {
+    {"a refused pod is a condition", &controller_replicaset, "ns/r", .objects = {REPLICA_SET("", "1", "")},
+     .failures = REFUSED, .has = {"'type':'ReplicaFailure'", "'reason':'FailedCreate','message':'exceeded quota'"}},
+    {"the condition goes with the need", &controller_replicaset, "ns/r", .objects = {REPLICA_SET("", "0", FAILURE)},
+     .has = {"update ns/r"}, .lacks = "ReplicaFailure"},
+    {"pods that share a node go first", &controller_replicaset, "ns/r",
+     .objects = {REPLICA_SET(OF_DEPLOYMENT, "2", ""), POD("a", OF_SET, "'nodeName':'m'", READY),
+                 POD("b", OF_SET, "'nodeName':'n'", READY), POD("c", OF_SET, "'nodeName':'n'", READY)},
+     .has = {"delete ns/b"}},
+    {"a Deployment shows its set's failure", &controller_deployment, "ns/d",
+     .objects = {DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT, "1", FAILURE)},
+     .has = {"update ns/d", "'type':'ReplicaFailure'"}},
+    {"a refused set is a condition", &controller_deployment, "ns/d", .objects = {DEPLOYMENT}, .failures = REFUSED,
+     .has = {"update ns/d", "'reason':'ReplicaSetCreateError'"}},
+    {"a terminating set is awaited", &controller_deployment, "ns/d",
+     .objects = {DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT GOING, "1", "")}, .lacks = "create"},
+    {"a terminated pod wakes its Deployment", &controller_deployment,
+     .objects = {POD("a", OF_SET, "", "'phase':'Failed'"), DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT, "1", "")},
+     .has = {"update ns/d"}},
+
+    {"a revision has sorted keys, and the name that it always had", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("", "'z':[{'b':1,'a':2}],'y':3")},
+     .has = {"'name':'ds-4gdfzsxk29'", "'data':{'spec':{'template':{'$patch':'replace','metadata':{'labels':{'app':'a'}"
+                                       "},'spec':{'y':3,'z':[{'a':2,'b':1}]}}}}"}},
+    {"an unsorted revision stays in use", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("", "'z':1,'y':2"), NODE("n", ""),
+                 OBJECT("controllerrevisions.apps", "apps/v1", "ControllerRevision", "old",
+                        ",'labels':{'app':'a','controller-revision-hash':'h'}" OWNER("apps/v1", "DaemonSet", "ds"),
+                        "'data':{'spec':{'template':{'metadata':{'labels':{'app':'a'}},'spec':{'z':1,'y':2},'$patch':'"
+                        "replace'}}}"),
+                 POD("a", ",'labels':{'app':'a','controller-revision-hash':'h'}" OWNER("apps/v1", "DaemonSet", "ds"),
+                     "'nodeName':'n'", READY)},
+     .has = {"'updatedNumberScheduled':1"}, .lacks = "create"},
+    {"a daemon's toleration replaces the template's", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("", "'tolerations':[{'key':'node.kubernetes.io/"
+                                "not-ready','operator':'Exists','effect':'NoExecute','tolerationSeconds':5}]"),
+                 NODE("n", "")},
+     .has = {"'tolerations':[{'key':'node.kubernetes.io/not-ready','operator':'Exists','effect':'NoExecute'},"}},
+    {"a terminating Node keeps its daemon", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("", ""), "nodes {'metadata':{'name':'n'" GOING "}}"}, .has = {"'kind':'Pod'"}},
+    {"a stuck pod holds up no update", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("'updateStrategy':{'rollingUpdate':{'maxUnavailable':2}},", ""), NODE("m", ""),
+                 NODE("n", "'taints':[{'key':'k','effect':'NoExecute'}]"),
+                 POD("a", OF_DAEMONS, "'nodeName':'m'", READY), POD("b", OF_DAEMONS GOING, "'nodeName':'n'", READY)},
+     .has = {"delete ns/a"}},
+    {"no surge on a node that takes no pods", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET(SURGE, ""), NODE("n", "'taints':[{'key':'k','effect':'NoSchedule'}]"),
+                 POD("a", OF_DAEMONS, "'nodeName':'n'", READY)},
+     .has = {"delete ns/a"}, .lacks = "'kind':'Pod'"},
+    {"a surge does not wait for a terminating pod", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET(SURGE, ""), NODE("n", ""), POD("a", OF_DAEMONS GOING, "'nodeName':'n'", READY)},
+     .has = {"'kind':'Pod'"}},
+    {"a failed daemon is a warning", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("", ""), NODE("n", ""), POD("a", OF_DAEMONS, "'nodeName':'n'", "'phase':'Failed'")},
+     .has = {"delete ns/a", "'reason':'FailedDaemonPod'", "'type':'Warning'"}},
+
+    {"a deleted claim wakes its StatefulSet", &controller_statefulset, .removed = true,
+     .objects = {CLAIM(""), STATEFUL_SET("")},
+     .has = {"'collisionCount':0", "'name':'a-b-my-db-0'", "waits create", "'generateName':'my-db-'"}},
+    {"a set controls its claims", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES), CLAIM(""), POD("my-db-0", OF_DB, "", READY)},
+     .has = {"patch ns/a-b-my-db-0", REFERENCE("apps/v1", "StatefulSet", "my-db")}},
+    {"another controller keeps its claim", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES), CLAIM(OWNER("v1", "ConfigMap", "c")), POD("my-db-0", OF_DB, "", READY)},
+     .has = {"ConflictingController"}, .lacks = "patch ns/a-b-my-db-0"},
+    {"no member starts on a condemned claim", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES), CLAIM(OWNER("v1", "Pod", "my-db-0"))}, .lacks = "'kind':'Pod'"},
+    {"a member gets its name label back", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(""), CLAIM(""), POD("my-db-0", OF_DB, "", READY)},
+     .has = {"patch ns/my-db-0", "'statefulset.kubernetes.io/pod-name':'my-db-0'"}},
+    {"a failed orphan is adopted", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(""), POD("my-db-0", LABELED, "", "'phase':'Failed'")},
+     .has = {"patch ns/my-db-0", "'kind':'StatefulSet'"}},
+
+    {"a pod without labels and Job is released", &controller_job, .objects = {POD("a", TRACKED, "", READY)},
+     .has = {RELEASED}},
+    {"a deleted Job's pod is released", &controller_job, .removed = true,
+     .objects = {JOB("", ""), POD("a", OF_JOB, "", READY)}, .has = {"if-gone patch ns/a", RELEASED}},
+    {"a pod that is about to be adopted stays tracked", &controller_job,
+     .objects = {POD("a", LABELED TRACKED, "", READY), JOB("", "")}, .has = {"'kind':'Job'"}, .lacks = RELEASED},
+    {"a terminating pod without its labels is disowned", &controller_job, "ns/j",
+     .objects = {JOB("", ""), POD("a", GOING TRACKED OWNER("batch/v1", "Job", "j"), "", READY)},
+     .has = {"'ownerReferences':null"}},
+    {"the restarts of all containers add up", &controller_job, "ns/j",
+     .objects = {JOB("'backoffLimit':3,", ""), POD("a", OF_JOB, "",
+                                                   "'initContainerStatuses':[{'restartCount':1}],'containerStatuses':[{"
+                                                   "'restartCount':1},{'restartCount':1}]")},
+     .has = {"BackoffLimitExceeded"}},
+    {"a smaller Job keeps its low indexes", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED, ""), POD("a", INDEX("0"), "", ""), POD("b", INDEX("1"), "", ""),
+                 POD("c", INDEX("2"), "", READY)},
+     .has = {"delete ns/c"}, .lacks = "delete ns/a"},
+    {"an index has one pod", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED, ""), POD("a", INDEX("0"), "", READY), POD("b", INDEX("0"), "", "")},
+     .has = {"delete ns/b"}},
+    {"an ignored failure is not the index's", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED "'backoffLimitPerIndex':1,'podFailurePolicy':{'rules':[{'action':'Ignore','"
+                             "onPodConditions':[{'type':'DisruptionTarget'}]}]},",
+                     ""),
+                 POD("a", INDEX("0"), "", "'phase':'Failed'," MARKED(""))},
+     .has = {"index-failure-count':'0'", "index-ignored-failure-count':'1'", "'failedIndexes':''"}, .lacks = RELEASED},
+    {"pods that outlive a success are no failures", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED "'successPolicy':{'rules':[{'succeededCount':1}]},", "'completedIndexes':'0'"),
+                 POD("b", INDEX("1"), "", READY)},
+     .has = {RELEASED, "waits delete ns/b"}},
+    {"a failure outranks a success", &controller_job, "ns/j",
+     .objects = {JOB(INDEXED "'backoffLimit':0,'successPolicy':{'rules':[{'succeededCount':1}]},",
+                     "'completedIndexes':'0','failed':1")},
+     .has = {"BackoffLimitExceeded"}},
+
+    {"@every keeps its beat", &controller_cronjob, "ns/c",
+     .objects = {CRON_JOB("'schedule':'@every 2m'", "'lastScheduleTime':'2023-11-14T21:00:00Z'")},
+     .has = {"'lastScheduleTime':'2023-11-14T22:12:00Z'", "again 40000"}},
+    {"a Job's time is in the CronJob's zone", &controller_cronjob, "ns/c",
+     .objects = {CRON_JOB("'schedule':'0 * * * *','timeZone':'posix/Europe/Rome'",
+                          "'lastScheduleTime':'2023-11-14T21:00:00Z'")},
+     .has = {"scheduled-timestamp':'2023-11-14T23:00:00+01:00'"}},
+    {"a deleted Job is reported", &controller_cronjob, "ns/c",
+     .objects = {CRON_JOB("'schedule':'@daily','suspend':true", "'active':[{'name':'j','uid':'u'}]")},
+     .has = {"MissingJob"}},
+
+    {"a pod without a node fails before it goes", &controller_pod_gc,
+     .objects = {POD("a", GOING TRACKED, "", "'phase':'Pending'")}, .has = {"'phase':'Failed'", "waits delete ns/a"},
+     .lacks = "DisruptionTarget"},
+    {"a lost node is a disruption", &controller_pod_gc, .objects = {POD("a", "", "'nodeName':'n'", READY)},
+     .has = {"if-gone status ns/a", "'phase':'Failed'", "DeletionByPodGC", "if-gone delete ns/a"}},
+    {"a taint is a disruption", &controller_taint_eviction,
+     .objects = {POD("a", "", "'nodeName':'n'", READY), NODE("n", "'taints':[{'key':'k','effect':'NoExecute'}]")},
+     .has = {"DeletionByTaintManager", "waits delete ns/a"}},
+    {"a new pod gets its whole toleration", &controller_taint_eviction,
+     .objects = {POD("a", ",'creationTimestamp':'2023-11-14T22:13:20Z'",
+                     "'nodeName':'n','tolerations':[{'operator':'Exists','tolerationSeconds':5}]", READY),
+                 NODE("n", "'taints':[{'key':'k','effect':'NoExecute','timeAdded':'2020-01-01T00:00:00Z'}]")},
+     .has = {"again 5001"}},
+    {"a disruption that came to nothing is reset", &controller_stale_disruption,
+     .objects = {POD("a", "", "", MARKED("2023-11-14T22:11:00Z"))},
+     .has = {"'type':'DisruptionTarget','status':'False'"}},
+    {"a recent one stays", &controller_stale_disruption, .objects = {POD("a", "", "", MARKED("2023-11-14T22:13:00Z"))},
+     .has = {"again 100001"}},
+
+    {"a budget reads a custom resource's scale", &controller_disruption, "ns/b",
+     .objects = {BUDGET, POD("a", LABELED OWNER("example.com/v1", "Herd", "h"), "", READY),
+                 AUTOSCALER_SCALES
+                 " {'metadata':{'name':'herds.example.com:h','namespace':'ns','uid':'u-h'},'spec':{'replicas':2}}"},
+     .has = {"'desiredHealthy':1,'expectedPods':2"}},
+    {"a budget warns of pods without a controller", &controller_disruption, "ns/b",
+     .objects = {BUDGET, POD("a", LABELED, "", READY)}, .has = {"UnmanagedPods"}},
+
+    {"Endpoints have a trigger time and a sidecar's port", &controller_endpoints, "ns/s",
+     .objects = {SERVICE(",'creationTimestamp':'2023-01-01T00:00:00Z'",
+                         "'selector':{'app':'a'},'ports':[{'port':80,'targetPort':'web'}]"),
+                 POD("a", LABELED,
+                     "'initContainers':[{'restartPolicy':'Always','ports':[{'name':'web','containerPort':81}]}]",
+                     "'podIP':'10.1.0.1'," READY)},
+     .has = {"last-change-trigger-time':'2023-01-01T00:00:00Z'", "'port':81"}},
+    {"a terminating Service's Endpoints follow its pods", &controller_endpoints, "ns/s",
+     .objects = {SERVICE(GOING, "'selector':{'app':'a'}"), ENDPOINTS("", "'subsets':[{}]")}, .has = {"update ns/s"}},
+    {"manual Endpoints go with their Service", &controller_endpoints, .removed = true,
+     .objects = {SERVICE("", "'ports':[]"), ENDPOINTS("", "'subsets':[]")}, .has = {"if-gone delete ns/s"}},
+    {"manual Endpoints may come first", &controller_endpoints, .objects = {ENDPOINTS("", "'subsets':[]")},
+     .lacks = "delete"},
+    {"annotations are mirrored", &controller_endpointslice_mirror, "ns/s",
+     .objects = {SERVICE("", "'ports':[]"),
+                 ENDPOINTS(",'annotations':{'a':'b'}", "'subsets':[{'addresses':[{'ip':'10.1.0.1'}]}]")},
+     .has = {"'annotations':{'a':'b'}"}},
+};
+
+/* --- the runner --- */
+
+static const struct resource herds = {
+    "herds.example.com", "/apis/example.com/v1", "herds", "example.com/v1", "Herd", true, NULL};
+static const struct resources discovered = {(const struct resource *const[]){&herds}, 1, NULL};
+
+static struct cache *(*built_in_cache)(const struct view *v, const char *resource);
+
+static struct cache *any_cache(const struct view *v, const char *resource)
+{
+    return resource_find(resource) == NULL ? NULL : built_in_cache(v, resource);
+}
+
+static void swap_quotes(char *text, char from, char to)
+{
+    for (char *c = strchr(text, from); c != NULL; c = strchr(c + 1, from))
+        *c = to;
+}
+
+/* Cuts `text` behind the name of its resource. */
+static struct object *add_object(struct fake_view *v, char *text)
+{
+    char *json = strchr(text, ' ');
+    *json++ = '\0';
+    swap_quotes(json, '\'', '"');
+    return fake_view_add(v, text, "%s", json);
+}
+
+static void print_plan(const struct plan *p, struct buf *out)
+{
+    static const char *const verbs[] = {
+        [PLAN_CREATE] = "create",       [PLAN_UPDATE] = "update", [PLAN_PATCH] = "patch",
+        [PLAN_PATCH_STATUS] = "status", [PLAN_DELETE] = "delete", [PLAN_DELETE_COLLECTION] = "clear",
+        [PLAN_FINALIZE] = "finalize",   [PLAN_EVENT] = "event",
+    };
+    for (const struct plan_action *a = p->actions; p->count > 0 && a < p->actions + p->count; a++) {
+        buf_printf(out, "%s%s%s %s ", a->waits ? "waits " : "", a->owner_count > 0 ? "if-gone " : "", verbs[a->kind],
+                   a->key == NULL ? "" : a->key);
+        json_print(a->body, out);
+        buf_append_char(out, '\n');
+    }
+    buf_printf(out, "again %llu\n", (unsigned long long)p->again_ms);
+}
+
+/* A set's first plan only creates its revision, so the second plan is printed, too. */
+static void reconcile(struct fake_view *v, const struct controller *c, const char *key, struct buf *out)
+{
+    struct plan *p = fake_view_reconcile(v, c, key);
+    const struct plan_action *a = fake_plan_find(p, PLAN_CREATE, 0);
+    print_plan(p, out);
+    if (a != NULL && strcmp(a->resource, "controllerrevisions.apps") == 0) {
+        struct buf text = {0};
+        json_print(a->body, &text);
+        fake_view_add(v, a->resource, "%.*s", SLICE_ARGS(buf_slice(&text)));
+        buf_release(&text);
+        plan_free(p);
+        p = fake_view_reconcile(v, c, key);
+        print_plan(p, out);
+    }
+    plan_free(p);
+}
+
+static void play(const struct row *row, struct buf *out)
+{
+    struct fake_view v;
+    struct arena arena = {0};
+    struct buf keys = {0};
+    fake_view_init(&v);
+    built_in_cache = v.view.cache;
+    v.view.cache = any_cache;
+    v.view.resources = &discovered;
+    v.view.failures = slice_str(row->failures == NULL ? "" : row->failures);
+    char *resource = arena_strdup(&arena, slice_str(row->objects[0]));
+    struct object *first = object_ref(add_object(&v, resource));
+    for (size_t i = 1; i < ARRAY_LEN(row->objects) && row->objects[i] != NULL; i++)
+        add_object(&v, arena_strdup(&arena, slice_str(row->objects[i])));
+    if (row->removed)
+        fake_view_remove(&v, resource, first->key);
+    if (row->key == NULL)
+        fake_view_keys(&v, row->controller, resource, first, &keys);
+    for (struct slice rest = row->key != NULL ? slice_str(row->key) : buf_slice(&keys); rest.size > 0;)
+        reconcile(&v, row->controller, arena_strdup(&arena, slice_cut(&rest, ' ')), out);
+    buf_append(out, "", 1);
+    swap_quotes(out->data, '"', '\'');
+    object_unref(first);
+    buf_release(&keys);
+    arena_clear(&arena);
+    fake_view_release(&v);
+}
+
+static void plans(void **state)
+{
+    size_t wrong = 0;
+    (void)state;
+    for (const struct row *row = rows; row < rows + ARRAY_LEN(rows); row++) {
+        struct buf plan = {0};
+        play(row, &plan);
+        const char *at = plan.data;
+        for (size_t i = 0; at != NULL && i < ARRAY_LEN(row->has) && row->has[i] != NULL; i++)
+            at = strstr(at, row->has[i]);
+        if (at == NULL || (row->lacks != NULL && strstr(plan.data, row->lacks) != NULL)) {
+            (void)fprintf(stderr, "%s:\n%s", row->name, plan.data);
+            wrong++;
+        }
+        buf_release(&plan);
+    }
+    assert_int_equal(wrong, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(plans)};
+    return RUN_TESTS(tests);
+}
