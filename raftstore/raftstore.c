@@ -138,6 +138,8 @@ static void on_message(void *arg, uint64_t from, struct slice message)
     struct err why;
     if (r->driver == NULL)
         return; /* starting or closing; the sender repeats what matters */
+    if (r->server != NULL)
+        server_heard_peer(r->server);
     if (driver_receive(r->driver, from, message, &why) != 0)
         log_warn(r->env->log, "refused a member's message", "member=%016llx why=\"%s\"", (unsigned long long)from, why.message);
 }

@@ -12,6 +12,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
+#include "common/env/beat.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
@@ -66,7 +67,7 @@ struct masters {
 static void again(struct masters *m)
 {
     m->step = MASTERS_IDLE;
-    loop_timer_start(&m->api->env->loop, &m->timer, m->api->bootstrapped ? MASTER_BEAT_MS : MASTER_EARLY_MS);
+    loop_timer_start(&m->api->env->loop, &m->timer, m->api->bootstrapped ? beat_delay_ms(&m->api->env->clock, MASTER_BEAT_MS, 0) : MASTER_EARLY_MS);
 }
 
 void masters_stop(struct apiserver *a)
@@ -269,6 +270,9 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         again(m);
         return;
     }
+    a->store_seen_ms = now; /* a beat that succeeds replaces the probe of the store */
+    a->store_revision = call->header.revision;
+    loop_timer_start(&a->env->loop, &a->probe, MASTER_BEAT_MS + MASTER_EARLY_MS);
     const struct kv_range_result *all = &call->txn.results[1].range;
     for (size_t i = 0; i < m->seen_count; i++)
         m->seen[i].stored = false;

@@ -3,6 +3,7 @@
 #include "common/process/tls_watch.h"
 
 #include "common/crypto/tls.h"
+#include "common/env/beat.h"
 
 static bool look(struct tls_watch *w, struct tls *t)
 {
@@ -20,7 +21,7 @@ static bool look(struct tls_watch *w, struct tls *t)
 static void due(struct timer *t)
 {
     struct tls_watch *w = container_of(t, struct tls_watch, timer);
-    loop_timer_start(&w->env->loop, &w->timer, TLS_WATCH_MS);
+    loop_timer_start(&w->env->loop, &w->timer, beat_delay_ms(&w->env->clock, TLS_WATCH_MS, 0));
     bool any = false;
     for (size_t i = 0; i < w->count; i++)
         any |= look(w, w->all[i]);

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/uv/http_server_parts.h"
+#include "common/env/beat.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_inherit.h"
@@ -152,7 +153,7 @@ static void look(struct timer *t)
             c->protocol->look(c, now_ms);
     }
     http_server_accept(s); /* descriptors may be there again */
-    loop_timer_start(&s->env->loop, t, MIN(shortest, (unsigned)HTTP_SERVER_LOOK_MS));
+    loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, MIN(shortest, (unsigned)HTTP_SERVER_LOOK_MS), 0));
 }
 
 static void set_options(struct http_server *s, const struct http_server_options *o)

@@ -38,6 +38,7 @@ struct uv_env {
     struct heap timers;
     uint64_t timer_sequence;
     uv_timer_t timer;  /* armed for the first of `timers` */
+    uint64_t armed_ms; /* its deadline, which is earlier if that timer has been stopped or moved since */
     struct list queue; /* deferred */
     uv_prepare_t prepare; /* right before the poll phase: a turn has ended */
     uv_check_t check;  /* runs the queue right after the poll phase */
@@ -90,6 +91,7 @@ static void arm(struct uv_env *uv)
         return;
     }
     uint64_t now = uv_now(&uv->loop), deadline = container_of(first, struct timer, node)->deadline_ms; /* of the same clock */
+    uv->armed_ms = deadline;
     uv_timer_start(&uv->timer, fire_due, deadline > now ? deadline - now : 0, 0);
 }
 
@@ -208,6 +210,9 @@ static void turn_ended(uv_prepare_t *handle)
         uv->used = (struct used){.all = thread_usage(), .cpu_ns = cpu_ns};
     }
     uv->turn = (struct turn){0};
+    struct heap_node *first = heap_min(&uv->timers);
+    if (first != NULL && container_of(first, struct timer, node)->deadline_ms != uv->armed_ms)
+        arm(uv); /* otherwise the loop would wake up for nothing */
 }
 
 static void kernel_random(void *bytes, size_t size)

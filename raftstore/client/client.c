@@ -6,6 +6,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/encoding/wire/frame.h"
+#include "common/env/beat.h"
 #include "raftstore/client/client_internal.h"
 
 static uint64_t now_ms(struct store_client *c) { return clock_monotonic_ms(&c->env->clock); }
@@ -193,7 +194,7 @@ static void start_connecting(struct timer *t)
 static void run_tick(struct timer *t)
 {
     struct store_client *c = container_of(t, struct store_client, tick);
-    loop_timer_start(&c->env->loop, &c->tick, CLIENT_PING_MS);
+    loop_timer_start(&c->env->loop, &c->tick, beat_delay_ms(&c->env->clock, CLIENT_PING_MS, 0));
     if (!connected(c))
         return;
     if (now_ms(c) - c->heard_ms >= CLIENT_SILENCE_MS) {
@@ -235,7 +236,8 @@ struct store_client *store_client_new(struct env *env, const struct store_client
     deferred_init(&c->flush, run_flush);
     deferred_init(&c->end, run_end);
     loop_timer_start(&env->loop, &c->retry, 0);
-    loop_timer_start(&env->loop, &c->tick, CLIENT_PING_MS);
+    if (!o->quiet)
+        loop_timer_start(&env->loop, &c->tick, CLIENT_PING_MS);
     return c;
 }
 

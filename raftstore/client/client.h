@@ -33,7 +33,8 @@ struct store_codec {
 struct store_client_options {
     const char *const *endpoints; /* numeric "host:port"; tried in order, starting at a random one unless `pinned` */
     size_t endpoint_count;
-    bool pinned;     /* stay with the first one (rsctl endpoint status, tests) */
+    bool pinned; /* stay with the first one (rsctl endpoint status, tests) */
+    bool quiet;  /* no pings: only a call's timeout shows a silent member, and the member closes an idle connection */
     struct tls *tls; /* a reference is taken; NULL: plain TCP (tests) */
     unsigned
         formats; /* generation that the caller reads (raftstore/api/formats.h); 0: FORMATS_READ. Tests use later ones */

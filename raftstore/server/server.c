@@ -179,7 +179,9 @@ static void run_tidy(struct timer *t)
 static void run_tick(struct timer *t)
 {
     struct server *s = container_of(t, struct server, tick);
-    loop_timer_start(&s->env->loop, &s->tick, SERVER_TICK_MS);
+    loop_timer_start(&s->env->loop, &s->tick, s->ticks_early ? SERVER_TICK_MS * 3 / 2 : SERVER_TICK_MS);
+    s->ticks_early = false;
+    s->ticked_ms = server_now_ms(s);
     frames_tick(s->frames);
     space_tick(s);
     reports_tick(s);
@@ -196,6 +198,14 @@ static void run_tick(struct timer *t)
     callers_tick(s);
     if (!timer_armed(&s->tidy))
         run_tidy(&s->tidy);
+}
+
+void server_heard_peer(struct server *s)
+{
+    if (s->ticks_early || !timer_armed(&s->tick) || server_now_ms(s) - s->ticked_ms < SERVER_TICK_MS * 3 / 4)
+        return;
+    s->ticks_early = true;
+    loop_timer_start(&s->env->loop, &s->tick, 0);
 }
 
 static void frames_closed(void *arg)

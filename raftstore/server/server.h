@@ -73,6 +73,8 @@ void server_entry(struct server *s, uint64_t index);
 void server_restored(struct server *s);
 void server_changed(struct server *s); /* role, leader or term changed */
 void server_passed(struct server *s, uint64_t from, struct slice bytes); /* another member's server says it */
+/* A peer has woken the process. A tick that is nearly due runs now, so that heartbeats and ticks share a wakeup. */
+void server_heard_peer(struct server *s);
 void server_peer_lost(struct server *s, uint64_t member); /* what was on its way to it may be lost */
 
 struct server_metrics {

@@ -120,6 +120,8 @@ struct server {
     int64_t revision_seen;      /* after the last entry: live watches have been given everything up to it */
     struct deferred pump, propose;
     struct timer tick, tidy;
+    uint64_t ticked_ms;
+    bool ticks_early; /* by server_heard_peer */
     struct buf scratch, event_bytes;
     struct arena arena;
     struct server_metrics metrics;

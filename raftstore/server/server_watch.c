@@ -413,13 +413,21 @@ bool watches_pump(struct server *s)
     return again;
 }
 
+/* Notifications go out at multiples of their interval, so that those of one client share a write. */
+static bool progress_is_due(const struct watch *w, uint64_t now_ms)
+{
+    const uint64_t quiet_ms = now_ms - w->quiet_since_ms;
+    return w->progress_ms > 0 && quiet_ms >= w->progress_ms / 2 &&
+           (quiet_ms >= w->progress_ms || (quiet_ms > now_ms % w->progress_ms && now_ms % w->progress_ms < 2 * SERVER_TICK_MS));
+}
+
 void watches_tick(struct server *s)
 {
     uint64_t now = server_now_ms(s);
     LIST_FOR_EACH(node, &s->live)
     {
         struct watch *w = container_of(node, struct watch, queue);
-        if (w->joined && w->progress_ms > 0 && now - w->quiet_since_ms >= w->progress_ms && !w->caller->closing)
+        if (w->joined && progress_is_due(w, now) && !w->caller->closing)
             send_progress(w, false);
     }
 }

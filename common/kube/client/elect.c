@@ -2,6 +2,7 @@
 
 #include "common/kube/client/elect.h"
 #include "common/closing.h"
+#include "common/env/beat.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/saturate.h"
@@ -13,8 +14,9 @@ struct elector {
     struct kube_client *client;
     struct env *env;
     struct elector_options options;
-    char *path, *collection, *identity;
+    char *path, *cached_path, *collection, *identity;
     bool leads, busy;
+    bool follows; /* another one holds it beyond the next look, which may therefore be served from the cache */
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
     uint64_t sent_ms;
     char *seen;           /* resourceVersion of the record then */
@@ -87,7 +89,7 @@ static void written(struct kube_call *call, int status, struct slice body, const
     if (status == ERR_NOT_FOUND) /* a cluster that begins has no namespace for it yet */
         again(e, NEW_CLUSTER_MS);
     else
-        again(e, status != 0 && e->leads ? e->options.retry_ms / 4 : e->options.retry_ms);
+        again(e, status == 0 ? beat_delay_ms(&e->env->clock, e->options.retry_ms, 0) : e->options.retry_ms / (e->leads ? 4 : 1));
 }
 
 static void set_times(struct elector *e, struct json_doc *d, struct json *spec, bool acquired)
@@ -154,7 +156,9 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
     uint64_t left = !ours && holder.size > 0 ? expires_in(e, lease) : 0;
     if (left > 0) {
         set_leading(e, false);
-        again(e, (unsigned)MIN(left, (uint64_t)e->options.retry_ms)); /* nobody leads after its end */
+        const unsigned look_ms = beat_delay_ms(&e->env->clock, e->options.retry_ms, e->options.retry_ms / 20); /* just after its renewal */
+        e->follows = left > look_ms;
+        again(e, (unsigned)MIN(left, (uint64_t)look_ms)); /* nobody leads after its end */
         return;
     }
     set_times(e, d, spec, !ours || !e->leads); /* one of ours may have died: what it sent is not ours */
@@ -203,7 +207,10 @@ static void look(struct timer *t)
         return;
     e->busy = true;
     e->call = new_call(e, got);
-    kube_get(e->client, &e->call, e->path);
+    mem_free(e->cached_path);
+    e->cached_path = e->follows ? mem_printf("%s?resourceVersion=%s", e->path, e->seen) : NULL; /* not older than that */
+    kube_get(e->client, &e->call, e->follows ? e->cached_path : e->path);
+    e->follows = false;
 }
 
 #define ELECTOR_RELEASE_MS 1000 /* what the Lease's end would bring anyway is not worth waiting for longer */
@@ -220,6 +227,7 @@ static void elector_free(struct deferred *d)
     struct elector *e = container_of(d, struct elector, closed_turn);
     loop_timer_stop(&e->env->loop, &e->deadline);
     mem_free(e->path);
+    mem_free(e->cached_path);
     mem_free(e->collection);
     mem_free(e->identity);
     mem_free(e->seen);

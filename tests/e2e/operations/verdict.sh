@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # check-all: operations
 # Any master judges the whole cluster: a task that fails on another master, and a store that refuses writes. Backups continue meanwhile,
-# and a backup that is gone is replaced. Needs root.
+# and a backup that is gone is replaced. The supervisor and the load balancer report their health. Needs root.
 . tests/e2e/lib/lib.sh
 hosts=2
 . tests/e2e/lib/hosts.bash
@@ -16,6 +16,11 @@ edit() { # host, jq filter, member to restart
 }
 backups() { find "$work/$1/backups" -name '*.backup' | wc -l; } # host
 has_backups() { [ "$(backups "$1")" -ge "$2" ]; }
+newest_backup() { find "$work/1/backups" -name '*.backup' | sort | tail -n 1; }
+has_newer_backup() { [ "$(newest_backup)" != "$1" ]; }
+health() { on 1 curl -sS -m 5 "http://127.0.0.1:$1"; }                           # port and path
+runs() { health 10242/metrics | sed -n "s/.*task_runs_total{task=\"$1\"} //p"; } # task
+has_run() { [ "$(runs "$1")" -gt "$2" ]; }
 
 step "a backup command fails on one master"
 # shellcheck disable=SC2016 # the command's own
@@ -25,9 +30,25 @@ out=$(host 2 "${master[@]}" --host bravo 2>&1) || fail "join: $out"
 edit 2 '.installed.backupSeconds = 0' balance
 until_true 90 "the other master names it" has_problem 2 "the supervisor of alpha fails at its task backup"
 expect "status for programs" "fails at its task backup" "$(host 2 status -o json | jq -r '.problems[].problem')"
+expect "its metrics" 'consecutive_failures.task="backup". [1-9]' "$(health 10242/metrics)"
 mkdir "$COPIES"
 edit 1 . balance
 until_true 60 "status ends with 0" host 2 status
+
+step "a task runs only when its inputs change"
+until_output 30 "the supervisor is ready" '^ok$' health 10242/readyz
+until_output 30 "the load balancer is ready" '^ok$' health 10241/readyz
+until_output 30 "its metrics" "target_ready.address=.$network.2:6443.. 1" health 10241/metrics
+is_skipped() { # for two backups, which take longer than its interval
+    local before
+    before=$(runs older-nodes)
+    until_true 90 "backups" has_newer_backup "$(newest_backup)" && until_true 90 "backups" has_newer_backup "$(newest_backup)"
+    [ "$before" -gt 0 ] && [ "$(runs older-nodes)" = "$before" ]
+}
+is_skipped || is_skipped || is_skipped || fail "the task older-nodes runs without a change" # its watches begin after the supervisor
+before=$(runs older-nodes)
+KUBECONFIG=$work/1/admin.kubeconfig kubectl create clusterrolebinding any --clusterrole view --user any >/dev/null || fail "a binding"
+until_true 30 "it runs after a change" has_run older-nodes "$before"
 
 step "the store refuses writes"
 for i in 1 2; do edit "$i" '.storeArguments = "--quota-bytes 1k"' master; done

@@ -3,6 +3,7 @@
 #include "tools/keelson/cluster/keelson_cli.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "tools/keelson/cluster/keelson_files.h"
@@ -27,7 +28,7 @@ const char *cluster_directory(void) { return access(KEELSON_STATE_DIR "/cluster.
 int take_flags(struct keelson_args a, const struct flag *flags, struct flags_result *ret, struct err *reterr)
 {
     if (a.description == NULL)
-        return flags_parse(flags, a.argc, a.argv, NULL, ret, reterr);
+        return flags_parse(flags, a.argc, a.argv, getenv, ret, reterr);
     for (const struct flag *f = flags; f->name != NULL; f++) /* the help is the same on every host */
         if (strcmp(f->name, "dir") == 0 &&
             (*(const char **)f->target == installed || *(const char **)f->target == local))

@@ -8,6 +8,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 
+#define PORT_BALANCE_HEALTH 10241
+#define PORT_KEEPER_HEALTH 10242
 #define PORT_API_HEALTH 10251
 #define PORT_NODE_HEALTH 10248 /* as the kubelet's */
 
@@ -240,6 +242,10 @@ void plan_health_address(const struct cluster *c, const struct member *m, const 
         host_port("127.0.0.1", PORT_NODE_HEALTH, text, size);
     else if (strcmp(process, "apiserver") == 0 && c->inherited == NULL) /* an ephemeral cluster has no spare port */
         host_port("127.0.0.1", m->port_base == 0 ? PORT_API_HEALTH : m->port_base + KEELSON_PORTS, text, size);
+    else if (strcmp(process, "balance") == 0 && c->installed) /* clusters of keelson up share the machine's loopback */
+        host_port("127.0.0.1", PORT_BALANCE_HEALTH, text, size);
+    else if (strcmp(process, "keeper") == 0 && c->installed)
+        host_port("127.0.0.1", PORT_KEEPER_HEALTH, text, size);
 }
 
 /* --- command lines --- */

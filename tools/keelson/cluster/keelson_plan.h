@@ -160,7 +160,7 @@ void plan_public_endpoint(const struct cluster *c, char *text,
                           size_t size);                                   /* "host:port" of the API for other hosts */
 void plan_store_address(const struct member *m, char *text, size_t size); /* client address of a master's store */
 void plan_api_address(const struct member *m, char *text, size_t size);   /* address of a master's apiserver */
-/* The plain listener of an API server or a node agent, or "". It is passed as HEALTH_ADDRESS_VARIABLE, because after a
+/* The plain listener of a process without a flag for it, or "". It is passed as HEALTH_ADDRESS_VARIABLE, because after a
  * rollback this release's supervisor starts older programs, which would refuse a flag. The systemd units repeat it. */
 void plan_health_address(const struct cluster *c, const struct member *m, const char *process, char *text, size_t size);
 void plan_ca_line(struct slice ca, struct buf *out); /* appends the CA's line of a kubeconfig */

@@ -54,7 +54,8 @@ struct copier {
     const struct cluster *c;
     const struct sandbox *sandbox;
     struct arena texts;
-    struct err err; /* of the first copy that failed */
+    struct err err;      /* of the first copy that failed */
+    struct buf *sources; /* receives a file_stamp and a path with its NUL for each input; may be NULL */
 };
 
 /* Processes reload a file when its inode changes, so an equal one is left alone. */
@@ -76,9 +77,17 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
 static bool read_input(const struct copier *k, const char *path, struct buf *out)
 {
     struct stat st;
-    return (k->sandbox->foreign_files || slice_has_prefix(slice_str(path), slice_str(k->c->directory))) &&
-           !slice_has_prefix(slice_str(path), SLICE("/var/log/")) && stat(path, &st) == 0 && S_ISREG(st.st_mode) &&
-           st.st_size < COPY_BYTES_MAX && text_file_read(path, out, NULL) == 0;
+    const struct slice directory = slice_str(k->c->directory);
+    const bool is_own = slice_has_prefix(slice_str(path), directory);
+    if ((!k->sandbox->foreign_files && !is_own) || slice_has_prefix(slice_str(path), SLICE("/var/log/")))
+        return false;
+    if (k->sources != NULL && !(is_own && slice_has_prefix(slice_str(path + directory.size), SLICE("/pki/")))) {
+        const struct file_stamp stamp = file_stamp(path);
+        buf_append(k->sources, (const char *)&stamp, sizeof stamp);
+        buf_append(k->sources, path, strlen(path) + 1);
+    }
+    return stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size < COPY_BYTES_MAX &&
+           text_file_read(path, out, NULL) == 0;
 }
 
 static const char *absolute(struct copier *k, struct slice directory, const char *path)
@@ -144,10 +153,8 @@ static const char *copy_value(struct copier *k, struct slice flag, const char *v
 }
 
 /* Appends the variables, as for env(1), and the command line with the copies' names. Each word has its NUL. */
-static int copy_all(const struct cluster *c, const struct sandbox *s, const struct process_plan *p, struct buf *out,
-                    struct err *reterr)
+static int copy_all(struct copier k, const struct process_plan *p, struct buf *out, struct err *reterr)
 {
-    struct copier k = {.c = c, .sandbox = s};
     const mode_t mask = umask(027); /* an administrator's umask may exclude the group */
     for (size_t i = 0; i < p->variable_count; i++)
         buf_append(out, p->variables[i], strlen(p->variables[i]) + 1);
@@ -179,31 +186,50 @@ static void unlock(int fd)
         (void)close(fd);
 }
 
-static int refresh(const struct cluster *c, const struct process_plan *p, struct err *reterr)
+static int refresh(const struct cluster *c, const struct process_plan *p, struct buf *sources, struct err *reterr)
 {
     struct buf unused = {0};
     char *directory = mem_printf(RUN_DIRECTORY "/%s", p->name);
     const struct sandbox *s = sandbox_of(p->name);
-    const int rv = s != NULL && access(directory, F_OK) == 0 ? copy_all(c, s, p, &unused, reterr) : 0;
+    const int rv = s != NULL && access(directory, F_OK) == 0
+                       ? copy_all((struct copier){c, s, .sources = sources}, p, &unused, reterr)
+                       : 0;
     mem_free(directory);
     buf_release(&unused);
     return rv;
 }
 
-int sandboxes_refresh(const struct cluster *c, struct err *reterr)
+static int refresh_all(const struct cluster *c, struct buf *sources, struct err *reterr)
 {
     const int fd = c->units ? lock() : -1;
     int rv = 0;
     for (size_t i = 0; fd >= 0 && i < c->member_count; i++) {
         struct process_plan plans[KEELSON_PROCESSES_MAX];
         for (size_t j = 0, count = plan_processes(c, &c->members[i], plans); j < count; j++) {
-            const int one = refresh(c, &plans[j], rv == 0 ? reterr : NULL);
+            const int one = refresh(c, &plans[j], sources, rv == 0 ? reterr : NULL);
             rv = rv == 0 ? one : rv;
             plan_release(&plans[j]);
         }
     }
     unlock(fd);
     return rv;
+}
+
+int sandboxes_refresh(const struct cluster *c, struct err *reterr) { return refresh_all(c, NULL, reterr); }
+
+int sandboxes_follow(const struct cluster *c, struct buf *sources, struct err *reterr)
+{
+    bool is_current = sources->size > 0;
+    for (struct slice rest = buf_slice(sources); is_current && rest.size > 0;) {
+        struct file_stamp stamp;
+        memcpy(&stamp, rest.data, sizeof stamp);
+        rest = slice_from(rest, sizeof stamp);
+        is_current = file_stamp_same(stamp, file_stamp(slice_cut(&rest, '\0').data));
+    }
+    if (is_current)
+        return 0;
+    buf_reset(sources);
+    return refresh_all(c, sources, reterr);
 }
 
 /* --- directories that a process writes --- */
@@ -362,7 +388,7 @@ int sandbox_prepare(const struct cluster *c, const struct member *m, const struc
     if (rv == 0)
         rv = make_directory(directory, s, reterr);
     if (rv == 0)
-        rv = copy_all(c, s, p, &arguments, reterr);
+        rv = copy_all((struct copier){.c = c, .sandbox = s}, p, &arguments, reterr);
     if (rv == 0)
         rv = file_write(file, buf_slice(&arguments), 0640, reterr);
     unlock(fd);

@@ -17,6 +17,9 @@ int sandbox_finish(const struct cluster *c, const struct member *m, const char *
 /* Executes the command line in the file. Returns only an error. */
 int sandbox_execute(const char *arguments_file, struct err *reterr);
 int sandboxes_refresh(const struct cluster *c, struct err *reterr); /* the copies of all prepared processes */
+/* The same, unless no file that the last call has recorded in `sources` has changed. The caller empties `sources` when
+ * cluster.json or a file in pki changes. */
+int sandboxes_follow(const struct cluster *c, struct buf *sources, struct err *reterr);
 void sandbox_remove(const char *process);
 
 /* Creates the users, and what an older release's unit needs after a rollback. systemd must reload afterwards. */

@@ -1,13 +1,17 @@
 /* keelson balance: the API load balancer, a TCP proxy in front of the masters. It checks each API server's /readyz
- * every 200 ms and assigns new connections round-robin to the ready ones. It closes the connections of a server that
- * does not respond, so that clients reconnect to a live one at once. It never uses a server whose epoch is older
- * than the newest that it has seen (keelson_epoch.h). */
+ * and assigns new connections round-robin to the ready ones. It closes the connections of a server that does not
+ * respond, so that clients reconnect to a live one at once. It never uses a server whose epoch is older than the
+ * newest that it has seen (keelson_epoch.h).
+ *
+ * It checks every 200 ms while clients connect, send often or wait for a response. Otherwise it checks a ready server
+ * only once a second. */
 #include "common/base.h"
 #include "tools/keelson/install/keelson_epoch.h"
 
 #include <stdio.h>
 #include <unistd.h>
 
+#include "common/env/beat.h"
 #include "common/env/clock.h"
 #include "common/process/flags.h"
 #include "common/encoding/json.h"
@@ -18,11 +22,15 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_health.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
 #define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
 #define PROBE_MS 200
+#define IDLE_PROBE_MS 1000
+#define IDLE_SENDS_MAX 4 /* between two probes of an idle target: controllers and schedulers poll their Leases */
+#define BUSY_MS 3000     /* after a new connection: all targets are probed every PROBE_MS */
 #define LEARN_MIN_MS 1000
 #define DRAIN_MS 3000 /* time for requests in flight to finish after a signal */
 #define LEARN_MAX_MS 60000
@@ -43,6 +51,8 @@ struct target {
     char address[64], url[112];
     enum target_state state;
     unsigned failures;
+    uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
+    unsigned sends;                    /* of clients, since that probe */
     struct timer timer;
     struct http_call call;
     bool calling;
@@ -79,6 +89,8 @@ struct balance {
     struct target targets[TARGETS_MAX];
     size_t target_count, connections;
     unsigned next_target;
+    uint64_t busy_until_ms;
+    struct health_port health;
     bool closing;
 };
 
@@ -86,6 +98,33 @@ struct balance {
 
 static void pair_connect(struct pair *p);
 static void close_check(struct balance *b);
+
+static uint64_t now_ms_of(const struct target *t) { return clock_monotonic_ms(&t->balance->env->clock); }
+
+static void probe_within(struct target *t, uint64_t delay_ms)
+{
+    if (timer_armed(&t->timer) && t->timer.deadline_ms > now_ms_of(t) + delay_ms)
+        loop_timer_start(&t->balance->env->loop, &t->timer, delay_ms);
+}
+
+/* Ends the longer pause of an idle target. */
+static void probe_soon(struct target *t)
+{
+    probe_within(t, PROBE_MS - MIN(now_ms_of(t) - t->probed_ms, (uint64_t)PROBE_MS));
+}
+
+static bool is_idle(const struct target *t)
+{
+    return t->state == TARGET_READY && t->failures == 0 && t->sends <= IDLE_SENDS_MAX &&
+           now_ms_of(t) >= t->balance->busy_until_ms;
+}
+
+/* A response shows that an idle target is alive, so the probe that its request has brought forward can wait. */
+static void probe_later(struct target *t)
+{
+    if (t->sends > 0 && timer_armed(&t->timer) && is_idle(t) && t->idle_until_ms > t->timer.deadline_ms)
+        loop_timer_start(&t->balance->env->loop, &t->timer, t->idle_until_ms - MIN(t->idle_until_ms, now_ms_of(t)));
+}
 
 static void pair_check(struct pair *p)
 {
@@ -124,6 +163,8 @@ static void on_client_read(struct net_conn *c, struct slice bytes)
     p->round_trips += p->round_trips == 0 || p->responded_ms != 0;
     p->responded_ms = 0;
     if (p->server_connected) {
+        p->target->sends++;
+        probe_within(p->target, PROBE_MS);
         forward(p, &p->client, &p->server, bytes);
         return;
     }
@@ -165,6 +206,7 @@ static void on_server_read(struct net_conn *c, struct slice bytes)
 {
     struct pair *p = c->data;
     p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
+    probe_later(p->target);
     if (p->client_open)
         forward(p, &p->server, &p->client, bytes);
 }
@@ -182,6 +224,8 @@ static void on_server_close(struct net_conn *c, const struct err *why)
     struct pair *p = c->data;
     bool connected = p->server_connected;
     p->server_open = p->server_connected = false;
+    p->target->idle_until_ms = 0;
+    probe_soon(p->target);
     if (!connected && p->client_open && !p->balance->closing) {
         pair_connect(p); /* nothing was sent yet, so try the next target */
         return;
@@ -238,6 +282,9 @@ static struct net_conn *on_accept(struct net_listener *l)
         return NULL;
     struct pair *p = NEW(struct pair);
     b->connections++;
+    b->busy_until_ms = clock_monotonic_ms(&b->env->clock) + BUSY_MS;
+    for (size_t i = 0; i < b->target_count; i++)
+        probe_soon(&b->targets[i]);
     p->balance = b;
     list_init(&p->link);
     p->client = (struct net_conn){.callbacks = &client_callbacks, .data = p};
@@ -321,6 +368,19 @@ static void epoch_take(struct target *t, uint64_t epoch)
             state_set(&b->targets[i], TARGET_OBSOLETE);
 }
 
+/* After the first timeout the next probe follows at once, which makes up for an idle target's longer pause. */
+static void probe_again(struct target *t, int status)
+{
+    struct env *env = t->balance->env;
+    const unsigned delay_ms = is_idle(t) ? beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0)
+                              : t->state == TARGET_READY && status == ERR_TIMEOUT ? 0
+                                                                                  : PROBE_MS;
+    t->sends = 0;
+    t->probed_ms = now_ms_of(t);
+    t->idle_until_ms = t->probed_ms + delay_ms;
+    loop_timer_start(&env->loop, &t->timer, delay_ms);
+}
+
 static void on_probed(struct http_call *call, int status, const struct err *why)
 {
     (void)why;
@@ -344,7 +404,7 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
         state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
     else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
         state_set(t, TARGET_DEAD);
-    loop_timer_start(&t->balance->env->loop, &t->timer, PROBE_MS);
+    probe_again(t, status);
 }
 
 static void on_probe(struct timer *timer)
@@ -404,7 +464,7 @@ static void learn(struct balance *b, struct slice response)
 {
     struct json_doc *d = json_doc_new();
     struct json *endpoints = NULL;
-    struct buf all = {0};
+    struct buf all = {0}, before = {0};
     (void)json_parse(d, response, &endpoints, NULL); /* invalid JSON lists no masters */
     struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
     while (json_next(&i)) {
@@ -414,20 +474,24 @@ static void learn(struct balance *b, struct slice response)
         if (!target_known(b, slice_str(address)) && target_add(b, slice_str(address), NULL) == 0)
             b->learn_ms = LEARN_MIN_MS;
     }
-    if (all.size > 0)
+    (void)text_file_read(b->learned, &before, NULL); /* absent at first */
+    if (all.size > 0 && !slice_equal(buf_slice(&all), buf_slice(&before)))
         (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next discovery writes it again */
     buf_release(&all);
+    buf_release(&before);
     json_doc_free(d);
 }
 
-/* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */
-static bool knows_few(const struct balance *b)
+static size_t count_ready(const struct balance *b)
 {
     size_t ready = 0;
     for (size_t i = 0; i < b->target_count; i++)
         ready += b->targets[i].state == TARGET_READY;
-    return ready < 3;
+    return ready;
 }
+
+/* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */
+static bool knows_few(const struct balance *b) { return count_ready(b) < 3; }
 
 static void on_learned(struct http_call *call, int status, const struct err *why)
 {
@@ -530,15 +594,38 @@ static int listen_all(struct balance *b, const char *addresses, struct err *rete
 
 static bool is_listening(void *arg) { return ((struct balance *)arg)->listening > 0; }
 
+static bool is_ready(void *arg) { return is_listening(arg) && count_ready(arg) > 0; }
+
+static void print_wait(void *arg, struct buf *out)
+{
+    buf_append_str(out, ((struct balance *)arg)->closing ? "it is stopping" : "no API server is ready");
+}
+
+static void print_metrics(void *arg, struct buf *out)
+{
+    const struct balance *b = arg;
+    buf_printf(out, "# TYPE keelson_balance_connections gauge\nkeelson_balance_connections %zu\n", b->connections);
+    buf_append_str(out, "# TYPE keelson_balance_target_ready gauge\n");
+    for (const struct target *t = b->targets; t < b->targets + b->target_count; t++)
+        buf_printf(out, "keelson_balance_target_ready{address=\"%s\"} %d\n", t->address, t->state == TARGET_READY);
+}
+
 int keelson_balance(struct keelson_args a)
 {
     const char *listen = NULL, *targets = "", *ca = NULL, *cert = NULL, *key = NULL, *learned = NULL, *resting = NULL;
+    const char *listen_http = "";
     const struct flag flags[] = {
         {.name = "listen",
          .type = FLAG_TEXT,
          .target = &listen,
          .help = "HOST:PORT to listen on; a second one, after a comma, may be an address that this machine does not "
                  "have yet"},
+        {.name = "listen-http",
+         .type = FLAG_TEXT,
+         .target = &listen_http,
+         .environment = HEALTH_ADDRESS_VARIABLE,
+         .help = "HOST:PORT on which to serve /livez, /readyz and /metrics without TLS; if empty, there is no such "
+                 "listener"},
         {.name = "targets",
          .type = FLAG_TEXT,
          .target = &targets,
@@ -592,6 +679,10 @@ int keelson_balance(struct keelson_args a)
         loop_timer_start(&b->env->loop, &b->learn, PROBE_MS);
     }
     if (rv == 0) {
+        health_port_open(
+            &b->health, b->uv,
+            &(struct health_options){
+                .address = listen_http, .ready = is_ready, .waits = print_wait, .metrics = print_metrics, .arg = b});
         uv_notify_start(b->uv, is_listening, b);
         uv_env_run(b->uv, on_signal, b);
     }

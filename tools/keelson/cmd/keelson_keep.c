@@ -5,46 +5,105 @@
  *
  * A process that `keelson stop` or `keelson kill` stopped has no pid file, and is not restarted. Nothing is restarted
  * while another keelson command holds the cluster's lock. Nor is anything in a cluster with a directory `nemesis`,
- * because the fault scripts restart what they kill. */
+ * because the fault scripts restart what they kill.
+ *
+ * It looks at the cluster once a second, and at most LOOK_MS after an event. Unless a file has changed or a process
+ * has exited, that look reads no file. */
 #include "common/base.h"
-#include "tools/keelson/install/keelson_address.h"
-#include "tools/keelson/install/keelson_report.h"
-#include "tools/keelson/install/keelson_rotation.h"
-#include "tools/keelson/install/keelson_standing.h"
-#include "tools/keelson/install/keelson_backup.h"
-#include "tools/keelson/pki/keelson_certificates.h"
-#include "tools/keelson/install/keelson_identities.h"
-#include "tools/keelson/cluster/keelson_sandbox.h"
+#include "tools/keelson/cmd/keelson_commands.h"
 
-#include <errno.h>
-#include <signal.h>
 #include <stdio.h>
-#include <sys/prctl.h>
+#include <sys/syscall.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
-#include "common/process/flags.h"
+#include "common/env/beat.h"
 #include "common/mem.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_fd.h"
 #include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_health.h"
 #include "tools/keelson/cluster/keelson_host.h"
-#include "tools/keelson/cmd/keelson_commands.h"
-#include "tools/keelson/cmd/keelson_reconfigure.h"
+#include "tools/keelson/cluster/keelson_sandbox.h"
+#include "tools/keelson/cmd/keelson_changes.h"
+#include "tools/keelson/cmd/keelson_tasks.h"
 
-#define LOOK_MS 250
-#define COPIES_MS 1000 /* between two refreshes of the units' credentials */
+#define LOOK_MS 250 /* the shortest time between two looks */
+#define IDLE_LOOK_MS 1000
+#define TIME_LAG_MS 10 /* time() may be one tick of the kernel behind */
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 60000
-#define TASK_RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
-#define TASK_FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
-#define OLDER_NODES_S 10         /* the longest that a rolled-back node waits for its permissions */
-#define STABLE_MS 60000          /* after running this long, a process starts with the shortest back-off again */
+#define STABLE_MS 60000 /* after running this long, a process starts with the shortest back-off again */
 
 struct kept {
     uint64_t due_ms;   /* 0: it is running, or was stopped */
     uint64_t began_ms; /* when it was last restarted */
     unsigned backoff_ms;
+    int pid; /* whose exit is awaited; 0: none */
 };
+
+struct supervisor {
+    struct uv_env *uv;
+    struct env *env;
+    struct cluster c;
+    struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX];
+    struct changes *changes;
+    struct tasks *tasks;
+    struct timer timer;
+    uint64_t looked_ms;
+    unsigned changed;      /* the set of enum change that has not been handled yet */
+    bool checks_processes; /* at the next look */
+    bool file_is_wrong, copies_fail;
+    struct buf copied; /* of sandboxes_follow */
+    struct health_port health;
+    char health_address[32];
+};
+
+/* --- events --- */
+
+static void look_soon(void *arg)
+{
+    struct supervisor *s = arg;
+    const uint64_t now_ms = clock_monotonic_ms(&s->env->clock), at_ms = MAX(now_ms, s->looked_ms + LOOK_MS);
+    if (!timer_armed(&s->timer) || at_ms < s->timer.deadline_ms)
+        loop_timer_start(&s->env->loop, &s->timer, at_ms - now_ms);
+}
+
+static void check_processes_soon(struct supervisor *s)
+{
+    s->checks_processes = true;
+    look_soon(s);
+}
+
+struct exit_watch {
+    struct supervisor *s;
+    struct uv_fd *fd;
+};
+
+/* A pidfd becomes readable when its process exits, and reading it fails. */
+static void on_exit_of_process(void *arg)
+{
+    struct exit_watch *w = arg;
+    check_processes_soon(w->s);
+    uv_fd_free(w->fd);
+    mem_free(w);
+}
+
+static bool await_exit(struct supervisor *s, int pid)
+{
+    static const struct uv_fd_callbacks callbacks = {.on_end = on_exit_of_process};
+    const int fd = (int)syscall(SYS_pidfd_open, pid, 0);
+    struct exit_watch *w = NEW(struct exit_watch);
+    *w = (struct exit_watch){s, fd < 0 ? NULL : uv_fd_new(uv_env_loop(s->uv), fd, NULL, &callbacks, w)};
+    if (w->fd != NULL)
+        return true;
+    mem_free(w);
+    return false;
+}
+
+static void on_task_started(void *arg, int pid) { (void)await_exit(arg, pid); /* otherwise the next look reaps it */ }
+
+/* --- restarts --- */
 
 static void restart(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
 {
@@ -63,10 +122,16 @@ static void restart(const struct cluster *c, const struct member *m, const struc
     k->due_ms = 0;
 }
 
-static void look(const struct cluster *c, const struct member *m, const struct process_plan *p, struct kept *k)
+static void check_process(struct supervisor *s, const struct member *m, const struct process_plan *p, struct kept *k)
 {
-    uint64_t now = monotonic_ms();
-    if (process_state(c, m, p->name, NULL) != PROCESS_DIED) {
+    const uint64_t now = monotonic_ms();
+    int pid = 0;
+    const enum process_state state = process_state(&s->c, m, p->name, &pid);
+    if (state != PROCESS_RUNNING || pid != k->pid)
+        k->pid = state == PROCESS_RUNNING && await_exit(s, pid) ? pid : 0;
+    if (state != PROCESS_STOPPED && k->pid == 0)
+        check_processes_soon(s);
+    if (state != PROCESS_DIED) {
         k->due_ms = 0;
         return;
     }
@@ -76,73 +141,33 @@ static void look(const struct cluster *c, const struct member *m, const struct p
         k->due_ms = now + k->backoff_ms;
     }
     if (now >= k->due_ms)
-        restart(c, m, p, k);
+        restart(&s->c, m, p, k);
 }
 
-/* --- periodic tasks --- */
-
-/* A task runs in its own process, because it may block and must not delay restarts. */
-struct task {
-    const char *name;
-    int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
-    int (*run)(const struct cluster *c, struct err *reterr);
-    int64_t pause_s; /* after it has succeeded; 0: due_s decides */
-    bool if_retired; /* it also runs on an obsolete or removed master */
-    int64_t next_s;  /* 0: call due_s */
-    unsigned failures;
-    pid_t pid; /* 0: not running */
-};
-
-static void task_check(const struct cluster *c, struct task *w)
+static void check_processes(struct supervisor *s)
 {
-    if (w->pid != 0)
-        return;
-    if (w->next_s == 0)
-        w->next_s = w->due_s(c);
-    if (w->next_s == 0 || time(NULL) < w->next_s)
-        return;
-    if (!w->if_retired && standing_known(c) != STANDING_MEMBER) {
-        w->next_s = time(NULL) + STANDING_LOOK_S;
-        return;
+    s->checks_processes = false;
+    for (size_t i = 0; s->c.kept && i < s->c.member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        for (size_t j = 0, count = plan_processes(&s->c, &s->c.members[i], plans); j < count; j++) {
+            check_process(s, &s->c.members[i], &plans[j], &s->kept[i][j]);
+            plan_release(&plans[j]);
+        }
     }
-    w->pid = fork();
-    if (w->pid == 0) {
-        struct err err;
-        (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* otherwise it could write into a directory that is being removed */
-        int rv = w->run(c, &err);
-        report_task(c, w->name, rv != 0 && w->failures + 1 >= TASK_FAILURES_REPORTED ? &err : NULL);
-        _exit(rv == 0 ? 0 : complain(&err));
-    }
-    w->pid = MAX(w->pid, 0); /* if fork failed, the next check retries */
 }
 
-static void task_exited(struct task *w, int status)
-{
-    const bool failed = !WIFEXITED(status) || WEXITSTATUS(status) != 0;
-    w->pid = 0;
-    w->failures = failed ? w->failures + 1 : 0;
-    const int64_t pause_s = failed ? TASK_RETRY_S << MIN(w->failures - 1, 4u) : w->pause_s;
-    w->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
-}
-
-static void reap(struct task *tasks, size_t count)
-{
-    int status;
-    pid_t pid;
-    while ((pid = waitpid(-1, &status, WNOHANG)) > 0) /* restarted processes are children too */
-        for (size_t i = 0; i < count; i++)
-            if (tasks[i].pid == pid)
-                task_exited(&tasks[i], status);
-}
+/* --- the loop --- */
 
 /* Not a task: it is too frequent for its own process, and a back-off would delay a renewed certificate. */
-static void refresh_copies(const struct cluster *c, bool *failing)
+static void refresh_copies(struct supervisor *s, bool files_changed)
 {
     struct err err;
-    const bool failed = sandboxes_refresh(c, &err) != 0;
-    if (failed && !*failing)
+    if (files_changed || s->copies_fail)
+        buf_reset(&s->copied);
+    const bool failed = sandboxes_follow(&s->c, &s->copied, &err) != 0;
+    if (failed && !s->copies_fail)
         (void)complain(&err);
-    *failing = failed;
+    s->copies_fail = failed;
 }
 
 static bool broken_on_purpose(const struct cluster *c)
@@ -153,60 +178,75 @@ static bool broken_on_purpose(const struct cluster *c)
     return there;
 }
 
+/* False if the cluster is gone. While cluster.json is being edited, its last valid version stays in use. */
+static bool reload(struct supervisor *s)
+{
+    struct err err;
+    struct cluster now = {0};
+    const int rv = cluster_load(s->c.directory, &now, &err);
+    if (rv == ERR_NOT_FOUND)
+        return false;
+    if (rv != 0 && !s->file_is_wrong)
+        (void)complain(&err);
+    s->file_is_wrong = rv != 0;
+    if (rv == 0)
+        s->c = now;
+    s->c.exists = true;
+    return true;
+}
+
+static void look(struct timer *t)
+{
+    struct supervisor *s = container_of(t, struct supervisor, timer);
+    int status;
+    s->looked_ms = clock_monotonic_ms(&s->env->clock);
+    loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, IDLE_LOOK_MS, TIME_LAG_MS));
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) /* restarted processes are children too */
+        tasks_exited(s->tasks, pid, status);
+    s->changed |= changes_take(s->changes);
+    const bool files_changed = (s->changed & CHANGE_FILES) != 0 || s->file_is_wrong;
+    if (files_changed && broken_on_purpose(&s->c))
+        return;
+    if (files_changed && !reload(s)) {
+        uv_env_stop(s->uv);
+        return;
+    }
+    refresh_copies(s, files_changed);
+    tasks_check(s->tasks, &s->c, s->changed, on_task_started, s);
+    if (files_changed || s->checks_processes)
+        check_processes(s);
+    s->changed = 0;
+}
+
+static bool is_ready(void *arg) { return !((struct supervisor *)arg)->file_is_wrong; }
+
+static void print_wait(void *arg, struct buf *out)
+{
+    buf_printf(out, "%s/cluster.json is invalid: see keelson doctor", ((struct supervisor *)arg)->c.directory);
+}
+
+static void print_metrics(void *arg, struct buf *out) { tasks_print_metrics(((struct supervisor *)arg)->tasks, out); }
+
 int keelson_keep(struct keelson_args a)
 {
-    struct cluster c = {0};
-    struct kept kept[KEELSON_MEMBERS_MAX][KEELSON_PROCESSES_MAX] = {0};
-    struct task tasks[] = {
-        {.name = "standing",
-         .due_s = standing_due_s,
-         .run = standing_run,
-         .pause_s = STANDING_LOOK_S,
-         .if_retired = true},
-        {.name = "certificates", .due_s = renewal_due_s, .run = renewal_run, .if_retired = true},
-        {.name = "rotation", .due_s = rotation_due_s, .run = rotation_follow},
-        {.name = "virtual-address", .due_s = virtual_address_due_s, .run = virtual_address_run},
-        {.name = "identities", .due_s = identities_due_s, .run = identities_run},
-        {.name = "permissions", .due_s = permissions_due_s, .run = permissions_publish_run, .pause_s = INT32_MAX},
-        {.name = "older-nodes", .due_s = permissions_due_s, .run = permissions_follow_run, .pause_s = OLDER_NODES_S},
-        {.name = "backup", .due_s = backup_due_s, .run = backup_run},
-        {.name = "settings", .due_s = rollout_due_s, .run = rollout_follow},
-        {.name = "report", .due_s = report_due_s, .run = report_run},
-    };
-    int rv = cluster_args(a, "keep [--dir DIR]", &c, NULL);
-    if (rv >= 0)
+    struct supervisor *s = NEW(struct supervisor);
+    const int rv = cluster_args(a, "keep [--dir DIR]", &s->c, NULL);
+    if (rv >= 0) {
+        mem_free(s);
         return rv;
-    for (size_t i = 0; c.installed && i < ARRAY_LEN(tasks); i++)
-        report_task(&c, tasks[i].name, NULL);
-    bool copies_fail = false, file_is_wrong = false;
-    for (unsigned looks = 0;; looks++) {
-        sleep_ms(LOOK_MS);
-        reap(tasks, ARRAY_LEN(tasks));
-        if (broken_on_purpose(&c))
-            continue;
-        struct err err;
-        struct cluster now = {0};
-        rv = cluster_load(c.directory, &now, &err);
-        if (rv == ERR_NOT_FOUND)
-            return 0;
-        if (rv != 0 && !file_is_wrong)
-            (void)complain(&err);
-        file_is_wrong = rv != 0;
-        if (file_is_wrong) /* it is being edited, so the last valid version stays in use */
-            now = c;
-        c = now;
-        now.exists = true;
-        if (looks % (COPIES_MS / LOOK_MS) == 0)
-            refresh_copies(&now, &copies_fail);
-        for (size_t i = 0; now.installed && i < ARRAY_LEN(tasks); i++)
-            task_check(&now, &tasks[i]);
-        for (size_t i = 0; now.kept && i < now.member_count; i++) {
-            struct process_plan plans[KEELSON_PROCESSES_MAX];
-            size_t count = plan_processes(&now, &now.members[i], plans);
-            for (size_t j = 0; j < count; j++) {
-                look(&now, &now.members[i], &plans[j], &kept[i][j]);
-                plan_release(&plans[j]);
-            }
-        }
     }
+    s->uv = uv_env_new("keeper", LOG_WARN);
+    uv_env_add_http(s->uv);
+    s->env = uv_env_env(s->uv);
+    s->tasks = tasks_new(&s->c);
+    s->changes = changes_new(s->uv, &s->c, look_soon, s);
+    plan_health_address(&s->c, plan_find(&s->c, "balance"), "keeper", s->health_address, sizeof s->health_address);
+    health_port_open(
+        &s->health, s->uv,
+        &(struct health_options){
+            .address = s->health_address, .ready = is_ready, .waits = print_wait, .metrics = print_metrics, .arg = s});
+    timer_init(&s->timer, look);
+    loop_timer_start(&s->env->loop, &s->timer, LOOK_MS);
+    uv_env_run(s->uv, NULL, NULL);
+    return 0; /* the exit frees memory and connections */
 }

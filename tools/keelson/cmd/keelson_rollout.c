@@ -21,6 +21,7 @@
 #include "tools/keelson/cmd/keelson_upgrade.h"
 #include "tools/keelson/install/keelson_configure.h"
 #include "tools/keelson/install/keelson_shared.h"
+#include "tools/keelson/install/keelson_task.h"
 
 #define FOLLOW_S 5         /* between two looks of a supervisor */
 #define FOLLOW_LEASE_S 20  /* for which a supervisor waits for the Lease, while it blocks its host's commands */
@@ -83,14 +84,14 @@ static int follow_in_turn(struct api *a, const char *directory, struct json_doc 
     struct cluster c;
     const int lock = cluster_try_lock(directory);
     if (lock < 0)
-        return 0;
+        return TASK_PENDING;
     int rv = cluster_load(directory, &c, reterr);
     if (rv == 0 && upgrade_lease_acquire(a, c.host, FOLLOW_LEASE_S, reterr) == 0) {
         rv = follow(a, &c, d, reterr);
         upgrade_lease_release(a);
     }
     (void)close(lock);
-    return rv;
+    return rv == 0 ? TASK_PENDING : rv; /* another master may have had the Lease */
 }
 
 int64_t rollout_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + FOLLOW_S : 0; }
@@ -103,7 +104,7 @@ int rollout_follow(const struct cluster *c, struct err *reterr)
     struct shared published = {0};
     int rv = a == NULL ? ERR_TLS : shared_fetch(a, c, d, &published, reterr);
     if (rv != 0 || published.settings == NULL) {
-        rv = rv == ERR_CORRUPT ? rv : 0; /* other checks report an API that is down */
+        rv = rv == ERR_CORRUPT || rv == 0 ? rv : TASK_PENDING; /* other checks report an API that is down */
     } else {
         const enum shared_progress own = shared_progress_of(&published, c->members[0].store_id, reterr);
         if (own == SHARED_FAILED && published.generation > c->generation)

@@ -24,7 +24,7 @@
 
 #define LOCK_TRIES 60
 #define LOCK_TRY_MS 50
-#define DRAIN_MS 1500 /* the load balancer probes every 200 ms; requests in flight finish by then */
+#define DRAIN_MS 1500 /* a load balancer with traffic probes every 200 ms; requests in flight finish by then */
 #define SERVES_MS 60000
 #define HEALTH_TRIES 20            /* for masters that should already be healthy */
 #define RESTARTED_HEALTH_TRIES 240 /* for a master whose store was restarted */

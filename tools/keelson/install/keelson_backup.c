@@ -17,9 +17,9 @@
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_task.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
-#define RECORD "keelson-backups"
 #define KEPT 10
 #define LOOK_S 60
 #define CLAIM_S 900 /* a master that has not finished by then has failed */
@@ -194,7 +194,7 @@ static int record_read(struct api *a, struct record *r, struct err *reterr)
     r->exists = status == 200;
     if (!r->exists) {
         r->map = json_new_object(r->d);
-        json_set_str(r->d, json_ensure_object(r->d, r->map, "metadata"), "name", RECORD);
+        json_set_str(r->d, json_ensure_object(r->d, r->map, "metadata"), "name", BACKUPS_NAME);
     }
     r->data = json_ensure_object(r->d, r->map, "data");
     return 0;
@@ -350,7 +350,7 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
     const bool due = !claimed && is_due(c, r);
     int rv = 0;
     if (!due && !copies)
-        return 0;
+        return claimed || now_s + TASK_SKIPPED_S - time_of(r, "taken") >= c->backup_s ? TASK_PENDING : 0;
     if (due) {
         json_set_str(r->d, r->data, "claims", c->host);
         set_time(r, "claimed");
@@ -388,7 +388,7 @@ int backup_run(const struct cluster *c, struct err *reterr)
     json_doc_free(r.d);
     api_close(a);
     tls_unref(tls);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "backup");
+    return rv >= 0 ? rv : err_wrap(reterr, rv, "backup");
 }
 
 void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,

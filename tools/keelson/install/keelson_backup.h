@@ -16,7 +16,8 @@
 #include "tools/keelson/cluster/keelson_settings.h"
 #include "tools/keelson/install/keelson_archive.h"
 
-#define BACKUPS_PATH "/api/v1/namespaces/kube-system/configmaps/keelson-backups"
+#define BACKUPS_NAME "keelson-backups"
+#define BACKUPS_PATH "/api/v1/namespaces/kube-system/configmaps/" BACKUPS_NAME
 
 /* The key is backup.key in the host's directory. Every master has it, and no backup contains it. */
 int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT],

@@ -13,6 +13,7 @@
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_task.h"
 
 #define FORMER_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -112,7 +113,7 @@ int former_notify(const struct cluster *c, const struct members_state *current, 
                 return err_wrap(reterr, rv, "stop the obsolete master at %s (run keelson down there)", former.list[i]);
             (void)fprintf(stderr, "the master at %s has been told that it is obsolete\n", former.list[i]);
         }
-    return 0;
+    return former.count > 0 ? TASK_PENDING : 0;
 }
 
 uint64_t former_successor(const struct cluster *c)

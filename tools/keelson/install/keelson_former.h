@@ -15,6 +15,7 @@
 
 /* Adds the addresses that the masters have reserved so far. `a` is an administrator. */
 int former_remember(struct api *a, const struct cluster *c, struct err *reterr);
+/* Returns TASK_PENDING as long as there are addresses at which an old master may appear. */
 int former_notify(const struct cluster *c, const struct members_state *current, struct err *reterr);
 /* The epoch that a successor has written to this master's store; 0: none. */
 uint64_t former_successor(const struct cluster *c);

@@ -13,6 +13,7 @@
 #include "common/encoding/yaml.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_shared.h"
+#include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
 #define NODE_USER "system:node:"
@@ -257,5 +258,5 @@ int permissions_publish_run(const struct cluster *c, struct err *reterr) { retur
 int permissions_follow_run(const struct cluster *c, struct err *reterr)
 {
     const int rv = run(c, false, reterr);
-    return rv == ERR_CONNECT ? 0 : rv; /* a stopped apiserver must not lengthen the pause */
+    return rv == ERR_CONNECT ? TASK_PENDING : rv; /* a stopped apiserver must not lengthen the pause */
 }

@@ -14,6 +14,7 @@
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
 #include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_members.h"
 #include "tools/keelson/cluster/keelson_sandbox.h"
@@ -344,12 +345,10 @@ static int follow_api(const struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *map;
     int status = api_request(a, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, d, &map, reterr);
-    int rv = status > 0 && status != 200 && status != 404 && status != 403
-                 ? reterr->code
-                 : 0; /* < 0: the API is unreachable at present */
+    int rv = status < 0 ? TASK_PENDING : status != 200 && status != 404 && status != 403 ? reterr->code : 0;
     if (status == 200)
         rv = follow(c, a, json_get(map, "data"), reterr);
-    else if (rv == 0 && status > 0) /* 403: nodes get permission to read it only when a rotation starts */
+    else if (rv == 0) /* 403: nodes get permission to read it only when a rotation starts */
         remove_mark(c);
     json_doc_free(d);
     api_close(a);
@@ -447,7 +446,7 @@ static int follow_store(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
-int rotation_follow(const struct cluster *c, struct err *reterr)
+int rotation_run(const struct cluster *c, struct err *reterr)
 {
     const int fd = certificates_lock(c, reterr);
     if (fd < 0)
@@ -455,4 +454,10 @@ int rotation_follow(const struct cluster *c, struct err *reterr)
     int rv = c->witness ? follow_store(c, reterr) : follow_api(c, reterr);
     (void)close(fd);
     return rv;
+}
+
+int rotation_follow(const struct cluster *c, struct err *reterr)
+{
+    const int rv = rotation_run(c, reterr);
+    return rv == TASK_PENDING ? 0 : rv;
 }

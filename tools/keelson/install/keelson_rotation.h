@@ -57,8 +57,10 @@ int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* dele
  * administrator, and `published` is the CA of cluster-info. */
 int rotation_join(struct api *a, const struct cluster *c, struct slice published, struct err *reterr);
 
-/* The supervisor's task. The master that runs the command also calls it, instead of waiting for its supervisor. */
+/* The supervisor's task. It is pending while the API is unreachable. */
 int64_t rotation_due_s(const struct cluster *c);
+int rotation_run(const struct cluster *c, struct err *reterr);
+/* The same for the master that runs the command, which does not wait for its supervisor. Returns 0 or an error. */
 int rotation_follow(const struct cluster *c, struct err *reterr);
 
 #endif

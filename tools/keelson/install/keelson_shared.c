@@ -10,7 +10,6 @@
 
 #define SYSTEM_MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define PUBLIC_MAPS "/api/v1/namespaces/kube-public/configmaps"
-#define SETTINGS_NAME "keelson-settings"
 
 /* The apiserver may just have restarted. Only a read is sent again if it finds its connection closed, so one goes
  * first. */
@@ -20,7 +19,7 @@ static int put_entry(struct api *a, const char *key, struct slice value, struct 
     struct json *map = json_new_object(d), *response;
     struct err why;
     (void)api_request(a, "GET", "/readyz", NULL, d, &response, &why); /* the write reports an error */
-    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", SETTINGS_NAME);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", SHARED_SETTINGS_NAME);
     json_set_string(d, json_ensure_object(d, map, "data"), key, value);
     const int rv = api_ensure(a, SYSTEM_MAPS, map, reterr);
     json_doc_free(d);
@@ -35,7 +34,8 @@ static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc
     int rv = backup_key_bytes(c, key, reterr);
     if (rv == 0 && !rotation_decrypt(slice_of(key, sizeof key), sealed, &text))
         rv = err_set(reterr, ERR_CORRUPT,
-                     "cannot decrypt the ConfigMap kube-system/" SETTINGS_NAME " with %s/backup.key: copy that file "
+                     "cannot decrypt the ConfigMap kube-system/" SHARED_SETTINGS_NAME
+                     " with %s/backup.key: copy that file "
                      "from another master, or delete the ConfigMap if it was edited",
                      c->directory);
     if (rv == 0)
@@ -47,7 +47,7 @@ static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc
 int shared_fetch(struct api *a, const struct cluster *c, struct json_doc *d, struct shared *ret, struct err *reterr)
 {
     struct json *map, *all = NULL;
-    const int status = api_request(a, "GET", SYSTEM_MAPS "/" SETTINGS_NAME, NULL, d, &map, reterr);
+    const int status = api_request(a, "GET", SYSTEM_MAPS "/" SHARED_SETTINGS_NAME, NULL, d, &map, reterr);
     const struct slice sealed = json_string_at(map, "data.settings");
     int rv = status == 404 ? 0 : api_result(status, reterr);
     if (rv == 0 && sealed.size > 0)

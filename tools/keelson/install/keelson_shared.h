@@ -13,6 +13,7 @@
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_settings.h"
 
+#define SHARED_SETTINGS_NAME "keelson-settings"
 #define SHARED_NETWORK_NAME "keelson-network"
 
 struct shared {

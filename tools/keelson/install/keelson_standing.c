@@ -13,6 +13,7 @@
 #include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_former.h"
 #include "tools/keelson/install/keelson_membership.h"
+#include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/install/keelson_unfinished.h"
 
 #define RETIRED_FILE "%s/retired"
@@ -190,10 +191,10 @@ int standing_run(const struct cluster *c, struct err *reterr)
         if (former_successor(c) > epoch_of(slice_str(c->id)))
             standing_record(c, STANDING_OBSOLETE);
     }
-    if ((s.count > 0 && balancer_watches(c, &s) ? standing_known(c) : check(c, PATIENT_MS)) != STANDING_MEMBER)
-        return stop_retired(c, reterr);
-    if (s.count == 0)
-        return 0;
-    const int rv = membership_follow(c, &s, reterr);
-    return rv == 0 ? former_notify(c, &s, reterr) : rv;
+    const bool is_watched = s.count > 0 && balancer_watches(c, &s);
+    const bool is_retired = (is_watched ? standing_known(c) : check(c, PATIENT_MS)) != STANDING_MEMBER;
+    int rv = is_retired ? stop_retired(c, reterr) : s.count > 0 ? membership_follow(c, &s, reterr) : 0;
+    if (rv == 0 && !is_retired && s.count > 0)
+        rv = former_notify(c, &s, reterr);
+    return rv == 0 && (is_retired || !is_watched) ? TASK_PENDING : rv;
 }

@@ -1,0 +1,141 @@
+/* Schedules the supervisor's tasks; see keelson_tasks.h. */
+#include "common/base.h"
+#include "tools/keelson/cmd/keelson_tasks.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "tools/keelson/cmd/keelson_changes.h"
+#include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_rotation.h"
+#include "tools/keelson/install/keelson_standing.h"
+#include "tools/keelson/install/keelson_task.h"
+#include "tools/keelson/pki/keelson_certificates.h"
+
+#define RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
+#define FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
+#define OLDER_NODES_S 10    /* the longest that a rolled-back node waits for its permissions */
+#define EXIT_PENDING 3
+
+static const struct task {
+    const char *name;
+    int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
+    int (*run)(const struct cluster *c, struct err *reterr);
+    int64_t pause_s; /* after it has succeeded; 0: due_s decides */
+    bool if_retired; /* it also runs on an obsolete or removed master */
+    unsigned inputs; /* a set of enum change; 0: it is never skipped */
+} table[] = {
+    {"standing", standing_due_s, standing_run, STANDING_LOOK_S, true, CHANGE_FILES | CHANGE_STORE},
+    {"certificates", renewal_due_s, renewal_run, .if_retired = true},
+    {"rotation", rotation_due_s, rotation_run, .inputs = CHANGE_FILES | CHANGE_ROTATION},
+    {"virtual-address", virtual_address_due_s, virtual_address_run, .inputs = 0},
+    {"identities", identities_due_s, identities_run, .inputs = 0},
+    {"permissions", permissions_due_s, permissions_publish_run, .pause_s = INT32_MAX},
+    {"older-nodes", permissions_due_s, permissions_follow_run, OLDER_NODES_S, .inputs = CHANGE_PERMISSIONS},
+    {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS},
+    {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
+    {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
+};
+
+struct progress {
+    int64_t next_s;    /* 0: call due_s */
+    int64_t started_s; /* of its last run */
+    bool is_settled;   /* that run has left nothing pending, and no input has changed since it started */
+    unsigned failures;
+    uint64_t runs;
+    pid_t pid; /* 0: not running */
+};
+
+struct tasks {
+    struct progress of[ARRAY_LEN(table)];
+};
+
+struct tasks *tasks_new(const struct cluster *c)
+{
+    for (size_t i = 0; c->installed && i < ARRAY_LEN(table); i++)
+        report_task(c, table[i].name, NULL);
+    return NEW(struct tasks);
+}
+
+static bool is_due(const struct cluster *c, const struct task *t, struct progress *p)
+{
+    const int64_t now_s = time(NULL);
+    if (p->next_s == 0)
+        p->next_s = t->due_s(c);
+    if (p->next_s == 0 || time(NULL) < p->next_s)
+        return false;
+    if (p->is_settled && now_s >= p->started_s && now_s < p->started_s + TASK_SKIPPED_S)
+        return false;
+    if (t->if_retired || standing_known(c) == STANDING_MEMBER)
+        return true;
+    p->next_s = now_s + STANDING_LOOK_S;
+    return false;
+}
+
+static int run(const struct cluster *c, const struct task *t, unsigned failures)
+{
+    struct err err;
+    (void)prctl(PR_SET_PDEATHSIG, SIGKILL); /* otherwise it could write into a directory that is being removed */
+    const int rv = t->run(c, &err);
+    report_task(c, t->name, rv < 0 && failures + 1 >= FAILURES_REPORTED ? &err : NULL);
+    return rv < 0 ? complain(&err) : rv == TASK_PENDING ? EXIT_PENDING : 0;
+}
+
+void tasks_check(struct tasks *all, const struct cluster *c, unsigned changed, void (*started)(void *arg, int pid),
+                 void *arg)
+{
+    for (size_t i = 0; c->installed && i < ARRAY_LEN(table); i++) {
+        struct progress *p = &all->of[i];
+        p->is_settled &= (changed & table[i].inputs) == 0;
+        if (p->pid != 0 || !is_due(c, &table[i], p))
+            continue;
+        const pid_t pid = fork();
+        if (pid == 0)
+            _exit(run(c, &table[i], p->failures));
+        if (pid < 0) /* the next check retries */
+            continue;
+        p->pid = pid;
+        p->started_s = time(NULL);
+        p->is_settled = table[i].inputs != 0;
+        p->runs++;
+        started(arg, pid);
+    }
+}
+
+void tasks_exited(struct tasks *all, int pid, int status)
+{
+    const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+    const bool failed = code != 0 && code != EXIT_PENDING;
+    for (size_t i = 0; i < ARRAY_LEN(table); i++) {
+        struct progress *p = &all->of[i];
+        if (p->pid != pid)
+            continue;
+        p->pid = 0;
+        p->is_settled &= code == 0;
+        p->failures = failed ? p->failures + 1 : 0;
+        const int64_t pause_s = failed ? RETRY_S << MIN(p->failures - 1, 4u) : table[i].pause_s;
+        p->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
+    }
+}
+
+void tasks_print_metrics(const struct tasks *all, struct buf *out)
+{
+    buf_append_str(out, "# TYPE keelson_supervisor_task_runs_total counter\n");
+    for (size_t i = 0; i < ARRAY_LEN(table); i++)
+        buf_printf(out, "keelson_supervisor_task_runs_total{task=\"%s\"} %llu\n", table[i].name,
+                   (unsigned long long)all->of[i].runs);
+    buf_append_str(out, "# TYPE keelson_supervisor_task_consecutive_failures gauge\n");
+    for (size_t i = 0; i < ARRAY_LEN(table); i++)
+        buf_printf(out, "keelson_supervisor_task_consecutive_failures{task=\"%s\"} %u\n", table[i].name,
+                   all->of[i].failures);
+}
