@@ -7,11 +7,11 @@
 #include "common/closing.h"
 #include "common/list.h"
 #include "common/mem.h"
+#include "common/process/library.h"
 #include "common/uv/loop_stall.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_inherit.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <microhttpd.h>
@@ -331,25 +331,14 @@ static void *serve(void *arg)
 
 /* --- start and end --- */
 
-/* It is never unloaded. */
-static int library_load(struct library *mhd, struct err *reterr)
+static int mhd_load(struct library *mhd, struct err *reterr)
 {
-    const struct {
-        const char *name;
-        void *to;
-    } symbols[] = {
+    const struct library_symbol symbols[] = {
 #define X(name) {"MHD_" #name, (void *)&mhd->name},
         FUNCTIONS(X)
 #undef X
     };
-    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
-    for (size_t i = 0; i < ARRAY_LEN(symbols); i++) {
-        void *symbol = library == NULL ? NULL : dlsym(library, symbols[i].name);
-        if (symbol == NULL)
-            return err_set(reterr, ERR_UNAVAILABLE, "install the package libmicrohttpd12: %s", dlerror());
-        memcpy(symbols[i].to, (void *)&symbol, sizeof symbol);
-    }
-    return 0;
+    return library_load(LIBRARY, "libmicrohttpd12", symbols, ARRAY_LEN(symbols), reterr);
 }
 
 /* Returns 0 or an errno. The thread inherits a mask that leaves all signals to the loop. */
@@ -418,7 +407,7 @@ int http_thread_new(struct uv_env *uv, const struct http_thread_options *o, stru
 {
     int port;
     struct library mhd;
-    const int rv = library_load(&mhd, reterr);
+    const int rv = mhd_load(&mhd, reterr);
     const int listener = rv != 0 ? rv : uv_listener_open(o->address, &port, reterr);
     if (listener < 0)
         return listener;

@@ -9,7 +9,6 @@
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
-#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -21,6 +20,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/process/library.h"
 
 #define LIBRARY "libsystemd.so.0"
 #define LOGIND "org.freedesktop.login1", "/org/freedesktop/login1", "org.freedesktop.login1.Manager"
@@ -51,17 +51,11 @@ struct inhibitor {
     uint64_t wanted_us;
 };
 
-static int library_load(struct inhibitor *n)
+static int bus_load(struct inhibitor *n, struct err *reterr)
 {
-    void *library = dlopen(LIBRARY, RTLD_NOW);
-    if (library == NULL)
-        return -1;
-#define LOAD(name)                                                                                                     \
-    *(void **)&n->calls.name = dlsym(library, #name);                                                                  \
-    if (n->calls.name == NULL)                                                                                         \
-        return -1;
-    BUS_CALLS(LOAD)
-    return 0;
+#define SYMBOL(name) {#name, (void *)&n->calls.name},
+    const struct library_symbol symbols[] = {BUS_CALLS(SYMBOL)};
+    return library_load(LIBRARY, "libsystemd0", symbols, ARRAY_LEN(symbols), reterr);
 }
 
 static void notify_agent(const char *line)
@@ -191,8 +185,9 @@ static int serve(struct inhibitor *n)
 int host_inhibit_main(int argc, char **argv)
 {
     struct inhibitor n = {.lock = -1, .wanted_us = argc < 2 ? 0 : strtoull(argv[1], NULL, 10) * 1000};
-    if (library_load(&n) < 0) {
-        (void)fprintf(stderr, "%s: %s\n", LIBRARY, dlerror());
+    struct err why;
+    if (bus_load(&n, &why) < 0) {
+        (void)fprintf(stderr, "%s\n", why.message);
         return 1;
     }
     int rv = begin(&n);

@@ -4,11 +4,11 @@
 
 #include <archive.h>
 #include <archive_entry.h>
-#include <dlfcn.h>
 #include <iconv.h>
 #include <langinfo.h>
 
 #include "common/mem.h"
+#include "common/process/library.h"
 
 #define LIBRARY "libarchive.so.13"
 #define READ_BYTES 65536
@@ -30,25 +30,14 @@ struct image_tar {
 #undef X
 };
 
-/* The library is never unloaded, because the process only unpacks. */
-static int library_load(struct image_tar *t, struct err *reterr)
+static int archive_load(struct image_tar *t, struct err *reterr)
 {
-    const struct {
-        const char *name;
-        void *to;
-    } symbols[] = {
+    const struct library_symbol symbols[] = {
 #define X(name) {"archive_" #name, (void *)&t->name},
         FUNCTIONS(X)
 #undef X
     };
-    void *library = dlopen(LIBRARY, RTLD_NOW | RTLD_LOCAL);
-    for (size_t i = 0; i < ARRAY_LEN(symbols); i++) {
-        void *symbol = library == NULL ? NULL : dlsym(library, symbols[i].name);
-        if (symbol == NULL)
-            return err_set(reterr, ERR_UNAVAILABLE, "install the package libarchive13: %s", dlerror());
-        memcpy(symbols[i].to, (void *)&symbol, sizeof symbol);
-    }
-    return 0;
+    return library_load(LIBRARY, "libarchive13", symbols, ARRAY_LEN(symbols), reterr);
 }
 
 /* libarchive converts names with iconv, whose first use reads a list of modules and loads some. After a chroot those
@@ -69,7 +58,7 @@ static int damaged(struct image_tar *t, struct err *reterr)
 int image_tar_open(int fd, struct image_tar **ret, struct err *reterr)
 {
     struct image_tar *t = NEW(struct image_tar);
-    int rv = library_load(t, reterr);
+    int rv = archive_load(t, reterr);
     if (rv == 0) {
         int (*const supports[])(struct archive *) = {t->read_support_format_tar,  t->read_support_format_empty,
                                                      t->read_support_filter_gzip, t->read_support_filter_zstd,
