@@ -786,7 +786,7 @@ void raftstore_client_http(void *core, struct http_exchange *x)
     static const struct http_header text = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
     struct raftstore *r = core;
     const struct slice path = x->request.path;
-    if (slice_has_prefix(path, SLICE("/v3/")) && r->etcd != NULL)
+    if ((slice_has_prefix(path, SLICE("/v3/")) || slice_has_prefix(path, SLICE("/v3beta/"))) && r->etcd != NULL)
         serve_json(r, x);
     else if (slice_is(path, "/version"))
         http_respond(x, 200, &json, 1, SLICE("{\"etcdserver\":\"" ETCD_API_VERSION "\",\"etcdcluster\":\"" ETCD_API_VERSION "\"}"), NULL);

@@ -4,11 +4,13 @@
  *   received ──▶ in flight ──(responded, cut off, or client left)──▶ finished ──(end of loop iteration)──▶ freed */
 #include "common/base.h"
 #include "common/mem.h"
+#include "common/encoding/json_scan.h"
 #include "raftstore/etcd/methods.h"
 #include "raftstore/etcd/routes.h"
 
 #include <stdio.h>
 
+#define BODY_REQUESTS_MAX 1000                /* of a stream; all are served in one iteration of the loop */
 #define RESPONSE_BYTES_MAX (16 * 1024 * 1024) /* per message, which is converted to JSON in one piece */
 
 struct etcd_json {
@@ -176,6 +178,43 @@ static int read_request(const struct etcd_route *route, struct slice body, struc
     return status;
 }
 
+/* Cuts the next request from the body of a stream, which may have several. What does not end is taken whole. */
+static struct slice next_request(struct slice *rest)
+{
+    while (rest->size > 0 && (unsigned char)rest->data[0] <= ' ')
+        *rest = slice_from(*rest, 1);
+    const size_t end = json_skip(*rest, 0);
+    const struct slice one = slice_of(rest->data, end == 0 ? rest->size : end);
+    *rest = slice_from(*rest, one.size);
+    return one;
+}
+
+/* Serves the requests after the first one. */
+static void ask_more(struct etcd_json *j, struct slice rest)
+{
+    struct grpc_serving *g = &j->call->grpc;
+    struct buf message = {0};
+    struct err why;
+    unsigned count = 1;
+    for (struct slice one; !g->over && (one = next_request(&rest)).size > 0;) {
+        buf_reset(&message);
+        if (++count > BODY_REQUESTS_MAX)
+            grpc_finish(g, GRPC_RESOURCE_EXHAUSTED,
+                        SLICE("the body has too many requests: send them in several calls"));
+        else if (read_request(j->route, one, &message, &why) != 0)
+            grpc_finish(g, GRPC_INVALID_ARGUMENT, slice_str(why.message));
+        else
+            g->ops->message(g, buf_slice(&message));
+    }
+    buf_release(&message);
+}
+
+static bool streams(const struct etcd_route *route)
+{
+    const struct etcd_method *method = etcd_method(route->method);
+    return method != NULL && method->half_closed != NULL;
+}
+
 static struct etcd_json *begin(struct etcd_front *f, const struct net_peer *peer, const char *method)
 {
     static const struct grpc_carrier carrier = {
@@ -193,13 +232,13 @@ static struct etcd_json *begin(struct etcd_front *f, const struct net_peer *peer
     return j;
 }
 
-static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd_route *route, struct slice message)
+static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd_route *route, struct slice message,
+                struct slice rest)
 {
     const struct http_request *r = &x->request;
     const struct slice token = http_header_get(r->headers, r->header_count, "Authorization");
     struct etcd_json *j = begin(f, r->peer, route->method);
     struct grpc_serving *g = &j->call->grpc;
-    const struct etcd_method *method = etcd_method(route->method);
     const bool has_body = r->body.size > 0;
     j->x = x;
     j->route = route;
@@ -208,10 +247,11 @@ static void ask(struct etcd_front *f, struct http_exchange *x, const struct etcd
     x->drained = client_took;
     g->token = token.size == 0 ? NULL : mem_slice_dup(token);
     g->wants_leader = slice_is(http_header_get(r->headers, r->header_count, "Grpc-Metadata-Hasleader"), "true");
-    j->streams = method != NULL && method->half_closed != NULL;
+    j->streams = streams(route);
     g->ops->called(g);
     if (!g->over && (!j->streams || has_body))
         g->ops->message(g, message);
+    ask_more(j, rest);
     if (!g->over)
         g->ops->sent_all(g);
 }
@@ -228,16 +268,18 @@ void etcd_front_json(struct etcd_front *f, struct http_exchange *x)
     const struct etcd_route *route = etcd_route(x->request.path);
     struct buf message = {0};
     struct err why;
+    struct slice rest = x->request.body;
+    const bool has_several = route != NULL && streams(route);
     if (route == NULL)
         http_respond(x, 404, plain, ARRAY_LEN(plain), SLICE("Not Found\n"), NULL);
     else if (!slice_is(x->request.method, "POST"))
         http_respond(x, 405, plain, ARRAY_LEN(plain), SLICE("Method Not Allowed\n"), NULL);
     else if (f->server == NULL || x->request.peer == NULL)
         refuse(x, GRPC_UNAVAILABLE, "this member is not serving requests");
-    else if (read_request(route, x->request.body, &message, &why) != 0)
+    else if (read_request(route, has_several ? next_request(&rest) : rest, &message, &why) != 0)
         refuse(x, GRPC_INVALID_ARGUMENT, why.message);
     else
-        ask(f, x, route, buf_slice(&message));
+        ask(f, x, route, buf_slice(&message), has_several ? rest : SLICE(""));
     buf_release(&message);
 }
 

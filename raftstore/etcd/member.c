@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
+#include "raftstore/server/roles.h"
 #include "raftstore/server/server.h"
 
 static struct etcd_call *of_caller(struct caller *c) { return container_of(c, struct etcd_call, caller); }
@@ -148,6 +149,32 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
         proto_put_uint(out, 2, alarms[i]);
         proto_end(out, alarm);
     }
+    etcd_response_end(c, mark);
+}
+
+/* Not etcd's. The member keeps the ID of the cluster that has replaced its own, in memory and without consensus, for
+ * its host's supervisor (tools/keelson/install/keelson_former.h). An empty request only reads it. */
+void etcd_successor(struct etcd_call *c, struct slice message)
+{
+    struct etcd_front *f = etcd_of(c);
+    struct etcd_fields fields;
+    size_t mark;
+    if (!etcd_take_fields(c, message, &fields))
+        return;
+    const struct slice id = fields.text[1];
+    if (!caller_may(&c->caller, ROLE_MAINTENANCE, NULL) &&
+        (id.size != 0 || !caller_may(&c->caller, ROLE_MEMBER, NULL))) {
+        etcd_fail(c, ERR_PERMISSION, store_error_row(STORE_PERMISSION_DENIED)->text);
+        return;
+    }
+    if (id.size != 0 && id.size != sizeof f->successor - 1) {
+        etcd_fail(c, ERR_INVALID, "a cluster ID has 32 hexadecimal digits");
+        return;
+    }
+    if (id.size != 0)
+        memcpy(f->successor, id.data, id.size);
+    const struct kv_header h = caller_header(&c->caller);
+    proto_put_bytes(etcd_response_begin(c, &h, &mark), 2, slice_str(f->successor));
     etcd_response_end(c, mark);
 }
 

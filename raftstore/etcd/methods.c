@@ -51,6 +51,7 @@ static const struct etcd_method methods[] = {
     {"/v3electionpb.Election/Leader", etcd_leader, NULL, NULL, true},
     {"/v3electionpb.Election/Observe", etcd_leader, NULL, etcd_watch_half_closed, true},
     {"/v3electionpb.Election/Resign", etcd_resign, etcd_nothing_written, NULL, true},
+    {"/keelson.Member/Successor", etcd_successor, NULL, NULL, false},
     {"/grpc.health.v1.Health/Check", etcd_healthy, NULL, NULL, false},
 };
 

@@ -76,6 +76,7 @@ void etcd_member_list(struct etcd_call *c, struct slice message);
 void etcd_status_ask(struct etcd_call *c, struct slice message);
 void etcd_hash_ask(struct etcd_call *c, struct slice message);
 void etcd_alarm(struct etcd_call *c, struct slice message);
+void etcd_successor(struct etcd_call *c, struct slice message);
 void etcd_done(struct etcd_call *c, struct slice message);
 void etcd_healthy(struct etcd_call *c, struct slice message);
 /* snapshot.c */

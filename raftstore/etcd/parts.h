@@ -40,8 +40,9 @@ struct etcd_front {
     bool plain_clients; /* from anywhere */
     struct etcd_limits limits;
     struct etcd_identity identity;
-    struct list json; /* calls in JSON, gateway.c */
-    struct buf body;  /* of the current write */
+    struct list json;                       /* calls in JSON, gateway.c */
+    struct buf body;                        /* of the current write */
+    char successor[2 * STORE_ID_BYTES + 1]; /* of etcd_successor; "": none */
     struct arena arena;
 };
 

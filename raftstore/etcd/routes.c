@@ -366,6 +366,13 @@ static const struct protobuf_field unlock_response_fields[] = {FIELD(1, "header"
                                                                {0}};
 static const struct protobuf_message unlock_response = {"UnlockResponse", unlock_response_fields};
 
+static const struct protobuf_field successor_request_fields[] = {FIELD(1, "cluster", STRING), {0}};
+static const struct protobuf_message successor_request = {"SuccessorRequest", successor_request_fields};
+
+static const struct protobuf_field successor_response_fields[] = {
+    FIELD(1, "header", MESSAGE, .message = &response_header), FIELD(2, "cluster", STRING), {0}};
+static const struct protobuf_message successor_response = {"SuccessorResponse", successor_response_fields};
+
 static const struct protobuf_field campaign_request_fields[] = {
     FIELD(1, "name", BYTES), FIELD(2, "lease", INT64), FIELD(3, "value", BYTES), {0}};
 static const struct protobuf_message campaign_request = {"CampaignRequest", campaign_request_fields};
@@ -458,12 +465,14 @@ static const struct etcd_route routes[] = {
     {"/v3/election/leader", "/v3electionpb.Election/Leader", &leader_request, &leader_response},
     {"/v3/election/observe", "/v3electionpb.Election/Observe", &leader_request, &leader_response},
     {"/v3/election/resign", "/v3electionpb.Election/Resign", &resign_request, &resign_response},
+    {"/v3/keelson/successor", "/keelson.Member/Successor", &successor_request, &successor_response},
 };
 
 const struct etcd_route *etcd_route(struct slice path)
 {
-    for (size_t i = 0; i < ARRAY_LEN(routes); i++)
-        if (slice_is(path, routes[i].path))
+    const struct slice prefix = slice_has_prefix(path, SLICE("/v3beta")) ? SLICE("/v3beta") : SLICE("/v3"); /* of 3.3 */
+    for (size_t i = 0; slice_has_prefix(path, prefix) && i < ARRAY_LEN(routes); i++)
+        if (slice_is(slice_from(path, prefix.size), routes[i].path + strlen("/v3")))
             return &routes[i];
     return NULL;
 }

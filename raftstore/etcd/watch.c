@@ -164,6 +164,16 @@ static void ask(struct etcd_call *c, struct etcd_watch *w)
     serve_watch_ask(&c->caller, w->id);
 }
 
+static void refuse_create(struct etcd_call *c, const char *reason)
+{
+    size_t mark;
+    struct buf *out = begin(c, OF_THE_STREAM, 0, &mark);
+    proto_put_uint(out, 3, true);
+    proto_put_uint(out, 4, true);
+    proto_put_bytes(out, 6, slice_str(reason));
+    end(c, mark);
+}
+
 static void create(struct etcd_call *c, struct slice message)
 {
     struct etcd_watches *all = c->watches;
@@ -171,7 +181,6 @@ static void create(struct etcd_call *c, struct slice message)
     struct proto_field f;
     struct watch_request request = {.id = 0};
     struct etcd_watch *w = NEW(struct etcd_watch);
-    size_t mark;
     while (proto_next(&r, &f)) {
         switch (f.number) {
         case 1: request.span.key = f.bytes; break;
@@ -193,20 +202,19 @@ static void create(struct etcd_call *c, struct slice message)
     if (request.span.key.size == 0)
         request.span.key = slice_of("\0", 1); /* from the first key */
     const bool twice = request.id != 0 && find(c, request.id) != NULL;
+    const struct slice last = request.span.end;
+    const bool is_empty =
+        last.size > 0 && !slice_equal(last, slice_of("\0", 1)) && slice_compare(request.span.key, last) >= 0;
+    if (is_empty || twice) {
+        refuse_create(c, is_empty ? "mvcc: watcher range is empty"
+                                  : "mvcc: duplicate watch ID provided on the WatchStream");
+        mem_free(w);
+        return;
+    }
     while (request.id == 0 && find(c, all->next_id) != NULL)
         all->next_id++;
     w->id = request.id = request.id != 0 ? request.id : all->next_id++;
     request.progress_ms = w->notify ? PROGRESS_MS : 0;
-
-    if (twice) {
-        struct buf *out = begin(c, OF_THE_STREAM, 0, &mark);
-        proto_put_uint(out, 3, true);
-        proto_put_uint(out, 4, true);
-        proto_put_bytes(out, 6, SLICE("mvcc: duplicate watch ID provided on the WatchStream"));
-        end(c, mark);
-        mem_free(w);
-        return;
-    }
     (void)map_put(&all->by_id, key_of(&w->id), w); /* the ID is unused */
     serve_watch(&c->caller, &request);
     w = find(c, request.id);

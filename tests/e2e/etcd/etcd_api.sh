@@ -54,6 +54,17 @@ expect "a watch" '^\{"result":\{"header":.*,"created":true\}\}$' "$(line)"
 ours put json text >/dev/null
 expect "an event" '"events":\[\{"kv":\{"key":"anNvbg==",.*"value":"dGV4dA=="\}\}\]\}\}$' "$(line)"
 kill "$LINES_PID"
+# From z to a, from a to a, and from a to the end.
+several='{"create_request":{"key":"eg==","range_end":"YQ=="}} {"create_request":{"key":"YQ==","range_end":"YQ=="}}
+{"create_request":{"key":"YQ==","range_end":"AA=="}}'
+has_three_lines() { [ "$(wc -l <"$1")" -ge 3 ]; }
+for port in 25311 25331; do
+    curl -sSN -m 60 "http://127.0.0.1:$port/v3/watch" -d "$several" >"$work/several.$port" 2>&1 &
+    helpers+=("$!")
+    until_true 20 "several requests in one body" has_three_lines "$work/several.$port"
+    kill "$!"
+done
+diff <(jq -Sc 'del(.result.header)' "$work/several.25311") <(jq -Sc 'del(.result.header)' "$work/several.25331") || fail "several requests"
 
 step "locks and elections"
 ask() { curl -sS -m 20 "http://127.0.0.1:25311/v3/$1" -d "$2"; }
