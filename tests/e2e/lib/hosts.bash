@@ -7,10 +7,13 @@ name=kh$$ # tests that run at the same time share /run/netns
 mounts=() # by host: the process that holds its mount namespace
 leave() {
     local i status=$?
+    trap '' INT TERM
     for ((i = hosts; i > 0; i--)); do
         [ "$status" = 0 ] || tail -n 3 "$work/$i/logs/"* 2>/dev/null
         [ ! -e "$work/$i/cluster.json" ] || on "$i" "$bin/keelson" down --break-quorum --dir "$work/$i" >/dev/null 2>&1 ||
             on "$i" "$bin/keelson" down --dir "$work/$i" >/dev/null # an older release has no such flag
+        # An interrupted command may have kept `down` from running.
+        ip netns pids "$name-$i" 2>/dev/null | xargs -r kill -9 2>/dev/null
         ip netns del "$name-$i" 2>/dev/null
         ip link del "$name.$i" 2>/dev/null
     done

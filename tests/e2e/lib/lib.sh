@@ -34,6 +34,7 @@ rsctl() { "$bin/rsctl" "$@"; }
 helpers=() # processes of the story's own, ended with it
 cleanup() {
     local status=$?
+    trap '' INT TERM # timeout sends its signal twice
     [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
         [ -z "${E2E_KEEP:-}" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
@@ -47,7 +48,7 @@ cleanup() {
     exit "$status"
 }
 trap cleanup EXIT
-trap 'exit 130' INT TERM
+trap 'trap "" INT TERM; exit 130' INT TERM
 
 step() { echo "• $*"; }
 fail() { echo "FAILED: $*"; exit 1; }

@@ -8,8 +8,11 @@ DISK=2g
 
 is_installed() { [ -e "$work/$1/cluster.json" ]; }
 is_up() { is_installed "$1" && [ -z "${off[$1]:-}" ]; }
-is_master() { is_up "$1" && [ "$(jq .masters "$work/$1/cluster.json")" = 1 ]; }
-is_node() { is_up "$1" && [ "$(jq .masters "$work/$1/cluster.json")" = 0 ]; }
+# These are asked all the time, and jq takes 40 ms to start.
+has_masters() { [[ $(<"$work/$1/cluster.json") =~ \"masters\":\ ?$2 ]]; }                                      # host, 0 or 1
+address_of() { [[ $(<"$work/$1/cluster.json") =~ \"address\":\ ?\"([0-9.]+) ]] && echo "${BASH_REMATCH[1]}"; } # host
+is_master() { is_up "$1" && has_masters "$1" 1; }
+is_node() { is_up "$1" && has_masters "$1" 0; }
 is_empty() { ! is_installed "$1" && [ -z "${off[$1]:-}" ]; }
 those() { for ((h = 1; h <= hosts; h++)); do ! "$1" "$h" || echo "$h"; done; } # predicate
 
@@ -67,7 +70,7 @@ run_step() { # host or "a master", command
 healthy_master() {
     local h
     for h in $(those is_master); do
-        on "$h" curl -fsk -m 2 -o /dev/null "https://$(jq -r '.members[0].address' "$work/$h/cluster.json"):6443/readyz" && echo "$h" && return
+        on "$h" curl -fsk -m 2 -o /dev/null "https://$(address_of "$h"):6443/readyz" && echo "$h" && return
     done
 }
 # Problems of the machine that runs the test are not the cluster's.

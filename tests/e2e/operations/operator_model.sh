@@ -66,12 +66,12 @@ check_writes() { # host
 volume_has() { [ "$(kubectl --request-timeout=10s exec db-0 -- cat /data/file)" = "$1" ]; }
 has_more_writes() { [ "$(wc -l <"$work/acknowledged")" -gt "$1" ]; }
 settle() {
-    local h shown problems begun=$SECONDS
+    local h shown problems begun=$SECONDS rounds=0
     shown=$(wc -l <"$work/operator.log")
     # Not until_true, which allows a number of tries: one try may run a command that takes minutes.
     until problems=$(follow_doctor); do
         [ $((SECONDS - begun)) -lt $((300 * patience)) ] || fail "the cluster is not healthy after five minutes: $problems"
-        sleep 0.3
+        sleep $(((rounds += 1) < 3 ? 1 : 2)) # a round runs doctor on every host
     done
     echo "  healthy after $((SECONDS - begun)) s"
     tail -n "+$((shown + 1))" "$work/operator.log" | grep -E '^    h[0-9]'
