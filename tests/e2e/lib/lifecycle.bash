@@ -12,9 +12,10 @@ new_lines() { # host; sets `master` and `node`
     read -ra node <<<"$(host "$1" token | grep -oE 'join .*')"
 }
 use() { at=$1 KUBECONFIG=$work/$1/admin.kubeconfig; } # host
-# Kills the command at the moment when it runs this program.
+# Kills the command at the moment when it runs this program, once the file $only_after exists, if that is set.
 killed_at() { # program, host, arguments
-    printf '#!/bin/sh\nread -r name </proc/$PPID/comm && [ "$name" = keelson ] && kill -9 $PPID\n' >"$bin/killer"
+    printf '#!/bin/sh\n[ -e "%s" ] || exec "%s" "$@"\nread -r name </proc/$PPID/comm && [ "$name" = keelson ] && kill -9 $PPID\n' \
+        "${only_after:-/}" "$built/$1" >"$bin/killer"
     chmod +x "$bin/killer" && mv "$bin/killer" "$bin/$1" || fail "replace $1"
     (host "${@:2}") >/dev/null 2>&1
     [ $? = 137 ] || fail "h$2# keelson ${*:3} was not killed"

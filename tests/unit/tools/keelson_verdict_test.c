@@ -109,6 +109,11 @@ static void other_masters(void **state UNUSED)
     check(&f, "the certificate admin of h3 has not been renewed, and expires at 2027-01-15T08:01:00Z", NULL);
     json_set_str(f.d, reports, "0000000000000002", "{\"failures\":{\"certificates\":\"wrong key\"}}");
     check(&f, "the supervisor of h2 fails at its task certificates: wrong key", NULL);
+#define LATE                                                                                                           \
+    "\"annotations\":{\"keelson.io/report\":\"{\\\"certificate\\\":{\\\"file\\\":\\\"node\\\",\\\"late\\\":1}}\"}"
+    f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"a\",\"labels\":{\"" IDENTITIES_LABEL "\":\"\"}," LATE "}},"
+                         "{\"metadata\":{\"name\":\"older\"," LATE "}}]");
+    check(&f, "the certificate node of a expired", "of older");
     json_doc_free(f.d);
 }
 

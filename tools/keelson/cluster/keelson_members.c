@@ -305,8 +305,8 @@ static int find_keys(const struct cluster *c, char *ret, size_t size, struct err
     return rv != 0 ? rv : err_set(reterr, ERR_UNAVAILABLE, "no master responds");
 }
 
-int members_do_at(const struct cluster *c, const char *address, const struct kv_op *op, unsigned timeout_ms,
-                  struct buf *ret_value, struct err *reterr)
+static int do_at(const struct cluster *c, const char *address, const struct kv_op *op, struct buf *ret_value,
+                 struct err *reterr)
 {
     struct batch a;
     struct single_request q = {.found = op->kind == KV_OP_RANGE ? ret_value : NULL};
@@ -314,7 +314,7 @@ int members_do_at(const struct cluster *c, const char *address, const struct kv_
     if (rv != 0)
         return rv;
     begin(&a, &q.request, address, responded);
-    store_txn(q.request.client, &q.request.call, &(struct kv_txn){.success = op, .success_count = 1}, timeout_ms);
+    store_txn(q.request.client, &q.request.call, &(struct kv_txn){.success = op, .success_count = 1}, CHANGE_MS);
     return finish(&a, &q.request, reterr);
 }
 
@@ -322,7 +322,7 @@ int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_
 {
     char address[80];
     const int rv = find_keys(c, address, sizeof address, reterr);
-    return rv == 0 ? members_do_at(c, address, op, CHANGE_MS, ret_value, reterr) : rv;
+    return rv == 0 ? do_at(c, address, op, ret_value, reterr) : rv;
 }
 
 const char *member_role(const struct member_state *m)

@@ -54,7 +54,5 @@ int members_move(const struct cluster *c, const char *through, uint64_t id, stru
 /* Runs one operation directly on the store, which is how a witness gets data without the API. For a range, appends
  * the first value, if any, to `ret_value`, which may be NULL. */
 int members_do(const struct cluster *c, const struct kv_op *op, struct buf *ret_value, struct err *reterr);
-int members_do_at(const struct cluster *c, const char *address, const struct kv_op *op, unsigned timeout_ms,
-                  struct buf *ret_value, struct err *reterr);
 
 #endif

@@ -4,9 +4,11 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <sys/inotify.h>
 
 #include "common/crypto/tls.h"
+#include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
@@ -55,8 +57,11 @@ struct changes {
     bool watches_files;
     struct api_watch watches[ARRAY_LEN(watched)];
     struct timer poll;
-    struct store_client *store; /* NULL after a failure, so that a new address or certificate takes effect */
+    struct store_client *store; /* replaced after a failure, so that a new address or certificate takes effect */
+    struct tls *store_tls;
     struct store_call call;
+    struct http_call successor;
+    char successor_url[128];
     struct buf state, known; /* the store's responses in this poll, and in the last one; empty: that one failed */
 };
 
@@ -156,19 +161,22 @@ static void poll_end(struct changes *w, int status)
     loop_timer_start(&w->env->loop, &w->poll, beat_delay_ms(&w->env->clock, POLL_MS, 0));
 }
 
-static void on_successor(struct store_call *call, int status, const struct err *why)
+static void on_successor(struct http_call *call, int status, const struct err *why)
 {
-    struct changes *w = container_of(call, struct changes, call);
+    struct changes *w = container_of(call, struct changes, successor);
+    static const char *const paths[] = {"cluster"};
+    struct slice id = {0};
     (void)why; /* the task asks again */
-    if (status == 0 && call->txn.results[0].range.kv_count > 0)
-        buf_append_slice(&w->state, call->txn.results[0].range.kvs[0].value);
+    if (status == 0 && json_pick(buf_slice(&call->response), paths, 1, &id, NULL) == 0)
+        buf_append_slice(&w->state, id);
+    buf_release(&call->response);
+    buf_release(&call->content_type);
     poll_end(w, status);
 }
 
 static void on_members(struct store_call *call, int status, const struct err *why)
 {
     struct changes *w = container_of(call, struct changes, call);
-    const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(FORMER_KEY)}, .serializable = true}};
     (void)why; /* likewise */
     if (status != 0) {
         poll_end(w, status);
@@ -177,8 +185,9 @@ static void on_members(struct store_call *call, int status, const struct err *wh
     store_client_print_cluster(w->store, &w->state);
     for (const struct store_member *m = call->members.members; m < call->members.members + call->members.count; m++)
         buf_printf(&w->state, " %" PRIx64 " %.*s %.*s", m->id, SLICE_ARGS(m->client_address), SLICE_ARGS(m->name));
-    w->call = (struct store_call){.done = on_successor};
-    store_txn(w->store, &w->call, &(struct kv_txn){.success = &get, .success_count = 1}, ASK_MS);
+    w->successor = (struct http_call){
+        .method = "POST", .url = w->successor_url, .tls = w->store_tls, .timeout_ms = ASK_MS, .done = on_successor};
+    http_call_start(&w->env->http, &w->successor);
 }
 
 static void connect_store(struct changes *w)
@@ -188,12 +197,12 @@ static void connect_store(struct changes *w)
     if (w->store != NULL)
         store_client_close(w->store, on_store_closed, NULL);
     plan_store_address(&w->c->members[0], address, sizeof address);
-    const struct store_client_options o = {.endpoints = endpoints,
-                                           .endpoint_count = 1,
-                                           .quiet = true,
-                                           .tls = cluster_identity(w->c, "store-ca", "store-client", NULL)};
+    (void)snprintf(w->successor_url, sizeof w->successor_url, "https://%s" FORMER_PATH, address);
+    tls_unref(w->store_tls);
+    w->store_tls = cluster_identity(w->c, "store-ca", "store-client", NULL);
+    const struct store_client_options o = {
+        .endpoints = endpoints, .endpoint_count = 1, .quiet = true, .tls = w->store_tls};
     w->store = o.tls == NULL ? NULL : store_client_new(w->env, &o);
-    tls_unref(o.tls);
 }
 
 /* The list of members is linearizable, so it also shows that this master has a quorum. */

@@ -1,6 +1,6 @@
 /* Tells the supervisor which inputs of its tasks may have changed, so that an idle host starts no process and makes no
  * TLS handshake for them. It watches the host's files with inotify. On a master it also watches some objects through
- * the master's own API server, and polls its store on one connection.
+ * the master's own API server, and polls its store on connections that it keeps.
  *
  * An input that cannot be watched counts as changing all the time. The tasks then run at their intervals. */
 #ifndef TOOLS_KEELSON_CHANGES_H
@@ -11,7 +11,7 @@
 
 enum change {
     CHANGE_FILES = 1 << 0,       /* in the cluster's directory, pids, pki and backups */
-    CHANGE_STORE = 1 << 1,       /* its cluster ID, members or FORMER_KEY */
+    CHANGE_STORE = 1 << 1,       /* its cluster ID, members or successor */
     CHANGE_ROTATION = 1 << 2,    /* the ConfigMap keelson-authorities */
     CHANGE_SETTINGS = 1 << 3,    /* the ConfigMap keelson-settings */
     CHANGE_BACKUPS = 1 << 4,     /* the ConfigMap keelson-backups */

@@ -8,6 +8,7 @@
 #include <strings.h>
 #include <unistd.h>
 
+#include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_reconfigure.h"
 #include "tools/keelson/install/keelson_address.h"
@@ -145,6 +146,25 @@ static int load(const char *verb, const char *directory, struct cluster *c, stru
     return rv;
 }
 
+/* A failure is reported to the user, so it leaves only the record of an earlier interruption. */
+static int apply(struct cluster *c, const struct config *g, struct err *reterr)
+{
+    struct buf arguments = {0};
+    char *path = mem_printf(UNFINISHED_APPLY_FILE, c->directory), *file = realpath(g->file, NULL);
+    const bool resumes = access(path, F_OK) == 0;
+    buf_append_str(&arguments, "config apply");
+    unfinished_append(&arguments, file != NULL ? file : g->file);
+    int rv = resumes ? 0 : file_write(path, buf_slice(&arguments), 0644, reterr);
+    if (rv == 0)
+        rv = rollout_apply(c, g, reterr);
+    if (rv == 0 || (rv != ERR_CANCELED && !resumes))
+        (void)unlink(path); /* it may not exist */
+    buf_release(&arguments);
+    mem_free(path);
+    free(file);
+    return rv;
+}
+
 static int run(const char *verb, const struct config *g, const char *directory, struct err *reterr)
 {
     struct cluster c, wanted;
@@ -165,7 +185,7 @@ static int run(const char *verb, const struct config *g, const char *directory, 
     }
     if (is_installed && g->file != NULL)
         print_changes(&c, &wanted, !applies);
-    rv = applies ? rollout_apply(&c, g, reterr) : 0;
+    rv = applies ? apply(&c, g, reterr) : 0;
     if (rv == 0)
         (void)printf("%s is %s\n", g->file == NULL ? "cluster.json" : g->file, applies ? "applied" : "valid");
     return rv;

@@ -52,41 +52,55 @@ struct joining {
 
 /* --- the CA --- */
 
-static int take_ca(struct joining *j, const struct json *map, struct err *reterr)
+/* Finds the certificate with the wanted hash. During a CA rotation there are two, and it may be either. */
+static bool find_hashed(const struct joining *j, const struct buf *all, struct slice *ret)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *config = NULL;
-    struct buf text = {0};
     char hash[PKI_HASH_TEXT];
-    const struct json *cluster = NULL;
-    if (yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0 &&
-        json_parse(d, buf_slice(&text), &config, NULL) == 0)
-        cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
-    int rv = base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) == 0 && j->ca.size > 0
-                 ? pki_key_hash(buf_slice(&j->ca), hash, reterr)
-                 : err_set(reterr, ERR_CORRUPT, "%s does not publish its CA certificate", j->address);
-    if (rv == 0 && strcmp(hash, j->hash) != 0)
-        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
+    for (const char *at = all->data, *next; at != NULL; at = next) {
+        next = *at == '\0' ? NULL : strstr(at + 1, "-----BEGIN");
+        *ret = next == NULL ? slice_str(at) : slice_of(at, (size_t)(next - at));
+        if (pki_key_hash(*ret, hash, NULL) == 0 && strcmp(hash, j->hash) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Sets j->ca. `trusted` is the PEM of a CA; NULL: the server is not verified. */
+static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = trusted});
+    struct json_doc *d = json_doc_new();
+    struct json *map, *config = NULL;
+    struct buf text = {0};
+    int rv = api_result(
+        api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr), reterr);
+    if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
+        (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
+    const struct json *cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
+    buf_reset(&j->ca);
+    if (rv == 0 &&
+        (base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) != 0 || j->ca.size == 0))
+        rv = err_set(reterr, ERR_CORRUPT, "%s does not publish its CA certificate", j->address);
     buf_release(&text);
     json_doc_free(d);
+    api_close(a);
     return rv;
 }
 
-/* Fetches the CA without verifying the server, and trusts it only if its hash matches. */
+/* The hash vouches for one certificate. Others are trusted only if a server that this one verifies sends them. */
 static int find_ca(struct joining *j, struct err *reterr)
 {
-    struct api *a = api_open(&(struct api_options){.address = j->address});
-    struct json_doc *d = json_doc_new();
-    struct json *map;
-    int status = api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr);
-    int rv = status < 0 ? status : status != 200 ? reterr->code : take_ca(j, map, reterr);
-    if (rv == 0) {
-        char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
+    struct slice hashed = {0};
+    int rv = fetch_cas(j, NULL, reterr);
+    if (rv == 0 && !find_hashed(j, &j->ca, &hashed))
+        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
+    char *trusted = mem_slice_dup(hashed), *path = mem_printf("%s/pki/ca.crt", j->c->directory);
+    if (rv == 0 && hashed.size < j->ca.size)
+        rv = fetch_cas(j, trusted, reterr);
+    if (rv == 0)
         rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
-        mem_free(path);
-    }
-    json_doc_free(d);
-    api_close(a);
+    mem_free(trusted);
+    mem_free(path);
     return rv;
 }
 
@@ -292,16 +306,12 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
     return 0;
 }
 
-/* During a CA rotation the file has two certificates, and the hash may be that of either. */
 static int same_cluster(const struct joining *j, struct buf *ca, struct err *reterr)
 {
-    char hash[PKI_HASH_TEXT];
+    struct slice unused;
     const int rv = pki_read(j->c, "ca.crt", ca, reterr);
-    if (rv != 0)
+    if (rv != 0 || find_hashed(j, ca, &unused))
         return rv;
-    for (const char *at = ca->data; at != NULL && (at = strstr(at, "-----BEGIN")) != NULL; at++)
-        if (pki_key_hash(slice_str(at), hash, NULL) == 0 && strcmp(hash, j->hash) == 0)
-            return 0;
     return err_set(reterr, ERR_EXISTS,
                    "this host belongs to another cluster: keelson down removes it from there and deletes its data");
 }

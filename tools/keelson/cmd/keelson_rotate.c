@@ -331,6 +331,8 @@ static int rotate_all(struct rotation *e, struct err *reterr)
     int rv = e->data == NULL ? begin(e, reterr) : 0;
     if (rv == 0)
         rv = all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust both the old and the new CAs", reterr);
+    if (rv == 0) /* `keelson token` prints the new CA's hash on a master that has taken the next step */
+        rv = install_publish_ca(e->api, e->c, reterr);
     if (rv == 0)
         rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates from the new CAs", reterr);
     if (rv == 0)

@@ -294,28 +294,33 @@ static bool is_due(const struct cluster *c, const struct record *r)
     return why_outdated(c, r->data, &masters) != NULL;
 }
 
-static int take(const struct cluster *c, struct record *r, struct err *reterr)
+int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr)
 {
     char stamp[32];
     const time_t now_s = time(NULL);
     struct tm parts;
     (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &parts));
-    char *directory = mem_printf("%s/backups", c->directory), *path = mem_printf("%s/%s.backup", directory, stamp);
-    int rv = directory_make(directory, 0700, reterr);
-    if (rv == 0)
-        rv = backup_save(c, path, reterr);
+    buf_printf(ret_path, "%s/backups", c->directory);
+    const int rv = directory_make(ret_path->data, 0700, reterr);
+    buf_printf(ret_path, "/%s%s.backup", stamp, suffix);
+    return rv == 0 ? backup_save(c, ret_path->data, reterr) : rv;
+}
+
+static int take(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    struct buf path = {0};
+    const int rv = backup_save_here(c, "", &path, reterr);
     if (rv == 0) {
         remove_old(c, r->d);
         set_time(r, "taken");
         json_set_str(r->d, r->data, "by", c->host);
         json_set_str(r->d, r->data, "cluster", c->id);
         json_set_str(r->d, r->data, "member", c->members[0].store_id);
-        json_set_str(r->d, r->data, "file", path);
+        json_set_str(r->d, r->data, "file", path.data);
         json_set_str(r->d, r->data, "failure", c->backup_command[0] == '\0' ? "" : "the backup command runs");
-        (void)fprintf(stderr, "backup taken: %s\n", path);
+        (void)fprintf(stderr, "backup taken: %s\n", path.data);
     }
-    mem_free(directory);
-    mem_free(path);
+    buf_release(&path);
     return rv;
 }
 

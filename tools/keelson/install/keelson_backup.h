@@ -28,6 +28,8 @@ int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *a
 int backup_key_take(const struct json *all, const struct cluster *c, struct err *reterr);
 
 int backup_save(const struct cluster *c, const char *path, struct err *reterr);
+/* Saves it in this host's directory of backups, as TIME`suffix`.backup. The caller releases `ret_path` in any case. */
+int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr);
 
 /* The supervisor's task. */
 int64_t backup_due_s(const struct cluster *c);

@@ -19,7 +19,7 @@
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 #define REMEMBER_S (30 * 86400) /* afterwards other hosts probably have their addresses */
 #define ASK_MS 1000
-#define PUT_MS 10000
+#define SEND_MS 3000
 
 /* Returns the revision. */
 static int64_t read_file(const struct cluster *c, struct store_addresses *all)
@@ -36,6 +36,19 @@ static int64_t read_file(const struct cluster *c, struct store_addresses *all)
     return revision;
 }
 
+static int write_file(const struct cluster *c, int64_t revision, const struct store_addresses *all, struct err *reterr)
+{
+    struct buf text = {0};
+    char *path = mem_printf(FORMER_FILE, c->directory);
+    buf_printf(&text, "%lld\n", (long long)revision);
+    for (size_t i = 0; i < all->count; i++)
+        buf_printf(&text, "%s\n", all->list[i]);
+    const int rv = file_write(path, buf_slice(&text), 0644, reterr);
+    buf_release(&text);
+    mem_free(path);
+    return rv;
+}
+
 static int64_t revision_of(const struct json *object)
 {
     const struct slice version = json_string_at(object, "metadata.resourceVersion");
@@ -45,22 +58,15 @@ static int64_t revision_of(const struct json *object)
 int former_remember(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct store_addresses all = {0};
-    struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *leases;
-    char *path = mem_printf(FORMER_FILE, c->directory);
     int rv = api_result(api_request(a, "GET", LEASES "?limit=1", NULL, d, &leases, reterr), reterr);
     if (rv == 0)
         rv = reserved_addresses(a, &all, reterr);
     (void)read_file(c, &all); /* of an interrupted attempt, or an earlier recovery */
-    buf_printf(&text, "%lld\n", (long long)revision_of(leases));
-    for (size_t i = 0; i < all.count; i++)
-        buf_printf(&text, "%s\n", all.list[i]);
     if (rv == 0)
-        rv = file_write(path, buf_slice(&text), 0644, reterr);
+        rv = write_file(c, revision_of(leases), &all, reterr);
     json_doc_free(d);
-    buf_release(&text);
-    mem_free(path);
     return rv;
 }
 
@@ -91,12 +97,52 @@ static bool has_taken_over(const struct cluster *c, uint64_t epoch, int64_t revi
     return has;
 }
 
+/* Sends `id`, unless it is "". Returns the HTTP status or an error, and the epoch that the store has. */
+static int exchange(const struct cluster *c, const char *address, const char *id, uint64_t *ret_epoch, struct err *why)
+{
+    struct tls *tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", why);
+    if (tls == NULL)
+        return ERR_TLS;
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = SEND_MS});
+    struct json_doc *d = json_doc_new();
+    struct json *request = json_new_object(d), *response;
+    json_set_str(d, request, "cluster", id);
+    const int status = api_request(a, "POST", FORMER_PATH, request, d, &response, why);
+    *ret_epoch = epoch_of(json_string_at(response, "cluster"));
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return status;
+}
+
+/* Masters that joined after the backup are known only to the old stores. */
+static int remember_members(const struct cluster *c, const struct members_state *old, struct err *reterr)
+{
+    struct store_addresses all = {0};
+    const int64_t revision = read_file(c, &all);
+    const size_t before = all.count;
+    for (size_t i = 0; i < old->count; i++)
+        store_addresses_add(&all, slice_str(old->list[i].address));
+    return all.count == before ? 0 : write_file(c, revision, &all, reterr);
+}
+
+static int notify(const struct cluster *c, const char *address, struct err *reterr)
+{
+    uint64_t epoch;
+    const int status = exchange(c, address, c->id, &epoch, reterr);
+    if (status == 200)
+        (void)fprintf(stderr, "the master at %s has been told that it is obsolete\n", address);
+    if (status < 0 || status == 200 || status == 404) /* it has just stopped, or runs an older release */
+        return 0;
+    return err_wrap(reterr, reterr->code, "stop the obsolete master at %s (run keelson down there)", address);
+}
+
 int former_notify(const struct cluster *c, const struct members_state *current, struct err *reterr)
 {
     const uint64_t epoch = epoch_of(slice_str(c->id));
-    const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = SLICE(FORMER_KEY), .value = slice_str(c->id)}};
     struct store_addresses all = {0}, former = {0};
     struct members_state lists[STORE_ADDRESSES_MAX];
+    int rv = 0;
     if (time(NULL) - (int64_t)(epoch / 1000) > REMEMBER_S)
         return 0;
     for (size_t i = 0; i < current->count; i++)
@@ -105,24 +151,22 @@ int former_notify(const struct cluster *c, const struct members_state *current, 
     const int64_t revision = read_file(c, &all);
     for (size_t i = current_count; i < all.count; i++)
         store_addresses_add(&former, slice_str(all.list[i]));
-    members_ask(c, &former, false, ASK_MS, lists); /* without a quorum they serve nothing, and take no key */
-    for (size_t i = 0; i < former.count; i++)
-        if (lists[i].count > 0 && epoch_of(slice_str(lists[i].cluster)) < epoch && has_taken_over(c, epoch, revision)) {
-            const int rv = members_do_at(c, former.list[i], &put, PUT_MS, NULL, reterr);
-            if (rv != 0)
-                return err_wrap(reterr, rv, "stop the obsolete master at %s (run keelson down there)", former.list[i]);
-            (void)fprintf(stderr, "the master at %s has been told that it is obsolete\n", former.list[i]);
-        }
-    return former.count > 0 ? TASK_PENDING : 0;
+    members_ask(c, &former, true, ASK_MS, lists);
+    for (size_t i = 0; rv == 0 && i < former.count; i++) {
+        if (lists[i].count == 0 || epoch_of(slice_str(lists[i].cluster)) >= epoch)
+            continue;
+        rv = remember_members(c, &lists[i], reterr);
+        if (rv == 0 && has_taken_over(c, epoch, revision))
+            rv = notify(c, former.list[i], reterr);
+    }
+    return rv == 0 && former.count > 0 ? TASK_PENDING : rv;
 }
 
 uint64_t former_successor(const struct cluster *c)
 {
-    const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(FORMER_KEY)}, .serializable = true}};
-    struct buf id = {0};
     char own[80];
+    uint64_t epoch = 0;
+    struct err why;
     plan_store_address(&c->members[0], own, sizeof own);
-    const uint64_t epoch = members_do_at(c, own, &get, ASK_MS, &id, NULL) == 0 ? epoch_of(buf_slice(&id)) : 0;
-    buf_release(&id);
-    return epoch;
+    return exchange(c, own, "", &epoch, &why) == 200 ? epoch : 0;
 }

@@ -1,6 +1,7 @@
 /* Old masters do not know the address of a restored cluster, so they cannot ask it. Instead, the master that made the
  * new epoch keeps their addresses in its file `former-masters`. When one of their stores responds, its supervisor
- * writes the new cluster ID to the key FORMER_KEY there, which the old masters' supervisors read.
+ * sends it the new cluster ID at FORMER_PATH, where that host's supervisor reads it. This needs no quorum, and works
+ * for a witness too. The other members of that store are added to the file.
  *
  * It does so only once a node of the old cluster uses the new one. Otherwise a trial restore could stop the cluster
  * that the backup was taken from. */
@@ -11,13 +12,13 @@
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_members.h"
 
-#define FORMER_KEY "keelson/successor"
+#define FORMER_PATH "/v3/keelson/successor"
 
 /* Adds the addresses that the masters have reserved so far. `a` is an administrator. */
 int former_remember(struct api *a, const struct cluster *c, struct err *reterr);
 /* Returns TASK_PENDING as long as there are addresses at which an old master may appear. */
 int former_notify(const struct cluster *c, const struct members_state *current, struct err *reterr);
-/* The epoch that a successor has written to this master's store; 0: none. */
+/* The epoch that a successor has sent to this host's store; 0: none. */
 uint64_t former_successor(const struct cluster *c);
 
 #endif

@@ -4,7 +4,6 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <time.h>
 
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -26,18 +25,11 @@ struct leaving {
 
 static int save_last_backup(const struct cluster *c, struct err *reterr)
 {
-    char stamp[32];
-    const time_t now_s = time(NULL);
-    struct tm parts;
-    (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &parts));
-    char *directory = mem_printf("%s/backups", c->directory), *path = mem_printf("%s/%s-last.backup", directory, stamp);
-    int rv = directory_make(directory, 0700, reterr);
+    struct buf path = {0};
+    const int rv = backup_save_here(c, "-last", &path, reterr);
     if (rv == 0)
-        rv = backup_save(c, path, reterr);
-    if (rv == 0)
-        (void)printf("this is the last master, so a backup of the cluster is saved in %s\n", path);
-    mem_free(directory);
-    mem_free(path);
+        (void)printf("this is the last master, so a backup of the cluster is saved in %s\n", path.data);
+    buf_release(&path);
     return rv == 0 ? 0 : err_wrap(reterr, rv, "save a backup of the last master");
 }
 

@@ -8,10 +8,13 @@
 #include <unistd.h>
 
 #include "common/crypto/tls.h"
+#include "common/kube/path.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/install/keelson_backup.h"
+#include "tools/keelson/install/keelson_epoch.h"
 #include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
 #define LOOK_S 10
@@ -89,6 +92,31 @@ static int publish(const struct cluster *c, struct slice report, struct json_doc
     return rv;
 }
 
+static int publish_node(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+{
+    char endpoint[80];
+    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
+    struct json *patch = json_new_object(d), *response;
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
+    json_set_string(d, json_ensure_object(d, patch, "metadata.annotations"), REPORT_ANNOTATION, report);
+    const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
+    mem_free(path);
+    api_close(a);
+    tls_unref(tls);
+    return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
+}
+
+static struct json *node_report_make(const struct cluster *c, struct json_doc *d)
+{
+    struct making m = {c, d, json_new_object(d)};
+    certificates_each(c, add_certificate, &m);
+    return m.report;
+}
+
 static bool is_published(const char *path, struct slice text)
 {
     struct buf before = {0};
@@ -99,7 +127,7 @@ static bool is_published(const char *path, struct slice text)
     return is;
 }
 
-int64_t report_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+int64_t report_due_s(const struct cluster *c) { return c->witness ? 0 : time(NULL) + LOOK_S; }
 
 int report_run(const struct cluster *c, struct err *reterr)
 {
@@ -107,16 +135,17 @@ int report_run(const struct cluster *c, struct err *reterr)
     struct buf text = {0};
     char *path = mem_printf(PUBLISHED_FILE, c->directory);
     int rv = 0;
-    json_print(report_make(c, d), &text);
+    json_print(c->masters > 0 ? report_make(c, d) : node_report_make(c, d), &text);
     const size_t size = text.size;
-    buf_printf(&text, "\n%s %s\n", c->id, c->members[0].store_id); /* a restored store has an older report */
+    buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
+               (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
     if (!is_published(path, buf_slice(&text))) {
-        rv = publish(c, slice_of(text.data, size), d, reterr);
+        rv = (c->masters > 0 ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
         if (rv == 0)
             rv = file_write(path, buf_slice(&text), 0644, reterr);
     }
     mem_free(path);
     buf_release(&text);
     json_doc_free(d);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "publish this master's report");
+    return rv >= 0 ? rv : err_wrap(reterr, rv, "publish this host's report");
 }

@@ -5,7 +5,9 @@
  *   host          the master's name
  *   certificate   file, until, late, ca: the certificate whose renewal is overdue first, with times in Unix seconds
  *   failures      for each task of the supervisor that keeps failing, its last error
- *   backups       file, bytes, taken: the backups on that master */
+ *   backups       file, bytes, taken: the backups on that master
+ *
+ * A node publishes only `certificate`, in the annotation REPORT_ANNOTATION of its Node. */
 #ifndef TOOLS_KEELSON_REPORT_H
 #define TOOLS_KEELSON_REPORT_H
 
@@ -13,6 +15,7 @@
 #include "common/encoding/json.h"
 #include "tools/keelson/cluster/keelson_plan.h"
 
+#define REPORT_ANNOTATION "keelson.io/report"
 #define REPORTS_NAME "keelson-reports"
 #define REPORTS_PATH "/api/v1/namespaces/kube-system/configmaps/" REPORTS_NAME
 

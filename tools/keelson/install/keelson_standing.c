@@ -188,9 +188,9 @@ int standing_run(const struct cluster *c, struct err *reterr)
     if (c->masters > 0 && standing_known(c) == STANDING_MEMBER) {
         store_addresses_add_own(&own, c);
         members_ask(c, &own, false, ASK_MS, &s);
-        if (former_successor(c) > epoch_of(slice_str(c->id)))
-            standing_record(c, STANDING_OBSOLETE);
     }
+    if (standing_known(c) == STANDING_MEMBER && former_successor(c) > epoch_of(slice_str(c->id)))
+        standing_record(c, STANDING_OBSOLETE);
     const bool is_watched = s.count > 0 && balancer_watches(c, &s);
     const bool is_retired = (is_watched ? standing_known(c) : check(c, PATIENT_MS)) != STANDING_MEMBER;
     int rv = is_retired ? stop_retired(c, reterr) : s.count > 0 ? membership_follow(c, &s, reterr) : 0;

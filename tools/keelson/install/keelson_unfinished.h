@@ -13,6 +13,8 @@ bool unfinished_read(const struct cluster *c, struct buf *out);   /* appends the
 bool unfinished_is(const struct cluster *c, const char *command); /* compares the first word */
 /* ERR_CONFLICT names an unfinished command other than `command`. */
 int unfinished_refuse(const struct cluster *c, const char *command, struct err *reterr);
+/* The same record for `keelson config apply FILE`. It has its own file, because it must not block other commands. */
+#define UNFINISHED_APPLY_FILE "%s/unfinished-apply"
 /* Appends a space and `word`, quoted if a shell would change it. */
 void unfinished_append(struct buf *out, const char *word);
 

@@ -7,6 +7,8 @@
 
 #include "common/env/clock.h"
 #include "common/mem.h"
+#include "tools/keelson/install/keelson_identities.h"
+#include "tools/keelson/install/keelson_report.h"
 
 #define BEHIND_MAX 10000 /* log entries */
 #define BACKUP_GRACE_S 300
@@ -153,20 +155,12 @@ void verdict_on_nodes(const struct facts *f, const struct verdict *v)
                mem_strdup("kubectl get nodes lists them"));
 }
 
-void verdict_on_report(const char *host, const struct json *host_report, int64_t now_s, const struct verdict *v)
+/* Returns true if it reports a problem. */
+static bool judge_certificate(const char *host, const struct json *certificate, int64_t now_s, const struct verdict *v)
 {
-    const struct json *certificate = json_get(host_report, "certificate");
-    struct json_iterator i = json_iterate(json_get(host_report, "failures"));
     char until[TIME_TEXT_MAX];
-    while (json_next(&i))
-        report(v,
-               mem_printf("the supervisor of %s fails at its task %.*s: %.*s", host, SLICE_ARGS(i.key),
-                          SLICE_ARGS(json_string(i.value))),
-               mem_printf("remove the cause; the supervisor retries within a minute\n"
-                          "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
-                          host));
     if (certificate == NULL || now_s < json_int_at(certificate, "late", INT64_MAX))
-        return;
+        return false;
     const int64_t until_s = MIN(MAX(json_int_at(certificate, "until", 0), (int64_t)0), INT64_MAX / 1000000);
     const struct slice file = json_string_at(certificate, "file");
     time_format(until_s * 1000000, 0, until);
@@ -177,6 +171,20 @@ void verdict_on_report(const char *host, const struct json *host_report, int64_t
         json_bool_at(certificate, "ca", false)
             ? mem_strdup("on a master: keelson pki rotate-ca")
             : mem_printf("keelson logs keeper there shows why\nto retry now, on %s: " REMEDY_RESTART_SUPERVISOR, host));
+    return true;
+}
+
+void verdict_on_report(const char *host, const struct json *host_report, int64_t now_s, const struct verdict *v)
+{
+    struct json_iterator i = json_iterate(json_get(host_report, "failures"));
+    while (json_next(&i))
+        report(v,
+               mem_printf("the supervisor of %s fails at its task %.*s: %.*s", host, SLICE_ARGS(i.key),
+                          SLICE_ARGS(json_string(i.value))),
+               mem_printf("remove the cause; the supervisor retries within a minute\n"
+                          "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
+                          host));
+    (void)judge_certificate(host, json_get(host_report, "certificate"), now_s, v);
 }
 
 const struct json *facts_report(const struct facts *f, const struct member_state *m)
@@ -193,6 +201,29 @@ static void judge_reports(const struct facts *f, const struct verdict *v)
     for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
         if (m->responds && strcmp(m->name, f->host) != 0)
             verdict_on_report(m->name, facts_report(f, m), f->now_s, v);
+}
+
+static bool is_master(const struct facts *f, struct slice name)
+{
+    for (size_t i = 0; i < f->masters.count; i++)
+        if (slice_is(name, f->masters.list[i].name))
+            return true;
+    return false;
+}
+
+/* A node without the label may run an older release, which does not update its report. */
+static void judge_node_reports(const struct facts *f, const struct verdict *v)
+{
+    unsigned count = 0;
+    for (struct json_iterator i = json_iterate(f->nodes); count < NODES_NAMED_MAX && json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name"),
+                           text = json_string(json_get(json_at(i.value, "metadata.annotations"), REPORT_ANNOTATION));
+        struct json *node_report;
+        if (text.size == 0 || json_get(json_at(i.value, "metadata.labels"), IDENTITIES_LABEL) == NULL ||
+            !node_is_ready(i.value) || is_master(f, name) || json_parse(f->d, text, &node_report, NULL) != 0)
+            continue;
+        count += judge_certificate(name.data, json_get(node_report, "certificate"), f->now_s, v);
+    }
 }
 
 static void judge_backups(const struct facts *f, const struct verdict *v)
@@ -235,6 +266,7 @@ void verdict_give(const struct facts *f, const struct verdict *v)
     }
     verdict_on_nodes(f, v);
     judge_reports(f, v);
+    judge_node_reports(f, v);
     judge_backups(f, v);
     judge_rotation(f, v);
 }
