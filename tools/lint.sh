@@ -44,7 +44,7 @@ home() { # header pattern, allowed files
 home 'raft\.h' 'raftstore/consensus/consensus\.c'
 home 'llhttp\.h' 'common/http/[a-z0-9_]+\.c'
 home 'microhttpd\.h' 'common/uv/http_thread\.c'
-home 'dlfcn\.h' 'common/process/library\.c|tests/.*|jepsen/.*'
+home 'dlfcn\.h' 'common/uv/library\.c|tests/.*|jepsen/.*'
 home 'yyjson\.h' 'common/encoding/json\.c'
 home 'openssl/' 'common/crypto/[a-z0-9_]+\.[ch]'
 home 'yaml\.h' 'common/encoding/yaml\.c'

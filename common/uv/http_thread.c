@@ -7,7 +7,7 @@
 #include "common/closing.h"
 #include "common/list.h"
 #include "common/mem.h"
-#include "common/process/library.h"
+#include "common/uv/library.h"
 #include "common/uv/loop_stall.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_inherit.h"

@@ -20,7 +20,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
-#include "common/process/library.h"
+#include "common/uv/library.h"
 
 #define LIBRARY "libsystemd.so.0"
 #define LOGIND "org.freedesktop.login1", "/org/freedesktop/login1", "org.freedesktop.login1.Manager"

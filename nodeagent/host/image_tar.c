@@ -8,7 +8,7 @@
 #include <langinfo.h>
 
 #include "common/mem.h"
-#include "common/process/library.h"
+#include "common/uv/library.h"
 
 #define LIBRARY "libarchive.so.13"
 #define READ_BYTES 65536

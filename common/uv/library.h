@@ -1,7 +1,7 @@
 /* Loads a shared library on demand, for a library that most processes of a program never need. tools/dist.sh lists
  * these libraries, because ldd does not. */
-#ifndef COMMON_PROCESS_LIBRARY_H
-#define COMMON_PROCESS_LIBRARY_H
+#ifndef COMMON_UV_LIBRARY_H
+#define COMMON_UV_LIBRARY_H
 
 #include "common/base.h"
 #include "common/err.h"

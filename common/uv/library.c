@@ -1,6 +1,6 @@
 /* The home of dlopen; see library.h. */
 #include "common/base.h"
-#include "common/process/library.h"
+#include "common/uv/library.h"
 
 #include <dlfcn.h>
 
