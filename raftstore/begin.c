@@ -75,7 +75,7 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
 int begin_damaged(struct identity *identity, struct random *random, const struct err *why, struct err *reterr)
 {
     if (identity->damaged >= DAMAGED_MAX)
-        return err_set(reterr, why->code, "%s; the data directory already holds %d damaged logs that were set aside: check the disk, and remove the files " DAMAGED_PREFIX "* and " IDENTITY_NAME, why->message, DAMAGED_MAX);
+        return err_set(reterr, why->code, "%s; the data directory already holds %d damaged logs that were set aside: check the disk, and then empty the directory, so that the member rejoins", why->message, DAMAGED_MAX);
     identity->replaces = identity->member_id;
     identity->member_id = new_member_id(random);
     identity->damaged++;

@@ -218,6 +218,11 @@ if full; then
     settled
     nemesis disk start truncate-log --member follower
     settled
+    for v in 2 3 4; do # after the third damage, the member waits for an operator
+        for i in 1 2 3; do until_true 15 "writes" put "$all" 5s >/dev/null; done
+        nemesis disk start flip-log --member master-3
+        settled
+    done
     out=$($n/disk start flip-snapshot --member master-1 2>&1) || [ $? = 4 ] || fail "flip-snapshot: $out"
     echo "  $out"
     settled
