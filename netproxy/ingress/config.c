@@ -8,6 +8,9 @@
 #include <stdio.h>
 
 #define LINE_HOSTS_MAX 128 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB */
+#define HEADERS_MAX 1000
+#define HEADER_OVERHEAD 8  /* the bytes that HAProxy's buffer needs for a header besides its text */
+#define REWRITE_BYTES 4096 /* room for the headers that HAProxy and HTTPRoutes add */
 
 const char *const config_map_names[CONFIG_MAPS] = {[CONFIG_EXACT] = "exact.map",
                                                    [CONFIG_PREFIXES] = "prefixes.map",
@@ -23,8 +26,12 @@ static void put_global(const struct config_options *o, struct buf *out)
                "    stats socket %s/" CONFIG_SOCKET " mode 600 level admin expose-fd listeners\n"
                "    hard-stop-after 1h\n"
                "    ssl-default-bind-options ssl-min-ver TLSv1.2\n"
-               "    crt-base %s\n",
-               o->directory, o->directory);
+               "    crt-base %s\n"
+               "    tune.bufsize %u\n"
+               "    tune.maxrewrite %d\n"
+               "    tune.http.maxhdr %d\n",
+               o->directory, o->directory, o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD + REWRITE_BYTES,
+               REWRITE_BYTES, HEADERS_MAX);
     if (o->user != NULL)
         buf_printf(out, "    user %s\n", o->user);
     /* HAProxy opens a log socket after it has changed its root directory. */
@@ -152,7 +159,7 @@ static void put_frontend(const struct gateways *g, const struct config_options *
                http, https, o->directory, config_map_names[CONFIG_CERTIFICATES]);
     if (o->proxy_protocol[0] != '\0')
         buf_printf(out, "    tcp-request connection expect-proxy layer4 if { src %s }\n", o->proxy_protocol);
-    buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
+    buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
                         "    http-request set-var(txn.domain) var(txn.host),regsub(^[^.]*,)\n"
                         "    http-request set-var(txn.path) path\n"
                         "    http-request set-var(txn.prefix) path,concat(/)\n"

@@ -12,6 +12,7 @@ struct config_options {
     const char *directory; /* absolute directory of the files */
     const char *address;   /* to listen on: "0.0.0.0" */
     unsigned http_port, https_port;
+    unsigned header_bytes;      /* the limit for the headers of a request or response */
     const char *user;           /* the user that HAProxy switches to, or NULL */
     const char *chroot;         /* its root directory as that user; NULL: no chroot */
     const char *proxies;        /* "10.0.0.0/8 192.0.2.1": their X-Forwarded- headers are trusted; "": none */

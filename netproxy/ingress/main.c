@@ -17,6 +17,7 @@ struct process {
         *proxies;
     const char *proxy_protocol, *access_log, *metrics_address;
     int64_t http_port, https_port;
+    uint64_t header_bytes;
     bool confine;
 };
 
@@ -62,6 +63,8 @@ static int check(const struct process *me, struct err *reterr)
     if (me->http_port < 1 || me->http_port > UINT16_MAX || me->https_port < 1 || me->https_port > UINT16_MAX ||
         me->http_port == me->https_port)
         return err_set(reterr, ERR_BAD_REQUEST, "--http-port and --https-port must be different ports from 1 to 65535");
+    if (me->header_bytes < 8192 || me->header_bytes > 1048576)
+        return err_set(reterr, ERR_BAD_REQUEST, "--max-header-bytes must be from 8k to 1m");
     for (size_t i = 0; i < ARRAY_LEN(words); i++)
         if (take_word(words[i].flag, words[i].text, reterr) != 0)
             return ERR_BAD_REQUEST;
@@ -109,6 +112,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
                        .address = me->address,
                        .http_port = (unsigned)me->http_port,
                        .https_port = (unsigned)me->https_port,
+                       .header_bytes = (unsigned)me->header_bytes,
                        .user = geteuid() == 0 && me->user[0] != '\0' ? me->user : NULL,
                        .chroot = me->chroot[0] != '\0' ? me->chroot : NULL,
                        .proxies = proxies,
@@ -141,13 +145,15 @@ int main(int argc, char **argv)
                          .access_log = "",
                          .metrics_address = "",
                          .http_port = 80,
-                         .https_port = 443};
+                         .https_port = 443,
+                         .header_bytes = 32768};
     const struct flag flags[] = {
         {"node-name", FLAG_TEXT, &me.node_name, "name of this node", 0, NULL},
         {"state", FLAG_TEXT, &me.state, "directory for HAProxy's configuration; created if it is missing", 0, NULL},
         {"address", FLAG_TEXT, &me.address, "IP address on which HAProxy listens", 0, NULL},
         {"http-port", FLAG_INT, &me.http_port, "port on which HAProxy serves HTTP", 0, NULL},
         {"https-port", FLAG_INT, &me.https_port, "port on which HAProxy serves HTTPS", 0, NULL},
+        {"max-header-bytes", FLAG_SIZE, &me.header_bytes, "limit for the headers of one request or response", 0, NULL},
         {"default-certificate", FLAG_TEXT, &me.certificate,
          "NAMESPACE/NAME of the TLS Secret for hosts without their own; if empty, a self-signed certificate is used", 0,
          NULL},

@@ -234,7 +234,7 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
     const bool redirects = !slice_is(json_string(json_get(annotations, "keelson.io/ssl-redirect")), "false");
     const struct slice secret = json_string_at(tls, "secretName");
     struct err why;
-    bool usable = secret.size > 0;
+    bool usable = secret.size > 0, has_host = false;
     struct certificate_use use = {.secret = arena_printf(&m->arena, "%.*s/%.*s",
                                                          SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
                                                          SLICE_ARGS(secret))};
@@ -246,6 +246,7 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
     use.hosts = arena_alloc(&m->arena, (json_size(i.container) + 1) * sizeof *use.hosts);
     while (json_next(&i)) {
         const struct slice host = from_rules ? json_string_at(i.value, "host") : json_string(i.value);
+        has_host = has_host || host.size > 0;
         if (!host_is_usable(w, ingress, host))
             continue;
         if (usable && host.size > 0)
@@ -253,6 +254,10 @@ static void add_certificate(struct work *w, const struct json *ingress, const st
         if (redirects)
             add_secure(w, host);
     }
+    if (usable && !has_host)
+        add_problem(
+            w, ingress, "NoCertificate",
+            arena_printf(&m->arena, "Secret %s is not used: name its hosts in spec.tls or in the rules", use.secret));
     if (use.host_count == 0)
         return;
     m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);

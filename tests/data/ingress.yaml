@@ -39,6 +39,9 @@ items:
         - {path: /cart, pathType: Prefix, backend: {service: {name: web, port: {number: 80}}}}
         - {path: /late, pathType: Prefix, backend: {service: {name: cart, port: {number: 8080}}}}
         - {path: "/a b", pathType: Prefix, backend: {service: {name: cart, port: {number: 8080}}}}
+- kind: Ingress
+  metadata: {name: hostless, namespace: shop, creationTimestamp: "2026-01-02T00:00:01Z"}
+  spec: {ingressClassName: ours, tls: [{secretName: other}]}
 - kind: Ingress # by the old annotation; HTTP stays
   metadata:
     name: old

@@ -62,6 +62,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
                                            .address = "127.0.0.1",
                                            .http_port = 80,
                                            .https_port = 443,
+                                           .header_bytes = 32768,
                                            .proxies = "",
                                            .proxy_protocol = "",
                                            .access_log = "",

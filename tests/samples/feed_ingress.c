@@ -63,6 +63,7 @@ void sample_feed_ingress(const struct json *cluster)
                                                   .address = "127.0.0.1",
                                                   .http_port = 80,
                                                   .https_port = 443,
+                                                  .header_bytes = 32768,
                                                   .proxies = "",
                                                   .proxy_protocol = "",
                                                   .access_log = "",

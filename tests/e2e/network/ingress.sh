@@ -46,6 +46,8 @@ a.example/xy one
 a.example/x two
 a.example/x/?q=1 two
 A.example:80/x/yy two
+a.example./x two
+any.b.example.:80/x two
 a.example/x/y one
 a.example/x/y/ three
 a.example/x/y/z three
@@ -58,6 +60,10 @@ TABLE
 expect "a Service that is not there" "503 Service Unavailable" "$(ask any.b.example/gone)"
 seen=$(curl -s -H "Host: a.example" -H "X-Forwarded-For: 192.0.2.1" "http://$ip/cgi-bin/env")
 expect "the pod is told who asks, and no lies" "^HTTP_X_FORWARDED_FOR=$network.254\$" "$seen"
+large=()
+for i in $(seq 500); do large+=(-H "X-$i: $(printf %050d 0)"); done
+expect "500 headers of 30 KB" "^two$" "$(curl -s -H "Host: a.example" "${large[@]}" "http://$ip/x")"
+expect "headers of 60 KB" "^400$" "$(curl -s -o /dev/null -w '%{http_code}' -H "Host: a.example" -H "X: $(printf %060000d 0)" "http://$ip/x")"
 addresses() { [ "$(kubectl get ingress names -o 'jsonpath={.status.loadBalancer.ingress[*].ip}')" = "$ip $network.102" ]; }
 until_true 5 "its addresses" addresses
 
