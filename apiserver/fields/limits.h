@@ -44,7 +44,7 @@
 #define GENERATE_ATTEMPTS_MAX 8
 #define DELETE_COLLECTION_MAX 100000
 #define PATCH_OPERATIONS_MAX 10000
-#define SELECTOR_BYTES_MAX (8 * 1024) /* decoded; half of what a head may have, so that who meets it is told */
+#define SELECTOR_BYTES_MAX (8 * 1024) /* decoded; well below the limit of a head, so that the error names the selector */
 #define WARNINGS_MAX 32
 #define WARNINGS_BYTES_MAX 4096 /* of all together; when they are more, each is cut */
 #define WARNING_CUT_BYTES 256
@@ -55,7 +55,7 @@
 #define EXTENSIONS_MAX 200                   /* aggregated versions of groups; more are not served */
 #define EXTENSION_OPENAPI_BYTES_MAX (8 * 1024 * 1024)   /* of one server's document; of a longer one nothing is told */
 #define EXTENSIONS_OPENAPI_BYTES_MAX (64 * 1024 * 1024) /* of what is kept of all of them */
-#define PROXY_TARGET_BYTES_MAX (32 * 1024)
+#define PROXY_TARGET_BYTES_MAX (96 * 1024)
 #define HTML_TAG_BYTES_MAX (64 * 1024) /* a page with a longer tag is passed on as it is from there */
 
 /* X(limit, name in /metrics). What it answers stands behind it. */

@@ -18,7 +18,6 @@
 #include <strings.h>
 
 #define HEADERS_MAX 16
-#define QUERY_BYTES_MAX (8 * 1024)
 
 struct connection {
     struct apiserver *api;
@@ -236,8 +235,6 @@ static int check_options(struct api_request *r)
     buf_release(&command);
     if (exec && !any)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "you must specify at least 1 command");
-    if (q->query.size > QUERY_BYTES_MAX)
-        return failure_set(&r->failure, ERR_BAD_REQUEST, "the query is longer than %d bytes", QUERY_BYTES_MAX);
     if (http_upgrade_wanted(q).size == 0)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "Upgrade request required");
     return 0;

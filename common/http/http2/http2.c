@@ -151,6 +151,7 @@ static void *session_new(struct http2 *h)
 {
     nghttp2_session_callbacks *callbacks;
     nghttp2_session *session;
+    nghttp2_option *options;
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
                                                {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP2_HEADER_BYTES_MAX},
                                                {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES}};
@@ -159,8 +160,12 @@ static void *session_new(struct http2 *h)
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
-    rv = nghttp2_session_client_new(&session, callbacks, h);
+    rv = nghttp2_option_new(&options);
     ASSERT(rv == 0);
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1); /* Go's servers send such values */
+    rv = nghttp2_session_client_new2(&session, callbacks, h, options);
+    ASSERT(rv == 0);
+    nghttp2_option_del(options);
     nghttp2_session_callbacks_del(callbacks);
     rv = nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, ARRAY_LEN(settings));
     ASSERT(rv == 0);

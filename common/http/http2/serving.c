@@ -351,6 +351,8 @@ static void *session_new(struct http2_serving *s)
     ASSERT(rv == 0);
     nghttp2_option_set_no_closed_streams(options, 1); /* they are kept only for priorities, which are unused */
     nghttp2_option_set_no_http_messaging(options, s->takes_any_header);
+    /* Go's clients send header values untrimmed, and its servers accept them. */
+    nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
     nghttp2_option_set_no_auto_window_update(options, 1);
     nghttp2_option_set_max_outbound_ack(options, HTTP2_UNREAD_ACKS_MAX);
     nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX);

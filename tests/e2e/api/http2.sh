@@ -18,6 +18,7 @@ body() { sed -E 's/"resourceVersion": ?"[0-9]+"//' | sha256sum; } # a list is as
 for path in "$maps/one" "$maps/none" "$server/apis" "$server/openapi/v2" "$server/api/v1/nope" "$maps?fieldSelector=metadata.name%3Done"; do
     [ "$(two "$path" | body)" = "$(as --http1.1 "$path" | body)" ] || fail "$path differs"
 done
+expect "a header value that ends in a space, as Go sends it" '^2 200$' "$(two -A 'tests ' -o /dev/null -w "$told" "$maps")"
 expect "HEAD" '^2 200 0$' "$(two -I -o /dev/null -w "$told %{size_download}" "$maps/one")"
 expect "a body" '^2 201$' "$(two -o /dev/null -w "$told" -H 'Content-Type: application/json' -d '{"metadata":{"name":"two"}}' "$maps")"
 
@@ -37,7 +38,7 @@ kill "$watch"
 wait "$watch" 2>/dev/null
 
 step "bounds and strangers"
-expect "a head that is too long" '^2 431$' "$(two -o /dev/null -w "$told" -H "X-Long: $(head -c 20000 /dev/zero | tr '\0' x)" "$maps")"
+expect "a head that is too long" '^2 431$' "$(two -o /dev/null -w "$told" -H "X-Long: $(head -c 50000 /dev/zero | tr '\0' x)" "$maps")"
 head -c 4000000 /dev/zero >"$work/large"
 expect "a body that is too large" 'Request entity too large.* 2 413$' "$(two -w " $told" --data-binary "@$work/large" "$maps" | tr '\n' ' ')"
 expect "nobody" '"code": 403' "$(curl -sk --http2 "$maps")"

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define PIECE_BYTES (1024 * 1024)
-#define LIMIT "16384"
+#define LIMIT "49152"
 
 struct fixture {
     struct uv_env *uv;
