@@ -122,6 +122,7 @@ static void client_frames(struct attach_server *s, struct attach_client *c)
     enum attach_type type;
     struct slice payload;
     int rv = 0;
+    bool detaches = false;
     while (s->input.size < INPUT_BYTES_MAX && (rv = attach_parse(buf_slice(&c->in), &type, &payload)) == 1) {
         if (type == ATTACH_INPUT) {
             c->has_input = true;
@@ -131,10 +132,11 @@ static void client_frames(struct attach_server *s, struct attach_client *c)
             resize(s, payload);
         } else if (type == ATTACH_INPUT_END) {
             input_end(s, c);
+            detaches = !s->input_ending; /* as with containerd: the container's input stays open, and the client leaves */
         }
         buf_consume(&c->in, ATTACH_HEAD_SIZE + payload.size);
     }
-    if (rv < 0)
+    if (rv < 0 || detaches)
         client_drop(s, c);
     input_write(s);
 }

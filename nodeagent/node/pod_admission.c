@@ -245,6 +245,7 @@ static void reject(struct pod_admission *m, struct candidate *c, const struct po
     json_set_str(d, status, "phase", "Failed");
     json_set_str(d, status, "reason", v->reason);
     json_set_str(d, status, "message", arena_printf(arena, "Pod was rejected: %s", v->message));
+    json_set(d, status, "conditions", json_new_null(d));
     json_set_time(d, status, "startTime", clock_wall_ms(&m->a->env->clock) * 1000);
     json_print(patch, &text);
     json_doc_free(d);

@@ -174,7 +174,15 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
     stream_begin(a, x, pod_worker_pod(w), name, attempts - (options.previous ? 2 : 1), &options);
 }
 
-static void serve_pods(struct nodeagent *a, struct http_exchange *x)
+static bool has_running_container(const struct pod_worker *w, const struct pod *p)
+{
+    for (size_t i = 0; i < p->container_count; i++)
+        if (pod_worker_runs(w, p->containers[i].name))
+            return true;
+    return false;
+}
+
+static void serve_pods(struct nodeagent *a, struct http_exchange *x, bool only_running)
 {
     struct buf out = {0};
     struct map_entry *e;
@@ -183,7 +191,7 @@ static void serve_pods(struct nodeagent *a, struct http_exchange *x)
     buf_append_str(&out, "{\"kind\":\"PodList\",\"apiVersion\":\"v1\",\"metadata\":{},\"items\":[");
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
         const struct pod *p = pod_worker_pod(e->value);
-        if (p == NULL)
+        if (p == NULL || (only_running && !has_running_container(e->value, p)))
             continue;
         buf_append_str(&out, first ? "" : ",");
         first = false;
@@ -249,8 +257,10 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_static_pod(a, x, slice_from(path, strlen("/pods/")));
     else if (is_request(x, "POST", "/pods"))
         serve_static_pod(a, x, (struct slice){NULL, 0});
-    else if (slice_is(path, "/pods"))
-        serve_pods(a, x);
+    else if (slice_is(path, "/pods") || slice_is(path, "/pods/"))
+        serve_pods(a, x, false);
+    else if (slice_is(path, "/runningpods") || slice_is(path, "/runningpods/"))
+        serve_pods(a, x, true);
     else if (slice_is(path, "/metrics"))
         serve_metrics(a, x);
     else if (slice_is(path, "/metrics/probes"))

@@ -77,11 +77,12 @@ static void attributes_read(struct check *c, const struct http_request *r)
     const bool connects =
         is_below(r->path, "/exec") || is_below(r->path, "/attach") || is_below(r->path, "/portForward");
     c->verb = connects || slice_is(r->method, "POST") ? "create" : "get";
+    const bool pods = is_below(r->path, "/pods") || is_below(r->path, "/runningpods");
     c->subresources[0] = is_below(r->path, "/metrics") ? "metrics"
                          : is_below(r->path, "/stats") ? "stats"
-                         : is_below(r->path, "/pods")  ? "pods"
+                         : pods                        ? "pods"
                                                        : "proxy";
-    c->subresources[1] = is_below(r->path, "/pods") ? "proxy" : NULL;
+    c->subresources[1] = pods ? "proxy" : NULL;
 }
 
 static const struct json *user_of_certificate(struct json_doc *d, const struct net_peer *peer)

@@ -37,6 +37,8 @@ static void on_exec(struct runtime_call *call, int status, const struct err *why
         (void)snprintf(h->message, sizeof h->message, "%s", why->message);
     else
         (void)snprintf(h->message, sizeof h->message, "%.*s", SLICE_ARGS(call->output));
+    if (status == 0 && call->exit_code == 0)
+        h->message[0] = '\0';
     h->unknown = status == ERR_CONNECT;
     finish(h, status == 0 && call->exit_code == 0);
 }
@@ -52,8 +54,8 @@ static void exec_start(struct handler *h, const struct handler_options *o)
 
 static void on_body(struct http_call *call, struct slice bytes)
 {
-    (void)call; /* the status alone counts */
-    (void)bytes;
+    struct handler *h = call->data;
+    buf_append(&h->body, bytes.data, MIN(bytes.size, HANDLER_MESSAGE_MAX - h->body.size));
 }
 
 /* A space or a byte beyond ASCII is not allowed in a request line. */
@@ -103,17 +105,22 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
     buf_release(&call->response);
     buf_release(&call->content_type);
     buf_release(&h->location);
+    if (next == NULL && call->http_status >= 300 && call->http_status < 400)
+        (void)snprintf(h->message, sizeof h->message, "Probe terminated redirects, Response body: %.*s", SLICE_ARGS(buf_slice(&h->body)));
+    buf_release(&h->body);
     if (next != NULL && h->requests < REQUESTS_MAX) {
         request_start(h, next, call->header_count);
         return;
     }
+    /* A kubelet ignores the status of a hook's response. */
+    const bool accepted = h->is_hook ? call->http_status != 0 : call->http_status >= 200 && call->http_status < 400;
     if (next != NULL)
         (void)snprintf(h->message, sizeof h->message, "Get \"%.500s\": stopped after %d redirects", next, REQUESTS_MAX);
     else if (status < 0 && call->http_status == 0)
         (void)snprintf(h->message, sizeof h->message, "Get \"%s\": %s", call->url, why->message);
-    else if (call->http_status < 200 || call->http_status >= 400)
+    else if (!accepted)
         (void)snprintf(h->message, sizeof h->message, "HTTP probe failed with statuscode: %d", call->http_status);
-    finish(h, next == NULL && call->http_status >= 200 && call->http_status < 400);
+    finish(h, next == NULL && accepted);
 }
 
 static bool is_plain(struct slice text)
@@ -251,6 +258,7 @@ void handler_start(struct handler *h, const struct handler_options *o)
     h->env = o->env;
     h->runtime = o->runtime;
     h->kind = o->what->kind;
+    h->is_hook = o->is_hook;
     h->message[0] = '\0';
     timer_init(&h->timer, on_slept);
     deferred_init(&h->deferred, on_finished);

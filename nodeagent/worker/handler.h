@@ -25,13 +25,13 @@ struct handler_options {
 };
 
 struct handler {
-    /* Exactly once, never inside start or cancel. `message` says why it failed. */
+    /* Exactly once, never inside start or cancel. `message` says why it failed; after a success it is empty or a warning. */
     void (*done)(struct handler *h, bool ok, const char *message);
     void *data; /* of the caller */
     bool unknown; /* in `done`, of a command that failed: only because the runtime is down */
 
     bool open;  /* this and all that follows is of this file */
-    bool ok, canceled;
+    bool ok, canceled, is_hook;
     struct env *env;
     struct runtime *runtime;
     enum pod_handler_kind kind;
@@ -40,6 +40,7 @@ struct handler {
     struct http_call http;
     struct http_header headers[HANDLER_HEADERS_MAX];
     struct buf location;  /* of the last response */
+    struct buf body;      /* its beginning */
     unsigned requests;    /* so far, with those after redirects */
     uint64_t deadline_ms; /* monotonic, for all of them */
     struct net_conn conn;

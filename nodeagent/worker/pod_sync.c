@@ -78,7 +78,7 @@ static bool has_failed(const struct pod_observed_container *c) { return c->exit 
 
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c)
 {
-    bool failed = has_failed(c);
+    bool failed = has_failed(c) || strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
     if (p->containers[index].ephemeral)
         return false;
     if (p->containers[index].sidecar || strcmp(c->kill_reason, POD_NEW_IMAGE) == 0 || strcmp(c->kill_reason, POD_NEW_SIZE) == 0)

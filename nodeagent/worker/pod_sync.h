@@ -16,6 +16,8 @@
 #define POD_SIDECAR_GRACE_MS 2000 /* the least a sidecar has, however long the others took */
 #define POD_NEW_IMAGE "definition" /* a kill_reason: it is started again whatever the restart policy */
 #define POD_NEW_SIZE "resize"      /* the same, of one whose resizePolicy says so */
+#define POD_NOT_LIVE "liveness probe" /* kill_reasons that count as a failure, whatever the exit code is */
+#define POD_NOT_STARTED "startup probe"
 #define POD_ORPHAN_GRACE_MS 2000 /* of a pod whose object is gone */
 
 enum pod_sandbox_state { POD_SANDBOX_NONE, POD_SANDBOX_READY, POD_SANDBOX_ENDED };

@@ -251,21 +251,23 @@ static void must_end(struct pod_worker *w, size_t index, const char *reason, int
     c->kill_grace_ms = grace_ms;
 }
 
-static void on_probed(void *arg, size_t index, enum pod_probe_kind kind, enum probe_result result, const char *message)
+static void on_probed(void *arg, size_t index, enum pod_probe_kind kind, enum probe_result result, bool ok, const char *message)
 {
     struct pod_worker *w = arg;
     struct pod_observed_container *c = &w->observed.containers[index];
     const struct pod_container *spec = &w->pod->containers[index];
     if (c->state != POD_CONTAINER_RUNNING) /* it ended meanwhile */
         return;
-    if (message != NULL)
+    if (!ok)
         tell(w, spec->name, true, "Unhealthy", "%s probe failed: %s", pod_probe_text(kind), message);
+    else if (message[0] != '\0')
+        tell(w, spec->name, true, "ProbeWarning", "%s probe warning: %s", pod_probe_text(kind), message);
     if (result == PROBE_UNDECIDED)
         return;
     if (kind == POD_PROBE_READINESS)
         c->ready = result == PROBE_SUCCESS;
     else if (result == PROBE_FAILURE)
-        must_end(w, index, kind == POD_PROBE_LIVENESS ? "liveness probe" : "startup probe", spec->probes[kind].grace_ms);
+        must_end(w, index, kind == POD_PROBE_LIVENESS ? POD_NOT_LIVE : POD_NOT_STARTED, spec->probes[kind].grace_ms);
     else
         c->started = true;
     wake(w);

@@ -99,7 +99,7 @@ static void on_outcome(struct handler *h, bool ok, const char *message)
     p->outcomes[h->unknown ? 2 : ok]++;
     /* A container is not to blame for a runtime that is down: it is told, and does not count. */
     const enum probe_result result = h->unknown ? PROBE_UNDECIDED : probe_tally_add(&p->tally, spec_of(p), ok);
-    s->o.outcome(s->o.arg, p->index, p->kind, result, ok ? NULL : message);
+    s->o.outcome(s->o.arg, p->index, p->kind, result, ok, message);
 }
 
 static void turn_off(struct probe *p)

@@ -26,8 +26,8 @@ struct probes;
 struct probes_options {
     struct env *env;
     struct runtime *runtime;
-    /* `message` is NULL where the probe was fine. Never inside a call of this file. */
-    void (*outcome)(void *arg, size_t index, enum pod_probe_kind kind, enum probe_result result, const char *message);
+    /* `ok` and `message` are those of the last run (handler.h). Never inside a call of this file. */
+    void (*outcome)(void *arg, size_t index, enum pod_probe_kind kind, enum probe_result result, bool ok, const char *message);
     void (*idle)(void *arg); /* after probes_stop: nothing is open any more */
     void *arg;
 };

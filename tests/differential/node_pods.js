@@ -663,7 +663,7 @@ pod('hook-post-start', { main: { lifecycle: { postStart: exec('quiet;append /tmp
 pod('hook-post-start-fails', { main: { lifecycle: { postStart: exec('quiet;sleep 1000;exit 1') } }, probe: 'quiet;wait', until: 'terminated' });
 each(
   'hook-pre-stop',
-  { exec: exec(`quiet;append ${message} [hook]`), fails: exec('quiet;exit 1'), sleep: { sleep: { seconds: 1 } }, http: get('/bye') },
+  { exec: exec(`quiet;append ${message} [hook]`), fails: exec('quiet;exit 1'), sleep: { sleep: { seconds: 1 } }, http: get('/bye'), 'http-500': get('/500') },
   preStop => ({ main: { lifecycle: { preStop } }, probe: serving, ...stopped }),
 );
 const probed = (handler, until, env) => ({

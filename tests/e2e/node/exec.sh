@@ -43,6 +43,7 @@ for client in "${clients[@]}"; do
     [ $status = 3 ] || fail "$name: exit $status, wanted 3"
     [ "$(cat "$work/out")" = out ] || fail "$name: stdout: $(cat "$work/out")"
     expect "$name: stderr" "^err$" "$(cat "$work/err")"
+    expect "$name: a long command" "^40001$" "$(bounded "$client" exec p -- echo "$(printf %040000d 0)" | wc -c)"
     expect "$name: stdin" "^hi$" "$(echo hi | bounded "$client" exec -i p -- cat)"
     expect "$name: container" "^other$" "$(bounded "$client" exec two -c other -- sh -c 'echo $WHO')"
     expect "$name: default container" "^$" "$(bounded "$client" exec two -- sh -c 'echo $WHO' 2>/dev/null)"
@@ -81,6 +82,10 @@ status=$?
 expect "run -it" "a42b" "$out"
 expect "--rm" "deleted" "$out"
 expect "run -i" "^some words$" "$(echo some words | bounded "$client" run words -i --rm --restart=Never --image=keelson/demo:1 --command -- cat 2>/dev/null)"
+echo some words | bounded "$client" run open -i --leave-stdin-open --restart=Never --image=keelson/demo:1 --command -- cat >/dev/null 2>&1 ||
+    fail "the end of kubectl's input does not detach it"
+until_output 10 "the container has read the input" "^some words$" kubectl logs open
+phase_is open Running || fail "--leave-stdin-open closed the input"
 for i in 1 2 3 4 5; do # over before anybody is attached
     expect "run -i of what ends at once" "^hello$" "$(bounded "$client" run "short-$i" -i --rm --restart=Never --image=keelson/demo:1 --command -- echo hello 2>/dev/null)"
 done

@@ -104,15 +104,23 @@ until_true 10 "restarted" restarted probed 1
 until_true 5 "events" told_event 'Warning +Unhealthy +pod/probed +Liveness probe failed: it is sick'
 until_true 5 "events" told_event 'Killing +pod/probed +Container main failed liveness probe, will be restarted'
 
-step "hooks around a container's life"
+step "hooks around a container's life; an HTTP hook succeeds with any status, here 401 or 403"
+api=$(grep -m 1 -oE '172\.30\.[0-9.]+:[0-9]+' "$KUBECONFIG")
 kubectl create -f - >/dev/null <<POD || fail "create"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "hooked"}, "spec": {"terminationGracePeriodSeconds": 20,
   "volumes": [{"name": "h", "hostPath": {"path": "$work/hooked"}}], "containers": [
   {"name": "main", "image": "keelson/demo:1", "volumeMounts": [{"name": "h", "mountPath": "/h"}], "lifecycle": {
    "postStart": {"exec": {"command": ["sh", "-c", "echo begun >/h/a"]}},
-   "preStop": {"exec": {"command": ["sh", "-c", "sleep 1; echo over >/h/b"]}}}}]}}
+   "preStop": {"exec": {"command": ["sh", "-c", "sleep 1; echo over >/h/b"]}}}}],
+  "initContainers": [{"name": "side", "image": "keelson/demo:1", "restartPolicy": "Always",
+   "command": ["sh", "-c", "trap exit TERM; mkdir /tmp/cgi-bin; cd /tmp/cgi-bin; printf '#!/bin/sh\\\\necho Status: 302 Found; echo Location: http://other.invalid/; echo; echo moved' >away; chmod +x away; httpd -f -p 8081 -h /tmp & wait"],
+   "readinessProbe": {"httpGet": {"port": 8081, "path": "/cgi-bin/away"}, "periodSeconds": 1}, "lifecycle": {
+   "postStart": {"httpGet": {"scheme": "HTTPS", "host": "${api%:*}", "port": ${api#*:}, "path": "/api/v1/pods"}}}}]}}
 POD
 until_true 20 "it runs" ready_is hooked "true true True"
+until_true 5 "a redirect to another host" told_event 'ProbeWarning +pod/hooked +Readiness probe warning: Probe terminated redirects, Response body: moved'
+running_pods=$(kubectl get --raw "/api/v1/nodes/$(kubectl get pod hooked -o 'jsonpath={.spec.nodeName}')/proxy/runningpods/")
+expect "/runningpods" '"name":"hooked"' "$running_pods"
 expect "postStart" "^begun$" "$(cat "$work/hooked/a")"
 kubectl delete pod hooked >/dev/null || fail "delete"
 expect "preStop" "^over$" "$(cat "$work/hooked/b")"

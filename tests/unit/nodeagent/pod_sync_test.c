@@ -434,6 +434,21 @@ static void volumes_of_drivers_are_released(void **state)
     close_pod(f);
 }
 
+static void a_failed_probe_restarts_after_a_clean_exit(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"restartPolicy\":\"OnFailure\",\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    started(f, 0);
+    strcpy(f->observed.containers[0].kill_reason, POD_NOT_LIVE);
+    ended(f, 0, 0);
+    assert_string_equal(pod_phase(f->pod, &f->observed), "Running");
+    run_through(f, 0);
+    ended(f, 0, 0);
+    assert_string_equal(pod_phase(f->pod, &f->observed), "Succeeded");
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -442,6 +457,7 @@ int main(void)
         cmocka_unit_test(init_then_all),
         cmocka_unit_test(crash_loop_doubles_and_resets),
         cmocka_unit_test(never_and_on_failure),
+        cmocka_unit_test(a_failed_probe_restarts_after_a_clean_exit),
         cmocka_unit_test(what_cannot_start_has_ended),
         cmocka_unit_test(ephemeral_containers),
         cmocka_unit_test(deletion_takes_term_then_kill),
