@@ -33,8 +33,12 @@ bin_dir = "/usr/lib/cni"
 conf_dir = "$folder/cni"
 TOML
     # Shared among themselves, as a machine's are: what the agent mounts is there for containers. Shims keep their sockets in /run/containerd.
-    unshare -m --propagation private sh -c "mount --make-rshared / && mkdir -p /run/containerd && mount -t tmpfs none /run/containerd &&
-        echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
+    if [ -n "${CONTAINERD_ON_HOST:-}" ]; then # the node has a host of its own
+        echo 1 >"$folder/mounts.pid"
+    else
+        unshare -m --propagation private sh -c "mount --make-rshared / && mkdir -p /run/containerd && mount -t tmpfs none /run/containerd &&
+            echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
+    fi
     until alive "$folder/mounts.pid"; do sleep 0.02; done
 fi
 if ! alive "$folder/pid"; then

@@ -1,0 +1,54 @@
+# Gives a host of tests/e2e/lib/hosts.bash its own processes, mounts, name and copy of the root file system. Kubernetes' tests enter the
+# mounts of a node's first process and change its files, which must not be the machine's. Sourced after hosts.bash.
+# shellcheck shell=bash disable=SC2154 # lib.sh and hosts.bash set the variables
+firsts=() # by host: its first process
+
+# The first process. It reaps orphans, as a shell does while it waits.
+cat >"$work/first" <<'FIRST'
+set -e
+layers=$1 root=$1/root
+hostname "$2"
+mount -t tmpfs tmpfs "$layers"
+mkdir "$layers"/{upper,work,root}
+mount -t overlay -o "lowerdir=/,upperdir=$layers/upper,workdir=$layers/work" overlay "$root"
+mount -t proc proc "$root/proc"
+mount -t tmpfs tmpfs "$root/run"
+mount -t sysfs sysfs "$root/sys"
+for directory in /sys/fs/cgroup /dev; do mount --rbind "$directory" "$root$directory"; done
+for directory in "${@:3}"; do mkdir -p "$root$directory" && mount --bind "$directory" "$root$directory"; done
+cd "$root"
+pivot_root . mnt
+umount -l /mnt
+mount --make-rshared /
+touch /run/booted
+while :; do sleep 3600 & wait; done
+FIRST
+
+has_booted() { firsts[$1]=$(pgrep -P "$2") && [ -e "/proc/${firsts[$1]}/root/run/booted" ]; } # host, the parent of its first process
+boot_node() {                                                                                 # host, name
+    mkdir "$work/layers-$1"
+    nsenter --net="/run/netns/$name-$1" unshare --mount --uts --ipc --pid --fork --kill-child --propagation private \
+        bash "$work/first" "$work/layers-$1" "$2" "$work" "$PWD" "$(realpath "${KEELSON_BIN:-.}")" >"$work/first-$1.log" 2>&1 </dev/null &
+    until_true 20 "host $1 is on" has_booted "$1" "$!"
+}
+
+on() { # host, command
+    if [ -n "${firsts[$1]:-}" ]; then
+        nsenter --target "${firsts[$1]}" --net --mount --uts --ipc --pid --wdns="$PWD" "${@:2}"
+    else
+        nsenter --net="/run/netns/$name-$1" "${@:2}"
+    fi
+}
+
+# Loop devices belong to the machine, and outlast the host whose files they hold.
+halt_nodes() {
+    local i device status=$?
+    for i in "${!firsts[@]}"; do
+        [ -n "${firsts[i]}" ] || continue
+        device=$(on "$i" sh -c 'touch /halted && stat -c %Hd:%Ld /halted')
+        losetup --noheadings --output NAME,BACK-MAJ:MIN | awk -v device="$device" '$2 == device { print $1 }' | xargs -r losetup --detach
+        kill -9 "${firsts[i]}"
+    done
+    return "$status"
+}
+trap 'leave; halt_nodes; cleanup' EXIT
