@@ -440,7 +440,7 @@ static void a_failed_probe_restarts_after_a_clean_exit(void **state)
     struct fixture *f = open_pod("", "{\"restartPolicy\":\"OnFailure\",\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
     f->observed.sandbox = POD_SANDBOX_READY;
     started(f, 0);
-    strcpy(f->observed.containers[0].kill_reason, POD_NOT_LIVE);
+    memcpy(f->observed.containers[0].kill_reason, POD_NOT_LIVE, sizeof POD_NOT_LIVE);
     ended(f, 0, 0);
     assert_string_equal(pod_phase(f->pod, &f->observed), "Running");
     run_through(f, 0);
