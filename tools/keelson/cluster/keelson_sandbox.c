@@ -73,6 +73,15 @@ static const char *put_copy(struct copier *k, const char *original, struct slice
     return path;
 }
 
+static void add_source(struct buf *sources, const char *path)
+{
+    if (sources == NULL)
+        return;
+    const struct file_stamp stamp = file_stamp(path);
+    buf_append(sources, (const char *)&stamp, sizeof stamp);
+    buf_append(sources, path, strlen(path) + 1);
+}
+
 /* False if the path is not a file that the process reads. /var/log has the audit log, which it writes. */
 static bool read_input(const struct copier *k, const char *path, struct buf *out)
 {
@@ -81,11 +90,8 @@ static bool read_input(const struct copier *k, const char *path, struct buf *out
     const bool is_own = slice_has_prefix(slice_str(path), directory);
     if ((!k->sandbox->foreign_files && !is_own) || slice_has_prefix(slice_str(path), SLICE("/var/log/")))
         return false;
-    if (k->sources != NULL && !(is_own && slice_has_prefix(slice_str(path + directory.size), SLICE("/pki/")))) {
-        const struct file_stamp stamp = file_stamp(path);
-        buf_append(k->sources, (const char *)&stamp, sizeof stamp);
-        buf_append(k->sources, path, strlen(path) + 1);
-    }
+    if (!(is_own && slice_has_prefix(slice_str(path + directory.size), SLICE("/pki/"))))
+        add_source(k->sources, path);
     return stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size < COPY_BYTES_MAX &&
            text_file_read(path, out, NULL) == 0;
 }
@@ -203,6 +209,8 @@ static int refresh_all(const struct cluster *c, struct buf *sources, struct err 
 {
     const int fd = c->units ? lock() : -1;
     int rv = 0;
+    if (fd >= 0) /* a process that is prepared later has further inputs */
+        add_source(sources, RUN_DIRECTORY);
     for (size_t i = 0; fd >= 0 && i < c->member_count; i++) {
         struct process_plan plans[KEELSON_PROCESSES_MAX];
         for (size_t j = 0, count = plan_processes(c, &c->members[i], plans); j < count; j++) {
