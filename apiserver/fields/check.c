@@ -122,6 +122,31 @@ size_t check_enter_key(struct check *c, struct slice key)
     return mark;
 }
 
+size_t check_enter_item(struct check *c, const char *list, size_t index)
+{
+    const size_t mark = check_enter(c, list);
+    (void)check_enter_index(c, index); /* `mark` undoes it */
+    return mark;
+}
+
+size_t check_enter_entry(struct check *c, const char *map, struct slice key)
+{
+    const size_t mark = check_enter(c, map);
+    (void)check_enter_key(c, key); /* `mark` undoes it */
+    return mark;
+}
+
+void check_member(struct check *c, const struct json *v, const char *field,
+                  void (*rule)(struct check *c, const struct json *value))
+{
+    const struct json *member = json_at(v, field);
+    if (member == NULL)
+        return;
+    const size_t mark = check_enter(c, field);
+    rule(c, member);
+    check_leave(c, mark);
+}
+
 void check_leave(struct check *c, size_t mark)
 {
     ASSERT(mark <= c->path.size);

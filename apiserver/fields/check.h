@@ -34,6 +34,7 @@ struct check {
     size_t count, bytes; /* errors beyond the bounds are dropped */
     const struct json *claim_templates; /* of the set whose template is looked at: its pods have a volume for each */
     const struct json *pod_spec; /* that the walk is in, or was: containers and volumes are judged by it, too */
+    const char *subresource;     /* that an update goes through; NULL: none */
     bool pod;                    /* it is a pod's own, not a template's */
     bool custom;                 /* an object of somebody's own kind: its finalizers need no domain */
 };
@@ -49,6 +50,11 @@ size_t check_enter(struct check *c, const char *field);    /* "spec" or "spec.te
 size_t check_enter_index(struct check *c, size_t index);   /* [0] */
 size_t check_enter_key(struct check *c, struct slice key); /* [cpu] */
 void check_leave(struct check *c, size_t mark);
+size_t check_enter_item(struct check *c, const char *list, size_t index); /* list[0] */
+size_t check_enter_entry(struct check *c, const char *map, struct slice key); /* map[cpu] */
+/* Runs `rule` at `field`, on that member of `v`, if there is one. */
+void check_member(struct check *c, const struct json *v, const char *field,
+                  void (*rule)(struct check *c, const struct json *value));
 
 /* Reports at the walk's place, or at `field` below it. `bad` is the value at fault (NULL: none shown). */
 void check_fail(struct check *c, enum check_kind kind, const struct json *bad, const char *format, ...)

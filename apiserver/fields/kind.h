@@ -211,6 +211,10 @@ struct kind {
     void (*keep)(struct json_doc *d, struct json *object, const struct json *old, const char *subresource, const char *now);
     void (*check_create)(struct check *check, const struct json *object); /* what only new objects must fulfil */
     void (*check_update)(struct check *check, const struct json *object, const struct json *old);
+    /* Validates a write to /status beyond the table's rules. subresource.c says who is exempt. */
+    void (*check_status)(struct check *check, const struct json *object, const struct json *old);
+    /* The last change before validation, after all mutating admission. `old` is NULL for a new object. */
+    void (*complete)(struct json_doc *d, struct json *object, const struct json *old, int64_t now_us);
     /* Validates the metadata of a write to a subresource that can change it. */
     void (*check_subresource_metadata)(struct check *check, const struct json *object, const struct json *old);
     /* Removes the defaults of a new object that follow from fields which admission may change. */
@@ -225,6 +229,7 @@ struct kind {
     void (*prepare_delete)(struct json_doc *d, struct json *object); /* of an object that is marked as deleted */
     const char *own_finalizers; /* path of a list that delays a deletion as metadata.finalizers does; NULL: none */
     const char *const *permanent; /* names of objects that may not be deleted, NULL-terminated; NULL: none */
+    const char *generation_path; /* metadata whose changes count like those of the spec; NULL: none */
     const char *pod_spec;       /* path of the pod spec in an object: "spec.template.spec"; NULL: it has none */
     const char *former_version; /* an apiVersion that a body may still name, with the same meaning; NULL: none */
     const char *cleanup;        /* finalizer that a deletion sets: the apiserver has to clean up; NULL: none */

@@ -133,6 +133,14 @@ bool names_add(struct names *n, struct slice name)
     return map_put(&n->many, name, n) == NULL;
 }
 
+bool names_have(const struct names *n, struct slice name)
+{
+    for (size_t i = 0; i < n->count; i++)
+        if (slice_equal(n->few[i], name))
+            return true;
+    return map_get(&n->many, name) != NULL;
+}
+
 void names_release(struct names *n) { map_release(&n->many); }
 
 void elements_init(struct elements *e, const struct json *list, const char *key)

@@ -55,6 +55,7 @@ struct names {
     struct map many;
 };
 bool names_add(struct names *n, struct slice name); /* false: it is there */
+bool names_have(const struct names *n, struct slice name);
 void names_release(struct names *n);
 
 /* Indexes the elements of a list by one string member. The first duplicate wins. */

@@ -111,6 +111,8 @@ static int parse_yaml(struct api_request *r, const struct type *t, struct json *
     int code = yaml_to_json(r->x->request.body, &text, &why);
     if (code == 0)
         code = json_parse(r->doc, buf_slice(&text), ret, &why);
+    if (code == 0 && json_type(*ret) == JSON_NULL) /* an empty document */
+        *ret = json_new_object(r->doc);
     buf_release(&text);
     return code == 0 ? 0 : fail_unrecognized(r, t->name, "", why.message);
 }

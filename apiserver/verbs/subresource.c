@@ -2,6 +2,8 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
+#include "apiserver/fields/spelling.h"
+#include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/resize.h"
@@ -35,6 +37,8 @@ static void check_ephemeral(struct check *c, const struct json *o, const struct 
 {
     struct json_iterator i = json_iterate(json_at(old, "spec.ephemeralContainers"));
     struct elements asked;
+    if (json_get(json_at(old, "metadata.annotations"), "kubernetes.io/config.mirror") != NULL)
+        check_fail(c, CHECK_FORBIDDEN, NULL, "static pods do not support ephemeral containers");
     elements_init(&asked, json_at(o, "spec.ephemeralContainers"), "name");
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
@@ -121,6 +125,8 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
     if (p == NULL) {
         if (kinds_subresource(v->kind, SLICE("status")) != NULL)
             member_keep(d, o, old, "status");
+        if (stored->type->rules == NULL)
+            spelling_keep(d, stored->type, o, old);
         return;
     }
     struct json *made = writes_a_member(p, stored) ? NULL : json_share(d, old);
@@ -139,11 +145,33 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         keep_metadata(d, o, old);
 }
 
+/* Nodes and the controllers, also those of earlier releases, have no other status to send. Refusing it would freeze the
+ * object. */
+static bool reports_facts(const struct user *u)
+{
+    return u != NULL && (slice_has_prefix(u->name, SLICE("system:node:")) || slice_is(u->name, "system:kube-controller-manager"));
+}
+
+/* An error that the stored status already has does not count. */
+static void check_status(const struct kind *k, struct check *c, const struct json *o, const struct json *old)
+{
+    struct check now = {0}, before = {0};
+    k->check_status(&now, o, old);
+    if (now.count > 0)
+        k->check_status(&before, old, old);
+    check_forgive(&now, &before);
+    check_take(c, &now);
+    check_clear(&now);
+    check_clear(&before);
+}
+
 void subresource_check(const struct verb_facts *v, struct check *c, const struct json *o, const struct json *old)
 {
     const struct part *p = part_of(v);
     if (p != NULL && p->check != NULL)
         p->check(c, o, old);
+    if (v->kind->check_status != NULL && p != NULL && p->paths == status_paths && !reports_facts(v->user))
+        check_status(v->kind, c, o, old);
     if (v->kind->check_subresource_metadata != NULL && p != NULL && p->metadata != METADATA_OLD)
         v->kind->check_subresource_metadata(c, o, old);
 }

@@ -170,6 +170,9 @@ int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct jso
                 struct failure *f)
 {
     struct json *o = ret->draft;
+    if (verb_stored_kind(v)->complete != NULL)
+        verb_stored_kind(v)->complete(d, o, old, v->now_us);
+    f->check.subresource = v->subresource;
     int code = validate(v, o, old, f);
     if (code == 0 && (old == NULL || v->subresource == NULL))
         code = allocate(v, d, o, old, f);

@@ -100,7 +100,9 @@ static int count_generation(const struct verb_facts *v, struct json_doc *d, stru
 {
     struct json *meta = json_get(canonical, "metadata");
     *ret = canonical;
-    if (v->kind->no_generation || !subresource_counts(v) || same_spec(canonical, old))
+    const char *also = v->kind->generation_path;
+    if (v->kind->no_generation || !subresource_counts(v) ||
+        (same_spec(canonical, old) && (also == NULL || json_same(json_at(canonical, also), json_at(old, also)))))
         return 0;
     bool had = json_get(meta, "generation") != NULL;
     json_set_int(d, meta, "generation", saturate_add(json_int_at(old, "metadata.generation", 0), 1));

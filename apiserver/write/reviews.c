@@ -24,12 +24,32 @@ static void user_json(struct json_doc *d, const struct user *u, struct json *out
         json_set(d, out, "extra", json_copy(d, u->extra));
 }
 
+static void check_selector_attributes(struct check *c, const struct json *v)
+{
+    const struct json *raw = json_get(v, "rawSelector");
+    if (raw != NULL && json_size(json_get(v, "requirements")) > 0)
+        check_fail_at(c, "rawSelector", CHECK_INVALID, raw, "may not specified at the same time as requirements");
+    if (raw == NULL && json_size(json_get(v, "requirements")) == 0)
+        check_fail_at(c, "requirements", CHECK_REQUIRED, NULL, "requirements or rawSelector is required");
+}
+
+static void check_review(struct check *c, const struct json *o, bool local)
+{
+    const struct json *path = json_at(o, "spec.nonResourceAttributes");
+    if (path != NULL && (local || json_at(o, "spec.resourceAttributes") != NULL))
+        check_fail_at(c, "spec.nonResourceAttributes", CHECK_INVALID, path, "%s",
+                      local ? "disallowed on this kind of request" : "cannot be specified in combination with resourceAttributes");
+    check_member(c, o, "spec.resourceAttributes.fieldSelector", check_selector_attributes);
+    check_member(c, o, "spec.resourceAttributes.labelSelector", check_selector_attributes);
+}
+
 /* Both questions are checked before either is answered; only the first error ends the review of a self review. */
 static void spec_attributes(struct api_request *r, const struct json *o, struct attributes *ret)
 {
     const struct json *resource = json_at(o, "spec.resourceAttributes"),
                       *path = json_at(o, "spec.nonResourceAttributes");
-    if ((resource == NULL) == (path == NULL)) {
+    check_review(&r->failure.check, o, r->route.kind == &kind_localsubjectaccessreview);
+    if (resource == NULL && path == NULL) {
         check_fail_at(&r->failure.check, "spec.resourceAttributes", CHECK_INVALID, NULL,
                       "exactly one of nonResourceAttributes or resourceAttributes must be specified");
     }

@@ -104,6 +104,13 @@ static int token_issue(struct api_request *r, const struct json *account, struct
     struct buf text = {0}, token = {0};
     struct err why;
     char until[TIME_TEXT_MAX];
+    const struct slice uid = json_string_at(o, "metadata.uid"), own = json_string_at(account, "metadata.uid");
+    if (uid.size > 0 && !slice_equal(uid, own))
+        return failure_set(
+            &r->failure, ERR_CONFLICT,
+            "Operation cannot be fulfilled on TokenRequest.authentication.k8s.io \"%.*s\": the UID in the token "
+            "request (%.*s) does not match the UID of the service account (%.*s)",
+            SLICE_ARGS(r->route.name), SLICE_ARGS(uid), SLICE_ARGS(own));
     int code = claims_make(r, o, account, claims);
     json_print(claims, &text);
     if (code == 0 && jwt_sign(r->api->token_key, buf_slice(&text), &token, &why) != 0)

@@ -14,7 +14,7 @@
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/explain/explain.h"
 #include "apiserver/fields/convert.h"
-#include "apiserver/verbs/admission/pod_warnings.h"
+#include "apiserver/verbs/admission/object_warnings.h"
 #include "apiserver/verbs/admission/unserved.h"
 #include "apiserver/write/write.h"
 #include "apiserver/verbs/subresource.h"

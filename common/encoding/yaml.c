@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json.h"
+#include "common/encoding/base64.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
@@ -18,6 +19,10 @@
  * a constant. The limit allows a million events outside of brackets, more than an object that can be stored has. */
 #define EVENT_WORK 16
 #define WORK_MAX ((size_t)EVENT_WORK * 1024 * 1024)
+
+/* Marks the merge key `<<` until the second pass. A quoted "<<" is an ordinary key. */
+#define MERGE_KEY "\x01<<"
+#define MERGE_KEY_JSON "\\u0001<<"
 
 struct anchor {
     size_t at, size;   /* of a collection's JSON in `out` */
@@ -35,7 +40,8 @@ struct walk {
     struct err *reterr;
     size_t bytes_max; /* of the result */
     size_t brackets, work;
-    bool texts; /* no scalar is a boolean or a number */
+    bool texts;  /* no scalar is a boolean or a number */
+    bool merges; /* a merge key was printed */
 };
 
 static bool one_of(const char *text, const char *const *words)
@@ -76,25 +82,49 @@ static bool is_float(const char *text)
     return *end == '\0' && isfinite(v);
 }
 
-static void print_scalar(struct walk *w, struct slice value, bool plain)
+/* YAML 1.1 allows underscores in numbers. False: the text is not a number. */
+static bool print_number(struct slice value, struct buf *out)
+{
+    struct buf digits = {0};
+    int64_t number;
+    bool printed = true;
+    if (value.size == 0 || strchr("+-.0123456789", value.data[0]) == NULL)
+        return false;
+    while (value.data != NULL)
+        buf_append_slice(&digits, slice_cut(&value, '_'));
+    if (is_int(digits.data, &number))
+        buf_printf(out, "%" PRId64, number);
+    else if (is_float(digits.data))
+        buf_printf(out, "%.17g", strtod(digits.data, NULL));
+    else
+        printed = false;
+    buf_release(&digits);
+    return printed;
+}
+
+/* A key is resolved like a value, and then quoted: `on` becomes "true", as in Kubernetes. */
+static void print_scalar(struct walk *w, struct slice value, bool plain, bool is_key)
 {
     static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
     static const char *const yes[] = {"y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON", NULL};
     static const char *const no[] = {"n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF", NULL};
-    const char *text = value.data;
-    int64_t number;
-    if (plain && one_of(text, nulls))
+    const char *text = value.data, *quote = is_key ? "\"" : "";
+    const size_t at = w->out->size;
+    if (plain && !is_key && one_of(text, nulls)) {
         buf_append_str(w->out, "null");
-    else if (w->texts)
+    } else if (w->texts || !plain) {
         json_print_string(value, w->out);
-    else if (plain && (one_of(text, yes) || one_of(text, no)))
-        buf_append_str(w->out, one_of(text, yes) ? "true" : "false");
-    else if (plain && is_int(text, &number))
-        buf_printf(w->out, "%" PRId64, number);
-    else if (plain && is_float(text))
-        buf_printf(w->out, "%.17g", strtod(text, NULL));
-    else
+    } else if (one_of(text, yes) || one_of(text, no)) {
+        buf_printf(w->out, "%s%s%s", quote, one_of(text, yes) ? "true" : "false", quote);
+    } else {
+        buf_append_str(w->out, quote);
+        if (print_number(value, w->out)) {
+            buf_append_str(w->out, quote);
+            return;
+        }
+        w->out->size = at;
         json_print_string(value, w->out);
+    }
 }
 
 static int next_event(struct walk *w)
@@ -119,14 +149,44 @@ static struct anchor *anchor_new(struct walk *w, const yaml_char_t *name)
     return a;
 }
 
-static void print_scalar_event(struct walk *w, bool is_key)
+static bool has_tag(const struct walk *w, const char *tag)
 {
-    const struct slice text = slice_of(w->event.data.scalar.value, w->event.data.scalar.length);
-    const bool plain = w->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && strlen(text.data) == text.size;
+    return w->event.data.scalar.tag != NULL && strcmp((const char *)w->event.data.scalar.tag, tag) == 0;
+}
+
+/* The bytes of a !!binary scalar, which may span lines. */
+static int decode_binary(struct walk *w, struct slice text, struct buf *out)
+{
+    struct buf packed = {0};
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] != '\n' && text.data[i] != ' ')
+            buf_append_char(&packed, text.data[i]);
+    buf_append(out, "", 0);
+    const bool good = base64_decode(buf_slice(&packed), out) == 0 && json_utf8(buf_slice(out));
+    buf_release(&packed);
+    return good ? 0 : err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: !!binary value is not UTF-8 text in base64", w->event.start_mark.line + 1);
+}
+
+static int print_scalar_event(struct walk *w, bool is_key)
+{
+    struct slice text = slice_of(w->event.data.scalar.value, w->event.data.scalar.length);
+    struct buf decoded = {0};
+    const bool binary = has_tag(w, "tag:yaml.org,2002:binary");
+    const bool plain = w->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && strlen(text.data) == text.size && !binary && !has_tag(w, YAML_STR_TAG);
+    const int rv = binary ? decode_binary(w, text, &decoded) : 0;
     struct anchor *a = anchor_new(w, w->event.data.scalar.anchor);
-    print_scalar(w, text, plain && !is_key);
+    if (binary)
+        text = rv == 0 ? buf_slice(&decoded) : SLICE("");
+    if (is_key && plain && slice_is(text, "<<")) {
+        w->merges = true;
+        buf_append_str(w->out, "\"" MERGE_KEY_JSON "\"");
+    } else {
+        print_scalar(w, text, plain, is_key);
+    }
     if (a != NULL)
         *a = (struct anchor){.text = slice_of(arena_strdup(&w->memory, text), text.size), .plain = plain};
+    buf_release(&decoded);
+    return rv;
 }
 
 static int key_is_no_scalar(struct walk *w)
@@ -145,7 +205,7 @@ static int print_alias(struct walk *w, bool is_key)
     if (a->text.data != NULL) {
         /* A long number prints as a short one, so what is read counts against the limit, too. */
         w->bytes_max -= a->plain ? MIN(w->bytes_max, a->text.size / 4) : 0;
-        print_scalar(w, a->text, a->plain && !is_key);
+        print_scalar(w, a->text, a->plain, is_key);
     } else if (is_key) {
         return key_is_no_scalar(w);
     } else {
@@ -191,7 +251,7 @@ static int print_node(struct walk *w, unsigned depth, bool is_key)
         return err_set(w->reterr, ERR_TOO_LARGE, "yaml: document is nested deeper than %d or longer than %zu bytes as JSON",
                        JSON_DEPTH_MAX, w->bytes_max);
     switch (w->event.type) {
-    case YAML_SCALAR_EVENT: print_scalar_event(w, is_key); return 0;
+    case YAML_SCALAR_EVENT: return print_scalar_event(w, is_key);
     case YAML_ALIAS_EVENT: return print_alias(w, is_key);
     case YAML_MAPPING_START_EVENT:
     case YAML_SEQUENCE_START_EVENT: return is_key ? key_is_no_scalar(w) : print_collection(w, depth);
@@ -255,6 +315,72 @@ static bool has_too_many_directives(struct slice text)
     return bytes > TAG_DIRECTIVES_BYTES_MAX;
 }
 
+/* --- merge keys (https://yaml.org/type/merge.html) --- */
+
+static struct json *merged(struct json_doc *d, const struct json *v);
+
+/* Adds the members of `from` whose keys are not `taken`. A key that `from` repeats stays repeated, for strict decoding.
+ * Each member is copied once, however deep the merges nest. False: a merged value is not a mapping. */
+static bool merge_into(struct json_doc *d, struct json *out, const struct json *from, struct map *taken)
+{
+    bool good = json_type(from) == JSON_OBJECT;
+    for (struct json_iterator i = json_iterate(from); good && json_next(&i);) {
+        const void *owner = map_get(taken, i.key);
+        if (slice_is(i.key, MERGE_KEY) || (owner != NULL && owner != from))
+            continue;
+        struct json *value = merged(d, i.value);
+        (void)map_put(taken, i.key, i.container); /* the same owner, if it was there */
+        good = value != NULL;
+        if (good)
+            json_add_slice(d, out, i.key, value);
+    }
+    for (struct json_iterator i = json_iterate(from); good && json_next(&i);) {
+        if (slice_is(i.key, MERGE_KEY) && json_type(i.value) != JSON_ARRAY)
+            good = merge_into(d, out, i.value, taken);
+        else if (slice_is(i.key, MERGE_KEY))
+            for (struct json_iterator k = json_iterate(i.value); good && json_next(&k);)
+                good = merge_into(d, out, k.value, taken);
+    }
+    return good;
+}
+
+/* A copy without merge keys; NULL: one of them is invalid. */
+static struct json *merged(struct json_doc *d, const struct json *v)
+{
+    if (json_type(v) == JSON_OBJECT) {
+        struct json *out = json_new_object(d);
+        struct map taken = {0};
+        const bool good = merge_into(d, out, v, &taken);
+        map_release(&taken);
+        return good ? out : NULL;
+    }
+    if (json_type(v) != JSON_ARRAY)
+        return json_share(d, v);
+    struct json *list = json_new_array(d);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        struct json *element = merged(d, i.value);
+        if (element == NULL)
+            return NULL;
+        json_append(list, element);
+    }
+    return list;
+}
+
+static int resolve_merges(struct walk *w)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *tree = NULL;
+    int rv = json_parse(d, slice_from(buf_slice(w->out), w->begin), &tree, w->reterr);
+    if (rv == 0 && (tree = merged(d, tree)) == NULL)
+        rv = err_set(w->reterr, ERR_BAD_REQUEST, "yaml: map merge requires map or sequence of maps as the value");
+    if (rv == 0) {
+        w->out->size = w->begin;
+        json_print(tree, w->out);
+    }
+    json_doc_free(d);
+    return rv;
+}
+
 static int convert(struct slice text, bool texts, struct buf *out, struct err *reterr)
 {
     struct walk w = {.out = out, .begin = out->size, .reterr = reterr, .texts = texts,
@@ -263,6 +389,8 @@ static int convert(struct slice text, bool texts, struct buf *out, struct err *r
         return err_set(reterr, ERR_TOO_LARGE, "yaml: %%TAG directives are longer than %d bytes", TAG_DIRECTIVES_BYTES_MAX);
     parser_open(&w.parser, text);
     int rv = print_document(&w);
+    if (rv == 0 && w.merges)
+        rv = resolve_merges(&w);
     if (rv == 0 && texts)
         rv = refuse_more_documents(&w);
     yaml_event_delete(&w.event);

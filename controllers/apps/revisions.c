@@ -176,7 +176,7 @@ void revisions_clean_up(const struct revisions *r, struct plan *p, const struct 
     int64_t limit = json_int_at(set, "spec.revisionHistoryLimit", HISTORY_LIMIT), idle = 0;
     for (size_t i = 0; i < r->count; i++)
         idle += &r->list[i] != r->update && (used_count || !used(arg, &r->list[i]));
-    for (size_t i = 0; i < r->count && idle > limit; i++) {
+    for (size_t i = 0; i < r->count && limit >= 0 && idle > limit; i++) {
         const struct object *o = r->list[i].object;
         if (&r->list[i] == r->update || used(arg, &r->list[i]))
             continue;

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/map.h"
+#include "common/ip.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/shared.h"
 #include "controllers/network/service_pods.h"
@@ -69,7 +70,12 @@ static struct json *endpoint_of(struct json_doc *d, const struct json *address, 
 {
     static const char *const copied[] = {"hostname", "nodeName", "targetRef"};
     struct json *endpoint = json_new_object(d), *addresses = json_new_array(d), *conditions = json_new_object(d);
-    json_append(addresses, json_copy(d, json_get(address, "ip")));
+    struct ip parsed;
+    char canonical[IP_TEXT_MAX]; /* Endpoints take any spelling, and slices only this one */
+    const bool valid = ip_read(json_string_at(address, "ip"), &parsed);
+    if (valid)
+        ip_print(&parsed, canonical);
+    json_append(addresses, valid ? json_new_str(d, canonical) : json_copy(d, json_get(address, "ip")));
     json_set(d, endpoint, "addresses", addresses);
     json_set_bool(d, conditions, "ready", ready);
     json_set(d, endpoint, "conditions", conditions);

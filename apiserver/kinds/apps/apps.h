@@ -19,4 +19,10 @@ void check_job_spec(struct check *c, const struct json *v);
 /* scale.c */
 extern const struct type type_scale;
 
+/* job_types.c. Validates a text such as "1,3-5", and counts its indexes. */
+int job_indexes_parse(struct slice text, long completions, long *ret_count, struct err *reterr);
+
+/* job_status.c */
+void check_job_status(struct check *c, const struct json *job, const struct json *old);
+
 #endif

@@ -15,8 +15,8 @@
 static void check_rolling(struct check *c, const struct json *v)
 {
     const struct json *missing = json_get(v, "maxUnavailable"), *surge = json_get(v, "maxSurge");
-    check_int_or_percent(c, "maxUnavailable", missing);
-    check_int_or_percent(c, "maxSurge", surge);
+    check_part(c, "maxUnavailable", missing);
+    check_part(c, "maxSurge", surge);
     if (is_int_or_percent_zero(missing) && is_int_or_percent_zero(surge))
         check_fail_at(c, "maxUnavailable", CHECK_REQUIRED, NULL, "cannot be 0 when maxSurge is 0");
     else if (!is_int_or_percent_zero(missing) && !is_int_or_percent_zero(surge))
@@ -40,6 +40,8 @@ static void check_strategy(struct check *c, const struct json *v)
     const struct json *type = json_get(v, "type");
     if (!slice_is(json_string(type), types[0]) && !slice_is(json_string(type), types[1]))
         check_fail_one_of(c, type, types);
+    if (slice_is(json_string(type), "RollingUpdate"))
+        check_member(c, v, "rollingUpdate", check_rolling);
 }
 
 static void check_spec(struct check *c, const struct json *v) { check_pods_spec(c, v, "daemonset", "DaemonSet"); }
@@ -59,8 +61,7 @@ static const struct field fields_rolling_update_daemon_set[] = {
 };
 static const struct type type_rolling_update_daemon_set = {.name = "RollingUpdateDaemonSet",
                                                            .doc = "Limits of a rolling update.",
-                                                           .fields = fields_rolling_update_daemon_set,
-                                                           .check = check_rolling};
+                                                           .fields = fields_rolling_update_daemon_set};
 
 static const struct field fields_daemon_set_update_strategy[] = {
     {.name = "type",
@@ -180,7 +181,7 @@ static const struct field fields_daemon_set_status[] = {
      .type = FIELD_INT32,
      .proto = 9,
      .flags = FIELD_POINTER,
-     .doc = "Number of hash collisions in names; an input to the next hash."},
+     .check = check_not_negative, .doc = "Number of hash collisions in names; an input to the next hash."},
     CONDITIONS_ROW(type_daemon_set_condition, 10),
     {.name = NULL},
 };
@@ -274,4 +275,5 @@ const struct kind kind_daemonset = {
     .prepare_update = prepare_update,
     .check_update = check_workload_update,
     .pod_spec = "spec.template.spec",
+    .check_status = check_collisions,
 };

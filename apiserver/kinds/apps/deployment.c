@@ -209,4 +209,5 @@ const struct kind kind_deployment = {
     .row = row,
     .check_update = check_workload_update,
     .pod_spec = "spec.template.spec",
+    .check_status = check_collisions,
 };

@@ -129,13 +129,28 @@ static void check_metric(struct check *c, const struct json *v)
 
 static void check_reference(struct check *c, const struct json *v)
 {
-    static const char *const parts[] = {"kind", "name"};
-    for (size_t i = 0; i < ARRAY_LEN(parts); i++) {
-        struct err why;
-        struct slice text = json_string_at(v, parts[i]);
-        if (text.size > 0 && name_check_path_segment(text, &why) != 0)
-            check_fail_at(c, parts[i], CHECK_INVALID, json_get(v, parts[i]), "%s", why.message);
-    }
+    const struct slice version = json_string_at(v, "apiVersion");
+    const size_t slash = slice_find(version, '/');
+    check_member(c, v, "kind", check_path_segment);
+    check_member(c, v, "name", check_path_segment);
+    if (slash < version.size && text_has(slice_from(version, slash + 1), "/"))
+        check_fail_text_at(c, "apiVersion", CHECK_INVALID, version, "unexpected GroupVersion string: %.*s", SLICE_ARGS(version));
+}
+
+/* Of the core group, only a ReplicationController can be scaled. */
+static void check_scale_target(struct check *c, const struct json *v)
+{
+    const struct slice version = json_string_at(v, "apiVersion");
+    const size_t slash = slice_find(version, '/');
+    check_reference(c, v);
+    if ((slash == 0 || slash == version.size) && !slice_is(json_string_at(v, "kind"), "ReplicationController"))
+        check_fail_text_at(c, "apiVersion", CHECK_INVALID, version, "apiVersion must specify API group");
+}
+
+static void check_resource_name(struct check *c, const struct json *v)
+{
+    check_qualified(c, v);
+    check_container_resource(c, json_string(v));
 }
 
 static struct json *metric_of_cpu(struct json_doc *d, int64_t percent)
@@ -196,7 +211,7 @@ static void check_spec(struct check *c, const struct json *v)
     if (least != NULL && json_int_or(most, 0) < json_int_or(least, 0))
         fail_number(c, "maxReplicas", most, "must be greater than or equal to `minReplicas`");
     size_t mark = check_enter(c, "scaleTargetRef");
-    check_reference(c, json_get(v, "scaleTargetRef"));
+    check_scale_target(c, json_get(v, "scaleTargetRef"));
     check_leave(c, mark);
 }
 
@@ -276,7 +291,7 @@ static const struct field fields_container_resource_metric_source[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "must specify a resource name",
-     .doc = "Name of the resource."},
+     .check = check_resource_name, .doc = "Name of the resource."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_metric_target,
@@ -288,7 +303,7 @@ static const struct field fields_container_resource_metric_source[] = {
      .proto = 3,
      .flags = FIELD_REQUIRED,
      .required = "must specify a container",
-     .doc = "Name of the container."},
+     .check = check_dns_label, .doc = "Name of the container."},
     {.name = NULL},
 };
 static const struct type type_container_resource_metric_source = {.name = "ContainerResourceMetricSource",
@@ -296,12 +311,6 @@ static const struct type type_container_resource_metric_source = {.name = "Conta
                                                                       "A resource that one container of each pod uses.",
                                                                   .fields = fields_container_resource_metric_source};
 
-static void check_metric_name(struct check *c, const struct json *v)
-{
-    struct err why;
-    if (name_check_path_segment(json_string(v), &why) != 0)
-        check_fail(c, CHECK_INVALID, v, "%s", why.message);
-}
 
 static const struct field fields_metric_identifier[] = {
     {.name = "name",
@@ -309,7 +318,7 @@ static const struct field fields_metric_identifier[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .required = "must specify a metric name",
-     .check = check_metric_name, .doc = "Its name."},
+     .check = check_path_segment, .doc = "Its name."},
     {.name = "selector",
      .type = FIELD_OBJECT,
      .object = &type_foreign_selector,
@@ -355,7 +364,7 @@ static const struct field fields_object_metric_source[] = {
      .object = &type_cross_version_object_reference,
      .proto = 1,
      .flags = FIELD_ALWAYS | FIELD_ZERO,
-     .doc = "Object that the metric describes."},
+     .check = check_reference, .doc = "Object that the metric describes."},
     {.name = "target",
      .type = FIELD_OBJECT,
      .object = &type_metric_target,

@@ -7,6 +7,8 @@
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/env/clock.h"
+#include "common/kube/names.h"
+#include "common/kube/selector.h"
 
 #include <stdio.h>
 
@@ -46,9 +48,6 @@ static void fill_job(struct json_doc *d, struct json *v)
     set_default_bool(d, spec, "manualSelector");
     set_default_text(d, spec, "podReplacementPolicy",
                      json_get(spec, "podFailurePolicy") != NULL ? "Failed" : "TerminatingOrFailed");
-    const struct json *labels = json_at(spec, "template.metadata.labels");
-    if (json_size(json_at(v, "metadata.labels")) == 0 && json_size(labels) > 0)
-        json_set(d, json_ensure_object(d, v, "metadata"), "labels", json_copy(d, labels));
 }
 
 static bool is_manual(const struct json *v) { return json_bool_at(v, "spec.manualSelector", false); }
@@ -72,14 +71,33 @@ static void check_generated(struct check *c, const struct json *v)
             check_fail(c, CHECK_INVALID, labels, "must be '%.*s'", SLICE_ARGS(rules[i].wanted));
         check_leave(c, mark);
     }
-    const struct json *match = json_at(v, "spec.selector.matchLabels");
-    if (slice_equal(json_string(json_get(match, LABEL_UID)), uid) ||
-        slice_equal(json_string(json_get(match, OLD_LABEL_UID)), uid))
+    struct json_doc *d = json_doc_new();
+    struct json *generated = json_new_object(d);
+    struct selector selector = {0};
+    for (size_t i = 0; i < ARRAY_LEN(rules); i++)
+        json_set_string(d, generated, rules[i].label, rules[i].wanted);
+    const bool fits = selector_from_json(json_at(v, "spec.selector"), &selector, NULL) != 0 || selector_matches_json(&selector, generated);
+    selector_release(&selector);
+    json_doc_free(d);
+    if (fits)
         return;
     struct buf shown = {0};
     label_selector_text(json_at(v, "spec.selector"), &shown);
     check_fail_shown(c, "spec.selector", CHECK_INVALID, shown.data, "`selector` not auto-generated");
     buf_release(&shown);
+}
+
+/* The pods of an Indexed Job have the host name NAME-INDEX. */
+static void check_create(struct check *c, const struct json *v)
+{
+    const int64_t completions = json_int_at(v, "spec.completions", 0);
+    struct buf host = {0};
+    if (!slice_is(json_string_at(v, "spec.completionMode"), "Indexed") || completions <= 0)
+        return;
+    buf_printf(&host, "%.*s-%lld", SLICE_ARGS(json_string_at(v, "metadata.name")), (long long)completions - 1);
+    if (name_check_label(buf_slice(&host), NULL) != 0)
+        check_fail_at(c, "metadata.name", CHECK_INVALID, json_at(v, "metadata.name"), "will not able to create pod with invalid DNS label: %s", host.data);
+    buf_release(&host);
 }
 
 static void check_job(struct check *c, const struct json *v)
@@ -191,12 +209,9 @@ static void label_pods(struct json_doc *d, struct json *o)
     if (is_manual(o))
         return;
     struct json *labels = json_ensure_object(d, o, "spec.template.metadata.labels");
-    for (size_t i = 0; i < ARRAY_LEN(own); i++) {
-        if (json_get(labels, own[i]) != NULL)
-            return;
-    }
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
-        label(d, labels, own[i], i < 2 ? name : uid);
+        if (json_get(labels, own[i]) == NULL)
+            label(d, labels, own[i], i < 2 ? name : uid);
     struct json *match = json_ensure_object(d, o, "spec.selector.matchLabels");
     if (json_get(match, LABEL_UID) == NULL)
         label(d, match, LABEL_UID, uid);
@@ -249,7 +264,7 @@ static void check_kept(struct check *c, const struct json *now, const struct jso
 /* While a job that never ran is suspended, where its pods may go can still be said. */
 static void check_template(struct check *c, const struct json *object, const struct json *old)
 {
-    static const char *const placement[] = {"spec.nodeSelector",    "spec.affinity",        "spec.tolerations",
+    static const char *const placement[] = {"spec.nodeSelector",            "spec.tolerations",
                                             "spec.schedulingGates", "metadata.annotations", "metadata.labels"};
     struct json_doc *d = json_doc_new();
     struct json *now = json_copy(d, json_at(object, "spec.template")),
@@ -261,24 +276,29 @@ static void check_template(struct check *c, const struct json *object, const str
         (void)json_remove_slice(json_get_slice(now, half), rest); /* absent is as good */
         (void)json_remove_slice(json_get_slice(was, half), rest);
     }
+    if (movable) {
+        (void)json_remove(json_ensure_object(d, now, "spec.affinity"), "nodeAffinity"); /* absent is as good */
+        (void)json_remove(json_ensure_object(d, was, "spec.affinity"), "nodeAffinity");
+    }
     if (!same(now, was))
         check_fail_shown(c, "spec.template", CHECK_INVALID, "core.PodTemplateSpec{}", "field is immutable");
     json_doc_free(d);
 }
 
 /* An indexed job may change its size as long as all of it runs at once. */
-static bool is_elastic(const struct json *now, const struct json *was)
+static void check_completions(struct check *c, const struct json *now, const struct json *was)
 {
-    return slice_is(json_string_at(now, "completionMode"), "Indexed") &&
-           same(json_get(now, "completions"), json_get(now, "parallelism")) &&
-           same(json_get(was, "completions"), json_get(was, "parallelism"));
+    const struct json *completions = json_get(now, "completions");
+    if (!slice_is(json_string_at(now, "completionMode"), "Indexed"))
+        check_kept(c, now, was, "completions", NULL);
+    else if (!same(completions, json_get(was, "completions")) && !same(completions, json_get(now, "parallelism")))
+        check_fail_at(c, "spec.completions", CHECK_INVALID, completions, "can only be modified in tandem with spec.parallelism");
 }
 
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *now = json_get(object, "spec"), *was = json_get(old, "spec");
-    if (!is_elastic(now, was))
-        check_kept(c, now, was, "completions", NULL);
+    check_completions(c, now, was);
     check_workload_update(c, object, old);
     check_template(c, object, old);
     check_kept(c, now, was, "completionMode", NULL);
@@ -393,4 +413,6 @@ const struct kind kind_job = {
     .check_update = check_update,
     .orphans_dependents = true,
     .pod_spec = "spec.template.spec",
+    .check_create = check_create,
+    .check_status = check_job_status,
 };

@@ -13,6 +13,10 @@
 #define INDEXED_PARALLELISM_MAX 100000
 #define INDEXED_COMPLETIONS_MAX 1000000000
 #define MANAGED_BY_BYTES_MAX 63
+#define FAILED_INDEXES_MAX 100000
+#define MANY_COMPLETIONS 100000 /* above this, the status could not list the failed indexes without a lower limit */
+#define MANY_COMPLETIONS_PODS_MAX 10000
+#define SUCCEEDED_INDEXES_BYTES_MAX (64 * 1024)
 
 static const char *const completion_modes[] = {"Indexed", "NonIndexed", NULL};
 static const char *const replacement_policies[] = {"Failed", "TerminatingOrFailed", NULL};
@@ -95,7 +99,7 @@ static int index_of(struct slice text, long *ret, struct err *reterr)
 }
 
 /* "1,3-5": growing, below `completions`. *ret_count: how many they are. */
-static int indexes_parse(struct slice text, long completions, long *ret_count, struct err *reterr)
+int job_indexes_parse(struct slice text, long completions, long *ret_count, struct err *reterr)
 {
     long before = -1;
     *ret_count = 0;
@@ -136,7 +140,9 @@ static void check_success_rules(struct check *c, const struct json *v)
         long n = 0;
         size_t mark = check_enter(c, "successPolicy.rules");
         (void)check_enter_index(c, i.position - 1);
-        if (indexes != NULL && indexes_parse(json_string(indexes), completions, &n, &why) != 0)
+        if (json_string(indexes).size > SUCCEEDED_INDEXES_BYTES_MAX)
+            check_fail_at(c, "succeededIndexes", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", SUCCEEDED_INDEXES_BYTES_MAX);
+        if (indexes != NULL && job_indexes_parse(json_string(indexes), completions, &n, &why) != 0)
             check_fail_at(c, "succeededIndexes", CHECK_INVALID, indexes, "error parsing succeededIndexes: %s",
                           why.message);
         if (count != NULL && json_int_or(count, 0) > completions)
@@ -148,6 +154,18 @@ static void check_success_rules(struct check *c, const struct json *v)
                 "must be less than or equal to %ld (the number of indexes in the specified succeededIndexes field)", n);
         check_leave(c, mark);
     }
+}
+
+static void check_many_completions(struct check *c, const struct json *v)
+{
+    static const char *const limited[] = {"parallelism", "maxFailedIndexes"};
+    if (json_get(v, "maxFailedIndexes") == NULL)
+        check_fail_at(c, "maxFailedIndexes", CHECK_REQUIRED, NULL, "must be specified when completions is above %d", MANY_COMPLETIONS);
+    for (size_t i = 0; i < ARRAY_LEN(limited); i++)
+        if (json_int_at(v, limited[i], 0) > MANY_COMPLETIONS_PODS_MAX)
+            check_fail_at(c, limited[i], CHECK_INVALID, json_get(v, limited[i]),
+                          "must be less than or equal to %d when completions are above %d and used with backoff limit per index",
+                          MANY_COMPLETIONS_PODS_MAX, MANY_COMPLETIONS);
 }
 
 static void check_indexed(struct check *c, const struct json *v)
@@ -168,6 +186,10 @@ static void check_indexed(struct check *c, const struct json *v)
     const struct json *failed = json_get(v, "maxFailedIndexes");
     if (failed != NULL && completions != NULL && json_int_or(failed, 0) > json_int_or(completions, 0))
         check_fail_at(c, "maxFailedIndexes", CHECK_INVALID, failed, "must be less than or equal to completions");
+    if (json_int_or(failed, 0) > FAILED_INDEXES_MAX)
+        check_fail_at(c, "maxFailedIndexes", CHECK_INVALID, failed, "must be less than or equal to %d", FAILED_INDEXES_MAX);
+    if (json_int_or(completions, 0) > MANY_COMPLETIONS && json_get(v, "backoffLimitPerIndex") != NULL)
+        check_many_completions(c, v);
 }
 
 /* What only indexed jobs may ask for. */
@@ -176,6 +198,8 @@ static void check_only_indexed(struct check *c, const struct json *v)
     if (json_get(v, "backoffLimitPerIndex") != NULL)
         check_fail_at(c, "backoffLimitPerIndex", CHECK_INVALID, json_get(v, "backoffLimitPerIndex"),
                       "requires indexed completion mode");
+    if (json_get(v, "maxFailedIndexes") != NULL)
+        check_fail_at(c, "maxFailedIndexes", CHECK_INVALID, json_get(v, "maxFailedIndexes"), "requires indexed completion mode");
     if (json_get(v, "successPolicy") != NULL)
         check_fail_shown(c, "successPolicy", CHECK_INVALID, "batch.SuccessPolicy{}",
                          "requires indexed completion mode");
@@ -247,9 +271,7 @@ void check_job_spec(struct check *c, const struct json *v)
     if (json_get(v, "successPolicy") != NULL && json_size(json_at(v, "successPolicy.rules")) == 0)
         check_fail_at(c, "successPolicy.rules", CHECK_REQUIRED, NULL,
                       "at least one rules must be specified when the successPolicy is specified");
-    if (manager != NULL && slice_find(json_string(manager), '/') == json_string(manager).size)
-        check_fail_at(c, "managedBy", CHECK_INVALID, manager,
-                      "must be a domain-prefixed path (such as \"acme.io/foo\")");
+    check_member(c, v, "managedBy", check_domain_path);
     if (json_string(manager).size > MANAGED_BY_BYTES_MAX)
         check_fail_at(c, "managedBy", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", MANAGED_BY_BYTES_MAX);
     check_restarts(c, v);

@@ -12,6 +12,12 @@ static const char *const eviction_policies[] = {"AlwaysAllow", "IfHealthyBudget"
 
 static void check_share(struct check *c, const struct json *v) { check_part(c, "", v); }
 
+static void check_status(struct check *c, const struct json *object, const struct json *old)
+{
+    (void)old;
+    check_member(c, object, "status.conditions", check_conditions_fully);
+}
+
 static void check_spec(struct check *c, const struct json *v)
 {
     if (json_get(v, "minAvailable") != NULL && json_get(v, "maxUnavailable") != NULL)
@@ -152,4 +158,5 @@ const struct kind kind_poddisruptionbudget = {
     .columns = columns,
     .row = row,
     .update_needs_version = true,
+    .check_status = check_status,
 };

@@ -46,9 +46,15 @@ static void check_strategy(struct check *c, const struct json *v)
     } else if (!slice_is(json_string(type), "RollingUpdate")) {
         check_fail(c, CHECK_INVALID, type, "must be 'RollingUpdate' or 'OnDelete'");
     }
-    check_int_or_percent(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"));
+    check_part(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"));
     if (is_int_or_percent_zero(json_get(rolling, "maxUnavailable")))
         check_fail_int_or_string(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"), "cannot be 0");
+}
+
+static void check_service_name(struct check *c, const struct json *v)
+{
+    if (json_string(v).size > 0)
+        check_dns_label(c, v);
 }
 
 static void begin_spec(struct check *c, const struct json *v) { c->claim_templates = json_get(v, "volumeClaimTemplates"); }
@@ -151,13 +157,13 @@ static const struct field fields_stateful_set_spec[] = {
      .shape = FIELD_LIST,
      .object = &type_claim_template,
      .proto = 4,
-     .doc = "PVCs created for each pod."},
+     .each = check_claim_template, .doc = "PVCs created for each pod."},
     {.name = "serviceName",
      .type = FIELD_STRING,
      .proto = 5,
      .flags = FIELD_ZERO,
      .fallback = "\"\"",
-     .doc = "Service that gives the pods their DNS names."},
+     .check = check_service_name, .doc = "Service that gives the pods their DNS names."},
     {.name = "podManagementPolicy",
      .type = FIELD_STRING,
      .proto = 6,
@@ -175,7 +181,7 @@ static const struct field fields_stateful_set_spec[] = {
      .proto = 8,
      .flags = FIELD_POINTER,
      .fallback = "10",
-     .check = check_not_negative,
+     
      .doc = "Old revisions kept for a rollback."},
     {.name = "minReadySeconds",
      .type = FIELD_INT32,
@@ -243,7 +249,7 @@ static const struct field fields_stateful_set_status[] = {
      .type = FIELD_INT32,
      .proto = 9,
      .flags = FIELD_POINTER,
-     .doc = "Number of hash collisions in names; an input to the next hash."},
+     .check = check_not_negative, .doc = "Number of hash collisions in names; an input to the next hash."},
     CONDITIONS_ROW(type_stateful_set_condition, 10),
     {.name = "availableReplicas",
      .type = FIELD_INT32,
@@ -275,7 +281,7 @@ static void check_update(struct check *c, const struct json *object, const struc
                                              "template",
                                              "updateStrategy",
                                              "persistentVolumeClaimRetentionPolicy",
-                                             "minReadySeconds"};
+                                             "minReadySeconds", "revisionHistoryLimit"};
     struct json_doc *d = json_doc_new();
     struct json *now = json_copy(d, json_get(object, "spec")), *was = json_copy(d, json_get(old, "spec"));
     for (size_t i = 0; i < ARRAY_LEN(changeable); i++) {
@@ -285,7 +291,7 @@ static void check_update(struct check *c, const struct json *object, const struc
     if (was != NULL && !json_equal(now, was))
         check_fail_at(c, "spec", CHECK_FORBIDDEN, NULL,
                       "updates to statefulset spec for fields other than 'replicas', 'ordinals', 'template', "
-                      "'updateStrategy', 'persistentVolumeClaimRetentionPolicy' and "
+                      "'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
                       "'minReadySeconds' are forbidden");
     json_doc_free(d);
 }
@@ -334,4 +340,5 @@ const struct kind kind_statefulset = {
     .row = row,
     .check_update = check_update,
     .pod_spec = "spec.template.spec",
+    .check_status = check_collisions,
 };

@@ -10,7 +10,10 @@
 #include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/crypto/pki_csr.h"
+#include "common/encoding/base64.h"
 #include "common/kube/host_names.h"
+#include "common/mem.h"
 
 #define SECONDS_MIN 600
 
@@ -153,37 +156,12 @@ static const struct type type_certificate_signing_request = {
     .fields = fields_certificate_signing_request,
 };
 
-/* The value of a base64 digit; -1: none. */
-static int digit(char c)
-{
-    return c >= 'A' && c <= 'Z'   ? c - 'A'
-           : c >= 'a' && c <= 'z' ? c - 'a' + 26
-           : c >= '0' && c <= '9' ? c - '0' + 52
-           : c == '+'             ? 62
-           : c == '/'             ? 63
-                                  : -1;
-}
 
-static void decode_base64(struct slice text, struct buf *out)
-{
-    unsigned bits = 0, held = 0;
-    for (size_t i = 0; i < text.size; i++) {
-        int d = digit(text.data[i]);
-        if (d < 0)
-            continue;
-        held = (held << 6 | (unsigned)d) & 0xffff;
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            buf_append_char(out, (char)(held >> bits & 0xff));
-        }
-    }
-}
 
 static void check_request(struct check *c, const struct json *v)
 {
     struct buf pem = {0}, shown = {0};
-    decode_base64(json_string(v), &pem);
+    (void)base64_decode(json_string(v), &pem); /* decoding the object has checked it */
     if (!text_has(buf_slice(&pem), "-----BEGIN CERTIFICATE REQUEST-----") ||
         !text_has(buf_slice(&pem), "-----END CERTIFICATE REQUEST-----")) {
         buf_append_str(&shown, "[]byte{");
@@ -280,6 +258,19 @@ static void check_conditions(struct check *c, const struct json *v)
     seen_release(&seen);
 }
 
+static void check_certificate(struct check *c, const struct json *now, const struct json *was)
+{
+    struct buf pem = {0};
+    int64_t until;
+    if (json_same(now, was))
+        return;
+    if (was != NULL)
+        check_fail_at(c, "status.certificate", CHECK_FORBIDDEN, NULL, "updates may not modify existing certificate content");
+    else if (base64_decode(json_string(now), &pem) != 0 || pki_certificate_until(buf_slice(&pem), &until, NULL) != 0)
+        check_fail_text_at(c, "status.certificate", CHECK_INVALID, SLICE("<certificate data>"), "must contain at least one CERTIFICATE PEM block");
+    buf_release(&pem);
+}
+
 /* What was decided stays, and only who signs writes the certificate. */
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
@@ -289,6 +280,25 @@ static void check_update(struct check *c, const struct json *object, const struc
             condition(json_at(object, "status.conditions"), final[i]) == NULL)
             check_fail_at(c, "status.conditions", CHECK_FORBIDDEN, NULL,
                           "updates may not remove a condition of type \"%s\"", final[i]);
+    for (size_t i = 0; i < 2 && (c->subresource == NULL || strcmp(c->subresource, "approval") != 0); i++)
+        if (condition(json_at(old, "status.conditions"), final[i]) == NULL &&
+            condition(json_at(object, "status.conditions"), final[i]) != NULL)
+            check_fail_at(c, "status.conditions", CHECK_FORBIDDEN, NULL, "updates may not add a condition of type \"%s\"", final[i]);
+    check_certificate(c, json_at(object, "status.certificate"), json_at(old, "status.certificate"));
+}
+
+/* Once, because the request cannot change and its signature is costly to verify. */
+static void check_create(struct check *c, const struct json *object)
+{
+    struct buf pem = {0};
+    struct arena memory = {0};
+    struct pki_csr request;
+    struct err why;
+    if (c->count == 0 && base64_decode(json_string_at(object, "spec.request"), &pem) == 0 &&
+        pki_csr_read(buf_slice(&pem), &memory, &request, &why) != 0)
+        check_fail_text_at(c, "spec.request", CHECK_INVALID, SLICE("<request data>"), "%s", why.message);
+    arena_clear(&memory);
+    buf_release(&pem);
 }
 
 
@@ -311,26 +321,15 @@ static void fill_times(struct json_doc *d, struct json *list, const struct json 
     elements_release(&before);
 }
 
-/* Restores the conditions of one type. They keep their places in `list`, unless their number has changed. */
+/* Restores the condition of this type, in its place if the client has sent it. Validation refuses a new one. */
 static struct json *restore(struct json_doc *d, const struct json *list, const struct json *before, const char *type)
 {
-    struct json *kept = json_new_array(d), *out = json_new_array(d);
-    size_t sent = 0;
-    struct json_iterator i = json_iterate(before);
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "type"), type))
-            json_append(kept, json_copy(d, i.value));
-    for (i = json_iterate(list); json_next(&i);)
-        sent += slice_is(json_string_at(i.value, "type"), type);
-    struct json_iterator old = json_iterate(kept);
-    for (i = json_iterate(list); json_next(&i);) {
-        if (!slice_is(json_string_at(i.value, "type"), type))
-            json_append(out, json_copy(d, i.value));
-        else if (sent == json_size(kept) && json_next(&old))
-            json_append(out, json_copy(d, old.value));
-    }
-    while (json_next(&old))
-        json_append(out, json_copy(d, old.value));
+    const struct json *was = condition(before, type), *sent = condition(list, type);
+    struct json *out = json_new_array(d);
+    for (struct json_iterator i = json_iterate(list); json_next(&i);)
+        json_append(out, json_copy(d, was != NULL && i.value == sent ? was : i.value));
+    if (was != NULL && sent == NULL)
+        json_append(out, json_copy(d, was));
     return out;
 }
 
@@ -451,4 +450,5 @@ const struct kind kind_certificatesigningrequest = {
     .check_update = check_update,
     .keep = keep,
     .no_generation = true,
+    .check_create = check_create,
 };

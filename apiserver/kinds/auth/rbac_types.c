@@ -48,7 +48,7 @@ static const struct field fields_role_ref[] = {
      .fallback = "\"rbac.authorization.k8s.io\"",
      .doc = "Group of the role."},
     {.name = "kind", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Role or ClusterRole."},
-    {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "Name of the role."},
+    {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .check = check_path_segment, .doc = "Name of the role."},
     {.name = NULL},
 };
 const struct type type_role_ref = {

@@ -50,6 +50,16 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
 }
 
+/* Only the name of a secret's reference has a meaning. */
+static void complete(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
+{
+    (void)d, (void)old, (void)now_us;
+    for (struct json_iterator secret = json_iterate(json_get(o, "secrets")); json_next(&secret);)
+        for (struct json_iterator i = json_iterate(secret.value); json_next(&i);)
+            if (!slice_is(i.key, "name"))
+                json_iterator_remove(&i);
+}
+
 static const char *const short_names[] = {"sa", NULL};
 static const struct subresource subresources[] = {
     {"token", "authentication.k8s.io", "v1", "TokenRequest", "create", CONNECTS_NOT},
@@ -71,4 +81,5 @@ const struct kind kind_serviceaccount = {
     .row = row,
     .no_generation = true,
     .delete_answers_object = true,
+    .complete = complete,
 };

@@ -15,6 +15,9 @@ extern const struct column event_columns[];
 /* namespace.c */
 void fill_namespace(struct json_doc *d, struct json *v);
 
+/* resourcequota.c */
+bool resource_is_standard(struct slice name);
+
 /* node.c */
 void fill_node_status(struct json_doc *d, struct json *v);
 

@@ -7,8 +7,6 @@
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
-#define WORD_BYTES_MAX 128
-#define NOTE_BYTES_MAX 1024
 
 static const char *const event_types[] = {"Normal", "Warning", NULL};
 
@@ -97,14 +95,6 @@ static void check_series(struct check *c, const struct json *v)
         check_fail_text_at(c, "count", CHECK_INVALID, SLICE(""), "should be at least 2");
 }
 
-static void check_word(struct check *c, const struct json *v, const char *field)
-{
-    size_t size = json_string_at(v, field).size;
-    if (size == 0)
-        check_fail_at(c, field, CHECK_REQUIRED, NULL, "%s", "");
-    if (size > WORD_BYTES_MAX)
-        check_fail_text_at(c, field, CHECK_INVALID, SLICE(""), "can have at most %d characters", WORD_BYTES_MAX);
-}
 
 static void check_old_fields(struct check *c, const struct json *v)
 {
@@ -126,22 +116,11 @@ static void check_old_fields(struct check *c, const struct json *v)
  * core/v1 may say less: only that version changes it. */
 static void check_new_event(struct check *c, const struct json *v)
 {
-    static const char *const words[] = {"reportingInstance", "action", "reason"};
     const struct json *type = json_get(v, "type");
-    bool timed = json_string_at(v, "eventTime").size > 0; /* without it nothing else of what is new is looked at */
-    if (timed && json_string_at(v, "reportingController").size == 0)
-        check_fail_at(c, "reportingController", CHECK_REQUIRED, NULL, "%s", "");
-    size_t mark = check_enter(c, "reportingController");
-    if (timed)
-        check_qualified(c, json_get(v, "reportingController"));
-    check_leave(c, mark);
-    for (size_t i = 0; timed && i < ARRAY_LEN(words); i++)
-        check_word(c, v, words[i]);
-    if (!slice_is(json_string(type), event_types[0]) && !slice_is(json_string(type), event_types[1]))
-        check_fail_text_at(c, "type", CHECK_INVALID, SLICE(""), "has invalid value: %.*s",
-                           SLICE_ARGS(json_string(type)));
-    if (json_string_at(v, "note").size > NOTE_BYTES_MAX)
-        check_fail_text_at(c, "message", CHECK_INVALID, SLICE(""), "can have at most %d characters", NOTE_BYTES_MAX);
+    if (json_string_at(v, "eventTime").size > 0) /* a missing one is reported by itself */
+        check_event_report(c, v, "reportingController", "note");
+    if (!is_one_of(json_string(type), event_types))
+        check_fail_text_at(c, "type", CHECK_INVALID, SLICE(""), "has invalid value: %.*s", SLICE_ARGS(json_string(type)));
     check_old_fields(c, v);
 }
 

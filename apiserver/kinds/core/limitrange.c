@@ -98,6 +98,12 @@ static void check_bounds(struct check *c, struct slice resource, const struct bo
         fail(c, "default", resource, b->min, "min value", b->min, "greater than default value", b->limit);
     if (more(b->limit, b->max))
         fail(c, "default", resource, b->max, "default value", b->limit, "greater than max value", b->max);
+    if (resource_is_exact(resource) && (more(b->request, b->limit) || more(b->limit, b->request))) {
+        const size_t mark = check_enter_entry(c, "defaultRequest", resource);
+        check_fail(c, CHECK_INVALID, b->request, "default value %.*s must equal to defaultRequest value %.*s in %.*s",
+                   SLICE_ARGS(json_string(b->limit)), SLICE_ARGS(json_string(b->request)), SLICE_ARGS(resource));
+        check_leave(c, mark);
+    }
     check_ratio(c, resource, b);
 }
 
@@ -111,8 +117,10 @@ static void check_names(struct check *c, const struct json *v, const char *membe
         size_t mark = check_enter(c, member);
         (void)check_enter_key(c, i.key);
         check_qualified_name(c, i.key, i.key);
-        if (slice_is(json_string_at(v, "type"), "Container"))
+        if (slice_is(json_string_at(v, "type"), "Container") || slice_is(json_string_at(v, "type"), "Pod"))
             check_container_resource(c, i.key);
+        else if (slice_find(i.key, '/') == i.key.size && !slice_is(i.key, "storage") && !resource_is_standard(i.key))
+            check_fail_text(c, CHECK_INVALID, i.key, "must be a standard resource type or fully qualified");
         check_leave(c, mark);
     }
 }

@@ -2,18 +2,38 @@
 #include "common/base.h"
 
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/fields/check.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
+static void check_own_finalizers(struct check *c, const struct json *v)
+{
+    static const char *const standard[] = {"kubernetes", "orphan", "foregroundDeletion", NULL};
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        check_qualified(c, i.value);
+        if (!text_has(json_string(i.value), "/") && !is_one_of(json_string(i.value), standard))
+            check_fail(c, CHECK_INVALID, i.value, "name is neither a standard finalizer name nor is it fully qualified");
+    }
+}
+
+static void check_status(struct check *c, const struct json *object, const struct json *old)
+{
+    const struct json *phase = json_at(object, "status.phase");
+    const bool deleted = json_at(old, "metadata.deletionTimestamp") != NULL;
+    const char *wanted = deleted ? "Terminating" : "Active";
+    if (!slice_is(json_string(phase), wanted))
+        check_fail_at(c, "status.Phase", CHECK_INVALID, phase, "may only be '%s' if `deletionTimestamp` is %s", wanted, deleted ? "not empty" : "empty");
+}
+
 static const struct field fields_namespace_spec[] = {
     {.name = "finalizers",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 1,
-     .doc = "Cleanup required before deletion."},
+     .check = check_own_finalizers, .doc = "Cleanup required before deletion."},
     {.name = NULL},
 };
 static const struct type type_namespace_spec = {
@@ -136,4 +156,5 @@ const struct kind kind_namespace = {
     .prepare_delete = prepare_delete,
     .own_finalizers = "spec.finalizers",
     .permanent = permanent,
+    .check_status = check_status,
 };

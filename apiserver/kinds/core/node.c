@@ -372,6 +372,14 @@ static const struct field fields_node[] = {
 };
 static const struct type type_node = {.name = "Node", .doc = "A machine that runs pods.", .fields = fields_node};
 
+static void check_status(struct check *c, const struct json *object, const struct json *old)
+{
+    const size_t mark = check_enter(c, "status.addresses");
+    (void)old;
+    check_each_once(c, json_at(object, "status.addresses"));
+    check_leave(c, mark);
+}
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *ranges = json_at(old, "spec.podCIDRs");
@@ -379,6 +387,8 @@ static void check_update(struct check *c, const struct json *object, const struc
     if (ranges != NULL ? !json_equal(ranges, json_at(object, "spec.podCIDRs"))
                        : range.size > 0 && !slice_equal(range, json_string_at(object, "spec.podCIDR")))
         check_fail_at(c, "spec.podCIDRs", CHECK_FORBIDDEN, NULL, "node updates may not change podCIDR except from \"\" to valid");
+    if (!slice_equal(json_string_at(object, "spec.externalID"), json_string_at(old, "spec.externalID")))
+        check_fail_at(c, "spec.externalID", CHECK_FORBIDDEN, NULL, "may not be updated");
     if (id.size > 0 && !slice_equal(id, json_string_at(object, "spec.providerID")))
         check_fail_at(c, "spec.providerID", CHECK_FORBIDDEN, NULL, "node updates may not change providerID except from \"\" to valid");
 }
@@ -493,4 +503,5 @@ const struct kind kind_node = {
     .check_update = check_update,
     .create_keeps_status = true,
     .no_generation = true,
+    .check_status = check_status,
 };

@@ -319,9 +319,15 @@ static const struct field fields_pod[] = {
     STATUS_ROW(type_pod_status, 3),
     {.name = NULL},
 };
+static void check_pod(struct check *c, const struct json *v)
+{
+    check_pod_annotations(c, v);
+    check_pod_volumes(c, v);
+}
+
 static const struct type type_pod = {
     .name = "Pod", .doc = "Containers that run together on one node.", .fields = fields_pod, .fill = fill_pod, .begin = begin_pod,
-    .check = check_pod_annotations};
+    .check = check_pod};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
@@ -563,9 +569,19 @@ static int64_t grace_seconds(const struct json *o, int64_t asked)
     return asked >= 0 ? asked : json_int_at(o, "spec.terminationGracePeriodSeconds", 30);
 }
 
+static void complete(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
+{
+    (void)now_us;
+    if (old != NULL)
+        return;
+    merge_label_keys(d, o);
+    copy_app_armor_annotations(d, o);
+}
+
 static void check_create(struct check *c, const struct json *object)
 {
     const struct json *spec = json_get(object, "spec");
+    check_profiles_agree(c, object);
     if (json_size(json_get(spec, "ephemeralContainers")) > 0)
         check_fail_at(c, "spec.ephemeralContainers", CHECK_FORBIDDEN, NULL, "cannot be set on create");
     if (json_string_at(spec, "nodeName").size > 0 && json_size(json_get(spec, "schedulingGates")) > 0)
@@ -589,13 +605,14 @@ static const struct subresource subresources[] = {
 };
 static const struct selectable selectable[] = {
     {.label = "spec.nodeName"},
+    {.label = "spec.host", .instead = "spec.nodeName"},
     {.label = "spec.restartPolicy"},
     {.label = "spec.schedulerName"},
     {.label = "spec.serviceAccountName"},
     {.label = "spec.hostNetwork", .absent = "false"},
     {.label = "status.phase"},
     {.label = "status.podIP"},
-    {.label = "status.podIPs", .path = "status.podIP"},
+    {.label = "status.podIPs", .path = "status.none"}, /* Kubernetes accepts it, and its value is always empty */
     {.label = "status.nominatedNodeName"},
     {.label = NULL},
 };
@@ -636,4 +653,6 @@ const struct kind kind_pod = {
     .update_uses_quota = is_resize,
     .create_needs_account = true,
     .pod_spec = "spec",
+    .check_status = check_pod_status,
+    .complete = complete,
 };

@@ -92,6 +92,7 @@ static const struct column columns[] = {
     {.name = "Value", .type = "integer", .doc = "Priority; higher values are scheduled first."},
     {.name = "Global-Default", .type = "boolean", .doc = "Whether this is the default class."},
     {.name = "Age", .type = "string", .doc = "Time since the object was created."},
+    {.name = "PreemptionPolicy", .type = "string", .doc = "Whether its pods may preempt pods of lower priority."},
     {.name = NULL},
 };
 
@@ -101,6 +102,7 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_int(out, json_int_at(o, "value", 0));
     cells_bool(out, json_bool_at(o, "globalDefault", false));
     cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
+    cells_add(out, json_string_at(o, "preemptionPolicy"));
 }
 
 static const char *const short_names[] = {"pc", NULL};

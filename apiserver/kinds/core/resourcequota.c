@@ -22,7 +22,7 @@ static bool one_of(struct slice s, const char *const *list)
 }
 
 /* What may be counted without a prefix: Kubernetes' own resources and kinds. */
-static bool is_standard(struct slice name)
+bool resource_is_standard(struct slice name)
 {
     static const char *const names[] = {"cpu",
                                         "memory",
@@ -74,7 +74,7 @@ static void check_hard(struct check *c, const struct json *v)
         size_t mark = check_enter_key(c, i.key);
         if (name_check_qualified(i.key, &why) != 0)
             check_fail_text(c, CHECK_INVALID, i.key, "%s", why.message);
-        else if (slice_find(i.key, '/') == i.key.size && !is_standard(i.key))
+        else if (slice_find(i.key, '/') == i.key.size && !resource_is_standard(i.key))
             check_fail_text(c, CHECK_INVALID, i.key, "must be a standard resource for quota");
         check_amount(c, i.key, i.value);
         check_leave(c, mark);
@@ -127,6 +127,33 @@ static void check_scope_requirement(struct check *c, const struct json *v)
         check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"), "not a valid selector operator");
 }
 
+/* A scope selects pods, so it can limit only their number and their CPU and memory. BestEffort pods request neither. */
+static bool scope_fits(struct slice scope, const struct json *hard)
+{
+    static const char *const compute[] = {"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory", NULL};
+    for (struct json_iterator i = json_iterate(hard); json_next(&i);)
+        if (resource_is_standard(i.key) && !slice_is(i.key, "pods") && (slice_is(scope, "BestEffort") || !one_of(i.key, compute)))
+            return false;
+    return true;
+}
+
+static void check_scoped_resources(struct check *c, const struct json *v)
+{
+    const struct json *list = json_get(v, "scopes");
+    struct elements selected;
+    elements_init(&selected, json_at(v, "scopeSelector.matchExpressions"), "scopeName");
+    for (const char *const *scope = scopes; *scope != NULL; scope++) {
+        const bool listed = has(list, *scope), named = elements_get(&selected, slice_str(*scope)) != NULL;
+        if ((!listed && !named) || scope_fits(slice_str(*scope), json_get(v, "hard")))
+            continue;
+        if (listed)
+            check_fail_at(c, "scopes", CHECK_INVALID, list, "unsupported scope applied to resource");
+        if (named)
+            check_fail_shown(c, "scopeSelector.matchExpressions", CHECK_INVALID, "core.ScopeSelector{}", "unsupported scope applied to resource");
+    }
+    elements_release(&selected);
+}
+
 /* A selector may contradict itself, too. */
 static void check_spec(struct check *c, const struct json *v)
 {
@@ -139,6 +166,7 @@ static void check_spec(struct check *c, const struct json *v)
         ends |= slice_is(name, "Terminating");
         not_ends |= slice_is(name, "NotTerminating");
     }
+    check_scoped_resources(c, v);
     if ((best && not_best) || (ends && not_ends))
         check_fail_shown(c, "scopeSelector.matchExpressions", CHECK_INVALID,
                          "[]core.ScopedResourceSelectorRequirement{}", "conflicting scopes");

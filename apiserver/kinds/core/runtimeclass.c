@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/object_rows.h"
@@ -12,7 +13,7 @@ static const struct field fields_overhead[] = {
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 1,
-     .check = check_container_resources,
+     .check = check_overhead, .told_at = "overhead",
      .doc = "Fixed overhead of each pod."},
     {.name = NULL},
 };
@@ -21,6 +22,22 @@ static const struct type type_overhead = {
     .doc = "Resources a pod uses in addition to its containers.",
     .fields = fields_overhead,
 };
+
+/* tolerationSeconds makes no difference. */
+static void check_tolerations_once(struct check *c, const struct json *v)
+{
+    struct json_doc *d = json_doc_new();
+    struct seen seen = {0};
+    for (struct json_iterator i = json_iterate(json_copy(d, v)); json_next(&i);) {
+        const size_t mark = check_enter_index(c, i.position - 1);
+        (void)json_remove(i.value, "tolerationSeconds"); /* it may be absent */
+        if (seen_before(&seen, i.value))
+            check_fail(c, CHECK_DUPLICATE, i.value, "%s", "");
+        check_leave(c, mark);
+    }
+    seen_release(&seen);
+    json_doc_free(d);
+}
 
 static const struct field fields_scheduling[] = {
     {.name = "nodeSelector",
@@ -35,7 +52,7 @@ static const struct field fields_scheduling[] = {
      .shape = FIELD_LIST,
      .object = &type_toleration,
      .proto = 2,
-     .doc = "Taints that pods of the class tolerate."},
+     .check = check_tolerations_once, .doc = "Taints that pods of the class tolerate."},
     {.name = NULL},
 };
 static const struct type type_scheduling = {

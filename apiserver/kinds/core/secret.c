@@ -37,6 +37,37 @@ static const struct field fields_secret[] = {
      .doc = "Whether the data can no longer be changed."},
     {.name = NULL},
 };
+/* The parser's message is left out, because it may quote the secret. */
+static void check_docker_config(struct check *c, const struct json *data, const char *key)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf text = {0};
+    struct json *config = NULL;
+    const size_t mark = check_enter_entry(c, "data", slice_str(key));
+    if (json_get(data, key) != NULL &&
+        (base64_decode(json_string(json_get(data, key)), &text) != 0 || json_parse(d, buf_slice(&text), &config, NULL) != 0 ||
+         (json_type(config) != JSON_OBJECT && json_type(config) != JSON_NULL)))
+        check_fail_text(c, CHECK_INVALID, SLICE("<secret contents redacted>"), "must be a JSON object");
+    check_leave(c, mark);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+static void check_contents(struct check *c, struct slice type, const struct json *data)
+{
+    const struct json *key = json_get(data, "ssh-privatekey");
+    if (slice_is(type, "kubernetes.io/dockercfg"))
+        check_docker_config(c, data, ".dockercfg");
+    if (slice_is(type, "kubernetes.io/dockerconfigjson"))
+        check_docker_config(c, data, ".dockerconfigjson");
+    if (slice_is(type, "kubernetes.io/ssh-auth") && key != NULL && json_string(key).size == 0)
+        check_fail_at(c, "data[ssh-privatekey]", CHECK_REQUIRED, NULL, "%s", "");
+    if (slice_is(type, "kubernetes.io/basic-auth") && json_get(data, "username") == NULL && json_get(data, "password") == NULL) {
+        check_fail_at(c, "data[username]", CHECK_REQUIRED, NULL, "%s", "");
+        check_fail_at(c, "data[password]", CHECK_REQUIRED, NULL, "%s", "");
+    }
+}
+
 /* Keys that the well-known types must bring along. */
 static void check_secret(struct check *c, const struct json *v)
 {
@@ -50,7 +81,7 @@ static void check_secret(struct check *c, const struct json *v)
     size_t bytes = 0;
     struct json_iterator i = json_iterate(data);
     while (json_next(&i))
-        bytes += json_string(i.value).size / 4 * 3;
+        bytes += base64_bytes(json_string(i.value));
     if (bytes > SECRET_BYTES_MAX)
         check_fail_at(c, "data", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", SECRET_BYTES_MAX);
     for (size_t k = 0; k < ARRAY_LEN(wanted); k++) {
@@ -63,8 +94,9 @@ static void check_secret(struct check *c, const struct json *v)
             check_leave(c, mark);
         }
     }
+    check_contents(c, json_string_at(v, "type"), data);
     if (slice_is(json_string_at(v, "type"), "kubernetes.io/service-account-token") &&
-        json_get_slice(json_at(v, "metadata.annotations"), SLICE("kubernetes.io/service-account.name")) == NULL)
+        json_string(json_get(json_at(v, "metadata.annotations"), "kubernetes.io/service-account.name")).size == 0)
         check_fail_at(c, "metadata.annotations[kubernetes.io/service-account.name]", CHECK_REQUIRED, NULL, "%s", "");
 }
 

@@ -139,13 +139,19 @@ static const struct type type_group_subject = {
     .fields = fields_group_subject,
 };
 
+static void check_account_name(struct check *c, const struct json *v)
+{
+    if (!slice_is(json_string(v), "*"))
+        check_dns_subdomain(c, v);
+}
+
 static const struct field fields_service_account_subject[] = {
-    {.name = "namespace", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Its namespace."},
+    {.name = "namespace", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_dns_label, .doc = "Its namespace."},
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .doc = "Its name; '*' for all of the namespace."},
+     .check = check_account_name, .doc = "Its name; '*' for all of the namespace."},
     {.name = NULL},
 };
 static const struct type type_service_account_subject = {
@@ -436,4 +442,5 @@ const struct kind kind_flowschema = {
     .subresources = subresources,
     .columns = columns,
     .row = row,
+    .check_status = check_status_condition_types,
 };

@@ -248,7 +248,7 @@ static void fill_member(struct json_doc *d, struct json *parent, struct slice ke
 {
     struct json *value = json_get_slice(parent, key), *made = NULL;
     if (json_type(value) != JSON_OBJECT || schema_decode(d, &type_json_schema_props, value, NULL, &made, NULL) != 0)
-        return; /* of the other shape; wrong types inside are told by check_member */
+        return; /* of the other shape; wrong types inside are told by check_schema_member */
     schema_default(d, &type_json_schema_props, made);
     json_set_slice(d, parent, key, made);
 }
@@ -320,7 +320,7 @@ static void check_list_type(struct check *c, const struct json *v)
 }
 
 /* One of two shapes: a schema that could not be read stands here as it came. */
-static void check_member(struct check *c, const struct json *v)
+static void check_schema_member(struct check *c, const struct json *v)
 {
     if (json_type(v) != JSON_OBJECT)
         return;
@@ -351,7 +351,7 @@ static void check_schema(struct check *c, const struct json *v)
     static const char *const members[] = {"items", "additionalProperties", "additionalItems"};
     for (size_t i = 0; i < ARRAY_LEN(members); i++) {
         size_t mark = check_enter(c, members[i]);
-        check_member(c, json_get(v, members[i]));
+        check_schema_member(c, json_get(v, members[i]));
         check_leave(c, mark);
     }
 }

@@ -297,4 +297,5 @@ const struct kind kind_prioritylevelconfiguration = {
     .subresources = subresources,
     .columns = columns,
     .row = row,
+    .check_status = check_status_condition_types,
 };

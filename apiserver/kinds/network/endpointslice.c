@@ -7,6 +7,8 @@
 #include "apiserver/kinds/network/network.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/ip.h"
+#include "common/kube/names.h"
 
 static const char *const protocols[] = {"SCTP", "TCP", "UDP", NULL};
 static const char *const address_types[] = {"FQDN", "IPv4", "IPv6", NULL};
@@ -24,13 +26,28 @@ static const struct field fields_for_zone[] = {
 static const struct type type_for_zone = {
     .name = "ForZone", .doc = "A zone that should use an endpoint.", .fields = fields_for_zone};
 
+#define ZONE_HINTS_MAX 8
+
+static void check_zones(struct check *c, const struct json *v)
+{
+    struct names seen = {.count = 0};
+    check_at_most(c, v, ZONE_HINTS_MAX);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        const size_t mark = check_enter_index(c, i.position - 1);
+        if (!names_add(&seen, json_string_at(i.value, "name")))
+            check_fail_at(c, "name", CHECK_DUPLICATE, json_get(i.value, "name"), "%s", "");
+        check_leave(c, mark);
+    }
+    names_release(&seen);
+}
+
 static const struct field fields_endpoint_hints[] = {
     {.name = "forZones",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_for_zone,
      .proto = 1,
-     .doc = "Zones whose traffic should go to it."},
+     .check = check_zones, .doc = "Zones whose traffic should go to it."},
     {.name = NULL},
 };
 static const struct type type_endpoint_hints = {
@@ -157,12 +174,42 @@ static void check_port_names(struct check *c, const struct json *ports)
     seen_release(&seen);
 }
 
+static void check_domain(struct check *c, struct slice name)
+{
+    struct err why;
+    if (slice_has_suffix(name, SLICE(".")))
+        name.size--;
+    if (name.size == 0)
+        check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
+    else if (name_check_subdomain(name, &why) != 0)
+        check_fail_text(c, CHECK_INVALID, name, "%s", why.message);
+    else if (!text_has(name, "."))
+        check_fail_text(c, CHECK_INVALID, name, "should be a domain with at least two segments separated by dots");
+}
+
+static void check_canonical(struct check *c, const struct json *v)
+{
+    struct ip address;
+    char text[IP_TEXT_MAX];
+    if (!ip_read(json_string(v), &address)) {
+        check_fail(c, CHECK_INVALID, v, "must not be an IPv4-mapped IPv6 address");
+        return;
+    }
+    ip_print(&address, text);
+    if (!slice_is(json_string(v), text))
+        check_fail(c, CHECK_INVALID, v, "must be in canonical form (\"%s\")", text);
+}
+
 static void check_address(struct check *c, const struct json *v, struct slice type)
 {
     unsigned char bytes[IP_BYTES_MAX];
     size_t size = ip_parse(json_string(v), bytes);
-    if (slice_is(type, "FQDN"))
+    if (slice_is(type, "FQDN")) {
+        check_domain(c, json_string(v));
         return;
+    }
+    if (size == 16 && slice_is(type, "IPv6"))
+        check_canonical(c, v);
     if (size == 0)
         check_fail(c, CHECK_INVALID, v, "must be a valid IP address");
     if (size != (slice_is(type, "IPv6") ? 16 : 4))
@@ -273,6 +320,12 @@ static void prepare_create(struct json_doc *d, struct json *o)
         (void)json_remove(i.value, "deprecatedTopology"); /* mostly it is not there */
 }
 
+static void prepare_update(struct json_doc *d, struct json *o, const struct json *old)
+{
+    if (!json_same(json_get(o, "endpoints"), json_get(old, "endpoints")))
+        prepare_create(d, o);
+}
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *now = json_get(object, "addressType");
@@ -294,4 +347,6 @@ const struct kind kind_endpoint_slice = {
     .row = row,
     .prepare_create = prepare_create,
     .check_update = check_update,
+    .prepare_update = prepare_update,
+    .generation_path = "metadata.labels",
 };

@@ -24,20 +24,25 @@ bool service_spec_is_headless(const struct json *spec) { return slice_is(json_st
 void check_endpoint_ip(struct check *c, const struct json *v)
 {
     static const struct {
-        const char *prefix, *text;
-    } ranges[] = {{"127.", "loopback range (127.0.0.0/8, ::1/128)"},
-                  {"169.254.", "link-local range (169.254.0.0/16, fe80::/10)"},
-                  {"224.0.0.", "link-local multicast range (224.0.0.0/24, ff02::/10)"}};
-    size_t before = c->count;
-    check_ip(c, v);
-    if (c->count > before)
+        const char *networks[IP_FAMILIES], *text;
+    } ranges[] = {{{"0.0.0.0/32", "::/128"}, "unspecified (0.0.0.0 or ::)"},
+                  {{"127.0.0.0/8", "::1/128"}, "in the loopback range (127.0.0.0/8, ::1/128)"},
+                  {{"169.254.0.0/16", "fe80::/10"}, "in the link-local range (169.254.0.0/16, fe80::/10)"},
+                  {{"224.0.0.0/24", "ff02::/16"}, "in the link-local multicast range (224.0.0.0/24, ff02::/10)"}};
+    struct ip address;
+    struct ip_range range;
+    if (!ip_read_any(json_string(v), &address)) {
+        check_ip(c, v);
         return;
-    if (slice_is(json_string(v), "0.0.0.0") || slice_is(json_string(v), "::"))
-        check_fail(c, CHECK_INVALID, v, "may not be unspecified (0.0.0.0 or ::)");
+    }
+    if (ip_is_mapped(&address))
+        address = (struct ip){4, {address.bytes[12], address.bytes[13], address.bytes[14], address.bytes[15]}};
+    const uint8_t first = address.bytes[0]; /* spares most addresses of a large slice the parsing of the table */
+    if (first != 0 && first != 127 && first != 169 && first != 224 && first < 0xfe)
+        return;
     for (size_t i = 0; i < ARRAY_LEN(ranges); i++)
-        if (slice_has_prefix(json_string(v), slice_str(ranges[i].prefix)) ||
-            (i == 0 && slice_is(json_string(v), "::1")))
-            check_fail(c, CHECK_INVALID, v, "may not be in the %s", ranges[i].text);
+        if (ip_network_read(slice_str(ranges[i].networks[ip_family(&address)]), &range) && ip_range_has(&range, &address))
+            check_fail(c, CHECK_INVALID, v, "may not be %s", ranges[i].text);
 }
 
 void check_affinity_timeout(struct check *c, const struct json *v)
@@ -315,4 +320,64 @@ void check_service_update(struct check *c, const struct json *object, const stru
         !json_equal(json_get(spec, "loadBalancerClass"), json_get(was, "loadBalancerClass")))
         check_fail_at(c, "spec.loadBalancerClass", CHECK_INVALID, json_get(spec, "loadBalancerClass"),
                       "may not change once set");
+}
+
+/* --- annotations and status --- */
+
+#define TOPOLOGY_MODE "service.kubernetes.io/topology-mode"
+#define TOPOLOGY_HINTS "service.kubernetes.io/topology-aware-hints"
+#define SOURCE_RANGES "service.beta.kubernetes.io/load-balancer-source-ranges"
+
+void check_service_annotations(struct check *c, const struct json *v)
+{
+    const struct json *all = json_at(v, "metadata.annotations"), *spec = json_get(v, "spec");
+    const struct json *mode = json_get(all, TOPOLOGY_MODE), *hints = json_get(all, TOPOLOGY_HINTS), *ranges = json_get(all, SOURCE_RANGES);
+    if (mode != NULL && hints != NULL && !json_equal(mode, hints))
+        check_fail_at(c, "metadata.annotations[" TOPOLOGY_MODE "]", CHECK_INVALID, mode,
+                      "must match annotations[" TOPOLOGY_HINTS "] when both are specified");
+    if (ranges == NULL || json_size(json_get(spec, "loadBalancerSourceRanges")) > 0)
+        return;
+    const size_t mark = check_enter(c, "metadata.annotations[" SOURCE_RANGES "]");
+    struct network network;
+    if (!service_spec_is_type(spec, "LoadBalancer"))
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may only be used when `type` is 'LoadBalancer'");
+    for (struct slice rest = is_blank(json_string(ranges)) ? (struct slice){0} : json_string(ranges); rest.data != NULL;) {
+        const struct slice one = slice_trim(slice_cut(&rest, ','));
+        if (!network_parse(one, &network))
+            check_fail_text(c, CHECK_INVALID, one, NO_NETWORK);
+    }
+    check_leave(c, mark);
+}
+
+static void check_balancer(struct check *c, const struct json *v)
+{
+    static const char *const modes[] = {"Proxy", "VIP", NULL};
+    const struct json *mode = json_get(v, "ipMode");
+    check_member(c, v, "ip", check_ip);
+    check_member(c, v, "hostname", check_host_not_ip);
+    if (mode != NULL && json_get(v, "ip") == NULL)
+        check_fail_at(c, "ipMode", CHECK_FORBIDDEN, NULL, "may not be specified when `ip` is not set");
+    else if (mode != NULL && !is_one_of(json_string(mode), modes))
+        check_fail_one_of_at(c, "ipMode", mode, modes);
+}
+
+void check_service_status(struct check *c, const struct json *object, const struct json *old)
+{
+    static const char path[] = "status.loadBalancer.ingress";
+    (void)old;
+    if (json_size(json_at(object, path)) > 0 && !service_spec_is_type(json_get(object, "spec"), "LoadBalancer"))
+        check_fail_at(c, path, CHECK_FORBIDDEN, NULL, "may only be used when `spec.type` is 'LoadBalancer'");
+    for (struct json_iterator i = json_iterate(json_at(object, path)); json_next(&i);) {
+        const size_t mark = check_enter_item(c, path, i.position - 1);
+        check_balancer(c, i.value);
+        check_leave(c, mark);
+    }
+}
+
+void fill_service(struct json_doc *d, struct json *v)
+{
+    struct json_iterator i = json_iterate(json_at(v, "status.loadBalancer.ingress"));
+    while (service_spec_is_type(json_get(v, "spec"), "LoadBalancer") && json_next(&i))
+        if (json_get(i.value, "ip") != NULL && json_get(i.value, "ipMode") == NULL)
+            json_set_str(d, i.value, "ipMode", "VIP");
 }

@@ -155,6 +155,8 @@ void prepare_service_update(struct json_doc *d, struct json *o, const struct jso
         json_int_at(spec, "healthCheckNodePort", 0) == 0 && json_get(was, "healthCheckNodePort") != NULL)
         json_set(d, spec, "healthCheckNodePort", json_copy(d, json_get(was, "healthCheckNodePort")));
     drop_former(spec, was);
+    if (service_spec_is_type(was, "LoadBalancer") && !service_spec_is_type(spec, "LoadBalancer"))
+        json_set(d, json_ensure_object(d, o, "status"), "loadBalancer", json_new_object(d));
 }
 
 static void address_key(const struct service_network *n, const char *address, char key[CLAIM_KEY_MAX])

@@ -14,7 +14,6 @@ static void check_ingress_backend(struct check *c, const struct json *v);
 static void check_http_path(struct check *c, const struct json *v);
 static void check_ingress_host(struct check *c, const struct json *v);
 static void check_ingress_spec(struct check *c, const struct json *v);
-static void check_ingress_annotations(struct check *c, const struct json *v);
 static void check_tls_hosts(struct check *c, const struct json *v);
 
 static const struct field fields_service_backend_port[] = {
@@ -207,7 +206,7 @@ static const struct field fields_ingress_port_status[] = {
      .flags = FIELD_REQUIRED,
      .fallback = "0",
      .doc = "Number of the port."},
-    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "TCP, UDP or SCTP."},
+    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "TCP, UDP or SCTP."},
     {.name = "error", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable error of the port."},
     {.name = NULL},
 };
@@ -226,7 +225,7 @@ static const struct field fields_ingress_load_balancer_ingress[] = {
     {.name = "hostname",
      .type = FIELD_STRING,
      .proto = 2,
-     .check = check_dns_subdomain,
+     .check = check_host_not_ip,
      .doc = "Name, where the load balancer has one."},
     {.name = "ports",
      .type = FIELD_OBJECT,
@@ -282,7 +281,6 @@ static const struct type type_ingress = {
     .name = "Ingress",
     .doc = "Routes external HTTP requests to Services by host and path.",
     .fields = fields_ingress,
-    .check = check_ingress_annotations,
 };
 
 /* One of resource and service, and of a service's port either the name or the number. */
@@ -293,6 +291,9 @@ static void check_ingress_backend(struct check *c, const struct json *v)
         check_fail_shown(c, "", CHECK_INVALID, "\"\"", "cannot set both resource and service backends");
     else if (resource == NULL && service == NULL)
         check_fail_shown(c, "", CHECK_INVALID, "\"\"", "resource or service backend is required");
+    check_member(c, v, "resource.apiGroup", check_dns_subdomain);
+    check_member(c, v, "resource.kind", check_path_segment);
+    check_member(c, v, "resource.name", check_path_segment);
     if (service == NULL)
         return;
     bool named = json_string_at(service, "port.name").size > 0, numbered = json_int_at(service, "port.number", 0) != 0;
@@ -443,4 +444,5 @@ const struct kind kind_ingress = {
     .subresources = subresources,
     .columns = columns,
     .row = row,
+    .check_create = check_ingress_annotations,
 };

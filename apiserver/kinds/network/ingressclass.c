@@ -27,13 +27,13 @@ static const struct field fields_ingress_class_parameters_reference[] = {
      .proto = 2,
      .flags = FIELD_REQUIRED,
      .required = "kind is required",
-     .doc = "Kind of the object."},
+     .check = check_path_segment, .doc = "Kind of the object."},
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED,
      .required = "name is required",
-     .doc = "Name of the object."},
+     .check = check_path_segment, .doc = "Name of the object."},
     {.name = "scope",
      .type = FIELD_STRING,
      .proto = 4,
@@ -86,20 +86,13 @@ static const struct type type_ingress_class = {
     .fields = fields_ingress_class,
 };
 
-/* "acme.io/foo": a domain and a path. */
 static void check_class_spec(struct check *c, const struct json *v)
 {
-    struct err why;
-    struct slice name = json_string_at(v, "controller"), rest = name, domain = slice_cut(&rest, '/');
-    if (name.size > CONTROLLER_BYTES_MAX)
-        check_fail_at(c, "controller", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONTROLLER_BYTES_MAX);
-    if (name.size == 0)
-        check_fail_at(c, "controller", CHECK_REQUIRED, NULL, "%s", "");
-    else if (domain.size == 0 || rest.size == 0)
-        check_fail_text_at(c, "controller", CHECK_INVALID, name,
-                           "must be a domain-prefixed path (such as \"acme.io/foo\")");
-    else if (name_check_subdomain(domain, &why) != 0)
-        check_fail_text_at(c, "controller", CHECK_INVALID, domain, "%s", why.message);
+    const size_t mark = check_enter(c, "controller");
+    if (json_string_at(v, "controller").size > CONTROLLER_BYTES_MAX)
+        check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONTROLLER_BYTES_MAX);
+    check_domain_path(c, json_get(v, "controller"));
+    check_leave(c, mark);
 }
 
 static void check_parameters(struct check *c, const struct json *v)

@@ -12,6 +12,9 @@ void fill_service_spec(struct json_doc *d, struct json *v);
 void check_endpoint_ip(struct check *c, const struct json *v);
 void check_affinity_timeout(struct check *c, const struct json *v);
 void check_service_spec(struct check *c, const struct json *v);
+void check_service_annotations(struct check *c, const struct json *v);
+void check_service_status(struct check *c, const struct json *object, const struct json *old);
+void fill_service(struct json_doc *d, struct json *v);
 void check_service_update(struct check *c, const struct json *object, const struct json *old);
 /* `spec` is a Service's. */
 bool service_spec_is_type(const struct json *spec, const char *type);

@@ -167,7 +167,7 @@ static const struct field fields_service_spec[] = {
      .type = FIELD_STRING,
      .proto = 21,
      .flags = FIELD_POINTER,
-     .doc = "Load balancer implementation to use."},
+     .check = check_qualified, .doc = "Load balancer implementation to use."},
     {.name = "internalTrafficPolicy",
      .type = FIELD_STRING,
      .proto = 22,
@@ -251,7 +251,7 @@ static const struct field fields_service[] = {
     {.name = NULL},
 };
 static const struct type type_service = {
-    .name = "Service", .doc = "One address for a set of pods.", .fields = fields_service};
+    .name = "Service", .doc = "One address for a set of pods.", .fields = fields_service, .fill = fill_service, .check = check_service_annotations};
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
@@ -366,4 +366,5 @@ const struct kind kind_service = {
     .no_generation = true,
     .update_creates = true,
     .update_uses_quota = is_object_itself,
+    .check_status = check_service_status,
 };

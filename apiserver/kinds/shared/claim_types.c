@@ -52,13 +52,15 @@ static void check_source(struct check *c, const struct json *v)
             !slice_is(json_string_at(part, "kind"), "PersistentVolumeClaim"))
             check_fail_at(c, "", CHECK_INVALID, json_get(part, "kind"),
                           "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
+        if (json_string_at(part, "apiGroup").size > 0)
+            check_member(c, part, "apiGroup", check_dns_subdomain);
         check_leave(c, mark);
     }
     if (source != NULL && ref != NULL && json_get(ref, "namespace") == NULL && !json_equal(source, ref))
         check_fail_at(c, "", CHECK_INVALID, json_get(source, "name"), "must match dataSourceRef");
 }
 
-void check_claim_spec(struct check *c, const struct json *v)
+static void check_claim_spec(struct check *c, const struct json *v)
 {
     if (json_size(json_get(v, "accessModes")) == 0)
         check_fail_at(c, "accessModes", CHECK_REQUIRED, NULL, "at least 1 access mode is required");
@@ -79,7 +81,7 @@ void check_claim_spec(struct check *c, const struct json *v)
     check_source(c, v);
 }
 
-static void check_claim(struct check *c, const struct json *v)
+void check_claim_template(struct check *c, const struct json *v)
 {
     size_t mark = check_enter(c, "spec");
     check_claim_spec(c, json_get(v, "spec"));
@@ -189,9 +191,8 @@ const struct type type_persistent_volume_claim = {.name = "PersistentVolumeClaim
                                                   .definition = "io.k8s.api.core.v1.PersistentVolumeClaim",
                                                   .fields = fields_persistent_volume_claim,
                                                   .fill = fill_claim,
-                                                  .check = check_claim};
+                                                  .check = check_claim_template};
 
-/* A StatefulSet checks only the template's shape. Each PVC is validated when it is created. */
 static void fill_template(struct json_doc *d, struct json *v)
 {
     json_set_str(d, v, "kind", "PersistentVolumeClaim");

@@ -9,6 +9,8 @@
 #include <ctype.h>
 
 #define DRIVER_NAME_MAX 63
+#define CONDITION_REASON_MAX 1024
+#define CONDITION_MESSAGE_MAX (32 * 1024)
 
 bool text_has(struct slice text, const char *part)
 {
@@ -126,3 +128,108 @@ void check_driver_name(struct check *c, const char *field, const struct json *v)
 }
 
 bool is_object_itself(const char *subresource) { return subresource == NULL; }
+
+void check_path_segment(struct check *c, const struct json *v)
+{
+    struct err why;
+    if (json_string(v).size > 0 && name_check_path_segment(json_string(v), &why) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+}
+
+void check_domain_path(struct check *c, const struct json *v)
+{
+    struct err why;
+    struct slice path = json_string(v), domain = slice_cut(&path, '/');
+    if (json_string(v).size == 0) {
+        check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
+        return;
+    }
+    if (domain.size == 0 || path.size == 0) {
+        check_fail(c, CHECK_INVALID, v, "must be a domain-prefixed path (such as \"acme.io/foo\")");
+        return;
+    }
+    if (name_check_subdomain(domain, &why) != 0)
+        check_fail_text(c, CHECK_INVALID, domain, "%s", why.message);
+    for (size_t i = 0; i < path.size; i++) {
+        if (isalnum((unsigned char)path.data[i]) || (path.data[i] != '\0' && strchr("/-._~%!$&'()*+,;=:", path.data[i]) != NULL))
+            continue;
+        check_fail_text(c, CHECK_INVALID, path, "Invalid path (regex used for validation is '%s')",
+                        "[A-Za-z0-9/\\-._~%!$&'()*+,;=:]+");
+        return;
+    }
+}
+
+void check_host_not_ip(struct check *c, const struct json *v)
+{
+    unsigned char address[IP_BYTES_MAX];
+    check_dns_subdomain(c, v);
+    if (ip_parse(json_string(v), address) > 0)
+        check_fail(c, CHECK_INVALID, v, "must be a DNS name, not an IP address");
+}
+
+void check_required(struct check *c, const struct json *v, const char *path)
+{
+    if (json_string_at(v, path).size == 0)
+        check_fail_at(c, path, CHECK_REQUIRED, NULL, "%s", "");
+}
+
+static void check_condition_types(struct check *c, const struct json *v)
+{
+    struct names seen = {.count = 0};
+    struct json_iterator i = json_iterate(v);
+    while (json_next(&i)) {
+        const size_t mark = check_enter_index(c, i.position - 1);
+        check_required(c, i.value, "type");
+        if (!names_add(&seen, json_string_at(i.value, "type")))
+            check_fail_text_at(c, "type", CHECK_DUPLICATE, json_string_at(i.value, "type"), "%s", "");
+        check_leave(c, mark);
+    }
+    names_release(&seen);
+}
+
+void check_status_condition_types(struct check *c, const struct json *object, const struct json *old)
+{
+    (void)old;
+    check_member(c, object, "status.conditions", check_condition_types);
+}
+
+static void check_condition_reason(struct check *c, const struct json *v)
+{
+    const struct slice text = json_string(v);
+    bool good = text.size > 0 && isalpha((unsigned char)text.data[0]);
+    for (size_t i = 1; i < text.size; i++)
+        good &= isalnum((unsigned char)text.data[i]) || text.data[i] == '_' ||
+                (i + 1 < text.size && (text.data[i] == ',' || text.data[i] == ':'));
+    if (!good)
+        check_fail(c, CHECK_INVALID, v,
+                   "a condition reason must start with alphabetic character, optionally followed by a string of "
+                   "alphanumeric characters or '_,:', and must end with an alphanumeric character or '_'");
+    if (text.size > CONDITION_REASON_MAX)
+        check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONDITION_REASON_MAX);
+}
+
+void check_conditions_fully(struct check *c, const struct json *v)
+{
+    static const char *const states[] = {"False", "True", "Unknown", NULL};
+    struct json_iterator i = json_iterate(v);
+    check_condition_types(c, v);
+    while (json_next(&i)) {
+        const size_t mark = check_enter_index(c, i.position - 1);
+        check_member(c, i.value, "type", check_qualified);
+        if (!is_one_of(json_string_at(i.value, "status"), states))
+            check_fail_one_of_at(c, "status", json_get(i.value, "status"), states);
+        check_member(c, i.value, "observedGeneration", check_not_negative);
+        check_required(c, i.value, "lastTransitionTime");
+        check_member(c, i.value, "reason", check_condition_reason);
+        if (json_string_at(i.value, "message").size > CONDITION_MESSAGE_MAX)
+            check_fail_at(c, "message", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONDITION_MESSAGE_MAX);
+        check_leave(c, mark);
+    }
+}
+
+size_t base64_bytes(struct slice text)
+{
+    while (text.size > 0 && text.data[text.size - 1] == '=')
+        text.size--;
+    return text.size * 3 / 4;
+}

@@ -10,6 +10,8 @@
 #include <ctype.h>
 
 #define ANNOTATIONS_BYTES_MAX (256 * 1024)
+#define EVENT_WORD_BYTES_MAX 128
+#define EVENT_NOTE_BYTES_MAX 1024
 #define CONFIG_BYTES_MAX (1024 * 1024)
 
 static void check_with(struct check *c, const struct json *v, int (*rule)(struct slice, struct err *))
@@ -155,7 +157,7 @@ void check_config_map(struct check *c, const struct json *v)
     }
     i = json_iterate(json_get(v, "binaryData"));
     while (json_next(&i))
-        bytes += json_string(i.value).size / 4 * 3;
+        bytes += base64_bytes(json_string(i.value));
     if (bytes > CONFIG_BYTES_MAX)
         check_fail_at(c, "", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONFIG_BYTES_MAX);
 }
@@ -326,9 +328,28 @@ void check_toleration(struct check *c, const struct json *v)
 void check_event(struct check *c, const struct json *v)
 {
     struct slice about = json_string_at(v, "involvedObject.namespace"), own = json_string_at(v, "metadata.namespace");
-    if (about.size > 0 ? !slice_equal(about, own) : !slice_is(own, "default") && !slice_is(own, "kube-system"))
-        check_fail_at(c, "involvedObject.namespace", CHECK_INVALID, json_at(v, "involvedObject.namespace"),
+    const bool timed = json_string_at(v, "eventTime").size > 0; /* it follows the rules of events.k8s.io */
+    if (about.size > 0 ? !timed && !slice_equal(about, own) : !slice_is(own, "default") && !slice_is(own, "kube-system"))
+        check_fail_text_at(c, "involvedObject.namespace", CHECK_INVALID, about,
                       "does not match event.namespace");
+    if (timed)
+        check_event_report(c, v, "reportingComponent", "message");
+}
+
+void check_event_report(struct check *c, const struct json *v, const char *controller, const char *note)
+{
+    static const char *const words[] = {"reportingInstance", "action", "reason"};
+    check_required(c, v, controller);
+    const size_t mark = check_enter(c, controller);
+    check_qualified(c, json_get(v, controller));
+    check_leave(c, mark);
+    for (size_t i = 0; i < ARRAY_LEN(words); i++) {
+        check_required(c, v, words[i]);
+        if (json_string_at(v, words[i]).size > EVENT_WORD_BYTES_MAX)
+            check_fail_text_at(c, words[i], CHECK_INVALID, SLICE(""), "can have at most %d characters", EVENT_WORD_BYTES_MAX);
+    }
+    if (json_string_at(v, note).size > EVENT_NOTE_BYTES_MAX)
+        check_fail_text_at(c, "message", CHECK_INVALID, SLICE(""), "can have at most %d characters", EVENT_NOTE_BYTES_MAX);
 }
 
 void check_binding(struct check *c, const struct json *v)

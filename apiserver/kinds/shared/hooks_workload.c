@@ -115,7 +115,10 @@ void check_part(struct check *c, const char *field, const struct json *v)
 
 bool is_int_or_percent_zero(const struct json *v)
 {
-    return json_type(v) == JSON_NUMBER ? json_int_or(v, 1) == 0 : slice_is(json_string(v), "0%");
+    struct slice text = json_string(v);
+    while (slice_has_prefix(text, SLICE("00")))
+        text = slice_from(text, 1);
+    return json_type(v) == JSON_NUMBER ? json_int_or(v, 1) == 0 : slice_is(text, "0%");
 }
 
 void labels_text(const struct json *labels, struct buf *out)
@@ -182,11 +185,19 @@ void check_replica_counts(struct check *c, const struct json *v)
 {
     static const char *const parts[] = {"fullyLabeledReplicas", "updatedReplicas", "currentReplicas", "readyReplicas", "availableReplicas"};
     int64_t ready = json_int_at(v, "readyReplicas", 0), available = json_int_at(v, "availableReplicas", 0);
+    check_member(c, v, "observedGeneration", check_not_negative);
     for (size_t i = 0; i < ARRAY_LEN(parts); i++)
         if (json_int_at(v, parts[i], 0) > MAX(json_int_at(v, "replicas", 0), 0))
             check_fail_at(c, parts[i], CHECK_INVALID, json_get(v, parts[i]), "cannot be greater than status.replicas");
     if (available > ready)
         check_fail_at(c, "availableReplicas", CHECK_INVALID, json_get(v, "availableReplicas"), "cannot be greater than readyReplicas");
+}
+
+void check_collisions(struct check *c, const struct json *object, const struct json *old)
+{
+    const struct json *now = json_at(object, "status.collisionCount"), *was = json_at(old, "status.collisionCount");
+    if (was != NULL && json_int_or(now, -1) < json_int_or(was, 0))
+        check_fail_at(c, "status.collisionCount", CHECK_INVALID, now, "cannot be decremented");
 }
 
 void check_workload_spec(struct check *c, const struct json *v)

@@ -36,6 +36,8 @@ void check_sysctls(struct check *c, const struct json *v);
 /* rules_placement.c: tolerations, affinity, spreading. */
 void check_affinity_term(struct check *c, const struct json *v);
 void check_node_fields(struct check *c, const struct json *v);
+void check_node_selector_values(struct check *c, const struct json *v);
+void merge_label_keys(struct json_doc *d, struct json *pod); /* adds matchLabelKeys to their selectors */
 void check_skew(struct check *c, const struct json *v);
 void check_spread(struct check *c, const struct json *v);
 void check_spreads(struct check *c, const struct json *v);
@@ -45,6 +47,8 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
 
 /* rules_pod_annotations.c */
 void check_pod_annotations(struct check *c, const struct json *pod);
+void check_profiles_agree(struct check *c, const struct json *pod);    /* with their deprecated annotations */
+void copy_app_armor_annotations(struct json_doc *d, struct json *pod); /* into the containers' fields */
 /* Refuses changes of the annotations that are fixed at a pod's creation. Every write that can change annotations calls it. */
 void check_pod_annotation_changes(struct check *c, const struct json *pod, const struct json *old);
 void check_template_annotations(struct check *c, const struct json *template);
@@ -58,10 +62,31 @@ void check_disk_partition(struct check *c, const struct json *v);
 void check_file_path(struct check *c, const struct json *v);
 void check_no_way_up(struct check *c, const struct json *v);
 void check_downward_file(struct check *c, const struct json *v);
+void check_volume_mount(struct check *c, const struct json *v);
+void check_recursive_mounts(struct check *c, const struct json *container);
+void check_device_path(struct check *c, const struct json *v);
 void check_fc(struct check *c, const struct json *v);
 void check_projection(struct check *c, const struct json *v);
 void check_token_seconds(struct check *c, const struct json *v);
 void check_lun(struct check *c, const struct json *v);
+
+/* rules_volume_sources.c */
+void check_iscsi(struct check *c, const struct json *v);
+void check_flocker(struct check *c, const struct json *v);
+void check_quobyte(struct check *c, const struct json *v);
+void check_flex_options(struct check *c, const struct json *v);
+void check_cinder(struct check *c, const struct json *v);
+void check_azure_disk(struct check *c, const struct json *v);
+void check_scale_io(struct check *c, const struct json *v);
+void check_storage_os(struct check *c, const struct json *v);
+void check_inline_csi(struct check *c, const struct json *v);
+void check_size_limit(struct check *c, const struct json *v);
+void check_projected_paths(struct check *c, const struct json *v);
+void check_template_metadata(struct check *c, const struct json *v);
+void check_pod_volumes(struct check *c, const struct json *pod); /* what depends on the pod's name and account */
+
+/* rules_pod_status.c */
+void check_pod_status(struct check *c, const struct json *pod, const struct json *old);
 
 /* A reference to an object in the same namespace, for inlining. Its name is required, or must also be a valid name. */
 extern const struct type type_needed_reference, type_needed_object_reference, type_judged_reference;

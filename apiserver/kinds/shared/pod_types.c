@@ -135,7 +135,7 @@ static const struct field fields_volume_mount[] = {
     {.name = NULL},
 };
 static const struct type type_volume_mount = {
-    .name = "VolumeMount", .doc = "A volume in a container's file system.", .fields = fields_volume_mount};
+    .name = "VolumeMount", .doc = "A volume in a container's file system.", .fields = fields_volume_mount, .check = check_volume_mount};
 
 static const struct field fields_exec_action[] = {
     {.name = "command",
@@ -406,6 +406,7 @@ static const struct field fields_app_armor_profile[] = {
 static const struct type type_app_armor_profile = {
     .name = "AppArmorProfile", .doc = "Which AppArmor profile applies.", .fields = fields_app_armor_profile, .check = check_app_armor};
 
+static const char *const proc_mounts[] = {"Default", "Unmasked", NULL};
 static const struct field fields_security_context[] = {
     {.name = "capabilities",
      .type = FIELD_OBJECT,
@@ -443,7 +444,7 @@ static const struct field fields_security_context[] = {
      .type = FIELD_STRING,
      .proto = 9,
      .flags = FIELD_POINTER,
-     .doc = "How /proc is mounted: Default or Unmasked."},
+     .one_of = proc_mounts, .doc = "How /proc is mounted: Default or Unmasked."},
     {.name = "windowsOptions",
      .type = FIELD_OBJECT,
      .object = &type_windows_security_context_options,
@@ -501,7 +502,7 @@ static const struct field fields_volume_device[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .doc = "Path of the device in the container."},
+     .check = check_device_path, .doc = "Path of the device in the container."},
     {.name = NULL},
 };
 static const struct type type_volume_device = {
@@ -679,13 +680,15 @@ static const struct type type_container = {
 
 static const struct field fields_sysctl[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the parameter."},
-    {.name = "value", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Its value."},
+    {.name = "value", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Its value."},
     {.name = NULL},
 };
 static const struct type type_sysctl = {.name = "Sysctl", .doc = "A kernel parameter.", .fields = fields_sysctl};
 
 static const char *const change_policies[] = {"Always", "OnRootMismatch", NULL};
 
+static const char *const group_policies[] = {"Merge", "Strict", NULL};
+static const char *const relabel_policies[] = {"Recursive", NULL};
 static const struct field fields_pod_security_context[] = {
     {.name = "seLinuxOptions",
      .type = FIELD_OBJECT,
@@ -739,12 +742,12 @@ static const struct field fields_pod_security_context[] = {
      .type = FIELD_STRING,
      .proto = 12,
      .flags = FIELD_POINTER,
-     .doc = "Merge adds the groups from the image. Strict does not."},
+     .one_of = group_policies, .doc = "Merge adds the groups from the image. Strict does not."},
     {.name = "seLinuxChangePolicy",
      .type = FIELD_STRING,
      .proto = 13,
      .flags = FIELD_POINTER,
-     .doc = "How volumes get their SELinux label: MountOption or Recursive."},
+     .one_of = relabel_policies, .doc = "How volumes get their SELinux label: MountOption or Recursive."},
     {.name = NULL},
 };
 static const struct type type_pod_security_context = {
@@ -1262,7 +1265,7 @@ static const struct field fields_pod_spec[] = {
      .type = FIELD_QUANTITY,
      .shape = FIELD_MAP,
      .proto = 32,
-     .doc = "Resources used in addition to the containers; set from the RuntimeClass."},
+     .check = check_overhead, .doc = "Resources used in addition to the containers; set from the RuntimeClass."},
     {.name = "topologySpreadConstraints",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,

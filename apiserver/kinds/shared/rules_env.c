@@ -54,6 +54,10 @@ static void check_field(struct check *c, const struct json *v, const char *const
     struct slice path = json_string_at(v, "fieldPath"), key = subscript(path);
     struct buf name = {0};
     struct err why;
+    if (path.size > 0 && !slice_is(json_string_at(v, "apiVersion"), "v1"))
+        check_fail_at(c, "fieldPath", CHECK_INVALID, json_get(v, "fieldPath"),
+                      "error converting fieldPath: unsupported pod version: %.*s",
+                      SLICE_ARGS(json_string_at(v, "apiVersion")));
     buf_append_slice(&name, key);
     for (size_t i = 0; i < name.size && slice_has_prefix(path, SLICE("metadata.annotations")); i++)
         name.data[i] = (char)tolower((unsigned char)name.data[i]);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/list_limits.h"
@@ -86,6 +87,9 @@ static void check_devices(struct check *c, const struct json *container, const s
         (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (json_string(name).size > 0 && map_get(&names, json_string(name)) != NULL)
             check_fail_at(c, "name", CHECK_INVALID, name, "must not already exist in volumeDevices");
+        if (map_get(&paths, json_string_at(i.value, "mountPath")) != NULL)
+            check_fail_at(c, "mountPath", CHECK_INVALID, json_get(i.value, "mountPath"),
+                          "must not already exist as a path in volumeDevices");
         check_leave(c, mark);
     }
     map_release(&names);
@@ -96,14 +100,21 @@ static void check_devices(struct check *c, const struct json *container, const s
 static void check_resize_policies(struct check *c, const struct json *container)
 {
     struct json_iterator i = json_iterate(json_get(container, "resizePolicy"));
+    struct names seen = {.count = 0};
     while (json_next(&i)) {
-        size_t mark = check_enter(c, "resizePolicy");
+        const struct json *resource = json_get(i.value, "resourceName");
+        size_t mark = check_enter_item(c, "resizePolicy", i.position - 1);
+        if (!names_add(&seen, json_string(resource)))
+            check_fail(c, CHECK_DUPLICATE, resource, "%s", "");
+        check_leave(c, mark);
+        mark = check_enter(c, "resizePolicy");
         if (slice_is(json_string_at(c->pod_spec, "restartPolicy"), "Never") &&
             slice_is(json_string_at(i.value, "restartPolicy"), "RestartContainer"))
             check_fail_text(c, CHECK_INVALID, SLICE("RestartContainer"),
                             "must be 'NotRequired' when `restartPolicy` is 'Never'");
         check_leave(c, mark);
     }
+    names_release(&seen);
 }
 
 /* Fields that only init containers may have, and fields that only sidecars may have. */
@@ -113,6 +124,7 @@ static void check_role(struct check *c, const struct json *container, bool init)
     static const char *const policies[] = {"Always", NULL};
     const struct json *policy = json_get(container, "restartPolicy");
     check_resize_policies(c, container);
+    check_recursive_mounts(c, container);
     if (policy != NULL && !init)
         check_fail_at(c, "restartPolicy", CHECK_FORBIDDEN, NULL, "may not be set for non-init containers");
     if (policy != NULL && init && !slice_is(json_string(policy), "Always"))
@@ -129,7 +141,7 @@ static void check_role(struct check *c, const struct json *container, bool init)
 static void check_ephemeral_fields(struct check *c, const struct json *container)
 {
     static const char *const fields[] = {"ports",          "resources",    "resizePolicy", "livenessProbe",
-                                         "readinessProbe", "startupProbe", "lifecycle"};
+                                         "readinessProbe", "startupProbe", "lifecycle",    "restartPolicy"};
     static const char *const sub_paths[] = {"subPath", "subPathExpr"};
     for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
         const struct json *v = json_get(container, fields[k]);

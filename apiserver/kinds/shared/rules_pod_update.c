@@ -39,8 +39,6 @@ static struct json *munged(struct json_doc *d, const struct json *now, const str
     if (json_size(json_get(was, "schedulingGates")) == 0)
         return spec;
     take(d, spec, was, "nodeSelector");
-    if (json_at(was, REQUIRED_NODES) != NULL)
-        return spec;
     struct json *affinity = json_ensure_object(d, spec, "affinity");
     take(d, affinity, json_get(was, "affinity"), "nodeAffinity");
     if (json_size(affinity) == 0 && json_get(was, "affinity") == NULL)
@@ -57,6 +55,39 @@ static void check_selector(struct check *c, const struct json *now, const struct
     if (json_size(json_get(was, "schedulingGates")) > 0 && !kept)
         check_fail_at(c, "spec.nodeSelector", CHECK_INVALID, json_get(now, "nodeSelector"),
                       "only additions to spec.nodeSelector are allowed (no mutations or deletions)");
+}
+
+static bool begins_with(const struct json *list, const struct json *first)
+{
+    struct json_iterator i = json_iterate(list), old = json_iterate(first);
+    while (json_next(&old))
+        if (!json_next(&i) || !json_equal(i.value, old.value))
+            return false;
+    return true;
+}
+
+/* The required terms of a gated pod may only become narrower. An empty term matches no node, so it must stay empty. */
+static void check_node_terms(struct check *c, const struct json *now, const struct json *was)
+{
+    const struct json *terms = json_at(now, REQUIRED_NODES ".nodeSelectorTerms"),
+                      *before = json_at(was, REQUIRED_NODES ".nodeSelectorTerms");
+    if (json_size(json_get(was, "schedulingGates")) == 0 || json_size(before) == 0)
+        return;
+    const size_t list = check_enter(c, "spec." REQUIRED_NODES ".nodeSelectorTerms");
+    if (json_size(terms) != json_size(before))
+        check_fail_shown(c, "", CHECK_INVALID, "[]core.NodeSelectorTerm{}",
+                         "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
+    struct json_iterator i = json_iterate(terms), old = json_iterate(before);
+    while (json_size(terms) == json_size(before) && json_next(&i) && json_next(&old)) {
+        const size_t mark = check_enter_index(c, i.position - 1);
+        if ((json_size(old.value) == 0 && json_size(i.value) > 0) ||
+            !begins_with(json_get(i.value, "matchExpressions"), json_get(old.value, "matchExpressions")) ||
+            !begins_with(json_get(i.value, "matchFields"), json_get(old.value, "matchFields")))
+            check_fail_shown(c, "", CHECK_INVALID, "core.NodeSelectorTerm{}",
+                             "only additions are allowed (no mutations or deletions)");
+        check_leave(c, mark);
+    }
+    check_leave(c, list);
 }
 
 static void check_gates(struct check *c, const struct json *now, const struct json *was)
@@ -162,6 +193,7 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
     check_pod_deadline(c, spec, was);
     check_gates(c, spec, was);
     check_selector(c, spec, was);
+    check_node_terms(c, spec, was);
     if (!keeps_tolerations(object, old))
         check_fail_at(c, "spec.tolerations", CHECK_FORBIDDEN, NULL,
                       "existing toleration can not be modified except its tolerationSeconds");

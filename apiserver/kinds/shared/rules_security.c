@@ -54,6 +54,9 @@ void check_app_armor(struct check *c, const struct json *v)
 
 void check_rights(struct check *c, const struct json *v)
 {
+    if (slice_is(json_string_at(v, "procMount"), "Unmasked") && json_bool_at(c->pod_spec, "hostUsers", true))
+        check_fail_at(c, "procMount", CHECK_INVALID, json_get(v, "procMount"),
+                      "`hostUsers` must be false to use `Unmasked`");
     if (json_bool_at(v, "allowPrivilegeEscalation", true))
         return;
     if (json_bool_at(v, "privileged", false))
@@ -81,14 +84,23 @@ static bool is_sysctl(struct slice name)
     return ends && name.size <= SYSCTL_BYTES_MAX;
 }
 
+/* A name may have slashes in place of the dots. */
+static bool sysctl_begins(struct slice name, const char *prefix)
+{
+    for (size_t i = 0; prefix[i] != '\0'; i++)
+        if (i == name.size || (name.data[i] == '/' ? '.' : name.data[i]) != prefix[i])
+            return false;
+    return true;
+}
+
 /* In a host namespace, the pod would change these for the whole node. */
 static void check_shared_sysctl(struct check *c, const struct json *name)
 {
     static const char *const shared[] = {"kernel.shm", "kernel.msg", "kernel.sem", "fs.mqueue."};
-    if (json_bool_at(c->pod_spec, "hostNetwork", false) && slice_has_prefix(json_string(name), SLICE("net.")))
+    if (json_bool_at(c->pod_spec, "hostNetwork", false) && sysctl_begins(json_string(name), "net."))
         check_fail(c, CHECK_INVALID, name, "may not be specified when 'hostNetwork' is true");
     for (size_t i = 0; i < ARRAY_LEN(shared) && json_bool_at(c->pod_spec, "hostIPC", false); i++)
-        if (slice_has_prefix(json_string(name), slice_str(shared[i])))
+        if (sysctl_begins(json_string(name), shared[i]))
             check_fail(c, CHECK_INVALID, name, "may not be specified when 'hostIPC' is true");
 }
 

@@ -15,14 +15,18 @@ void check_absolute_path(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "must be an absolute path");
 }
 
+static bool has_way_up(struct slice path)
+{
+    while (path.data != NULL)
+        if (slice_is(slice_cut(&path, '/'), ".."))
+            return true;
+    return false;
+}
+
 void check_no_way_up(struct check *c, const struct json *v)
 {
-    struct slice rest = json_string(v);
-    while (rest.data != NULL)
-        if (slice_is(slice_cut(&rest, '/'), "..")) {
-            check_fail(c, CHECK_INVALID, v, "must not contain '..'");
-            return;
-        }
+    if (has_way_up(json_string(v)))
+        check_fail(c, CHECK_INVALID, v, "must not contain '..'");
 }
 
 /* A file in a volume that the node agent writes. Names that begin with ".." are reserved for the agent. */
@@ -80,4 +84,34 @@ void check_token_seconds(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "may not specify a duration less than 10 minutes");
     if (json_int_or(v, 0) > TOKEN_SECONDS_MAX)
         check_fail(c, CHECK_INVALID, v, "may not specify a duration larger than 2^32 seconds");
+}
+
+void check_volume_mount(struct check *c, const struct json *v)
+{
+    if (json_get(v, "subPath") != NULL && json_get(v, "subPathExpr") != NULL)
+        check_fail_at(c, "subPathExpr", CHECK_INVALID, json_get(v, "subPathExpr"),
+                      "subPathExpr and subPath are mutually exclusive");
+}
+
+/* Kubernetes' path has no index. */
+void check_recursive_mounts(struct check *c, const struct json *container)
+{
+    static const char path[] = "volumeMounts.recursiveReadOnly";
+    for (struct json_iterator i = json_iterate(json_get(container, "volumeMounts")); json_next(&i);) {
+        const struct slice recursive = json_string_at(i.value, "recursiveReadOnly");
+        const struct json *propagation = json_get(i.value, "mountPropagation");
+        if (!slice_is(recursive, "Enabled") && !slice_is(recursive, "IfPossible"))
+            continue;
+        if (!json_bool_at(i.value, "readOnly", false))
+            check_fail_at(c, path, CHECK_FORBIDDEN, NULL, "may only be specified when readOnly is true");
+        if (propagation != NULL && !slice_is(json_string(propagation), "None"))
+            check_fail_at(c, path, CHECK_FORBIDDEN, NULL,
+                          "may only be specified when mountPropagation is None or not specified");
+    }
+}
+
+void check_device_path(struct check *c, const struct json *v)
+{
+    if (has_way_up(json_string(v)))
+        check_fail(c, CHECK_INVALID, v, "can not contain backsteps ('..')");
 }

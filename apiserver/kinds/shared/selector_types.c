@@ -71,7 +71,7 @@ static const struct field fields_node_selector[] = {
 const struct type type_node_selector = {.name = "NodeSelector",
                                         .doc = "Selects nodes; at least one term must match.",
                                         .fields = fields_node_selector,
-                                        .atomic = true};
+                                        .atomic = true, .check = check_node_selector_values};
 
 static const struct field fields_resource_claim[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the claim in the pod."},

@@ -17,14 +17,14 @@ extern const struct type type_node_selector, type_node_selector_term, type_resou
 extern const struct type type_volume, type_volume_source, type_pod_spec, type_pod_template_spec;
 extern const struct type type_condition;
 
-/* Claims and volumes: claim_types.c, volume_types.c. The template is a claim whose rules wait until it is made. */
+/* Claims and volumes: claim_types.c, volume_types.c. */
 extern const struct type type_persistent_volume_claim, type_persistent_volume_claim_spec, type_claim_template;
 extern const struct type type_host_path_volume_source, type_gce_persistent_disk_volume_source,
     type_aws_elastic_block_store_volume_source, type_nfs_volume_source, type_fc_volume_source,
     type_flocker_volume_source, type_vsphere_virtual_disk_volume_source, type_quobyte_volume_source,
     type_azure_disk_volume_source, type_photon_persistent_disk_volume_source, type_portworx_volume_source;
 void check_access_modes(struct check *c, const struct json *v);
-void check_claim_spec(struct check *c, const struct json *v);
+void check_claim_template(struct check *c, const struct json *v); /* the spec of a claim or of its template */
 struct cells;
 
 /* Defaults that depend on other fields: hooks_pod.c, hooks_workload.c. */
@@ -48,6 +48,8 @@ void check_port(struct check *c, const struct json *v);
 void check_port_name(struct check *c, const struct json *v);
 void check_positive(struct check *c, const struct json *v);
 void check_resources(struct check *c, const struct json *v); /* names and amounts, of nodes too */
+void check_overhead(struct check *c, const struct json *v);
+bool resource_is_exact(struct slice name); /* it cannot be overcommitted */
 void check_container_resources(struct check *c, const struct json *v);
 void check_container_resource(struct check *c, struct slice name);
 void check_label_value(struct check *c, const struct json *v);
@@ -64,6 +66,8 @@ void check_container(struct check *c, const struct json *v);
 void check_deployment_strategy(struct check *c, const struct json *v);
 void check_env_var(struct check *c, const struct json *v);
 void check_event(struct check *c, const struct json *v);
+/* Of an Event with an eventTime. The two arguments are field names, which differ between its versions. */
+void check_event_report(struct check *c, const struct json *v, const char *controller, const char *note);
 void check_handler(struct check *c, const struct json *v);
 void check_liveness(struct check *c, const struct json *v);
 void label_selector_text(const struct json *v, struct buf *out); /* as Go prints a metav1.LabelSelector */
@@ -81,6 +85,7 @@ void check_taint(struct check *c, const struct json *v);
 void check_toleration(struct check *c, const struct json *v);
 void check_volume_source(struct check *c, const struct json *v);
 void check_replica_counts(struct check *c, const struct json *v); /* of a status: parts of the pods are no more than all */
+void check_collisions(struct check *c, const struct json *object, const struct json *old); /* the count never falls */
 void check_workload_spec(struct check *c, const struct json *v);
 void check_workload_update(struct check *c, const struct json *object, const struct json *old); /* the selector stays */
 
@@ -120,6 +125,14 @@ bool is_pod_field(struct slice path); /* that a pod may tell: "metadata.name" */
 void check_each_of(struct check *c, const struct json *list, const char *const *allowed); /* each one of these */
 void check_each_once(struct check *c, const struct json *list);
 void check_star_alone(struct check *c, const struct json *list, const char *others); /* '*' and nothing else */
+void check_path_segment(struct check *c, const struct json *v);
+void check_domain_path(struct check *c, const struct json *v); /* "acme.io/foo" */
+void check_host_not_ip(struct check *c, const struct json *v); /* a DNS name */
+void check_required(struct check *c, const struct json *v, const char *path); /* a string that is not empty */
+/* Each condition has a type of its own. */
+void check_status_condition_types(struct check *c, const struct json *object, const struct json *old);
+void check_conditions_fully(struct check *c, const struct json *v); /* all rules of type_condition */
+size_t base64_bytes(struct slice text); /* its size when decoded */
 void check_label1035(struct check *c, const struct json *v);
 void check_qualified(struct check *c, const struct json *v); /* NULL is "" */
 void check_qualified_name(struct check *c, struct slice name, struct slice shown); /* the same of a text that is `shown` otherwise */

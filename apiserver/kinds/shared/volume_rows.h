@@ -88,7 +88,7 @@
      .doc = "Address of the API gateway."}, \
     {.name = "system", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, \
      .doc = "Name of the storage system."}, \
-    {.name = "secretRef", .type = FIELD_OBJECT, .object = &SECRET, .proto = 3, .flags = FIELD_REQUIRED, \
+    {.name = "secretRef", .type = FIELD_OBJECT, .object = &SECRET, .proto = 3, .flags = FIELD_REQUIRED | FIELD_TOLD, \
      .doc = "The Secret with the credentials."}, \
     {.name = "sslEnabled", .type = FIELD_BOOL, .proto = 4, .doc = "Whether the gateway connection uses TLS."}, \
     {.name = "protectionDomain", .type = FIELD_STRING, .proto = 5, .doc = "Protection domain of the storage."}, \

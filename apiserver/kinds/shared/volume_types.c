@@ -28,7 +28,7 @@ const struct type type_host_path_volume_source = {
 
 static const struct field fields_empty_dir_volume_source[] = {
     {.name = "medium", .type = FIELD_STRING, .proto = 1, .doc = "Storage medium: empty for disk, or Memory."},
-    {.name = "sizeLimit", .type = FIELD_QUANTITY, .proto = 2, .doc = "Maximum size."},
+    {.name = "sizeLimit", .type = FIELD_QUANTITY, .proto = 2, .check = check_size_limit, .doc = "Maximum size."},
     {.name = NULL},
 };
 static const struct type type_empty_dir_volume_source = {
@@ -66,7 +66,7 @@ const struct type type_aws_elastic_block_store_volume_source = {
 static const struct field fields_git_repo_volume_source[] = {
     {.name = "repository", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "URL of the repository."},
     {.name = "revision", .type = FIELD_STRING, .proto = 2, .doc = "Commit that is checked out."},
-    {.name = "directory", .type = FIELD_STRING, .proto = 3, .doc = "Target directory."},
+    {.name = "directory", .type = FIELD_STRING, .proto = 3, .check = check_inner_path, .doc = "Target directory."},
     {.name = NULL},
 };
 static const struct type type_git_repo_volume_source = {
@@ -138,6 +138,7 @@ static const struct type type_iscsi_volume_source = {
     .name = "ISCSIVolumeSource",
     .doc = "An iSCSI disk.",
     .fields = fields_iscsi_volume_source,
+    .check = check_iscsi,
 };
 
 static const struct field fields_glusterfs_volume_source[] = {
@@ -174,7 +175,7 @@ static const struct field fields_flex_volume_source[] = {
 };
 static const struct type type_flex_volume_source = {.name = "FlexVolumeSource",
                                                     .doc = "A volume of a FlexVolume driver executable.",
-                                                    .fields = fields_flex_volume_source};
+                                                    .fields = fields_flex_volume_source, .check = check_flex_options};
 
 static const struct field fields_cinder_volume_source[] = {
     CINDER_ROWS(type_local_object_reference),
@@ -184,6 +185,7 @@ static const struct type type_cinder_volume_source = {
     .name = "CinderVolumeSource",
     .doc = "An OpenStack Cinder volume.",
     .fields = fields_cinder_volume_source,
+    .check = check_cinder,
 };
 
 static const struct field fields_ceph_fs_volume_source[] = {
@@ -205,6 +207,7 @@ const struct type type_flocker_volume_source = {
     .name = "FlockerVolumeSource",
     .doc = "A Flocker dataset.",
     .fields = fields_flocker_volume_source,
+    .check = check_flocker,
 };
 
 static const struct field fields_downward_api_volume_file[] = {
@@ -334,6 +337,7 @@ const struct type type_quobyte_volume_source = {
     .name = "QuobyteVolumeSource",
     .doc = "A Quobyte volume.",
     .fields = fields_quobyte_volume_source,
+    .check = check_quobyte,
 };
 
 static const struct field fields_azure_disk_volume_source[] = {
@@ -369,6 +373,7 @@ const struct type type_azure_disk_volume_source = {
     .name = "AzureDiskVolumeSource",
     .doc = "An Azure disk.",
     .fields = fields_azure_disk_volume_source,
+    .check = check_azure_disk,
 };
 
 static const struct field fields_photon_persistent_disk_volume_source[] = {
@@ -402,6 +407,7 @@ static const struct type type_scale_io_volume_source = {
     .name = "ScaleIOVolumeSource",
     .doc = "A ScaleIO volume.",
     .fields = fields_scale_io_volume_source,
+    .check = check_scale_io,
 };
 
 static const struct field fields_key_projection[] = {
@@ -539,6 +545,7 @@ static const struct type type_projected_volume_source = {
     .name = "ProjectedVolumeSource",
     .doc = "Several sources as files of one volume.",
     .fields = fields_projected_volume_source,
+    .check = check_projected_paths,
 };
 
 static const struct field fields_storage_os_volume_source[] = {
@@ -549,6 +556,7 @@ static const struct type type_storage_os_volume_source = {
     .name = "StorageOSVolumeSource",
     .doc = "A StorageOS volume.",
     .fields = fields_storage_os_volume_source,
+    .check = check_storage_os,
 };
 
 static const struct field fields_csi_volume_source[] = {
@@ -569,7 +577,7 @@ static const struct field fields_csi_volume_source[] = {
 };
 static const struct type type_csi_volume_source = {.name = "CSIVolumeSource",
                                                    .doc = "An inline ephemeral volume of a CSI driver.",
-                                                   .fields = fields_csi_volume_source};
+                                                   .fields = fields_csi_volume_source, .check = check_inline_csi};
 
 static const struct field fields_volume_resource_requirements[] = {
     {.name = "limits", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 1, .doc = "Maximum size of the volume."},
@@ -640,16 +648,10 @@ static const struct field fields_persistent_volume_claim_template[] = {
      .object = &type_object_meta,
      .proto = 1,
      .flags = FIELD_ALWAYS,
-     .doc = "Object metadata: name, namespace, labels and annotations."},
+     .check = check_template_metadata, .doc = "Object metadata: name, namespace, labels and annotations."},
     SPEC_ROW(type_persistent_volume_claim_spec, FIELD_ALWAYS | FIELD_ZERO),
     {.name = NULL},
 };
-static void check_claim_template(struct check *c, const struct json *v)
-{
-    size_t mark = check_enter(c, "spec");
-    check_claim_spec(c, json_get(v, "spec"));
-    check_leave(c, mark);
-}
 
 static const struct type type_persistent_volume_claim_template = {
     .name = "PersistentVolumeClaimTemplate",

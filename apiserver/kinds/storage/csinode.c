@@ -9,7 +9,7 @@
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/storage/storage.h"
 
-#define NODE_ID_MAX 192
+#define NODE_ID_MAX 256
 
 static void check_node_id(struct check *c, const struct json *v);
 static void check_node_driver(struct check *c, const struct json *v);

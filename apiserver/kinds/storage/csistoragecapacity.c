@@ -33,7 +33,7 @@ static const struct field fields_csi_storage_capacity[] = {
      .type = FIELD_QUANTITY,
      .proto = 5,
      .flags = FIELD_POINTER,
-     .check = check_amount,
+     
      .doc = "Maximum size of one volume."},
     {.name = NULL},
 };

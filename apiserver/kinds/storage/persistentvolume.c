@@ -2,13 +2,16 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/object_rows.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "apiserver/kinds/shared/types.h"
 #include "apiserver/kinds/shared/volume_rows.h"
 #include "apiserver/kinds/storage/storage.h"
 #include "common/encoding/json_scan.h"
+#include "common/env/clock.h"
 #include "common/kube/quantity.h"
 
 static const char *const reclaim_policies[] = {"Delete", "Recycle", "Retain", NULL};
@@ -57,6 +60,30 @@ static void check_sources(struct check *c, const struct json *v, const struct fi
 
 static void check_spec(struct check *c, const struct json *v);
 
+static void check_azure_file(struct check *c, const struct json *v)
+{
+    if (json_get(v, "secretNamespace") != NULL)
+        check_required(c, v, "secretNamespace");
+}
+
+static void check_secret_reference(struct check *c, const struct json *v)
+{
+    check_required(c, v, "name");
+    check_member(c, v, "name", check_dns_subdomain);
+    check_required(c, v, "namespace");
+    check_member(c, v, "namespace", check_dns_label);
+}
+
+/* Kubernetes does not validate nodeStageSecretRef. */
+static void check_csi(struct check *c, const struct json *v)
+{
+    static const char *const secrets[] = {"controllerPublishSecretRef", "controllerExpandSecretRef", "nodePublishSecretRef", "nodeExpandSecretRef"};
+    if (json_get(v, "driver") != NULL) /* a missing one is reported by itself */
+        check_driver_name(c, "driver", json_get(v, "driver"));
+    for (size_t i = 0; i < ARRAY_LEN(secrets); i++)
+        check_member(c, v, secrets[i], check_secret_reference);
+}
+
 static const struct field fields_azure_file_persistent_volume_source[] = {
     AZURE_FILE_ROWS,
     {.name = "secretNamespace",
@@ -69,7 +96,7 @@ static const struct field fields_azure_file_persistent_volume_source[] = {
 static const struct type type_azure_file_persistent_volume_source = {.name = "AzureFilePersistentVolumeSource",
                                                                      .doc = "An Azure file share.",
                                                                      .fields =
-                                                                         fields_azure_file_persistent_volume_source};
+                                                                         fields_azure_file_persistent_volume_source, .check = check_azure_file};
 
 static const struct field fields_secret_reference[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .doc = "Name of the Secret."},
@@ -93,7 +120,7 @@ static const struct field fields_cinder_persistent_volume_source[] = {
 };
 static const struct type type_cinder_persistent_volume_source = {.name = "CinderPersistentVolumeSource",
                                                                  .doc = "An OpenStack Cinder volume.",
-                                                                 .fields = fields_cinder_persistent_volume_source};
+                                                                 .fields = fields_cinder_persistent_volume_source, .check = check_cinder};
 
 static const struct field fields_csi_persistent_volume_source[] = {
     {.name = "driver", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the driver."},
@@ -141,7 +168,7 @@ static const struct field fields_csi_persistent_volume_source[] = {
 };
 static const struct type type_csi_persistent_volume_source = {.name = "CSIPersistentVolumeSource",
                                                               .doc = "A volume of a CSI driver.",
-                                                              .fields = fields_csi_persistent_volume_source};
+                                                              .fields = fields_csi_persistent_volume_source, .check = check_csi};
 
 static const struct field fields_flex_persistent_volume_source[] = {
     FLEX_ROWS(type_secret_reference),
@@ -149,7 +176,7 @@ static const struct field fields_flex_persistent_volume_source[] = {
 };
 static const struct type type_flex_persistent_volume_source = {.name = "FlexPersistentVolumeSource",
                                                                .doc = "A volume of a FlexVolume driver executable.",
-                                                               .fields = fields_flex_persistent_volume_source};
+                                                               .fields = fields_flex_persistent_volume_source, .check = check_flex_options};
 
 static const struct field fields_glusterfs_persistent_volume_source[] = {
     GLUSTERFS_ROWS,
@@ -157,7 +184,7 @@ static const struct field fields_glusterfs_persistent_volume_source[] = {
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
-     .doc = "Namespace of the Endpoints. Default: that of the PVC."},
+     .check = check_dns_label, .doc = "Namespace of the Endpoints. Default: that of the PVC."},
     {.name = NULL},
 };
 static const struct type type_glusterfs_persistent_volume_source = {.name = "GlusterfsPersistentVolumeSource",
@@ -171,10 +198,10 @@ static const struct field fields_iscsi_persistent_volume_source[] = {
 };
 static const struct type type_iscsi_persistent_volume_source = {.name = "ISCSIPersistentVolumeSource",
                                                                 .doc = "A disk over iSCSI.",
-                                                                .fields = fields_iscsi_persistent_volume_source};
+                                                                .fields = fields_iscsi_persistent_volume_source, .check = check_iscsi};
 
 static const struct field fields_local_volume_source[] = {
-    {.name = "path", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Path on the node."},
+    {.name = "path", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_no_way_up, .doc = "Path on the node."},
     {.name = "fsType",
      .type = FIELD_STRING,
      .proto = 2,
@@ -211,7 +238,7 @@ static const struct field fields_scale_io_persistent_volume_source[] = {
 };
 static const struct type type_scale_io_persistent_volume_source = {.name = "ScaleIOPersistentVolumeSource",
                                                                    .doc = "A ScaleIO volume.",
-                                                                   .fields = fields_scale_io_persistent_volume_source};
+                                                                   .fields = fields_scale_io_persistent_volume_source, .check = check_scale_io};
 
 static const struct field fields_storage_os_persistent_volume_source[] = {
     STORAGE_OS_ROWS(type_object_reference),
@@ -220,7 +247,7 @@ static const struct field fields_storage_os_persistent_volume_source[] = {
 static const struct type type_storage_os_persistent_volume_source = {.name = "StorageOSPersistentVolumeSource",
                                                                      .doc = "A StorageOS volume.",
                                                                      .fields =
-                                                                         fields_storage_os_persistent_volume_source};
+                                                                         fields_storage_os_persistent_volume_source, .check = check_storage_os};
 
 static const struct field fields_persistent_volume_source[] = {
     {.name = "gcePersistentDisk",
@@ -386,10 +413,29 @@ static const struct field fields_persistent_volume_spec[] = {
      .doc = "VolumeAttributesClass of the volume."},
     {.name = NULL},
 };
-const struct type type_persistent_volume_spec = {.name = "PersistentVolumeSpec",
+static const struct type type_persistent_volume_spec = {.name = "PersistentVolumeSpec",
                                                  .doc = "Source, capacity and binding of a volume.",
                                                  .fields = fields_persistent_volume_spec,
                                                  .check = check_spec};
+
+/* In a VolumeAttachment, it describes a CSI volume that no PersistentVolume stands for. */
+static void check_inline_spec(struct check *c, const struct json *v)
+{
+    static const char *const absent[] = {"claimRef", "capacity", "nodeAffinity", "storageClassName"};
+    for (size_t i = 0; i < ARRAY_LEN(absent); i++)
+        if (json_get(v, absent[i]) != NULL)
+            check_fail_at(c, absent[i], CHECK_FORBIDDEN, NULL, "may not be specified in the context of inline volumes");
+    if (json_get(v, "csi") == NULL)
+        check_fail_at(c, "csi", CHECK_REQUIRED, NULL, "has to be specified in the context of inline volumes");
+    if (!slice_is(json_string_at(v, "persistentVolumeReclaimPolicy"), "Retain"))
+        check_fail_at(c, "persistentVolumeReclaimPolicy", CHECK_FORBIDDEN, NULL, "may only be Retain in the context of inline volumes");
+    if (!slice_is(json_string_at(v, "volumeMode"), "Filesystem"))
+        check_fail_at(c, "volumeMode", CHECK_FORBIDDEN, NULL, "may not specify volumeMode other than Filesystem in the context of inline volumes");
+    check_sources(c, v, type_persistent_volume_source.fields);
+}
+
+const struct type type_inline_volume_spec = {.name = "PersistentVolumeSpec", .fields = fields_persistent_volume_spec,
+                                             .shown_as = &type_persistent_volume_spec, .check = check_inline_spec};
 
 static const struct field fields_persistent_volume_status[] = {
     {.name = "phase",
@@ -415,6 +461,16 @@ static const struct type type_persistent_volume = {.name = "PersistentVolume",
                                                    .doc = "Storage in the cluster that a PVC can bind to.",
                                                    .fields = fields_persistent_volume};
 
+static bool is_root(struct slice path)
+{
+    bool root = slice_has_prefix(path, SLICE("/"));
+    while (root && path.data != NULL) {
+        const struct slice part = slice_cut(&path, '/');
+        root = part.size == 0 || slice_is(part, ".");
+    }
+    return root;
+}
+
 static void check_spec(struct check *c, const struct json *v)
 {
     if (json_get(v, "capacity") == NULL) {
@@ -422,7 +478,7 @@ static void check_spec(struct check *c, const struct json *v)
         check_fail_shown(c, "capacity", CHECK_NOT_SUPPORTED, "core.ResourceList(nil)", "supported values: \"storage\"");
     }
     check_sources(c, v, type_persistent_volume_source.fields);
-    if (slice_is(json_string_at(v, "hostPath.path"), "/") &&
+    if (is_root(json_string_at(v, "hostPath.path")) &&
         slice_is(json_string_at(v, "persistentVolumeReclaimPolicy"), "Recycle"))
         check_fail_at(c, "persistentVolumeReclaimPolicy", CHECK_FORBIDDEN, NULL,
                       "may not be 'recycle' for a hostPath mount of '/'");
@@ -435,10 +491,25 @@ static void check_spec(struct check *c, const struct json *v)
         check_fail_at(c, "csi", CHECK_REQUIRED, NULL, "has to be specified when using volumeAttributesClassName");
 }
 
+/* Renames the deprecated labels in `was` that have their successor at the same place in `now`. */
+static void follow_labels(struct json_doc *d, const struct json *now, struct json *was)
+{
+    const struct json *key = json_get(now, "key");
+    const char *successor = node_label_successor(json_string_at(was, "key"));
+    if (successor != NULL && slice_is(json_string(key), successor))
+        json_set_str(d, was, "key", successor);
+    struct json_iterator i = json_iterate(now), old = json_iterate(was);
+    while (json_next(&i) && json_next(&old))
+        follow_labels(d, i.value, old.value);
+}
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
-    const struct json *now = json_get(object, "spec"), *was = json_get(old, "spec");
+    struct json_doc *d = json_doc_new();
+    struct json *now = json_copy(d, json_get(object, "spec")), *was = json_copy(d, json_get(old, "spec"));
     bool moved = false;
+    if (json_get(now, "csi") != NULL && json_at(was, "csi.controllerExpandSecretRef") == NULL)
+        (void)json_remove(json_get(now, "csi"), "controllerExpandSecretRef"); /* it may be set once */
     for (const struct field *f = fields_persistent_volume_source; f->name != NULL; f++) {
         const struct json *a = json_get(now, f->name), *b = json_get(was, f->name);
         moved |= (a == NULL) != (b == NULL) || (a != NULL && !json_equal(a, b));
@@ -448,9 +519,27 @@ static void check_update(struct check *c, const struct json *object, const struc
                       "spec.persistentvolumesource is immutable after creation");
     if (json_get(was, "volumeMode") != NULL && !json_equal(json_get(now, "volumeMode"), json_get(was, "volumeMode")))
         check_fail_at(c, "volumeMode", CHECK_INVALID, json_get(now, "volumeMode"), "field is immutable");
-    const struct json *here = json_get(now, "nodeAffinity"), *there = json_get(was, "nodeAffinity");
+    struct json *here = json_get(now, "nodeAffinity"), *there = json_get(was, "nodeAffinity");
+    follow_labels(d, here, there);
     if (there != NULL && (here == NULL || !json_equal(here, there)))
-        check_fail_shown(c, "spec.nodeAffinity", CHECK_INVALID, "core.VolumeNodeAffinity{}", "field is immutable");
+        check_fail_shown(c, "nodeAffinity", CHECK_INVALID, "core.VolumeNodeAffinity{}",
+                         "field is immutable, except for updating from beta label to GA");
+    json_doc_free(d);
+}
+
+/* A client may set the time of a new phase itself. */
+static void complete(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
+{
+    static const char name[] = "lastPhaseTransitionTime";
+    struct json *status = json_ensure_object(d, o, "status");
+    const struct json *was = json_get(old, "status");
+    const bool same_phase = json_same(json_get(status, "phase"), json_get(was, "phase")), unset = json_string_at(status, name).size == 0;
+    char now[TIME_TEXT_MAX];
+    time_format(now_us, 0, now);
+    if (same_phase && unset)
+        member_keep(d, status, was, name);
+    else if (!same_phase && (unset || json_same(json_get(status, name), json_get(was, name))))
+        json_set_str(d, status, name, now);
 }
 
 /* "RWO,ROX": in this order, each once. */
@@ -580,4 +669,5 @@ const struct kind kind_persistentvolume = {
     .check_update = check_update,
     .no_generation = true,
     .delete_answers_object = true,
+    .complete = complete,
 };

@@ -49,11 +49,64 @@ static void check_size(struct check *c, const struct json *now, const struct jso
                       "field can not be less than status.capacity");
 }
 
+#define CLASS_ANNOTATION "volume.beta.kubernetes.io/storage-class"
+
+/* The annotation was the first form of the class. It may go when the field takes its value. False: the field gets another. */
+static bool check_class(struct check *c, const struct json *object, const struct json *old)
+{
+    const struct json *now = json_get(json_at(object, "metadata.annotations"), CLASS_ANNOTATION);
+    const struct json *was = json_get(json_at(old, "metadata.annotations"), CLASS_ANNOTATION);
+    const struct json *field = json_at(old, "spec.storageClassName") == NULL ? json_at(object, "spec.storageClassName") : NULL;
+    const bool moves = was != NULL && field != NULL;
+    if (!slice_equal(json_string(now), json_string(was)) && !(moves && now == NULL))
+        check_fail_text_at(c, "metadata.annotations." CLASS_ANNOTATION, CHECK_INVALID, json_string(now), "field is immutable");
+    return !moves || json_equal(field, was);
+}
+
+static void check_amounts(struct check *c, const struct json *v)
+{
+    struct quantity q;
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        const size_t mark = check_enter_key(c, i.key);
+        if (quantity_parse(json_string(i.value), &q, NULL) == 0 && q.nano < 0)
+            check_fail(c, CHECK_INVALID, i.value, "must be a valid resource quantity");
+        check_leave(c, mark);
+    }
+}
+
+/* A resource is `storage`, or has a foreign prefix. */
+static void check_resource_names(struct check *c, const struct json *v)
+{
+    static const char *const storage[] = {"storage", NULL};
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        check_qualified_name(c, i.key, i.key);
+        if ((!text_has(i.key, "/") || text_has(i.key, "kubernetes.io/")) && !is_one_of(i.key, storage))
+            check_fail_one_of_text(c, i.key, storage);
+    }
+}
+
+static void check_status(struct check *c, const struct json *object, const struct json *old)
+{
+    static const char *const states[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
+                                         "NodeResizeInfeasible", "NodeResizePending", NULL};
+    const struct json *resizes = json_at(object, "status.allocatedResourceStatuses");
+    (void)old;
+    check_member(c, object, "status.capacity", check_amounts);
+    check_member(c, object, "status.allocatedResources", check_resource_names);
+    check_member(c, object, "status.allocatedResources", check_amounts);
+    const size_t mark = check_enter(c, "status.allocatedResourceStatus"); /* Kubernetes' path */
+    check_resource_names(c, resizes);
+    for (struct json_iterator i = json_iterate(resizes); json_next(&i);)
+        if (!is_one_of(json_string(i.value), states))
+            check_fail_one_of(c, i.value, states);
+    check_leave(c, mark);
+}
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *now = json_get(object, "spec"), *was = json_get(old, "spec");
     bool bound = slice_is(json_string_at(object, "status.phase"), "Bound");
-    if (!spec_kept(now, was, bound))
+    if (!spec_kept(now, was, bound) || !check_class(c, object, old))
         check_fail_at(c, "spec", CHECK_FORBIDDEN, NULL,
                       "spec is immutable after creation except resources.requests and volumeAttributesClassName for "
                       "bound claims");
@@ -113,4 +166,5 @@ const struct kind kind_persistentvolumeclaim = {
     .delete_answers_object = true,
     .update_uses_quota = is_object_itself,
     .update_needs_classes = true,
+    .check_status = check_status,
 };

@@ -8,7 +8,7 @@ extern const struct kind kind_csidriver, kind_csinode, kind_csistoragecapacity, 
     kind_persistentvolumeclaim, kind_storageclass, kind_volumeattachment;
 
 /* persistentvolume.c */
-extern const struct type type_persistent_volume_spec;
+extern const struct type type_inline_volume_spec;
 void access_modes_cell(const struct json *list, struct cells *out);
 void storage_class_cell(const struct json *o, struct cells *out);
 

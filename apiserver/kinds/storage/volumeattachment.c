@@ -26,7 +26,7 @@ static const struct field fields_volume_attachment_source[] = {
      .doc = "Name of the PersistentVolume."},
     {.name = "inlineVolumeSpec",
      .type = FIELD_OBJECT,
-     .object = &type_persistent_volume_spec,
+     .object = &type_inline_volume_spec,
      .proto = 2,
      .doc = "Specification of a volume that has no PersistentVolume."},
     {.name = NULL},
@@ -63,6 +63,27 @@ static const struct type type_volume_attachment_spec = {
     .fields = fields_volume_attachment_spec,
     .check = check_attachment_spec,
 };
+
+#define ERROR_BYTES_MAX 1024
+#define METADATA_BYTES_MAX (256 * 1024)
+
+static void check_message_size(struct check *c, const struct json *v)
+{
+    if (json_string(v).size > ERROR_BYTES_MAX)
+        check_fail(c, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", ERROR_BYTES_MAX);
+}
+
+static void check_status(struct check *c, const struct json *object, const struct json *old)
+{
+    size_t bytes = 0;
+    (void)old;
+    for (struct json_iterator i = json_iterate(json_at(object, "status.attachmentMetadata")); json_next(&i);)
+        bytes += i.key.size + json_string(i.value).size;
+    if (bytes > METADATA_BYTES_MAX)
+        check_fail_at(c, "status.attachmentMetadata", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", METADATA_BYTES_MAX);
+    check_member(c, object, "status.attachError.message", check_message_size);
+    check_member(c, object, "status.detachError.message", check_message_size);
+}
 
 static const struct field fields_volume_error[] = {
     {.name = "time", .type = FIELD_TIME, .proto = 1, .flags = FIELD_ALWAYS, .doc = "When the error occurred."},
@@ -195,4 +216,5 @@ const struct kind kind_volumeattachment = {
     .update_needs_version = true,
     .no_generation = true,
     .delete_answers_object = true,
+    .check_status = check_status,
 };

@@ -2,22 +2,11 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
-#include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/shared/shared.h"
 #include "apiserver/verbs/admission/pod_warnings.h"
-#include "common/encoding/base64.h"
+#include "common/kube/names.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
-#include "common/crypto/pki.h"
-
-static const struct {
-    const char *label, *since, *instead;
-} old_labels[] = {
-    {"beta.kubernetes.io/arch", "v1.14", "kubernetes.io/arch"},
-    {"beta.kubernetes.io/os", "v1.14", "kubernetes.io/os"},
-    {"failure-domain.beta.kubernetes.io/region", "v1.17", "topology.kubernetes.io/region"},
-    {"failure-domain.beta.kubernetes.io/zone", "v1.17", "topology.kubernetes.io/zone"},
-    {"beta.kubernetes.io/instance-type", "v1.17", "node.kubernetes.io/instance-type"},
-};
 
 /* A path, or an element of a list at that path. It is printed only for a warning, because most pods get none. */
 struct place {
@@ -35,10 +24,11 @@ static void note_at(struct place at, char *rest, struct strict *notes)
 
 static void note_labels(const struct json *selector, const char *path, struct strict *notes)
 {
-    for (size_t i = 0; i < ARRAY_LEN(old_labels); i++)
-        if (json_get(selector, old_labels[i].label) != NULL)
-            strict_note(notes, mem_printf("%s.nodeSelector[%s]: deprecated since %s; use \"%s\" instead", path,
-                                          old_labels[i].label, old_labels[i].since, old_labels[i].instead));
+    for (struct json_iterator i = json_iterate(selector); json_next(&i);)
+        if (node_label_successor(i.key) != NULL)
+            strict_note(notes,
+                        mem_printf("%s.nodeSelector[%.*s]: deprecated since %s; use \"%s\" instead", path,
+                                   SLICE_ARGS(i.key), node_label_deprecated_since(i.key), node_label_successor(i.key)));
 }
 
 /* Warns of each element that repeats an earlier one's value of a member. */
@@ -62,7 +52,7 @@ static void note_duplicates(const struct json *list, const char *path, const cha
 /* `100m` of memory is a tenth of a byte. */
 static void note_fractions(const struct json *amounts, struct place at, const char *name, struct strict *notes)
 {
-    static const char *const bytes[] = {"memory", "ephemeral-storage"};
+    static const char *const bytes[] = {"memory", "ephemeral-storage", "storage"};
     for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
         struct quantity q;
         struct slice text = json_string(json_get(amounts, bytes[i]));
@@ -103,10 +93,27 @@ static void note_container(const struct json *container, struct place at, struct
 
 static void note_key(const struct json *key, const char *path, struct strict *notes)
 {
-    for (size_t i = 0; i < ARRAY_LEN(old_labels); i++)
-        if (slice_is(json_string(key), old_labels[i].label))
-            strict_note(notes, mem_printf("%s: %s is deprecated since %s; use \"%s\" instead", path,
-                                          old_labels[i].label, old_labels[i].since, old_labels[i].instead));
+    const struct slice label = json_string(key);
+    if (node_label_successor(label) != NULL)
+        strict_note(notes, mem_printf("%s: %.*s is deprecated since %s; use \"%s\" instead", path, SLICE_ARGS(label),
+                                      node_label_deprecated_since(label), node_label_successor(label)));
+}
+
+/* Takes `at`. Invalid values are an error in a required term, so only a preferred one gets this far with them. */
+static void note_node_term(const struct json *term, char *at, struct strict *notes)
+{
+    struct err why;
+    for (struct json_iterator e = json_iterate(json_get(term, "matchExpressions")); json_next(&e);) {
+        char *key = mem_printf("%s.matchExpressions[%zu].key", at, e.position - 1);
+        note_key(json_get(e.value, "key"), key, notes);
+        mem_free(key);
+        for (struct json_iterator i = json_iterate(json_get(e.value, "values")); json_next(&i);)
+            if (name_check_label_value(json_string(i.value), &why) != 0)
+                strict_note(notes,
+                            mem_printf("%s.matchExpressions[%zu].values[%zu]: %.*s is invalid, %s", at, e.position - 1,
+                                       i.position - 1, SLICE_ARGS(json_string(i.value)), why.message));
+    }
+    mem_free(at);
 }
 
 /* A missing selector matches no pod, although users expect it to match all. */
@@ -140,14 +147,12 @@ static void note_placement(const struct json *spec, const char *path, struct str
     static const char terms[] =
         "affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms";
     struct json_iterator i = json_iterate(json_at(spec, terms));
-    while (json_next(&i)) {
-        struct json_iterator e = json_iterate(json_get(i.value, "matchExpressions"));
-        while (json_next(&e)) {
-            char *at = mem_printf("%s.%s[%zu].matchExpressions[%zu].key", path, terms, i.position - 1, e.position - 1);
-            note_key(json_get(e.value, "key"), at, notes);
-            mem_free(at);
-        }
-    }
+    static const char preferred[] = "affinity.nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution";
+    while (json_next(&i))
+        note_node_term(i.value, mem_printf("%s.%s[%zu]", path, terms, i.position - 1), notes);
+    for (i = json_iterate(json_at(spec, preferred)); json_next(&i);)
+        note_node_term(json_get(i.value, "preference"),
+                       mem_printf("%s.%s[%zu].preference", path, preferred, i.position - 1), notes);
     i = json_iterate(json_get(spec, "topologySpreadConstraints"));
     while (json_next(&i)) {
         char *at = mem_printf("%s.topologySpreadConstraints[%zu].topologyKey", path, i.position - 1);
@@ -163,7 +168,7 @@ static const struct {
     bool pods_only;
     const char *text;
 } old_sources[] = {
-    {"gitRepo", "gitRepo", true, "deprecated in v1.11"},
+    {"gitRepo", "gitRepo", true, "deprecated in v1.11, and disabled by default in v1.33+"},
     {"photonPersistentDisk", "photonPersistentDisk", false, "deprecated in v1.11, non-functional in v1.16+"},
     {"scaleIO", "scaleIO", false, "deprecated in v1.16, non-functional in v1.22+"},
     {"flocker", "flocker", true, "deprecated in v1.22, non-functional in v1.25+"},
@@ -228,12 +233,124 @@ static void note_ports(const struct json *spec, const char *path, struct strict 
     }
 }
 
+static void note_port_names(const struct json *spec, const char *path, struct strict *notes)
+{
+    struct map first = {0};
+    struct arena memory = {0};
+    for (size_t l = 0; l < ARRAY_LEN(container_lists); l++) {
+        for (struct json_iterator c = json_iterate(json_get(spec, container_lists[l])); json_next(&c);) {
+            for (struct json_iterator p = json_iterate(json_get(c.value, "ports")); json_next(&p);) {
+                const struct slice name = json_string_at(p.value, "name");
+                if (name.size == 0)
+                    continue;
+                char *at = arena_printf(&memory, "%s.%s[%zu].ports[%zu]", path, container_lists[l], c.position - 1,
+                                        p.position - 1);
+                const char *other = map_get(&first, name);
+                if (other == NULL)
+                    (void)map_put(&first, name, at); /* it is new */
+                else
+                    strict_note(notes, mem_printf("%s: duplicate port name \"%.*s\" with %s, services and probes that "
+                                                  "select ports by name will use %s",
+                                                  at, SLICE_ARGS(name), other, other));
+            }
+        }
+    }
+    map_release(&first);
+    arena_clear(&memory);
+}
+
+/* --- files that hide each other in one volume --- */
+
+struct files {
+    struct slice volume;
+    struct file {
+        struct slice path, owner; /* owner: of a projected file, the Secret or ConfigMap */
+        const char *kind;         /* of a projected file; else NULL */
+    } list[100];                  /* the comparison is quadratic, so only the first ones are checked */
+    size_t count;
+};
+
+static bool contains(struct slice directory, struct slice path)
+{
+    return slice_has_prefix(path, directory) && (path.size == directory.size || path.data[directory.size] == '/');
+}
+
+static void print_source(const char *kind, struct slice owner, struct buf *out)
+{
+    buf_printf(out, " (%s", kind);
+    if (owner.size > 0)
+        buf_printf(out, " \"%.*s\"", SLICE_ARGS(owner));
+    buf_append_char(out, ')');
+}
+
+static void print_file(const struct file *f, struct buf *out)
+{
+    json_print_string(f->path, out);
+    if (f->kind != NULL)
+        print_source(f->kind, f->owner, out);
+}
+
+static void note_file(struct files *all, struct file f, const char *kind, bool projected, struct strict *notes)
+{
+    while (slice_has_suffix(f.path, SLICE("/")))
+        f.path.size--;
+    if (f.path.size == 0 || all->count == ARRAY_LEN(all->list))
+        return;
+    f.kind = projected ? kind : NULL;
+    for (size_t i = 0; i < all->count; i++) {
+        if (!contains(f.path, all->list[i].path) && !contains(all->list[i].path, f.path))
+            continue;
+        struct buf text = {0};
+        buf_printf(&text, "volume \"%.*s\"", SLICE_ARGS(all->volume));
+        print_source(projected ? "Projected" : kind, projected ? SLICE("") : f.owner, &text);
+        buf_append_str(&text, ": overlapping paths: ");
+        print_file(&f, &text);
+        buf_append_str(&text, " with ");
+        print_file(&all->list[i], &text);
+        strict_note(notes, mem_strdup(text.data));
+        buf_release(&text);
+    }
+    all->list[all->count++] = f;
+}
+
+/* `holder` is a volume, or a source of a projected one. */
+static void note_files(struct files *all, const struct json *holder, bool projected, struct strict *notes)
+{
+    static const struct {
+        const char *member, *kind;
+    } sources[] = {{"configMap", "ConfigMap"},
+                   {"secret", "Secret"},
+                   {"downwardAPI", "DownwardAPI"},
+                   {"serviceAccountToken", "ServiceAccountToken"}};
+    for (size_t s = 0; s < ARRAY_LEN(sources); s++) {
+        const struct json *source = json_get(holder, sources[s].member);
+        const struct slice owner =
+            json_string_at(source, json_get(source, "secretName") != NULL ? "secretName" : "name");
+        note_file(all, (struct file){.path = json_string_at(source, "path")}, sources[s].kind, projected, notes);
+        for (struct json_iterator i = json_iterate(json_get(source, "items")); json_next(&i);)
+            note_file(all, (struct file){.path = json_string_at(i.value, "path"), .owner = owner}, sources[s].kind,
+                      projected, notes);
+    }
+}
+
+static void note_overlaps(const struct json *volume, struct strict *notes)
+{
+    struct files all; /* only the counted entries are read */
+    all.volume = json_string_at(volume, "name");
+    all.count = 0;
+    note_files(&all, volume, false, notes);
+    for (struct json_iterator i = json_iterate(json_at(volume, "projected.sources")); json_next(&i);)
+        note_files(&all, i.value, true, notes);
+}
+
 static void pod_warnings(const struct json *spec, const char *path, struct strict *notes)
 {
     note_placement(spec, path, notes);
     struct json_iterator v = json_iterate(json_get(spec, "volumes"));
     while (json_next(&v))
         note_source(v.value, (struct place){path, "volumes", v.position - 1}, true, notes);
+    for (v = json_iterate(json_get(spec, "volumes")); json_next(&v);)
+        note_overlaps(v.value, notes);
     note_labels(json_get(spec, "nodeSelector"), path, notes);
     note_duplicates(json_get(spec, "hostAliases"), path, "hostAliases", "ip", notes);
     note_duplicates(json_get(spec, "imagePullSecrets"), path, "imagePullSecrets", "name", notes);
@@ -244,6 +361,7 @@ static void pod_warnings(const struct json *spec, const char *path, struct stric
             note_container(i.value, (struct place){path, container_lists[l], i.position - 1}, notes);
     }
     note_ports(spec, path, notes);
+    note_port_names(spec, path, notes);
     if (json_int_at(spec, "terminationGracePeriodSeconds", 0) < 0)
         strict_note(notes,
                     mem_printf("%s.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will "
@@ -261,6 +379,9 @@ static const struct {
 } old_annotations[] = {
     {"scheduler.alpha.kubernetes.io/critical-pod", false,
      "non-functional in v1.16+; use the \"priorityClassName\" field instead"},
+    {"security.alpha.kubernetes.io/sysctls", false, "non-functional in v1.11+; use the \"sysctls\" field instead"},
+    {"security.alpha.kubernetes.io/unsafe-sysctls", false,
+     "non-functional in v1.11+; use the \"sysctls\" field instead"},
     {"seccomp.security.alpha.kubernetes.io/pod", false,
      "non-functional in v1.27+; use the \"seccompProfile\" field instead"},
     {"container.seccomp.security.alpha.kubernetes.io/", false,
@@ -285,48 +406,34 @@ static void note_annotations(const struct json *metadata, const char *path, bool
         }
 }
 
-/* A kubernetes.io/tls Secret with an invalid key pair would keep a server from starting. */
-static void note_pair(const struct json *secret, struct strict *notes)
+void pod_spec_warnings(const struct json *object, const char *pod_spec, struct strict *notes)
 {
-    const struct json *data = json_get(secret, "data");
-    struct buf certificate = {0}, key = {0};
-    struct err why;
-    if (base64_decode(json_string(json_get_slice(data, SLICE("tls.crt"))), &certificate) == 0 &&
-        base64_decode(json_string(json_get_slice(data, SLICE("tls.key"))), &key) == 0 &&
-        pki_check_pair(buf_slice(&certificate), buf_slice(&key), &why) != 0)
-        strict_note(notes, mem_strdup(why.message));
-    buf_release(&certificate);
-    buf_release(&key);
+    char metadata[64];
+    const size_t parent = strlen(pod_spec) - strlen("spec");
+    ASSERT(parent + sizeof "metadata" <= sizeof metadata);
+    memcpy(mempcpy(metadata, pod_spec, parent), "metadata", sizeof "metadata");
+    note_annotations(json_at(object, metadata), metadata, false, notes);
+    pod_warnings(json_at(object, pod_spec), pod_spec, notes);
 }
 
-void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes)
+void claim_warnings(const struct json *claim, struct strict *notes)
 {
-    const char *pod_spec = kind->pod_spec;
-    if (pod_spec != NULL) {
-        char metadata[64];
-        const size_t parent = strlen(pod_spec) - strlen("spec");
-        ASSERT(parent + sizeof "metadata" <= sizeof metadata);
-        memcpy(mempcpy(metadata, pod_spec, parent), "metadata", sizeof "metadata");
-        note_annotations(json_at(object, metadata), metadata, false, notes);
-        pod_warnings(json_at(object, pod_spec), pod_spec, notes);
-    }
-    if (kind == &kind_secret && slice_is(json_string_at(object, "type"), "kubernetes.io/tls"))
-        note_pair(object, notes);
-    if (kind == &kind_ingress && json_at(object, "spec.ingressClassName") == NULL &&
-        json_get_slice(json_at(object, "metadata.annotations"), SLICE("kubernetes.io/ingress.class")) != NULL)
-        strict_note(notes, mem_strdup("annotation \"kubernetes.io/ingress.class\" is deprecated, please use "
-                                      "'spec.ingressClassName' instead"));
-    if (kind == &kind_service && json_string_at(object, "spec.externalName").size > 0 &&
-        !slice_is(json_string_at(object, "spec.type"), "ExternalName"))
-        strict_note(notes, mem_strdup("spec.externalName is ignored when spec.type is not \"ExternalName\""));
-    if (kind == &kind_persistentvolume || kind == &kind_persistentvolumeclaim)
-        note_annotations(json_get(object, "metadata"), "metadata", true, notes);
-    if (kind == &kind_persistentvolume)
-        note_source(json_get(object, "spec"), (struct place){.path = "spec"}, false, notes);
-    if (kind == &kind_persistentvolume &&
-        slice_is(json_string_at(object, "spec.persistentVolumeReclaimPolicy"), "Recycle"))
+    note_annotations(json_get(claim, "metadata"), "metadata", true, notes);
+    note_fractions(json_at(claim, "spec.resources.requests"), (struct place){.path = "spec"}, "resources.requests",
+                   notes);
+    note_fractions(json_at(claim, "spec.resources.limits"), (struct place){.path = "spec"}, "resources.limits", notes);
+}
+
+void volume_warnings(const struct json *volume, struct strict *notes)
+{
+    static const char terms[] = "spec.nodeAffinity.required.nodeSelectorTerms";
+    note_annotations(json_get(volume, "metadata"), "metadata", true, notes);
+    if (slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Recycle"))
         strict_note(
             notes,
             mem_strdup("spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the "
                        "recommended approach is to use dynamic provisioning."));
+    for (struct json_iterator i = json_iterate(json_at(volume, terms)); json_next(&i);)
+        note_node_term(i.value, mem_printf("%s[%zu]", terms, i.position - 1), notes);
+    note_source(json_get(volume, "spec"), (struct place){.path = "spec"}, false, notes);
 }

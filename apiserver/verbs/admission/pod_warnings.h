@@ -1,5 +1,5 @@
-/* Kubernetes' warnings about valid but suspicious settings in pods, templates and volumes. The write path returns
- * them. Pure. */
+/* Kubernetes' warnings about valid but suspicious settings in pods, templates and volumes. object_warnings.c calls
+ * this. Pure. */
 #ifndef APISERVER_POD_WARNINGS_H
 #define APISERVER_POD_WARNINGS_H
 
@@ -9,6 +9,8 @@
 #include "common/encoding/json.h"
 
 /* The messages are Kubernetes'. */
-void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes);
+void pod_spec_warnings(const struct json *object, const char *pod_spec, struct strict *notes); /* pod_spec: its path */
+void claim_warnings(const struct json *claim, struct strict *notes);
+void volume_warnings(const struct json *volume, struct strict *notes);
 
 #endif

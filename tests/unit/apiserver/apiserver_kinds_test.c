@@ -243,7 +243,7 @@ static void test_autoscalers(void **state)
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         char body[512], message[1024];
         (void)snprintf(body, sizeof body,
-                       "{\"metadata\":{\"name\":\"h\"},\"spec\":{\"scaleTargetRef\":{\"kind\":\"Deployment\",\"name\":"
+                       "{\"metadata\":{\"name\":\"h\"},\"spec\":{\"scaleTargetRef\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"name\":"
                        "\"web\"}%s%s}}",
                        *cases[i].spec == '\0' ? "" : ",", cases[i].spec); /* fits */
         (void)snprintf(message, sizeof message, "HorizontalPodAutoscaler.autoscaling \"h\" is invalid: %s",
@@ -262,7 +262,7 @@ static void test_versions_share_lists_and_watches(void **state)
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char body[256];
         (void)snprintf(body, sizeof body,
-                       "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"scaleTargetRef\":{\"kind\":\"Deployment\",\"name\":"
+                       "{\"metadata\":{\"name\":\"%s\"},\"spec\":{\"scaleTargetRef\":{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"name\":"
                        "\"web\"},\"maxReplicas\":4}}",
                        names[i]); /* fits */
         (void)make(f, d, HPA("v2"), body);
@@ -446,7 +446,8 @@ static void test_jobs(void **state)
         ask(f, "PATCH " JOBS "/j", "{\"spec\":{\"template\":{\"spec\":{\"activeDeadlineSeconds\":5}}}}", d, &o), 422);
     assert_non_null(strstr(json_string_at(o, "message").data, "spec.template: Invalid value: "));
     assert_int_equal(ask(f, "PATCH " JOBS "/j/status",
-                         "{\"status\":{\"succeeded\":1,\"conditions\":[{\"type\":\"Complete\",\"status\":\"True\"}]}}",
+                         "{\"status\":{\"succeeded\":1,\"startTime\":\"2025-01-01T00:00:00Z\",\"completionTime\":\"2025-01-01T00:00:05Z\","
+"\"conditions\":[{\"type\":\"SuccessCriteriaMet\",\"status\":\"True\"},{\"type\":\"Complete\",\"status\":\"True\"}]}}",
                          d, &o),
                      200);
     assert_int_equal(ask(f, "GET " JOBS "?fieldSelector=status.successful%3D1", "", d, &o), 200);
@@ -455,7 +456,7 @@ static void test_jobs(void **state)
     client_send(f, &c, "GET " JOBS, "application/json;as=Table;v=v1;g=meta.k8s.io", NULL, SLICE(""));
     assert_non_null(strstr(
         c.answer.data,
-        "\"cells\":[\"j\",\"Complete\",\"1/1\",\"\",\"0s\",\"c\",\"i:1\",\"batch.kubernetes.io/controller-uid="));
+        "\"cells\":[\"j\",\"Complete\",\"1/1\",\"5s\",\"0s\",\"c\",\"i:1\",\"batch.kubernetes.io/controller-uid="));
     client_release(&c);
     refuses(f, "POST " JOBS,
             "{\"metadata\":{\"name\":\"k\"},\"spec\":{\"completionMode\":\"Indexed\",\"template\":" POD_TEMPLATE(
@@ -547,7 +548,7 @@ static void test_stateful_sets(void **state)
     refuses(f, "PATCH " SETS "/s", "{\"spec\":{\"serviceName\":\"x\"}}", 422,
             "StatefulSet.apps \"s\" is invalid: spec: Forbidden: updates to statefulset spec for fields other than "
             "'replicas', 'ordinals', "
-            "'template', 'updateStrategy', 'persistentVolumeClaimRetentionPolicy' and "
+            "'template', 'updateStrategy', 'revisionHistoryLimit', 'persistentVolumeClaimRetentionPolicy' and "
             "'minReadySeconds' are forbidden");
     assert_int_equal(ask(f, "PATCH " SETS "/s/scale", "{\"spec\":{\"replicas\":3}}", d, &o), 200);
     wants(o, "status.selector", "\"app=web\"");
@@ -608,7 +609,7 @@ static void test_volumes(void **state)
     wants(o, "spec.persistentVolumeReclaimPolicy", "\"Retain\"");
     wants(o, "spec.volumeMode", "\"Filesystem\"");
     wants(o, "spec.hostPath", "{\"path\":\"/x\",\"type\":\"\"}");
-    wants(o, "status", "{\"phase\":\"Pending\"}");
+    wants(o, "status.phase", "\"Pending\"");
     wants(o, "metadata.generation", "(absent)");
     wants(o, "metadata.finalizers", "[\"kubernetes.io/pv-protection\"]");
     shows(f, VOLUMES,

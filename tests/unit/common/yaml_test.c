@@ -32,7 +32,9 @@ static void structure_and_aliases(void **state)
 {
     (void)state;
     expect_json("- a\n- [b, {c: d}]\n- |\n  two\n  lines\n", "[\"a\",[\"b\",{\"c\":\"d\"}],\"two\\nlines\\n\"]");
-    expect_json("x: &x {a: 1}\ny: *x\n1: z\n", "{\"x\":{\"a\":1},\"y\":{\"a\":1},\"1\":\"z\"}");
+    expect_json("x: &x {a: 1}\ny: *x\n1: z\n", "{\"x\":{\"a\":1},\"true\":{\"a\":1},\"1\":\"z\"}");
+    expect_json("[&a {k: 1}, {<<: *a, m: 2}, {'<<': 3}]", "[{\"k\":1},{\"m\":2,\"k\":1},{\"<<\":3}]");
+    expect_json("[!!binary aGk=, !!str 1, 1_000]", "[\"hi\",\"1\",1000]");
     expect_json("[&a x, &a 1, *a, {*a : &b [*a]}, *b]", "[\"x\",1,1,{\"1\":[1]},[1]]"); /* the latest anchor counts */
 }
 

@@ -375,7 +375,8 @@ static void test_filled_in(void **state)
          "b'}},'spec':{'hostNetwork':true,'containers':[{'name':'c','image':'i','ports':[{'containerPort':7946}]}]}}}}",
          "'ports':[{'containerPort':7946,'protocol':'TCP'}]"},
         {"POST /apis/autoscaling/v1/namespaces/default/horizontalpodautoscalers",
-         "{'metadata':{'name':'h'},'spec':{'maxReplicas':2,'targetCPUUtilizationPercentage':50,'scaleTargetRef':{'kind'"
+         "{'metadata':{'name':'h'},'spec':{'maxReplicas':2,'targetCPUUtilizationPercentage':50,'scaleTargetRef':{'"
+         "apiVersion':'a/v1','kind'"
          ":'a','name':'b'}}}",
          "'f:targetCPUUtilizationPercentage':{}"},
         {"POST /api/v1/nodes", "{'metadata':{'name':'n'},'spec':{'podCIDR':'10.1.0.0/24'}}",
@@ -397,7 +398,7 @@ static void test_kept(void **state)
         "node updates may not change podCIDR except from");
     run(*state, "PATCH /api/v1/nodes/n", "{'spec':{'unschedulable':true}}", 200, "'unschedulable':true");
     run(*state, "POST /apis/apps/v1/namespaces/default/statefulsets", SET("data"), 201, "{");
-    run(*state, "PATCH /apis/apps/v1/namespaces/default/statefulsets/s", "{'spec':{'revisionHistoryLimit':3}}", 422,
+    run(*state, "PATCH /apis/apps/v1/namespaces/default/statefulsets/s", "{'spec':{'serviceName':'other'}}", 422,
         "updates to statefulset spec for fields other than");
     run(*state, "POST " DEPLOYMENTS, DEPLOYMENT("1"), 201, "{");
     run(*state, "PUT " DEPLOYMENTS "/d/scale", "{}", 400, "name must be provided");

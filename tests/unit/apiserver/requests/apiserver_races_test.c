@@ -185,7 +185,7 @@ static void signers(void **state)
     as_user(f, "stranger", approve, approved, 403, "cannot patch resource \\\"certificatesigningrequests/approval\\\"");
     as_user(f, "nobody", approve, approved, 403, no_approval);
     as_user(f, "signer", approve, approved, 403, no_approval);
-    as_user(f, "nobody", status, failed, 403, no_signing);
+    as_user(f, "nobody", status, "{\"status\":{\"conditions\":[{\"type\":\"Failed\",\"status\":\"True\"}]}}", 403, no_signing);
     as_user(f, "approver", approve, approved, 200, "\"type\":\"Approved\"");
     as_user(f, "approver", status, failed, 403, no_signing);
     as_user(f, "nobody", status, "{}", 200, "\"type\":\"Approved\""); /* which changes nothing */

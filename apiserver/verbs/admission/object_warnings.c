@@ -1,0 +1,201 @@
+/* The table of kinds that have warnings, and the warnings that are not about pods and volumes. */
+#include "common/base.h"
+
+#include "apiserver/verbs/admission/object_warnings.h"
+#include "apiserver/kinds/kinds.h"
+#include "apiserver/kinds/shared/shared.h"
+#include "apiserver/verbs/admission/pod_warnings.h"
+#include "common/crypto/pki.h"
+#include "common/encoding/base64.h"
+#include "common/ip.h"
+#include "common/kube/names.h"
+#include "common/mem.h"
+
+static void say(struct strict *notes, bool applies, const char *text)
+{
+    if (applies)
+        strict_note(notes, mem_strdup(text));
+}
+
+static bool has_annotation(const struct json *o, const char *key)
+{
+    return json_get(json_at(o, "metadata.annotations"), key) != NULL;
+}
+
+/* A kubernetes.io/tls Secret with an invalid key pair would keep a server from starting. */
+static void note_pair(const struct json *secret, struct strict *notes)
+{
+    const struct json *data = json_get(secret, "data");
+    struct buf certificate = {0}, key = {0};
+    struct err why;
+    if (base64_decode(json_string(json_get_slice(data, SLICE("tls.crt"))), &certificate) == 0 &&
+        base64_decode(json_string(json_get_slice(data, SLICE("tls.key"))), &key) == 0 &&
+        pki_check_pair(buf_slice(&certificate), buf_slice(&key), &why) != 0)
+        strict_note(notes, mem_strdup(why.message));
+    buf_release(&certificate);
+    buf_release(&key);
+}
+
+static void note_secret(const struct json *o, struct strict *notes)
+{
+    if (slice_is(json_string_at(o, "type"), "kubernetes.io/tls"))
+        note_pair(o, notes);
+}
+
+/* Host bits after the prefix could mean the network or the one address. */
+static void note_network(struct slice text, const char *path, struct strict *notes)
+{
+    struct ip_range network;
+    struct ip address;
+    char meant[IP_NETWORK_TEXT_MAX], single[IP_TEXT_MAX];
+    if (!ip_network_read(text, &network) || !ip_read(slice_of(text.data, slice_find(text, '/')), &address) ||
+        ip_order(&address, &network.first) == 0)
+        return;
+    ip_network_print(&network, meant);
+    ip_print(&address, single);
+    strict_note(notes,
+                mem_printf("%s: CIDR value \"%.*s\" is ambiguous in this context (should be \"%s\" or \"%s/%u\"?)",
+                           path, SLICE_ARGS(text), meant, single, ip_family_bits(ip_family(&address))));
+}
+
+/* Visits the networks at `path`, whose lists end with "[]". `at` is the path so far, with its indexes. */
+static void note_networks(const struct json *v, struct slice path, const char *at, struct strict *notes)
+{
+    if (v == NULL || path.data == NULL) {
+        note_network(slice_trim(json_string(v)), at, notes);
+        return;
+    }
+    struct slice step = slice_cut(&path, '.');
+    const struct slice name = slice_cut(&step, '[');
+    const struct json *member = json_get_slice(v, name);
+    char *here = mem_printf("%s%s%.*s", at, *at == '\0' ? "" : ".", SLICE_ARGS(name));
+    if (step.data == NULL)
+        note_networks(member, path, here, notes);
+    for (struct json_iterator i = json_iterate(step.data == NULL ? NULL : member); json_next(&i);) {
+        char *item = mem_printf("%s[%zu]", here, i.position - 1);
+        note_networks(i.value, path, item, notes);
+        mem_free(item);
+    }
+    mem_free(here);
+}
+
+static void note_service(const struct json *o, struct strict *notes)
+{
+    const struct json *spec = json_get(o, "spec");
+    const bool headless = slice_is(json_string_at(spec, "clusterIP"), "None"),
+               alias = slice_is(json_string_at(spec, "type"), "ExternalName");
+    const bool external = json_size(json_get(spec, "externalIPs")) > 0;
+    say(notes, has_annotation(o, "service.kubernetes.io/topology-aware-hints"),
+        "annotation service.kubernetes.io/topology-aware-hints is deprecated, please use "
+        "service.kubernetes.io/topology-mode instead");
+    say(notes, headless && json_string_at(spec, "loadBalancerIP").size > 0,
+        "spec.loadBalancerIP is ignored for headless services");
+    say(notes, headless && external, "spec.externalIPs is ignored for headless services");
+    say(notes, headless && slice_is(json_string_at(spec, "sessionAffinity"), "ClientIP"),
+        "spec.SessionAffinity is ignored for headless services");
+    note_networks(o, SLICE("spec.loadBalancerSourceRanges[]"), "", notes);
+    say(notes, alias && external, "spec.externalIPs is ignored when spec.type is \"ExternalName\"");
+    say(notes, !alias && json_string_at(spec, "externalName").size > 0,
+        "spec.externalName is ignored when spec.type is not \"ExternalName\"");
+}
+
+static void note_policy(const struct json *o, struct strict *notes)
+{
+    static const char *const paths[] = {"spec.ingress[].from[].ipBlock.cidr", "spec.ingress[].from[].ipBlock.except[]",
+                                        "spec.egress[].to[].ipBlock.cidr", "spec.egress[].to[].ipBlock.except[]"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        note_networks(o, slice_str(paths[i]), "", notes);
+}
+
+static void note_node(const struct json *o, struct strict *notes)
+{
+    say(notes, json_string_at(o, "spec.externalID").size > 0,
+        "spec.externalID: this field is deprecated, and is unused by Kubernetes");
+    note_networks(o, SLICE("spec.podCIDRs[]"), "", notes);
+}
+
+static void note_ingress(const struct json *o, struct strict *notes)
+{
+    say(notes, json_at(o, "spec.ingressClassName") == NULL && has_annotation(o, "kubernetes.io/ingress.class"),
+        "annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
+}
+
+static void note_slice(const struct json *o, struct strict *notes)
+{
+    say(notes, slice_is(json_string_at(o, "addressType"), "FQDN"), "spec.addressType: FQDN endpoints are deprecated");
+}
+
+static void note_account(const struct json *o, struct strict *notes)
+{
+    say(notes, has_annotation(o, "kubernetes.io/enforce-mountable-secrets"),
+        "metadata.annotations[kubernetes.io/enforce-mountable-secrets]: deprecated in v1.32+; prefer separate "
+        "namespaces to "
+        "isolate access to mounted secrets");
+}
+
+static void note_stateful_set(const struct json *o, struct strict *notes)
+{
+    say(notes, json_int_at(o, "spec.revisionHistoryLimit", 0) < 0,
+        "spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended");
+}
+
+static void note_name_in(const struct json *o, const char *where, struct strict *notes)
+{
+    struct err why;
+    if (json_string_at(o, "metadata.name").size > 0 && name_check_label(json_string_at(o, "metadata.name"), &why) != 0)
+        strict_note(notes, mem_printf("metadata.name: this is used in %s, which can result in surprising behavior; a "
+                                      "DNS label is recommended: [%s]",
+                                      where, why.message));
+}
+
+static void note_pod_name(const struct json *o, struct strict *notes) { note_name_in(o, "the Pod's hostname", notes); }
+static void note_owner_name(const struct json *o, struct strict *notes)
+{
+    note_name_in(o, "Pod names and hostnames", notes);
+}
+
+static void note_storage_class(const struct json *o, struct strict *notes)
+{
+    for (struct json_iterator t = json_iterate(json_get(o, "allowedTopologies")); json_next(&t);) {
+        for (struct json_iterator i = json_iterate(json_get(t.value, "matchLabelExpressions")); json_next(&i);) {
+            const struct slice key = json_string_at(i.value, "key");
+            if (node_label_successor(key) != NULL)
+                strict_note(notes, mem_printf("allowedTopologies[%zu].matchLabelExpressions[%zu].key: deprecated since "
+                                              "%s; use \"%s\" instead",
+                                              t.position - 1, i.position - 1, node_label_deprecated_since(key),
+                                              node_label_successor(key)));
+        }
+    }
+}
+
+static const struct {
+    const struct kind *kind;
+    void (*note)(const struct json *object, struct strict *notes);
+} warnings[] = {
+    {&kind_cronjob, note_owner_name},
+    {&kind_deployment, note_owner_name},
+    {&kind_endpoint_slice, note_slice},
+    {&kind_ingress, note_ingress},
+    {&kind_job, note_owner_name},
+    {&kind_networkpolicy, note_policy},
+    {&kind_node, note_node},
+    {&kind_persistentvolume, volume_warnings},
+    {&kind_persistentvolumeclaim, claim_warnings},
+    {&kind_pod, note_pod_name},
+    {&kind_replicaset, note_owner_name},
+    {&kind_replicationcontroller, note_owner_name},
+    {&kind_secret, note_secret},
+    {&kind_service, note_service},
+    {&kind_serviceaccount, note_account},
+    {&kind_statefulset, note_stateful_set},
+    {&kind_storageclass, note_storage_class},
+};
+
+void object_warnings(const struct kind *kind, const struct json *object, struct strict *notes)
+{
+    for (size_t i = 0; i < ARRAY_LEN(warnings); i++)
+        if (warnings[i].kind == kind)
+            warnings[i].note(object, notes);
+    if (kind->pod_spec != NULL)
+        pod_spec_warnings(object, kind->pod_spec, notes);
+}

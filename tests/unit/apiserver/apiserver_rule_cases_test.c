@@ -1,0 +1,169 @@
+/* Replays tests/differential/rules.txt, which explains its syntax. With RULE_CASES=FILE it also writes the requests and
+ * their expectations there, for tests/differential/rules.js to ask a real kube-apiserver. */
+#include "tests/support/api/api_fixture.h"
+
+#include "apiserver/fields/patch/patch.h"
+#include "common/encoding/yaml.h"
+
+struct replay {
+    struct fixture *f;
+    struct json_doc *d;
+    FILE *record;
+    size_t line, failures;
+    struct slice collection, prefix, template, since;
+    struct json *base;
+    bool stored;
+};
+
+/* <3x> stands for xxx. */
+static void append_repeated(struct slice text, struct buf *out)
+{
+    for (size_t i = 0; i < text.size; i++) {
+        char *end = NULL;
+        long count = text.data[i] == '<' ? strtol(text.data + i + 1, &end, 10) : 0;
+        if (count == 0) {
+            buf_append_char(out, text.data[i]);
+            continue;
+        }
+        while (count-- > 0)
+            buf_append_char(out, *end);
+        i = (size_t)(end + 1 - text.data);
+    }
+}
+
+static struct json *parse_part(struct replay *r, struct slice template, struct slice part)
+{
+    struct buf yaml = {0}, text = {0};
+    struct json *v = NULL;
+    struct err why;
+    buf_append_slice(&yaml, slice_cut(&template, '@'));
+    append_repeated(part, &yaml);
+    buf_append_slice(&yaml, template);
+    if (yaml_to_json(buf_slice(&yaml), &text, &why) != 0 || json_parse(r->d, buf_slice(&text), &v, &why) != 0)
+        fail_msg("line %zu: %s", r->line, why.message);
+    v = json_copy(r->d, v);
+    buf_release(&yaml);
+    buf_release(&text);
+    return v;
+}
+
+static bool contains(const struct buf *all, struct slice part)
+{
+    return all->size > 0 && memmem(all->data, all->size, part.data, part.size) != NULL;
+}
+
+static bool meets(struct replay *r, const struct client *c, struct slice outcome, struct slice detail)
+{
+    struct json *status = NULL;
+    if (slice_is(outcome, "ok") || slice_is(outcome, "lacks"))
+        return c->status < 300 &&
+               (contains(&c->answer, detail) || contains(&c->all_warnings, detail)) == slice_is(outcome, "ok");
+    assert_ok(json_parse(r->d, buf_slice(&c->answer), &status, NULL));
+    for (struct json_iterator i = json_iterate(json_at(status, "details.causes")); json_next(&i);)
+        if (slice_has_suffix(json_string_at(i.value, "reason"), outcome) &&
+            slice_equal(json_string_at(i.value, "field"), detail))
+            return true;
+    return false;
+}
+
+/* Takes `request`. */
+static void expect(struct replay *r, char *request, const struct json *object, struct slice detail)
+{
+    const struct slice outcome = slice_cut(&detail, ' ');
+    const bool field = !slice_is(outcome, "ok") && !slice_is(outcome, "lacks");
+    const bool absolute = slice_has_prefix(detail, SLICE("/"));
+    struct buf body = {0}, wanted = {0};
+    struct client c = {.status = 0};
+    buf_append(&wanted, "", 0);
+    if (field && !absolute)
+        buf_append_slice(&wanted, r->prefix);
+    buf_append_slice(&wanted, absolute ? slice_from(detail, 1) : detail);
+    json_print(object, &body);
+    client_send(r->f, &c, request, "application/json", request[1] == 'A' ? "application/merge-patch+json" : NULL,
+                buf_slice(&body));
+    if (!meets(r, &c, outcome, buf_slice(&wanted))) {
+        print_error("line %zu: wanted %.*s %s, got %s\n", r->line, SLICE_ARGS(outcome), wanted.data, c.answer.data);
+        r->failures++;
+    }
+    if (r->record != NULL)
+        assert_true(fprintf(r->record, "%zu\t%s\t%s\t%s\t%.*s\t%s\n", r->line, r->since.size > 0 ? "1.34" : "", request,
+                            body.data, SLICE_ARGS(outcome), wanted.data) > 0);
+    client_release(&c);
+    buf_release(&body);
+    buf_release(&wanted);
+    mem_free(request);
+}
+
+static void run_case(struct replay *r, struct slice subresource, struct slice rest)
+{
+    const struct slice verb = slice_cut(&subresource, '/');
+    const char *arrow = rest.size == 0 ? NULL : memmem(rest.data, rest.size, " => ", 4);
+    const size_t size = arrow == NULL ? rest.size : (size_t)(arrow - rest.data);
+    const struct slice wanted = arrow == NULL ? SLICE("ok") : slice_from(rest, size + 4);
+    const struct json *patch = parse_part(r, r->template, slice_of(rest.data, size));
+    if (slice_is(verb, "create")) {
+        expect(r, mem_printf("POST %.*s?dryRun=All", SLICE_ARGS(r->collection)), patch_merge(r->d, r->base, patch),
+               wanted);
+        return;
+    }
+    if (!r->stored)
+        expect(r, mem_printf("POST %.*s", SLICE_ARGS(r->collection)), r->base, SLICE("ok"));
+    r->stored = true;
+    expect(r,
+           mem_printf("PATCH %.*s/%.*s%s%.*s%s", SLICE_ARGS(r->collection),
+                      SLICE_ARGS(json_string_at(r->base, "metadata.name")), subresource.size > 0 ? "/" : "",
+                      (int)subresource.size, subresource.size > 0 ? subresource.data : "",
+                      slice_is(verb, "set") ? "" : "?dryRun=All"),
+           patch, wanted);
+}
+
+static void begin_object(struct replay *r, struct slice collection, struct slice base)
+{
+    char *name = mem_printf("line-%zu", r->line);
+    r->collection = collection;
+    r->base = parse_part(r, SLICE("@"), base);
+    if (json_at(r->base, "metadata.name") == NULL)
+        json_set_str(r->d, json_ensure_object(r->d, r->base, "metadata"), "name", name);
+    r->stored = false;
+    r->prefix = SLICE("");
+    r->template = SLICE("{@}");
+    mem_free(name);
+}
+
+static void test_cases(void **state)
+{
+    struct replay r = {.f = *state,
+                       .d = json_doc_new(),
+                       .record = getenv("RULE_CASES") == NULL ? NULL : fopen(getenv("RULE_CASES"), "w")};
+    static char text[128 * 1024];
+    FILE *file = fopen("tests/differential/rules.txt", "r");
+    assert_non_null(file);
+    struct slice all = slice_of(text, fread(text, 1, sizeof text - 1, file));
+    assert_true(feof(file));
+    assert_ok(fclose(file));
+    for (r.line = 1; all.size > 0; r.line++) {
+        struct slice rest = slice_cut(&all, '\n');
+        if (rest.size == 0 || rest.data[0] == '#')
+            continue;
+        r.since = rest.data[0] == '[' ? slice_cut(&rest, ' ') : SLICE("");
+        const struct slice word = slice_cut(&rest, ' ');
+        if (word.data[0] == '/') {
+            begin_object(&r, word, rest);
+        } else if (slice_is(word, "in")) {
+            r.prefix = slice_cut(&rest, ' ');
+            r.template = rest;
+        } else {
+            run_case(&r, word, rest);
+        }
+    }
+    if (r.record != NULL)
+        assert_ok(fclose(r.record));
+    json_doc_free(r.d);
+    assert_int_equal(r.failures, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_cases, setup, teardown)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
