@@ -85,6 +85,7 @@ static void finish_close(struct deferred *d)
     bootstrap_free(a->bootstrap);
     masters_free(a->masters);
     flow_status_free(a->flow_status);
+    policy_status_free(a->policy_status);
     flow_free(a->flow);
     claims_free(a->repair);
     unserved_events_free(a->unserved_events);
@@ -282,6 +283,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     bootstrap_stop(a);
     masters_stop(a);
     flow_status_stop(a);
+    policy_status_stop(a);
     flow_stop(a->flow);
     definitions_stop(a);
     extensions_stop(a);

@@ -164,10 +164,6 @@ static void resource_request(struct api_request *r)
         request_fail_with(r, ERR_INTERNAL, "Internal error occurred: cannot decrypt some stored %s: their key is not in the encryption configuration", route->kind->plural);
         return;
     }
-    if (r->entry->ending && route->verb == ROUTE_CREATE) {
-        request_fail_with(r, ERR_METHOD, "create not allowed while custom resource definition is terminating");
-        return;
-    }
     bool reads = route_reads(route);
     if (route->sub != NULL && strcmp(route->sub->name, "log") == 0)
         log_begin(r);
@@ -419,6 +415,7 @@ static void start_background_work(struct apiserver *a)
 {
     claims_start(a);
     flow_status_start(a);
+    policy_status_start(a);
     old_events_start(a);
 }
 

@@ -8,6 +8,8 @@
 #include "common/buf.h"
 #include "common/err.h"
 
+#define CONVERSION_OBJECTS_MAX 500 /* of one call of the webhook; a conversion of more makes several */
+
 /* Embedded by the caller, which owns it again in `done`. `done` runs once, and never inside `start`. */
 struct conversion {
     const struct kind *from, *to;

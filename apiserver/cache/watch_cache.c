@@ -30,8 +30,7 @@ struct fetch {
     bool is_fresh;        /* a freshness read, else a page of the initial list */
 };
 
-#define FOREIGN_PAGE_OBJECTS 500             /* of the initial list, when it is to be converted */
-#define FOREIGN_BYTES_MAX (32 * 1024 * 1024) /* of events that wait for that; with more the cache is filled anew */
+#define FOREIGN_BYTES_MAX (32 * 1024 * 1024) /* of events that wait for the conversion webhook; with more the cache is filled anew */
 
 /* What this replica itself has written lately comes back soon, and need not be judged again. */
 #define WRITTEN_KEPT 64
@@ -630,7 +629,7 @@ static void fetch_page(struct watch_cache *c)
 {
     struct kv_range range = {
         .span = {buf_slice(&c->page_key), slice_str(c->prefix_end)},
-        .limit = c->feed != NULL ? FOREIGN_PAGE_OBJECTS : CACHE_PAGE_OBJECTS,
+        .limit = c->feed != NULL ? CONVERSION_OBJECTS_MAX : CACHE_PAGE_OBJECTS,
         .revision = c->page_revision,
     };
     struct fetch *f = fetch_new(c, false);

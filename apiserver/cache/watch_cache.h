@@ -115,7 +115,7 @@ struct cache_wait {
     void *data;
 };
 
-/* A kind that is foreign (kind.h) is filled through `by`, whose parts outlive the cache; else `by` is NULL. */
+/* A kind with a conversion webhook is filled through `by`, whose parts outlive the cache; else `by` is NULL. */
 struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client *store, const struct kind *k,
                                             const struct converter *by);
 /* Why nothing new gets in, since the last try; NULL: all is well. */

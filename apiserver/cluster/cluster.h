@@ -16,6 +16,7 @@ struct definitions;
 struct extension;
 struct extensions;
 struct flow_status;
+struct policy_status;
 struct masters;
 struct old_events;
 struct usages;
@@ -35,6 +36,11 @@ void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); 
 void flow_status_start(struct apiserver *a);
 void flow_status_stop(struct apiserver *a);
 void flow_status_free(struct flow_status *s);
+
+/* policy_status.c: status.typeChecking of ValidatingAdmissionPolicies. It starts after the bootstrap. */
+void policy_status_start(struct apiserver *a);
+void policy_status_stop(struct apiserver *a);
+void policy_status_free(struct policy_status *s);
 
 /* definitions.c: serves CRDs, writes their status and deletes their objects. */
 void definitions_start(struct apiserver *a);

@@ -67,6 +67,7 @@ static inline const struct json *custom_rest(const struct json *schema)
 int custom_decode(const struct type *t, struct json_doc *d, const struct json *in, struct strict *strict,
                   struct json **ret, struct err *reterr);
 void custom_fill(const struct type *t, struct json_doc *d, struct json *v);
+void custom_drop_nulls(const struct type *t, struct json *v);
 /* Sets the defaults below a value. */
 void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root);
 
@@ -74,11 +75,20 @@ void custom_default(struct json_doc *d, const struct json *schema, struct json *
 void custom_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
                      const struct json *old, bool root);
 
+/* The rules that unchanged values break. */
+void custom_validate_unchanged(struct custom_compiled *compiled, const struct json *schema, struct check *c,
+                               const struct json *v, const struct json *old);
+bool custom_pattern_matches(struct custom_compiled *compiled, struct slice pattern, struct slice text);
+
+/* formats.c. True also for a format that Kubernetes does not know. */
+bool custom_format_fits(struct custom_compiled *compiled, struct slice format, struct slice text);
+
 /* rules.c: x-kubernetes-validations. */
 struct custom_budget {
     uint64_t left;
     size_t work; /* the cel_work that its rules have used */
     bool spent;  /* and told */
+    bool warns;  /* only the rules run that cannot refuse an update: those of unchanged values, without oldSelf */
 };
 struct custom_change {
     const struct json *value, *old; /* old: NULL if there was none, or if its list has no keys */

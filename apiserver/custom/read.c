@@ -6,6 +6,7 @@
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 
+#include <math.h>
 #include <stdlib.h>
 
 struct reader {
@@ -13,6 +14,7 @@ struct reader {
     struct strict *strict; /* NULL: unknown fields are not reported */
     struct buf path;
     const struct custom_type *type;
+    struct slice overflow; /* a number that no float64 holds */
 };
 
 /* How a value is decoded: by a schema (NULL: it has no known members), or kept whole. */
@@ -104,11 +106,34 @@ static struct json *read_object(struct reader *r, struct how how, const struct j
     return out;
 }
 
+/* Go holds a number as an int64 or else as a float64, and prints 3.0 as 3. Typed clients rely on that. */
+static struct json *read_number(struct reader *r, const struct json *v)
+{
+    const struct slice text = json_number_text(v);
+    int64_t whole;
+    if (slice_find(text, '.') == text.size && slice_find(text, 'e') == text.size &&
+        slice_find(text, 'E') == text.size && json_int(v, &whole))
+        return json_share(r->d, v);
+    struct buf printed = {0};
+    char *terminated = mem_slice_dup(text);
+    const double value = strtod(terminated, NULL);
+    if (isfinite(value))
+        go_float(value, &printed);
+    else
+        r->overflow = text;
+    struct json *made = json_new_number(r->d, isfinite(value) ? buf_slice(&printed) : text);
+    mem_free(terminated);
+    buf_release(&printed);
+    return made;
+}
+
 static struct json *read_value(struct reader *r, struct how how, const struct json *v)
 {
     how.keeps = how.keeps || custom_keeps(how.schema);
     if (json_type(v) == JSON_OBJECT)
         return read_object(r, how, v);
+    if (json_type(v) == JSON_NUMBER)
+        return read_number(r, v);
     if (json_type(v) != JSON_ARRAY)
         return json_share(r->d, v);
     struct json *out = json_new_array(r->d);
@@ -164,6 +189,9 @@ int custom_decode(const struct type *t, struct json_doc *d, const struct json *i
                             {SLICE("metadata"), metadata}};
     made = read_value(&r, (struct how){.schema = custom_schema(custom_type_of(t))}, rest);
     buf_release(&r.path);
+    if (r.overflow.size > 0 && strict != NULL) /* one that an earlier release has stored stays readable */
+        return err_set(reterr, ERR_BAD_REQUEST, "json: cannot unmarshal number %.*s into Go value of type float64",
+                       (int)MIN(r.overflow.size, (size_t)64), r.overflow.data);
     struct member *members = mem_alloc((json_size(made) + ARRAY_LEN(all)) * sizeof *members);
     struct json_iterator i = json_iterate(made);
     size_t n = 0;
@@ -235,6 +263,24 @@ void custom_default(struct json_doc *d, const struct json *schema, struct json *
     while (json_type(v) == JSON_ARRAY && items != NULL && json_next(&i))
         custom_default(d, items, i.value, false);
 }
+
+static void drop_nulls(const struct json *schema, struct json *v, bool root)
+{
+    const struct json *properties = json_get(schema, "properties");
+    const struct json *rest = json_type(v) == JSON_ARRAY ? json_get(schema, "items") : custom_rest(schema);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        const struct json *property = json_type(v) == JSON_OBJECT ? json_get_slice(properties, i.key) : NULL;
+        const struct json *own = property != NULL ? property : rest;
+        if (own == NULL || (root && custom_is_meta(i.key)))
+            continue;
+        if (json_type(v) == JSON_OBJECT && is_bare_null(own, i.value))
+            json_iterator_remove(&i);
+        else
+            drop_nulls(own, i.value, false);
+    }
+}
+
+void custom_drop_nulls(const struct type *t, struct json *v) { drop_nulls(custom_schema(custom_type_of(t)), v, true); }
 
 void custom_fill(const struct type *t, struct json_doc *d, struct json *v)
 {

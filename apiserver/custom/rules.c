@@ -352,8 +352,8 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
         was = cel_from_json(&run, old, rules->self);
     for (size_t i = 0; i < rules->count && !budget->spent; i++) {
         const struct rule *rule = &rules->list[i];
-        if (rule->program == NULL || (rule->needs_old && old == NULL) ||
-            (change->unchanged && !rule->needs_old && !rule->optional_old))
+        const bool only_warns = change->unchanged && !rule->needs_old && !rule->optional_old;
+        if (rule->program == NULL || (rule->needs_old && old == NULL) || only_warns != budget->warns)
             continue;
         variables[1] = !rule->optional_old ? was : old == NULL ? cel_optional_none() : cel_optional_of(&run, was);
         run.work_max = work_max - MIN(work_max, budget->work);

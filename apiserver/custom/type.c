@@ -90,7 +90,45 @@ static void check_object(const struct type *t, struct check *c, const struct jso
     custom_validate(x->compiled, custom_schema(x), c, v, old, true);
 }
 
-static const struct type_rules rules = {fields_of, custom_decode, custom_fill, check_object, custom_publish};
+static void warn_of_finalizers(struct strict *notes, const struct json *v, const struct json *old)
+{
+    static const char *const standard[] = {"kubernetes", "orphan", "foregroundDeletion"};
+    struct values before;
+    values_init(&before, json_at(old, "metadata.finalizers"));
+    for (struct json_iterator i = json_iterate(json_at(v, "metadata.finalizers")); json_next(&i);) {
+        const struct slice name = json_string(i.value);
+        bool fine = slice_find(name, '/') < name.size || values_have(&before, i.value);
+        for (size_t k = 0; k < ARRAY_LEN(standard); k++)
+            fine |= slice_is(name, standard[k]);
+        if (!fine)
+            strict_note(notes,
+                        mem_printf("metadata.finalizers: \"%.*s\": prefer a domain-qualified finalizer name %sto "
+                                   "avoid accidental conflicts with other finalizer writers",
+                                   SLICE_ARGS(name), slice_find(name, '.') < name.size ? "including a path (/) " : ""));
+    }
+    values_release(&before);
+}
+
+static void warn(const struct type *t, struct strict *notes, const struct json *v, const struct json *old)
+{
+    struct custom_type *x = custom_type_of(t);
+    struct check c = {.custom = true};
+    if (old != NULL)
+        custom_validate_unchanged(x->compiled, custom_schema(x), &c, v, old);
+    for (size_t i = 0; i < c.count; i++)
+        strict_note(notes,
+                    mem_printf("%s: %s", *c.errors[i].path == '\0' ? "<nil>" : c.errors[i].path, c.errors[i].body));
+    check_clear(&c);
+    warn_of_finalizers(notes, v, old);
+}
+
+static const struct type_rules rules = {.fields = fields_of,
+                                        .decode = custom_decode,
+                                        .fill = custom_fill,
+                                        .drop_nulls = custom_drop_nulls,
+                                        .check = check_object,
+                                        .warn = warn,
+                                        .publish = custom_publish};
 
 static const struct type *wrapper_new(struct custom_type *x)
 {

@@ -42,8 +42,8 @@ static double number_of(const struct json *v)
 
 static bool is_whole(const struct json *v)
 {
-    double n = number_of(v);
-    return json_type(v) == JSON_NUMBER && floor(n) == n;
+    int64_t n;
+    return json_int(v, &n);
 }
 
 static const char *type_word(const struct json *v)
@@ -135,7 +135,7 @@ static void validate_number(struct check *c, const struct json *schema, const st
                    SLICE_ARGS(json_number_text(step)));
 }
 
-static bool pattern_matches(struct custom_compiled *compiled, struct slice pattern, struct slice text)
+bool custom_pattern_matches(struct custom_compiled *compiled, struct slice pattern, struct slice text)
 {
     char why[256];
     struct regex *regex = map_get(&compiled->patterns, pattern);
@@ -148,46 +148,6 @@ static bool pattern_matches(struct custom_compiled *compiled, struct slice patte
     return regex_matches(regex, text.data, text.size);
 }
 
-/* The formats that Kubernetes knows. Other formats are ignored. */
-static struct slice pattern_of(struct slice format)
-{
-#define BYTE "(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])"
-#define IPV4 BYTE "(\\." BYTE "){3}"
-#define IPV6 "[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F:.]*"
-#define DATE "[0-9]{4}-(0[1-9]|1[0-2])-(0[1-9]|[12][0-9]|3[01])"
-#define HEX "[0-9a-fA-F]"
-    static const struct {
-        const char *format, *pattern;
-    } formats[] = {
-        {"byte", "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$"},
-        {"cidr", "^(" IPV4 "/([12]?[0-9]|3[0-2])|" IPV6 "/([1-9]?[0-9]|1[01][0-9]|12[0-8]))$"},
-        {"date", "^" DATE "$"},
-        {"date-time",
-         "^" DATE "[Tt]([01][0-9]|2[0-3]):[0-5][0-9]:([0-5][0-9]|60)([.,][0-9]+)?([Zz]|[+-][0-9]{2}:?[0-9]{2})$"},
-        {"duration",
-         "^[-+]?([0-9]+(\\.[0-9]*)? "
-         "*(ns|us|µs|ms|s|m|h|d|w|(nano|micro|milli)?(sec|second)s?|min(ute)?s?|hours?|days?|weeks?) *)+$|^0$"},
-        {"email", "^[^@ ]+@[^@ ]+$"},
-        {"hexcolor", "^#?(" HEX "{3}|" HEX "{6})$"},
-        {"hostname",
-         "^([a-zA-Z0-9_]([a-zA-Z0-9_-]{0,62}[a-zA-Z0-9_])?)(\\.[a-zA-Z0-9_]([a-zA-Z0-9_-]{0,62}[a-zA-Z0-9_])?)*\\.?$"},
-        {"ipv4", "^" IPV4 "$"},
-        {"ipv6", "^" IPV6 "$"},
-        {"mac", "^" HEX "{2}([:-]" HEX "{2}){5}$"},
-        {"uri", "^([a-zA-Z][a-zA-Z0-9+.-]*:.*|/.*)$"},
-        {"uuid", "^" HEX "{8}-?" HEX "{4}-?" HEX "{4}-?" HEX "{4}-?" HEX "{12}$"},
-    };
-#undef BYTE
-#undef IPV4
-#undef IPV6
-#undef DATE
-#undef HEX
-    for (size_t i = 0; i < ARRAY_LEN(formats); i++)
-        if (slice_is(format, formats[i].format))
-            return slice_str(formats[i].pattern);
-    return (struct slice){NULL, 0};
-}
-
 static void validate_text(const struct validator *j, const struct json *schema, const struct json *v)
 {
     struct slice text = json_string(v), pattern = json_string_at(schema, "pattern");
@@ -198,10 +158,10 @@ static void validate_text(const struct validator *j, const struct json *schema, 
     else if (length < min)
         check_fail(j->c, CHECK_INVALID, v, "%s in body should be at least %lld chars long", place(j->c),
                    (long long)min);
-    else if (pattern.size > 0 && !pattern_matches(j->compiled, pattern, text))
+    else if (pattern.size > 0 && !custom_pattern_matches(j->compiled, pattern, text))
         check_fail(j->c, CHECK_INVALID, v, "%s in body should match '%.*s'", place(j->c), SLICE_ARGS(pattern));
-    struct slice format = json_string_at(schema, "format"), format_pattern = pattern_of(format);
-    if (format_pattern.size > 0 && !pattern_matches(j->compiled, format_pattern, text))
+    struct slice format = json_string_at(schema, "format");
+    if (format.size > 0 && !custom_format_fits(j->compiled, format, text))
         check_fail(j->c, CHECK_TYPE, v, "%s in body must be of type %.*s: \"%.*s\"", place(j->c), SLICE_ARGS(format),
                    (int)MIN(text.size, (size_t)256), text.data);
 }
@@ -463,4 +423,12 @@ void custom_validate(struct custom_compiled *compiled, const struct json *schema
         "complete validation");
     buf_release(&c->path);
     c->path = path;
+}
+
+void custom_validate_unchanged(struct custom_compiled *compiled, const struct json *schema, struct check *c,
+                               const struct json *v, const struct json *old)
+{
+    struct custom_budget budget = {.left = BUDGET_OF_OBJECT, .warns = true};
+    if (compiled->rules_are == RULES_THERE) /* custom_validate has run */
+        validate_value(&(struct validator){.compiled = compiled, .c = c, .budget = &budget}, schema, v, old, true);
 }

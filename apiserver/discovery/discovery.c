@@ -468,6 +468,8 @@ static bool answer_flow_table(struct api_request *r, struct slice path)
 
 static bool answer_groups(struct api_request *r, struct slice path)
 {
+    const struct slice accept = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept");
+    r->accept.yaml = accept_names(accept, "application/yaml") && !accept_names(accept, "application/json");
     struct slice rest = path;
     (void)slice_cut(&rest, '/'); /* the leading one */
     struct slice root = slice_cut(&rest, '/');

@@ -92,9 +92,32 @@ static struct json *base_schema(struct openapi *o, const struct field *f)
     return plain(o, words[f->type].type, words[f->type].format);
 }
 
+/* OpenAPI 3 shows what Go has in a field or an element that cannot be nil. */
+static void set_zero_default(struct openapi *o, const struct field *f, struct json *schema)
+{
+    if (!o->v3)
+        return;
+    switch (f->type) {
+    case FIELD_STRING: json_set_str(o->d, schema, "default", ""); break;
+    case FIELD_BOOL: json_set_bool(o->d, schema, "default", false); break;
+    case FIELD_INT32:
+    case FIELD_INT64: json_set_int(o->d, schema, "default", 0); break;
+    case FIELD_OBJECT: json_set(o->d, schema, "default", json_new_object(o->d)); break;
+    default: break;
+    }
+}
+
+static bool is_always_written(const struct field *f)
+{
+    const bool required = f->type != FIELD_OBJECT && schema_requires(f) && f->one_of == NULL; /* else it may be a pointer */
+    return f->shape == FIELD_ONE && !(f->flags & FIELD_POINTER) && (required || (f->flags & FIELD_ALWAYS));
+}
+
 static void set_default(struct openapi *o, const struct field *f, struct json *schema)
 {
     struct json *value = NULL;
+    if (f->fallback == NULL && is_always_written(f))
+        set_zero_default(o, f, schema);
     if (f->fallback == NULL)
         return;
     int code = json_parse(o->d, slice_str(f->fallback), &value, NULL);
@@ -137,7 +160,7 @@ static struct json *wrap(struct openapi *o, struct json *base)
 
 static void set_one_of(struct openapi *o, const struct field *f, struct json *schema)
 {
-    if (f->one_of == NULL || f->shape != FIELD_ONE)
+    if (f->one_of == NULL)
         return;
     struct json *values = json_new_array(o->d);
     for (const char *const *v = f->one_of; *v != NULL; v++)
@@ -152,12 +175,16 @@ static struct json *field_schema(struct openapi *o, const struct field *f)
         schema = wrap(o, base_schema(o, f));
     } else {
         schema = plain(o, f->shape == FIELD_LIST ? "array" : "object", NULL);
-        json_set(o->d, schema, f->shape == FIELD_LIST ? "items" : "additionalProperties", wrap(o, base_schema(o, f)));
+        struct json *element = wrap(o, base_schema(o, f));
+        set_zero_default(o, f, element);
+        set_one_of(o, f, element);
+        json_set(o->d, schema, f->shape == FIELD_LIST ? "items" : "additionalProperties", element);
     }
     if (f->doc != NULL)
         json_set_str(o->d, schema, "description", f->doc);
     set_default(o, f, schema);
-    set_one_of(o, f, schema);
+    if (f->shape == FIELD_ONE)
+        set_one_of(o, f, schema);
     set_merging(o, f, schema);
     return schema;
 }
@@ -192,11 +219,8 @@ static void add_object_members(struct openapi *o, struct json *schema)
          .doc = "Standard object's metadata: name, namespace, labels and annotations."},
     };
     struct json *properties = json_ensure_object(o->d, schema, "properties");
-    for (size_t i = 0; i < ARRAY_LEN(members); i++) {
-        struct json *member = field_schema(o, &members[i]);
-        (void)json_remove(member, "default"); /* most have none */
-        json_set(o->d, properties, members[i].name, member);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(members); i++)
+        json_set(o->d, properties, members[i].name, field_schema(o, &members[i]));
 }
 
 static void complete_embedded(struct openapi *o, struct json *schema)

@@ -16,5 +16,7 @@ struct json *openapi_v2(const struct kind *const *kinds, struct json_doc *d);
 
 /* The same in protobuf: the message openapi.v2.Document of gnostic, which clients up to 1.28 insist on. */
 void openapi_v2_protobuf(const struct json *document, struct buf *out);
+/* The message openapi.v3.Document for a parsed openapi_document. */
+void openapi_v3_protobuf(const struct json *document, struct buf *out);
 
 #endif

@@ -1,6 +1,6 @@
-/* OpenAPI 2.0 in protobuf: a tree is written by tables of the messages of openapi.v2 (google/gnostic, OpenAPIv2.proto:
- * the field numbers). Every message of it is one of a few shapes: members by number, a list of named things, a choice
- * of one. */
+/* OpenAPI in protobuf: a tree is written by tables of the messages of openapi.v2 and openapi.v3 (google/gnostic,
+ * OpenAPIv2.proto and OpenAPIv3.proto: the field numbers). Every message is one of a few shapes: members by number, a
+ * list of named things, a choice of one. */
 #include "common/base.h"
 
 #include "apiserver/discovery/openapi.h"
@@ -26,6 +26,11 @@ enum how {
                     number 2 */
     AS_PARAMETERS,
     AS_PARAMETER,
+    /* Only in openapi.v3: */
+    AS_OR_REFERENCE,  /* the message as number 1 of another, or a Reference as number 2 */
+    AS_OR_REFERENCES, /* repeated */
+    AS_SUBSCHEMA,     /* ItemsItem, AdditionalPropertiesItem: AS_OR_REFERENCE as number 1 of another; a bool as number 2 */
+    AS_DEFAULT,       /* DefaultType, which holds only scalars */
 };
 
 struct member {
@@ -130,6 +135,80 @@ static const struct member document_members[] = {{"swagger", 1, AS_STRING, NULL}
                                                  {NULL, 0, AS_STRING, NULL}};
 static const struct message document_message = {document_members, 16, 0};
 
+static const struct message schema3, named_schemas3;
+static const struct member schema3_members[] = {
+    {"nullable", 1, AS_BOOL, NULL},
+    {"example", 7, AS_ANY, NULL},
+    {"title", 9, AS_STRING, NULL},
+    {"multipleOf", 10, AS_DOUBLE, NULL},
+    {"maximum", 11, AS_DOUBLE, NULL},
+    {"exclusiveMaximum", 12, AS_BOOL, NULL},
+    {"minimum", 13, AS_DOUBLE, NULL},
+    {"exclusiveMinimum", 14, AS_BOOL, NULL},
+    {"maxLength", 15, AS_INTEGER, NULL},
+    {"minLength", 16, AS_INTEGER, NULL},
+    {"pattern", 17, AS_STRING, NULL},
+    {"maxItems", 18, AS_INTEGER, NULL},
+    {"minItems", 19, AS_INTEGER, NULL},
+    {"uniqueItems", 20, AS_BOOL, NULL},
+    {"maxProperties", 21, AS_INTEGER, NULL},
+    {"minProperties", 22, AS_INTEGER, NULL},
+    {"required", 23, AS_STRINGS, NULL},
+    {"enum", 24, AS_ANYS, NULL},
+    {"type", 25, AS_STRING, NULL},
+    {"allOf", 26, AS_OR_REFERENCES, &schema3},
+    {"oneOf", 27, AS_OR_REFERENCES, &schema3},
+    {"anyOf", 28, AS_OR_REFERENCES, &schema3},
+    {"not", 29, AS_MESSAGE, &schema3},
+    {"items", 30, AS_SUBSCHEMA, &schema3},
+    {"properties", 31, AS_NAMED, &named_schemas3},
+    {"additionalProperties", 32, AS_SUBSCHEMA, &schema3},
+    {"default", 33, AS_DEFAULT, NULL},
+    {"description", 34, AS_STRING, NULL},
+    {"format", 35, AS_STRING, NULL},
+    {0},
+};
+static const struct message schema3 = {schema3_members, 36, 0};
+static const struct message named_schemas3 = {(const struct member[]){{"*", 0, AS_OR_REFERENCE, &schema3}, {0}}, 0, 1};
+static const struct message media_type3 = {(const struct member[]){{"schema", 1, AS_OR_REFERENCE, &schema3}, {0}}, 5, 0};
+static const struct message content3 = {(const struct member[]){{"*", 0, AS_MESSAGE, &media_type3}, {0}}, 0, 1};
+static const struct message response3 = {
+    (const struct member[]){{"description", 1, AS_STRING, NULL}, {"content", 3, AS_NAMED, &content3}, {0}}, 5, 0};
+static const struct message responses3 = {(const struct member[]){{"*", 0, AS_OR_REFERENCE, &response3}, {0}}, 3, 2};
+static const struct message request_body3 = {
+    (const struct member[]){{"content", 2, AS_NAMED, &content3}, {"required", 3, AS_BOOL, NULL}, {0}}, 4, 0};
+static const struct member parameter3_members[] = {
+    {"name", 1, AS_STRING, NULL},   {"in", 2, AS_STRING, NULL},                {"description", 3, AS_STRING, NULL},
+    {"required", 4, AS_BOOL, NULL}, {"schema", 10, AS_OR_REFERENCE, &schema3}, {0}};
+static const struct message parameter3 = {parameter3_members, 14, 0};
+static const struct member operation3_members[] = {{"tags", 1, AS_STRINGS, NULL},
+                                                   {"operationId", 5, AS_STRING, NULL},
+                                                   {"parameters", 6, AS_OR_REFERENCES, &parameter3},
+                                                   {"requestBody", 7, AS_OR_REFERENCE, &request_body3},
+                                                   {"responses", 8, AS_NAMED, &responses3},
+                                                   {0}};
+static const struct message operation3 = {operation3_members, 13, 0};
+static const struct member path_item3_members[] = {{"get", 4, AS_MESSAGE, &operation3},
+                                                   {"put", 5, AS_MESSAGE, &operation3},
+                                                   {"post", 6, AS_MESSAGE, &operation3},
+                                                   {"delete", 7, AS_MESSAGE, &operation3},
+                                                   {"options", 8, AS_MESSAGE, &operation3},
+                                                   {"head", 9, AS_MESSAGE, &operation3},
+                                                   {"patch", 10, AS_MESSAGE, &operation3},
+                                                   {"parameters", 13, AS_OR_REFERENCES, &parameter3},
+                                                   {0}};
+static const struct message path_item3 = {path_item3_members, 14, 0};
+static const struct message paths3 = {(const struct member[]){{"*", 0, AS_MESSAGE, &path_item3}, {0}}, 2, 1};
+static const struct message components3 = {(const struct member[]){{"schemas", 1, AS_NAMED, &named_schemas3}, {0}}, 10, 0};
+static const struct message info3 = {
+    (const struct member[]){{"title", 1, AS_STRING, NULL}, {"version", 6, AS_STRING, NULL}, {0}}, 7, 0};
+static const struct member document3_members[] = {{"openapi", 1, AS_STRING, NULL},
+                                                  {"info", 2, AS_MESSAGE, &info3},
+                                                  {"paths", 4, AS_NAMED, &paths3},
+                                                  {"components", 5, AS_MESSAGE, &components3},
+                                                  {0}};
+static const struct message document3 = {document3_members, 9, 0};
+
 static void put_message(struct buf *out, const struct message *m, const struct json *v);
 
 /* `inner` as a member of a message of its own: takes its memory. */
@@ -198,6 +277,29 @@ static void put_double(struct buf *out, unsigned number, const struct json *v)
     mem_free(text);
 }
 
+static void put_or_reference(struct buf *out, unsigned number, const struct message *m, const struct json *v)
+{
+    struct buf either = {0}, reference = {0};
+    const struct slice to = json_string_at(v, "$ref");
+    if (to.data == NULL) {
+        put_sub(&either, 1, m, v);
+    } else {
+        proto_add_bytes(&reference, 1, to);
+        put_buf(&either, 2, &reference);
+    }
+    put_buf(out, number, &either);
+}
+
+static void put_default(struct buf *out, const struct json *v)
+{
+    if (json_type(v) == JSON_NUMBER)
+        put_double(out, 1, v);
+    else if (json_type(v) == JSON_BOOL)
+        proto_add_uint(out, 2, json_bool(v, false));
+    else if (json_type(v) == JSON_STRING)
+        proto_add_bytes(out, 3, json_string(v));
+}
+
 static void put_member(struct buf *out, const struct member *m, unsigned number, const struct json *v);
 
 static void put_named(struct buf *out, const struct message *m, const struct json *v)
@@ -243,6 +345,18 @@ static void put_member(struct buf *out, const struct member *m, unsigned number,
         while (json_next(&i))
             put_sub(out, number, m->message, i.value);
         return;
+    case AS_OR_REFERENCE: put_or_reference(out, number, m->message, v); return;
+    case AS_OR_REFERENCES:
+        while (json_next(&i))
+            put_or_reference(out, number, m->message, i.value);
+        return;
+    case AS_SUBSCHEMA:
+        if (json_type(v) == JSON_BOOL)
+            proto_add_uint(&inner, 2, json_bool(v, false));
+        else
+            put_or_reference(&inner, 1, m->message, v);
+        break;
+    case AS_DEFAULT: put_default(&inner, v); break;
     case AS_WORD: proto_add_bytes(&inner, 1, json_string(v)); break;
     case AS_CHOICE:
         if (json_type(v) == JSON_BOOL) {
@@ -279,3 +393,5 @@ void openapi_v2_protobuf(const struct json *document, struct buf *out)
 {
     put_message(out, &document_message, document);
 }
+
+void openapi_v3_protobuf(const struct json *document, struct buf *out) { put_message(out, &document3, document); }

@@ -238,6 +238,25 @@ static void respond_index(struct api_request *r)
     buf_release(&path);
 }
 
+#define V3_PROTOBUF "application/com.github.proto-openapi.spec.v3.v1.0+protobuf"
+
+/* Few clients want protobuf, so it is not kept. */
+static void respond_v3(struct api_request *r, const struct document *d)
+{
+    struct slice accept = http_header_get(r->x->request.headers, r->x->request.header_count, "Accept");
+    const bool protobuf = accept_names(accept, V3_PROTOBUF) ||
+                          accept_names(accept, "application/com.github.proto-openapi.spec.v3@v1.0+protobuf");
+    struct json *document = NULL;
+    struct buf out = {0};
+    if (!protobuf || json_parse(r->doc, bytes_slice(d->bytes), &document, NULL) != 0) { /* too deep a CRD */
+        request_answer_tagged(r, "application/json", bytes_slice(d->bytes), d->hash);
+        return;
+    }
+    openapi_v3_protobuf(document, &out);
+    request_answer_tagged(r, V3_PROTOBUF, buf_slice(&out), ~d->hash);
+    buf_release(&out);
+}
+
 /* A document that is requested with its content hash may be cached for a year. A wrong hash is redirected to the
  * right one. Without a hash, the client must revalidate. */
 static void respond_document(struct api_request *r, struct slice path, const struct document *d)
@@ -252,7 +271,7 @@ static void respond_document(struct api_request *r, struct slice path, const str
         request_answer(r, 301, "text/plain; charset=utf-8", SLICE(""));
     } else {
         r->cache.control = given ? "public, max-age=31536000, immutable" : NULL;
-        request_answer_tagged(r, "application/json", bytes_slice(d->bytes), d->hash);
+        respond_v3(r, d);
     }
     buf_release(&requested);
     buf_release(&location);

@@ -5,14 +5,14 @@
 #include "apiserver/fields/schema.h"
 #include "common/encoding/json_scan.h"
 
-static void set_version(const struct kind *k, struct json_doc *d, struct json *object)
+void convert_set_version(const struct kind *k, struct json_doc *d, struct json *object)
 {
     char version[API_VERSION_MAX];
     json_set_str(d, object, "kind", k->name);
     json_set_str(d, object, "apiVersion", kinds_api_version(k, version));
 }
 
-static const struct kind *version_named(const struct kind *k, struct slice api_version)
+const struct kind *convert_version_named(const struct kind *k, struct slice api_version)
 {
     char version[API_VERSION_MAX];
     for (const struct kind *const *v = k->versions; v != NULL && *v != NULL; v++)
@@ -27,7 +27,7 @@ const struct kind *convert_written_as(const struct kind *k, struct slice stored)
     struct slice quoted = {0};
     if (k->versions == NULL || json_pick(stored, paths, 1, &quoted, NULL) != 0 || quoted.size < 2)
         return kinds_stored(k);
-    return version_named(k, slice_of(quoted.data + 1, quoted.size - 2));
+    return convert_version_named(k, slice_of(quoted.data + 1, quoted.size - 2));
 }
 
 bool convert_needs_webhook(const struct kind *k, struct slice stored)
@@ -44,6 +44,15 @@ int convert_for_webhook(const struct kind *k, struct slice stored, struct buf *o
         return convert_bytes(own, stored, out, reterr);
     buf_append_slice(out, stored); /* its schema is gone, but the webhook may still know the version */
     return 0;
+}
+
+int convert_prune(const struct kind *k, struct json_doc *d, const struct json *object, struct json **ret,
+                  struct err *reterr)
+{
+    int code = schema_decode(d, k->type, object, NULL, ret, reterr);
+    if (code == 0 && k->type->rules != NULL)
+        k->type->rules->drop_nulls(k->type, *ret);
+    return code;
 }
 
 /* The schema may have changed since the object was stored, so the current defaults and pruning are applied. */
@@ -63,7 +72,7 @@ int convert_from_stored(const struct kind *k, struct json_doc *d, const struct j
                         struct err *reterr)
 {
     ASSERT(convert_reads(k));
-    const struct kind *own = version_named(k, json_string_at(stored, "apiVersion"));
+    const struct kind *own = convert_version_named(k, json_string_at(stored, "apiVersion"));
     if (k->webhook != NULL && own != k)
         return err_set(reterr, ERR_EXPIRED, "the %s is stored in a version that requires the conversion webhook",
                        k->name);
@@ -71,10 +80,10 @@ int convert_from_stored(const struct kind *k, struct json_doc *d, const struct j
     int code = k->type->rules == NULL ? 0 : read_again(own != NULL ? own : kinds_stored(k), d, object, &object, reterr);
     if (code != 0)
         return code;
-    if (k->stored_as != NULL)
+    if (k->from_stored != NULL)
         k->from_stored(d, object);
-    set_version(k, d, object);
-    return schema_decode(d, k->type, object, NULL, ret, reterr);
+    convert_set_version(k, d, object);
+    return convert_prune(k, d, object, ret, reterr);
 }
 
 int convert_bytes(const struct kind *k, struct slice stored, struct buf *out, struct err *reterr)
@@ -94,7 +103,7 @@ int convert_bytes(const struct kind *k, struct slice stored, struct buf *out, st
 
 void convert_to_stored(const struct kind *k, struct json_doc *d, struct json *object)
 {
-    ASSERT(k->stored_as != NULL);
+    ASSERT(k->to_stored != NULL);
     k->to_stored(d, object);
-    set_version(k->stored_as, d, object);
+    convert_set_version(k->stored_as, d, object);
 }

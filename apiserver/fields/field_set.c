@@ -53,8 +53,22 @@ static bool is_plain(struct slice text)
 {
     bool plain = true;
     for (size_t i = 0; i < text.size; i++)
-        plain &= text.data[i] >= ' ' && text.data[i] < 0x7f && text.data[i] != '"' && text.data[i] != '\\';
+        plain &= text.data[i] >= ' ' && text.data[i] < 0x7f && strchr("\"\\<>&", text.data[i]) == NULL;
     return plain;
+}
+
+/* Go escapes the characters of HTML, and clients compare these texts. */
+static void print_escaped(const struct json *v, struct buf *out)
+{
+    struct buf text = {0};
+    json_print(v, &text);
+    for (size_t i = 0; i < text.size; i++) {
+        if (text.data[i] == '<' || text.data[i] == '>' || text.data[i] == '&')
+            buf_printf(out, "\\u%04x", (unsigned)text.data[i]);
+        else
+            buf_append_char(out, text.data[i]);
+    }
+    buf_release(&text);
 }
 
 void field_value_print(const struct json *v, struct buf *out)
@@ -83,7 +97,7 @@ void field_value_print(const struct json *v, struct buf *out)
     case JSON_NONE: buf_append_str(out, "null"); break;
     default:
         if (text.data == NULL || !is_plain(text)) {
-            json_print(v, out);
+            print_escaped(v, out);
             break;
         }
         buf_append_char(out, '"');
@@ -469,7 +483,12 @@ void field_element_text(struct slice element, struct buf *out)
     struct json *keys = NULL;
     switch (element.data[0]) {
     case 'f': buf_printf(out, ".%.*s", SLICE_ARGS(rest)); break;
-    case 'v': buf_printf(out, "[=%.*s]", SLICE_ARGS(rest)); break;
+    case 'v':
+        buf_append_str(out, "[=");
+        if (json_parse(d, rest, &keys, NULL) == 0) /* canonical, so it is JSON */
+            json_print(keys, out);
+        buf_append_char(out, ']');
+        break;
     case 'k':
         buf_append_char(out, '[');
         if (json_parse(d, rest, &keys, NULL) == 0) { /* canonical, so it is JSON */
@@ -489,12 +508,15 @@ void field_element_text(struct slice element, struct buf *out)
 static void each_below(const struct field_set *s, struct buf *path, void (*each)(void *arg, struct slice path),
                        void *arg)
 {
-    for (size_t i = 0; s != NULL && i < s->count; i++) {
+    /* The members of a level come before those below it, as in Kubernetes' messages. */
+    for (size_t i = 0; s != NULL && i < 2 * s->count; i++) {
+        const struct field_node *n = &s->nodes[i % s->count];
         size_t mark = path->size;
-        field_element_text(s->nodes[i].element, path);
-        if (s->nodes[i].member)
+        field_element_text(n->element, path);
+        if (i >= s->count)
+            each_below(n->children, path, each, arg);
+        else if (n->member)
             each(arg, buf_slice(path));
-        each_below(s->nodes[i].children, path, each, arg);
         path->size = mark;
         path->data[mark] = '\0';
     }

@@ -5,6 +5,10 @@
 #include "apiserver/fields/lookup.h"
 #include "common/mem.h"
 
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+
 static void map_text(const struct json *v, struct buf *out)
 {
     struct sorted_member *members = members_sorted(v);
@@ -42,4 +46,30 @@ const char *go_type_word(const struct json *v)
         [JSON_NONE] = "null",     [JSON_NULL] = "null",   [JSON_BOOL] = "bool",    [JSON_NUMBER] = "number",
         [JSON_STRING] = "string", [JSON_ARRAY] = "array", [JSON_OBJECT] = "object"};
     return words[json_type(v)];
+}
+
+void go_float(double value, struct buf *out)
+{
+    char text[32]; /* "d.ddde+XX" */
+    for (int precision = 0; precision <= 16; precision++) {
+        (void)snprintf(text, sizeof text, "%.*e", precision, fabs(value)); /* fits */
+        if (strtod(text, NULL) == fabs(value))
+            break;
+    }
+    char *end = strchr(text, 'e');
+    const int exponent = (int)strtol(end + 1, NULL, 10);
+    *end = '\0';
+    buf_append_str(out, value < 0 ? "-" : "");
+    if (exponent < -6 || exponent >= 21) {
+        buf_printf(out, "%se%+d", text, exponent);
+        return;
+    }
+    if (text[1] == '.')
+        memmove(text + 1, text + 2, strlen(text + 2) + 1);
+    const int count = (int)strlen(text);
+    for (int i = MIN(exponent, 0); i < MAX(count, exponent + 1); i++) {
+        buf_append_char(out, i >= 0 && i < count ? text[i] : '0');
+        if (i == exponent && i + 1 < count)
+            buf_append_char(out, '.');
+    }
 }

@@ -10,4 +10,7 @@ void go_text(const struct json *v, struct buf *out);
 /* The type of a value as Go's JSON decoder names it in errors. */
 const char *go_type_word(const struct json *v);
 
+/* A finite float64 as encoding/json prints it: the fewest digits that give it back. */
+void go_float(double value, struct buf *out);
+
 #endif

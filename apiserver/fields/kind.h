@@ -78,7 +78,10 @@ struct type_rules {
     int (*decode)(const struct type *t, struct json_doc *d, const struct json *in, struct strict *strict, struct json **ret,
                   struct err *reterr); /* as schema_decode */
     void (*fill)(const struct type *t, struct json_doc *d, struct json *v);
+    void (*drop_nulls)(const struct type *t, struct json *v); /* as `fill` does, but sets no defaults */
     void (*check)(const struct type *t, struct check *check, const struct json *v, const struct json *old); /* old: may be NULL */
+    /* Notes the rules that unchanged values break, which `check` lets pass. */
+    void (*warn)(const struct type *t, struct strict *notes, const struct json *v, const struct json *old);
     struct json *(*publish)(const struct type *t, struct json_doc *d, bool v3); /* its schema for OpenAPI */
 };
 
@@ -189,7 +192,7 @@ struct kind {
     const struct kind *stored_as;
     void (*from_stored)(struct json_doc *d, struct json *object);
     void (*to_stored)(struct json_doc *d, struct json *object);
-    const struct json *webhook; /* clientConfig of the one server that can do that instead (kind_is_foreign); NULL: the hooks do */
+    const struct json *webhook; /* of a custom resource, which has no hooks: clientConfig of its conversion webhook, or NULL */
     const struct kind *const *versions;  /* of a custom resource: all that its CRD has, NULL-terminated; else NULL */
     const struct renamed_field *renamed; /* whose owners are noted by its name here; ends with a NULL `own`; NULL: none */
     const char *deprecated; /* Warning of every answer: "batch/v1beta1 CronJob is deprecated in …"; NULL: none */
@@ -256,10 +259,8 @@ const struct subresource *kinds_subresource(const struct kind *k, struct slice n
 bool kinds_has_verb(const char *verbs, const char *verb);                        /* in a comma-separated list */
 const char *kinds_api_version(const struct kind *k, char text[API_VERSION_MAX]); /* "v1", "apps/v1" */
 
-/* Can only a webhook make objects of this kind of what is stored? */
-static inline bool kind_is_foreign(const struct kind *k) { return k->webhook != NULL && k->stored_as != NULL; }
-/* As what its objects are worked on here. */
-static inline const struct kind *kind_at_hand(const struct kind *k) { return kind_is_foreign(k) ? k->stored_as : k; }
+/* The version in which a write of `k` is decided: the client's for a custom resource, else the storage version. */
+static inline const struct kind *kind_hub(const struct kind *k) { return k->versions != NULL ? k : kinds_stored(k); }
 
 /* For "%s%s": the kind of a list. */
 #define KIND_LIST_ARGS(k) ((k)->list_name != NULL ? (k)->list_name : (k)->name), ((k)->list_name != NULL ? "" : "List")

@@ -54,6 +54,12 @@ static bool spot_member(struct spot s, struct slice name, struct spot *ret)
     return f != NULL;
 }
 
+/* Is the member `inner` of the object at `s` one that no row names? */
+static bool is_undeclared(struct spot s, struct spot inner)
+{
+    return spot_kind(s) == SPOT_OBJECT && inner.field == spot_type(s)->rest;
+}
+
 static bool is_empty(const struct json *v) { return json_type(v) <= JSON_NULL || json_size(v) == 0; }
 static bool is_container(const struct json *v) { return json_type(v) == JSON_OBJECT || json_type(v) == JSON_ARRAY; }
 
@@ -301,7 +307,7 @@ static const struct field_set *fields_below(struct arena *a, struct spot s, cons
             continue;
         bool leaf = all || is_whole(inner, i.value) || json_type(i.value) == JSON_NULL ||
                     (json_type(i.value) == JSON_OBJECT && json_size(i.value) == 0);
-        field_nodes_add(&n, element, leaf || kind != SPOT_OBJECT, fields_below(a, inner, i.value, all));
+        field_nodes_add(&n, element, leaf || kind != SPOT_OBJECT || is_undeclared(s, inner), fields_below(a, inner, i.value, all));
     }
     return field_nodes_set(&n, a);
 }
@@ -354,6 +360,15 @@ static const struct json *absent(const struct comparer *x, struct spot s, const 
                                                                                             : NULL;
 }
 
+/* Is it the value that Go writes for a field that is left out? Then it does not differ from its absence. */
+static bool is_implied(struct spot s, const struct json *v)
+{
+    const struct field *f = s.field;
+    return !s.element && f->shape == FIELD_ONE && f->type == FIELD_STRING && json_type(v) == JSON_STRING &&
+           json_string(v).size == 0 && (f->flags & (FIELD_REQUIRED | FIELD_ZERO | FIELD_ALWAYS)) &&
+           !(f->flags & FIELD_POINTER);
+}
+
 static bool skipped(const struct comparer *x, struct spot s, struct slice name)
 {
     for (size_t i = 0; s.field == NULL && x->skip != NULL && i < x->skip->count; i++)
@@ -375,7 +390,8 @@ static void compare_members(struct comparer *x, struct comparison *c, struct spo
     }
     i = json_iterate(after);
     while (json_next(&i)) {
-        if (json_get_slice(before, i.key) == NULL && !skipped(x, s, i.key) && spot_member(s, i.key, &inner))
+        if (json_get_slice(before, i.key) == NULL && !skipped(x, s, i.key) && spot_member(s, i.key, &inner) &&
+            !is_implied(inner, i.value))
             compare_one(x, c, field_element_name(x->arena, i.key), inner, absent(x, inner, before), i.value);
     }
 }
@@ -700,7 +716,7 @@ static const struct field_set *named(struct arena *a, struct spot s, const struc
         struct spot inner = spot_element(s);
         bool field =
             kind == SPOT_OBJECT && p->element.data[0] == 'f' && spot_member(s, slice_from(p->element, 2), &inner);
-        field = field && inner.field->type != FIELD_FREE;
+        field = field && !is_undeclared(s, inner);
         bool known = field || kind != SPOT_OBJECT;
         field_nodes_add(&n, p->element, p->member || field, known ? named(a, inner, p->children) : p->children);
     }
@@ -710,4 +726,29 @@ static const struct field_set *named(struct arena *a, struct spot s, const struc
 const struct field_set *typed_named(struct arena *a, const struct type *t, const struct field_set *s)
 {
     return named(a, spot_root(t), s);
+}
+
+/* ---- after a change of the schema ---- */
+
+static const struct field_set *fit(struct arena *a, struct spot s, const struct field_set *set)
+{
+    struct field_nodes n = {0};
+    const enum spot_kind kind = spot_kind(s);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct field_node *p = &set->nodes[i];
+        struct spot inner = spot_element(s);
+        const bool known = kind != SPOT_OBJECT || spot_member(s, slice_from(p->element, 2), &inner);
+        if (p->children == NULL || !known)
+            field_nodes_add(&n, p->element, p->member, p->children);
+        else if (spot_kind(inner) == SPOT_LEAF)
+            field_nodes_add(&n, p->element, true, NULL);
+        else
+            field_nodes_add(&n, p->element, p->member, fit(a, inner, p->children));
+    }
+    return field_nodes_set(&n, a);
+}
+
+const struct field_set *typed_fit(struct arena *a, const struct type *t, const struct field_set *s)
+{
+    return fit(a, spot_root(t), s);
 }

@@ -39,4 +39,7 @@ struct json *typed_without(struct json_doc *d, const struct type *t, const struc
 /* `s` with every field on the way to a member a member itself, where the field is a row of a table. */
 const struct field_set *typed_named(struct arena *a, const struct type *t, const struct field_set *s);
 
+/* `s` under the present schema: the owner of a part of a value that has become atomic owns all of it. */
+const struct field_set *typed_fit(struct arena *a, const struct type *t, const struct field_set *s);
+
 #endif

@@ -1,7 +1,7 @@
 /* Builds ConversionReviews and validates their responses. */
 #include "common/base.h"
 
-#include "apiserver/fields/schema.h"
+#include "apiserver/fields/convert.h"
 #include "apiserver/kinds/conversion.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/encoding/json.h"
@@ -110,11 +110,7 @@ static int take(const struct kind *to, struct json_doc *d, struct slice object, 
     if (code == 0)
         code = keep_metadata(d, in, out, why);
     if (code == 0)
-        code = schema_decode(d, to->type, out, NULL, &made, why);
-    if (code == 0) {
-        schema_default(d, to->type, made);
-        code = schema_decode(d, to->type, made, NULL, &made, why); /* sorts the added defaults too */
-    }
+        code = convert_prune(to, d, out, &made, why);
     if (code == 0)
         json_print(made, ret);
     return code;

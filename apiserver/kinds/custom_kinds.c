@@ -13,13 +13,6 @@
 #define SELECTABLE_FIELDS_MAX 8 /* as in Kubernetes */
 #define SCALE_PATH_MAX 255      /* a longer path disables the subresource */
 
-/* Without a webhook, versions differ only in apiVersion, which the caller sets. */
-static void same(struct json_doc *d, struct json *object)
-{
-    (void)d;
-    (void)object;
-}
-
 static const char *text_at(struct arena *a, const struct json *v, const char *path)
 {
     return arena_strdup(a, json_string_at(v, path));
@@ -45,7 +38,7 @@ static const struct column *columns_of(struct arena *a, const struct json *list)
                                .path = ".metadata.name",
                                .doc = "Name of the object, unique within its namespace."};
     while (json_next(&i))
-        if (json_path_check(json_string_at(i.value, "jsonPath"), NULL) == 0)
+        if (json_path_check(json_string_at(i.value, "jsonPath"), NULL) == 0) /* a CRD may have invalid ones */
             out[n++] = (struct column){
                 .name = text_at(a, i.value, "name"),
                 .type = text_at(a, i.value, "type"),
@@ -101,16 +94,36 @@ static void set_subresources(struct arena *a, const struct json *version, struct
         *s++ = (struct subresource){"scale", "autoscaling", "v1", "Scale", "get,patch,update", CONNECTS_NOT};
     if (json_at(version, "subresources.status") != NULL)
         *s++ = (struct subresource){"status", k->group, k->version, k->name, "get,patch,update", CONNECTS_NOT};
+    else
+        k->generation_path = "status";
     k->subresources = s == list ? NULL : list;
 }
 
-static const char *warning_of(struct arena *a, const struct json *version, const struct kind *k)
+/* The preferred version that is served and not deprecated, if it comes before `k`. NULL: there is none. */
+static const char *successor_of(const struct json *spec, const struct kind *k)
+{
+    const char *best = k->version;
+    for (struct json_iterator i = json_iterate(json_get(spec, "versions"));
+         json_next(&i) && i.position <= CRD_VERSIONS_MAX;) {
+        const char *name = json_string_at(i.value, "name").data;
+        if (name != NULL && json_bool_at(i.value, "served", false) && !json_bool_at(i.value, "deprecated", false) &&
+            custom_version_order(name, best) < 0)
+            best = name;
+    }
+    return best == k->version ? NULL : best;
+}
+
+static const char *warning_of(struct arena *a, const struct json *spec, const struct json *version,
+                              const struct kind *k)
 {
     struct slice own = json_string_at(version, "deprecationWarning");
     if (!json_bool_at(version, "deprecated", false))
         return NULL;
-    return own.size > 0 ? arena_strdup(a, own)
-                        : arena_printf(a, "%s/%s %s is deprecated", k->group, k->version, k->name);
+    if (own.size > 0)
+        return arena_strdup(a, own);
+    const char *successor = successor_of(spec, k);
+    const char *text = arena_printf(a, "%s/%s %s is deprecated", k->group, k->version, k->name);
+    return successor == NULL ? text : arena_printf(a, "%s; use %s/%s %s", text, k->group, successor, k->name);
 }
 
 static void kind_make(struct arena *a, const struct json *spec, const struct json *version, uint64_t hash,
@@ -135,7 +148,7 @@ static void kind_make(struct arena *a, const struct json *spec, const struct jso
     if (*k->list_name == '\0') /* stored by an older release */
         k->list_name = NULL;
     k->storage_prefix = arena_printf(a, "%s/%s", k->group, k->plural);
-    k->deprecated = warning_of(a, version, k);
+    k->deprecated = warning_of(a, spec, version, k);
     k->type = custom_type_new(&(struct custom_options){.group = k->group,
                                                        .version = k->version,
                                                        .kind = k->name,
@@ -169,25 +182,19 @@ struct custom_kinds *custom_kinds_new(const struct json *definition)
     }
     while (json_next(&i)) {
         bool served = json_bool_at(i.value, "served", false), stored = json_bool_at(i.value, "storage", false);
-        served = served && (stored || i.position <= CRD_VERSIONS_MAX); /* discovery compares versions pairwise */
-        if (!stored && !served && webhook == NULL) /* with a webhook, objects may still be stored in it */
+        if (!stored && i.position > CRD_VERSIONS_MAX) /* discovery compares versions pairwise */
             continue;
         if (stored)
             k->stored = k->count;
         found = found || stored;
-        k->list[k->count].served = served;
+        k->list[k->count].served = served; /* objects and managers may still use a version that is not */
         kind_make(&k->arena, spec, i.value, hash, &k->list[k->count].kind);
         all[k->count] = &k->list[k->count].kind;
         k->list[k->count].kind.versions = all;
         k->list[k->count++].kind.webhook = webhook;
     }
-    for (size_t v = 0; found && v < k->count; v++) {
-        struct kind *of = &k->list[v].kind;
-        if (v == k->stored)
-            continue;
-        of->stored_as = &k->list[k->stored].kind;
-        of->from_stored = of->to_stored = same;
-    }
+    for (size_t v = 0; found && v < k->count; v++)
+        k->list[v].kind.stored_as = v == k->stored ? NULL : &k->list[k->stored].kind;
     if (found)
         return k;
     custom_kinds_unref(k);

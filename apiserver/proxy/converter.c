@@ -11,7 +11,6 @@
 #include "common/mem.h"
 
 #define TIMEOUT_S 30
-#define OBJECTS_MAX 500
 #define QUESTION_BYTES_MAX (1024 * 1024) /* a single object may be larger */
 #define RESPONSE_BYTES_MAX (8 * 1024 * 1024)
 
@@ -84,7 +83,7 @@ static void ask(struct converting *t)
     const struct conversion *c = t->c;
     struct err why;
     size_t bytes = 0;
-    for (t->requested = 0; t->at + t->requested < c->count && t->requested < OBJECTS_MAX; t->requested++) {
+    for (t->requested = 0; t->at + t->requested < c->count && t->requested < CONVERSION_OBJECTS_MAX; t->requested++) {
         bytes += c->objects[t->at + t->requested].size;
         if (t->requested > 0 && bytes > QUESTION_BYTES_MAX)
             break;

@@ -20,17 +20,25 @@
  * all that wait for it, and is answered with the cache's bytes; alone, it is answered sooner by the store. */
 #define GETS_TOGETHER 4
 
-static void answer_scale(struct api_request *r, struct slice object, int64_t revision)
+static void answer_scale(struct api_request *r, const struct kv *objects, size_t count)
 {
+    ASSERT(count == 1);
     struct json *tree, *scale;
     struct err bad;
     struct buf text = {0};
-    if (json_parse(r->doc, object, &tree, &bad) != 0) {
+    if (json_parse(r->doc, objects->value, &tree, &bad) != 0) {
         failure_from(&r->failure, &bad);
         request_fail(r);
         return;
     }
-    scale_of(tree, kind_at_hand(r->route.kind), revision, r->doc, &scale);
+    if (scale_lacks_replicas(tree, r->route.kind)) {
+        buf_printf(&text, "the spec replicas field \".%s\" does not exist", r->route.kind->scale->replicas);
+        failure_cause(&r->failure, "", buf_slice(&text), (struct slice){NULL, 0});
+        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: %s", text.data);
+        buf_release(&text);
+        return;
+    }
+    scale_of(tree, r->route.kind, objects->mod_revision, r->doc, &scale);
     json_print(scale, &text);
     request_answer(r, 200, "application/json", buf_slice(&text));
     buf_release(&text);
@@ -42,7 +50,7 @@ static void get_done(struct api_request *r, struct store_call *call, int status,
         return;
     const struct kv *kv = &call->range.kvs[0];
     if (r->route.sub != NULL && strcmp(r->route.sub->name, "scale") == 0)
-        request_convert(r, kind_at_hand(r->route.kind), kv->value, kv->mod_revision, answer_scale);
+        request_convert(r, kv, 1, answer_scale);
     else
         request_answer_object(r, 200, r->route.kind, kv->value, kv->mod_revision);
 }
@@ -106,6 +114,7 @@ struct list_stream {
     size_t written;
     bool is_plain; /* objects go out as the bytes that the cache holds */
     bool more, fetching; /* of the store's history; a page is under way */
+    struct kv_range_result page; /* of the history, without its objects while they are converted */
     int64_t revision;
     struct buf continue_token;
     int64_t remaining; /* -1: not said */
@@ -353,13 +362,21 @@ static void fail_expired(struct api_request *r)
 
 static bool page_take(struct api_request *r, const struct kv_range_result *range);
 
+static void page_ready(struct api_request *r, const struct kv *objects, size_t count)
+{
+    struct kv_range_result page = r->list->page;
+    page.kvs = (struct kv *)(uintptr_t)objects; /* only read */
+    page.kv_count = count;
+    r->list->fetching = false;
+    if (page_take(r, &page))
+        list_pump(r);
+    else
+        list_exact_more(r);
+}
+
 static void page_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
     struct list_stream *l = r->list;
-    l->fetching = false;
-    for (size_t i = 0; status == 0 && i < call->range.kv_count; i++)
-        if (convert_needs_webhook(r->route.kind, call->range.kvs[i].value))
-            status = ERR_COMPACTED; /* the history is not converted */
     if (status != 0 && l->begun) { /* the answer's beginning is out: all that is left is not to end it well */
         request_end_stream(r, false);
         return;
@@ -379,11 +396,11 @@ static void page_done(struct api_request *r, struct store_call *call, int status
     if (l->wanted == CONTINUE_LATEST)
         l->wanted = call->header.revision;
     l->revision = l->wanted;
-    if (!page_take(r, &call->range)) {
-        list_exact_more(r);
-        return;
-    }
-    list_pump(r);
+    l->page = (struct kv_range_result){.more = call->range.more, .count = call->range.count};
+    if (r->route.kind->webhook != NULL)
+        request_convert(r, call->range.kvs, call->range.kv_count, page_ready);
+    else
+        page_ready(r, call->range.kvs, call->range.kv_count);
 }
 
 /* Adds what is selected of a range of the store. False: the page is not full, and there is more to look through. */
@@ -398,7 +415,7 @@ static bool page_take(struct api_request *r, const struct kv_range_result *range
         const struct kv *kv = &range->kvs[i];
         struct cached *o;
         if (kv->key.size < prefix ||
-            cached_new(r->route.kind, slice_from(kv->key, prefix), kv->value, kv->mod_revision, false, &o, NULL) != 0)
+            (r->route.kind->webhook != NULL ? cached_new_converted : cached_new)(r->route.kind, slice_from(kv->key, prefix), kv->value, kv->mod_revision, false, &o, NULL) != 0)
             continue; /* the cache has logged it */
         if (selection_matches(&l->selection, r->route.kind, o))
             l->objects[l->count++] = o;
@@ -439,9 +456,9 @@ static void list_exact_more(struct api_request *r)
     else if (l->selection.namespace.size > 0)
         buf_printf(&from, "%.*s/", SLICE_ARGS(l->selection.namespace));
     page_end(r, &to);
+    const int64_t most = r->route.kind->webhook != NULL ? CONVERSION_OBJECTS_MAX : CACHE_PAGE_OBJECTS;
     struct kv_range range = {.span = {buf_slice(&from), buf_slice(&to)},
-                             .limit =
-                                 all && l->limit > 0 ? MIN(l->limit, (int64_t)CACHE_PAGE_OBJECTS) : CACHE_PAGE_OBJECTS,
+                             .limit = all && l->limit > 0 ? MIN(l->limit, most) : most,
                              .revision = l->wanted};
     store_range(r->api->store, &request_op(r, page_done)->call, &range, STORE_TIMEOUT_MS);
     buf_release(&from);
@@ -455,8 +472,6 @@ static void list_exact(struct api_request *r, int status)
     struct watch_cache *c = request_cache(r);
     if (status == 0 && watch_cache_changed(c) <= l->wanted && l->wanted <= watch_cache_revision(c))
         page_from_cache(r, l->wanted, (size_t)l->limit);
-    else if (kind_is_foreign(r->route.kind))
-        fail_expired(r); /* the history is not converted */
     else
         list_exact_more(r); /* which also knows what is too old or too new */
 }
@@ -543,10 +558,8 @@ void read_list(struct api_request *r)
         request_fail(r);
     else if (l->start.size > 0 && l->wanted != CONTINUE_LATEST && compaction_expired(r->api, l->wanted))
         fail_expired(r);
-    else if (l->exact && l->wanted == CONTINUE_LATEST && r->route.kind->webhook == NULL)
-        list_exact_more(r);
     else if (l->exact && l->wanted == CONTINUE_LATEST)
-        request_wait_fresh(r, request_cache(r), list_cached);
+        list_exact_more(r);
     else if (l->exact)
         request_wait(r, request_cache(r), l->wanted, FUTURE_WAIT_MS, list_exact);
     else if (l->has_revision)

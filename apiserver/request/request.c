@@ -278,6 +278,13 @@ void request_get(struct api_request *r, struct slice name,
     buf_release(&key);
 }
 
+struct watch_cache *api_cache_of(const struct apiserver *a, const struct kind *k)
+{
+    if (k->versions == NULL && k->stored_as == NULL)
+        return a->caches[kinds_index(k)];
+    return registry_find(a->registry, slice_str(k->group), slice_str(k->version), slice_str(k->plural))->cache;
+}
+
 struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name)
 {
     struct buf key = {0};
@@ -286,7 +293,7 @@ struct cached *api_find(const struct apiserver *a, const struct kind *k, struct 
         buf_append_char(&key, '/');
     }
     buf_append_slice(&key, name);
-    struct cached *o = watch_cache_get(a->caches[kinds_index(k)], buf_slice(&key));
+    struct cached *o = watch_cache_get(api_cache_of(a, k), buf_slice(&key));
     buf_release(&key);
     return o;
 }

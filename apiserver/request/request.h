@@ -99,7 +99,9 @@ struct api_request {
 void request_find_kind(struct api_request *r);
 void request_set_kind(struct api_request *r, const struct kind *k); /* a built-in one, whatever the path says */
 struct watch_cache *api_cache(struct apiserver *a, struct registry_entry *e); /* begins when somebody asks for it */
-/* An object of a built-in kind from this replica's cache, or NULL. A kind that is not namespaced ignores `namespace`. */
+/* The cache of a built-in kind, or of a served one whose cache has begun. */
+struct watch_cache *api_cache_of(const struct apiserver *a, const struct kind *k);
+/* An object of such a kind from this replica's cache, or NULL. A kind that is not namespaced ignores `namespace`. */
 struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name);
 struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
                            struct slice name);

@@ -306,68 +306,14 @@ void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
                       have);
 }
 
-/* A request that waits until the webhook has converted a stored object. */
-struct shown {
-    struct conversion conversion;
-    struct api_request *request;
-    request_converted_fn *then;
-    int64_t revision;
-    struct buf own, converted;
-    struct slice text;
-};
-
 /* `stored` is in the version of `k`. */
 static void respond_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                            int64_t revision);
 
-static void shown_converted(struct conversion *c, int status, const struct err *why)
+static void respond_converted(struct api_request *r, const struct kv *objects, size_t count)
 {
-    struct shown *s = c->data;
-    struct api_request *r = s->request;
-    if (r->x != NULL && status == 0)
-        s->then(r, buf_slice(&s->converted), s->revision);
-    else if (r->x != NULL)
-        request_fail_with(r, status, "%s", why->message);
-    buf_release(&s->own);
-    buf_release(&s->converted);
-    mem_free(s);
-    request_let_go(r);
-}
-
-void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
-                     request_converted_fn *then)
-{
-    const struct kind *from;
-    struct err why;
-    if (stored.data == NULL || !convert_needs_webhook(k, stored)) {
-        then(r, stored, revision);
-        return;
-    }
-    struct shown *s = NEW(struct shown);
-    if (convert_for_webhook(k, stored, &s->own, &from, &why) != 0) {
-        mem_free(s);
-        failure_from(&r->failure, &why);
-        request_fail(r);
-        return;
-    }
-    s->request = r;
-    s->then = then;
-    s->revision = revision;
-    s->text = buf_slice(&s->own);
-    s->conversion = (struct conversion){.from = from,
-                                        .to = k,
-                                        .objects = &s->text,
-                                        .count = 1,
-                                        .converted = &s->converted,
-                                        .done = shown_converted,
-                                        .data = s};
-    r->ops++;
-    r->api->converter.start(r->api->converter.impl, &s->conversion);
-}
-
-static void respond_converted(struct api_request *r, struct slice object, int64_t revision)
-{
-    respond_object(r, r->converted_status, r->route.kind, object, revision);
+    ASSERT(count == 1);
+    respond_object(r, r->converted_status, r->route.kind, objects->value, objects->mod_revision);
 }
 
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
@@ -378,7 +324,7 @@ void request_answer_object(struct api_request *r, int status, const struct kind 
     if (convert_needs_webhook(k, stored)) {
         ASSERT(k == r->route.kind);
         r->converted_status = status;
-        request_convert(r, k, stored, revision, respond_converted);
+        request_convert(r, &(struct kv){.value = stored, .mod_revision = revision}, 1, respond_converted);
     } else if (!convert_reads(k)) {
         respond_object(r, status, k, stored, revision);
     } else if (convert_bytes(k, stored, &own, &why) == 0) {

@@ -36,11 +36,11 @@ int request_forbid(struct api_request *r, struct slice name, const char *format,
 bool request_found(struct api_request *r, const struct store_call *call, int status, const struct err *why,
                    struct slice name);
 
-/* Calls `then` with the stored object, at once unless the conversion webhook first has to turn it into version `k`.
- * If that fails, the request fails instead. */
-typedef void request_converted_fn(struct api_request *r, struct slice object, int64_t revision);
-void request_convert(struct api_request *r, const struct kind *k, struct slice stored, int64_t revision,
-                     request_converted_fn *then);
+/* request_convert.c. Calls `then` with the stored objects as the client reads them in the route's version: at once,
+ * unless the conversion webhook is needed. If the conversion fails, the request fails instead. */
+struct kv;
+typedef void request_converted_fn(struct api_request *r, const struct kv *objects, size_t count);
+void request_convert(struct api_request *r, const struct kv *stored, size_t count, request_converted_fn *then);
 
 /* Streamed responses. Each is completed with request_end_stream. */
 void request_begin_stream(struct api_request *r, const char *content_type);

@@ -83,9 +83,10 @@ struct apiserver {
     struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */
     struct api_metrics count;
     struct request_counts request_counts;
-    struct bootstrap *bootstrap;     /* NULL after the bootstrap */
-    struct flow_status *flow_status; /* NULL: not yet bootstrapped */
-    struct masters *masters;         /* NULL: no address to advertise */
+    struct bootstrap *bootstrap;         /* NULL after the bootstrap */
+    struct flow_status *flow_status;     /* NULL: not yet bootstrapped */
+    struct policy_status *policy_status; /* likewise */
+    struct masters *masters;             /* NULL: no address to advertise */
     unsigned event_ttl_ms;
     struct expiry *expiry;         /* store leases that Events are attached to */
     struct old_events *old_events; /* NULL until the bootstrap is complete */

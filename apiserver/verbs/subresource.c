@@ -5,7 +5,7 @@
 #include "apiserver/fields/spelling.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/verbs/managed/managed.h"
+#include "apiserver/verbs/managed/apply.h"
 #include "apiserver/verbs/resize.h"
 #include "apiserver/verbs/subresource.h"
 #include "common/env/clock.h"
@@ -139,8 +139,11 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
             member_keep(d, o, made != NULL ? made : old, f->name);
     if (stored->type->rules != NULL)
         keep_members(d, o, made);
-    if (p->metadata == METADATA_OLD)
+    if (p->metadata == METADATA_OLD || stored->type->rules != NULL) {
+        const struct json *given = json_share(d, json_get(o, "metadata")); /* its managedFields may be done */
         member_keep(d, o, old, "metadata");
+        member_keep(d, json_get(o, "metadata"), given, "managedFields");
+    }
     if (p->metadata == METADATA_KEPT && !stored->status_takes_metadata)
         keep_metadata(d, o, old);
 }
@@ -279,22 +282,13 @@ static void selector_of(const struct json *object, const struct kind *k, struct 
     selector_release(&parsed);
 }
 
-/* "spec.replicas" as a path of fields: "f:spec f:replicas". */
-static void field_path(const char *path, struct buf *out)
-{
-    for (struct slice rest = slice_str(path); rest.data != NULL;) {
-        struct slice name = slice_cut(&rest, '.');
-        buf_printf(out, "%sf:%.*s", out->size > 0 ? " " : "", SLICE_ARGS(name));
-    }
-}
-
 int scale_of(const struct json *object, const struct kind *k, int64_t revision, struct json_doc *d, struct json **ret)
 {
     static const char *const copied[] = {"name", "namespace", "uid", "creationTimestamp"};
     const struct scale_paths *paths = paths_of(k);
     struct json *s = json_new_object(d);
     char text[24];
-    struct buf selector = {0}, path = {0};
+    struct buf selector = {0};
     json_set_str(d, s, "kind", "Scale");
     json_set_str(d, s, "apiVersion", "autoscaling/v1");
     struct json *meta = json_ensure_object(d, s, "metadata");
@@ -302,10 +296,6 @@ int scale_of(const struct json *object, const struct kind *k, int64_t revision, 
         member_keep(d, meta, json_get(object, "metadata"), copied[i]);
     (void)snprintf(text, sizeof text, "%" PRId64, revision); /* fits */
     json_set_str(d, meta, "resourceVersion", text);
-    field_path(paths->replicas, &path);
-    struct json *managed = managed_of_scale(d, json_at(object, "metadata.managedFields"), path.data);
-    if (managed != NULL)
-        json_set(d, meta, "managedFields", managed);
     json_set_int(d, json_ensure_object(d, s, "spec"), "replicas",
                  json_int_at(object, paths->replicas, k->scale == NULL ? 1 : 0));
     json_set_int(d, json_ensure_object(d, s, "status"), "replicas", json_int_at(object, paths->status_replicas, 0));
@@ -313,18 +303,44 @@ int scale_of(const struct json *object, const struct kind *k, int64_t revision, 
     if (selector.size > 0)
         json_set_string(d, json_ensure_object(d, s, "status"), "selector", buf_slice(&selector));
     buf_release(&selector);
-    buf_release(&path);
     *ret = s;
     return 0;
 }
 
-static void set_replicas(struct json_doc *d, struct json *o, const struct kind *k, int64_t replicas)
+void scale_set_replicas(struct json_doc *d, struct json *o, const struct kind *k, int64_t replicas)
 {
     const char *path = paths_of(k)->replicas, *dot = strrchr(path, '.');
     char parent[256] = "";
     if (dot != NULL)
         (void)snprintf(parent, sizeof parent, "%.*s", (int)(dot - path), path); /* a longer path is no table's */
     json_set_int(d, dot == NULL ? o : json_ensure_object(d, o, parent), dot == NULL ? path : dot + 1, replicas);
+}
+
+bool scale_lacks_replicas(const struct json *object, const struct kind *k)
+{
+    return k->scale != NULL && k->versions != NULL && json_at(object, k->scale->replicas) == NULL;
+}
+
+static void check_count(struct check *c, const char *path, const struct json *o, const struct json *old)
+{
+    const struct json *v = json_at(o, path);
+    int64_t count = 0;
+    if (v == NULL || json_equal(v, json_at(old, path)))
+        return;
+    char *field = mem_printf(".%s", path);
+    if (!json_int(v, &count) || count < 0)
+        check_fail_at(c, field, CHECK_INVALID, v, "should be a non-negative integer");
+    else if (count > INT32_MAX)
+        check_fail_at(c, field, CHECK_INVALID, v, "should be less than or equal to %d", INT32_MAX);
+    mem_free(field);
+}
+
+void scale_check_object(const struct kind *k, struct check *c, const struct json *o, const struct json *old)
+{
+    if (k->scale == NULL || k->versions == NULL)
+        return;
+    check_count(c, k->scale->replicas, o, old);
+    check_count(c, k->scale->status_replicas, o, old);
 }
 
 static int read_scale(const struct verb_facts *v, struct json_doc *d, const struct json *scale, struct json **ret,
@@ -344,8 +360,33 @@ static int read_scale(const struct verb_facts *v, struct json_doc *d, const stru
     return 0;
 }
 
-int verb_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
-               const struct json *scale, struct verb_result *ret, struct failure *f)
+/* Go leaves out a count of zero, so it has no owner. */
+static void drop_zero_replicas(struct json *scale)
+{
+    if (json_int_at(scale, "spec.replicas", 0) == 0)
+        (void)json_remove(json_get(scale, "spec"), "replicas"); /* absent is as good */
+}
+
+/* The Scale of `old` with the owners of its replicas. */
+static struct json *tracked_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old,
+                                  int64_t old_revision)
+{
+    struct json *scale = NULL, *list = managed_of_scale(d, json_at(old, "metadata.managedFields"), v->kind);
+    scale_of(old, v->kind, old_revision, d, &scale);
+    drop_zero_replicas(scale);
+    if (list != NULL)
+        json_set(d, json_get(scale, "metadata"), "managedFields", list);
+    return scale;
+}
+
+static struct managed_writer scale_writer(const struct verb_facts *v)
+{
+    return (struct managed_writer){&kind_scale, &kind_scale, v->manager, v->subresource, v->now_us, NULL};
+}
+
+/* `applied`: the managedFields of `scale` are done. */
+static int write_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+                       const struct json *scale, bool applied, struct verb_result *ret, struct failure *f)
 {
     struct json *s = NULL;
     int code = read_scale(v, d, scale, &s, f);
@@ -358,37 +399,48 @@ int verb_scale(const struct verb_facts *v, struct json_doc *d, const struct json
                                   json_string_at(s, "metadata.resourceVersion"), f);
     if (code != 0)
         return code;
-    struct json *o = json_share(d, old);
-    set_replicas(d, o, v->kind, json_int_at(s, "spec.replicas", 0));
-    return verb_replace(v, d, old, old_revision, o, false, ret, f);
+    const struct json *live = tracked_scale(v, d, old, old_revision);
+    const struct managed_writer w = scale_writer(v);
+    const int64_t replicas = json_int_at(s, "spec.replicas", 0);
+    drop_zero_replicas(s);
+    if (!applied)
+        managed_record(d, &w, live, s);
+    struct json *o = json_share(d, old), *metadata = json_ensure_object(d, o, "metadata");
+    struct json *list = managed_from_scale(d, json_get(metadata, "managedFields"), v->kind,
+                                           json_at(s, "metadata.managedFields"),
+                                           replicas != json_int_at(live, "spec.replicas", 0));
+    (void)json_remove(metadata, "managedFields"); /* absent is as good */
+    if (list != NULL)
+        json_set(d, metadata, "managedFields", list);
+    scale_set_replicas(d, o, v->kind, replicas);
+    return verb_replace(v, d, old, old_revision, o, true, ret, f);
 }
 
-/* To apply a Scale is to apply that one field of the object. */
-static int apply_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
-                       const struct json *config, bool force, struct verb_result *ret, struct failure *f)
+int verb_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
+               const struct json *scale, struct verb_result *ret, struct failure *f)
 {
-    struct json *s = NULL, *own = json_new_object(d);
-    char version[API_VERSION_MAX];
-    int code = read_scale(v, d, config, &s, f);
-    if (code != 0)
-        return code;
-    json_set_str(d, own, "apiVersion", kinds_api_version(v->kind, version));
-    json_set_str(d, own, "kind", v->kind->name);
-    json_set_string(d, json_ensure_object(d, own, "metadata"), "name", v->name);
-    if (json_at(s, "spec.replicas") != NULL)
-        set_replicas(d, own, v->kind, json_int_at(s, "spec.replicas", 0));
-    return verb_apply(v, d, old, old_revision, own, force, ret, f);
+    return write_scale(v, d, old, old_revision, scale, false, ret, f);
 }
 
 int verb_scale_patch(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                      enum patch_type type, const struct json *patch, bool force, struct verb_result *ret,
                      struct failure *f)
 {
+    const struct apply_options options = {scale_writer(v), v->namespace, v->name, force};
+    const bool lacked = scale_lacks_replicas(old, v->kind);
     struct json *scale = NULL, *patched = NULL;
-    if (type == PATCH_TYPE_APPLY)
-        return apply_scale(v, d, old, old_revision, patch, force, ret, f);
-    int code = scale_of(old, v->kind, old_revision, d, &scale);
-    if (code == 0)
-        code = patch_tree(d, type, kind_scale.type, scale, strict_once(v->strict, d, patch), &patched, f);
-    return code != 0 ? code : verb_scale(v, d, old, old_revision, patched, ret, f);
+    int code;
+    patch = strict_once(v->strict, d, patch);
+    if (type == PATCH_TYPE_APPLY) {
+        code = apply_config(&options, d, tracked_scale(v, d, old, old_revision), patch, &patched, f);
+    } else {
+        scale_of(old, v->kind, old_revision, d, &scale);
+        if (lacked)
+            json_set_int(d, json_get(scale, "spec"), "replicas", INT32_MIN); /* shows whether the patch sets them */
+        code = patch_tree(d, type, kind_scale.type, scale, patch, &patched, f);
+    }
+    if (code == 0 && lacked && json_int_at(patched, "spec.replicas", INT32_MIN) == INT32_MIN)
+        return failure_set(f, ERR_BAD_REQUEST, "the spec replicas field \".%s\" cannot be empty",
+                           v->kind->scale->replicas);
+    return code != 0 ? code : write_scale(v, d, old, old_revision, patched, type == PATCH_TYPE_APPLY, ret, f);
 }

@@ -18,6 +18,10 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
 
 /* The Scale of an object, and the object as a Scale, or a patch of one, wants it. */
 int scale_of(const struct json *object, const struct kind *k, int64_t revision, struct json_doc *d, struct json **ret);
+void scale_set_replicas(struct json_doc *d, struct json *o, const struct kind *k, int64_t replicas);
+bool scale_lacks_replicas(const struct json *object, const struct kind *k); /* only a custom resource can */
+/* The counts of a custom resource must fit into its Scale. `old` may be NULL. */
+void scale_check_object(const struct kind *k, struct check *c, const struct json *o, const struct json *old);
 int verb_scale(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                const struct json *scale, struct verb_result *ret, struct failure *f);
 int verb_scale_patch(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,

@@ -20,7 +20,7 @@ int decode_failure(struct failure *f, const struct kind *k, const struct err *wh
                        k->name, why->message);
 }
 
-/* An object in another version is defaulted and validated in that version, then converted. All later steps see the result. */
+/* An object in another version of a built-in kind is defaulted and validated in that version, then converted. All later steps see the result. */
 static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old, struct failure *f)
 {
     struct check before = {0};
@@ -28,7 +28,7 @@ static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json
     if (verb_stored_kind(v) == v->kind)
         return 0;
     schema_default(d, v->kind->type, o);
-    if (v->subresource == NULL && v->kind->type->rules == NULL)
+    if (v->subresource == NULL)
         schema_check(&f->check, v->kind->type, o);
     if (old != NULL && f->check.count > 0 && convert_from_stored(v->kind, d, old, &was, NULL) == 0)
         schema_check(&before, v->kind->type, was);
@@ -38,13 +38,24 @@ static int as_stored(const struct verb_facts *v, struct json_doc *d, struct json
     return f->check.count == 0 ? 0 : failure_invalid(f, verb_stored_kind(v), json_string_at(o, "metadata.name"));
 }
 
+/* The canonical form has null for an empty list that Go always prints. To send [] is a change, which has an owner. */
+static void keep_empty_lists(struct json_doc *d, struct json *o, const struct json *body)
+{
+    for (struct json_iterator i = json_iterate(body); json_next(&i);)
+        if (json_type(i.value) == JSON_ARRAY && json_type(json_get_slice(o, i.key)) == JSON_NULL)
+            json_set_slice(d, o, i.key, json_new_array(d));
+}
+
 /* Decodes what a person sent into canonical shape. */
 static int decode(const struct verb_facts *v, struct json_doc *d, const struct json *body, const struct json *old,
                   struct json **ret, struct failure *f)
 {
     struct err why;
     int code = schema_decode_next(d, v->kind->type, verb_stored_kind(v) == v->kind ? old : NULL, body, v->strict, ret, &why);
-    return code == 0 ? as_stored(v, d, *ret, old, f) : decode_failure(f, v->kind, &why);
+    if (code != 0)
+        return decode_failure(f, v->kind, &why);
+    keep_empty_lists(d, *ret, body);
+    return as_stored(v, d, *ret, old, f);
 }
 
 /* What the version that was asked in, which is not the one that is stored, says of a change. */
@@ -72,7 +83,7 @@ static bool writes_status_alone(const struct verb_facts *v)
 static void check_object(const struct verb_facts *v, struct check *c, const struct json *o, const struct json *old)
 {
     meta_check(v, c, o);
-    if (v->kind->type->rules != NULL) { /* whose versions differ in nothing but what they say */
+    if (v->kind->type->rules != NULL) {
         v->kind->type->rules->check(v->kind->type, c, o, old);
     } else if (writes_status_alone(v)) { /* all else was judged when it was written */
         schema_check_member(c, verb_stored_kind(v)->type, "metadata", o);
@@ -108,6 +119,9 @@ static int validate(const struct verb_facts *v, const struct json *o, const stru
         verb_stored_kind(v)->check_update(&f->check, o, old);
     if (old != NULL)
         subresource_check(v, &f->check, o, old);
+    scale_check_object(v->kind, &f->check, o, old);
+    if (f->check.count == 0 && v->kind->type->rules != NULL && v->notes != NULL)
+        v->kind->type->rules->warn(v->kind->type, v->notes, o, old);
     int code = old == NULL ? 0 : validate_version(v, o, old, f);
     if (code != 0)
         return code;
@@ -130,20 +144,42 @@ static int allocate(const struct verb_facts *v, struct json_doc *d, struct json 
 
 static struct managed_writer writer_of(const struct verb_facts *v)
 {
-    return (struct managed_writer){v->kind, verb_stored_kind(v), v->manager, v->subresource, v->now_us};
+    return (struct managed_writer){v->kind, verb_stored_kind(v), v->manager, v->subresource, v->now_us, v->versions};
 }
 
-static void record(const struct verb_facts *v, struct json_doc *d, const struct json *live, struct json *o)
+static int record(const struct verb_facts *v, struct json_doc *d, const struct json *live, struct json *o,
+                  struct failure *f)
 {
     struct managed_writer w = writer_of(v);
     managed_record(d, &w, live, o);
+    return versions_wait(v->versions) ? failure_set(f, ERR_UNAVAILABLE, "the object is being converted") : 0;
 }
 
-void verb_default_added(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
+static bool is_custom(const struct verb_facts *v) { return v->kind->type->rules != NULL; }
+
+/* Only its own subresource writes it. */
+static void drop_new_status(const struct verb_facts *v, struct json *o)
 {
+    if (kinds_subresource(v->kind, SLICE("status")) != NULL && !v->kind->create_keeps_status)
+        (void)json_remove(o, "status"); /* absent is as good */
+}
+
+int verb_mutated(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
+                 struct failure *f)
+{
+    if (old == NULL) {
+        drop_new_status(v, o);
+    } else {
+        meta_keep(d, o, old);
+        subresource_keep(v, d, o, old);
+    }
+    int code = admission_change(&(struct admission){v, d, o, old}, f);
+    if (code != 0 || is_custom(v)) /* which has got the defaults of the webhook's version */
+        return code;
     if (v->kind->drop_derived != NULL && old == NULL)
         v->kind->drop_derived(o);
     schema_default(d, verb_stored_kind(v)->type, o);
+    return 0;
 }
 
 UNUSED static bool has_defaults(struct json_doc *d, const struct type *t, const struct json *o)
@@ -166,10 +202,37 @@ static int admit(const struct verb_facts *v, struct json_doc *d, struct json *o,
     return 0;
 }
 
+/* What the server fills in comes after mutating admission, which may set the name, and has no manager. */
+static void prepare_new(const struct verb_facts *v, struct json_doc *d, struct json *o, struct verb_result *ret)
+{
+    const struct kind *k = verb_stored_kind(v);
+    struct json *meta = json_ensure_object(d, o, "metadata");
+    ret->name_generated = json_string_at(meta, "name").size == 0;
+    meta_generate_name(v, d, meta);
+    if (ret->name_generated && k->type->fill != NULL) /* a default may follow from the name */
+        k->type->fill(d, o);
+    meta_stamp_new(v, d, meta);
+    if (k->stamp_user != NULL && v->user != NULL)
+        k->stamp_user(d, o, v->user);
+    if (k->prepare_create != NULL)
+        k->prepare_create(d, o);
+}
+
+static void prepare_change(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
+{
+    const bool finalize = v->subresource != NULL && strcmp(v->subresource, "finalize") == 0;
+    if (verb_stored_kind(v)->prepare_update != NULL && !finalize)
+        verb_stored_kind(v)->prepare_update(d, o, old);
+}
+
 int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct json *old, struct verb_result *ret,
                 struct failure *f)
 {
     struct json *o = ret->draft;
+    if (old == NULL)
+        prepare_new(v, d, o, ret);
+    else
+        prepare_change(v, d, o, old);
     if (verb_stored_kind(v)->complete != NULL)
         verb_stored_kind(v)->complete(d, o, old, v->now_us);
     f->check.subresource = v->subresource;
@@ -190,7 +253,7 @@ static int end(const struct verb_facts *v, struct json_doc *d, struct json *o, c
     return v->drafts ? 0 : verb_finish(v, d, old, ret, f);
 }
 
-/* `o` is decoded; `applied`: its managedFields are done. What the server itself fills in afterwards is nobody's. */
+/* `o` is decoded; `applied`: its managedFields are done. */
 static int create_object(const struct verb_facts *v, struct json_doc *d, struct json *o, bool applied,
                          struct verb_result *ret, struct failure *f)
 {
@@ -201,18 +264,14 @@ static int create_object(const struct verb_facts *v, struct json_doc *d, struct 
     int code = v->name.size > 0 ? meta_names_agree(v, d, o, f) : meta_namespace_agrees(v, d, o, f);
     if (code != 0)
         return code;
-    meta_generate_name(v, d, meta);
-    meta_stamp_new(v, d, meta);
-    if (kinds_subresource(v->kind, SLICE("status")) != NULL && !v->kind->create_keeps_status)
-        (void)json_remove(o, "status"); /* only its own subresource writes it */
-    if (verb_stored_kind(v)->stamp_user != NULL && v->user != NULL)
-        verb_stored_kind(v)->stamp_user(d, o, v->user);
+    meta_clear_new(meta);
+    drop_new_status(v, o);
     schema_default(d, verb_stored_kind(v)->type, o);
-    if (!applied)
-        record(v, d, NULL, o);
-    if (verb_stored_kind(v)->prepare_create != NULL)
-        verb_stored_kind(v)->prepare_create(d, o);
-    code = admit(v, d, o, NULL, f);
+    if (is_custom(v)) /* the default of its status is set when it is read */
+        drop_new_status(v, o);
+    code = applied ? 0 : record(v, d, NULL, o, f);
+    if (code == 0)
+        code = admit(v, d, o, NULL, f);
     return code == 0 ? end(v, d, o, NULL, ret, f) : code;
 }
 
@@ -234,7 +293,8 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
                                   json_string_at(o, "metadata.resourceVersion"), f);
     if (code != 0)
         return code;
-    bool finalize = v->subresource != NULL && strcmp(v->subresource, "finalize") == 0;
+    if (is_custom(v) && !applied) /* what is kept of `old` gets no defaults of the client's version */
+        schema_default(d, v->kind->type, o);
     code = meta_no_new_deletion(v, o, old, f);
     meta_keep(d, o, old);
     ret->labels = v->subresource == NULL ? NULL : json_share(d, json_at(o, "metadata.labels"));
@@ -243,15 +303,13 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
         code = meta_no_new_finalizers(v, o, old, f);
     if (code != 0)
         return code;
-    if (writes_status_alone(v) && verb_stored_kind(v)->type->rules == NULL) /* all else has its defaults */
+    if (!is_custom(v) && writes_status_alone(v)) /* all else has its defaults */
         schema_default_member(d, verb_stored_kind(v)->type, "status", o);
-    else
+    else if (!is_custom(v))
         schema_default(d, verb_stored_kind(v)->type, o);
-    if (!applied)
-        record(v, d, old, o);
-    if (verb_stored_kind(v)->prepare_update != NULL && !finalize)
-        verb_stored_kind(v)->prepare_update(d, o, old);
-    code = admit(v, d, o, old, f);
+    code = applied ? 0 : record(v, d, old, o, f);
+    if (code == 0)
+        code = admit(v, d, o, old, f);
     return code == 0 ? end(v, d, o, old, ret, f) : code;
 }
 
@@ -346,15 +404,5 @@ int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json
     struct apply_options options = {.writer = writer_of(v), .namespace = v->namespace, .name = v->name, .force = force};
     struct json *o = NULL;
     int code = apply_config(&options, d, old, strict_once(v->strict, d, config), &o, f);
-    return code != 0 ? code : write_applied(v, d, old, old_revision, o, ret, f);
-}
-
-int verb_apply_converted(const struct verb_facts *v, const struct kind *applied_as, struct json_doc *d,
-                         const struct json *old, int64_t old_revision, const struct json *merged, bool force,
-                         struct verb_result *ret, struct failure *f)
-{
-    struct apply_options options = {.writer = writer_of(v), .namespace = v->namespace, .name = v->name, .force = force};
-    struct json *o = json_copy(d, merged);
-    int code = old == NULL ? 0 : apply_converted(&options, applied_as, d, old, o, f);
     return code != 0 ? code : write_applied(v, d, old, old_revision, o, ret, f);
 }

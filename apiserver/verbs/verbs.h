@@ -16,9 +16,10 @@ struct verb_result {
     struct json *draft; /* with `drafts`: the object before it is judged, and nothing else is filled in yet */
     enum verb_action action;
     struct buf bytes;          /* VERB_PUT: canonical, without resourceVersion. Else: what to answer with */
-    const struct json *object; /* the tree of `bytes`, in the request's document */
+    const struct json *object; /* the tree of `bytes` before verb_store_converted, in the request's document */
     const struct json *labels; /* of a write to a subresource: as requested, though the old ones may be kept */
     bool answer_status;        /* a deletion that answers with a Status */
+    bool name_generated;       /* from generateName: another attempt gets another name */
     char uid[64];
 };
 
@@ -46,11 +47,6 @@ int verb_patch(const struct verb_facts *v, struct json_doc *d, const struct json
 int verb_apply(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                const struct json *config, bool force, struct verb_result *ret, struct failure *f);
 
-/* The same for `merged`, an object that was merged in version `applied_as` and then converted by a webhook. */
-int verb_apply_converted(const struct verb_facts *v, const struct kind *applied_as, struct json_doc *d,
-                         const struct json *old, int64_t old_revision, const struct json *merged, bool force,
-                         struct verb_result *ret, struct failure *f);
-
 struct delete_options {
     int64_t grace_seconds; /* -1: not said */
     struct slice uid, resource_version;
@@ -71,8 +67,15 @@ int verb_preconditions(const struct verb_facts *v, const struct json *old, int64
 int verb_store(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
                struct verb_result *ret, struct failure *f);
 
-/* The defaults of what admission or webhooks have put in. */
-void verb_default_added(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old);
+/* Converts the result of a write of a custom resource to the storage version. `stored` is the old object as the store
+ * has it (empty: none), which decides whether there is something to write. */
+int verb_store_converted(const struct verb_facts *v, struct json_doc *d, struct slice stored, struct verb_result *ret,
+                         struct failure *f);
+
+/* After mutating webhooks have changed the draft `o`: restores what the endpoint may not write, runs the admission
+ * plugins again, and sets the defaults of what was added. */
+int verb_mutated(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
+                 struct failure *f);
 
 /* 422 ` "" is invalid: patch: Invalid value: "…": <text>`: what a patch made of an object cannot be read. `bad` is that, or of a
  * strategic patch the patch itself. */

@@ -89,12 +89,18 @@ void meta_generate_name(const struct verb_facts *v, struct json_doc *d, struct j
     json_set_str(d, meta, "name", name);
 }
 
-void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json *meta)
+void meta_clear_new(struct json *meta)
 {
-    static const char *const cleared[] = {"selfLink", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds"};
-    char now[TIME_TEXT_MAX];
+    static const char *const cleared[] = {"selfLink", "resourceVersion", "deletionTimestamp", "deletionGracePeriodSeconds",
+                                          "uid", "creationTimestamp"};
     for (size_t i = 0; i < ARRAY_LEN(cleared); i++)
         (void)json_remove(meta, cleared[i]); /* absent is as good */
+}
+
+void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json *meta)
+{
+    char now[TIME_TEXT_MAX];
+    meta_clear_new(meta);
     time_format(v->now_us, 0, now);
     json_set_str(d, meta, "uid", v->uid);
     json_set_str(d, meta, "creationTimestamp", now);

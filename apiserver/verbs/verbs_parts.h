@@ -16,6 +16,7 @@ void meta_set_type(const struct verb_facts *v, struct json_doc *d, struct json *
 int meta_names_agree(const struct verb_facts *v, struct json_doc *d, struct json *o, struct failure *f);
 int meta_namespace_agrees(const struct verb_facts *v, struct json_doc *d, struct json *o, struct failure *f);
 /* Of a new object: its name out of generateName, and what the server stamps. */
+void meta_clear_new(struct json *meta); /* what a client may not set */
 void meta_generate_name(const struct verb_facts *v, struct json_doc *d, struct json *meta);
 void meta_stamp_new(const struct verb_facts *v, struct json_doc *d, struct json *meta);
 /* Of a changed one: what only the server writes stays as it was. */

@@ -1,6 +1,7 @@
 /* From a tree to what is stored: canonical, bounded, and nothing at all where nothing changed. */
 #include "common/base.h"
 
+#include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
@@ -72,13 +73,18 @@ static bool same_spec(const struct json *a, const struct json *b)
     return n == json_size(b) - (json_get(b, "metadata") != NULL ? 1u : 0u) - (json_get(b, "status") != NULL ? 1u : 0u);
 }
 
+static bool same_status(const struct json *a, const struct json *b)
+{
+    return json_equal(json_get(a, "status"), json_get(b, "status"));
+}
+
 /* A write that changes nothing but the times of managedFields changes nothing. */
 static void keep_times(struct json_doc *d, struct json *o, const struct json *old)
 {
     const struct json *before = json_at(old, "metadata.managedFields");
     struct json *meta = json_get(o, "metadata"), *now = json_get(meta, "managedFields");
     if (now == NULL || json_equal(now, before) || !managed_same_but_times(now, before) || !same_spec(o, old) ||
-        !json_equal(json_get(o, "status"), json_get(old, "status")))
+        !same_status(o, old))
         return;
     struct json *mine = json_share(d, meta), *theirs = json_share(d, json_get(old, "metadata"));
     (void)json_remove(mine, "managedFields"); /* both are there */
@@ -112,7 +118,7 @@ static int count_generation(const struct verb_facts *v, struct json_doc *d, stru
 /* The status, which changes most often, is looked at first. */
 static bool is_equal(const struct json *a, const struct json *b)
 {
-    return json_equal(json_get(a, "status"), json_get(b, "status")) && json_equal(a, b);
+    return same_status(a, b) && json_equal(a, b);
 }
 
 int verb_store(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,
@@ -131,4 +137,22 @@ int verb_store(const struct verb_facts *v, struct json_doc *d, struct json *o, c
     if (code == 0 && ret->action == VERB_PUT && verb_deletion_is_due(v, canonical))
         ret->action = VERB_DELETE;
     return code;
+}
+
+int verb_store_converted(const struct verb_facts *v, struct json_doc *d, struct slice stored, struct verb_result *ret,
+                         struct failure *f)
+{
+    const struct kind *storage = kinds_stored(v->kind);
+    struct json *converted = NULL, *old = NULL;
+    struct err why;
+    if (storage == v->kind && ret->action == VERB_PUT)
+        return 0;
+    if (versions_convert(v->versions, d, ret->object, v->kind, storage, &converted, &why) != 0 ||
+        convert_prune(storage, d, converted, &converted, &why) != 0)
+        return failure_from(f, &why);
+    /* A write without changes still moves the object to the present storage version. Storage migration relies on it. */
+    const bool same = stored.size > 0 && json_parse(d, stored, &old, NULL) == 0 && json_equal(converted, old);
+    ret->action = same ? VERB_NOTHING : VERB_PUT;
+    buf_reset(&ret->bytes);
+    return print_stored(v, converted, &ret->bytes, f);
 }

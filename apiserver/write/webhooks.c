@@ -3,11 +3,17 @@
  *   list ──▶ call ──response──▶ next call … ──last──▶ done
  *              └──denied, or failed with failurePolicy Fail──▶ the request fails
  *
- * A webhook with reinvocationPolicy IfNeeded is called once more if a later one has changed the object. */
+ * A webhook with reinvocationPolicy IfNeeded is called once more if a later one has changed the object. A custom
+ * resource that a webhook has patched stays in that webhook's version until another one is needed, as in Kubernetes. */
 #include "common/base.h"
 
+#include "apiserver/audit/audit.h"
+#include "apiserver/fields/convert.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/webhook_server.h"
 #include "apiserver/verbs/admission/webhook.h"
+#include "apiserver/verbs/managed/managed.h"
+#include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
@@ -15,15 +21,16 @@
 #include <stdio.h>
 
 #define HOOKS_MAX 1000
+#define ANNOTATIONS_MAX 64 /* of one response, for the audit event */
 
 struct hook {
     const struct json *config; /* one of `webhooks` */
-    bool again;                /* this is its reinvocation */
-    size_t seen;               /* the object's change count after its response */
+    bool called;
+    size_t seen; /* the object's change count after its response */
 };
 
 struct hooks {
-    bool mutating;
+    bool mutating, patched, reinvoking;
     struct hook *list;
     size_t count, next, changes, pending;
 };
@@ -73,27 +80,65 @@ static struct api_request *call_over(struct hook_call *c)
     return r;
 }
 
+/* A webhook may change managedFields, but not damage them. */
+static void repair_managers(struct json_doc *d, struct json *patched, const struct json *before)
+{
+    struct managed m = {.list = NULL};
+    if (managed_read(&m, json_at(patched, "metadata.managedFields"), NULL) != 0)
+        member_keep(d, json_get(patched, "metadata"), json_get(before, "metadata"), "managedFields");
+    managed_release(&m);
+}
+
+static int take_patch(struct api_request *r, struct hook *h, const struct kind *as, const struct json *operations)
+{
+    struct write *w = r->write;
+    const bool scales = w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH;
+    const struct webhook_patch p = {.webhook = name_of(h),
+                                    .kind = scales                ? &kind_scale
+                                            : w->unstored != NULL ? w->unstored
+                                                                  : as,
+                                    .operations = operations,
+                                    .may_rename = w->kind == WRITE_CREATE};
+    struct review q;
+    struct json *patched = NULL;
+    struct err why;
+    bool changed = false;
+    review_make(r, &q);
+    if (review_in(&q, as, &q, &why) != 0) /* it has succeeded for the call */
+        return failure_from(&r->failure, &why);
+    int code = webhook_patch(&q, &p, &patched, &changed, &r->failure);
+    if (code != 0)
+        return code;
+    repair_managers(r->doc, patched, q.object);
+    if (scales)
+        scale_set_replicas(r->doc, w->result.draft, r->route.kind, json_int_at(patched, "spec.replicas", 0));
+    else
+        w->result.draft = patched;
+    w->hooks->patched = true;
+    w->hooks->changes += changed;
+    h->seen = w->hooks->changes;
+    return 0;
+}
+
 /* Returns 0, or the error that rejects the request. */
 static int take_response(struct api_request *r, struct hook *h, const struct kind *as, const struct webhook_response *a)
 {
     struct write *w = r->write;
+    const struct remarks remarks = audit_remarks(r);
     struct json_iterator i = json_iterate(a->warnings);
     while (json_next(&i))
         if (json_string(i.value).size > 0)
             strict_note(&r->notes, mem_slice_dup(json_string(i.value)));
+    for (i = json_iterate(a->annotations); json_next(&i) && i.position <= ANNOTATIONS_MAX;) {
+        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(name_of(h)), SLICE_ARGS(i.key));
+        if (json_string(i.value).size > 0)
+            remark(&remarks, key, json_string(i.value));
+        mem_free(key);
+    }
     if (!a->allowed)
         return webhook_refuses(name_of(h), a, &r->failure);
-    bool changed = false;
-    if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0) {
-        struct review q;
-        review_make(r, &q);
-        int code = webhook_patch(&q, w->unstored != NULL ? w->unstored : as, name_of(h), a->patch, &w->result.draft,
-                                 &changed, &r->failure);
-        if (code != 0)
-            return code;
-    }
-    w->hooks->changes += changed;
-    h->seen = w->hooks->changes;
+    if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0)
+        return take_patch(r, h, as, a->patch);
     return 0;
 }
 
@@ -145,6 +190,8 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     c->request = r;
     c->hook = h;
     c->as = as;
+    h->called = true;
+    h->seen = r->write->hooks->changes;
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
     if (webhook_server_find(r->api, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0) {
         struct buf text = {0};
@@ -169,23 +216,39 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     return true;
 }
 
-/* Does the webhook match? An error in its conditions may fail the request. */
-static bool wanted(struct api_request *r, const struct review *q, const struct hook *h, const struct kind **ret_as)
+static int fail_conversion(struct api_request *r, const struct err *why)
+{
+    return failure_set(&r->failure, ERR_INTERNAL, "Internal error occurred: %s", why->message);
+}
+
+/* Converts a draft that a webhook has left in its own version back to the client's, unless that is `next`. */
+static int return_draft(struct api_request *r, const struct kind *next)
+{
+    struct json **draft = &r->write->result.draft;
+    const struct kind *now = convert_version_named(r->route.kind, json_string_at(*draft, "apiVersion"));
+    struct err why;
+    if (now == NULL || now == next || now == r->route.kind)
+        return 0;
+    return versions_convert(&r->write->versions, r->doc, *draft, now, r->route.kind, draft, &why) == 0
+               ? 0
+               : fail_conversion(r, &why);
+}
+
+/* Do the webhook's conditions hold? `q` is in its version. An error in them may fail the request. */
+static bool wanted(struct api_request *r, const struct review *q, const struct hook *h, const struct kind *as)
 {
     const struct json *conditions = json_get(h->config, "matchConditions");
     struct slice effects = json_string_at(h->config, "sideEffects");
     struct buf why = {0};
-    if (!review_matches(q, h->config, "rules", ret_as))
-        return false;
     enum conditions met = CONDITIONS_HOLD;
     if (json_size(conditions) > 0) {
         struct evaluation e;
-        evaluation_begin(&e, q, *ret_as, NULL);
+        evaluation_begin(&e, q, as, NULL);
         met = review_conditions(&e, conditions, &why);
         evaluation_end(&e);
     }
-    if (met == CONDITIONS_ERROR)
-        note_failure(r, h, why.data);
+    if (met == CONDITIONS_ERROR && !tolerates_failure(h))
+        failure_forbidden(&r->failure, q->kind, q->name, "%s", why.data);
     buf_release(&why);
     if (met == CONDITIONS_HOLD && q->dry_run && !slice_is(effects, "None") && !slice_is(effects, "NoneOnDryRun")) {
         failure_set(&r->failure, ERR_BAD_REQUEST, "admission webhook \"%.*s\" does not support dry run",
@@ -222,11 +285,24 @@ static bool call_next(struct api_request *r)
         struct hook *h = &all->list[all->next % all->count];
         const struct kind *as;
         struct review q;
-        if (all->next >= all->count && (h->seen == 0 || h->seen == all->changes ||
+        struct err why;
+        if (all->next >= all->count && (!h->called || h->seen == all->changes ||
                                         !slice_is(json_string_at(h->config, "reinvocationPolicy"), "IfNeeded")))
             continue;
         review_make(r, &q);
-        if (wanted(r, &q, h, &as) && call(r, &q, h, as)) {
+        if (!review_matches(&q, h->config, "rules", &as))
+            continue;
+        const struct json *draft = r->write->result.draft;
+        if (return_draft(r, all->next >= all->count && !all->reinvoking ? NULL : as) != 0)
+            return false;
+        all->reinvoking = all->next >= all->count;
+        if (draft != r->write->result.draft)
+            review_make(r, &q);
+        if (review_in(&q, as, &q, &why) != 0) {
+            fail_conversion(r, &why);
+            return false;
+        }
+        if (wanted(r, &q, h, as) && call(r, &q, h, as)) {
             all->next++;
             return true;
         }
@@ -234,15 +310,27 @@ static bool call_next(struct api_request *r)
     return false;
 }
 
+/* All conversions come first, so that the stage does not wait for one of them and for calls at once. */
 static void call_all(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
-    struct review q;
+    const struct kind *as;
+    struct review q, shown;
+    struct err why;
+    if (all->next == all->count)
+        return;
     review_make(r, &q);
+    for (size_t i = 0; q.kind->webhook != NULL && i < all->count && r->failure.code == 0; i++)
+        if (review_matches(&q, all->list[i].config, "rules", &as) && review_in(&q, as, &shown, &why) != 0)
+            fail_conversion(r, &why);
     for (; all->next < all->count && r->failure.code == 0; all->next++) {
-        const struct kind *as;
-        if (wanted(r, &q, &all->list[all->next], &as))
-            (void)call(r, &q, &all->list[all->next], as); /* an error is recorded */
+        struct hook *h = &all->list[all->next];
+        if (!review_matches(&q, h->config, "rules", &as))
+            continue;
+        if (review_in(&q, as, &shown, &why) != 0)
+            fail_conversion(r, &why);
+        else if (wanted(r, &shown, h, as))
+            (void)call(r, &shown, h, as); /* an error is recorded */
     }
 }
 
@@ -263,17 +351,6 @@ static bool are_there(const struct api_request *r, bool mutating)
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 
-/* Runs the built-in plugins again, for additions such as new containers. */
-static int change_again(struct api_request *r)
-{
-    struct write *w = r->write;
-    struct admission a = {&w->facts, r->doc, w->result.draft, w->tree};
-    int code = admission_change(&a, &r->failure);
-    if (code == 0)
-        verb_default_added(&w->facts, r->doc, w->result.draft, w->tree);
-    return code;
-}
-
 enum stage_end webhooks_run(struct api_request *r, bool mutating)
 {
     struct write *w = r->write;
@@ -288,9 +365,13 @@ enum stage_end webhooks_run(struct api_request *r, bool mutating)
         call_all(r);
     if (w->hooks->pending > 0)
         return STAGE_WAITS;
-    bool changed = mutating && w->hooks->changes > 0 && w->kind != WRITE_UNSTORED;
+    const bool patched = w->hooks->patched && w->kind != WRITE_UNSTORED;
+    if (r->failure.code == 0 && patched && return_draft(r, NULL) == 0)
+        (void)verb_mutated(&w->facts, r->doc, w->result.draft, w->tree, &r->failure); /* an error is recorded */
+    if (conversion_waits(r))
+        return STAGE_WAITS;
     w->hooks = NULL;
-    if (r->failure.code == 0 && (!changed || change_again(r) == 0))
+    if (r->failure.code == 0)
         return STAGE_DONE;
     request_fail(r);
     return STAGE_OVER;

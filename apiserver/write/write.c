@@ -1,12 +1,13 @@
 /* Runs the stages of a write. core.c starts it.
  *
- *   load ─▶ change ─▶ webhooks ─▶ validate ─▶ admit ─▶ webhooks ─▶ reserve ─▶ commit ─▶ respond
- *     ▲       │ rejected on a cached copy: load from the store                  │ conflict
- *     └───────┴─────────────────────────────────────────────────────────────────┘
+ *   load ─▶ change ─▶ webhooks ─▶ validate ─▶ admit ─▶ webhooks ─▶ convert ─▶ reserve ─▶ commit ─▶ respond
+ *     ▲       │ rejected on a cached copy: load from the store                             │ conflict
+ *     └───────┴────────────────────────────────────────────────────────────────────────────┘
  *
  * Each stage completes, waits or responds. The decisions are pure (verbs.h, admission.h). The first attempt uses the
  * cached object, but a rejection is always confirmed by the store. The preconditions of the transaction are a list of
- * conditions (write_commit.c), each of which handles its own failure. */
+ * conditions (write_commit.c), each of which handles its own failure. A custom resource is in the client's version from
+ * `load` to `convert`. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -28,7 +29,8 @@ void write_free(struct write *w)
         return;
     expiry_leave(w);
     quota_leave(w);
-    foreign_free(w->foreign);
+    versions_release(&w->versions);
+    registry_unref(w->loading);
     buf_release(&w->key);
     buf_release(&w->old);
     buf_release(&w->name);
@@ -57,16 +59,15 @@ static void facts_make(struct api_request *r)
     char uid[UUID_TEXT_SIZE];
     random_uuid(random, uid);
     *v = (struct verb_facts){
-        .kind = kind_at_hand(r->route.kind),
-        .stored = kinds_stored(r->route.kind),
+        .kind = r->route.kind,
+        .stored = kind_hub(r->route.kind),
+        .versions = &r->write->versions,
         .subresource = r->route.sub == NULL ? NULL : r->route.sub->name,
         .namespace = r->route.namespace,
         .name = r->write->kind == WRITE_CREATE ? r->route.name : buf_slice(&r->write->name),
         .manager = r->write->manager.data,
         .now_us = clock_wall_ms(&r->api->env->clock) * 1000,
-        .strict = r->write->foreign != NULL
-                      ? NULL
-                      : &r->strict, /* unknown fields from a conversion webhook are not the client's fault */
+        .strict = &r->strict,
         .user = &r->user,
         .drafts = true,
         .view = &r->write->view,
@@ -120,7 +121,9 @@ struct slice write_cache_key(const struct api_request *r)
 void write_load(struct api_request *r)
 {
     struct watch_cache *c = stored_cache(r);
-    struct cached *o = watch_cache_synced(c) ? watch_cache_get(c, write_cache_key(r)) : NULL;
+    /* The cache has converted and defaulted a custom resource, which is no start for another version. */
+    const bool fits = kind_hub(r->route.kind) == kinds_stored(r->route.kind);
+    struct cached *o = fits && watch_cache_synced(c) ? watch_cache_get(c, write_cache_key(r)) : NULL;
     if (o == NULL) {
         write_load_from_store(r);
         return;
@@ -135,9 +138,10 @@ void write_load(struct api_request *r)
 /* A rejection is final only if the object came from the store, not from the cache. */
 static enum stage_end refuse(struct api_request *r)
 {
+    if (conversion_waits(r) || view_waits(r))
+        return STAGE_WAITS;
     if (!r->write->from_cache) {
-        if (!foreign_tries_again(r))
-            request_fail(r);
+        request_fail(r);
         return STAGE_OVER;
     }
     failure_release(&r->failure);
@@ -179,7 +183,7 @@ static void respond_scale(struct api_request *r, int64_t revision)
 {
     struct json *scale;
     struct buf text = {0};
-    scale_of(r->write->result.object, kind_at_hand(r->route.kind), revision, r->doc, &scale);
+    scale_of(r->write->result.object, r->route.kind, revision, r->doc, &scale);
     json_print(scale, &text);
     request_answer(r, 200, "application/json", buf_slice(&text));
     buf_release(&text);
@@ -370,7 +374,6 @@ static enum stage_end change(struct api_request *r)
     facts_make(r);
     strict_release(&r->strict);
     strict_release(&r->notes);
-    foreign_note(r);
     buf_reset(&w->result.bytes);
     w->result.answer_status = false;
     w->result.draft = NULL;
@@ -388,8 +391,6 @@ static enum stage_end change(struct api_request *r)
         if (account_waits(r, &w->facts))
             return STAGE_WAITS;
     }
-    if (w->foreign != NULL && w->kind == WRITE_PATCH) /* other patches have become updates */
-        return refused(r, foreign_apply(r)) ? refuse(r) : STAGE_DONE;
     return refused(r, is_new(w) ? change_nothing(r) : change_old(r)) ? refuse(r) : STAGE_DONE;
 }
 
@@ -420,6 +421,11 @@ static void take_created_name(struct api_request *r)
 static enum stage_end admit(struct api_request *r)
 {
     struct write *w = r->write;
+    if (w->creating && r->entry->ending) {
+        failure_forbidden(&r->failure, r->route.kind, json_string_at(w->result.object, "metadata.name"),
+                          "create not allowed while custom resource definition is terminating");
+        return refuse(r);
+    }
     if (check_writer(r, w->tree) != 0 || policies_check(r) != 0)
         return refuse(r);
     token_fill(r);
@@ -431,6 +437,15 @@ static enum stage_end admit(struct api_request *r)
         return STAGE_DONE;
     write_fail_namespace(r, true);
     return STAGE_OVER;
+}
+
+static enum stage_end convert(struct api_request *r)
+{
+    struct write *w = r->write;
+    if (r->route.kind->versions == NULL || w->result.action == VERB_DELETE)
+        return STAGE_DONE;
+    return verb_store_converted(&w->facts, r->doc, buf_slice(&w->old), &w->result, &r->failure) == 0 ? STAGE_DONE
+                                                                                                     : refuse(r);
 }
 
 /* Can the write respond without a transaction? */
@@ -470,6 +485,8 @@ static enum stage_end admit_unstored(struct api_request *r)
 {
     if (policies_check(r) == 0)
         return STAGE_DONE;
+    if (view_waits(r))
+        return STAGE_WAITS;
     request_fail(r);
     return STAGE_OVER;
 }
@@ -483,11 +500,11 @@ static enum stage_end connect(struct api_request *r)
 /* Loading is not in this list: it has several paths, which all lead to write_decide. write_response responds. The last
  * stage never returns STAGE_DONE, because a callback continues the write. */
 typedef enum stage_end stage_fn(struct api_request *r);
-static stage_fn *const stages[] = {change, call_mutating_webhooks, validate, admit, call_validating_webhooks, reserve,
-                                   commit};
+static stage_fn *const stages[] = {
+    change, call_mutating_webhooks, validate, admit, call_validating_webhooks, convert, reserve, commit};
 static stage_fn *const connection_stages[] = {call_mutating_webhooks, admit_unstored, call_validating_webhooks,
                                               connect};
-#define STAGE_RESERVE 5
+#define STAGE_RESERVE 6
 
 static void run_stages(struct api_request *r)
 {
@@ -512,31 +529,44 @@ void write_decide_again(struct api_request *r)
     run_stages(r);
 }
 
-static void decide_on(struct api_request *r, struct slice old, int64_t revision)
+/* `as_read`: a custom resource has been pruned, defaulted and converted to the client's version. */
+static void decide_on(struct api_request *r, struct slice old, int64_t revision, bool as_read)
 {
     struct write *w = r->write;
     struct json *tree = NULL;
     struct err why;
-    const struct kind *stored = kinds_stored(r->route.kind);
+    const struct kind *hub = kind_hub(r->route.kind);
     int code = old.data == NULL ? 0 : json_parse(r->doc, old, &tree, &why);
-    if (code == 0 && tree != NULL && convert_reads(stored))
-        code = convert_from_stored(stored, r->doc, tree, &tree, &why);
+    if (code == 0 && tree != NULL && !as_read && convert_reads(hub))
+        code = convert_from_stored(hub, r->doc, tree, &tree, &why);
     if (code != 0) {
         request_fail_with(r, ERR_CORRUPT, "the stored object %.*s is corrupt: %s", SLICE_ARGS(buf_slice(&w->key)),
                           why.message);
         return;
     }
+    if (revision != w->revision)
+        versions_release(&w->versions);
     w->tree = tree;
     w->revision = revision;
     write_decide_again(r);
 }
 
+static void decide_on_converted(struct api_request *r, const struct kv *objects, size_t count)
+{
+    ASSERT(count == 1);
+    decide_on(r, objects->value, objects->mod_revision, true);
+}
+
 void write_decide(struct api_request *r, struct slice old, int64_t revision)
 {
-    const struct kind *stored = kinds_stored(r->route.kind);
-    /* Storage migration relies on an update without changes rewriting the object in the current version. */
-    r->write->outdated |= old.data != NULL && convert_written_as(stored, old) != stored;
-    request_convert(r, stored, old, revision, decide_on);
+    struct write *w = r->write;
+    buf_reset(&w->old);
+    if (r->route.kind->versions != NULL)
+        buf_append_slice(&w->old, old);
+    if (old.data != NULL && convert_needs_webhook(r->route.kind, old))
+        request_convert(r, &(struct kv){.value = old, .mod_revision = revision}, 1, decide_on_converted);
+    else
+        decide_on(r, old, revision, w->from_cache);
 }
 
 /* POST /bindings is the older spelling of POST /pods/NAME/binding. */
@@ -560,14 +590,6 @@ void write_begin(struct api_request *r)
         return;
     }
     decision_take(r);
-    if (!foreign_begins(r))
-        write_start(r);
-}
-
-void write_start(struct api_request *r)
-{
-    struct write *w = r->write;
-    buf_reset(&w->name);
     buf_append_slice(&w->name, r->route.name);
     if (r->route.kind == &kind_binding)
         redirect_binding(r);

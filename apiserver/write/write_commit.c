@@ -59,7 +59,7 @@ static void object_join(struct api_request *r, struct write_txn *t)
         watch_cache_wrote(stored_cache(r), buf_slice(&w->result.bytes));
     txn_do(t, w->result.action == VERB_DELETE ? (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = span}}
                                               : put_object(w));
-    txn_look(t, (struct kv_range){.span = span, .keys_only = w->creating});
+    txn_look(t, (struct kv_range){.span = span});
 }
 
 static void fail_generated(struct api_request *r)
@@ -76,10 +76,23 @@ static void fail_generated(struct api_request *r)
     buf_release(&resource);
 }
 
-static void create_again(struct api_request *r)
+static void fail_exists(struct api_request *r, struct slice existing)
+{
+    static const char *const paths[] = {"metadata.deletionTimestamp"};
+    struct json *tree = NULL;
+    struct buf message = {0};
+    failure_exists(&r->failure, r->route.kind, buf_slice(&r->write->name));
+    if (json_parse_paths(r->doc, existing, paths, 1, &tree, NULL) != 0 || json_at(tree, paths[0]) == NULL)
+        return;
+    buf_printf(&message, "object is being deleted: %s", r->failure.message.data);
+    buf_release(&r->failure.message);
+    r->failure.message = message;
+}
+
+static void create_again(struct api_request *r, struct slice existing)
 {
     struct write *w = r->write;
-    bool generated = json_string_at(w->body, "metadata.name").size == 0;
+    bool generated = w->result.name_generated;
     metric_add(r->api->count.conflicts, 1);
     if (w->kind != WRITE_CREATE) { /* another client has created it meanwhile */
         write_load_from_store(r);
@@ -88,7 +101,8 @@ static void create_again(struct api_request *r)
     } else {
         if (generated)
             fail_generated(r);
-        failure_exists(&r->failure, r->route.kind, buf_slice(&w->name));
+        else
+            fail_exists(r, existing);
         request_fail(r);
     }
 }
@@ -102,7 +116,7 @@ static bool object_lost(struct api_request *r, const struct kv_range_result *see
         return false;
     w->from_cache = false;
     if (w->creating)
-        create_again(r);
+        create_again(r, seen->kvs[0].value);
     else if (seen->kv_count == 0)
         write_decide(r, (struct slice){NULL, 0}, 0);
     else if (write_tries_again(r))

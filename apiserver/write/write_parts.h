@@ -56,28 +56,18 @@ enum stage_end {
 
 #define CONDITIONS_MAX 8
 
-/* The state of a write in a version that only a webhook can convert (write_convert.c). */
-struct foreign_write {
-    struct conversion conversion;
-    struct buf before, after;
-    struct slice text;
-    struct strict unread;     /* unknown and duplicate fields in the client's body */
-    const struct json *patch; /* NULL: not a patch */
-    int64_t revision;         /* of the object that an apply was merged into; 0: there was none */
-    bool retries;             /* the patch names no resourceVersion */
-    int attempts;
-};
-
 struct write {
     enum write_kind kind;
     size_t stage;            /* index of the stage in write.c */
     const struct json *tree; /* the old object; NULL: there is none */
     struct verb_facts facts; /* of the current attempt */
     struct admission_view view;
-    struct cel_authorizer asks;    /* the authorizer for CEL expressions */
-    struct hooks *hooks;           /* webhooks that are called, or NULL */
-    struct foreign_write *foreign; /* NULL: it is none */
-    struct quota_queue *quota;     /* the queue that it is in, or NULL */
+    struct cel_authorizer asks;     /* the authorizer for CEL expressions */
+    struct hooks *hooks;            /* webhooks that are called, or NULL */
+    struct versions versions;       /* conversions by the CRD's webhook, for the present old object */
+    struct registry_entry *loading; /* a kind of policy parameters whose cache is not loaded; a reference, or NULL */
+    bool loading_failed;
+    struct quota_queue *quota; /* the queue that it is in, or NULL */
     struct list turn;
     struct api_request *turn_of;
     int quota_attempts;
@@ -106,7 +96,7 @@ struct write {
     int64_t lease;                /* the object's lease; 0: none */
     struct slice decision;        /* the scheduler's decision that came with an Event; empty: none */
     struct expiry_wait expiry;
-    struct buf key, old; /* store key; its stored bytes */
+    struct buf key, old; /* store key; the stored bytes of a custom resource */
     struct buf name;
     struct verb_result result;
     struct write_claims *claims; /* NULL: the kind allocates nothing */
@@ -149,15 +139,8 @@ void write_connect(struct api_request *r);
 /* True if the write may be retried after a conflict. Otherwise the request has failed. */
 bool write_tries_again(struct api_request *r);
 
-/* Starts a parsed write whose body needs no further conversion. */
-void write_start(struct api_request *r);
-
-/* write_convert.c. True: its body is converted first, and write_start follows. */
-bool foreign_begins(struct api_request *r);
-int foreign_apply(struct api_request *r);        /* the verb of an apply, once the merged object is converted */
-void foreign_note(struct api_request *r);        /* adds the body's unknown fields to r->strict */
-bool foreign_tries_again(struct api_request *r); /* applies a patch again after a conflict */
-void foreign_free(struct foreign_write *f);
+/* write_convert.c. True if the stage has wanted a conversion: its failure is void, and it is repeated with the result. */
+bool conversion_waits(struct api_request *r);
 
 /* write_commit.c: commits the result in one transaction, then responds, fails or retries. */
 void write_commit(struct api_request *r);
@@ -214,7 +197,7 @@ void claims_update(struct api_request *r, const struct json *old);
 bool claim_is_taken(const struct allocator *a, const char *key);
 
 /* write_review.c: the write as policies and webhooks see it at the current stage. policies_check returns 0 or a
- * denial. */
+ * denial, and also an error if conversion_waits or view_waits is due. */
 void review_make(struct api_request *r, struct review *ret);
 int policies_check(struct api_request *r);
 
@@ -227,6 +210,8 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook);
 
 /* write_view.c: fills w->view. */
 void view_make(struct api_request *r);
+/* True if the stage has lacked the objects of a kind: its failure is void, and it is repeated once they are loaded. */
+bool view_waits(struct api_request *r);
 
 /* write_account.c: fills v->account and v->mounts_tokens for a new pod. */
 void account_find(struct api_request *r, struct verb_facts *v);

@@ -3,6 +3,7 @@
 
 #include "apiserver/audit/audit.h"
 #include "apiserver/auth/authz/authz.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write_parts.h"
@@ -58,18 +59,38 @@ static void decide(void *impl, const struct cel_access *access, struct cel_decis
 
 /* --- the write --- */
 
+static void add_delete_options(struct api_request *r, struct json *o)
+{
+    static const char *const policies[] = {
+        [PROPAGATE_BACKGROUND] = "Background", [PROPAGATE_FOREGROUND] = "Foreground", [PROPAGATE_ORPHAN] = "Orphan"};
+    const struct delete_options *options = &r->write->options;
+    if (options->grace_seconds >= 0)
+        json_set_int(r->doc, o, "gracePeriodSeconds", options->grace_seconds);
+    if (options->uid.size > 0)
+        json_set_string(r->doc, json_ensure_object(r->doc, o, "preconditions"), "uid", options->uid);
+    if (options->resource_version.size > 0)
+        json_set_string(r->doc, json_ensure_object(r->doc, o, "preconditions"), "resourceVersion",
+                        options->resource_version);
+    if (options->propagation != PROPAGATE_DEFAULT)
+        json_set_str(r->doc, o, "propagationPolicy", policies[options->propagation]);
+}
+
 static struct json *options_of(struct api_request *r, const char *kind)
 {
-    const struct write *w = r->write;
+    static const char *const of_query[] = {"fieldManager", "fieldValidation"};
+    const bool deletes = strcmp(kind, "DeleteOptions") == 0;
     struct json *o = json_new_object(r->doc);
+    struct buf text = {0};
     json_set_str(r->doc, o, "kind", kind);
     json_set_str(r->doc, o, "apiVersion", "meta.k8s.io/v1");
-    if (w->dry_run) {
-        json_set(r->doc, o, "dryRun", json_new_array(r->doc));
-        json_append(json_get(o, "dryRun"), json_new_str(r->doc, "All"));
-    }
-    if (w->kind != WRITE_DELETE && w->manager.size > 0)
-        json_set_string(r->doc, o, "fieldManager", buf_slice(&w->manager));
+    if (r->write->dry_run)
+        member_append(r->doc, o, "dryRun", json_new_str(r->doc, "All"));
+    if (deletes)
+        add_delete_options(r, o);
+    for (size_t i = 0; !deletes && i < ARRAY_LEN(of_query); i++)
+        if (request_query(r, of_query[i], &text))
+            member_set_nonempty(r->doc, o, of_query[i], buf_slice(&text));
+    buf_release(&text);
     return o;
 }
 
@@ -88,8 +109,7 @@ static const struct json *versioned(struct api_request *r, const struct json *o)
 static const struct json *scale_shown(struct api_request *r, const struct json *o)
 {
     struct json *scale = NULL;
-    return o != NULL && scale_of(o, kind_at_hand(r->route.kind), r->write->revision, r->doc, &scale) == 0 ? scale
-                                                                                                          : NULL;
+    return o != NULL && scale_of(o, r->route.kind, r->write->revision, r->doc, &scale) == 0 ? scale : NULL;
 }
 
 /* A subresource with its own body shows that body. */
@@ -125,9 +145,7 @@ static void show_objects(struct api_request *r, struct review *q)
         q->operation = w->creating ? "CREATE" : "UPDATE";
         q->object = versioned(r, now);
         q->old = versioned(r, w->tree);
-        q->options = options_of(r, w->creating              ? "CreateOptions"
-                                   : w->kind == WRITE_PATCH ? "PatchOptions"
-                                                            : "UpdateOptions");
+        q->options = options_of(r, w->creating ? "CreateOptions" : "UpdateOptions"); /* also of a patch */
     }
 }
 
@@ -136,11 +154,12 @@ void review_make(struct api_request *r, struct review *ret)
     struct write *w = r->write;
     w->asks = (struct cel_authorizer){decide, r};
     *ret = (struct review){
-        .kind = kind_at_hand(r->route.kind),
+        .kind = r->route.kind,
         .subresource = r->route.sub == NULL ? NULL : r->route.sub->name,
         .namespace = r->route.kind->namespaced ? r->route.namespace : SLICE(""),
         .dry_run = w->dry_run,
         .user = user_of(r),
+        .versions = &w->versions,
         .view = &w->view,
         .authorizer = &w->asks,
         .expressions = r->api->expressions,
@@ -160,5 +179,12 @@ int policies_check(struct api_request *r)
         return 0;
     review_make(r, &q);
     const struct remarks remarks = audit_remarks(r);
-    return admission_policies(&q, &r->notes, &remarks, &r->failure);
+    struct strict notes = {.count = 0}; /* kept apart, because the stage may be repeated */
+    int code = admission_policies(&q, &notes, &remarks, &r->failure);
+    const bool waits = versions_wait(&r->write->versions) || r->write->loading != NULL;
+    for (size_t i = 0; !waits && i < notes.count; i++)
+        strict_note(&r->notes, mem_strdup(notes.texts[i]));
+    r->notes.dropped += waits ? 0 : notes.dropped;
+    strict_release(&notes);
+    return waits ? ERR_UNAVAILABLE : code;
 }

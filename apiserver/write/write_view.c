@@ -4,9 +4,41 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
-static struct watch_cache *cache_of(const struct api_request *r, const struct kind *k)
+static const struct kind *view_open(const struct admission_view *view, struct slice group, struct slice version,
+                                    struct slice kind)
 {
-    return r->api->caches[kinds_index(k)];
+    struct api_request *r = view->impl;
+    const struct kind *const *k = registry_kinds(r->api->registry);
+    while (*k != NULL &&
+           !(slice_is(kind, (*k)->name) && slice_is(group, (*k)->group) && slice_is(version, (*k)->version)))
+        k++;
+    struct registry_entry *e =
+        *k == NULL ? NULL : registry_find(r->api->registry, group, version, slice_str((*k)->plural));
+    const struct watch_cache *cache = e == NULL ? NULL : api_cache(r->api, e);
+    if (cache == NULL)
+        return NULL;
+    if (watch_cache_synced(cache))
+        return e->kind;
+    if (r->write->loading == NULL && !r->write->loading_failed)
+        r->write->loading = registry_ref(e);
+    return NULL;
+}
+
+static void loaded(struct api_request *r, int status)
+{
+    registry_unref(r->write->loading);
+    r->write->loading = NULL;
+    r->write->loading_failed = status != 0; /* the policy's failurePolicy then decides */
+    write_repeat(r);
+}
+
+bool view_waits(struct api_request *r)
+{
+    if (r->write->loading == NULL)
+        return false;
+    failure_release(&r->failure);
+    request_wait(r, r->write->loading->cache, 0, FRESH_WAIT_MS, loaded);
+    return true;
 }
 
 static const struct json *view_get(const struct admission_view *view, const struct kind *k, struct slice namespace,
@@ -24,9 +56,9 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
     struct cached **found;
     size_t n = 0;
     *ret = NULL;
-    if (watch_cache_count(cache_of(r, k)) == 0)
+    if (watch_cache_count(api_cache_of(r->api, k)) == 0)
         return 0;
-    size_t all = watch_cache_list(cache_of(r, k), &of, &found);
+    size_t all = watch_cache_list(api_cache_of(r->api, k), &of, &found);
     const struct json **trees = all == 0 ? NULL : arena_alloc(&r->write->memory, all * sizeof *trees);
     for (size_t i = 0; i < all; i++) {
         struct slice text = bytes_slice(found[i]->json);
@@ -42,7 +74,7 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
 static struct slice view_label(const struct admission_view *view, struct slice namespace, const char *key)
 {
     const struct api_request *r = view->impl;
-    const struct cached *o = watch_cache_get(cache_of(r, &kind_namespace), namespace);
+    const struct cached *o = watch_cache_get(api_cache_of(r->api, &kind_namespace), namespace);
     for (size_t i = 0; o != NULL && i < o->label_count; i++)
         if (slice_is(o->labels[i].key, key))
             return o->labels[i].value;
@@ -51,6 +83,10 @@ static struct slice view_label(const struct admission_view *view, struct slice n
 
 void view_make(struct api_request *r)
 {
-    r->write->view = (struct admission_view){
-        .plugins = r->api->plugins, .get = view_get, .list = view_list, .label = view_label, .impl = r};
+    r->write->view = (struct admission_view){.plugins = r->api->plugins,
+                                             .get = view_get,
+                                             .list = view_list,
+                                             .label = view_label,
+                                             .open = view_open,
+                                             .impl = r};
 }

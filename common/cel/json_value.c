@@ -5,7 +5,9 @@
 #include "common/encoding/base64.h"
 #include "common/cel/json_value.h"
 #include "common/cel/text.h"
+#include "common/duration.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
 
@@ -135,14 +137,76 @@ static struct cel_value number_value(const struct json *v, enum cel_kind kind)
     return cel_double(strtod(digits, NULL));
 }
 
+static int64_t unit_ns(struct slice word)
+{
+    static const struct {
+        const char *short_name, *other_name, *prefix;
+        int64_t ns;
+    } units[] = {{"ns", "ns", "nano", 1},           {"us", "µs", "micro", 1000},
+                 {"ms", "ms", "milli", 1000000},    {"s", "s", "sec", 1000000000},
+                 {"m", "m", "min", 60000000000},    {"h", "hr", "hour", 3600000000000},
+                 {"d", "d", "day", 86400000000000}, {"w", "wk", "week", 604800000000000}};
+    char lower[8] = "";
+    for (size_t i = 0; i < MIN(word.size, sizeof lower - 1); i++)
+        lower[i] = (char)tolower((unsigned char)word.data[i]);
+    for (size_t i = 0; i < ARRAY_LEN(units); i++)
+        if (strcmp(lower, units[i].short_name) == 0 || strcmp(lower, units[i].other_name) == 0 ||
+            slice_has_prefix(slice_str(lower), slice_str(units[i].prefix)))
+            return units[i].ns;
+    return 0;
+}
+
+bool cel_schema_duration(struct slice text, int64_t *ret_ns)
+{
+    int64_t sum = 0;
+    bool found = false, fits = true;
+    if (duration_parse_ns(text, ret_ns))
+        return true;
+    for (size_t at = 0; at < text.size && fits;) {
+        const size_t begin = at;
+        int64_t number = 0;
+        for (; at < text.size && isdigit((unsigned char)text.data[at]); at++)
+            fits &= !__builtin_mul_overflow(number, 10, &number) &&
+                    !__builtin_add_overflow(number, text.data[at] - '0', &number);
+        if (at == begin) {
+            at++;
+            continue;
+        }
+        while (at < text.size && isspace((unsigned char)text.data[at]))
+            at++;
+        const size_t word = at;
+        while (at < text.size && (isalpha((unsigned char)text.data[at]) || (unsigned char)text.data[at] >= 0x80))
+            at++;
+        const int64_t unit = unit_ns(slice_of(text.data + word, at - word));
+        found |= unit > 0;
+        fits &= !__builtin_mul_overflow(number, unit, &number) && !__builtin_add_overflow(sum, number, &sum);
+    }
+    if (found && fits)
+        *ret_ns = sum;
+    return found && fits;
+}
+
+static struct cel_value duration_value(struct cel_run *r, struct slice text)
+{
+    int64_t ns;
+    return cel_schema_duration(text, &ns) ? CEL_VALUE_OF(CEL_DURATION, integer, ns) : cel_duration_parse(r, text);
+}
+
+/* The schema format `date` has no time of day. */
+static struct cel_value timestamp_value(struct cel_run *r, struct slice text)
+{
+    const bool date = text.size == strlen("2006-01-02");
+    return cel_timestamp_parse(r, date ? slice_str(arena_printf(r->arena, "%.*sT00:00:00Z", SLICE_ARGS(text))) : text);
+}
+
 static struct cel_value string_value(struct cel_run *r, struct slice text, enum cel_kind kind)
 {
     struct buf bytes = {0};
     switch (kind) {
     case CEL_DYN:
     case CEL_STRING: return cel_string(text);
-    case CEL_TIMESTAMP: return cel_timestamp_parse(r, text);
-    case CEL_DURATION: return cel_duration_parse(r, text);
+    case CEL_TIMESTAMP: return timestamp_value(r, text);
+    case CEL_DURATION: return duration_value(r, text);
     case CEL_BYTES:
         if (base64_decode(text, &bytes) != 0) {
             buf_release(&bytes);

@@ -25,4 +25,8 @@ void cel_view_items(struct cel_run *r, struct cel_list *l);
 void cel_view_entries(struct cel_run *r, struct cel_map *m);
 bool cel_view_member(struct cel_run *r, const struct cel_map *m, struct slice name, struct cel_value *ret);
 
+/* Reads a string of the schema format `duration`: Go's form, or else the sum of its numbers that have a unit, such as
+ * "1d" or "2 weeks 3 hours". */
+bool cel_schema_duration(struct slice text, int64_t *ret_ns);
+
 #endif

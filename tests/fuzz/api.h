@@ -19,7 +19,7 @@ static inline uint8_t fuzz_kind_byte(const struct kind *k) { return (uint8_t)kin
 static inline struct verb_facts fuzz_facts(const struct kind *k, struct strict *strict)
 {
     return (struct verb_facts){.kind = k,
-                               .stored = kinds_stored(k),
+                               .stored = kind_hub(k),
                                .namespace = k->namespaced ? SLICE("default") : SLICE(""),
                                .name = SLICE("n"),
                                .manager = "fuzzer",

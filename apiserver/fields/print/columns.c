@@ -140,34 +140,18 @@ static void cell_value(struct cells *c, const struct column *column, const struc
     }
 }
 
-struct found {
-    const struct json *first;
-    struct buf text; /* all of them, with blanks between */
-};
-
-static void take_found(void *arg, const struct json *v)
-{
-    struct found *f = arg;
-    if (f->first == NULL)
-        f->first = v;
-    else
-        buf_append_char(&f->text, ' ');
-    if (json_type(v) == JSON_STRING)
-        buf_append_slice(&f->text, json_string(v));
-    else
-        json_print(v, &f->text);
-}
-
 static void row_of_paths(const struct kind *k, const struct json *object, const struct column_now *now, struct cells *out)
 {
     for (const struct column *c = k->columns; c->name != NULL; c++) {
-        struct found f = {.first = NULL};
-        json_path_each(slice_str(c->path), object, take_found, &f);
-        if (f.first != NULL && strcmp(c->type, "string") == 0)
-            cells_add(out, buf_slice(&f.text));
+        const struct json *v = json_path_first(slice_str(c->path), object);
+        struct buf text = {0};
+        if (json_type(v) > JSON_NULL && json_type(v) != JSON_STRING)
+            json_print(v, &text);
+        if (json_type(v) > JSON_NULL && strcmp(c->type, "string") == 0)
+            cells_add(out, json_type(v) == JSON_STRING ? json_string(v) : buf_slice(&text));
         else
-            cell_value(out, c, f.first, now);
-        buf_release(&f.text);
+            cell_value(out, c, v, now);
+        buf_release(&text);
     }
 }
 

@@ -194,9 +194,6 @@ static const struct field fields_daemon_set[] = {
     STATUS_ROW(type_daemon_set_status, 3),
     {.name = NULL},
 };
-static const struct type type_daemon_set = {
-    .name = "DaemonSet", .doc = "Runs one pod on every eligible node.", .fields = fields_daemon_set};
-
 /* apps/v1 has no field for how often the template has changed; an annotation tells. */
 #define TEMPLATE_GENERATION "deprecated.daemonset.template.generation"
 
@@ -207,6 +204,18 @@ static void set_template_generation(struct json_doc *d, struct json *o, int64_t 
     json_set_slice(d, json_ensure_object(d, o, "metadata.annotations"), SLICE(TEMPLATE_GENERATION),
                    json_new_str(d, text));
 }
+
+/* As in Kubernetes, a client that leaves the annotation out writes a zero, and so becomes its manager. */
+static void fill_daemon_set(struct json_doc *d, struct json *o)
+{
+    if (json_get(json_at(o, "metadata.annotations"), TEMPLATE_GENERATION) == NULL)
+        set_template_generation(d, o, 0);
+}
+
+static const struct type type_daemon_set = {.name = "DaemonSet",
+                                            .doc = "Runs one pod on every eligible node.",
+                                            .fields = fields_daemon_set,
+                                            .fill = fill_daemon_set};
 
 static void prepare_create(struct json_doc *d, struct json *o) { set_template_generation(d, o, 1); }
 

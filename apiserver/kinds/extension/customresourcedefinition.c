@@ -540,20 +540,20 @@ static void check_own_metadata(struct check *c, const struct json *schema)
                       "must not specify anything other than name and generateName, but metadata is implicitly specified");
 }
 
-static void check_paths(struct check *c, const struct json *list, const char *field, bool simple)
+static void check_selectable_paths(struct check *c, const struct json *list)
 {
-    size_t mark = check_enter(c, field);
+    size_t mark = check_enter(c, "selectableFields");
     struct json_iterator i = json_iterate(list);
     while (json_next(&i)) {
         const struct json *path = json_get(i.value, "jsonPath");
         struct buf plain = {0};
         struct err why;
         size_t at = check_enter_index(c, i.position - 1);
-        if (json_string(path).size == 0 || (!simple && json_string(path).data[0] != '.'))
+        if (json_string(path).size == 0)
             ; /* told already */
         else if (json_path_check(json_string(path), &why) != 0)
             check_fail_at(c, "jsonPath", CHECK_INVALID, path, "%s", why.message);
-        else if (simple && !json_path_simple(json_string(path), &plain))
+        else if (!json_path_simple(json_string(path), &plain))
             check_fail_at(c, "jsonPath", CHECK_INVALID, path, "must be a simple json path starting with .");
         buf_release(&plain);
         check_leave(c, at);
@@ -569,8 +569,7 @@ static void check_definition_version(struct check *c, const struct json *v)
         check_fail_at(c, "name", CHECK_INVALID, json_get(v, "name"), "%s", why.message);
     if (warning != NULL && !json_bool_at(v, "deprecated", false))
         check_fail_at(c, "deprecationWarning", CHECK_INVALID, warning, "can only be set for deprecated versions");
-    check_paths(c, json_get(v, "additionalPrinterColumns"), "additionalPrinterColumns", false);
-    check_paths(c, json_get(v, "selectableFields"), "selectableFields", true);
+    check_selectable_paths(c, json_get(v, "selectableFields"));
     size_t mark = check_enter(c, "schema.openAPIV3Schema");
     struct slice type = json_string_at(schema, "type");
     if (schema == NULL)

@@ -69,8 +69,11 @@ int admission_validate(const struct admission *a, struct failure *f)
 int admission_forbid(const struct admission *a, struct failure *f, const char *format, ...)
 {
     va_list args;
+    struct slice name = json_string_at(a->object, "metadata.name");
+    if (name.size == 0) /* it is generated after the plugins that change objects */
+        name = json_string_at(a->object, "metadata.generateName");
     va_start(args, format);
-    int code = failure_vforbidden(f, a->v->kind, json_string_at(a->object, "metadata.name"), format, args);
+    int code = failure_vforbidden(f, a->v->kind, name, format, args);
     va_end(args);
     return code;
 }

@@ -16,6 +16,10 @@ struct admission_view {
                    const struct json *const **ret);
     /* A label of the namespace; data NULL: it has none. */
     struct slice (*label)(const struct admission_view *view, struct slice namespace, const char *key);
+    /* Finds a custom kind, or a built-in one in another version, and makes `get` and `list` work for it. NULL: it is not
+     * served, or its objects are not loaded. The function may be NULL. */
+    const struct kind *(*open)(const struct admission_view *view, struct slice group, struct slice version,
+                               struct slice kind);
     void *impl;
 };
 

@@ -164,13 +164,15 @@ static void evaluate_with(const struct bound *b, const struct json *params)
 
 /* --- parameters --- */
 
-static const struct kind *param_kind(const struct json *param)
+static const struct kind *param_kind(const struct admission_view *view, const struct json *param)
 {
     struct slice version = json_string_at(param, "apiVersion"), group = SLICE("");
     if (slice_find(version, '/') < version.size)
         group = slice_cut(&version, '/');
     const struct kind *k = kinds_find_name(group, version, json_string_at(param, "kind"));
-    return k == NULL || k->never_stored || k->stored_as != NULL ? NULL : k;
+    if (k != NULL && k->stored_as == NULL)
+        return k->never_stored ? NULL : k;
+    return view->open == NULL ? NULL : view->open(view, group, version, json_string_at(param, "kind"));
 }
 
 static size_t evaluate_selected(const struct bound *b, const struct kind *k, struct slice namespace,
@@ -200,7 +202,7 @@ static void evaluate_binding(const struct bound *b)
         evaluate_with(b, NULL);
         return;
     }
-    const struct kind *k = param_kind(param);
+    const struct kind *k = param_kind(b->q->view, param);
     struct slice namespace = json_string_at(ref, "namespace"), name = json_string_at(ref, "name");
     if (k == NULL) {
         fail(b, SLICE("failed to configure policy: failed to find resource referenced by paramKind"));
@@ -223,6 +225,13 @@ static void evaluate_binding(const struct bound *b)
                       "parameterNotFoundAction"));
 }
 
+static void fail_conversion(const struct bound *b, const struct err *why)
+{
+    char *text = mem_printf("failed to configure binding: failed to convert object version: %s", why->message);
+    fail(b, slice_str(text));
+    mem_free(text);
+}
+
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f)
 {
     const struct json *const *bindings;
@@ -231,14 +240,23 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
         return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
     size_t n = q->view->list(q->view, &kind_validatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < n && !versions_wait(q->versions); i++) {
         struct bound b = {
             .q = q, .binding = bindings[i], .notes = notes, .remarks = remarks, .failures = failures, .f = f};
         b.policy = q->view->get(q->view, &kind_validatingadmissionpolicy, (struct slice){NULL, 0},
                                 json_string_at(b.binding, "spec.policyName"));
-        if (b.policy != NULL && review_matches(q, json_at(b.policy, "spec.matchConstraints"), "resourceRules", &b.as) &&
-            review_matches(q, json_at(b.binding, "spec.matchResources"), "resourceRules", &as))
+        if (b.policy == NULL ||
+            !review_matches(q, json_at(b.policy, "spec.matchConstraints"), "resourceRules", &b.as) ||
+            !review_matches(q, json_at(b.binding, "spec.matchResources"), "resourceRules", &as))
+            continue;
+        struct review shown;
+        struct err why;
+        if (review_in(q, b.as, &shown, &why) == 0) {
+            b.q = &shown;
             evaluate_binding(&b);
+        } else if (!versions_wait(q->versions)) {
+            fail_conversion(&b, &why);
+        }
     }
     return f->code;
 }

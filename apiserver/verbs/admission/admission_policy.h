@@ -4,7 +4,8 @@
 
 #include "apiserver/verbs/admission/review.h"
 
-/* Returns 0 or the first denial. Adds warnings to `notes` (may be NULL) and audit annotations to `remarks`. */
+/* Returns 0 or the first denial. Adds warnings to `notes` (may be NULL) and audit annotations to `remarks`.
+ * The result is void if versions_wait is true afterwards. */
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f);
 
 #endif

@@ -75,7 +75,7 @@ static const struct cel_type *type_named(const char *name)
 }
 
 /* In the order of their values in evaluation_begin. */
-static size_t declare_given(struct cel_variable *ret)
+size_t expressions_declare(struct cel_variable *ret)
 {
     static const char *const names[] = {"object", "oldObject", "request", "params", "namespaceObject"};
     size_t n = 0;
@@ -103,9 +103,8 @@ void evaluation_begin(struct evaluation *e, const struct review *q, const struct
                                       .subresource = slice_str(q->subresource == NULL ? "" : q->subresource),
                                       .namespace = q->namespace,
                                       .name = q->name};
-    const struct json *const given[] = {review_as(q, as, q->object), review_as(q, as, q->old), review_request(q, as),
-                                        params, namespace};
-    e->count = declare_given(e->variables);
+    const struct json *const given[] = {q->object, q->old, review_request(q, as), params, namespace};
+    e->count = expressions_declare(e->variables);
     for (size_t i = 0; i < ARRAY_LEN(given); i++)
         e->values[i] = cel_from_json(&e->run, given[i], cel_type_plain(CEL_DYN));
     e->values[ARRAY_LEN(given)] = cel_authorizer_value(&e->run, q->authorizer);
@@ -184,7 +183,7 @@ struct checking {
 static void checking_begin(struct checking *c, struct check *check, bool params)
 {
     *c = (struct checking){.check = check};
-    size_t n = declare_given(c->variables);
+    size_t n = expressions_declare(c->variables);
     for (size_t i = 0; i < n; i++)
         if (params || strcmp(c->variables[i].name, "params") != 0)
             c->variables[c->count++] = c->variables[i];

@@ -5,6 +5,7 @@
 #include "apiserver/fields/kind.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/fields/status.h"
+#include "apiserver/fields/versions.h"
 
 /* Annotations that a decision adds to the request's audit event. */
 struct remarks {
@@ -15,7 +16,8 @@ void remark(const struct remarks *r, const char *key, struct slice text);
 
 struct verb_facts {
     const struct kind *kind;      /* the requested version */
-    const struct kind *stored;    /* the storage version; NULL: the same as `kind` */
+    const struct kind *stored;    /* kind_hub: the version of old objects and results; NULL: `kind` */
+    struct versions *versions;    /* NULL: no conversion webhook can be called */
     const char *subresource;      /* NULL: the object itself */
     struct slice namespace, name; /* of the URL */
     const char *manager;          /* of the fields that are written (managed.h); NULL: unknown */

@@ -43,22 +43,24 @@ static bool rule_matches(const struct review *q, const struct json *rule, const 
            has_name(json_get(rule, "resourceNames"), q->name);
 }
 
-/* Tries the requested version first, then with matchPolicy Equivalent the kind's other versions. */
+static bool is_equivalent(const struct review *q, const struct kind *k)
+{
+    return kinds_stored(k) == kinds_stored(q->kind) &&
+           (q->subresource == NULL || kinds_subresource(k, slice_str(q->subresource)) != NULL);
+}
+
+/* Tries the requested version first, then with matchPolicy Equivalent the kind's other versions, rule by rule. */
 static const struct kind *any_rule(const struct review *q, const struct json *rules, bool equivalent)
 {
-    const struct kind *const *all = kinds_all();
+    const struct kind *const *all = q->kind->versions != NULL ? q->kind->versions : kinds_all();
     struct json_iterator i = json_iterate(rules);
     while (json_next(&i))
         if (rule_matches(q, i.value, q->kind))
             return q->kind;
-    for (size_t k = 0; equivalent && all[k] != NULL; k++) {
-        if (all[k] == q->kind || kinds_stored(all[k]) != kinds_stored(q->kind))
-            continue;
-        i = json_iterate(rules);
-        while (json_next(&i))
-            if (rule_matches(q, i.value, all[k]))
+    for (i = json_iterate(rules); equivalent && json_next(&i);)
+        for (size_t k = 0; all[k] != NULL; k++)
+            if (is_equivalent(q, all[k]) && rule_matches(q, i.value, all[k]))
                 return all[k];
-    }
     return NULL;
 }
 
@@ -119,12 +121,31 @@ bool review_matches(const struct review *q, const struct json *criteria, const c
 
 /* --- what they see --- */
 
-const struct json *review_as(const struct review *q, const struct kind *as, const struct json *object)
+static int show(const struct review *q, const struct kind *as, const struct json **object, struct err *reterr)
 {
+    const struct kind *from = convert_version_named(q->kind, json_string_at(*object, "apiVersion"));
     struct json *shown = NULL;
-    if (object == NULL || as->stored_as == NULL || q->body != NULL)
-        return object;
-    return convert_from_stored(as, q->d, object, &shown, NULL) == 0 ? shown : object;
+    int code = 0;
+    if (*object == NULL || q->body != NULL)
+        return 0;
+    if (from != NULL && from != as)
+        code = versions_convert(q->versions, q->d, *object, from, as, &shown, reterr);
+    else if (as->from_stored != NULL)
+        code = convert_from_stored(as, q->d, *object, &shown, reterr);
+    if (shown != NULL)
+        *object = shown;
+    return code;
+}
+
+int review_in(const struct review *q, const struct kind *as, struct review *ret, struct err *reterr)
+{
+    struct review shown = *q;
+    int code = show(q, as, &shown.old, reterr);
+    if (code == 0)
+        code = show(q, as, &shown.object, reterr);
+    if (code == 0)
+        *ret = shown;
+    return code;
 }
 
 static struct json *triple(const struct review *q, const char *group, const char *version, const char *name,

@@ -16,7 +16,8 @@ struct review {
     const char *body;             /* the kind of the objects, such as "autoscaling/v1 Scale"; NULL: `kind` */
     struct slice namespace, name; /* namespace is empty for a cluster-scoped object */
     bool dry_run;
-    const struct json *object, *old; /* in the storage version; NULL: there is none */
+    const struct json *object, *old; /* in the version of kind_hub; NULL: there is none */
+    struct versions *versions;
     const struct json *user, *options;
     const struct admission_view *view;
     const struct cel_authorizer *authorizer; /* what the user may do */
@@ -29,8 +30,9 @@ bool review_is_exempt(const struct review *q);
 /* Matches the rules (in the member that `rules` names), selectors and exclusions of a MatchResources or a webhook.
  * *ret_as is the version that matched. */
 bool review_matches(const struct review *q, const struct json *criteria, const char *rules, const struct kind **ret_as);
-/* The objects in that version. */
-const struct json *review_as(const struct review *q, const struct kind *as, const struct json *object);
+/* The same review with its objects in that version. An error is that of versions_convert. The object of a custom
+ * resource may be in any version, as a mutating webhook has left it. */
+int review_in(const struct review *q, const struct kind *as, struct review *ret, struct err *reterr);
 /* The CEL variable `request`: an AdmissionRequest without uid and objects. */
 struct json *review_request(const struct review *q, const struct kind *as);
 
@@ -45,6 +47,8 @@ void expressions_check_policy(struct check *check, const struct json *spec);
 
 #define VARIABLES_MAX 64 /* of a policy */
 #define VARIABLES_GIVEN 7
+/* Declares `object`, `request` and the other standard variables, and returns their count: VARIABLES_GIVEN. */
+size_t expressions_declare(struct cel_variable *ret);
 
 /* One policy or webhook: expressions over the same values. */
 struct evaluation {
@@ -56,7 +60,7 @@ struct evaluation {
     size_t count;
     struct cel_access resource; /* of the request */
 };
-/* `params` may be NULL. */
+/* `q` is the result of review_in. `params` may be NULL. */
 void evaluation_begin(struct evaluation *e, const struct review *q, const struct kind *as, const struct json *params);
 void evaluation_end(struct evaluation *e);
 /* False if the expression does not compile or fails; `why` gets Kubernetes' message. The value lives as long as the

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/webhook.h"
@@ -10,7 +11,7 @@
 void webhook_question(const struct review *q, const struct kind *as, const char *uid, struct buf *out)
 {
     struct json *review = json_new_object(q->d), *request = json_new_object(q->d), *rest = review_request(q, as);
-    const struct json *object = review_as(q, as, q->object), *old = review_as(q, as, q->old);
+    const struct json *object = q->object, *old = q->old;
     struct json_iterator i = json_iterate(rest);
     json_set_str(q->d, review, "kind", "AdmissionReview");
     json_set_str(q->d, review, "apiVersion", "admission.k8s.io/v1");
@@ -41,7 +42,9 @@ static int read_patch(struct json_doc *d, const struct json *response, const str
     else
         code = json_parse(d, buf_slice(&plain), &operations, reterr);
     buf_release(&plain);
-    *ret = operations;
+    const bool none = json_type(operations) == JSON_NULL || /* Go's nil slice */
+                      (json_type(operations) == JSON_ARRAY && json_size(operations) == 0);
+    *ret = none ? NULL : operations;
     return code;
 }
 
@@ -70,6 +73,7 @@ int webhook_response_read(struct json_doc *d, int http_status, struct slice body
                        json_string_at(response, "uid").size == 0 ? "" : json_string_at(response, "uid").data);
     a.allowed = json_bool_at(response, "allowed", false);
     a.warnings = json_get(response, "warnings");
+    a.annotations = json_get(response, "auditAnnotations");
     a.status = json_get(response, "status");
     code = read_patch(d, response, &a.patch, reterr);
     if (code == 0)
@@ -107,41 +111,39 @@ int webhook_failed(struct slice name, const char *why, struct failure *f)
                        SLICE_ARGS(name), why);
 }
 
-/* Restores what a webhook may not change: the object's identity and the fields that only the server writes. */
-static void keep_identity(struct json_doc *d, struct json *o, const struct json *before)
+static void keep_identity(const struct review *q, struct json *o, bool may_rename)
 {
-    static const char *const kept[] = {"name",       "namespace",         "uid",          "creationTimestamp",
-                                       "generation", "deletionTimestamp", "managedFields"};
-    struct json *metadata = json_ensure_object(d, o, "metadata");
-    for (size_t i = 0; i < ARRAY_LEN(kept); i++) {
-        const struct json *was = json_get(json_get(before, "metadata"), kept[i]);
-        if (was != NULL)
-            json_set(d, metadata, kept[i], json_share(d, was));
-        else
-            (void)json_remove(metadata, kept[i]); /* it may be absent */
-    }
+    struct json *metadata = json_ensure_object(q->d, o, "metadata");
+    const struct json *before = json_get(q->object, "metadata");
+    member_keep(q->d, metadata, before, "namespace");
+    if (!may_rename)
+        member_keep(q->d, metadata, before, "name");
 }
 
-int webhook_patch(const struct review *q, const struct kind *as, struct slice name, const struct json *patch,
-                  struct json **object, bool *ret_changed, struct failure *f)
+int webhook_patch(const struct review *q, const struct webhook_patch *p, struct json **ret, bool *ret_changed,
+                  struct failure *f)
 {
-    struct json *patched = NULL, *o = NULL;
+    struct json *patched = NULL, *o = NULL, *before = NULL;
     struct err why;
-    int code = patch_json(q->d, review_as(q, as, *object), patch, &patched, &why);
+    int code = patch_json(q->d, q->object, p->operations, &patched, &why);
     if (code == 0)
-        code = schema_decode(q->d, as->type, patched, NULL, &o, &why);
+        code = schema_decode(q->d, p->kind->type, patched, NULL, &o, &why);
+    if (code == 0)
+        code = schema_decode(q->d, p->kind->type, q->object, NULL, &before, &why);
     if (code != 0) {
         struct buf text = {0};
         buf_printf(&text, "cannot apply its patch: %s", why.message);
-        code = webhook_failed(name, text.data, f);
+        code = webhook_failed(p->webhook, text.data, f);
         buf_release(&text);
         return code;
     }
-    if (as->stored_as != NULL)
-        convert_to_stored(as, q->d, o);
-    schema_default(q->d, kinds_stored(as)->type, o);
-    keep_identity(q->d, o, *object);
-    *ret_changed = !json_equal(o, *object);
-    *object = o;
+    convert_set_version(p->kind, q->d, o);
+    keep_identity(q, o, p->may_rename);
+    *ret_changed = !json_equal(o, before);
+    if (p->kind->to_stored != NULL)
+        convert_to_stored(p->kind, q->d, o);
+    schema_default(q->d, kind_hub(p->kind)->type, o);
+    (void)json_remove(json_get(o, "metadata"), "resourceVersion"); /* a draft has none */
+    *ret = o;
     return 0;
 }

@@ -6,14 +6,15 @@
 
 #define WEBHOOK_RESPONSE_MAX (4 * 1024 * 1024)
 
-/* The request body. The response must repeat `uid`. */
+/* The request body; `q` is the result of review_in. The response must repeat `uid`. */
 void webhook_question(const struct review *q, const struct kind *as, const char *uid, struct buf *out);
 
 struct webhook_response {
     bool allowed;
-    const struct json *patch;    /* operations of a JSON patch; NULL: none */
-    const struct json *warnings; /* a list of strings */
-    const struct json *status;   /* the reason for a denial; may be NULL */
+    const struct json *patch;       /* operations of a JSON patch; NULL: none */
+    const struct json *warnings;    /* a list of strings */
+    const struct json *annotations; /* for the audit event */
+    const struct json *status;      /* the reason for a denial; may be NULL */
 };
 /* Parses into `d`. ERR_BAD_REQUEST with the reason for an invalid response. */
 int webhook_response_read(struct json_doc *d, int http_status, struct slice body, const char *uid,
@@ -23,9 +24,15 @@ int webhook_response_read(struct json_doc *d, int http_status, struct slice body
 int webhook_refuses(struct slice name, const struct webhook_response *a, struct failure *f);
 int webhook_failed(struct slice name, const char *why, struct failure *f);
 
-/* Applies the response's patch to an object that is defaulted but not yet validated. *ret_changed is true if it
- * changed. */
-int webhook_patch(const struct review *q, const struct kind *as, struct slice name, const struct json *patch,
-                  struct json **object, bool *ret_changed, struct failure *f);
+struct webhook_patch {
+    struct slice webhook;
+    const struct kind *kind; /* of the object that the webhook saw */
+    const struct json *operations;
+    bool may_rename; /* the URL has no name */
+};
+/* Applies a patch to the object of `q`, the result of review_in. *ret is a draft with defaults, in the version of
+ * kind_hub(p->kind). */
+int webhook_patch(const struct review *q, const struct webhook_patch *p, struct json **ret, bool *ret_changed,
+                  struct failure *f);
 
 #endif

@@ -19,11 +19,6 @@ struct applying {
     const struct json *live, *config;
 };
 
-static const struct field_set *named_fields(struct applying *x, const struct json *v)
-{
-    return typed_named(&x->managed.arena, x->type, typed_fields(&x->managed.arena, x->type, v));
-}
-
 static int check_config(struct applying *x, struct failure *f)
 {
     struct buf lines = {0}, text = {0};
@@ -66,24 +61,90 @@ static void track_untracked(struct applying *x)
     x->managed.list[at].fields = all;
 }
 
-/* What the applier had before, has no more and nobody else has goes away. An item or field stays while anything below
- * it is anybody's, and what nobody ever owned is not the applier's to take. */
-static struct json *prune(struct applying *x, const struct json *merged, const struct field_set *before)
+/* ---- pruning ---- */
+
+/* An object on its way through the versions of its managers. */
+struct versioned {
+    const struct kind *version;
+    const struct json *object;
+};
+
+/* Every conversion leads through the applier's version, as in Kubernetes. */
+static int move_to(struct applying *x, struct versioned *v, const struct kind *version, struct err *reterr)
+{
+    const struct managed_writer *w = &x->o->writer;
+    while (v->version != version) {
+        const struct kind *next = v->version == w->stored ? version : w->stored;
+        struct json *converted = NULL;
+        int code = versions_convert(w->versions, x->d, v->object, v->version, next, &converted, reterr);
+        if (code != 0)
+            return code;
+        *v = (struct versioned){next, converted};
+    }
+    return 0;
+}
+
+static const struct field_set *named_fields(struct applying *x, struct versioned v)
 {
     struct arena *a = &x->managed.arena;
-    const struct field_set *last = typed_named(a, x->type, before);
-    if (before == NULL)
-        return json_copy(x->d, merged);
-    const struct field_set **sets = arena_alloc(a, x->managed.count * sizeof(struct field_set *));
+    return typed_named(a, v.version->type, typed_fields(a, v.version->type, v.object));
+}
+
+static const struct field_set *owned_in(struct applying *x, const struct kind *version)
+{
+    struct arena *a = &x->managed.arena;
+    const struct field_set **sets = mem_alloc(x->managed.count * sizeof(struct field_set *));
+    char text[API_VERSION_MAX];
+    const struct slice name = slice_str(kinds_api_version(version, text));
+    size_t count = 0;
     for (size_t i = 0; i < x->managed.count; i++)
-        sets[i] = x->managed.list[i].fields;
-    const struct field_set *owned = typed_named(a, x->type, field_set_union_all(a, sets, x->managed.count));
-    const struct field_set *all = named_fields(x, merged);
-    struct json *bare = typed_without(x->d, x->type, merged, last);
-    const struct field_set *kept = field_set_union(a, named_fields(x, bare), owned);
-    struct json *pruned = typed_without(x->d, x->type, merged, field_set_difference(a, all, kept));
-    const struct field_set *gone = field_set_difference(a, all, named_fields(x, pruned));
-    return typed_without(x->d, x->type, merged, field_set_intersection(a, gone, last));
+        if (version->versions == NULL || slice_equal(x->managed.list[i].api_version, name))
+            sets[count++] = x->managed.list[i].fields;
+    const struct field_set *owned = field_set_union_all(a, sets, count);
+    mem_free(sets);
+    return owned == NULL ? NULL : typed_named(a, version->type, owned);
+}
+
+/* Gives `pruned` back what the managers of one version own of `whole`. */
+static int restore_owned(struct applying *x, const struct kind *version, struct versioned *whole,
+                         struct versioned *pruned, struct err *reterr)
+{
+    struct arena *a = &x->managed.arena;
+    const struct field_set *owned = owned_in(x, version);
+    if (owned == NULL)
+        return 0;
+    int code = move_to(x, whole, version, reterr);
+    if (code == 0)
+        code = move_to(x, pruned, version, reterr);
+    if (code != 0)
+        return code;
+    const struct field_set *kept = field_set_union(a, named_fields(x, *pruned), owned);
+    pruned->object =
+        typed_without(x->d, version->type, whole->object, field_set_difference(a, named_fields(x, *whole), kept));
+    return 0;
+}
+
+/* What the applier had before, has no more and no other manager has goes away. An item or field stays while anything
+ * below it has an owner, and what never had one is not the applier's to take. Each set counts in its own version. */
+static int prune(struct applying *x, struct versioned *merged, const struct managed_entry *previous, struct err *reterr)
+{
+    struct arena *a = &x->managed.arena;
+    const struct kind *first = managed_version(&x->o->writer, previous);
+    int code = move_to(x, merged, first, reterr);
+    if (code != 0)
+        return code;
+    const struct field_set *last = typed_named(a, first->type, previous->fields);
+    struct versioned whole = *merged, pruned = {first, typed_without(x->d, first->type, merged->object, last)};
+    code = restore_owned(x, first, &whole, &pruned, reterr);
+    for (const struct kind *const *v = first->versions; code == 0 && v != NULL && *v != NULL; v++)
+        code = *v == first ? 0 : restore_owned(x, *v, &whole, &pruned, reterr);
+    if (code == 0)
+        code = move_to(x, &pruned, first, reterr);
+    if (code != 0)
+        return code;
+    const struct field_set *gone = field_set_difference(a, named_fields(x, *merged), named_fields(x, pruned));
+    merged->object = typed_without(x->d, first->type, merged->object, field_set_intersection(a, gone, last));
+    return move_to(x, merged, x->o->writer.stored, reterr);
 }
 
 /* ---- conflicts ---- */
@@ -132,7 +193,11 @@ static int by_who(const void *a, const void *b)
 {
     const struct managed_entry *x = ((const struct conflict *)a)->entry, *y = ((const struct conflict *)b)->entry;
     int order = slice_compare(x->manager, y->manager);
-    return order != 0 ? order : slice_compare(x->subresource, y->subresource);
+    if (order == 0)
+        order = y->apply - x->apply;
+    if (order == 0 && !x->apply)
+        order = slice_compare(x->api_version, y->api_version);
+    return order != 0 ? order : slice_compare(y->subresource, x->subresource);
 }
 
 static int refuse(struct conflict *conflicts, size_t n, struct failure *f)
@@ -177,9 +242,10 @@ static const struct field_set *own_by_annotation(struct applying *x)
 static int take_over(struct applying *x, const struct json *object, struct failure *f)
 {
     struct arena *a = &x->managed.arena;
-    struct typed_changes c;
-    managed_changes(&x->managed, &x->o->writer, x->live, object, &c);
-    const struct field_set *set = field_set_union(a, c.modified, c.added);
+    struct managed_losses losses;
+    struct err why;
+    if (managed_losses(&x->managed, &x->o->writer, x->live, object, &losses, &why) != 0)
+        return failure_set(f, ERR_UNEXPLAINED, "failed to convert the object for its managers: %s", why.message);
     const struct field_set *allowed = x->o->force ? NULL : own_by_annotation(x);
     struct conflict *conflicts = mem_alloc((x->managed.count + 1) * sizeof *conflicts);
     size_t n = 0;
@@ -187,18 +253,18 @@ static int take_over(struct applying *x, const struct json *object, struct failu
         struct managed_entry *e = &x->managed.list[i];
         if (i == x->own)
             continue;
-        const struct field_set *both = field_set_intersection(a, e->fields, set);
+        const struct field_set *both = field_set_intersection(a, e->fields, losses.of_entry[i].changed);
         const struct field_set *real = field_set_difference(a, both, allowed);
         if (real != NULL && !x->o->force)
             conflicts[n++] = (struct conflict){e, managed_told(&x->managed, e, real)};
     }
     int code = n == 0 ? 0 : refuse(conflicts, n, f);
     mem_free(conflicts);
-    const struct field_set *lost = field_set_union(a, set, c.removed);
     for (size_t i = 0; i < x->managed.count && code == 0; i++) {
         struct managed_entry *e = &x->managed.list[i];
         if (i != x->own)
-            e->fields = field_set_difference(a, e->fields, lost);
+            e->fields = field_set_difference(a, field_set_difference(a, e->fields, losses.of_entry[i].changed),
+                                             losses.of_entry[i].removed);
     }
     return code;
 }
@@ -219,24 +285,40 @@ static void follow_annotation(struct applying *x, struct json *object)
     buf_release(&text);
 }
 
-static int merge(struct applying *x, struct json **ret, struct failure *f)
+/* `live` has no resourceVersion, but the configuration may name it. */
+static bool changes_nothing(struct applying *x, struct json *object)
 {
+    struct json *metadata = json_get(object, "metadata"), *version = json_get(metadata, "resourceVersion");
+    if (version == NULL || json_at(x->live, "metadata.resourceVersion") != NULL)
+        return json_equal(object, x->live);
+    struct json *bare = json_share(x->d, object);
+    (void)json_remove(json_get(bare, "metadata"), "resourceVersion"); /* it is there */
+    return json_equal(bare, x->live);
+}
+
+static int merge(struct applying *x, const struct managed_entry *previous, struct json **ret, struct failure *f)
+{
+    const struct managed_writer *w = &x->o->writer;
+    struct managed_entry *own = &x->managed.list[x->own];
     struct err why;
     struct json *live = json_share(x->d, x->live), *object = NULL;
     (void)json_remove(json_get(live, "metadata"), "managedFields"); /* absent is as good */
     x->live = live;
-    struct json *merged = typed_merge(x->d, x->type, live, x->config);
-    const struct field_set *before = x->managed.list[x->own].fields;
+    struct versioned merged = {w->stored, typed_merge(x->d, x->type, live, x->config)};
     /* Also what is not tracked, such as the name: what holds it must not go with what the applier gave up beside it. */
-    const struct field_set *said = typed_fields(&x->managed.arena, x->type, x->config);
-    x->managed.list[x->own].fields = said;
-    merged = prune(x, merged, before);
-    x->managed.list[x->own].fields = managed_countable(&x->managed, &x->o->writer, said);
-    if (schema_decode(x->d, x->type, merged, NULL, &object, &why) != 0)
+    own->fields = typed_fields(&x->managed.arena, x->type, x->config);
+    if (previous->fields != NULL && prune(x, &merged, previous, &why) != 0)
+        return failure_set(f, ERR_UNEXPLAINED, "failed to prune fields: %s", why.message);
+    own->fields = managed_countable(&x->managed, w, own->fields);
+    if (schema_decode(x->d, x->type, merged.object, NULL, &object, &why) != 0)
         return failure_set(f, ERR_BAD_REQUEST, "%s", why.message);
     int code = take_over(x, object, f);
     if (code != 0)
         return code;
+    if (changes_nothing(x, object))
+        own->time = previous->time;
+    else if (x->type->rules != NULL) /* an unchanged one must not gain the defaults of the applier's version */
+        schema_default(x->d, x->type, object);
     follow_annotation(x, object);
     struct json *list = managed_json(&x->managed, x->d);
     if (list != NULL)
@@ -245,47 +327,42 @@ static int merge(struct applying *x, struct json **ret, struct failure *f)
     return 0;
 }
 
+static int apply(struct applying *x, struct json **ret, struct failure *f)
+{
+    const struct managed_writer *w = &x->o->writer;
+    struct json *empty = NULL;
+    struct err why;
+    int code = check_config(x, f);
+    if (code != 0)
+        return code;
+    if (managed_read(&x->managed, json_at(x->live, "metadata.managedFields"), &why) != 0)
+        return failure_set(f, ERR_UNEXPLAINED, "failed to decode managed fields: %s", why.message);
+    if (x->live == NULL) {
+        code = schema_decode(x->d, x->type, json_new_object(x->d), NULL, &empty, &why);
+        ASSERT(code == 0); /* an empty object has no wrong types */
+        x->live = empty;
+    } else if (x->managed.count == 0) {
+        track_untracked(x);
+    }
+    managed_fit(&x->managed, w);
+    const struct managed_entry *found = managed_applier(&x->managed, w);
+    const struct managed_entry previous = found != NULL ? *found : (struct managed_entry){.apply = true};
+    x->own = managed_entry_of(&x->managed, w, true);
+    return merge(x, &previous, ret, f);
+}
+
 int apply_config(const struct apply_options *o, struct json_doc *d, const struct json *live, const struct json *config,
                  struct json **ret, struct failure *f)
 {
-    struct applying x = {.o = o, .d = d, .type = managed_type(&o->writer), .live = live, .config = config};
-    struct json *empty = NULL;
-    struct err why;
-    int code = check_config(&x, f);
-    if (code == 0 && managed_read(&x.managed, json_at(live, "metadata.managedFields"), &why) != 0)
-        code = failure_set(f, ERR_UNEXPLAINED, "failed to decode managed fields: %s", why.message);
-    if (code == 0 && live == NULL) {
-        code = schema_decode(d, x.type, json_new_object(d), NULL, &empty, &why);
-        ASSERT(code == 0); /* an empty object has no wrong types */
-        x.live = empty;
-    } else if (code == 0 && x.managed.count == 0) {
-        track_untracked(&x);
-    }
-    if (code == 0) {
-        x.own = managed_entry_of(&x.managed, &o->writer, true);
-        code = merge(&x, ret, f);
-    }
+    /* With a conversion webhook this runs many times, and only the last run's trees are needed. */
+    struct json_doc *scratch = o->writer.kind->webhook != NULL ? json_doc_new() : NULL;
+    struct applying x = {
+        .o = o, .d = scratch != NULL ? scratch : d, .type = managed_type(&o->writer), .live = live, .config = config};
+    struct json *object = NULL;
+    int code = apply(&x, &object, f);
+    if (code == 0)
+        *ret = scratch != NULL ? json_copy(d, object) : object;
     managed_release(&x.managed);
-    return code;
-}
-
-int apply_converted(const struct apply_options *o, const struct kind *applied_as, struct json_doc *d,
-                    const struct json *live, struct json *object, struct failure *f)
-{
-    struct applying x = {.o = o, .d = d, .type = managed_type(&o->writer), .live = live};
-    struct managed_writer applier = o->writer;
-    struct json *metadata = json_ensure_object(d, object, "metadata");
-    struct err why;
-    if (managed_read(&x.managed, json_get(metadata, "managedFields"), &why) != 0)
-        return failure_set(f, ERR_UNEXPLAINED, "failed to decode managed fields: %s", why.message);
-    applier.kind = applied_as;
-    x.own = managed_entry_of(&x.managed, &applier, true);
-    const int code = take_over(&x, object, f);
-    struct json *list = managed_json(&x.managed, d);
-    if (list != NULL)
-        json_set(d, metadata, "managedFields", list);
-    else
-        (void)json_remove(metadata, "managedFields"); /* absent is as good */
-    managed_release(&x.managed);
+    json_doc_free(scratch);
     return code;
 }

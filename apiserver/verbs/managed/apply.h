@@ -15,16 +15,10 @@ struct apply_options {
 };
 
 /* `live` is canonical, NULL when there is none; no name stands twice in `config` (strict_once). *ret is the object to
- * write, canonical but for defaults, its managedFields done. ERR_CONFLICT with one cause per field; ERR_UNEXPLAINED:
- * the configuration does not fit the type.
+ * write, canonical but for the defaults of a built-in kind, its managedFields done. ERR_CONFLICT with one cause per field; ERR_UNEXPLAINED:
+ * the configuration does not fit the type, or a conversion has failed (versions.h).
  */
 int apply_config(const struct apply_options *o, struct json_doc *d, const struct json *live, const struct json *config,
                  struct json **ret, struct failure *f);
-
-/* The second half of an apply in a version that a webhook converts. `object` is the result of apply_config in version
- * `applied_as`, converted to the stored version that `o` names. Finds the conflicts with managers whose fields are
- * recorded in the stored version, and updates the object's managedFields. */
-int apply_converted(const struct apply_options *o, const struct kind *applied_as, struct json_doc *d,
-                    const struct json *live, struct json *object, struct failure *f);
 
 #endif

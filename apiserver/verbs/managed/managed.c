@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/managed/managed.h"
+#include "apiserver/fields/convert.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/env/clock.h"
@@ -59,14 +60,20 @@ static size_t find_or_append(struct managed *m, const struct managed_entry *want
     return m->count - 1;
 }
 
+static void identity_text(const struct managed_entry *e, bool with_version, struct buf *out)
+{
+    buf_reset(out);
+    buf_printf(out, "%d %zu %zu ", e->apply, e->manager.size, e->subresource.size);
+    buf_append_slice(out, e->manager);
+    buf_append_slice(out, e->subresource);
+    buf_append_slice(out, with_version ? e->api_version : SLICE(""));
+}
+
 /* find_or_append for a long list. `places`: identity → index plus one. */
 static size_t index_or_append(struct managed *m, struct map *places, const struct managed_entry *e)
 {
     struct buf key = {0};
-    buf_printf(&key, "%d %zu %zu ", e->apply, e->manager.size, e->subresource.size);
-    buf_append_slice(&key, e->manager);
-    buf_append_slice(&key, e->subresource);
-    buf_append_slice(&key, e->apply ? SLICE("") : e->api_version);
+    identity_text(e, !e->apply, &key);
     size_t place = (size_t)(uintptr_t)map_get(places, buf_slice(&key));
     if (place == 0) {
         append(m, e);
@@ -235,15 +242,47 @@ static size_t entry_for(struct managed *m, const struct managed_writer *w, const
     return at;
 }
 
+static const char *manager_of(const struct managed_writer *w)
+{
+    return w->manager != NULL && *w->manager != '\0' ? w->manager : "unknown";
+}
+
+const struct managed_entry *managed_applier(const struct managed *m, const struct managed_writer *w)
+{
+    const struct managed_entry wanted = {
+        .manager = slice_str(manager_of(w)), .subresource = slice_str(w->subresource), .apply = true};
+    for (size_t i = 0; i < m->count; i++)
+        if (same_identity(&m->list[i], &wanted))
+            return &m->list[i];
+    return NULL;
+}
+
 size_t managed_entry_of(struct managed *m, const struct managed_writer *w, bool apply)
 {
-    bool named = w->manager != NULL && *w->manager != '\0';
-    return entry_for(m, w, named ? w->manager : "unknown", w->subresource, apply);
+    return entry_for(m, w, manager_of(w), w->subresource, apply);
 }
 
 size_t managed_entry_named(struct managed *m, const struct managed_writer *w, const char *manager)
 {
-    return entry_for(m, w, manager, NULL, false);
+    return entry_for(m, w, manager, w->subresource, false);
+}
+
+const struct kind *managed_version(const struct managed_writer *w, const struct managed_entry *e)
+{
+    return w->kind->versions == NULL ? w->stored : convert_version_named(w->kind, e->api_version);
+}
+
+void managed_fit(struct managed *m, const struct managed_writer *w)
+{
+    if (w->kind->versions == NULL)
+        return;
+    for (size_t i = 0; i < m->count; i++) {
+        struct managed_entry *e = &m->list[i];
+        const struct kind *version = managed_version(w, e);
+        const struct field_set *fields = managed_fields(m, e);
+        e->fields = version == NULL ? NULL : typed_fit(&m->arena, version->type, fields);
+    }
+    drop_empty(m);
 }
 
 static bool is_one_of(struct slice element, const char *const *names)
@@ -276,7 +315,8 @@ static const struct field_set *not_written(struct arena *a, const struct managed
     bool writes_status = w->subresource != NULL && strcmp(w->subresource, "status") == 0;
     for (const struct field *f = type_fields(managed_type(w)); has_status && f->name != NULL; f++) {
         bool is_status = strcmp(f->name, "status") == 0;
-        if (strcmp(f->name, "metadata") != 0 && is_status != writes_status)
+        bool shared = strcmp(f->name, "metadata") == 0 && w->kind->versions == NULL;
+        if (!shared && is_status != writes_status)
             field_nodes_add(&n, field_element_name(a, slice_str(f->name)), true, NULL);
     }
     return field_nodes_set(&n, a);
@@ -304,6 +344,57 @@ void managed_changes(struct managed *m, const struct managed_writer *w, const st
 {
     const struct field_set *others = not_written(&m->arena, w);
     typed_compare(&m->arena, managed_type(w), others, before, after, ret);
+}
+
+static struct managed_loss loss_in(struct managed *m, const struct managed_writer *w, const struct json *before,
+                                   const struct json *after)
+{
+    struct typed_changes c;
+    managed_changes(m, w, before, after, &c);
+    return (struct managed_loss){field_set_union(&m->arena, c.modified, c.added), c.removed};
+}
+
+static int loss_in_version(struct managed *m, const struct managed_writer *w, const struct kind *version,
+                           const struct json *const objects[2], struct managed_loss *ret, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *before = NULL, *after = NULL;
+    struct managed_writer there = *w;
+    there.kind = there.stored = version;
+    int code = versions_convert(w->versions, d, objects[0], w->stored, version, &before, reterr);
+    if (code == 0)
+        code = versions_convert(w->versions, d, objects[1], w->stored, version, &after, reterr);
+    if (code == 0)
+        *ret = loss_in(m, &there, before, after);
+    json_doc_free(d);
+    return code;
+}
+
+int managed_losses(struct managed *m, const struct managed_writer *w, const struct json *before,
+                   const struct json *after, struct managed_losses *ret, struct err *reterr)
+{
+    const struct json *const objects[2] = {before, after};
+    struct map compared = {0}; /* apiVersion → the loss of an entry that has it */
+    int code = 0;
+    ret->own = loss_in(m, w, before, after);
+    ret->of_entry = arena_alloc(&m->arena, (m->count + 1) * sizeof *ret->of_entry);
+    const bool converts = w->kind->versions != NULL &&
+                          managed_countable(m, w, field_set_union(&m->arena, ret->own.changed, ret->own.removed)) != NULL;
+    for (size_t i = 0; i < m->count; i++) {
+        const struct kind *version = converts ? managed_version(w, &m->list[i]) : w->stored;
+        ret->of_entry[i] = ret->own;
+        if (version == w->stored || versions_wait(w->versions))
+            continue;
+        const struct managed_loss *known = map_put(&compared, m->list[i].api_version, &ret->of_entry[i]);
+        if (known != NULL) {
+            ret->of_entry[i] = *known;
+            continue;
+        }
+        int failed = loss_in_version(m, w, version, objects, &ret->of_entry[i], reterr);
+        code = failed != 0 ? failed : code;
+    }
+    map_release(&compared);
+    return code;
 }
 
 /* For each update that owns something, the index of the next one of its version; 0: none. */
@@ -367,14 +458,15 @@ static void begin(struct managed *m, const struct managed_writer *w, const struc
 
 static void take(struct managed *m, const struct managed_writer *w, const struct json *live, const struct json *object)
 {
-    struct typed_changes c;
-    managed_changes(m, w, live, object, &c);
-    const struct field_set *set = field_set_union(&m->arena, c.modified, c.added);
+    struct managed_losses losses;
+    managed_fit(m, w);
+    /* A conversion webhook that is down must not stop writes that need it only for this. */
+    (void)managed_losses(m, w, live, object, &losses, NULL);
     for (size_t i = 0; i < m->count; i++) {
-        subtract(m, &m->list[i], set);
-        subtract(m, &m->list[i], c.removed);
+        subtract(m, &m->list[i], losses.of_entry[i].changed);
+        subtract(m, &m->list[i], losses.of_entry[i].removed);
     }
-    set = managed_countable(m, w, set);
+    const struct field_set *set = managed_countable(m, w, losses.own.changed);
     if (set != NULL) {
         size_t own = managed_entry_of(m, w, false);
         m->list[own].fields = field_set_union(&m->arena, managed_fields(m, &m->list[own]), set);
@@ -421,18 +513,94 @@ static bool holds(const struct field_set *s, const struct field_set *path)
     return n != NULL && (path->nodes[0].member ? n->member : holds(n->children, path->nodes[0].children));
 }
 
-struct json *managed_of_scale(struct json_doc *d, const struct json *list, const char *path)
+static const struct field_set *dotted_path(struct arena *a, struct slice rest)
+{
+    struct field_nodes n = {0};
+    if (rest.data == NULL)
+        return NULL;
+    const struct slice name = slice_cut(&rest, '.');
+    field_nodes_add(&n, field_element_name(a, name), rest.data == NULL, dotted_path(a, rest));
+    return field_nodes_set(&n, a);
+}
+
+/* The field of the replicas in a version of `k`. NULL: that version has no Scale. */
+static const struct field_set *replicas_in(struct arena *a, const struct kind *k, struct slice api_version)
+{
+    if (k->versions == NULL)
+        return dotted_path(a, SLICE("spec.replicas"));
+    const struct kind *version = convert_version_named(k, api_version);
+    return version == NULL || version->scale == NULL ? NULL : dotted_path(a, slice_str(version->scale->replicas));
+}
+
+static void read_or_none(struct managed *m, const struct json *list)
+{
+    if (managed_read(m, list, NULL) != 0) /* a damaged one counts as none */
+        ASSERT(m->count == 0);
+}
+
+struct json *managed_of_scale(struct json_doc *d, const struct json *list, const struct kind *k)
 {
     struct managed m = {.list = NULL};
-    if (managed_read(&m, list, NULL) != 0) /* a damaged one counts as none */
-        ASSERT(m.count == 0);
-    const struct field_set *wanted = field_set_path(&m.arena, path),
-                           *replicas = field_set_path(&m.arena, "f:spec f:replicas");
+    read_or_none(&m, list);
+    const struct field_set *replicas = replicas_in(&m.arena, &kind_scale, SLICE(""));
     for (size_t i = 0; i < m.count; i++) {
-        m.list[i].fields = holds(m.list[i].fields, wanted) ? replicas : NULL;
-        m.list[i].api_version = SLICE("autoscaling/v1");
+        struct managed_entry *e = &m.list[i];
+        e->fields = holds(e->fields, replicas_in(&m.arena, k, e->api_version)) ? replicas : NULL;
+        e->api_version = SLICE("autoscaling/v1");
     }
     struct json *made = managed_json(&m, d);
+    managed_release(&m);
+    return made;
+}
+
+/* Takes the replicas from the entries of `m` that are not among `owners`. The others are marked there by `m`. */
+static void keep_owners(struct managed *m, const struct kind *k, struct map *owners, bool changed)
+{
+    struct buf key = {0};
+    for (size_t i = 0; i < m->count; i++) {
+        struct managed_entry *e = &m->list[i];
+        const struct field_set *replicas = replicas_in(&m->arena, k, e->api_version);
+        if (!holds(e->fields, replicas))
+            continue;
+        identity_text(e, false, &key);
+        if (map_get(owners, buf_slice(&key)) != NULL && (e->apply || !changed))
+            (void)map_put(owners, buf_slice(&key), m); /* replaces the Scale's entry */
+        else
+            e->fields = field_set_difference(&m->arena, e->fields, replicas);
+    }
+    buf_release(&key);
+}
+
+struct json *managed_from_scale(struct json_doc *d, const struct json *list, const struct kind *k,
+                                const struct json *scale_list, bool changed)
+{
+    struct managed m = {.list = NULL}, scale = {.list = NULL};
+    struct map owners = {0};
+    struct map_entry *owner;
+    struct buf key = {0};
+    char version[API_VERSION_MAX];
+    read_or_none(&m, list);
+    read_or_none(&scale, scale_list);
+    for (size_t i = 0; i < scale.count; i++) {
+        identity_text(&scale.list[i], false, &key);
+        if (holds(scale.list[i].fields, replicas_in(&scale.arena, &kind_scale, SLICE(""))))
+            (void)map_put(&owners, buf_slice(&key), &scale.list[i]); /* it has one entry in this version */
+    }
+    keep_owners(&m, k, &owners, changed);
+    for (size_t i = 0; (owner = map_next(&owners, &i)) != NULL;) {
+        if (owner->value == &m)
+            continue;
+        struct managed_entry added = *(struct managed_entry *)owner->value;
+        added.api_version = slice_str(kinds_api_version(k, version));
+        added.time = SLICE(""); /* as in Kubernetes */
+        added.fields = replicas_in(&m.arena, k, added.api_version);
+        const size_t at = find_or_append(&m, &added);
+        m.list[at] = added;
+    }
+    struct json *made = managed_json(&m, d);
+    buf_release(&key);
+    map_release(&owners);
+    managed_release(&scale);
     managed_release(&m);
     return made;
 }

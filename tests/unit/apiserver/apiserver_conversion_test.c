@@ -4,6 +4,7 @@
 
 #include "apiserver/kinds/conversion.h"
 #include "apiserver/kinds/custom_kinds.h"
+#include "common/encoding/base64.h"
 #include "tests/support/api/fake_http.h"
 
 #define DEFINITION                                                                                                     \
@@ -21,8 +22,36 @@ struct webhook {
     size_t objects;
 };
 
+/* Renames a new object, changes the text "raw" in v2, and denies the text "no" in v2. */
+static int admit(const struct http_call *c, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *review = NULL;
+    struct buf patch = {0};
+    assert_ok(json_parse(d, c->body, &review, NULL));
+    const struct json *request = json_get(review, "request"), *o = json_get(request, "object");
+    assert_slice_equal(json_string_at(request, "kind.version"), "v2");
+    assert_slice_equal(json_string_at(o, "apiVersion"), "example.com/v2");
+    if (json_at(o, "metadata.name") == NULL && json_at(o, "metadata.uid") == NULL)
+        base64_append(&patch, SLICE("[{\"op\":\"add\",\"path\":\"/metadata/name\",\"value\":\"named\"}]"));
+    else if (slice_is(json_string_at(o, "two"), "raw"))
+        base64_append(&patch, SLICE("[{\"op\":\"replace\",\"path\":\"/two\",\"value\":\"done\"}]"));
+    else
+        base64_append(&patch, SLICE("null"));
+    buf_printf(out,
+               "{\"kind\":\"AdmissionReview\",\"apiVersion\":\"admission.k8s.io/v1\",\"response\":{\"uid\":\"%s\","
+               "\"allowed\":%s,\"status\":{\"message\":\"sent in %s\"},\"patchType\":\"JSONPatch\",\"patch\":\"%s\"}}",
+               json_string_at(request, "uid").data, slice_is(json_string_at(o, "two"), "no") ? "false" : "true",
+               json_string_at(request, "requestKind.version").data, patch.data);
+    buf_release(&patch);
+    json_doc_free(d);
+    return 200;
+}
+
 static int convert(void *arg, const struct http_call *c, struct buf *out)
 {
+    if (strstr(c->url, "/admit") != NULL)
+        return admit(c, out);
     struct webhook *w = arg;
     struct json_doc *d = json_doc_new();
     struct json *review = NULL, *response = json_new_object(d), *list = json_new_array(d), *answer = json_new_object(d);
@@ -63,7 +92,7 @@ static void both_versions(void **state)
         {"POST " V1, "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'name':'a'},'one':'x'}", 201,
          "'apiVersion':'example.com/v1'"},
         {"GET " V2 "/a", "", 200, "'apiVersion':'example.com/v2','kind':'Tab'"},
-        {"GET " V2 "/a", "", 200, "'n':1,'two':'x'"},
+        {"GET " V2 "/a", "", 200, "]},'two':'x'"}, /* without the default of a version that it is not stored in */
         {"POST " V2, "{'apiVersion':'example.com/v2','kind':'Tab','metadata':{'name':'b'},'two':'y'}", 201,
          "'n':1,'two':'y'"},
         {"GET " V1 "/b", "", 200, "'n':1,'one':'y'"},
@@ -148,13 +177,13 @@ static void the_storage_version_changes(void **state)
         {"GET " V2, "", 200, "'two':'y'"},
         {"PATCH " V2 "/a", "{'metadata':{'labels':{'a':'b'}}}", 200, "'two':'x'"},
         {"PATCH " V1 "/b", "{'metadata':{'labels':{'a':'b'}}}", 200, "'one':'y'"},
-        {"PATCH " V2 "/c", "{}", 200, "'two':'z'"}, /* storage migration: no change, but it is rewritten */
+        {"PATCH " V1 "/c", "{}", 200, "'one':'z'"}, /* storage migration: no change, but it is rewritten */
     };
     static const struct expectation away[] = {
         {"GET " V2 "/a", "", 200, "'two':'x'"},
         {"GET " V2 "/c", "", 200, "'two':'z'"},
         {"GET " V2 "/d", "", 500, FAILED},
-        {"PATCH " V2 "/d", "{}", 500, FAILED},
+        {"PATCH " V1 "/d", "{}", 500, FAILED},
     };
     struct fixture *f = *state;
     struct webhook w = {.away = false};
@@ -201,6 +230,95 @@ static void apply_in_a_version_that_is_not_stored(void **state)
     expect(f, "POST " CRD, DEFINITION, 201, "");
     direct_run_ms(&f->d, 1000);
     expect_all(f, rows, ARRAY_LEN(rows));
+}
+
+static void define(struct fixture *f, struct fake_http *http)
+{
+    f->d.env.http = (struct http_client){&fake_http_ops, http};
+    expect(f, "POST " CRD, DEFINITION, 201, "");
+    direct_run_ms(&f->d, 1000);
+}
+
+static void each_manager_keeps_its_version(void **state)
+{
+    static const struct expectation rows[] = {
+        {"POST " V2 "?fieldManager=maker", TAB("v2", "a", ",'two':'x'"), 201, "'fieldsV1':{'f:n':{},'f:two':{}}"},
+        {"APPLY " V1 "/a?fieldManager=m", TAB("v1", "a", ",'one':'y'"), 409,
+         "conflict with \\'maker\\' using example.com/v2: .two"},
+        {"PATCH " V1 "/a?fieldManager=p", "{'one':'y'}", 200, "'fieldsV1':{'f:n':{}}"},
+        /* An applier that moves to another version keeps a renamed field, and gives it up under its new name. */
+        {"APPLY " V1 "/b?fieldManager=m", TAB("v1", "b", ",'one':'x'"), 201, ""},
+        {"APPLY " V2 "/b?fieldManager=m", TAB("v2", "b", ",'two':'x'"), 200, "'fieldsV1':{'f:two':{}}}]},'two':'x'"},
+        {"APPLY " V1 "/b?fieldManager=o", TAB("v1", "b", ",'one':'x'"), 200, ""},
+        {"APPLY " V2 "/b?fieldManager=m", TAB("v2", "b", ""), 200, "'fieldsV1':{'f:one':{}}}]},'two':'x'"},
+        {"APPLY " V2 "/b?fieldManager=o", TAB("v2", "b", ",'n':5"), 200, "'n':5}"},
+    };
+    struct fixture *f = *state;
+    struct webhook w = {.typed = false};
+    struct fake_http http = {.loop = &f->d.env.loop, .answer = convert, .arg = &w};
+    define(f, &http);
+    expect_all(f, rows, ARRAY_LEN(rows));
+    w.away = true; /* a write in the storage version goes on, and keeps the managers */
+    expect(f, "PATCH " V1 "/a?fieldManager=p", "{'one':'z'}", 200, "'manager':'maker'");
+}
+
+static void admission_sees_its_own_version(void **state)
+{
+#define ADMISSION "/apis/admissionregistration.k8s.io/v1/"
+#define V2_RULE "[{'apiGroups':['example.com'],'apiVersions':['v2'],'operations':['*'],'resources':['tabs']}]"
+    static const struct expectation rows[] = {
+        {"POST " ADMISSION "mutatingwebhookconfigurations",
+         "{'metadata':{'name':'m'},'webhooks':[{'name':'m.example.com','sideEffects':'None','admissionReviewVersions':["
+         "'v1'],'clientConfig':{'url':'https://10.0.0.9/admit'},'rules':" V2_RULE "}]}",
+         201, ""},
+        {"POST " V1, TAB("v1", "a", ",'one':'raw'"), 201, "'one':'done'"},
+        {"POST " V2, TAB("v2", "b", ",'two':'raw'"), 201, "'two':'done'"},
+        {"PATCH " V1 "/a", "{'one':'no'}", 400, "denied the request: sent in v1"},
+        {"PATCH " V1 "/a", "{'one':'limit'}", 200, "'one':'limit'"},
+        {"POST " V1, "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'generateName':'g'}}", 201,
+         "'name':'named'"},
+        {"POST " ADMISSION "validatingadmissionpolicies",
+         "{'metadata':{'name':'p'},'spec':{'paramKind':{'apiVersion':'example.com/v2','kind':'Tab'},'matchConstraints':"
+         "{'resourceRules':" V2_RULE "},'validations':[{'expression':'object.two != params.two'},{'expression':'true "
+         "|| object.one > 1'}]}}",
+         201, ""},
+        {"POST " ADMISSION "validatingadmissionpolicybindings",
+         "{'metadata':{'name':'p'},'spec':{'policyName':'p','validationActions':['Deny'],'paramRef':{'name':'a',"
+         "'parameterNotFoundAction':'Deny'}}}",
+         201, ""},
+        {"POST " V1, TAB("v1", "c", ",'one':'limit'"), 422, "failed expression: object.two != params.two"},
+        {"POST " V1, TAB("v1", "c", ",'one':'other'"), 201, ""},
+        {"GET " ADMISSION "validatingadmissionpolicies/p", "", 200,
+         "'expressionWarnings':[{'fieldRef':'spec.validations[1].expression','warning':'example.com/v2, Kind=Tab: "
+         "ERROR: <input>:1:15: undefined field "},
+    };
+    struct fixture *f = *state;
+    struct webhook w = {.typed = true};
+    struct fake_http http = {.loop = &f->d.env.loop, .answer = convert, .arg = &w};
+    define(f, &http);
+    expect_all(f, rows, ARRAY_LEN(rows));
+}
+
+static void a_page_comes_from_the_history(void **state)
+{
+    struct fixture *f = *state;
+    struct webhook w = {.typed = true};
+    struct fake_http http = {.loop = &f->d.env.loop, .answer = convert, .arg = &w};
+    struct client c = {.status = 0};
+    struct json_doc *d = json_doc_new();
+    struct json *page = NULL;
+    define(f, &http);
+    expect(f, "POST " V1, TAB("v1", "a", ",'one':'x'"), 201, "");
+    expect(f, "POST " V1, TAB("v1", "b", ",'one':'old'"), 201, "");
+    client_send(f, &c, "GET " V2 "?limit=1", "application/json", NULL, SLICE(""));
+    assert_ok(json_parse(d, buf_slice(&c.answer), &page, NULL));
+    expect(f, "PATCH " V1 "/b", "{'one':'new'}", 200, "");
+    direct_run_ms(&f->d, 100);
+    char *next = mem_printf("GET " V2 "?limit=1&continue=%s", json_string_at(page, "metadata.continue").data);
+    expect(f, next, "", 200, "'two':'old'");
+    mem_free(next);
+    json_doc_free(d);
+    client_release(&c);
 }
 
 static void scale_is_the_first_request_in_a_version(void **state)
@@ -271,7 +389,7 @@ static void wrong_answers(void **state)
             assert_string_equal(
                 out.data, "{\"apiVersion\":\"example.com/"
                           "v2\",\"kind\":\"Tab\",\"metadata\":{\"name\":\"a\",\"creationTimestamp\":null,\"labels\":{"
-                          "\"b\":\"c\"}},\"n\":1,\"two\":\"z\"}");
+                          "\"b\":\"c\"}},\"two\":\"z\"}");
         buf_release(&out);
         mem_free(answer);
     }
@@ -287,6 +405,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(both_versions, setup, teardown),
         cmocka_unit_test_setup_teardown(the_storage_version_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(apply_in_a_version_that_is_not_stored, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_manager_keeps_its_version, setup, teardown),
+        cmocka_unit_test_setup_teardown(admission_sees_its_own_version, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_page_comes_from_the_history, setup, teardown),
         cmocka_unit_test_setup_teardown(scale_is_the_first_request_in_a_version, setup, teardown),
         cmocka_unit_test(wrong_answers),
     };

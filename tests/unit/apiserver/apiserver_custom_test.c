@@ -141,7 +141,7 @@ static void verb_of(const struct custom_kinds *k, size_t version, struct strict 
 {
     const struct kind *kind = &k->list[version].kind;
     *v = (struct verb_facts){.kind = kind,
-                             .stored = kinds_stored(kind),
+                             .stored = kind_hub(kind),
                              .namespace = SLICE("ns"),
                              .now_us = NOW_US,
                              .uid = "u",
@@ -420,7 +420,7 @@ static void test_registry(void **state)
     registry_define(r, name, custom_kinds_new(o), false);
     assert_string_equal(held->kind->version, "v1");
     assert_int_equal(count_served(r, "example.com"), 1);
-    assert_null(registry_find(r, group, SLICE("v1"), plural));
+    assert_true(registry_find(r, group, SLICE("v1"), plural)->hidden);
     registry_unref(held);
     registry_define(r, name, NULL, false);
     assert_int_equal(count_served(r, "example.com"), 0);
@@ -455,27 +455,30 @@ static void test_many_definitions_are_light(void **state)
 
 /* --- paths of columns --- */
 
-static void append_one(void *arg, const struct json *v)
-{
-    struct buf *out = arg;
-    json_print(v, out);
-    buf_append_char(out, ';');
-}
-
 static void test_json_paths(void **state)
 {
     (void)state;
     static const struct {
         const char *path, *wanted;
     } cases[] = {
-        {".a", "1;"},
-        {".c[0].n", "'x';"},
-        {".c[-1].n", "'y';"},
-        {".c[*].n", "'x';'y';"},
-        {".c[?(@.n==\"y\")].v", "2;"},
-        {".c[?(@.n!='y')].v", "1;"},
-        {".d.e\\.f", "3;"},
-        {".d['e.f']", "3;"},
+        {".a", "1"},
+        {".a ", "1"},
+        {".c[0].n", "'x'"},
+        {".c[].n", "'x'"},
+        {".c[-1].n", "'y'"},
+        {".c[-1:].n", "'y'"},
+        {".c[:1].n", "'x'"},
+        {".c[1:1].n", ""},
+        {".c[1,0].n", "'y'"},
+        {".c[*].n", "'x'"},
+        {"..v", "1"},
+        {".c[?(@.n==\"y\")].v", "2"},
+        {".c[?(.n==\"y\")].v", "2"},
+        {".c[?(@.n!='y')].v", "1"},
+        {".c[?(@.v>1)].n", "'y'"},
+        {".c[?(@.v<=1)].n", "'x'"},
+        {".d.e\\.f", "3"},
+        {".d['e\\.f']", "3"},
         {".nothing.there", ""},
         {".c[5].n", ""},
     };
@@ -485,11 +488,12 @@ static void test_json_paths(void **state)
         struct buf text = {0};
         buf_append(&text, "", 0);
         assert_ok(json_path_check(slice_str(cases[i].path), NULL));
-        json_path_each(slice_str(cases[i].path), v, append_one, &text);
+        if (json_path_first(slice_str(cases[i].path), v) != NULL)
+            json_print(json_path_first(slice_str(cases[i].path), v), &text);
         same(cases[i].path, &text, cases[i].wanted);
         buf_release(&text);
     }
-    static const char *const wrong[] = {".a[", ".a[x]", "..a", ".a[?(x)]"};
+    static const char *const wrong[] = {".a[", ".a[x]", ".a[::0]", ".a[?x]"};
     for (size_t i = 0; i < ARRAY_LEN(wrong); i++)
         assert_int_equal(json_path_check(slice_str(wrong[i]), NULL), ERR_INVALID);
     json_doc_free(d);

@@ -352,7 +352,7 @@ static void webhooks(void **state)
         {DRY, MAP("m", "'a':'1'"), 500, "failed calling webhook \\'bad.example.com\\': cannot apply its patch"},
         DROP_CHANGERS,
         MAKE_CHANGERS(HOOK("rename", "/rename", "")),
-        {DRY, MAP("m", "'a':'1'"), 201, "'name':'m'"},
+        {DRY, MAP("m", "'a':'1'"), 201, "'name':'x'"},
         DROP_CHANGERS,
         MAKE_CHANGERS(HOOK("count", "/count", "") "," HOOK("label", "/label", "")),
         {DRY, MAP("m", "'a':'1'"), 201, "'seen':' 1'"},

@@ -125,7 +125,7 @@ static struct json *canonical(struct desk *k, const struct json *v)
 
 static int apply_tree(struct desk *k, const char *manager, const struct json *config, bool force)
 {
-    struct apply_options o = {.writer = {k->kind, k->kind, manager, NULL, k->now_us},
+    struct apply_options o = {.writer = {k->kind, k->kind, manager, NULL, k->now_us, NULL},
                               .namespace = SLICE("default"),
                               .name = SLICE("web"),
                               .force = force};
@@ -144,7 +144,7 @@ static int apply_text(struct desk *k, const char *manager, const char *config, b
 
 static void update_text(struct desk *k, const char *manager, const char *subresource, const char *object)
 {
-    struct managed_writer w = {k->kind, k->kind, manager, subresource, k->now_us};
+    struct managed_writer w = {k->kind, k->kind, manager, subresource, k->now_us, NULL};
     struct json *o = canonical(k, parse(k->d, object));
     managed_record(k->d, &w, k->live, o);
     k->live = canonical(k, o);
@@ -359,7 +359,7 @@ static void test_subresources(void **state)
     assert_int_equal(json_size(list), 2);
     assert_string_equal(json_string_at(json_element(list, 1), "subresource").data, "status");
     assert_json(json_get(json_element(list, 1), "fieldsV1"), "{\"f:status\":{\"f:replicas\":{}}}");
-    struct json *scaled = managed_of_scale(k.d, list, "f:spec f:replicas");
+    struct json *scaled = managed_of_scale(k.d, list, &kind_deployment);
     assert_int_equal(json_size(scaled), 1);
     assert_string_equal(json_string_at(json_element(scaled, 0), "apiVersion").data, "autoscaling/v1");
     buf_release(&out);
@@ -505,7 +505,7 @@ static void apply_pair(const struct kind *kind, uint64_t seed)
     prng_seed(&prng, seed);
     struct random r = prng_random(&prng);
     struct managed m = {.list = NULL};
-    struct managed_writer w = {kind, kind, "a", NULL, 0};
+    struct managed_writer w = {kind, kind, "a", NULL, 0, NULL};
     const struct json *first = random_object(&r, k.d, kind->type, RANDOM_DEPTH),
                       *second = random_object(&r, k.d, kind->type, RANDOM_DEPTH);
     const struct field_set *of_first = managed_countable(&m, &w, typed_fields(&a, kind->type, first));

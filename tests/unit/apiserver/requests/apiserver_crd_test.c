@@ -26,6 +26,7 @@ static void what_is_published(void **state)
         {"GET /openapi/v2", "", 200, "'com.example.v1.Tab':{'type':'object','x-kubernetes-group-version-kind'"},
         {"GET /openapi/v3/apis/example.com/v1", "", 200, "'description':'APIVersion defines"},
         {"GET /openapi/v3/apis/example.com/v1", "", 200, "'operationId':'readExampleComV1NamespacedTab','responses'"},
+        {"GET /openapi/v3/api/v1", "", 200, "'items':{'type':'string','default':''}"},
         {"GET /apis/example.com/v1", "", 200, "'storageVersionHash':'L1pB1A7Dkds='"},
     };
     static const struct expectation named[] = {
@@ -36,6 +37,19 @@ static void what_is_published(void **state)
     expect_all(*state, open, ARRAY_LEN(open));
     define(*state, 200, SPEC("'a':{'type':'string','nullable':true},'b':{'x-kubernetes-int-or-string':true}"), "");
     expect_all(*state, named, ARRAY_LEN(named));
+}
+
+static void other_media_types(void **state)
+{
+    struct client yaml = {.status = 0}, protobuf = {.status = 0};
+    client_send(*state, &yaml, "GET /apis/apps", "application/yaml", NULL, SLICE(""));
+    assert_string_equal(yaml.content_type.data, "application/yaml");
+    client_send(*state, &protobuf, "GET /openapi/v3/apis/apps/v1",
+                "application/com.github.proto-openapi.spec.v3@v1.0+protobuf", NULL, SLICE(""));
+    assert_string_equal(protobuf.content_type.data, "application/com.github.proto-openapi.spec.v3.v1.0+protobuf");
+    assert_true(slice_has_prefix(buf_slice(&protobuf.answer), SLICE("\n\0053.0.0")));
+    client_release(&yaml);
+    client_release(&protobuf);
 }
 
 static void a_condition_needs_no_type(void **state)
@@ -59,7 +73,7 @@ static void rules_that_are_newer_than_the_object(void **state)
     static const struct expectation rows[] = {
         {"PATCH " TABS "/a", "{'spec':{'up':9}}", 422, "failed rule: self > oldSelf"},
         {"PATCH " TABS "/a", "{'spec':{'up':10,'map':{'y':1}}}", 422, "failed rule: self > oldSelf"},
-        {"PATCH " TABS "/a", "{'spec':{'up':11}}", 200, ""},
+        {"PATCH " TABS "/a", "{'spec':{'up':11}}", 200, "Warning: spec.list[0]: Invalid value"},
         {"PATCH " TABS "/a", "{'spec':{'up':12,'list':[7,1]}}", 422, "spec.list[0]: Invalid value"},
         {"PATCH " TABS "/a", "{'spec':{'up':12,'map':{'x':8}}}", 422, "spec.map[x]: Invalid value"},
     };
@@ -73,13 +87,95 @@ static void rules_that_are_newer_than_the_object(void **state)
     expect_all(*state, rows, ARRAY_LEN(rows));
 }
 
+static void owners_follow_the_schema(void **state)
+{
+#define OWNED(map_type)                                                                                                \
+    SPEC("'m':{'type':'object','additionalProperties':{'type':'string'},'x-kubernetes-map-type':'" map_type "'},"      \
+         "'f':" OPEN ",'l':{'type':'array','x-kubernetes-list-type':'set','items':{'type':'string'}}")
+    static const struct expectation rows[] = {
+        {"APPLY " TABS "/a?fieldManager=a", TAB("a", ",'spec':{'m':{'a':'1'}}"), 201, ""},
+        {"APPLY " TABS "/b?fieldManager=a", TAB("b", ",'spec':{'f':{'a':{'b':'1'}}}"), 201, "'f:a':{'.':{},'f:b':{}}"},
+        {"PATCH " TABS "/b?fieldManager=p", "{'spec':{'f':{'a':{'c':'1'}}}}", 200, ""},
+        {"APPLY " TABS "/b?fieldManager=a", TAB("b", ",'spec':{'f':{'z':1}}"), 200, "'spec':{'f':{'z':1}}"},
+        {"APPLY " TABS "/c?fieldManager=a", TAB("c", ",'spec':{'l':['x<1']}"), 201, "x\\\\u003c1"},
+    };
+    define(*state, 201, OWNED("granular"), "");
+    expect_all(*state, rows, ARRAY_LEN(rows));
+    define(*state, 200, OWNED("atomic"), "");
+    expect(*state, "APPLY " TABS "/a?fieldManager=b", TAB("a", ",'spec':{'m':{'z':'1'}}"), 409, "\\'a\\': .spec.m");
+}
+
+static void owners_of_built_in_kinds(void **state)
+{
+#define APPS "/apis/apps/v1/namespaces/default/"
+#define WORKLOAD                                                                                                       \
+    "{'metadata':{'name':'d'},'spec':{'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'b'}" \
+    "},'spec':{'containers':[{'name':'c','image':'i'}]}}}}"
+#define SCALE "{'apiVersion':'autoscaling/v1','kind':'Scale','metadata':{'name':'d'},'spec':{'replicas':3}}"
+    static const struct expectation rows[] = {
+        {"POST " APPS "daemonsets", WORKLOAD, 201, "'f:deprecated.daemonset.template.generation':{}"},
+        {"POST " APPS "statefulsets", WORKLOAD, 201, "'f:selector':{},'f:template'"},
+        {"APPLY " APPS "statefulsets/d/scale?fieldManager=s", SCALE, 409, "using autoscaling/v1: .spec.replicas"},
+        {"APPLY " APPS "statefulsets/d/scale?fieldManager=s&force=true", SCALE, 200, "'},'spec':{'replicas':3}"},
+        {"GET " APPS "statefulsets/d", "", 200, "'fieldsV1':{'f:spec':{'f:replicas':{}}},'subresource':'scale'"},
+        {"POST /apis/rbac.authorization.k8s.io/v1/clusterroles", "{'metadata':{'name':'e'},'rules':[]}", 201,
+         "'f:rules':{}"},
+    };
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
+static void values_that_typed_clients_can_read(void **state)
+{
+#define TRY "POST " TABS "?dryRun=All"
+    static const struct expectation rows[] = {
+        {TRY, TAB("a", ",'spec':{'n':3.0,'x':1.50}"), 201, "'spec':{'n':3,'x':1.5}"},
+        {TRY, TAB("a", ",'spec':{'n':1e3,'x':0.025}"), 201, "'spec':{'n':1000,'x':0.025}"},
+        {TRY, TAB("a", ",'spec':{'n':9223372036854775808}"), 422, "must be of type integer"},
+        {TRY, TAB("a", ",'spec':{'n':-1}"), 422, ".spec.n: Invalid value: -1: should be a non-negative integer"},
+        {TRY, TAB("a", ",'spec':{'day':'2025-04-31'}"), 422, "must be of type date"},
+        {TRY, TAB("a", ",'spec':{'day':'2024-02-29','span':'1d'}"), 201, ""},
+        {TRY, TAB("a", ",'spec':{'span':'1 hour'}"), 422, "failed rule"},
+        {"POST /apis/coordination.k8s.io/v1/namespaces/default/leases",
+         "{'metadata':{'name':'a'},'spec':{'renewTime':'2025-02-30T10:00:00.000000Z'}}", 400, "parsing time"},
+    };
+    define(*state, 201,
+           SPEC("'n':{'type':'integer'},'x':{'type':'number'},'day':{'type':'string','format':'date'},'span':{'type':"
+                "'string','format':'duration','x-kubernetes-validations':[{'rule':'self.getHours() == 24'}]}"),
+           ",'subresources':{'scale':{'specReplicasPath':'.spec.n','statusReplicasPath':'.status.n'}},"
+           "'additionalPrinterColumns':[{'name':'S','type':'string','jsonPath':'.status.conditions[-1:].type'}]");
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
+static void a_crd_that_is_being_deleted(void **state)
+{
+    static const struct expectation rows[] = {
+        {"POST " TABS, "{'apiVersion':'example.com/v1','kind':'Tab','metadata':{'name':'a','finalizers':['keep']}}",
+         201, "Warning: prefer a domain-qualified finalizer name"},
+        {"PATCH " TABS "/a", "{'status':{'n':1}}", 200, "'generation':2"}, /* the status is no subresource */
+        {"DELETE " TABS "/a", "", 200, ""},
+        {"POST " TABS, TAB("a", ""), 409, "object is being deleted: tabs.example.com"},
+        {"DELETE " CRDS "/tabs.example.com", "", 200, ""},
+        {"POST " TABS, TAB("b", ""), 403, "create not allowed while custom resource definition is terminating"},
+        {"APPLY " TABS "/b?fieldManager=m", TAB("b", ""), 403, "is terminating"},
+    };
+    define(*state, 201, OPEN, ",'deprecated':true},{'name':'v2','served':true,'schema':{'openAPIV3Schema':" OPEN "}");
+    expect(*state, "GET " TABS, "", 200, "Warning: example.com/v1 Tab is deprecated; use example.com/v2 Tab");
+    define(*state, 200, OPEN, "");
+    expect_all(*state, rows, ARRAY_LEN(rows));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(what_is_published, setup, teardown),
+        cmocka_unit_test_setup_teardown(other_media_types, setup, teardown),
         cmocka_unit_test_setup_teardown(a_condition_needs_no_type, setup, teardown),
         cmocka_unit_test_setup_teardown(a_repeated_key_is_reported_with_its_line, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_that_are_newer_than_the_object, setup, teardown),
+        cmocka_unit_test_setup_teardown(owners_follow_the_schema, setup, teardown),
+        cmocka_unit_test_setup_teardown(owners_of_built_in_kinds, setup, teardown),
+        cmocka_unit_test_setup_teardown(values_that_typed_clients_can_read, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_crd_that_is_being_deleted, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
