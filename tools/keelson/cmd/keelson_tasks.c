@@ -31,18 +31,20 @@ static const struct task {
     const char *name;
     int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
     int (*run)(const struct cluster *c, struct err *reterr);
-    int64_t pause_s; /* after it has succeeded; 0: due_s decides */
-    bool if_retired; /* it also runs on an obsolete or removed master */
-    unsigned inputs; /* a set of enum change; 0: it is never skipped */
+    int64_t pause_s;                                  /* after it has succeeded; 0: due_s decides */
+    bool if_retired;                                  /* it also runs on an obsolete or removed master */
+    unsigned inputs;                                  /* a set of enum change; 0: it is never skipped */
+    bool (*is_due_at_start)(const struct cluster *c); /* of the supervisor, whatever due_s says; may be NULL */
 } table[] = {
-    {"standing", standing_due_s, standing_run, STANDING_LOOK_S, true, CHANGE_FILES | CHANGE_STORE},
+    {"standing", standing_due_s, standing_run, STANDING_LOOK_S, true, .inputs = CHANGE_FILES | CHANGE_STORE},
     {"certificates", renewal_due_s, renewal_run, .if_retired = true},
     {"rotation", rotation_due_s, rotation_run, .inputs = CHANGE_FILES | CHANGE_ROTATION},
     {"virtual-address", virtual_address_due_s, virtual_address_run, .inputs = 0},
     {"identities", identities_due_s, identities_run, .inputs = 0},
     {"permissions", permissions_due_s, permissions_publish_run, .pause_s = INT32_MAX},
     {"older-nodes", permissions_due_s, permissions_follow_run, OLDER_NODES_S, .inputs = CHANGE_PERMISSIONS},
-    {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS},
+    {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS,
+     backup_is_due_at_start},
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
@@ -71,7 +73,7 @@ static bool is_due(const struct cluster *c, const struct task *t, struct progres
 {
     const int64_t now_s = time(NULL);
     if (p->next_s == 0)
-        p->next_s = t->due_s(c);
+        p->next_s = p->runs == 0 && t->is_due_at_start != NULL && t->is_due_at_start(c) ? now_s : t->due_s(c);
     if (p->next_s == 0 || time(NULL) < p->next_s)
         return false;
     if (p->is_settled && now_s >= p->started_s && now_s < p->started_s + TASK_SKIPPED_S)

@@ -22,7 +22,8 @@
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEPT 10
 #define LOOK_S 60
-#define CLAIM_S 900 /* a master that has not finished by then has failed */
+#define NEW_MASTER_S 240 /* less than the time after which a missing backup is reported */
+#define CLAIM_S 900      /* a master that has not finished by then has failed */
 
 /* --- the key --- */
 
@@ -378,6 +379,15 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
 int64_t backup_due_s(const struct cluster *c)
 {
     return time(NULL) + (c->backup_s == 0 ? LOOK_S : MIN(LOOK_S, (int64_t)c->backup_s / 4 + 1));
+}
+
+bool backup_is_due_at_start(const struct cluster *c)
+{
+    struct stat key;
+    char *path = mem_printf("%s/backup.key", c->directory);
+    const bool is = stat(path, &key) == 0 && time(NULL) - key.st_mtime >= NEW_MASTER_S;
+    mem_free(path);
+    return is;
 }
 
 int backup_run(const struct cluster *c, struct err *reterr)

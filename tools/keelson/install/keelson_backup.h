@@ -33,6 +33,8 @@ int backup_save_here(const struct cluster *c, const char *suffix, struct buf *re
 
 /* The supervisor's task. */
 int64_t backup_due_s(const struct cluster *c);
+/* True unless this master is new, so that a restart of the supervisor retries a backup instead of delaying it. */
+bool backup_is_due_at_start(const struct cluster *c);
 int backup_run(const struct cluster *c, struct err *reterr);
 
 /* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds. */
