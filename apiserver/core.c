@@ -201,10 +201,11 @@ static int negotiate(struct api_request *r)
     (void)request_query(r, "includeObject", &include); /* absent is empty */
     /* Logs are text whatever the client would like, and a connection is no document. */
     bool any = r->route.sub != NULL && (r->route.sub->connects || strcmp(r->route.sub->name, "log") == 0);
-    int code = any || !r->route.is_resource ? 0
-                                            : accept_parse(http_header_get(q->headers, q->header_count, "Accept"),
-                                                           buf_slice(&include), has_rows(&r->route), &r->accept,
-                                                           &r->failure);
+    const struct slice header = http_header_get(q->headers, q->header_count, "Accept");
+    const bool built_in = r->route.kind != NULL && r->route.kind->type->rules == NULL;
+    int code = 0;
+    if (!any && r->route.is_resource && !accept_only_protobuf(header, built_in, &r->accept))
+        code = accept_parse(header, buf_slice(&include), has_rows(&r->route), &r->accept, &r->failure);
     if (r->pod_network) /* a Table or metadata would show more */
         r->accept = (struct accepted){.format = EVENT_POD_NETWORK};
     buf_release(&include);

@@ -9,6 +9,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/read.h"
+#include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/subresource.h"
 #include "common/mem.h"
@@ -123,6 +124,7 @@ struct list_stream {
     struct selection selection;
     int64_t limit, wanted;
     bool has_revision, exact;
+    struct buf encoded;  /* the items so far, in protobuf */
     struct buf start;    /* key to begin at, from the token */
     struct buf position; /* key to go on from, once a page of the history is there */
 };
@@ -137,6 +139,7 @@ void list_free(struct list_stream *l)
     buf_release(&l->continue_token);
     buf_release(&l->start);
     buf_release(&l->position);
+    buf_release(&l->encoded);
     selection_release(&l->selection);
     mem_free(l);
 }
@@ -256,12 +259,44 @@ static bool write_plain(struct api_request *r)
     return l->next == l->count;
 }
 
+/* A protobuf message begins with its length, so the list is encoded piece by piece and sent when it is complete. */
+static void list_encode(struct api_request *r)
+{
+    struct list_stream *l = r->list;
+    struct buf head = {0}, out = {0};
+    const size_t before = l->encoded.size;
+    while (l->next < l->count && (!flow_cuts(r) || l->encoded.size - before < RESPONSE_CHUNK_BYTES)) {
+        struct cached *o = l->objects[l->next++];
+        struct bytes *json = cached_json(o);
+        protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, bytes_slice(json), &l->encoded);
+        bytes_unref(json);
+        cached_unref(o);
+    }
+    if (l->next < l->count) {
+        flow_work(r, list_encode);
+    } else if (l->more) {
+        list_exact_more(r);
+    } else {
+        list_head(r, &head);
+        buf_append_str(&head, "]}");
+        protobuf_list(buf_slice(&head), buf_slice(&l->encoded), &out);
+        buf_release(&l->encoded);
+        request_answer(r, 200, PROTOBUF_TYPE, buf_slice(&out));
+    }
+    buf_release(&head);
+    buf_release(&out);
+}
+
 /* As much as the client's window takes; where others want the loop, too, one piece, and the next when it is our turn again. */
 static void list_pump(struct api_request *r)
 {
     struct buf piece = {0};
     struct list_stream *l = r->list;
     bool last = false;
+    if (r->accept.protobuf) {
+        list_encode(r);
+        return;
+    }
     if (!l->begun && list_is_long(l))
         list_begin(r);
     while (r->x != NULL && !last && r->x->pending_bytes < STREAM_WINDOW_BYTES) {

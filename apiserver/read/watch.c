@@ -7,6 +7,7 @@
 
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/read.h"
+#include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
 #include "common/kube/query.h"
@@ -21,6 +22,7 @@ struct watch_stream {
     struct selection selection;
     struct buf namespace;            /* of the selection, once the request's head is gone */
     bool live, bookmarks, described; /* described: a Table's columns were sent */
+    bool over_socket;
     bool from_now;                   /* begins at the newest revision, or at the one of the initial events */
     bool initial_events;             /* begins with what is there */
     bool tells_end;                  /* and tells, with a bookmark, when that was all (KEP-3157) */
@@ -83,9 +85,23 @@ static struct bytes *frame_new(struct watch_stream *w, enum event_type type, str
     return frame;
 }
 
+static void write_frame(struct watch_stream *w, struct bytes *frame)
+{
+    if (!w->request->accept.protobuf) {
+        http_write(w->request->x, frame);
+        return;
+    }
+    struct buf out = {0};
+    protobuf_event(bytes_slice(frame), !w->over_socket, &out);
+    struct bytes *encoded = bytes_new(buf_slice(&out));
+    http_write(w->request->x, encoded);
+    bytes_unref(encoded);
+    buf_release(&out);
+}
+
 static void send(struct watch_stream *w, struct bytes *frame)
 {
-    http_write(w->request->x, frame);
+    write_frame(w, frame);
     metric_add(w->request->api->count.watch_events, 1);
 }
 
@@ -94,6 +110,13 @@ static void send_shared(struct watch_stream *w, enum event_type type, const stru
 {
     struct apiserver *a = w->request->api;
     struct bytes *json = cached_json(o);
+    if (w->request->accept.protobuf) {
+        struct bytes *frame = frame_new(w, type, bytes_slice(json), false);
+        send(w, frame);
+        bytes_unref(frame);
+        bytes_unref(json);
+        return;
+    }
     struct bytes *const parts[] = {a->event_heads[type], json, a->event_end};
     http_write_all(w->request->x, parts, ARRAY_LEN(parts));
     bytes_unref(json);
@@ -156,7 +179,7 @@ static void send_error(struct watch_stream *w, int code, const char *text)
     out.size--; /* its newline */
     buf_append_str(&out, "}\n");
     struct bytes *frame = bytes_new(buf_slice(&out));
-    http_write(w->request->x, frame);
+    write_frame(w, frame);
     bytes_unref(frame);
     buf_release(&out);
     failure_release(&f);
@@ -176,7 +199,7 @@ static void append_blueprint(struct watch_stream *w, struct buf *out)
 {
     const struct kind *k = w->request->route.kind;
     char version[API_VERSION_MAX];
-    struct buf list = {0};
+    struct buf list = {0}, encoded = {0};
     if (w->request->accept.format == EVENT_PARTIAL)
         buf_append_str(&list, "{\"kind\":\"PartialObjectMetadataList\",\"apiVersion\":\"meta.k8s.io/v1\"");
     else
@@ -184,7 +207,8 @@ static void append_blueprint(struct watch_stream *w, struct buf *out)
     buf_append_str(&list, ",\"metadata\":{},\"items\":[]}");
     buf_append_str(out, ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\","
                         "\"kubernetes.io/initial-events-list-blueprint\":\"");
-    base64_append(out, buf_slice(&list));
+    base64_append(out, buf_slice(w->request->accept.protobuf && protobuf_response(buf_slice(&list), &encoded) ? &encoded : &list));
+    buf_release(&encoded);
     buf_append_str(out, "\"}");
     buf_release(&list);
 }
@@ -204,7 +228,7 @@ static void send_bookmark(struct watch_stream *w, int64_t revision, bool ends_in
         append_blueprint(w, &out);
     buf_append_str(&out, "}}}\n");
     struct bytes *frame = bytes_new(buf_slice(&out));
-    http_write(w->request->x, frame);
+    write_frame(w, frame);
     bytes_unref(frame);
     buf_release(&out);
 }
@@ -352,12 +376,13 @@ static bool begin_stream(struct watch_stream *w)
 {
     struct api_request *r = w->request;
     if (!watch_socket_wanted(r)) {
-        request_begin_stream(r, "application/json");
+        request_begin_stream(r, r->accept.protobuf ? PROTOBUF_TYPE ";stream=watch" : "application/json");
         return true;
     }
     buf_append_slice(&w->namespace, w->selection.namespace);
     w->selection.namespace = buf_slice(&w->namespace);
-    return watch_socket_begin(r);
+    w->over_socket = true;
+    return r->accept.protobuf ? watch_socket_begin_bytes(r) : watch_socket_begin(r);
 }
 
 static void select_initial(struct watch_stream *w, const struct watch_cache *c)

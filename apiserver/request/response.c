@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/convert.h"
+#include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/gzip.h"
 #include "common/mem.h"
@@ -159,10 +160,14 @@ static void response(struct api_request *r, int status, const char *content_type
         return;
     counts_responded(r, status);
     r->api->hooks->responded(r, status, body);
-    struct buf small = {0}, pretty = {0};
-    if (wants_pretty(r, content_type)) {
-        pretty_write(&(struct pretty){.depth = 0}, body, &pretty);
-        body = buf_slice(&pretty);
+    struct buf small = {0}, changed = {0};
+    if (r->accept.protobuf && strcmp(content_type, "application/json") == 0 && protobuf_response(body, &changed)) {
+        content_type = PROTOBUF_TYPE;
+        body = buf_slice(&changed);
+        shared = NULL;
+    } else if (wants_pretty(r, content_type)) {
+        pretty_write(&(struct pretty){.depth = 0}, body, &changed);
+        body = buf_slice(&changed);
         shared = NULL;
     }
     h.gzip = body.size >= GZIP_BYTES_MIN && takes_gzip(r);
@@ -183,7 +188,7 @@ static void response(struct api_request *r, int status, const char *content_type
     http_respond(x, status, h.list, h.count, body, shared);
     headers_release(&h);
     buf_release(&small);
-    buf_release(&pretty);
+    buf_release(&changed);
     request_settle(r);
 }
 

@@ -6,6 +6,7 @@
 #include "apiserver/fields/proto.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/request/protobuf.h"
 #include "apiserver/verbs/admission/pod_security.h"
 #include "common/buf.h"
 #include "common/encoding/yaml.h"
@@ -94,7 +95,8 @@ static bool same(const char *path, const struct buf *json, const struct buf *pro
     return false;
 }
 
-/* "…/core.v1.Pod.json" and its protobuf beside it hold one object; true when both read as the same. */
+/* "…/core.v1.Pod.json" and its protobuf beside it hold one object; true when both read as the same,
+ * and the JSON is encoded as those very bytes. */
 static bool pair_is_one_object(const char *path, size_t *tableless)
 {
     char proto_path[1024];
@@ -128,6 +130,12 @@ static bool pair_is_one_object(const char *path, size_t *tableless)
         canonical(t, from_json, path, &left);
         canonical(t, from_proto, proto_path, &right);
         good = same(path, &left, &right);
+    }
+    buf_reset(&left);
+    if (protobuf_response(buf_slice(&text), &left) ? !slice_equal(buf_slice(&left), buf_slice(&wire))
+                                                   : t != NULL && t != &type_delete_options) {
+        print_error("%s: encoded differently\n", path);
+        good = false;
     }
     buf_release(&text);
     buf_release(&wire);
