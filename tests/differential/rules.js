@@ -22,7 +22,7 @@ async function main() {
     .split('\n')
     .filter(Boolean)
     .map(l => l.split('\t'))
-    .filter(c => c[1] <= version);
+    .filter(c => c[1] === '' || c[1] === `[${version}]`);
   let wrong = 0;
   for (const [line, , request, body, outcome, detail] of cases) {
     const [method, path] = request.split(' ');

@@ -10,7 +10,7 @@ struct replay {
     struct json_doc *d;
     FILE *record;
     size_t line, failures;
-    struct slice collection, prefix, template, since;
+    struct slice collection, prefix, template, version;
     struct json *base;
     bool stored;
 };
@@ -86,7 +86,7 @@ static void expect(struct replay *r, char *request, const struct json *object, s
         r->failures++;
     }
     if (r->record != NULL)
-        assert_true(fprintf(r->record, "%zu\t%s\t%s\t%s\t%.*s\t%s\n", r->line, r->since.size > 0 ? "1.34" : "", request,
+        assert_true(fprintf(r->record, "%zu\t%.*s\t%s\t%s\t%.*s\t%s\n", r->line, SLICE_ARGS(r->version), request,
                             body.data, SLICE_ARGS(outcome), wanted.data) > 0);
     client_release(&c);
     buf_release(&body);
@@ -145,7 +145,7 @@ static void test_cases(void **state)
         struct slice rest = slice_cut(&all, '\n');
         if (rest.size == 0 || rest.data[0] == '#')
             continue;
-        r.since = rest.data[0] == '[' ? slice_cut(&rest, ' ') : SLICE("");
+        r.version = rest.data[0] == '[' ? slice_cut(&rest, ' ') : SLICE("");
         const struct slice word = slice_cut(&rest, ' ');
         if (word.data[0] == '/') {
             begin_object(&r, word, rest);
