@@ -126,6 +126,14 @@ static void changed(struct backlog *b, enum sort sort, struct slice name)
 void backlog_claim_changed(struct backlog *b, const struct object *claim) { changed(b, CLAIM, slice_str(claim->key)); }
 void backlog_class_changed(struct backlog *b, const struct object *class) { changed(b, CLASS, class->name); }
 
+void backlog_capacity_changed(struct backlog *b, const struct object *capacity)
+{
+    static const char *const path[] = {"storageClassName"};
+    struct slice class = {0};
+    if (json_pick(bytes_slice(capacity->json), path, 1, &class, NULL) == 0)
+        changed(b, CLASS, json_unquoted(class));
+}
+
 void backlog_volume_changed(struct backlog *b, const struct object *old, const struct object *new)
 {
     const struct object *volume = new != NULL ? new : old;

@@ -37,6 +37,7 @@ uint64_t backlog_delay_ms(const struct backlog *b, const char *key, uint64_t now
 /* `old` or `new` may be NULL, as in an informer's callback. */
 void backlog_claim_changed(struct backlog *b, const struct object *claim);
 void backlog_class_changed(struct backlog *b, const struct object *class);
+void backlog_capacity_changed(struct backlog *b, const struct object *capacity);
 void backlog_volume_changed(struct backlog *b, const struct object *old, const struct object *new);
 /* A binding has failed, so its capacity and volumes are free again. */
 void backlog_given_back(struct backlog *b, const struct pod_info *pod);

@@ -56,14 +56,14 @@ static void put_metadata(struct buf *out, struct slice metadata)
 
 void scheduler_digest_storage(struct slice json, struct buf *out)
 {
-    static const char *const paths[] = {"metadata", "spec", "status"};
-    /* For claims and volumes. The scheduler does not need a volume's source. */
+    static const char *const paths[] = {"metadata", "spec", "status"}, *const source[] = {"csi.driver"};
+    /* For claims and volumes. Of a volume's source the scheduler needs only the driver. */
     static const char *const spec[] = {
         "\"accessModes\"", "\"capacity\"",   "\"claimRef\"",         "\"nodeAffinity\"", "\"resources\"",
         "\"selector\"",    "\"volumeMode\"", "\"storageClassName\"", "\"volumeName\"",   NULL};
     static const char *const status[] = {"\"phase\"", NULL};
     static const char *const class[] = {"\"provisioner\"", "\"volumeBindingMode\"", "\"allowedTopologies\"", NULL};
-    struct slice v[ARRAY_LEN(paths)];
+    struct slice v[ARRAY_LEN(paths)], driver = {0};
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
         buf_append_slice(out, json); /* the reader reports the error */
         return;
@@ -73,6 +73,11 @@ void scheduler_digest_storage(struct slice json, struct buf *out)
     put_listed(out, json, class);
     digest_open(out, "\"spec\"", '{');
     put_listed(out, v[1], spec);
+    if (v[1].size > 0 && json_pick(v[1], source, 1, &driver, NULL) == 0 && driver.size > 0) {
+        digest_open(out, "\"csi\"", '{');
+        put_member(out, SLICE("\"driver\""), driver);
+        buf_append_char(out, '}');
+    }
     buf_append_char(out, '}');
     digest_open(out, "\"status\"", '{');
     put_listed(out, v[2], status);

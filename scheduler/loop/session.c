@@ -22,7 +22,7 @@
 #define SCHEDULER_WAKE_MS 200
 #define SCHEDULER_FLUSH_MS 300000
 
-enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, INFORMERS };
+enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, INFORMERS };
 
 struct scheduler_session {
     struct env *env;
@@ -390,6 +390,33 @@ static void class_changed(void *arg, struct object *old, struct object *new)
     wake_soon(s);
 }
 
+static void driver_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    drivers_driver_changed(&s->snapshot.storage.drivers, old, new);
+    s->backlog.nodes = true;
+    wake_soon(s);
+}
+
+static void driver_node_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    if (drivers_node_changed(&s->snapshot.storage.drivers, old, new)) {
+        s->backlog.nodes = true;
+        wake_soon(s);
+    }
+}
+
+static void capacity_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    drivers_capacity_changed(&s->snapshot.storage.drivers, old, new);
+    if (new != NULL) {
+        backlog_capacity_changed(&s->backlog, new);
+        wake_soon(s);
+    }
+}
+
 static void synced(void *arg)
 {
     struct scheduler_session *s = arg;
@@ -431,6 +458,9 @@ static void start_informers(struct scheduler_session *s)
         [CLASSES] = {.path = "/apis/storage.k8s.io/v1/storageclasses",
                      .digest = scheduler_digest_storage,
                      .changed = class_changed},
+        [DRIVERS] = {.path = "/apis/storage.k8s.io/v1/csidrivers", .changed = driver_changed},
+        [DRIVER_NODES] = {.path = "/apis/storage.k8s.io/v1/csinodes", .changed = driver_node_changed},
+        [CAPACITIES] = {.path = "/apis/storage.k8s.io/v1/csistoragecapacities", .changed = capacity_changed},
     };
     s->unsynced = s->informers_open = INFORMERS;
     for (size_t i = 0; i < INFORMERS; i++) {

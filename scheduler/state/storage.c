@@ -203,6 +203,7 @@ void storage_take_back(struct storage *s, struct promise *p)
 
 void storage_release(struct storage *s)
 {
+    drivers_release(&s->drivers);
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&s->free, &at)) != NULL;)
         free_volume_free(e->value);

@@ -7,6 +7,7 @@
 #include "common/encoding/json.h"
 #include "common/kube/object.h"
 #include "common/map.h"
+#include "scheduler/state/drivers.h"
 
 /* The properties of a claim and a volume that must match. */
 struct storage_facts {
@@ -39,6 +40,7 @@ struct storage {
     struct map kept;                              /* claim key → struct kept_volume *, reserved for it or bound to it */
     struct map promises;                          /* uid of a claim → struct promise * */
     struct map given;                             /* name of a volume → struct promise * */
+    struct drivers drivers;
 };
 
 void storage_release(struct storage *s);

@@ -69,8 +69,6 @@ struct row {
 };
 
 static const struct row rows[] = {
-    {&kind_csidriver, "spec.storageCapacity", is_true,
-     "storage capacity tracking is not supported: the scheduler ignores the driver's capacity"},
     {&kind_csidriver, "spec.seLinuxMount", is_true,
      "SELinux mount options are not supported: volumes are mounted without an SELinux context"},
     {&kind_horizontalpodautoscaler, "spec.metrics[].type", is_custom_metric,

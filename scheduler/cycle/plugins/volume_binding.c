@@ -125,13 +125,16 @@ static bool learn(const struct storage *s, struct pod_claim *c, const struct jso
     c->bound = c->volume_name.size > 0 && slice_is(json_string_at(claim, "status.phase"), "Bound");
     if (c->bound) {
         c->kept = storage_volume(s, c->volume_name);
-        c->affinity = c->kept == NULL ? NULL : affinity_of(c->kept, d);
+        const struct json *volume = c->kept == NULL ? NULL : object_tree(c->kept, d);
+        c->affinity = json_at(volume, "spec.nodeAffinity.required");
+        c->volume_labels = json_at(volume, "metadata.labels");
         return true;
     }
     const struct object *class = storage_class(s, c->facts.class);
     c->class = class == NULL ? NULL : object_tree(class, d);
     if (c->volume_name.size > 0 || !slice_is(json_string_at(c->class, "volumeBindingMode"), "WaitForFirstConsumer"))
         return false;
+    c->reporting = drivers_track_capacity(&s->drivers, json_string_at(c->class, "provisioner")) ? &s->drivers : NULL;
     look_for_volume(s, c, claim, d);
     return true;
 }
@@ -236,6 +239,12 @@ static const char *obstacle(const struct pod_info *pod, const struct node_info *
     for (size_t i = 0; i < pod->claim_count; i++)
         if (!pod->claims[i].bound && !choose(pod, i, node))
             return no_volume;
+    for (size_t i = 0; i < pod->claim_count; i++) {
+        const struct pod_claim *c = &pod->claims[i];
+        if (!c->bound && c->chosen == NULL && c->reporting != NULL &&
+            !drivers_have_room(c->reporting, c->facts.class, node->labels, c->facts.bytes))
+            return "node(s) did not have enough free storage";
+    }
     return NULL;
 }
 

@@ -31,9 +31,10 @@ static struct object *object(const char *text, bool digest)
 
 static void add_node(struct cluster *c, const char *name)
 {
-    char *text = mem_printf("{'metadata':{'name':'%s','labels':{'host':'%s'}},'status':{'allocatable':{'cpu':'4',"
+    char *text = mem_printf("{'metadata':{'name':'%s','labels':{'host':'%s','topology.kubernetes.io/"
+                            "zone':'%s'}},'status':{'allocatable':{'cpu':'4',"
                             "'memory':'4Gi','pods':'9'}}}",
-                            name, name);
+                            name, name, name);
     struct object *o = object(text, false);
     (void)snapshot_set_node(&c->snapshot, o);
     object_unref(o);
@@ -66,9 +67,23 @@ static void put_volume(struct cluster *c, const char *text)
     object_unref(old);
 }
 
+static void put_report(struct cluster *c, const char *text)
+{
+    struct object *o = object(text, false);
+    if (strstr(text, "'CSINode'") != NULL)
+        assert_true(drivers_node_changed(&c->snapshot.storage.drivers, NULL, o));
+    else if (strstr(text, "'CSIDriver'") != NULL)
+        drivers_driver_changed(&c->snapshot.storage.drivers, NULL, o);
+    else
+        drivers_capacity_changed(&c->snapshot.storage.drivers, NULL, o);
+    object_unref(o);
+}
+
 static void put(struct cluster *c, const char *text)
 {
-    if (strstr(text, "'provisioner'") != NULL)
+    if (strstr(text, "'kind':'CSI") != NULL)
+        put_report(c, text);
+    else if (strstr(text, "'provisioner'") != NULL)
         object_unref(cache_put(&c->classes, object(text, true)));
     else if (strstr(text, "'capacity'") != NULL)
         put_volume(c, text);
@@ -129,6 +144,16 @@ static void pod_release(struct pod *p)
 #define VOLUME(NAME, SIZE, NODE) VOLUME_WITH(NAME, SIZE, ON(NODE), "Available")
 #define REF(CLAIM, MORE) ",'claimRef':{'namespace':'ns','name':'" CLAIM "'" MORE "}"
 #define SELECTED(NODE) ",'annotations':{'volume.kubernetes.io/selected-node':'" NODE "'}"
+#define TRACKS "{'kind':'CSIDriver','metadata':{'name':'example.com/disk'},'spec':{'storageCapacity':true}}"
+#define ROOM(NODE, MORE)                                                                                               \
+    "{'kind':'CSIStorageCapacity','metadata':{'name':'" NODE                                                           \
+    "'},'storageClassName':'local','nodeTopology':{'matchLabels':{'host':'" NODE "'}}," MORE "}"
+#define LIMIT(NODE, COUNT)                                                                                             \
+    "{'kind':'CSINode','metadata':{'name':'" NODE                                                                      \
+    "'},'spec':{'drivers':[{'name':'example.com/disk','allocatable':{'count':" COUNT "}}]}}"
+#define BOUND(NAME) CLAIM_WITH(NAME, "1Gi", "", ",'volumeName':'v'", "Bound")
+#define ZONED(LABEL, ZONES)                                                                                            \
+    "{'metadata':{'name':'v','labels':{'" LABEL "/zone':'" ZONES "'}},'spec':{'capacity':{'storage':'1Gi'}}}"
 #define CONFLICT "3 node(s) had volume node affinity conflict"
 #define NO_VOLUME "3 node(s) didn't find available persistent volumes to bind"
 
@@ -156,6 +181,20 @@ static const struct row {
     {{CLAIM_WITH("a", "1Gi", "", ",'volumeName':'v'", "Pending"), LOCAL, VOLUME("v", "1Gi", "n1")},
      USES("a"),
      "pod has unbound immediate PersistentVolumeClaims"},
+    /* Zones of a bound volume. */
+    {{BOUND("a"), ZONED("topology.kubernetes.io", "n9__n2")}, USES("a"), "n2"},
+    {{BOUND("a"), ZONED("failure-domain.beta.kubernetes.io", "n3")}, USES("a"), "n3"},
+    {{BOUND("a"), ZONED("topology.kubernetes.io", "n")}, USES("a"), "3 node(s) had no available volume zone"},
+    /* Capacity that a driver reports. */
+    {{CLAIM("a", "2Gi"), MADE, TRACKS}, USES("a"), "3 node(s) did not have enough free storage"},
+    {{CLAIM("a", "2Gi"), MADE, TRACKS, ROOM("n1", "'capacity':'1Gi'"), ROOM("n2", "'capacity':'2Gi'"),
+      ROOM("n3", "'capacity':'9Gi','maximumVolumeSize':'1Gi'")},
+     USES("a"),
+     "n2"},
+    /* Limits of the number of volumes. */
+    {{CLAIM("a", "1Gi"), CLAIM("b", "1Gi"), MADE, LIMIT("n1", "1"), LIMIT("n2", "0"), LIMIT("n3", "2")},
+     USES("a") "," USES("b"),
+     "n3"},
     /* No claim that anybody could have. */
     {{LOCAL}, USES("a"), "persistentvolumeclaim \"a\" not found"},
     {{CLAIM_WITH("a", "1Gi", "", ",'volumeName':'v'", "Lost")},
@@ -386,12 +425,42 @@ static void a_claim_may_be_for_one_pod(void **state)
     release(&c);
 }
 
+static void a_node_takes_volumes_up_to_its_limit(void **state)
+{
+    (void)state;
+    const char *const all[] = {
+        BOUND("a"),        VOLUME_WITH("v", "1Gi", ",'csi':{'driver':'example.com/disk'}", "Bound"),
+        CLAIM("b", "1Gi"), MADE,
+        LIMIT("n1", "0"),  LIMIT("n2", "1"),
+        LIMIT("n3", "0")};
+    struct cluster c;
+    struct pod p;
+    init(&c);
+    for (size_t i = 0; i < ARRAY_LEN(all); i++)
+        put(&c, all[i]);
+    decide(&c, "first", USES("a"), &p);
+    reserve(&c, &p);
+    pod_release(&p);
+    decide(&c, "other", USES("b"), &p);
+    assert_null(p.decision.node);
+    assert_string_equal(p.decision.reasons[0].text, "node(s) exceed max volume count");
+    pod_release(&p);
+    decide(&c, "sharing", USES("a"), &p);
+    assert_string_equal(p.decision.node, "n2");
+    pod_release(&p);
+    snapshot_remove_pod(&c.snapshot, SLICE("ns/first"));
+    decide(&c, "other", USES("b"), &p);
+    assert_string_equal(p.decision.node, "n2");
+    pod_release(&p);
+    release(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pods_go_where_their_volumes_can_be), cmocka_unit_test(two_pods_get_no_volume_of_one),
         cmocka_unit_test(a_volume_is_bound_before_its_pod),   cmocka_unit_test(a_volume_is_made_for_the_node),
-        cmocka_unit_test(a_claim_may_be_for_one_pod),
+        cmocka_unit_test(a_claim_may_be_for_one_pod),         cmocka_unit_test(a_node_takes_volumes_up_to_its_limit),
     };
     return RUN_TESTS(tests);
 }

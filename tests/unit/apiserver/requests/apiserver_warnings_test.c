@@ -135,7 +135,6 @@ static void test_pods(void **state)
 static const struct {
     const char *path, *spec, *warnings;
 } rows[] = {
-    {DRIVERS, "{'storageCapacity':true}", "spec.storageCapacity: "},
     {DRIVERS, "{'seLinuxMount':true}", "spec.seLinuxMount: "},
     {DRIVERS, "{'seLinuxMount':false}", NULL},
     {SCALERS,

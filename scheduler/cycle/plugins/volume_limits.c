@@ -1,0 +1,79 @@
+/* NodeVolumeLimits keeps the number of a CSI driver's volumes on a node within the limit of the node's CSINode. */
+#include "common/base.h"
+
+#include "common/encoding/json_scan.h"
+#include "scheduler/cycle/framework.h"
+
+static struct slice text_of(const struct object *o, const char *path)
+{
+    struct slice value = {0};
+    return o != NULL && json_pick(bytes_slice(o->json), &path, 1, &value, NULL) == 0 ? json_unquoted(value) : value;
+}
+
+/* The driver of the claim's volume, or the provisioner that will create it. Empty: none. */
+static struct slice driver_of(const struct storage *s, const char *key)
+{
+    const struct object *claim = storage_claim(s, key);
+    const struct object *volume = storage_volume(s, text_of(claim, "spec.volumeName"));
+    return volume != NULL ? text_of(volume, "spec.csi.driver")
+                          : text_of(storage_class(s, text_of(claim, "spec.storageClassName")), "provisioner");
+}
+
+static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
+{
+    (void)ret_state, (void)ret_why;
+    return c->pod->claim_count > 0 && c->snapshot->storage.drivers.limits.size > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
+}
+
+static void note(const struct storage *s, struct map *claims, const char *key, struct slice driver)
+{
+    if (map_get(claims, slice_str(key)) == NULL && slice_equal(driver_of(s, key), driver))
+        (void)map_put(claims, slice_str(key), claims);
+}
+
+/* A pod that adds no volume fits even on a node that is beyond its limit. */
+static bool is_within(const struct cycle *c, const struct node_info *node, struct slice driver, size_t limit)
+{
+    const struct storage *s = &c->snapshot->storage;
+    struct map claims = {0};
+    LIST_FOR_EACH(at, &node->pods)
+    {
+        const struct placed_pod *p = container_of(at, struct placed_pod, link);
+        for (size_t i = 0; i < p->claim_count && !p->lifted; i++)
+            note(s, &claims, p->claims[i], driver);
+    }
+    const size_t before = claims.size;
+    for (size_t i = 0; i < c->pod->claim_count; i++)
+        note(s, &claims, c->pod->claims[i].key, driver);
+    const bool within = claims.size == before || claims.size <= limit;
+    map_release(&claims);
+    return within;
+}
+
+static bool fits(struct cycle *c, void *state, const struct node_info *node)
+{
+    (void)state;
+    const struct storage *s = &c->snapshot->storage;
+    struct map checked = {0}; /* drivers */
+    size_t most = c->pod->claim_count;
+    bool within = true;
+    LIST_FOR_EACH(at, &node->pods)
+    most += container_of(at, struct placed_pod, link)->claim_count;
+    for (size_t i = 0; i < c->pod->claim_count && within; i++) {
+        const struct slice driver = driver_of(s, c->pod->claims[i].key);
+        const int64_t limit = driver.size == 0 ? -1 : drivers_limit(&s->drivers, node->name, driver);
+        if (limit >= 0 && most > (size_t)limit && map_put(&checked, driver, &checked) == NULL)
+            within = is_within(c, node, driver, (size_t)limit);
+    }
+    map_release(&checked);
+    return within;
+}
+
+const struct plugin plugin_volume_limits = {
+    .name = "NodeVolumeLimits",
+    .pre_filter = pre_filter,
+    .fits = fits,
+    .reason = "node(s) exceed max volume count",
+    .eviction_helps = true,
+    .storage_helps = true,
+};
