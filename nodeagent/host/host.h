@@ -207,6 +207,8 @@ int host_shim_main(int argc, char **argv);
  *   own GID always|once PATH      a volume for a pod's fsGroup, with all that is in it; once: not if the volume itself is so already
  *   mount PID TYPE SOURCE OPTIONS TARGET
  *                                 for a pod whose sandbox's shim is PID; 0: only to find out whether it can be mounted
+ *   disk PID DEVICE TYPE rw|ro OPTIONS TARGET [GID always|once]
+ *                                 like `mount` and `own`, for a block device; an empty one is formatted unless it is "ro"
  *   measure PATH…                 tells on a line each how many bytes of disk the files in these folders take
  *   forward PID PORT              see host_linux_forward.c
  *   mounts-of ROOT                see host_linux_mounts.c
@@ -221,6 +223,10 @@ int host_forward_main(int argc, char **argv);
 int host_reclaim_main(int argc, char **argv);
 int host_own_main(int argc, char **argv);
 int host_mount_main(int argc, char **argv);
+int host_disk_main(int argc, char **argv);
+/* For those two: enters the mounts of the sandbox's shim, or temporary ones if `sandbox` is 0, and creates `target`. */
+int host_mount_prepare(int sandbox, const char *target, struct err *reterr);
+bool host_is_mount_point(const char *path);
 int host_leave_main(int argc, char **argv);
 int host_mounts_main(int argc, char **argv);
 int host_inhibit_main(int argc, char **argv);

@@ -78,7 +78,7 @@ int host_helper_main(int argc, char **argv)
         {"mount", host_mount_main},     {"forward", host_forward_main},  {"reclaim", host_reclaim_main},
         {"own", host_own_main},         {"mounts-of", host_mounts_main}, {"measure", host_measure_main},
         {"inhibit", host_inhibit_main}, {"stage", stage_main},           {"with-agent", with_agent_main},
-        {"leave", host_leave_main},
+        {"leave", host_leave_main},     {"disk", host_disk_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -21,13 +21,19 @@ static int mounts_try(struct err *reterr)
     return err_set_errno(reterr, errno, "create a mount namespace");
 }
 
-static bool is_mounted(const char *path)
+bool host_is_mount_point(const char *path)
 {
     struct stat here, above;
     char *parent = mem_printf("%s/..", path);
     bool is = stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
     mem_free(parent);
     return is;
+}
+
+int host_mount_prepare(int sandbox, const char *target, struct err *reterr)
+{
+    const int rv = sandbox > 0 ? host_memory_join(sandbox, reterr) : mounts_try(reterr);
+    return rv < 0 ? rv : host_mkdirs(target, 0755, reterr);
 }
 
 /* mount PID TYPE SOURCE OPTIONS TARGET: runs mount.TYPE, which handles the details of the type. */
@@ -37,15 +43,11 @@ int host_mount_main(int argc, char **argv)
     if (argc != 6 || argv[3][0] == '-')
         return 2;
     const char *target = argv[5];
-    int pid = (int)strtol(argv[1], NULL, 10);
-    int rv = pid > 0 ? host_memory_join(pid, &err) : mounts_try(&err);
-    if (rv == 0)
-        rv = host_mkdirs(target, 0755, &err);
-    if (rv < 0) {
+    if (host_mount_prepare((int)strtol(argv[1], NULL, 10), target, &err) < 0) {
         (void)fprintf(stderr, "%s\n", err.message);
         return 1;
     }
-    if (is_mounted(target))
+    if (host_is_mount_point(target))
         return 0;
     char *program = mem_printf("mount.%s", argv[2]);
     const char *command[] = {program, argv[3], target, "-o", argv[4], NULL};

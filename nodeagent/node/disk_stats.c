@@ -9,6 +9,7 @@
 #include "nodeagent/volume/csi_messages.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/volume_claim.h"
+#include "nodeagent/volume/volumes.h"
 
 #include <inttypes.h>
 
@@ -96,7 +97,7 @@ static void see_claim(struct disk_stats *s, const struct pod_worker *w, const st
     struct pod_volume real;
     struct pod_disk *d = NULL;
     if (pod_worker_data(w) != NULL && volume_claim_resolve(p, v, pod_worker_data(w), &arena, &real, NULL) == 0 &&
-        (real.kind == POD_VOLUME_CSI || (real.kind != POD_VOLUME_NFS && !real.is_block)))
+        (real.kind == POD_VOLUME_CSI || (real.kind != POD_VOLUME_NFS && !real.is_block && !volumes_is_disk(&real))))
         d = disk_see(s, p, DISK_VOLUME, v->name);
     if (d != NULL) {
         d->labels = mem_printf("namespace=\"%s\",persistentvolumeclaim=\"%s\"", p->namespace, v->claim);

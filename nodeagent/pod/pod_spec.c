@@ -519,6 +519,10 @@ bool pod_volume_source(const struct json *from, struct arena *arena, struct pod_
     ret->path = text_at(host != NULL ? host : local, "path", "/");
     ret->path_type = host != NULL ? text_at(host, "type", "") : "Directory";
     ret->default_mode = FOLDER_MODE_DEFAULT;
+    if (ret->kind == POD_VOLUME_LOCAL) {
+        ret->fs_type = text_at(local, "fsType", "");
+        ret->options = "";
+    }
     if (ret->kind == POD_VOLUME_NFS) {
         ret->path = arena_printf(arena, "%s:%s", text_at(nfs, "server", ""), text_at(nfs, "path", "/"));
         ret->read_only |= json_bool_at(nfs, "readOnly", false);
@@ -581,10 +585,13 @@ static void check_count(struct pod *p, const char **target, size_t count, int mo
 }
 
 static void check_volume(struct pod *p, const struct map *volumes, const char **target, const struct pod_container *c,
-                         const char *volume)
+                         const char *volume, bool as_device)
 {
-    if (map_get(volumes, slice_str(volume)) == NULL)
+    struct pod_volume *v = map_get(volumes, slice_str(volume));
+    if (v == NULL)
         mark(p, target, "container %s mounts volume %s, which the pod does not have", c->name, volume);
+    else
+        *(as_device ? &v->is_device : &v->is_mounted) = true;
 }
 
 /* Setting up volumes compares them with all mounts, and those with each other, so the API's limits hold here too. */
@@ -593,16 +600,16 @@ static void check_mounts(struct pod *p)
     struct map volumes = {0};
     check_count(p, &p->unsupported, p->volume_count, POD_VOLUMES_MAX, "volumes");
     for (size_t i = 0; i < p->volume_count; i++)
-        (void)map_put(&volumes, slice_str(p->volumes[i].name), p); /* a set */
+        (void)map_put(&volumes, slice_str(p->volumes[i].name), &p->volumes[i]);
     for (size_t i = 0; i < p->container_count; i++) {
         struct pod_container *c = &p->containers[i];
         const char **target = i < p->own_count ? &p->unsupported : &c->unsupported;
         check_count(p, target, c->mount_count, CONTAINER_MOUNTS_MAX, "volumeMounts in one container");
         check_count(p, target, c->device_count, CONTAINER_MOUNTS_MAX, "volumeDevices in one container");
         for (size_t j = 0; j < c->mount_count; j++)
-            check_volume(p, &volumes, target, c, c->mounts[j].volume);
+            check_volume(p, &volumes, target, c, c->mounts[j].volume, false);
         for (size_t j = 0; j < c->device_count; j++)
-            check_volume(p, &volumes, target, c, c->devices[j].volume);
+            check_volume(p, &volumes, target, c, c->devices[j].volume, true);
     }
     map_release(&volumes);
 }

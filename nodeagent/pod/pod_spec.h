@@ -88,6 +88,8 @@ struct pod_volume {
     enum pod_pull pull;    /* of an image */
     const char *path_type; /* hostPath type, "" when none */
     const char *options;   /* to mount it with, with ','; NULL: it is not mounted */
+    const char *fs_type;   /* of a local volume that is a block device; "": the default */
+    bool is_mounted, is_device; /* a container names it in volumeMounts; in volumeDevices */
     const struct json *spec; /* of a csi volume: the PersistentVolume's, or the pod's own volume */
     const char *spec_name;   /* and its name */
     bool is_block;         /* containers get the disk itself */

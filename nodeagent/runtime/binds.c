@@ -64,10 +64,7 @@ static int volume_get(const struct volumes *volumes, const char *name, bool as_b
     if (v == NULL)
         return err_set(reterr, ERR_INVALID, "volume %s cannot be mounted", name);
     int rv = volumes_resolve(volumes, v, ret, reterr);
-    if (rv == 0 && ret->is_block != as_block)
-        return err_set(reterr, ERR_INVALID, "volume %s has volumeMode %s, but is specified in %s", name,
-                       as_block ? "Filesystem" : "Block", as_block ? "volumeDevices" : "volumeMounts");
-    return rv;
+    return rv < 0 ? rv : volumes_check_mode(ret, as_block, reterr);
 }
 
 static int bind_volume(struct binds *b, const struct volumes *volumes, const struct pod_mount *m, struct err *reterr)

@@ -80,7 +80,7 @@ void csi_step_done(struct csi_task *t)
 /* --- one volume after the other --- */
 
 /* Deletes the record of a volume that the driver has unpublished. */
-static int record_drop(struct csi_task *t, struct err *reterr)
+static int record_drop(struct csi_task *t, struct csi_record *record, struct err *reterr)
 {
     struct csi_records *records = &t->csi->records;
     bool was_last = csi_records_users(records, t->volume.driver, t->volume.handle, NULL) == 1;
@@ -88,10 +88,22 @@ static int record_drop(struct csi_task *t, struct err *reterr)
                  ? csi_records_unstaged(records, t->volume.driver, t->volume.handle, reterr)
                  : 0;
     if (rv == 0)
-        rv = csi_records_remove(records, t->record, reterr);
+        rv = csi_records_remove(records, record, reterr);
     if (rv == 0 && was_last && t->csi->changed != NULL)
         t->csi->changed(t->csi->arg);
     return rv;
+}
+
+void csi_volume_forget(struct csi_task *t)
+{
+    LIST_FOR_EACH(at, &t->csi->records.all)
+    {
+        struct csi_record *r = container_of(at, struct csi_record, link);
+        if (strcmp(r->uid, t->volume.uid) == 0 && strcmp(r->volume, t->volume.volume) == 0) {
+            (void)record_drop(t, r, NULL); /* a record that stays only causes calls that change nothing */
+            return;
+        }
+    }
 }
 
 /* Finds the pod's next CSI volume from *index on. volumes_prepare reports volumes that cannot be resolved. */
@@ -100,7 +112,8 @@ static bool volume_find(const struct pod *p, const struct pod_data *fetched, str
 {
     const struct volumes v = {.pod = p, .fetched = fetched, .arena = arena};
     for (; *index < p->volume_count; (*index)++)
-        if (volumes_resolve(&v, &p->volumes[*index], ret, NULL) == 0 && ret->kind == POD_VOLUME_CSI)
+        if (volumes_is_used(&p->volumes[*index]) && volumes_resolve(&v, &p->volumes[*index], ret, NULL) == 0 &&
+            ret->kind == POD_VOLUME_CSI)
             return true;
     return false;
 }
@@ -182,7 +195,7 @@ static void volume_begin(struct csi_task *t)
 static void volume_done(struct csi_task *t)
 {
     struct err err;
-    if (t->record != NULL && record_drop(t, &err) < 0) {
+    if (t->record != NULL && record_drop(t, t->record, &err) < 0) {
         csi_step_failed(t, &err);
         return;
     }

@@ -71,6 +71,7 @@ void csi_poll_again(struct timer *timer); /* the timer of a task that waits for 
 bool csi_needs_attachment(const struct csi_task *t);
 
 /* Of csi.c. */
+void csi_volume_forget(struct csi_task *t); /* the volume that is being mounted needs no unmounting */
 void csi_step_done(struct csi_task *t);
 void csi_step_failed(struct csi_task *t, const struct err *why);
 

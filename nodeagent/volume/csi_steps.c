@@ -3,6 +3,7 @@
 #include "nodeagent/volume/csi_parts.h"
 
 #include "common/env/http.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
@@ -181,11 +182,24 @@ static void on_requested(struct grpc_query *a, int status, const struct err *why
         csi_step_done(t);
 }
 
-static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
+static void driver_call(struct csi_task *t, const struct grpc_method *method, const struct json *request,
+                        void (*done)(struct grpc_query *a, int status, const struct err *why))
 {
     t->waits_for = CSI_FOR_DRIVER;
-    t->query = (struct grpc_query){.done = on_requested, .data = t};
+    t->query = (struct grpc_query){.done = done, .data = t};
     grpc_query_start(t->csi->env, &t->query, t->v.driver->socket, method, request, DRIVER_TIMEOUT_MS);
+}
+
+static void driver_ask(struct csi_task *t, const struct grpc_method *method, const struct json *request)
+{
+    driver_call(t, method, request, on_requested);
+}
+
+/* After the other errors the driver may still be working on the request. */
+static bool is_final(enum grpc_status code)
+{
+    return code > GRPC_CANCELED && code != GRPC_DEADLINE_EXCEEDED && code != GRPC_UNAVAILABLE &&
+           code != GRPC_RESOURCE_EXHAUSTED && code != GRPC_ABORTED;
 }
 
 /* Writes the record first, because from here on the volume may be mounted, whatever the driver responds. */
@@ -203,11 +217,21 @@ static bool is_noted(struct csi_task *t)
     return rv == 0;
 }
 
+/* A volume that the driver has refused for good is not unstaged. */
+static void on_staged(struct grpc_query *a, int status, const struct err *why)
+{
+    struct csi_task *t = a->data;
+    struct host_stat st;
+    if (status < 0 && is_final(a->call.code) && host_stat(t->v.target, &st) == ERR_NOT_FOUND)
+        csi_volume_forget(t);
+    on_requested(a, status, why);
+}
+
 static void stage(struct csi_task *t)
 {
     t->v.secrets = secrets_of(t, CSI_OBJECT_STAGE_SECRET);
     if (is_noted(t))
-        driver_ask(t, &csi_stage, csi_stage_request(t->doc, &t->v));
+        driver_call(t, &csi_stage, csi_stage_request(t->doc, &t->v), on_staged);
 }
 
 static void publish(struct csi_task *t)
@@ -241,23 +265,23 @@ static bool size_at(const struct json *v, const char *path, struct quantity *ret
     return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
 }
 
-/* The volume is larger than its PVC's status says, so the driver must expand the filesystem. */
+/* The volume is larger than its PVC's status says, and the driver's resizer has not kept the next step for itself. */
 static bool has_grown(const struct csi_task *t)
 {
     struct quantity volume, claim;
+    const struct slice state = json_string_at(t->claim, "status.allocatedResourceStatuses.storage");
     return csi_driver_can(t->v.driver, CSI_EXPANDS) && size_at(t->v.spec, "capacity.storage", &volume) &&
-           size_at(t->claim, "status.capacity.storage", &claim) && quantity_compare(claim, volume) < 0;
+           size_at(t->claim, "status.capacity.storage", &claim) && quantity_compare(claim, volume) < 0 &&
+           (state.size == 0 || slice_is(state, "NodeResizePending") || slice_is(state, "NodeResizeInProgress"));
 }
 
-static void expand(struct csi_task *t)
+static bool is_resize_pending(const struct csi_task *t)
 {
-    struct quantity size;
-    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has validated it */
-    t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
-    driver_ask(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)));
+    return has_grown(t) &&
+           slice_is(json_string_at(t->claim, "status.allocatedResourceStatuses.storage"), "NodeResizePending");
 }
 
-static void on_size_reported(struct kube_call *call, int status, struct slice body, const struct err *why)
+static void on_claim_written(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct csi_task *t = call->data;
     (void)body;
@@ -267,30 +291,106 @@ static void on_size_reported(struct kube_call *call, int status, struct slice bo
         csi_step_done(t);
 }
 
-static void report_size(struct csi_task *t)
+/* `state` NULL removes it. */
+static void claim_write(struct csi_task *t, struct json *status, const char *state,
+                        void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
     struct json_doc *d = t->doc;
-    struct json *body = json_new_object(d), *status = json_ensure_object(d, body, "status"),
-                *conditions = json_new_array(d);
-    struct json_iterator at = json_iterate(json_at(t->claim, "status.conditions"));
+    struct json *body = json_new_object(d);
     struct buf text = {0};
-    while (json_next(&at)) {
-        struct slice type = json_string_at(at.value, "type");
-        if (!slice_is(type, "Resizing") && !slice_is(type, "FileSystemResizePending"))
-            json_append(conditions, json_copy(d, at.value));
-    }
-    json_set_string(d, json_ensure_object(d, status, "capacity"), "storage",
-                    json_string_at(t->v.spec, "capacity.storage"));
-    json_set(d, status, "conditions", conditions);
-    json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage", json_new_null(d));
+    json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage",
+             state == NULL ? json_new_null(d) : json_new_str(d, state));
+    json_set(d, body, "status", status);
     json_print(body, &text);
     t->waits_for = CSI_FOR_API;
-    t->kube = (struct kube_call){.done = on_size_reported, .data = t};
+    t->kube = (struct kube_call){.done = done, .data = t};
     char *path = kube_path("/api/v1/namespaces/%s/persistentvolumeclaims/%.*s/status", t->call->pod->namespace,
                            SLICE_ARGS(json_string_at(t->claim, "metadata.name")));
     kube_patch(t->csi->client, &t->kube, path, KUBE_PATCH_MERGE, buf_slice(&text));
     mem_free(path);
     buf_release(&text);
+}
+
+/* The PVC's conditions without an earlier error of the node, and after a success without all that concern the resize. */
+static struct json *conditions_kept(struct csi_task *t, bool succeeded)
+{
+    struct json *kept = json_new_array(t->doc);
+    struct json_iterator at = json_iterate(json_at(t->claim, "status.conditions"));
+    while (json_next(&at)) {
+        const struct slice type = json_string_at(at.value, "type");
+        const bool of_resize = slice_is(type, "Resizing") || slice_is(type, "FileSystemResizePending") ||
+                               slice_is(type, "ControllerResizeError");
+        if (!slice_is(type, "NodeResizeError") && !(succeeded && of_resize))
+            json_append(kept, json_copy(t->doc, at.value));
+    }
+    return kept;
+}
+
+static void report_start(struct csi_task *t)
+{
+    claim_write(t, json_new_object(t->doc), "NodeResizeInProgress", on_claim_written);
+}
+
+static void on_failure_written(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct csi_task *t = call->data;
+    const struct err failure = t->why;
+    (void)status, (void)body, (void)why; /* the driver's error matters more */
+    csi_step_failed(t, &failure);
+}
+
+/* An infeasible size lets the user request a smaller one. So does any final error once the request has changed. */
+static void report_failure(struct csi_task *t, enum grpc_status code, const struct err *why)
+{
+    struct json_doc *d = t->doc;
+    struct quantity volume, request;
+    struct json *status = json_new_object(d), *conditions = conditions_kept(t, false), *error = json_new_object(d);
+    const bool changed = size_at(t->v.spec, "capacity.storage", &volume) &&
+                         size_at(t->claim, "spec.resources.requests.storage", &request) &&
+                         quantity_compare(request, volume) != 0;
+    const bool infeasible =
+        changed || code == GRPC_INVALID_ARGUMENT || code == GRPC_OUT_OF_RANGE || code == GRPC_NOT_FOUND;
+    const bool is_tracked =
+        json_at(t->claim, "status.allocatedResourceStatuses.storage") != NULL; /* not by old resizers */
+    t->why = *why;
+    json_set_str(d, error, "type", "NodeResizeError");
+    json_set_str(d, error, "status", "True");
+    json_set_time(d, error, "lastTransitionTime", clock_wall_ms(&t->csi->env->clock) * 1000);
+    json_set_str(d, error, "message", json_utf8(slice_str(why->message)) ? why->message : grpc_name(code));
+    json_append(conditions, error);
+    json_set(d, status, "conditions", conditions);
+    claim_write(t, status,
+                !is_tracked  ? NULL
+                : infeasible ? "NodeResizeInfeasible"
+                             : "NodeResizeInProgress",
+                on_failure_written);
+}
+
+static void on_expanded(struct grpc_query *a, int status, const struct err *why)
+{
+    struct csi_task *t = a->data;
+    /* FailedPrecondition: the driver expands only volumes that are not in use. */
+    if (status < 0 && !t->canceled && is_final(a->call.code) && a->call.code != GRPC_FAILED_PRECONDITION)
+        report_failure(t, a->call.code, why);
+    else
+        on_requested(a, status, why);
+}
+
+static void expand(struct csi_task *t)
+{
+    struct quantity size;
+    (void)size_at(t->v.spec, "capacity.storage", &size); /* has_grown has validated it */
+    t->v.secrets = secrets_of(t, CSI_OBJECT_EXPAND_SECRET);
+    driver_call(t, &csi_expand, csi_expand_request(t->doc, &t->v, quantity_value(size)), on_expanded);
+}
+
+static void report_size(struct csi_task *t)
+{
+    struct json *status = json_new_object(t->doc);
+    json_set_string(t->doc, json_ensure_object(t->doc, status, "capacity"), "storage",
+                    json_string_at(t->v.spec, "capacity.storage"));
+    json_set(t->doc, status, "conditions", conditions_kept(t, true));
+    claim_write(t, status, NULL, on_claim_written);
 }
 
 /* --- the pod's group --- */
@@ -384,6 +484,7 @@ const struct csi_step csi_mount_steps[] = {
     {always, publish},
     {has_group, give_to_group},
     {has_expand_secret, fetch_expand_secret},
+    {is_resize_pending, report_start},
     {has_grown, expand},
     {has_grown, report_size},
     {NULL, NULL},
@@ -395,6 +496,7 @@ const struct csi_step csi_refresh_steps[] = {
     {is_repeated_with_tokens, fetch_token},
     {is_repeated, publish},
     {has_expand_secret, fetch_expand_secret},
+    {is_resize_pending, report_start},
     {has_grown, expand},
     {has_grown, report_size},
     {NULL, NULL},

@@ -149,16 +149,52 @@ static int host_path_source(const struct volumes *v, const struct pod_volume *vo
     return host_path_prepare(v, volume, reterr);
 }
 
-/* Kubernetes applies fsGroup to local volumes, but not to hostPath. */
+bool volumes_is_disk(const struct pod_volume *real)
+{
+    struct host_stat st;
+    return real->kind == POD_VOLUME_LOCAL && !real->is_block && host_stat(real->path, &st) == 0 && st.is_block;
+}
+
+/* The type becomes part of a program's name. */
+static int local_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    if (!volumes_is_disk(volume))
+        return host_path_prepare(v, volume, reterr);
+    if (strspn(volume->fs_type, "abcdefghijklmnopqrstuvwxyz0123456789") != strlen(volume->fs_type))
+        return err_set(reterr, ERR_INVALID, "fsType must consist of lowercase letters and digits");
+    return 0;
+}
+
+static int local_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
+{
+    *ret = volumes_is_disk(volume) ? own_directory(v, volume) : volume->path;
+    return local_prepare(v, volume, reterr);
+}
+
+/* Kubernetes applies fsGroup to local volumes, but not to hostPath. Without a sandbox, a disk gets a trial mount. */
 static size_t local_slow(const struct volumes *v, const struct pod_volume *volume, const char **argv)
 {
     struct slice policy = json_string_at(v->pod->tree, "spec.securityContext.fsGroupChangePolicy");
-    if (v->sandbox > 0 || v->pod->fs_group < 0 || volume->read_only || volume->is_block)
-        return 0;
+    const bool gets_group = v->sandbox == 0 && v->pod->fs_group >= 0 && !volume->read_only && !volume->is_block;
     const char *group = arena_printf(v->arena, "%lld", (long long)v->pod->fs_group);
-    const char *own[] = {"own", group, slice_is(policy, "OnRootMismatch") ? "once" : "always", volume->path};
+    const char *when = slice_is(policy, "OnRootMismatch") ? "once" : "always";
+    const char *own[] = {"own", group, when, volume->path};
+    const char *disk[] = {"disk",
+                          arena_printf(v->arena, "%d", v->sandbox),
+                          volume->path,
+                          *volume->fs_type == '\0' ? "ext4" : volume->fs_type,
+                          volume->read_only ? "ro" : "rw",
+                          volume->options,
+                          own_directory(v, volume),
+                          group,
+                          when};
+    _Static_assert(ARRAY_LEN(disk) == VOLUMES_ARGV_MAX, "VOLUMES_ARGV_MAX must fit the longest command");
+    if (volumes_is_disk(volume)) {
+        memcpy(argv, disk, sizeof disk);
+        return ARRAY_LEN(disk) - (gets_group ? 0 : 2);
+    }
     memcpy(argv, own, sizeof own);
-    return ARRAY_LEN(own);
+    return gets_group ? ARRAY_LEN(own) : 0;
 }
 
 /* --- nfs --- */
@@ -177,7 +213,6 @@ static size_t nfs_slow(const struct volumes *v, const struct pod_volume *volume,
                                        *volume->options == '\0' ? "" : ",", volume->options);
     const char *mount[] = {
         "mount", arena_printf(v->arena, "%d", v->sandbox), "nfs", volume->path, options, own_directory(v, volume)};
-    _Static_assert(ARRAY_LEN(mount) == VOLUMES_ARGV_MAX, "VOLUMES_ARGV_MAX must fit the longest command");
     memcpy(argv, mount, sizeof mount);
     return ARRAY_LEN(mount);
 }
@@ -262,7 +297,7 @@ static const struct volume_type {
 } types[] = {
     [POD_VOLUME_EMPTY_DIR] = {NULL, NULL, NULL, empty_source},
     [POD_VOLUME_HOST_PATH] = {host_path_prepare, NULL, NULL, host_path_source},
-    [POD_VOLUME_LOCAL] = {host_path_prepare, NULL, local_slow, host_path_source},
+    [POD_VOLUME_LOCAL] = {local_prepare, NULL, local_slow, local_source},
     [POD_VOLUME_NFS] = {nfs_prepare, NULL, nfs_slow, nfs_source},
     [POD_VOLUME_CSI] = {NULL, NULL, NULL, csi_source}, /* csi.c does the rest */
     [POD_VOLUME_FILES] = {files_prepare, files_mount, NULL, files_source},
@@ -289,14 +324,28 @@ int volumes_failed(const struct pod_volume *volume, int code, struct err *reterr
     return err_wrap(reterr, code, "MountVolume.SetUp failed for volume \"%s\" ", volume->name);
 }
 
+bool volumes_is_used(const struct pod_volume *volume) { return volume->is_mounted || volume->is_device; }
+
+int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr)
+{
+    if (real->is_block == as_device)
+        return 0;
+    return err_set(reterr, ERR_INVALID, "volume %s has volumeMode %s, but is specified in %s", real->name,
+                   as_device ? "Filesystem" : "Block", as_device ? "volumeDevices" : "volumeMounts");
+}
+
 int volumes_prepare(const struct volumes *v, struct err *reterr)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
         struct pod_volume real;
+        if (!volumes_is_used(volume))
+            continue;
         int rv = volumes_resolve(v, volume, &real, reterr);
         if (rv == 0 && volume->kind == POD_VOLUME_CLAIM)
             rv = volume_claim_is_open(v->pod, volume, v->fetched, reterr);
+        if (rv == 0)
+            rv = volumes_check_mode(&real, real.is_block ? !real.is_mounted : real.is_device, reterr);
         if (rv < 0)
             return rv;
         if (types[real.kind].prepare != NULL && (rv = types[real.kind].prepare(v, &real, reterr)) < 0)
@@ -309,7 +358,9 @@ int volumes_mount(const struct volumes *v, struct err *reterr)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
-        int rv = types[volume->kind].mount == NULL ? 0 : types[volume->kind].mount(v, volume, reterr);
+        int rv = types[volume->kind].mount == NULL || !volumes_is_used(volume)
+                     ? 0
+                     : types[volume->kind].mount(v, volume, reterr);
         if (rv < 0)
             return volumes_failed(volume, rv, reterr);
     }
@@ -322,7 +373,8 @@ size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)
         struct pod_volume real;
         if (volumes_resolve(v, &v->pod->volumes[(*index)++], &real, NULL) < 0) /* volumes_prepare reports it */
             continue;
-        size_t count = types[real.kind].slow == NULL ? 0 : types[real.kind].slow(v, &real, argv);
+        size_t count =
+            types[real.kind].slow == NULL || !volumes_is_used(&real) ? 0 : types[real.kind].slow(v, &real, argv);
         if (count > 0)
             return count;
     }

@@ -33,13 +33,18 @@ struct volumes {
 int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, struct pod_volume *ret,
                     struct err *reterr);
 
-/* These handle all of the pod's volumes. Errors name the volume, in the kubelet's words. */
+bool volumes_is_used(const struct pod_volume *volume); /* by a container; a kubelet ignores the others */
+/* `real` is the result of volumes_resolve. */
+bool volumes_is_disk(const struct pod_volume *real); /* a file system on a block device of the node */
+int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);
+
+/* These handle all volumes that the pod uses. Errors name the volume, in the kubelet's words. */
 int volumes_prepare(const struct volumes *v, struct err *reterr);
 int volumes_mount(const struct volumes *v, struct err *reterr);
 
 /* Finds the next slow work from the volume *index on, and advances *index past that volume. Fills `argv`, which has
  * VOLUMES_ARGV_MAX entries, without a final NULL. Returns the number of arguments; 0: no more work. */
-#define VOLUMES_ARGV_MAX 6
+#define VOLUMES_ARGV_MAX 9
 size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv);
 int volumes_failed(const struct pod_volume *volume, int code,
                    struct err *reterr); /* prefixes the error with the volume's name */

@@ -29,6 +29,7 @@ spec:
   restartPolicy: Never
   nodeName: ${node:-}
   terminationGracePeriodSeconds: 0
+  securityContext: {${group:+fsGroup: $group}}
   volumes: [{name: data, $2}]
   containers:
   - {name: main, image: "keelson/demo:1", command: [sh, -c, "$3"], securityContext: {runAsUser: 1000}, volumeMounts: [{name: data, mountPath: /data}]}
@@ -107,9 +108,11 @@ until_true 20 "the next one has it" phase_is pod/rival Succeeded
 
 step "what is mounted on the node, or by a privileged pod, is seen by both"
 mkdir -p "$work/shared/node" "$work/shared/pod" && mount --bind "$work/shared" "$work/shared" && mount --make-shared "$work/shared" || fail "mount"
+loops=()
 unmount() {
     local status=$?
     umount -R -l "$work/shared"
+    [ "${#loops[@]}" = 0 ] || losetup --detach "${loops[@]}"
     return $status
 }
 trap 'unmount; cleanup' EXIT
@@ -131,6 +134,28 @@ node() { if on_containerd; then containerd_mounts mounter "$@"; else "$@"; fi; }
 until_true 30 "the node sees the pod's" node test -e "$work/shared/pod/f"
 node mount -t tmpfs none "$work/shared/node" && node touch "$work/shared/node/f" || fail "mount"
 until_true 5 "the pod sees the node's" kubectl exec mounter -- ls /shared/node/f
+
+step "a local volume's disk is formatted if it is empty, and only then"
+for disk in blank swap; do
+    truncate -s 16M "$work/$disk.img" && loops+=("$(losetup --find --show "$work/$disk.img")") || fail "losetup"
+    volume "$disk" "local: {path: ${loops[-1]}}"
+    claim "$disk" "accessModes: [ReadWriteOnce], storageClassName: $disk"
+done
+mkswap --quiet "${loops[1]}" || fail "mkswap"
+pod swapped "persistentVolumeClaim: {claimName: swap}" true
+group=2000 pod writer "persistentVolumeClaim: {claimName: blank}" "echo kept >/data/f"
+until_true 30 "a member of the fsGroup can write" phase_is pod/writer Succeeded
+pod reader "persistentVolumeClaim: {claimName: blank}" 'cat /data/f; grep /data /proc/mounts'
+until_true 30 "the next pod ends" phase_is pod/reader Succeeded
+expect "the disk" "^kept ${loops[0]} /data ext4 " "$(kubectl logs reader | xargs)"
+until_true 20 "other contents are refused" told "FailedMount +pod/swapped +.*wrong fs type"
+expect "and kept" "^swap$" "$(blkid --probe --output value --match-tag TYPE "${loops[1]}")"
+kubectl delete pod swapped writer reader --wait=false >/dev/null || fail "delete"
+
+step "a volume that no container uses is ignored"
+kubectl run unused --image=keelson/demo:1 --restart=Never --command true \
+    --overrides '{"spec": {"volumes": [{"name": "v", "configMap": {"name": "absent"}}]}}' >/dev/null || fail "run"
+until_true 20 "the pod ends" phase_is pod/unused Succeeded
 
 step "what is not there is waited for"
 pod early "persistentVolumeClaim: {claimName: later}" "true"

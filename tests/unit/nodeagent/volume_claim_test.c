@@ -146,7 +146,7 @@ static void expect_slow(const char *context, const char *spec, int sandbox, cons
         mem_printf("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"nodeName\":\"n\",\"securityContext\":{%s},"
                    "\"volumes\":[{\"name\":\"e\",\"emptyDir\":{}},{\"name\":\"d\",\"persistentVolumeClaim\":{"
                    "\"claimName\":\"c\"}}],"
-                   "\"containers\":[{\"name\":\"c\"}]}}",
+                   "\"containers\":[{\"name\":\"c\",\"volumeMounts\":[{\"name\":\"d\",\"mountPath\":\"/d\"}]}]}}",
                    context);
     struct pod *p = parse(text);
     struct arena arena = {0};
@@ -187,7 +187,8 @@ static void nfs_server_is_no_option(void **state)
     (void)state;
     struct arena arena = {0};
     struct err err;
-    struct pod *p = parse("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"containers\":[{\"name\":\"a\"}],"
+    struct pod *p = parse("{\"metadata\":{\"name\":\"p\",\"uid\":\"u\"},\"spec\":{\"containers\":[{\"name\":\"a\","
+                          "\"volumeMounts\":[{\"name\":\"d\",\"mountPath\":\"/d\"}]}],"
                           "\"volumes\":[{\"name\":\"d\",\"nfs\":{\"server\":\"-osuid\",\"path\":\"/x\"}}]}}");
     assert_int_equal(volumes_prepare(&(struct volumes){.pod = p, .arena = &arena}, &err), ERR_INVALID);
     assert_non_null(strstr(err.message, "must not begin with '-'"));

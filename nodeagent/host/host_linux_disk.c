@@ -1,0 +1,74 @@
+/* `nodeagent disk` (host.h) mounts the block device of a local volume for one pod, and formats it first if it is
+ * empty. Pods that share the device share the kernel's file system, each through a mount of its own. */
+#include "common/base.h"
+#include "nodeagent/host/host.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "nodeagent/host/host_linux_parts.h"
+
+#define BLKID_FOUND_NOTHING 2
+
+/* Returns the program's exit code, or -1. Its errors go to ours. */
+static int run(const char *const *argv)
+{
+    pid_t pid;
+    int status = 0;
+    const int rv = posix_spawnp(&pid, argv[0], NULL, NULL, (char *const *)argv, environ);
+    if (rv != 0)
+        (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", argv[0], strerror(rv));
+    return rv == 0 && waitpid(pid, &status, 0) == pid && WIFEXITED(status) ? WEXITSTATUS(status) : -1;
+}
+
+/* blkid also finds partition tables, RAID members and encrypted volumes, which must stay. */
+static bool format_if_empty(const char *device, const char *type, bool read_only)
+{
+    char first;
+    /* The lock keeps two pods from formatting at once. blkid reports an unreadable device as empty, too. */
+    int fd SCOPED_FD = open(device, O_RDONLY | O_CLOEXEC);
+    if (fd < 0 || flock(fd, LOCK_EX) != 0 || read(fd, &first, 1) != 1) {
+        (void)fprintf(stderr, "cannot read %s: %s\n", device, strerror(errno));
+        return false;
+    }
+    const int found =
+        run((const char *[]){"blkid", "--probe", "--no-part-details", "--match-tag", "none", device, NULL});
+    if (found != BLKID_FOUND_NOTHING)
+        return found == 0;
+    if (read_only) {
+        (void)fprintf(stderr, "%s has no file system, and a read-only volume is not formatted\n", device);
+        return false;
+    }
+    char *program = mem_printf("mkfs.%s", type);
+    const bool is_ext = strncmp(type, "ext", 3) == 0; /* a volume has no blocks that are reserved for root */
+    const int made = is_ext ? run((const char *[]){program, "-q", "-F", "-m0", device, NULL})
+                            : run((const char *[]){program, device, NULL});
+    mem_free(program);
+    return made == 0;
+}
+
+/* disk PID DEVICE TYPE rw|ro OPTIONS TARGET [GID always|once] */
+int host_disk_main(int argc, char **argv)
+{
+    struct err err;
+    if ((argc != 7 && argc != 9) || argv[2][0] != '/')
+        return 2;
+    const char *device = argv[2], *type = argv[3], *options = argv[5][0] == '\0' ? "defaults" : argv[5];
+    char *target = argv[6];
+    if (host_mount_prepare((int)strtol(argv[1], NULL, 10), target, &err) < 0) {
+        (void)fprintf(stderr, "%s\n", err.message);
+        return 1;
+    }
+    if (!host_is_mount_point(target) &&
+        (!format_if_empty(device, type, strcmp(argv[4], "ro") == 0) ||
+         run((const char *[]){"mount", "--no-mtab", "-t", type, "-o", options, device, target, NULL}) != 0))
+        return 1;
+    return argc == 7 ? 0 : host_own_main(4, (char *[]){argv[0], argv[7], argv[8], target, NULL});
+}
