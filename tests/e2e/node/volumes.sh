@@ -145,7 +145,7 @@ mkswap --quiet "${loops[1]}" || fail "mkswap"
 pod swapped "persistentVolumeClaim: {claimName: swap}" true
 group=2000 pod writer "persistentVolumeClaim: {claimName: blank}" "echo kept >/data/f"
 until_true 30 "a member of the fsGroup can write" phase_is pod/writer Succeeded
-pod reader "persistentVolumeClaim: {claimName: blank}" 'cat /data/f; grep /data /proc/mounts'
+pod reader "persistentVolumeClaim: {claimName: blank}" 'cat /data/f; grep ^/dev/loop /proc/mounts'
 until_true 30 "the next pod ends" phase_is pod/reader Succeeded
 expect "the disk" "^kept ${loops[0]} /data ext4 " "$(kubectl logs reader | xargs)"
 until_true 20 "other contents are refused" told "FailedMount +pod/swapped +.*wrong fs type"
