@@ -136,7 +136,7 @@ until_true 20 "its status" eval '[ "$(owners deployments/$ns/s | grep -c status)
 scale=/apis/apps/v1/namespaces/$ns/deployments/s/scale
 out=$(apply $scale hpa '{"apiVersion":"autoscaling/v1","kind":"Scale","metadata":{"name":"s"},"spec":{"replicas":4}}' '&force=true')
 expect "a Scale is applied" '^4$' "$(jq .spec.replicas <<<"$out")"
-expect "it tells its owner" '^hpa Apply autoscaling/v1$' "$(jq -r '.metadata.managedFields[] | [.manager, .operation, .apiVersion] | join(" ")' <<<"$out")"
+expect "it has no managers of its own" '^null$' "$(jq .metadata.managedFields <<<"$out")"
 expect "the object has it" '^hpa Apply scale$' "$(owners deployments/$ns/s | grep hpa)"
 out=$(api $scale -X PATCH -H 'Content-Type: application/apply-patch+yaml' --data-binary x)
 expect "without a manager" 'fieldManager: Required value: is required for apply patch' "$out"
