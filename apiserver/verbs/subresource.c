@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/spelling.h"
@@ -328,10 +329,16 @@ static void check_count(struct check *c, const char *path, const struct json *o,
     if (v == NULL || json_equal(v, json_at(old, path)))
         return;
     char *field = mem_printf(".%s", path);
-    if (!json_int(v, &count) || count < 0)
+    struct buf text = {0};
+    go_text(v, &text);
+    if (!json_int(v, &count))
+        check_fail_shown(c, field, CHECK_INVALID, "0", "%s accessor error: %.*s is of the type %s, expected int64", field,
+                         SLICE_ARGS(buf_slice(&text)), json_type(v) == JSON_NUMBER ? "float64" : go_type_word(v));
+    else if (count < 0)
         check_fail_at(c, field, CHECK_INVALID, v, "should be a non-negative integer");
     else if (count > INT32_MAX)
         check_fail_at(c, field, CHECK_INVALID, v, "should be less than or equal to %d", INT32_MAX);
+    buf_release(&text);
     mem_free(field);
 }
 

@@ -131,6 +131,7 @@ static void values_that_typed_clients_can_read(void **state)
         {TRY, TAB("a", ",'spec':{'n':3.0,'x':1.50}"), 201, "'spec':{'n':3,'x':1.5}"},
         {TRY, TAB("a", ",'spec':{'n':1e3,'x':0.025}"), 201, "'spec':{'n':1000,'x':0.025}"},
         {TRY, TAB("a", ",'spec':{'n':9223372036854775808}"), 422, "must be of type integer"},
+        {TRY, TAB("a", ",'spec':{'n':'3'}"), 422, ".spec.n accessor error: 3 is of the type string, expected int64"},
         {TRY, TAB("a", ",'spec':{'n':-1}"), 422, ".spec.n: Invalid value: -1: should be a non-negative integer"},
         {TRY, TAB("a", ",'spec':{'day':'2025-04-31'}"), 422, "must be of type date"},
         {TRY, TAB("a", ",'spec':{'day':'2024-02-29','span':'1d'}"), 201, ""},
