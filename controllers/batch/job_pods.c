@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/env/clock.h"
 #include "common/kube/fields.h"
 #include "common/kube/names.h"
 #include "common/saturate.h"
@@ -173,6 +174,19 @@ bool job_pods_remove(struct job *j, int64_t wanted)
 
 /* --- making --- */
 
+/* When the pod's last container exited. Without that, when it became unready or was created. */
+static int64_t finished_us(const struct object *pod)
+{
+    static const char *const list[] = {"status.containerStatuses"}, *const path[] = {"state.terminated.finishedAt"};
+    struct slice statuses = {0}, one, text;
+    int64_t last = 0, us;
+    (void)json_pick(bytes_slice(pod->json), list, 1, &statuses, NULL); /* a cached object is valid */
+    for (size_t at = 0; json_pick_element(statuses, &at, &one);)
+        if (json_pick(one, path, 1, &text, NULL) == 0 && time_parse(json_unquoted(text), &us) == 0)
+            last = MAX(last, us);
+    return last > 0 ? last : MAX(pod->ready_since_us, pod->created_us);
+}
+
 /* The backoff after consecutive failures: the time to wait, or 0. */
 static uint64_t back_off(const struct job *j, int64_t index)
 {
@@ -185,7 +199,7 @@ static uint64_t back_off(const struct job *j, int64_t index)
         if (p->state != JOB_POD_FAILED || (index >= 0 && p->index != index) || p->object->ready_since_us < last_success)
             continue;
         failures++;
-        last_failure = MAX(last_failure, MAX(p->object->ready_since_us, p->object->created_us));
+        last_failure = MAX(last_failure, finished_us(p->object));
     }
     if (failures == 0)
         return 0;

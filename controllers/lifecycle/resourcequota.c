@@ -2,6 +2,7 @@
  * usage. The API server charges new objects (write_quota.c), and this controller releases what was freed. */
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
 #include "common/kube/quota.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -28,14 +29,23 @@ static void quotas_of_any(const struct view *v, const char *resource, struct obj
         quotas_of(v, o, add, arg);
 }
 
-static bool needs_less(const struct object *old, const struct object *new)
+/* A deadline moves a pod into the scope Terminating. */
+static bool has_deadline(const struct object *pod)
 {
-    return old->ended != new->ended || old->deleting != new->deleting || !slice_equal(old->containers, new->containers);
+    static const char *const paths[] = {"spec.activeDeadlineSeconds"};
+    struct slice seconds;
+    return json_pick(bytes_slice(pod->json), paths, 1, &seconds, NULL) == 0 && seconds.size > 0;
+}
+
+static bool counts_differently(const struct object *old, const struct object *new)
+{
+    return old->ended != new->ended || old->deleting != new->deleting ||
+           !slice_equal(old->containers, new->containers) || (has_deadline(new) && !has_deadline(old));
 }
 
 static const struct controller_watch quota_watches[] = {
     {.resource = QUOTAS},
-    {.resource = "pods", .keys = quotas_of, .matters = needs_less},
+    {.resource = "pods", .keys = quotas_of, .matters = counts_differently},
     {.resource = "services", .keys = quotas_of},
     {.resource = "persistentvolumeclaims", .keys = quotas_of},
     {.resource = "*", .keys_of = quotas_of_any, .matters = controller_never},

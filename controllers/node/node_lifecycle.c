@@ -186,7 +186,8 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     plan->again_ms = time_left(v, o, plan);
     if (plan->again_ms == 0)
         set_unknown(v, plan, status);
-    bool ready = slice_is(json_string_at(condition_find(status, "Ready"), "status"), "True");
+    /* A node that says itself that it is not ready also reports on its pods. */
+    bool silent = slice_is(json_string_at(condition_find(status, "Ready"), "status"), "Unknown");
     if (!json_equal(status, json_get(node, "status"))) { /* the taints follow when the cache shows the conditions */
         plan_status(plan, "nodes", node, status);
         char *message = arena_printf(&plan->arena, "Node %.*s status is now: NodeNotReady", SLICE_ARGS(o->name));
@@ -194,7 +195,7 @@ static void node_lifecycle_reconcile(const struct view *v, struct slice key, str
     } else {
         write_taints(v, plan, o, node);
     }
-    if (!ready)
+    if (silent)
         view_pods_on(v, o->name, silence_pod, &(struct silencing){v, plan});
 }
 

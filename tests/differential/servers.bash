@@ -14,6 +14,7 @@ bin=${KEELSON_BIN:-$PWD/build/release/bin}
 
 work=$(mktemp -d "${TMPDIR:-/tmp}/keelson-differential-XXXXXX")
 servers=()
+keelson_tls=() # flags by which a test makes the keelson apiserver serve TLS
 # shellcheck disable=SC2317 # runs at the exit
 cleanup() {
     trap - EXIT
@@ -45,9 +46,10 @@ start_servers() { # further flags of kube-apiserver…
         --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
         --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --endpoint-reconciler-type none \
         --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false "$@"
-    server apiserver "$bin/apiserver" --listen "$(at 5)" --store "$(at 4)" --token-auth-file "$work/tokens" --service-account-key-file "$work/accounts.key" --log-level warn
+    server apiserver "$bin/apiserver" --listen "$(at 5)" --store "$(at 4)" --token-auth-file "$work/tokens" --service-account-key-file "$work/accounts.key" --log-level warn \
+        "${keelson_tls[@]}"
 
-    REAL=https://$(at 2) OURS=http://$(at 5)
+    REAL=https://$(at 2) OURS=http${keelson_tls:+s}://$(at 5)
     export REAL OURS
     for url in $REAL $OURS; do
         curl -ksS --retry 300 --retry-delay 0 --retry-max-time 90 --retry-all-errors -f -o /dev/null -H 'Authorization: Bearer admin' "$url/readyz" 2>/dev/null ||

@@ -213,6 +213,13 @@ static const struct row rows[] = {
     {"a recent one stays", &controller_stale_disruption, .objects = {POD("a", "", "", MARKED("2023-11-14T22:13:00Z"))},
      .has = {"again 100001"}},
 
+    {"a node that reports itself unready keeps its pods ready", &controller_node_lifecycle,
+     .objects = {"nodes "
+                 "{'metadata':{'name':'n','creationTimestamp':'2023-11-14T22:13:20Z'},'status':{'conditions':[{'type':'"
+                 "Ready','status':'False'}]}}",
+                 POD("a", "", "'nodeName':'n'", READY)},
+     .has = {"node.kubernetes.io/not-ready"}, .lacks = "status ns/a"},
+
     {"a budget reads a custom resource's scale", &controller_disruption, "ns/b",
      .objects = {BUDGET, POD("a", LABELED OWNER("example.com/v1", "Herd", "h"), "", READY),
                  AUTOSCALER_SCALES

@@ -1,0 +1,162 @@
+// Plays the scenarios of controllers_scenarios.js and controllers_generated.js to both clusters, many at once, and compares after each
+// step. tests/differential/controllers starts it.
+//
+// A step is over when both sides agree and are quiet. A difference counts only when it has outlasted every timer of the controllers.
+// Time is counted in round trips through both clusters' controllers, so a busy machine makes the test slower and no less patient.
+// Kubernetes' own results depend on races, so a scenario with a difference is played again, and fails if it differs every time.
+const { EventEmitter, once } = require('events');
+const { setTimeout: pause } = require('timers/promises');
+const { servers, read } = require('./client.js');
+const { Cluster, pathOf } = require('./controllers_cluster.js');
+const { generated } = require('./controllers_generated.js');
+const { scenarios } = require('./controllers_scenarios.js');
+const { begin, deleteContent, deleteNamespace, herds, workload } = require('./controllers_steps.js');
+const { viewOf, differences, pendingIn } = require('./controllers_view.js');
+
+const setting = (name, fallback) => Number(process.env[name] ?? fallback);
+const AT_ONCE = setting('AT_ONCE', 40);
+const ATTEMPTS = setting('ATTEMPTS', 3);
+const TICK_MS = 500; // at least
+const TICKS_A_SECOND = 1000 / TICK_MS;
+const PATIENCE = setting('PATIENCE', 50) * TICKS_A_SECOND;
+const QUIET = 3; // Kubernetes' Job controller collects changes for a second
+const TIMER = 150 * TICKS_A_SECOND; // the longest wait for a timer: a silent node, the collection of pods, a Job's backoff
+const STEP = 400 * TICKS_A_SECOND;
+const STALLED_MS = 300000;
+
+const clusters = servers.map(server => new Cluster(server));
+
+const clock = new EventEmitter().setMaxListeners(0);
+let now = 0;
+
+// One tick: both ReplicaSet controllers have seen a change, and the test has seen their answer.
+async function tick() {
+  const scenes = clusters.map(cluster => cluster.open('default'));
+  const path = pathOf('ReplicaSet', 'default');
+  for (const cluster of clusters) await cluster.ask('POST', path, workload('ReplicaSet', { replicas: 0 }, { nodeSelector: {} }));
+  const roundTrip = async (cluster, i) => {
+    const { object } = await cluster.ask('MERGE', `${path}/w`, { spec: { minReadySeconds: now + 1 } });
+    const deadline = Date.now() + STALLED_MS;
+    while (scenes[i].objects.get('ReplicaSet').get('w')?.status.observedGeneration !== object.metadata.generation) {
+      if (Date.now() > deadline) throw new Error(`the controllers of ${cluster.server.url} do not respond`);
+      await pause(50);
+    }
+  };
+  for (; ; now++) {
+    await Promise.all([pause(TICK_MS), ...clusters.map(roundTrip)]);
+    clock.emit('tick');
+  }
+}
+
+// A pattern after "? " is of a race, so it need not match in every run.
+const accepted = read('controllers_accepted.txt')
+  .flat()
+  .filter(line => !line.startsWith(' '))
+  .map(line => ({ line, pattern: new RegExp(line.replace(/^\? /, '')), needed: !line.startsWith('? '), used: false }));
+const acceptance = line => accepted.find(({ pattern }) => pattern.test(line));
+
+/** @typedef {import('./controllers_steps.js').Step} Step */
+/** @typedef {import('./controllers_cluster.js').Scene} Scene */
+
+/** Returns the differences that remain. @type {(scenes: Scene[], step: Step, hands: Record<string, any>[]) => Promise<string[]>} */
+async function settle(scenes, step, hands) {
+  const began = now;
+  let [changed, changes, shown, lines] = [began, '', '', []];
+  for (;;) {
+    await once(clock, 'tick');
+    if (changes !== String(scenes.map(scene => scene.changes))) {
+      changes = String(scenes.map(scene => scene.changes));
+      const views = scenes.map(viewOf);
+      const text = JSON.stringify(views.map(view => [...view]));
+      if (text !== shown) [changed, shown, lines] = [now, text, differences(...views)];
+    }
+    const quiet = now - changed;
+    if (quiet < QUIET && now - began < STEP) continue;
+    const waits = scenes.flatMap((scene, i) => {
+      const unseen = [...hands[i].written].some(([kind, version]) => clusters[i].versions.get(kind) < version);
+      const why = unseen ? 'the watches are behind' : step.until && !step.until(scene) ? 'the awaited state has not come' : pendingIn(scene);
+      return why ? [`${['real', 'ours'][i]}: ${why}`] : [];
+    });
+    const open = [...waits, ...lines.filter(line => !acceptance(line))];
+    if (open.length === 0) for (const line of lines) acceptance(line).used = true;
+    if (open.length === 0 || quiet > (waits.length > 0 ? TIMER : PATIENCE)) return open;
+    if (now - began >= STEP) return ['the clusters do not come to rest', ...open];
+  }
+}
+
+/** Returns the differences after the step. @type {(scenes: Scene[], step: Step) => Promise<string[]>} */
+async function playStep(scenes, step) {
+  const hands = scenes.map((scene, i) => ({ cluster: clusters[i], scene, written: new Map(), outcomes: [] }));
+  await Promise.all(hands.map(hand => step.run(hand)));
+  const [real, ours] = hands.map(hand => hand.outcomes.join('; '));
+  if (real !== ours) return [`responses | real ${real} | ours ${ours}`];
+  if (/invalid/.test(real)) return [`the scenario is wrong: ${real}`];
+  return settle(scenes, step, hands);
+}
+
+let played = 0;
+let steps = 0;
+
+/** Returns the report of the first step with differences; empty if there is none. @type {(list: Step[]) => Promise<string[]>} */
+async function play(list) {
+  const id = `s${++played}x`;
+  const scenes = clusters.map(cluster => cluster.open(id));
+  const whole = [begin, ...list];
+  let report = [];
+  for (let i = 0; i < whole.length && report.length === 0; i++) {
+    const open = await playStep(scenes, whole[i]);
+    steps++;
+    if (open.length > 0)
+      report = [
+        `${id} after: ${whole
+          .slice(1, i + 1)
+          .map(step => step.text)
+          .join(' → ')}`,
+        ...open.slice(0, 12).map(line => line.slice(0, 400)),
+      ];
+  }
+  if (report.length > 0) await Promise.all(scenes.map((scene, i) => list.at(-1).run({ cluster: clusters[i], scene, written: new Map(), outcomes: [] })));
+  for (const [i, scene] of scenes.entries()) {
+    for (const name of scene.objects.get('Node').keys()) await clusters[i].ask('DELETE', pathOf('Node', '', name));
+    clusters[i].close(scene);
+  }
+  return report;
+}
+
+async function main() {
+  const only = new RegExp(process.argv[2] ?? '');
+  const seeds = Array.from({ length: setting('SEEDS', 500) }, (_, i) => setting('SEED', 1) + i);
+  const queue = [
+    ...Object.entries(scenarios).map(([name, list]) => [name, [...list, deleteNamespace]]),
+    ...seeds.map(seed => [`seed ${seed}`, [...generated(seed), deleteContent]]),
+  ].filter(([name]) => only.test(name));
+  const count = { passed: 0, failed: 0, replayed: 0 };
+  for (const cluster of clusters) {
+    await cluster.ask('POST', pathOf('CustomResourceDefinition'), herds);
+    await cluster.start();
+  }
+  tick();
+  const player = async (_, n) => {
+    for (let i = 0; i < n / 4; i++) await once(clock, 'tick');
+    while (queue.length > 0) {
+      const [name, list] = queue.shift();
+      let report = await play(list);
+      for (let attempt = 1; attempt < ATTEMPTS && report.length > 0; attempt++) {
+        console.log(`replay ${name}: ${report[1]}`);
+        count.replayed += attempt === 1 ? 1 : 0;
+        report = await play(list);
+      }
+      count[report.length > 0 ? 'failed' : 'passed']++;
+      console.log(report.length > 0 ? `FAILED ${name}\n    ${report.join('\n    ')}` : `ok     ${name}`);
+    }
+  };
+  await Promise.all(Array.from({ length: AT_ONCE }, player));
+  for (const { line } of process.argv[2] ? [] : accepted.filter(one => one.needed && !one.used)) {
+    console.log(`FAILED controllers_accepted.txt: this pattern matches nothing: ${line}`);
+    count.failed++;
+  }
+  console.log(`${steps} steps compared, ${count.replayed} scenarios replayed\n${count.passed} passed, ${count.failed} failed`);
+  process.exit(count.failed > 0 || count.passed === 0 ? 1 : 0);
+}
+
+main();

@@ -1,0 +1,133 @@
+// Makes a scenario from a seed: one workload, perhaps with a Service and a budget, and four things that happen to it.
+// It leaves out what has no single right outcome, such as which node gets the last pod that a quota allows.
+const s = require('./controllers_steps.js');
+const { create, edit, patch, pods, nodes, remove, together } = s;
+
+const CHANGES = 4;
+
+/** @type {(seed: number) => <T>(...choices: T[]) => T} */
+function chooser(seed) {
+  let count = 0;
+  return (...choices) => choices[require('crypto').createHash('sha256').update(`${seed} ${count++}`).digest().readUInt32BE() % choices.length];
+}
+
+const ignoreDisruptions = { action: 'Ignore', onPodConditions: [{ type: 'DisruptionTarget', status: 'True' }] };
+const onExit = (action, code) => ({ action, onExitCodes: { operator: 'In', values: [code] } });
+const rolling = (maxSurge, maxUnavailable) => ({ type: 'RollingUpdate', rollingUpdate: { maxSurge, maxUnavailable } });
+
+// For each kind: its spec, its pods' spec, whether a quota leaves no choice among its pods, and its own changes.
+const workloads = {
+  Deployment: pick => ({
+    spec: {
+      replicas: pick(1, 2, 3, 4),
+      revisionHistoryLimit: pick(0, 1, 10),
+      strategy: pick({}, { type: 'Recreate' }, rolling(1, 0), rolling(0, 1), rolling('50%', '50%')),
+    },
+    limited: true,
+    changes: [() => edit('Deployment', { paused: pick(true, true, false) })],
+  }),
+  ReplicaSet: pick => ({ spec: { replicas: pick(1, 2, 3) }, limited: true }),
+  ReplicationController: pick => ({ spec: { replicas: pick(1, 2, 3) }, limited: true }),
+  StatefulSet: pick => {
+    const retention = () => ({ persistentVolumeClaimRetentionPolicy: { whenDeleted: pick('Retain', 'Delete'), whenScaled: pick('Retain', 'Delete') } });
+    const podManagementPolicy = pick('OrderedReady', 'Parallel');
+    const claims = pick(true, false);
+    const newDisk = () => together(remove('PersistentVolumeClaim', 'data-w-0'), remove('Pod', 'w-0'));
+    return {
+      spec: {
+        replicas: pick(1, 2, 3),
+        podManagementPolicy,
+        revisionHistoryLimit: pick(0, 10),
+        updateStrategy: pick({}, {}, { type: 'OnDelete' }, { type: 'RollingUpdate', rollingUpdate: { partition: 1 } }),
+        ...(claims && { volumeClaimTemplates: s.volumeClaimTemplates, ...retention() }),
+      },
+      limited: podManagementPolicy === 'OrderedReady',
+      changes: [() => edit('StatefulSet', { ordinals: { start: pick(0, 1) } }), ...(claims ? [() => edit('StatefulSet', retention()), newDisk, newDisk] : [])],
+    };
+  },
+  DaemonSet: pick => ({
+    spec: { revisionHistoryLimit: pick(0, 1, 10), updateStrategy: pick({}, { type: 'OnDelete' }, rolling(2, 0), rolling(0, 2)) },
+    changes: [() => patch('Node', '@-b', { metadata: { labels: { scenario: pick(null, '@') } } })],
+  }),
+  Job: pick => {
+    const indexed = pick(true, false);
+    const restartPolicy = pick('Never', 'Never', 'OnFailure');
+    const perIndex = indexed && restartPolicy === 'Never' && pick(true, false);
+    const rules = [ignoreDisruptions, onExit(perIndex ? 'FailIndex' : 'FailJob', 42)];
+    const exit = () => pods.exit(pick(0, 1), pick(0, 0, 1, 42));
+    return {
+      spec: {
+        parallelism: pick(1, 2, 3),
+        completions: indexed ? 3 : pick(undefined, 2, 4),
+        ...(indexed && { completionMode: 'Indexed', successPolicy: pick(undefined, undefined, { rules: [{ succeededCount: 1 }] }) }),
+        ...(perIndex ? { backoffLimitPerIndex: pick(0, 1), maxFailedIndexes: pick(undefined, 1) } : { backoffLimit: pick(0, 1, 2) }),
+        ...pick({}, { podReplacementPolicy: 'Failed' }, restartPolicy === 'Never' ? { podFailurePolicy: { rules } } : {}),
+      },
+      inPod: { restartPolicy, initContainers: [{ name: 'i', image: 'init' }] },
+      changes: [
+        exit,
+        exit,
+        exit,
+        () => pods.restartInit(pick(0, 1), pick(1, 2)),
+        () => edit('Job', { suspend: pick(true, false) }),
+        () => edit('Job', { parallelism: pick(0, 1, 3) }),
+      ],
+    };
+  },
+};
+
+/** @type {(seed: number) => import('./controllers_steps.js').Step[]} */
+function generated(seed) {
+  const pick = chooser(seed);
+  const kind = pick(
+    'Deployment',
+    'Deployment',
+    'Deployment',
+    'ReplicaSet',
+    'ReplicationController',
+    'StatefulSet',
+    'StatefulSet',
+    'StatefulSet',
+    'DaemonSet',
+    'DaemonSet',
+    'Job',
+    'Job',
+    'Job',
+  );
+  const { spec, inPod, limited, changes = [] } = workloads[kind](pick);
+  const workload = s.workload(kind, spec, inPod);
+  const scales = kind !== 'Job' && kind !== 'DaemonSet';
+  const hasQuota = limited && pick(true, false, false);
+  const others = [
+    spec.volumeClaimTemplates && s.storageClass(),
+    pick(undefined, s.service(), s.service(pick({ clusterIP: 'None' }, { publishNotReadyAddresses: true }, { trafficDistribution: 'PreferClose' }))),
+    pick(undefined, undefined, s.budget(scales ? pick({ minAvailable: 1 }, { maxUnavailable: 1 }, { minAvailable: '50%' }) : { minAvailable: 1 })),
+    hasQuota && s.quota({ pods: '20' }),
+  ].filter(Boolean);
+  const n = () => pick(0, 1, 2);
+  // Which pod a DaemonSet replaces first is open, so none of its updates may stall.
+  const image = () => s.setImage(kind, kind === 'DaemonSet' ? pick('one', 'two', 'three') : pick('one', 'two', 'three', 'unready'));
+  const scale = () => edit(kind, { replicas: pick(0, 1, 2, 3, 5) });
+  const limit = () => patch('ResourceQuota', 'q', { spec: { hard: { pods: pick('1', '2', '4', '20') } } });
+  const menu = [
+    ...changes,
+    ...(kind === 'Job' ? [] : kind.startsWith('Replica') ? [] : [image, image, image]),
+    ...(scales ? [scale, scale, scale] : []),
+    ...(hasQuota ? [limit, limit, limit] : []),
+    ...[pods.delete, pods.deleteHeld, pods.deleteSlowly, pods.evict, pods.relabel, pods.orphan].map(act => () => act(n())),
+    ...(kind === 'DaemonSet' ? [] : [() => pods.unready(n())]),
+    () => pods.exit(n(), pick(0, 1)),
+    () => s.release,
+    () => nodes.taint(pick('a', 'a', 'b'), pick('NoExecute', 'NoExecute', 'NoSchedule', undefined)),
+    () => pick(nodes.cordon('a'), nodes.cordon('a', false), nodes.delete('a')),
+  ];
+  const last = pick(
+    [],
+    [remove(kind, 'w', pick('Background', 'Foreground'))],
+    [together(s.hold(kind, 'w'), remove(kind, 'w'))],
+    [remove(kind, 'w', 'Orphan'), create(workload)],
+  );
+  return [...(others.length > 0 ? [create(...others)] : []), create(workload), ...Array.from({ length: CHANGES }, () => pick(...menu)()), ...last];
+}
+
+module.exports = { generated };
