@@ -32,7 +32,7 @@ static const struct {
 
 static void pod_keys(const struct view *v, struct object *pod, void (*add)(void *arg, struct slice key), void *arg)
 {
-    claim_keys(v, BUDGETS, pod, add, arg);
+    view_selecting(v, BUDGETS, pod, controller_add_key, &(struct controller_adder){add, arg});
 }
 
 static void workload_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)

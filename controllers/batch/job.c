@@ -194,12 +194,12 @@ static void manage(struct job *j)
         job_pods_create(j, missing);
 }
 
-/* Releases the pods that will not be counted: all of a finished Job, and those that still run when it is deleted or has
+/* Releases the pods that will not be counted: all of a finished or deleted Job, and those that still run when it has
  * succeeded. */
-static void release_uncounted(struct job *j, bool finished)
+static void release_uncounted(struct job *j, bool all)
 {
     for (size_t i = 0; i < j->count; i++)
-        if (finished || j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING)
+        if (all || j->pods[i].state == JOB_POD_ACTIVE || j->pods[i].state == JOB_POD_GOING)
             job_pod_release(j->plan, j->pods[i].object);
 }
 
@@ -214,7 +214,7 @@ static void reconcile(struct job *j)
     job_count(j);
     job_decide_end(j);
     if (j->object->deleting || job_ends_as(j, "Complete"))
-        release_uncounted(j, false);
+        release_uncounted(j, j->object->deleting);
     if (j->end_type != NULL) {
         job_pods_end(j);
         finish(j);

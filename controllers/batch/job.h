@@ -25,7 +25,7 @@ struct job_pod {
     int64_t index;    /* of an Indexed Job; -1: none */
     int64_t failures; /* earlier failures of its index, with backoffLimitPerIndex */
     int64_t ignored;  /* and those that podFailurePolicy ignored */
-    bool tracked;     /* has the finalizer */
+    bool tracked;     /* has the finalizer, and the Job is not being deleted */
 };
 
 /* What podFailurePolicy says of a failed pod. */

@@ -201,7 +201,7 @@ struct slice service_pod_hostname(const struct object *service, const struct obj
 void service_keys_of_pod(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     if (pod->node.size > 0 || pod->ip.size > 0) /* else it never was an endpoint */
-        claim_keys(v, "services", pod, add, arg);
+        view_selecting(v, "services", pod, controller_add_key, &(struct controller_adder){add, arg});
 }
 
 bool service_pod_matters(const struct object *old, const struct object *new)

@@ -10,24 +10,17 @@
 /* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
 #define DEFAULT_TOLERATION_S 300
 
-static void add_pod(void *arg, struct object *pod)
-{
-    const struct controller_adder *a = arg;
-    if (!pod->deleting)
-        a->add(a->arg, slice_str(pod->key));
-}
-
 static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
     if (node->no_execute)
-        view_pods_on(v, node->name, add_pod, &(struct controller_adder){add, arg});
+        view_pods_on(v, node->name, controller_add_key, &(struct controller_adder){add, arg});
 }
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     const struct object *node = pod->node.size == 0 ? NULL : view_get(v, "nodes", pod->node);
     if (node != NULL && node->no_execute)
-        add_pod(&(struct controller_adder){add, arg}, pod);
+        add(arg, slice_str(pod->key));
 }
 
 static const struct controller_watch taint_eviction_watches[] = {
@@ -64,12 +57,14 @@ static void evict(const struct view *v, struct plan *plan, struct object *o, con
 static void taint_eviction_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "pods", key);
-    if (o == NULL || o->deleting)
+    if (o == NULL)
         return;
     struct object *node = view_get(v, "nodes", o->node);
     if (node == NULL || !node->no_execute)
         return;
     const struct json *pod = object_tree(o, plan->doc);
+    if (o->deleting && slice_is(json_string_at(condition_find(json_get(pod, "status"), POD_DISRUPTION), "status"), "True"))
+        return; /* a pod that is terminating for another cause still gets the condition */
     int64_t when = INT64_MAX;
     const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
     struct json_iterator i = json_iterate(taints);

@@ -48,25 +48,19 @@ function pathOf(kind, namespace, name) {
 }
 
 const CONNECTIONS_MAX = 5;
-const HEARTBEAT_MS = 15000;
 const PROVISIONER = 'hollow.example.com';
 // Kubernetes delays a Job's next pod by the time since the last one finished, so the pods here finished long ago.
 const LONG_AGO = '2020-01-01T00:00:00Z';
 const stamp = (ms = Date.now()) => new Date(ms).toISOString().replace(/\.\d+/, '');
 const hasEnded = pod => ['Succeeded', 'Failed'].includes(pod.status.phase);
 
+const statuses = (pod, state) => pod.spec.containers.map(({ name, image }) => ({ name, image, imageID: '', ready: false, restartCount: 0, state }));
+
 /** The status of a pod whose containers have exited. @type {(pod: Json, exitCode: number) => Json} */
 const exited = (pod, exitCode) => ({
   phase: exitCode === 0 ? 'Succeeded' : 'Failed',
   conditions: [{ type: 'Ready', status: 'False', lastTransitionTime: LONG_AGO }],
-  containerStatuses: pod.spec.containers.map(({ name, image }) => ({
-    name,
-    image,
-    imageID: '',
-    ready: false,
-    restartCount: 0,
-    state: { terminated: { exitCode, finishedAt: LONG_AGO } },
-  })),
+  containerStatuses: statuses(pod, { terminated: { exitCode, finishedAt: LONG_AGO } }),
 });
 
 // Of otherwise equal pods, controllers delete the one that became ready last. These times make that the same pod on both sides.
@@ -77,8 +71,12 @@ function readySince(pod) {
 }
 
 class Cluster {
-  /** @param {Json} server one of `servers` in client.js */
-  constructor(server) {
+  /**
+   * @param {Json} server one of `servers` in client.js
+   * @param {number} heartbeatMs between two renewals of a node's Lease
+   */
+  constructor(server, heartbeatMs) {
+    this.heartbeatMs = heartbeatMs;
     this.server = server;
     /** @type {Map<string, Scene>} */
     this.scenes = new Map();
@@ -130,7 +128,7 @@ class Cluster {
     const scene = { id, objects, events: new Map(), aliases: new Map(), silent: new Set(), done: new Set(), changes: 0 };
     scene.heartbeat = setInterval(() => {
       for (const name of objects.get('Node').keys()) if (!scene.silent.has(name)) this.renew(name);
-    }, HEARTBEAT_MS);
+    }, this.heartbeatMs);
     this.scenes.set(id, scene);
     return scene;
   }
@@ -199,7 +197,7 @@ class Cluster {
     const n = this.addresses++;
     const ip = `10.1.${Math.floor(n / 250) % 250}.${(n % 250) + 1}`;
     const ready = { type: 'Ready', status: image === 'unready' ? 'False' : 'True', lastTransitionTime: readySince(pod) };
-    return this.report(pod, { phase: 'Running', podIP: ip, podIPs: [{ ip }], startTime: LONG_AGO, conditions: [ready] });
+    return this.report(pod, { phase: 'Running', podIP: ip, podIPs: [{ ip }], startTime: LONG_AGO, conditions: [ready], containerStatuses: statuses(pod, { running: { startedAt: LONG_AGO } }) });
   }
 
   async stopPod(pod) {

@@ -20,11 +20,11 @@ const TICK_MS = 500; // at least
 const TICKS_A_SECOND = 1000 / TICK_MS;
 const PATIENCE = setting('PATIENCE', 50) * TICKS_A_SECOND;
 const QUIET = 3; // Kubernetes' Job controller collects changes for a second
-const TIMER = 150 * TICKS_A_SECOND; // the longest wait for a timer: a silent node, the collection of pods, a Job's backoff
+const TIMER = 180 * TICKS_A_SECOND; // the longest wait for a timer: a silent node, the collection of pods, a Job's backoff
 const STEP = 400 * TICKS_A_SECOND;
 const STALLED_MS = 300000;
 
-const clusters = servers.map(server => new Cluster(server));
+const clusters = [new Cluster(servers[0], 40000), new Cluster(servers[1], 12000)]; // about a third of each one's grace period
 
 const clock = new EventEmitter().setMaxListeners(0);
 let now = 0;
@@ -58,6 +58,13 @@ const acceptance = line => accepted.find(({ pattern }) => pattern.test(line));
 /** @typedef {import('./controllers_steps.js').Step} Step */
 /** @typedef {import('./controllers_cluster.js').Scene} Scene */
 
+// Kubernetes misses some changes until its next resync: a taint that leaves a DaemonSet's pods in place, and a pod that leaves a budget.
+// keelson's side gets no such help.
+async function resyncReal(scene) {
+  for (const kind of ['DaemonSet', 'PodDisruptionBudget'])
+    for (const name of scene.objects.get(kind).keys()) await clusters[0].ask('MERGE', pathOf(kind, scene.id, name), { metadata: { labels: { resync: String(now) } } });
+}
+
 /** Returns the differences that remain. @type {(scenes: Scene[], step: Step, hands: Record<string, any>[]) => Promise<string[]>} */
 async function settle(scenes, step, hands) {
   const began = now;
@@ -80,6 +87,7 @@ async function settle(scenes, step, hands) {
     const open = [...waits, ...lines.filter(line => !acceptance(line))];
     if (open.length === 0) for (const line of lines) acceptance(line).used = true;
     if (open.length === 0 || quiet > (waits.length > 0 ? TIMER : PATIENCE)) return open;
+    if (quiet % 10 === 5) await resyncReal(scenes[0]);
     if (now - began >= STEP) return ['the clusters do not come to rest', ...open];
   }
 }
@@ -112,7 +120,7 @@ async function play(list) {
           .slice(1, i + 1)
           .map(step => step.text)
           .join(' → ')}`,
-        ...open.slice(0, 12).map(line => line.slice(0, 400)),
+        ...open.slice(0, 12).map(line => line.slice(0, 300)),
       ];
   }
   if (report.length > 0) await Promise.all(scenes.map((scene, i) => list.at(-1).run({ cluster: clusters[i], scene, written: new Map(), outcomes: [] })));

@@ -15,7 +15,7 @@ const ignoreDisruptions = { action: 'Ignore', onPodConditions: [{ type: 'Disrupt
 const onExit = (action, code) => ({ action, onExitCodes: { operator: 'In', values: [code] } });
 const rolling = (maxSurge, maxUnavailable) => ({ type: 'RollingUpdate', rollingUpdate: { maxSurge, maxUnavailable } });
 
-// For each kind: its spec, its pods' spec, whether a quota leaves no choice among its pods, and its own changes.
+// For each kind: its spec, its pods' spec, whether a quota leaves no choice among its pods, whether they must not fail together, and its own changes.
 const workloads = {
   Deployment: pick => ({
     spec: {
@@ -53,6 +53,7 @@ const workloads = {
     const indexed = pick(true, false);
     const restartPolicy = pick('Never', 'Never', 'OnFailure');
     const perIndex = indexed && restartPolicy === 'Never' && pick(true, false);
+    const tolerant = !perIndex && pick(true, false); // whether pods that fail together are replaced before the limit is reached is a race
     const rules = [ignoreDisruptions, onExit(perIndex ? 'FailIndex' : 'FailJob', 42)];
     const exit = () => pods.exit(pick(0, 1), pick(0, 0, 1, 42));
     return {
@@ -60,9 +61,10 @@ const workloads = {
         parallelism: pick(1, 2, 3),
         completions: indexed ? 3 : pick(undefined, 2, 4),
         ...(indexed && { completionMode: 'Indexed', successPolicy: pick(undefined, undefined, { rules: [{ succeededCount: 1 }] }) }),
-        ...(perIndex ? { backoffLimitPerIndex: pick(0, 1), maxFailedIndexes: pick(undefined, 1) } : { backoffLimit: pick(0, 1, 2) }),
+        ...(perIndex ? { backoffLimitPerIndex: pick(0, 1), maxFailedIndexes: pick(undefined, 1) } : { backoffLimit: tolerant ? 20 : pick(0, 1, 2) }),
         ...pick({}, { podReplacementPolicy: 'Failed' }, restartPolicy === 'Never' ? { podFailurePolicy: { rules } } : {}),
       },
+      fragile: !tolerant,
       inPod: { restartPolicy, initContainers: [{ name: 'i', image: 'init' }] },
       changes: [
         exit,
@@ -94,7 +96,7 @@ function generated(seed) {
     'Job',
     'Job',
   );
-  const { spec, inPod, limited, changes = [] } = workloads[kind](pick);
+  const { spec, inPod, limited, fragile, changes = [] } = workloads[kind](pick);
   const workload = s.workload(kind, spec, inPod);
   const scales = kind !== 'Job' && kind !== 'DaemonSet';
   const hasQuota = limited && pick(true, false, false);
@@ -118,8 +120,8 @@ function generated(seed) {
     ...(kind === 'DaemonSet' ? [] : [() => pods.unready(n())]),
     () => pods.exit(n(), pick(0, 1)),
     () => s.release,
-    () => nodes.taint(pick('a', 'a', 'b'), pick('NoExecute', 'NoExecute', 'NoSchedule', undefined)),
-    () => pick(nodes.cordon('a'), nodes.cordon('a', false), nodes.delete('a')),
+    () => nodes.taint(pick('a', 'a', 'b'), fragile ? 'NoSchedule' : pick('NoExecute', 'NoExecute', 'NoSchedule', undefined)),
+    () => pick(nodes.cordon('a'), nodes.cordon('a', false), nodes.delete(fragile ? 'b' : 'a')),
   ];
   const last = pick(
     [],

@@ -34,9 +34,9 @@ const cronJob = (spec, inPod) =>
   object('CronJob', 'w', {
     spec: { schedule: '0 0 1 1 *', jobTemplate: { metadata: { labels: s.labels }, spec: s.jobSpec({ backoffLimit: 0 }, inPod) }, ...spec },
   });
-// The last such time is then due. No test runs long enough to meet the next one, except at the turn of a month.
+// The last New Year is then due, and with another schedule the minute after it.
 const lastRanLongAgo = patch('CronJob', 'w/status', { status: { lastScheduleTime: `${new Date().getUTCFullYear() - 2}-06-01T00:00:00Z` } });
-const anotherRun = together(edit('CronJob', { schedule: '0 0 2 1 *' }), lastRanLongAgo);
+const anotherRun = [edit('CronJob', { schedule: '1 0 1 1 *', suspend: true }), edit('CronJob', { suspend: false })];
 const autoscaler = (name, minReplicas, maxReplicas) =>
   object('HorizontalPodAutoscaler', 'w', { spec: { scaleTargetRef: { apiVersion: 'apps/v1', kind: 'Deployment', name }, minReplicas, maxReplicas } });
 const hasReplicas = n => scene => all(scene, 'Deployment')[0].spec.replicas === n && hasCondition('HorizontalPodAutoscaler', 'FailedGetResourceMetric')(scene);
@@ -190,9 +190,9 @@ const scenarios = {
     pods.exit(0, 0),
   ],
   'job: managed elsewhere': [create(workload('Job', { managedBy: 'example.com/other' }))],
-  'cronjob: history': [create(cronJob({ successfulJobsHistoryLimit: 1 })), lastRanLongAgo, pods.exit(0, 0), anotherRun, pods.exit(0, 0)],
-  'cronjob: forbid': [create(cronJob({ concurrencyPolicy: 'Forbid' })), lastRanLongAgo, anotherRun, pods.exit(0, 1)],
-  'cronjob: replace': [create(cronJob({ concurrencyPolicy: 'Replace', timeZone: 'Asia/Kolkata' })), lastRanLongAgo, anotherRun],
+  'cronjob: history': [create(cronJob({ successfulJobsHistoryLimit: 1 })), lastRanLongAgo, pods.exit(0, 0), ...anotherRun, pods.exit(0, 0)],
+  'cronjob: forbid': [create(cronJob({ concurrencyPolicy: 'Forbid' })), lastRanLongAgo, ...anotherRun, pods.exit(0, 1)],
+  'cronjob: replace': [create(cronJob({ concurrencyPolicy: 'Replace', timeZone: 'Asia/Kolkata' })), lastRanLongAgo, ...anotherRun],
   'cronjob: suspended': [create(cronJob({ suspend: true })), lastRanLongAgo, edit('CronJob', { suspend: false }), remove('CronJob', 'w', 'Foreground')],
   'cronjob: foreign and deleted Jobs': [
     create(cronJob()),
