@@ -62,8 +62,9 @@ static void add_pod(void *arg, struct object *o)
     struct job *j = arg;
     ARRAY_GROW(j->pods, j->count, j->capacity, 16);
     struct job_pod *p = &j->pods[j->count++];
-    *p = (struct job_pod){
-        .object = o, .tracked = job_pod_is_tracked(o) && !j->object->deleting, .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
+    *p = (struct job_pod){.object = o,
+                          .tracked = job_pod_is_tracked(o) && !j->object->deleting,
+                          .index = j->indexed ? label_number(o, JOB_INDEX) : -1};
     /* The pods of a failed Job count as failed at once. Those of a successful one do not count. */
     const bool awaited = job_ends_as(j, "Complete") || (j->replace_failed_only && !job_ends_as(j, "Failed"));
     p->state = o->succeeded             ? JOB_POD_SUCCEEDED

@@ -197,7 +197,14 @@ class Cluster {
     const n = this.addresses++;
     const ip = `10.1.${Math.floor(n / 250) % 250}.${(n % 250) + 1}`;
     const ready = { type: 'Ready', status: image === 'unready' ? 'False' : 'True', lastTransitionTime: readySince(pod) };
-    return this.report(pod, { phase: 'Running', podIP: ip, podIPs: [{ ip }], startTime: LONG_AGO, conditions: [ready], containerStatuses: statuses(pod, { running: { startedAt: LONG_AGO } }) });
+    return this.report(pod, {
+      phase: 'Running',
+      podIP: ip,
+      podIPs: [{ ip }],
+      startTime: LONG_AGO,
+      conditions: [ready],
+      containerStatuses: statuses(pod, { running: { startedAt: LONG_AGO } }),
+    });
   }
 
   async stopPod(pod) {

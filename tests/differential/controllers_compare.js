@@ -58,11 +58,12 @@ const acceptance = line => accepted.find(({ pattern }) => pattern.test(line));
 /** @typedef {import('./controllers_steps.js').Step} Step */
 /** @typedef {import('./controllers_cluster.js').Scene} Scene */
 
-// Kubernetes misses some changes until its next resync: a taint that leaves a DaemonSet's pods in place, and a pod that leaves a budget.
-// keelson's side gets no such help.
+// Kubernetes misses some changes until its next resync: a taint that leaves a DaemonSet's pods in place, a pod that leaves a budget,
+// and the end of a Service's unready pod. keelson's side gets no such help.
 async function resyncReal(scene) {
-  for (const kind of ['DaemonSet', 'PodDisruptionBudget'])
-    for (const name of scene.objects.get(kind).keys()) await clusters[0].ask('MERGE', pathOf(kind, scene.id, name), { metadata: { labels: { resync: String(now) } } });
+  for (const kind of ['DaemonSet', 'PodDisruptionBudget', 'Service'])
+    for (const name of scene.objects.get(kind).keys())
+      await clusters[0].ask('MERGE', pathOf(kind, scene.id, name), { metadata: { labels: { resync: String(now) } } });
 }
 
 /** Returns the differences that remain. @type {(scenes: Scene[], step: Step, hands: Record<string, any>[]) => Promise<string[]>} */

@@ -171,7 +171,13 @@ const nodes = {
       const status = { capacity: resources, allocatable: resources, conditions: nodeConditions('True', 'False') };
       const own = { scenario: '@', 'kubernetes.io/hostname': `@-${name}`, 'topology.kubernetes.io/zone': '@' };
       const annotations = { 'volumes.kubernetes.io/controller-managed-attach-detach': 'true' };
-      await ask(hand, 'POST', 'Lease', '', object('Lease', `@-${name}`, { spec: { leaseDurationSeconds: 40, renewTime: '2020-01-01T00:00:00.000000Z' } }, { namespace: 'kube-node-lease' }));
+      await ask(
+        hand,
+        'POST',
+        'Lease',
+        '',
+        object('Lease', `@-${name}`, { spec: { leaseDurationSeconds: 40, renewTime: '2020-01-01T00:00:00.000000Z' } }, { namespace: 'kube-node-lease' }),
+      );
       await ask(hand, 'POST', 'CSINode', '', object('CSINode', `@-${name}`, { spec: { drivers: [{ name: PROVISIONER, nodeID: name }] } }));
       await ask(hand, 'POST', 'Node', '', object('Node', `@-${name}`, { spec, status }, { labels: own, annotations }));
     }),

@@ -6,7 +6,19 @@ const { hasEnded } = require('./controllers_cluster.js');
 /** @typedef {Map<string, string[]>} View for each "Kind name" the objects as sorted JSON; generated names make several */
 
 const DROPPED = new Set(['managedFields', 'resourceVersion', 'generation', 'uid', 'apiVersion', 'lastProbeTime', 'lastHeartbeatTime', 'resync']);
-const UNORDERED = new Set(['addresses', 'notReadyAddresses', 'endpoints', 'subsets', 'ports', 'finalizers', 'taints', 'volumes', 'volumesAttached', 'active', 'rules']);
+const UNORDERED = new Set([
+  'addresses',
+  'notReadyAddresses',
+  'endpoints',
+  'subsets',
+  'ports',
+  'finalizers',
+  'taints',
+  'volumes',
+  'volumesAttached',
+  'active',
+  'rules',
+]);
 const MASKS = [
   [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, 'UID'],
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, 'TIME'],
@@ -62,7 +74,9 @@ function viewOf(scene) {
       view.set(key, [...(view.get(key) ?? []), textOf(scene, object)].sort());
     }
   // Whether a pod had to wait for a moment, for example for its volume, is a race.
-  const waiting = all(scene, 'Pod').filter(pod => !pod.spec.nodeName).map(pod => mask(scene, pod.metadata.name));
+  const waiting = all(scene, 'Pod')
+    .filter(pod => !pod.spec.nodeName)
+    .map(pod => mask(scene, pod.metadata.name));
   for (const [text, { reason, involvedObject }] of scene.events)
     if (reason !== 'FailedScheduling' || waiting.includes(mask(scene, involvedObject.name))) view.set(`Event of ${mask(scene, text)}`, ['{}']);
   return new Map([...view].sort(([a], [b]) => (a < b ? -1 : 1)));
