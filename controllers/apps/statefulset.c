@@ -34,12 +34,29 @@ struct stateful {
 
 /* --- keys --- */
 
+static struct slice without_ordinal(struct slice name)
+{
+    const char *last = memrchr(name.data, '-', name.size);
+    return slice_of(name.data, last == NULL ? 0 : (size_t)(last - name.data));
+}
+
+static void add_set_named(const struct view *v, struct slice namespace, struct slice name, controller_add_fn *add,
+                          void *arg)
+{
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    if (view_get(v, "statefulsets.apps", slice_str(key)) != NULL)
+        add(arg, slice_str(key));
+    mem_free(key);
+}
+
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     if (pod->controller_uid != NULL)
         controller_owner_key(pod, "StatefulSet", add, arg);
     else if (!pod->deleting)
         claim_keys(v, "statefulsets.apps", pod, add, arg);
+    if (view_get(v, "pods", slice_str(pod->key)) == NULL) /* any pod may have had a member's name */
+        add_set_named(v, pod->namespace, without_ordinal(pod->name), add, arg);
 }
 
 static bool pod_matters(const struct object *old, const struct object *new)
@@ -55,14 +72,9 @@ static void revision_keys(const struct view *v, struct object *revision, control
 /* A claim is named "TEMPLATE-SET-ORDINAL", and both names may contain hyphens. */
 static void volume_claim_keys(const struct view *v, struct object *claim, controller_add_fn *add, void *arg)
 {
-    const char *last = memrchr(claim->name.data, '-', claim->name.size);
-    struct slice rest = slice_of(claim->name.data, last == NULL ? 0 : (size_t)(last - claim->name.data));
-    for ((void)slice_cut(&rest, '-'); rest.size > 0; (void)slice_cut(&rest, '-')) {
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(claim->namespace), SLICE_ARGS(rest));
-        if (view_get(v, "statefulsets.apps", slice_str(key)) != NULL)
-            add(arg, slice_str(key));
-        mem_free(key);
-    }
+    struct slice rest = without_ordinal(claim->name);
+    for ((void)slice_cut(&rest, '-'); rest.size > 0; (void)slice_cut(&rest, '-'))
+        add_set_named(v, claim->namespace, rest, add, arg);
 }
 
 static const struct controller_watch statefulset_watches[] = {

@@ -3,7 +3,9 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/env/clock.h"
 #include "common/kube/quota.h"
+#include "common/saturate.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
@@ -60,6 +62,19 @@ struct counting {
     struct amounts *used; /* has an entry for each limit that is counted */
 };
 
+/* A pod that is stuck in its termination stops counting a grace period after its deadline, and nothing reports that. */
+static void await_expiry(struct counting *c, const struct json *pod)
+{
+    int64_t us;
+    if (time_parse(json_string_at(pod, "metadata.deletionTimestamp"), &us) != 0)
+        return;
+    us = saturate_add(us, saturate_us(json_int_at(pod, "metadata.deletionGracePeriodSeconds", 0)));
+    if (us < c->view->wall_us)
+        return;
+    const uint64_t ms = (uint64_t)(us - c->view->wall_us) / 1000 + 1;
+    c->plan->again_ms = c->plan->again_ms == 0 ? ms : MIN(c->plan->again_ms, ms);
+}
+
 static void count(void *arg, struct object *o)
 {
     struct counting *c = arg;
@@ -67,6 +82,8 @@ static void count(void *arg, struct object *o)
     struct quota_object one = {.resource = c->resource, .now_us = c->view->wall_us};
     if (!quota_counts_objects_alone(c->resource))
         one.tree = object_tree(o, d);
+    if (o->deleting && !o->ended && strcmp(c->resource, "pods") == 0)
+        await_expiry(c, one.tree);
     if (quota_takes(c->spec, &one)) {
         struct amounts own = quota_usage(&c->plan->arena, &one);
         for (size_t i = 0; i < own.count; i++)

@@ -111,12 +111,14 @@ function generated(seed) {
   const image = () => s.setImage(kind, kind === 'DaemonSet' ? pick('one', 'two', 'three') : pick('one', 'two', 'three', 'unready'));
   const scale = () => edit(kind, { replicas: pick(0, 1, 2, 3, 5) });
   const limit = () => patch('ResourceQuota', 'q', { spec: { hard: { pods: pick('1', '2', '4', '20') } } });
+  // Kubernetes creates no further member of a parallel StatefulSet once one is refused, as when its name is taken.
+  const relabel = spec.podManagementPolicy === 'Parallel' ? pods.orphan : pods.relabel;
   const menu = [
     ...changes,
     ...(kind === 'Job' ? [] : kind.startsWith('Replica') ? [] : [image, image, image]),
     ...(scales ? [scale, scale, scale] : []),
     ...(hasQuota ? [limit, limit, limit] : []),
-    ...[pods.delete, pods.deleteHeld, pods.deleteSlowly, pods.evict, pods.relabel, pods.orphan].map(act => () => act(n())),
+    ...[pods.delete, pods.deleteHeld, pods.deleteSlowly, pods.evict, relabel, pods.orphan].map(act => () => act(n())),
     ...(kind === 'DaemonSet' ? [] : [() => pods.unready(n())]),
     () => pods.exit(n(), pick(0, 1)),
     () => s.release,

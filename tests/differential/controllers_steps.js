@@ -222,7 +222,7 @@ const clear = step('delete everything', async hand => {
   for (const kind of BUSY_KINDS)
     for (const { metadata } of all(hand.scene, kind)) await ask({ ...hand, outcomes: [] }, 'DELETE', kind, metadata.name, { propagationPolicy: 'Background' });
 });
-const deleteContent = awaiting(together(forgetEvents, release, clear), scene => BUSY_KINDS.every(kind => all(scene, kind).length === 0));
+const deleteContent = awaiting(together(forgetEvents, clear, release), scene => BUSY_KINDS.every(kind => all(scene, kind).length === 0));
 
 module.exports = {
   ...{ object, labels, containers, pod, jobSpec, workload, service, budget, quota, storageClass, claimSpec, volumeClaimTemplates, herds },

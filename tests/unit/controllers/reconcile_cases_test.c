@@ -132,6 +132,8 @@ static const struct row rows[] = {
     {"a deleted claim wakes its StatefulSet", &controller_statefulset, .removed = true,
      .objects = {CLAIM(""), STATEFUL_SET("")},
      .has = {"'collisionCount':0", "'name':'a-b-my-db-0'", "waits create", "'generateName':'my-db-'"}},
+    {"so does a stranger that frees a member's name", &controller_statefulset, .removed = true,
+     .objects = {POD("my-db-0", GOING, "", READY), STATEFUL_SET("")}, .has = {"'kind':'Pod'"}},
     {"a set controls its claims", &controller_statefulset, "ns/my-db",
      .objects = {STATEFUL_SET(DELETES), CLAIM(""), POD("my-db-0", OF_DB, "", READY)},
      .has = {"patch ns/a-b-my-db-0", REFERENCE("apps/v1", "StatefulSet", "my-db")}},
@@ -222,6 +224,11 @@ static const struct row rows[] = {
                  "Ready','status':'False'}]}}",
                  POD("a", "", "'nodeName':'n'", READY)},
      .has = {"node.kubernetes.io/not-ready"}, .lacks = "status ns/a"},
+
+    {"a quota waits for a stuck pod to stop counting", &controller_resourcequota, "ns/q",
+     .objects = {OBJECT("resourcequotas", "v1", "ResourceQuota", "q", "", "'spec':{'hard':{'pods':'1'}}"),
+                 POD("a", GOING ",'deletionGracePeriodSeconds':30", "", READY)},
+     .has = {"'used':{'pods':'1'}", "again 10001"}},
 
     {"a budget reads a custom resource's scale", &controller_disruption, "ns/b",
      .objects = {BUDGET, POD("a", LABELED OWNER("example.com/v1", "Herd", "h"), "", READY),
