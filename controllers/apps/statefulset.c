@@ -232,11 +232,15 @@ static bool shrink(struct stateful *s)
 /* Deletes pods of an older template, the highest ordinal first, up to maxUnavailable. */
 static void update(struct stateful *s)
 {
-    int64_t missing = 0;
-    for (size_t i = s->count; i-- > 0 && missing < s->unavailable;) {
+    int64_t missing = 0, above = s->end;
+    for (size_t i = s->count; i-- > 0;) {
         const struct member *m = &s->members[i];
         if (!is_wanted(s, m) || m->ordinal < s->start + s->partition)
             continue;
+        missing += above - m->ordinal - 1; /* with parallel management, members may be still to be created */
+        above = m->ordinal;
+        if (missing >= s->unavailable)
+            return;
         if (!is_of(m->pod, s->update) && !m->pod->deleting) {
             delete (s, m->pod);
             missing++;
