@@ -24,6 +24,7 @@ const MASKS = [
   [/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, 'TIME'],
   [/\b10\.\d+\.\d+\.\d+/g, 'IP'],
   [/"w-[a-z0-9-]+"(?= is forbidden|: )/g, 'NAME'], // of an object that was never created
+  [/used: pods=\d+/g, 'used: pods=N'], // at the moment of a refusal
   [/\bcsi-[0-9a-f]{64}/g, 'csi-HASH'],
   [/^(LS0tLS1CRUdJTiBDRVJUSUZJQ0FURS0t|ZXlK).*/, 'SIGNED'], // a certificate or a token in base64
 ];
@@ -92,7 +93,12 @@ function differing(real, ours, path) {
 }
 
 // What a pattern needs to know to accept a difference only where it is known.
-const remark = text => (text.includes('"type":"OnDelete"') ? ' (OnDelete)' : '');
+const REMARKS = [
+  [/"type":"OnDelete"/, ' (OnDelete)'],
+  [/"finalizers":\["foregroundDeletion"\]/, ' (foreground)'],
+  [/"reason":"(MaxFailedIndexesExceeded|SuccessPolicy)"/, ' (ended early)'],
+];
+const remark = text => REMARKS.map(([pattern, word]) => (pattern.test(text) ? word : '')).join('');
 
 /** One line for each difference. @type {(real: View, ours: View) => string[]} */
 function differences(real, ours) {
