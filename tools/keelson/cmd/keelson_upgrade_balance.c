@@ -16,6 +16,9 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <time.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/uv/uv_net.h"
@@ -143,13 +146,11 @@ static int start_beside(const struct cluster *c, const struct member *m, const s
     return rv;
 }
 
-int balancer_replace(const struct cluster *c, const struct member *m, struct err *reterr)
+static int replace_each(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, m, plans);
     int rv = 0;
-    (void)printf("replacing the API load balancer\n");
-    (void)fflush(stdout);
     for (size_t i = 0; i < count; i++) {
         int old = 0;
         const bool runs = process_state(c, m, plans[i].name, &old) == PROCESS_RUNNING;
@@ -159,4 +160,29 @@ int balancer_replace(const struct cluster *c, const struct member *m, struct err
         plan_release(&plans[i]);
     }
     return rv;
+}
+
+/* A new process takes the old one's PID file. If the command were killed before it has stopped the old one, that would
+ * run for good and keep its port. So a child in a session of its own does the work. */
+int balancer_replace(const struct cluster *c, const struct member *m, struct err *reterr)
+{
+    struct err result = {0};
+    int report[2];
+    (void)printf("replacing the API load balancer\n");
+    (void)fflush(stdout);
+    if (pipe2(report, O_CLOEXEC) != 0)
+        return err_set_errno(reterr, errno, "create a pipe");
+    const pid_t pid = fork();
+    if (pid == 0) {
+        (void)setsid();
+        result.code = replace_each(c, m, &result);
+        _exit(write(report[1], &result, sizeof result) == sizeof result ? 0 : 1);
+    }
+    (void)close(report[1]);
+    if (pid < 0 || read(report[0], &result, sizeof result) != sizeof result)
+        (void)err_set(&result, ERR_IO, "the load balancer was not replaced: run the command again");
+    (void)close(report[0]);
+    if (pid > 0)
+        (void)waitpid(pid, NULL, 0);
+    return result.code == 0 ? 0 : err_set(reterr, result.code, "%s", result.message);
 }
