@@ -70,7 +70,14 @@ static struct json *in_order(struct json_doc *d, struct member *members, size_t 
 static struct json *read_metadata(const struct reader *r, const struct json *v)
 {
     struct json *made = NULL;
-    int code = schema_decode(r->d, r->type->metadata, v, NULL, &made, NULL);
+    struct strict noted = {0};
+    int code = schema_decode(r->d, r->type->metadata, v, r->strict == NULL ? NULL : &noted, &made, NULL);
+    for (size_t i = 0; i < noted.count; i++) { /* their paths begin at the metadata */
+        const char *path = strchr(noted.texts[i], '"') + 1;
+        strict_note(r->strict,
+                    mem_printf("%.*s%s.%s", (int)(path - noted.texts[i]), noted.texts[i], r->path.data, path));
+    }
+    strict_release(&noted);
     return code == 0 ? made : json_share(r->d, v);
 }
 

@@ -259,8 +259,7 @@ static int create_object(const struct verb_facts *v, struct json_doc *d, struct 
 {
     meta_set_type(v, d, o);
     struct json *meta = json_ensure_object(d, o, "metadata");
-    if (json_string_at(meta, "resourceVersion").size > 0)
-        return failure_set(f, ERR_UNEXPLAINED, "resourceVersion should not be set on objects to be created");
+    ret->had_version |= json_string_at(meta, "resourceVersion").size > 0;
     int code = v->name.size > 0 ? meta_names_agree(v, d, o, f) : meta_namespace_agrees(v, d, o, f);
     if (code != 0)
         return code;

@@ -20,6 +20,7 @@ struct verb_result {
     const struct json *labels; /* of a write to a subresource: as requested, though the old ones may be kept */
     bool answer_status;        /* a deletion that answers with a Status */
     bool name_generated;       /* from generateName: another attempt gets another name */
+    bool had_version;          /* a new object came with a resourceVersion */
     char uid[64];
 };
 

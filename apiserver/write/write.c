@@ -456,6 +456,11 @@ static bool changes_nothing(const struct write *w)
 
 static enum stage_end reserve(struct api_request *r)
 {
+    /* In Kubernetes the storage refuses this, so validation and admission come first, and a dry run passes. */
+    if (r->write->result.had_version && !r->write->dry_run) {
+        (void)failure_set(&r->failure, ERR_UNEXPLAINED, "resourceVersion should not be set on objects to be created");
+        return refuse(r);
+    }
     if (r->write->result.action == VERB_NOTHING && r->write->from_cache) {
         write_load_from_store(r); /* a no-op must not return a stale object */
         return STAGE_OVER;

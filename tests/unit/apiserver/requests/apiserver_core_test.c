@@ -247,6 +247,7 @@ static void test_refusals(void **state)
          "the namespace of the provided object does not match the namespace sent on the request"},
         {"POST " CM, "{\"metadata\":{\"name\":\"a\",\"resourceVersion\":\"1\"}}", NULL, 500,
          "resourceVersion should not be set on objects to be created"},
+        {"POST " CM, "{\"metadata\":{\"name\":\"A\",\"resourceVersion\":\"1\"}}", NULL, 422, "metadata.name: Invalid value"},
         {"POST " CM, "{\"metadata\":{\"name\":\"a\",\"labels\":{\"-x\":\"y\"}}}", NULL, 422,
          "metadata.labels: Invalid value"},
         {"POST " CM "?fieldValidation=Strict", "{\"metadata\":{\"name\":\"a\"},\"foo\":1}", NULL, 400,

@@ -67,6 +67,17 @@ static void a_repeated_key_is_reported_with_its_line(void **state)
            "unmarshal errors:\\n  line 6: key \\'foo\\' already set in map");
 }
 
+static void unknown_metadata_of_an_embedded_object(void **state)
+{
+    define(
+        *state, 201,
+        SPEC("'t':{'type':'object','x-kubernetes-embedded-resource':true,'x-kubernetes-preserve-unknown-fields':true}"),
+        "");
+    expect(*state, "POST " TABS "?fieldValidation=Strict",
+           TAB("a", ",'spec':{'t':{'apiVersion':'v1','kind':'A','metadata':{'zork':1}}}"), 400,
+           "unknown field \\'spec.t.metadata.zork\\'");
+}
+
 static void rules_that_are_newer_than_the_object(void **state)
 {
 #define SMALL "{'type':'integer','x-kubernetes-validations':[{'rule':'self < 5'}]}"
@@ -172,6 +183,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(other_media_types, setup, teardown),
         cmocka_unit_test_setup_teardown(a_condition_needs_no_type, setup, teardown),
         cmocka_unit_test_setup_teardown(a_repeated_key_is_reported_with_its_line, setup, teardown),
+        cmocka_unit_test_setup_teardown(unknown_metadata_of_an_embedded_object, setup, teardown),
         cmocka_unit_test_setup_teardown(rules_that_are_newer_than_the_object, setup, teardown),
         cmocka_unit_test_setup_teardown(owners_follow_the_schema, setup, teardown),
         cmocka_unit_test_setup_teardown(owners_of_built_in_kinds, setup, teardown),
