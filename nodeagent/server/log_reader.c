@@ -31,19 +31,21 @@ static int age_of(const struct log_reader *r)
     return -1;
 }
 
-void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines)
+void log_reader_open(struct log_reader *r, const char *path, int64_t tail_lines, bool follow)
 {
     struct host_stat st;
     struct buf tail = {0};
-    *r = (struct log_reader){.path = mem_strdup(path)};
+    *r = (struct log_reader){.path = mem_strdup(path), .left = UINT64_MAX};
     if (host_stat(path, &st) != 0)
         return;
     r->inode = st.inode;
     if (tail_lines < 0)
         return;
     uint64_t from = st.size_bytes > TAIL_BYTES_MAX ? st.size_bytes - TAIL_BYTES_MAX : 0;
-    if (host_read_file(path, from, TAIL_BYTES_MAX, &tail, NULL) == 0)
+    if (host_read_file(path, from, TAIL_BYTES_MAX, &tail, NULL) == 0) {
         r->offset = from + logs_tail_offset(buf_slice(&tail), tail_lines);
+        r->left = follow ? UINT64_MAX : from + tail.size - r->offset;
+    }
     buf_release(&tail);
 }
 
@@ -81,10 +83,12 @@ static bool next_file(struct log_reader *r, int age)
 size_t log_reader_read(struct log_reader *r, size_t bytes_max, struct buf *out, bool *ret_next)
 {
     *ret_next = false;
-    for (int tries = 0; tries < 2 * LOGS_FILES_MAX; tries++) { /* each round reads data or follows one rotation */
+    for (int tries = 0; r->left > 0 && tries < 2 * LOGS_FILES_MAX;
+         tries++) { /* each round reads data or follows one rotation */
         int age = age_of(r);
         bool moved = false;
-        size_t got = age < 0 ? 0 : read_at(r, age, bytes_max, out, &moved);
+        size_t got = age < 0 ? 0 : read_at(r, age, MIN(bytes_max, r->left), out, &moved);
+        r->left -= r->left == UINT64_MAX ? 0 : got;
         if (got > 0)
             return got;
         if (moved)

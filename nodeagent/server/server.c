@@ -114,7 +114,7 @@ static void stream_begin(struct nodeagent *a, struct http_exchange *x, const str
     s->exchange = x;
     s->options = *options;
     char *path = mem_printf("%s/%u.log", folder, attempt);
-    log_reader_open(&s->reader, path, options->tail_lines);
+    log_reader_open(&s->reader, path, options->tail_lines, options->follow);
     mem_free(path);
     s->uid = mem_strdup(p->uid);
     s->container = mem_strdup(container);

@@ -151,7 +151,7 @@ static void rotation_loses_nothing(void **state)
     struct buf seen = {0}, wanted = {0};
     assert_non_null(mkdtemp(folder));
     (void)snprintf(path, sizeof path, "%s/0.log", folder);
-    log_reader_open(&r, path, -1); /* before there is one */
+    log_reader_open(&r, path, -1, true); /* before there is one */
     follow(&r, &seen);
     int line = 0;
     for (int rotations = 0; rotations < LOGS_FILES_MAX; rotations++) {
@@ -180,7 +180,14 @@ static void rotation_loses_nothing(void **state)
         buf_printf(&wanted, "line %04d\n", line + i);
     assert_slice_equal(buf_slice(&seen), wanted.data);
     log_reader_close(&r);
-    log_reader_open(&r, path, 0);
+    log_reader_open(&r, path, 1, false); /* a tail that is not followed ignores later lines */
+    append(path, 0, 3);
+    buf_reset(&seen);
+    follow(&r, &seen);
+    assert_int_equal(seen.size, strlen("line 0000\n"));
+    log_reader_close(&r);
+    buf_reset(&seen);
+    log_reader_open(&r, path, 0, true);
     buf_reset(&seen);
     follow(&r, &seen);
     assert_int_equal(seen.size, 0);
