@@ -29,6 +29,7 @@ boot_node() {                                                                   
     mkdir "$work/layers-$1"
     nsenter --net="/run/netns/$name-$1" unshare --mount --uts --ipc --pid --fork --kill-child --propagation private \
         bash "$work/first" "$work/layers-$1" "$2" "$work" "$PWD" "$(realpath "${KEELSON_BIN:-.}")" >"$work/first-$1.log" 2>&1 </dev/null &
+    disown # or the shell reports its end
     until_true 20 "host $1 is on" has_booted "$1" "$!"
 }
 

@@ -35,6 +35,28 @@ succeeds 2 "${node[@]}" --host h2
 read -r paused _ <"$work/2/pids/balance.keeper"
 trap 'status=$?; kill -CONT "$paused" 2>/dev/null; (exit "$status"); leave; cleanup' EXIT
 
+step "a server that sends the cluster's CA and then its own does not get the token"
+host=$network.254
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 1 -subj /CN=other -addext "subjectAltName=IP:$host" \
+    -keyout "$work/other.key" -out "$work/other.crt" 2>/dev/null || fail "openssl"
+cat >"$work/other.py" <<PYTHON
+from https_server import Handler, serve
+
+class Other(Handler):
+    def do_GET(self):
+        print(self.path, self.headers["Authorization"], file=open("$work/asked", "a"))
+        cluster = "{certificate-authority-data: $(cat "$work/1/pki/ca.crt" "$work/other.crt" | base64 -w0)}"
+        self.answer_json(200, {"data": {"kubeconfig": "clusters: [{cluster: %s}]" % cluster}})
+
+    do_POST = do_GET
+
+serve(Other)
+PYTHON
+serve_https other 6443
+out=$(host 3 join "https://$host:$port" "${node[@]:2}" --host h3 2>&1) && fail "the join succeeded: $out"
+expect "the requests" "^/api/v1/namespaces/kube-public/configmaps/cluster-info None$" "$(xargs <"$work/asked")"
+kill "$server"
+
 step "a node joins while hosts begin to trust the new CAs"
 rotate_until trust
 new_lines 1
