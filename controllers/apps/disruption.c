@@ -273,4 +273,4 @@ static void disruption_reconcile(const struct view *v, struct slice key, struct 
     map_release(&c.counted);
 }
 
-const struct controller controller_disruption = {"disruption", disruption_watches, disruption_reconcile};
+const struct controller controller_disruption = {.name = "disruption", .watches = disruption_watches, .reconcile = disruption_reconcile};

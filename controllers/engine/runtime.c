@@ -430,7 +430,7 @@ static void audit_key(void *arg, struct slice key)
     struct plan *plan = plan_new();
     plan->resources = r->view.resources;
     a->runner->controller->reconcile(&r->view, key, plan);
-    const bool polls = plan->again_ms > 0 && plan->again_ms <= POLLING_MAX_MS; /* its timer is checked below */
+    const bool polls = plan->again_ms > 0 && (plan->again_ms <= POLLING_MAX_MS || a->runner->controller->polls); /* its timer is checked below */
     for (size_t i = 0; i < plan->count && !polls; i++)
         if (is_a_change(plan->actions[i].kind)) {
             buf_printf(a->out, "%s %.*s: would send to %s ", a->runner->controller->name, SLICE_ARGS(key), plan->actions[i].path);

@@ -29,6 +29,7 @@ struct controller {
     const char *name;                       /* metric and log label */
     const struct controller_watch *watches; /* ends with a NULL resource */
     void (*reconcile)(const struct view *v, struct slice key, struct plan *plan);
+    bool polls; /* it relies on its timer instead of watches for some changes, however long the timer is */
 };
 
 /* For a watch whose objects are only looked at. */

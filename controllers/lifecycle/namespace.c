@@ -243,4 +243,5 @@ const struct controller controller_namespace = {
     .name = "namespace",
     .watches = namespace_watches,
     .reconcile = namespace_reconcile,
+    .polls = true, /* for the numbers in its conditions */
 };

@@ -172,4 +172,5 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
     plan_status(plan, QUOTAS, quota, status);
 }
 
-const struct controller controller_resourcequota = {"resourcequota", quota_watches, quota_reconcile};
+const struct controller controller_resourcequota = {
+    .name = "resourcequota", .watches = quota_watches, .reconcile = quota_reconcile};
