@@ -74,14 +74,11 @@ grep -q "$refusal" "$dir/err" || fail "grant: $(cat "$dir/err")"
 rs compact "$(rs get one/ --prefix -w fields | grep '"Revision"' | cut -d' ' -f3)" >/dev/null || fail "a compaction is refused"
 ok "two of three are low: puts and grants are refused everywhere, reads, deletions and compactions go on"
 
-id=$(rs member list | awk -F', ' -v peer="127.0.0.1:2431${followers[0]}" '$4 == peer { print $1 }')
-rs move-leader "$id" >/dev/null || fail "leadership is not handed over"
-[ "$(number)" = "${followers[0]}" ] || fail "another member leads than ${followers[0]}"
-refused $all || fail "a new leader takes a write: $(cat "$dir/err")"
+# A member with a full disk hands its leadership over, so it leads for long only when the roomy one is dead.
 kill -9 "${pids[leader - 1]}" # of the two that are left both are low; deletions still go on
 await "a deletion without the third" rs del one/1
 refused $all || fail "two members that are low take a write: $(cat "$dir/err")"
-ok "the same under another leader, and with the roomy member dead"
+ok "the same under another leader, with the roomy member dead"
 
 room "${followers[0]}"
 await "one of the two that are there is low still" refused $all
