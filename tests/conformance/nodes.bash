@@ -1,7 +1,7 @@
 # Gives a host of tests/e2e/lib/hosts.bash its own processes, mounts, name and copy of the root file system. Kubernetes' tests enter the
 # mounts of a node's first process and change its files, which must not be the machine's. Sourced after hosts.bash.
 # shellcheck shell=bash disable=SC2154 # lib.sh and hosts.bash set the variables
-firsts=() # by host: its first process
+firsts=() devices=() # by host: its first process; the device number of its files
 
 # The first process. It reaps orphans, as a shell does while it waits.
 cat >"$work/first" <<'FIRST'
@@ -31,6 +31,7 @@ boot_node() {                                                                   
         bash "$work/first" "$work/layers-$1" "$2" "$work" "$PWD" "$(realpath "${KEELSON_BIN:-.}")" >"$work/first-$1.log" 2>&1 </dev/null &
     disown # or the shell reports its end
     until_true 20 "host $1 is on" has_booted "$1" "$!"
+    devices[$1]=$(on "$1" sh -c 'touch /booted && stat -c %Hd:%Ld /booted')
 }
 
 on() { # host, command
@@ -41,15 +42,12 @@ on() { # host, command
     fi
 }
 
-# Loop devices belong to the machine, and outlast the host whose files they hold.
-halt_nodes() {
-    local i device status=$?
-    for i in "${!firsts[@]}"; do
-        [ -n "${firsts[i]}" ] || continue
-        device=$(on "$i" sh -c 'touch /halted && stat -c %Hd:%Ld /halted')
+# Loop devices belong to the machine, and outlast the host whose files they hold. `leave` has ended the hosts' processes.
+release_loops() {
+    local device status=$?
+    for device in "${devices[@]}"; do
         losetup --noheadings --output NAME,BACK-MAJ:MIN | awk -v device="$device" '$2 == device { print $1 }' | xargs -r losetup --detach
-        kill -9 "${firsts[i]}"
     done
     return "$status"
 }
-trap 'leave; halt_nodes; cleanup' EXIT
+trap 'leave; release_loops; cleanup' EXIT
