@@ -113,7 +113,8 @@ bool model_service_ignored(const struct json *service)
 {
     struct slice cluster_ip = json_string_at(service, "spec.clusterIP"), type = json_string_at(service, "spec.type");
     return cluster_ip.size == 0 || slice_is(cluster_ip, "None") || slice_is(type, "ExternalName") ||
-           label(service, "service.kubernetes.io/service-proxy-name") != NULL;
+           label(service, "service.kubernetes.io/service-proxy-name") != NULL ||
+           label(service, "service.kubernetes.io/headless") != NULL;
 }
 
 static bool read_port(const struct json *v, uint16_t *ret)
