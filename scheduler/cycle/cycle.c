@@ -95,11 +95,12 @@ static bool look_at_pod(struct cycle *c)
 {
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
-        enum pre_filter response =
-            p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &c->obstacle);
+        const char *why = NULL; /* a disabled plugin's objection does not count */
+        enum pre_filter response = p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &why);
         c->skips[i] = response == PRE_FILTER_SKIP || !plugin_filters(c->pod, i);
         if (response == PRE_FILTER_NEVER && !c->skips[i]) {
-            ASSERT(c->obstacle != NULL);
+            ASSERT(why != NULL);
+            c->obstacle = why;
             c->obstacle_of = p;
             return false;
         }

@@ -177,8 +177,9 @@ void framework_unreserve(struct snapshot *s, struct pod_info *pod)
 const char *framework_reserve(struct snapshot *s, struct pod_info *pod, const char *node)
 {
     const struct node_info *n = map_get(&s->nodes, slice_str(node));
-    for (const struct plugin *const *p = scheduler_plugins(); *p != NULL; p++) {
-        const char *reason = (*p)->reserve == NULL ? NULL : (*p)->reserve(s, pod, n);
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
+        const struct plugin *p = scheduler_plugins()[i];
+        const char *reason = p->reserve == NULL || !plugin_filters(pod, i) ? NULL : p->reserve(s, pod, n);
         if (reason != NULL) {
             framework_unreserve(s, pod);
             return reason;

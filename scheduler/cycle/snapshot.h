@@ -29,7 +29,6 @@ struct pod_claim {
     struct slice volume_name;         /* as the claim says it; empty: none */
     const struct object *kept;        /* the volume that it has, or that is kept for it */
     const struct json *affinity;      /* of that volume; NULL: every node reaches it */
-    const struct json *volume_labels; /* of the volume that it is bound to; NULL: none */
     const struct drivers *reporting;  /* NULL unless the class's driver reports its capacity */
     const struct json *class;         /* who makes volumes for it; NULL: nobody */
     struct slice only_node;           /* where its volume is already being made; empty: nowhere */

@@ -219,3 +219,9 @@ void storage_release(struct storage *s)
     map_release(&s->promises);
     map_release(&s->given);
 }
+
+struct slice storage_text(const struct object *o, const char *path)
+{
+    struct slice value = {0};
+    return o != NULL && json_pick(bytes_slice(o->json), &path, 1, &value, NULL) == 0 ? json_unquoted(value) : value;
+}

@@ -51,6 +51,8 @@ struct object *storage_claim(const struct storage *s,
                              const char *key); /* these three return a borrowed object, or NULL */
 struct object *storage_volume(const struct storage *s, struct slice name);
 struct object *storage_class(const struct storage *s, struct slice name);
+/* The string at `path` in such an object, which may be NULL. Empty: none. */
+struct slice storage_text(const struct object *o, const char *path);
 
 /* Volumes whose claimRef names the claim, one by one from *at = NULL; NULL at the end. */
 struct kept_volume;

@@ -125,9 +125,7 @@ static bool learn(const struct storage *s, struct pod_claim *c, const struct jso
     c->bound = c->volume_name.size > 0 && slice_is(json_string_at(claim, "status.phase"), "Bound");
     if (c->bound) {
         c->kept = storage_volume(s, c->volume_name);
-        const struct json *volume = c->kept == NULL ? NULL : object_tree(c->kept, d);
-        c->affinity = json_at(volume, "spec.nodeAffinity.required");
-        c->volume_labels = json_at(volume, "metadata.labels");
+        c->affinity = c->kept == NULL ? NULL : affinity_of(c->kept, d);
         return true;
     }
     const struct object *class = storage_class(s, c->facts.class);

@@ -1,22 +1,15 @@
 /* NodeVolumeLimits keeps the number of a CSI driver's volumes on a node within the limit of the node's CSINode. */
 #include "common/base.h"
 
-#include "common/encoding/json_scan.h"
 #include "scheduler/cycle/framework.h"
-
-static struct slice text_of(const struct object *o, const char *path)
-{
-    struct slice value = {0};
-    return o != NULL && json_pick(bytes_slice(o->json), &path, 1, &value, NULL) == 0 ? json_unquoted(value) : value;
-}
 
 /* The driver of the claim's volume, or the provisioner that will create it. Empty: none. */
 static struct slice driver_of(const struct storage *s, const char *key)
 {
     const struct object *claim = storage_claim(s, key);
-    const struct object *volume = storage_volume(s, text_of(claim, "spec.volumeName"));
-    return volume != NULL ? text_of(volume, "spec.csi.driver")
-                          : text_of(storage_class(s, text_of(claim, "spec.storageClassName")), "provisioner");
+    const struct object *volume = storage_volume(s, storage_text(claim, "spec.volumeName"));
+    return volume != NULL ? storage_text(volume, "spec.csi.driver")
+                          : storage_text(storage_class(s, storage_text(claim, "spec.storageClassName")), "provisioner");
 }
 
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)

@@ -21,33 +21,54 @@ static bool has_place(const struct json *labels)
     return false;
 }
 
-/* VolumeBinding has looked the volumes up. */
+static bool is_placed(const struct object *volume)
+{
+    for (size_t i = 0; i < ARRAY_LEN(places) && volume != NULL; i++)
+        if (object_label(volume, slice_str(places[i].label)).size > 0)
+            return true;
+    return false;
+}
+
+/* The state is the list of the pod's volumes that name a place, ended by NULL. */
 static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char **ret_why)
 {
-    (void)ret_state, (void)ret_why;
-    for (size_t i = 0; i < c->pod->claim_count; i++)
-        if (has_place(c->pod->claims[i].volume_labels))
-            return PRE_FILTER_LOOK;
-    return PRE_FILTER_SKIP;
+    (void)ret_why;
+    if (c->pod->claim_count == 0)
+        return PRE_FILTER_SKIP;
+    const struct storage *s = &c->snapshot->storage;
+    const struct object **volumes = arena_alloc(&c->memory, (c->pod->claim_count + 1) * sizeof(struct object *));
+    size_t count = 0;
+    for (size_t i = 0; i < c->pod->claim_count; i++) {
+        const struct object *claim = storage_claim(s, c->pod->claims[i].key);
+        const struct object *volume = storage_volume(s, storage_text(claim, "spec.volumeName"));
+        if (is_placed(volume))
+            volumes[count++] = volume;
+    }
+    volumes[count] = NULL;
+    *ret_state = volumes;
+    return count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;
 }
 
 /* `list` has the form "a__b". */
-static bool is_listed(const char *list, struct slice value)
+static bool is_listed(struct slice list, struct slice value)
 {
-    for (const char *end; (end = strstr(list, "__")) != NULL; list = end + 2)
-        if (slice_equal(slice_of(list, (size_t)(end - list)), value))
+    for (const char *end; (end = memmem(list.data, list.size, "__", 2)) != NULL;) {
+        const size_t size = (size_t)(end - list.data);
+        if (slice_equal(slice_of(list.data, size), value))
             return true;
-    return slice_is(value, list);
+        list = slice_from(list, size + 2);
+    }
+    return slice_equal(list, value);
 }
 
-static bool reaches(const struct json *node, const struct json *volume)
+static bool reaches(const struct json *node, const struct object *volume)
 {
     for (size_t i = 0; i < ARRAY_LEN(places); i++) {
-        const struct slice wanted = json_string(json_get(volume, places[i].label));
+        const struct slice wanted = object_label(volume, slice_str(places[i].label));
         const struct json *own = json_get(node, places[i].label);
         if (own == NULL && places[i].newer != NULL)
             own = json_get(node, places[i].newer);
-        if (wanted.size > 0 && (own == NULL || !is_listed(wanted.data, json_string(own))))
+        if (wanted.size > 0 && (own == NULL || !is_listed(wanted, json_string(own))))
             return false;
     }
     return true;
@@ -56,9 +77,9 @@ static bool reaches(const struct json *node, const struct json *volume)
 /* A node without any such label is in a cluster of one zone. */
 static bool fits(struct cycle *c, void *state, const struct node_info *node)
 {
-    (void)state;
-    for (size_t i = 0; i < c->pod->claim_count && has_place(node->labels); i++)
-        if (!reaches(node->labels, c->pod->claims[i].volume_labels))
+    (void)c;
+    for (const struct object **volume = state; *volume != NULL && has_place(node->labels); volume++)
+        if (!reaches(node->labels, *volume))
             return false;
     return true;
 }

@@ -5,6 +5,7 @@
 #include "common/mem.h"
 #include "scheduler/loop/digest.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/cycle/profile.h"
 
 #define ITEMS_MAX 8
 
@@ -12,6 +13,7 @@
 struct cluster {
     struct snapshot snapshot;
     struct cache claims, volumes, classes;
+    const struct profile *profile; /* NULL: the default */
 };
 
 static struct object *object(const char *text, bool digest)
@@ -106,6 +108,7 @@ static void decide(struct cluster *c, const char *name, const char *volumes, str
     ret->object = object(text, false);
     ret->doc = json_doc_new();
     pod_info_read(&c->snapshot, &ret->info, ret->object, object_tree(ret->object, ret->doc));
+    ret->info.profile = c->profile;
     schedule_cycle(&c->snapshot, &ret->info, 7, &ret->decision);
     mem_free(text);
 }
@@ -455,12 +458,39 @@ static void a_node_takes_volumes_up_to_its_limit(void **state)
     release(&c);
 }
 
+static void zones_count_without_volume_binding(void **state)
+{
+    (void)state;
+    struct cluster c;
+    struct pod p;
+    struct scheduler_config config;
+    assert_ok(
+        scheduler_config_read(SLICE("apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
+                                    "profiles: [{plugins: {multiPoint: {disabled: [{name: VolumeBinding}]}}}]\n"),
+                              &config, NULL));
+    init(&c);
+    c.profile = &config.profiles[0];
+    put(&c, CLAIM_WITH("a", "1Gi", "", ",'volumeName':'v'", "Pending"));
+    put(&c, ZONED("topology.kubernetes.io", "n9"));
+    decide(&c, "p", USES("a"), &p);
+    assert_null(p.decision.node);
+    pod_release(&p);
+    put(&c, ZONED("topology.kubernetes.io", "n2"));
+    decide(&c, "p", USES("a"), &p);
+    assert_string_equal(p.decision.node, "n2");
+    reserve(&c, &p); /* the disabled plugin has no say here either */
+    pod_release(&p);
+    release(&c);
+    scheduler_config_release(&config);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(pods_go_where_their_volumes_can_be), cmocka_unit_test(two_pods_get_no_volume_of_one),
         cmocka_unit_test(a_volume_is_bound_before_its_pod),   cmocka_unit_test(a_volume_is_made_for_the_node),
         cmocka_unit_test(a_claim_may_be_for_one_pod),         cmocka_unit_test(a_node_takes_volumes_up_to_its_limit),
+        cmocka_unit_test(zones_count_without_volume_binding),
     };
     return RUN_TESTS(tests);
 }
