@@ -202,6 +202,29 @@ static void ignored_and_malformed(void **state)
     end(&in, &r);
 }
 
+static void labels_that_exclude_a_service(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *label;
+        size_t rules;
+    } rows[] = {{"service.kubernetes.io/headless", 0}, {"service.kubernetes.io/service-proxy-name", 0}, {"app", 2}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct input in;
+        struct rules r;
+        char text[256];
+        begin(&in);
+        snprintf(text, sizeof text,
+                 "{\"metadata\":{\"name\":\"web\",\"namespace\":\"ns\",\"labels\":{\"%s\":\"\"}},\"spec\":{" WEB "}}",
+                 rows[i].label);
+        in.services[in.service_count++] = parsed(&in, text);
+        slice_for(&in, "web", HTTP, TWO);
+        model(&in, &r);
+        assert_int_equal(r.count, rows[i].rules);
+        end(&in, &r);
+    }
+}
+
 static void affinity_and_claims(void **state)
 {
     (void)state;
@@ -355,6 +378,7 @@ int main(void)
         cmocka_unit_test(endpoints_of_all_slices),
         cmocka_unit_test(local_policies),
         cmocka_unit_test(ignored_and_malformed),
+        cmocka_unit_test(labels_that_exclude_a_service),
         cmocka_unit_test(affinity_and_claims),
         cmocka_unit_test(addresses),
         cmocka_unit_test(both_families),
