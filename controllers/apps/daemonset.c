@@ -31,6 +31,7 @@ struct daemons {
     struct slice hash;       /* of the current template */
     struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
     size_t count, capacity;
+    struct pod_list finished;                /* deleted and terminated: they hold no node, only their revision */
     int64_t min_ready_s, surge, unavailable; /* the limits during an update */
     bool rolling, moved;                     /* moved: pods were created or deleted; an update waits for the cache */
     int64_t desired, current, ready, available, updated, misscheduled;
@@ -86,8 +87,11 @@ static const struct controller_watch daemonset_watches[] = {
 static void add_pod(void *arg, struct object *pod)
 {
     struct daemons *s = arg;
-    if (pod->deleting && pod->ended)
-        return; /* the pod has terminated */
+    if (pod->deleting && pod->ended) {
+        ARRAY_GROW(s->finished.pods, s->finished.count, s->finished.capacity, 16);
+        s->finished.pods[s->finished.count++] = pod;
+        return;
+    }
     ARRAY_GROW(s->pods, s->count, s->capacity, 16);
     s->pods[s->count++] = (struct daemon_pod){pod, daemonset_node_of(s->plan->doc, pod)};
 }
@@ -336,6 +340,9 @@ static bool has_pods(const void *arg, const struct revision *one)
     for (size_t i = 0; i < s->count; i++)
         if (slice_equal(object_label(s->pods[i].object, SLICE(HASH_LABEL)), hash))
             return true;
+    for (size_t i = 0; i < s->finished.count; i++)
+        if (slice_equal(object_label(s->finished.pods[i], SLICE(HASH_LABEL)), hash))
+            return true;
     return false;
 }
 
@@ -396,6 +403,7 @@ static void daemonset_reconcile(const struct view *v, struct slice key, struct p
         write_status(&s, revisions.collisions);
     }
     mem_free(s.pods);
+    pod_list_release(&s.finished);
 }
 
 const struct controller controller_daemonset = {

@@ -123,6 +123,14 @@ static bool has_capacity(struct stateful *s)
     return !s->plan->cut;
 }
 
+static bool is_name_taken(const struct stateful *s, int64_t ordinal)
+{
+    char *key =
+        arena_printf(&s->plan->arena, "%.*s/%.*s-%lld", SLICE_ARGS(json_string_at(s->set, "metadata.namespace")),
+                     SLICE_ARGS(json_string_at(s->set, "metadata.name")), (long long)ordinal);
+    return view_get(s->view, "pods", slice_str(key)) != NULL;
+}
+
 /* A member below the partition keeps the current revision, also when it is re-created. */
 static void create(struct stateful *s, int64_t ordinal)
 {
@@ -133,6 +141,8 @@ static void create(struct stateful *s, int64_t ordinal)
     if (!has_capacity(s) || !statefulset_claims(s->view, s->plan, s->set, ordinal, NULL))
         return;
     const bool new_claims = s->plan->count > before;
+    if (!is_name_taken(s, ordinal)) /* else another's pod may use the claims */
+        (void)statefulset_retain(s->view, s->plan, s->set, &(struct retention){.ordinal = ordinal});
     char *made = arena_printf(&s->plan->arena, "create Pod %.*s-%lld in StatefulSet %.*s successful", SLICE_ARGS(set),
                               (long long)ordinal, SLICE_ARGS(set));
     char *failed =
@@ -199,12 +209,25 @@ static bool fill(struct stateful *s)
     return !s->plan->cut && (whole || !s->ordered);
 }
 
+/* The lowest wanted ordinal without a healthy pod; `end` if there is none. */
+static int64_t first_gap(struct stateful *s)
+{
+    int64_t ordinal = s->start;
+    for (size_t i = 0; i < s->count && ordinal < s->end; i++)
+        ordinal += s->members[i].ordinal == ordinal && is_healthy(s, s->members[i].pod);
+    return ordinal;
+}
+
+/* An owner puts a claim's data at stake, so with ordered management a claim gains one no earlier than in Kubernetes. */
 static bool retain(struct stateful *s)
 {
+    const int64_t gap = s->ordered ? first_gap(s) : s->end;
     bool settled = true;
-    for (size_t i = 0; i < s->count; i++)
-        settled &= statefulset_retain(s->view, s->plan, s->set, s->members[i].pod, s->members[i].ordinal,
-                                      !is_wanted(s, &s->members[i]));
+    for (const struct member *m = s->members; s->count > 0 && m < s->members + s->count; m++) {
+        const bool leaving = !is_wanted(s, m), waits = gap < s->end && (leaving || m->ordinal >= gap);
+        settled &=
+            statefulset_retain(s->view, s->plan, s->set, &(struct retention){m->ordinal, m->pod, leaving, waits});
+    }
     return settled;
 }
 

@@ -23,9 +23,15 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
 bool statefulset_claims(const struct view *v, struct plan *p, const struct json *set, int64_t ordinal,
                         const struct object *pod);
 
+struct retention {
+    int64_t ordinal;
+    const struct object *pod; /* NULL: it is about to be created */
+    bool leaving;             /* a scale-down removes the pod */
+    bool waits;               /* it is not the member's turn, so its claims may lose or change an owner but gain none */
+};
+
 /* Sets the owners of the member's claims according to persistentVolumeClaimRetentionPolicy; a claim is deleted with
- * its owner. `leaving`: the pod is removed by a scale-down. False if a change was planned. */
-bool statefulset_retain(const struct view *v, struct plan *p, const struct json *set, const struct object *pod,
-                        int64_t ordinal, bool leaving);
+ * its owner. False if a change was planned. */
+bool statefulset_retain(const struct view *v, struct plan *p, const struct json *set, const struct retention *r);
 
 #endif

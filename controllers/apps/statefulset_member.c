@@ -24,6 +24,11 @@ int64_t statefulset_ordinal(const struct json *set, const struct object *pod)
     return strtoll(rest.data + 1, NULL, 10);
 }
 
+static char *member_name(struct plan *p, const struct json *set, int64_t ordinal)
+{
+    return arena_printf(&p->arena, "%.*s-%lld", SLICE_ARGS(json_string_at(set, "metadata.name")), (long long)ordinal);
+}
+
 static char *claim_name(struct plan *p, const struct json *set, const struct json *claim, int64_t ordinal)
 {
     return arena_printf(&p->arena, "%.*s-%.*s-%lld", SLICE_ARGS(json_string_at(claim, "metadata.name")),
@@ -84,6 +89,11 @@ struct json *statefulset_pod(struct json_doc *d, const struct json *set, const s
     return pod;
 }
 
+static bool deletes(const struct json *set, const char *when)
+{
+    return slice_is(json_string_at(json_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when), "Delete");
+}
+
 static struct json *new_claim(struct json_doc *d, const struct json *set, const struct json *template, const char *name)
 {
     struct json *claim = json_copy(d, template), *metadata = json_ensure_object(d, claim, "metadata");
@@ -94,15 +104,12 @@ static struct json *new_claim(struct json_doc *d, const struct json *set, const 
     json_set_string(d, metadata, "namespace", json_string_at(set, "metadata.namespace"));
     json_remove(metadata, "creationTimestamp");
     json_remove(claim, "status");
+    if (deletes(set, "whenDeleted") && json_size(json_get(metadata, "ownerReferences")) == 0)
+        json_set(d, metadata, "ownerReferences", controller_reference(d, set)); /* its pod may never come */
     struct json_iterator i = json_iterate(json_at(set, "spec.selector.matchLabels"));
     while (json_next(&i))
         json_set_slice(d, labels, i.key, json_copy(d, i.value));
     return claim;
-}
-
-static bool deletes(const struct json *set, const char *when)
-{
-    return slice_is(json_string_at(json_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when), "Delete");
 }
 
 /* True if the claim belongs to an earlier pod of this name, so that the garbage collector will delete it. */
@@ -118,7 +125,7 @@ bool statefulset_claims(const struct view *v, struct plan *p, const struct json 
                         const struct object *pod)
 {
     struct slice owner = json_string_at(set, "metadata.name");
-    const char *member = arena_printf(&p->arena, "%.*s-%lld", SLICE_ARGS(owner), (long long)ordinal);
+    const char *member = member_name(p, set, ordinal);
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
         char *name = claim_name(p, set, i.value, ordinal);
@@ -184,18 +191,29 @@ static bool same_references(const struct json *a, const struct json *b)
     return json_size(a) == json_size(b);
 }
 
-bool statefulset_retain(const struct view *v, struct plan *p, const struct json *set, const struct object *pod,
-                        int64_t ordinal, bool leaving)
+/* A pod that does not exist yet has no uid, so every reference to its name is stale. */
+static const struct json *about_member(struct plan *p, const struct json *set, const struct retention *r)
+{
+    if (r->pod != NULL)
+        return plan_about(p, "pods", r->pod);
+    struct json *about = json_new_object(p->doc);
+    json_set_str(p->doc, about, "apiVersion", "v1");
+    json_set_str(p->doc, about, "kind", "Pod");
+    json_set_str(p->doc, json_ensure_object(p->doc, about, "metadata"), "name", member_name(p, set, r->ordinal));
+    return about;
+}
+
+bool statefulset_retain(const struct view *v, struct plan *p, const struct json *set, const struct retention *r)
 {
     const bool by_set = deletes(set, "whenDeleted"), by_scaling = deletes(set, "whenScaled");
     bool settled = true;
     struct json_iterator i = json_iterate(json_at(set, "spec.volumeClaimTemplates"));
     while (json_next(&i)) {
-        const struct object *claim = claim_get(v, p, set, claim_name(p, set, i.value, ordinal));
+        const struct object *claim = claim_get(v, p, set, claim_name(p, set, i.value, r->ordinal));
         if (claim == NULL || claim->deleting || (claim->owner_count == 0 && !by_set && !by_scaling))
             continue;
-        const struct json *member = plan_about(p, "pods", pod), *was = object_owners(claim, p->doc);
-        const struct json *owner = by_scaling && leaving ? member : by_set ? set : NULL;
+        const struct json *member = about_member(p, set, r), *was = object_owners(claim, p->doc);
+        const struct json *owner = by_scaling && r->leaving ? member : by_set ? set : NULL;
         const struct other_owners others = other_owners(p->doc, was, set, member);
         if (others.stale)
             continue; /* the garbage collector decides */
@@ -207,7 +225,7 @@ bool statefulset_retain(const struct view *v, struct plan *p, const struct json 
                     "PersistentVolumeClaim %.*s has another controller, so the retention policy does not apply to it",
                     SLICE_ARGS(claim->name)),
                 v->wall_us);
-        else if (owner != NULL)
+        else if (owner != NULL && (!r->waits || json_size(others.list) < json_size(was)))
             json_append(others.list, json_copy(p->doc, json_element(controller_reference(p->doc, owner), 0)));
         if (same_references(others.list, was))
             continue;

@@ -148,6 +148,8 @@ void job_decide_end(struct job *j)
     int64_t given_up = index_set_size(&j->given_up);
     if (j->end_type != NULL)
         return;
+    if (j->object->deleting && j->object->orphan)
+        return; /* it is losing pods that still run, which would look like the end of its work */
     if (j->failed > j->backoff_limit || restarts_too_often(j))
         end(j, "Failed", "BackoffLimitExceeded", "Job has reached the specified backoff limit");
     else if (is_past_deadline(j))

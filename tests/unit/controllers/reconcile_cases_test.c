@@ -35,7 +35,12 @@
     APP("statefulsets", "StatefulSet", "my-db", "",                                                                    \
         spec "'volumeClaimTemplates':[{'metadata':{'name':'a-b'}}]," TEMPLATE(""), "")
 #define DAEMON_SET(spec, pod) APP("daemonsets", "DaemonSet", "ds", "", spec TEMPLATE(pod), "")
-#define CLAIM(more) OBJECT("persistentvolumeclaims", "v1", "PersistentVolumeClaim", "a-b-my-db-0", more, "'spec':{}")
+#define CLAIM_OF(n, more)                                                                                              \
+    OBJECT("persistentvolumeclaims", "v1", "PersistentVolumeClaim", "a-b-my-db-" n, more, "'spec':{}")
+#define CLAIM(more) CLAIM_OF("0", more)
+#define OF_OLD_DAEMONS ",'labels':{'app':'a','controller-revision-hash':'h'}" OWNER("apps/v1", "DaemonSet", "ds")
+#define OLD_REVISION                                                                                                   \
+    OBJECT("controllerrevisions.apps", "apps/v1", "ControllerRevision", "old", OF_OLD_DAEMONS, "'data':{}")
 #define JOB(spec, status)                                                                                              \
     OBJECT("jobs.batch", "batch/v1", "Job", "j", "",                                                                   \
            "'spec':{" spec TEMPLATE("'restartPolicy':'OnFailure'") "},'status':{" status "}")
@@ -125,6 +130,12 @@ static const struct row rows[] = {
     {"a surge does not wait for a terminating pod", &controller_daemonset, "ns/ds",
      .objects = {DAEMON_SET(SURGE, ""), NODE("n", ""), POD("a", OF_DAEMONS GOING, "'nodeName':'n'", READY)},
      .has = {"'kind':'Pod'"}},
+    {"an unused revision goes", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("'revisionHistoryLimit':0,", ""), OLD_REVISION}, .has = {"delete ns/old"}},
+    {"a revision stays until its last pod is gone", &controller_daemonset, "ns/ds",
+     .objects = {DAEMON_SET("'revisionHistoryLimit':0,", ""), OLD_REVISION,
+                 POD("a", OF_OLD_DAEMONS GOING, "'nodeName':'n'", "'phase':'Failed'")},
+     .lacks = "delete ns/old"},
     {"a failed daemon is a warning", &controller_daemonset, "ns/ds",
      .objects = {DAEMON_SET("", ""), NODE("n", ""), POD("a", OF_DAEMONS, "'nodeName':'n'", "'phase':'Failed'")},
      .has = {"delete ns/a", "'reason':'FailedDaemonPod'", "'type':'Warning'"}},
@@ -134,12 +145,33 @@ static const struct row rows[] = {
      .has = {"'collisionCount':0", "'name':'a-b-my-db-0'", "waits create", "'generateName':'my-db-'"}},
     {"so does a stranger that frees a member's name", &controller_statefulset, .removed = true,
      .objects = {POD("my-db-0", GOING, "", READY), STATEFUL_SET("")}, .has = {"'kind':'Pod'"}},
+    {"a pending member gets its deleted claim back", &controller_statefulset, .removed = true,
+     .objects = {CLAIM(""), STATEFUL_SET(""), POD("my-db-0", OF_DB, "", "'phase':'Pending'")},
+     .has = {"'name':'a-b-my-db-0'"}},
     {"a parallel update waits for a member that is being re-created", &controller_statefulset, "ns/my-db",
      .objects = {STATEFUL_SET("'replicas':2,'podManagementPolicy':'Parallel',"), POD("my-db-0", OF_DB, "", READY)},
      .has = {"'name':'my-db-1'"}, .lacks = "delete ns/my-db-0"},
     {"a set controls its claims", &controller_statefulset, "ns/my-db",
      .objects = {STATEFUL_SET(DELETES), CLAIM(""), POD("my-db-0", OF_DB, "", READY)},
      .has = {"patch ns/a-b-my-db-0", REFERENCE("apps/v1", "StatefulSet", "my-db")}},
+    {"a new claim has its owner before its pod exists", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES)},
+     .has = {"'name':'a-b-my-db-0'", REFERENCE("apps/v1", "StatefulSet", "my-db"), "waits create"}},
+    {"so has an existing claim", &controller_statefulset, "ns/my-db", .objects = {STATEFUL_SET(DELETES), CLAIM("")},
+     .has = {"patch ns/a-b-my-db-0", REFERENCE("apps/v1", "StatefulSet", "my-db"), "'kind':'Pod'"}},
+    {"the claim of another's pod gains no owner", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES), CLAIM(""), POD("my-db-0", "", "", READY)}, .lacks = "patch ns/a-b-my-db-0"},
+    {"a claim gains no owner before its member's turn", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES "'replicas':2,"), CLAIM_OF("1", ""), POD("my-db-1", OF_DB, "", READY)},
+     .lacks = "patch ns/a-b-my-db-1"},
+    {"parallel members have no turns", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET(DELETES "'replicas':2,'podManagementPolicy':'Parallel',"), CLAIM_OF("1", ""),
+                 POD("my-db-1", OF_DB, "", READY)},
+     .has = {"patch ns/a-b-my-db-1"}},
+    {"a retained claim loses its owner at once", &controller_statefulset, "ns/my-db",
+     .objects = {STATEFUL_SET("'replicas':2,"), CLAIM_OF("1", OWNER("apps/v1", "StatefulSet", "my-db")),
+                 POD("my-db-1", OF_DB, "", READY)},
+     .has = {"patch ns/a-b-my-db-1", "'ownerReferences':null"}},
     {"another controller keeps its claim", &controller_statefulset, "ns/my-db",
      .objects = {STATEFUL_SET(DELETES), CLAIM(OWNER("v1", "ConfigMap", "c")), POD("my-db-0", OF_DB, "", READY)},
      .has = {"ConflictingController"}, .lacks = "patch ns/a-b-my-db-0"},
@@ -183,6 +215,11 @@ static const struct row rows[] = {
      .objects = {JOB(INDEXED "'successPolicy':{'rules':[{'succeededCount':1}]},", "'completedIndexes':'0'"),
                  POD("b", INDEX("1"), "", READY)},
      .has = {RELEASED, "waits delete ns/b"}},
+    {"a Job does not complete by orphaning its pods", &controller_job, "ns/j",
+     .objects = {OBJECT("jobs.batch", "batch/v1", "Job", "j", GOING ",'finalizers':['orphan']",
+                        "'spec':{'parallelism':2," TEMPLATE("") "},'status':{'succeeded':1,'active':1}"),
+                 POD("a", LABELED, "", READY)},
+     .has = {"update ns/j"}, .lacks = "Complet"},
     {"a failure outranks a success", &controller_job, "ns/j",
      .objects = {JOB(INDEXED "'backoffLimit':0,'successPolicy':{'rules':[{'succeededCount':1}]},",
                      "'completedIndexes':'0','failed':1")},
