@@ -13,6 +13,7 @@ const { send } = require('./client.js');
  * @property {Set<string>} silent nodes that report nothing
  * @property {Set<string>} done what the hollow parts have done, so that they do it once
  * @property {boolean} [ending] its namespace is being deleted, which refuses events at some point
+ * @property {Json} [set] its StatefulSet as it was last seen, also after its deletion
  * @property {number} changes counts all that the watches have shown
  */
 
@@ -162,6 +163,7 @@ class Cluster {
     const hash = labels['pod-template-hash'] ?? labels['controller.kubernetes.io/hash'] ?? labels['controller-revision-hash'];
     if (hash && (kind === 'ReplicaSet' || kind === 'ControllerRevision'))
       scene.aliases.set(hash, `#${(object.data ?? object).spec.template.spec.containers[0].image}`);
+    if (kind === 'StatefulSet') scene.set = object;
     if (type === 'DELETED') scene.objects.get(kind).delete(name);
     else scene.objects.get(kind).set(name, object);
     if (type !== 'DELETED') this.react(scene, kind, object);

@@ -58,12 +58,23 @@ const acceptance = line => accepted.find(({ pattern }) => pattern.test(line));
 /** @typedef {import('./controllers_steps.js').Step} Step */
 /** @typedef {import('./controllers_cluster.js').Scene} Scene */
 
+/** @type {(cluster: Cluster, scene: Scene, kinds: string[]) => Promise<void>} */
+async function wake(cluster, scene, kinds) {
+  for (const kind of kinds)
+    for (const name of scene.objects.get(kind).keys())
+      await cluster.ask('MERGE', pathOf(kind, scene.id, name), { metadata: { labels: { resync: String(now) } } });
+}
+
 // Kubernetes misses some changes until its next resync: a taint that leaves a DaemonSet's pods in place, a pod that leaves a budget,
 // and the end of a Service's unready pod. keelson's side gets no such help.
 async function resyncReal(scene) {
-  for (const kind of ['DaemonSet', 'PodDisruptionBudget', 'Service'])
-    for (const name of scene.objects.get(kind).keys())
-      await clusters[0].ask('MERGE', pathOf(kind, scene.id, name), { metadata: { labels: { resync: String(now) } } });
+  await wake(clusters[0], scene, ['DaemonSet', 'PodDisruptionBudget', 'Service']);
+}
+
+// On both sides the delay after a refused pod doubles up to 1000 seconds, and a new quota does not end it. The slower the machine,
+// the longer the refusals have lasted by then.
+async function endBackoff(scenes) {
+  for (const [i, scene] of scenes.entries()) await wake(clusters[i], scene, ['ReplicaSet', 'ReplicationController', 'StatefulSet']);
 }
 
 /** Returns the differences that remain. @type {(scenes: Scene[], step: Step, hands: Record<string, any>[]) => Promise<string[]>} */
@@ -76,7 +87,7 @@ async function settle(scenes, step, hands) {
       changes = String(scenes.map(scene => scene.changes));
       const views = scenes.map(viewOf);
       const text = JSON.stringify(views.map(view => [...view]));
-      if (text !== shown) [changed, shown, lines] = [now, text, differences(...views)];
+      if (text !== shown) [changed, shown, lines] = [now, text, differences(views[0], views[1], scenes[0].set)];
     }
     const quiet = now - changed;
     if (quiet < QUIET && now - began < STEP) continue;
@@ -89,6 +100,7 @@ async function settle(scenes, step, hands) {
     if (open.length === 0) for (const line of lines) acceptance(line).used = true;
     if (open.length === 0 || quiet > (waits.length > 0 ? TIMER : PATIENCE)) return open;
     if (quiet % 10 === 5) await resyncReal(scenes[0]);
+    if (quiet % 10 === 5 && hands[0].written.has('ResourceQuota')) await endBackoff(scenes);
     if (now - began >= STEP) return ['the clusters do not come to rest', ...open];
   }
 }

@@ -100,12 +100,13 @@ const REMARKS = [
 ];
 const remark = text => REMARKS.map(([pattern, word]) => (pattern.test(text) ? word : '')).join('');
 
-/** One line for each difference. @type {(real: View, ours: View) => string[]} */
-function differences(real, ours) {
+/** One line for each difference. `set` explains those of revisions. @type {(real: View, ours: View, set?: Record<string, any>) => string[]} */
+function differences(real, ours, set = {}) {
   const lines = [];
   for (const key of new Set([...real.keys(), ...ours.keys()])) {
     const [a, b] = [real, ours].map(view => view.get(key) ?? []);
-    if (a.length !== b.length) lines.push(`${key} | real ${a.length} | ours ${b.length}`);
+    if (a.length !== b.length)
+      lines.push(`${key} | real ${a.length} | ours ${b.length}${key.startsWith('ControllerRevision ') ? remark(JSON.stringify(set)) : ''}`);
     else
       lines.push(...a.flatMap((text, i) => (text === b[i] ? [] : differing(JSON.parse(text), JSON.parse(b[i]), `${key} `).map(line => line + remark(text)))));
   }
