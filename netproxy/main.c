@@ -12,6 +12,7 @@
 #include "netproxy/dns/dns_process.h"
 #include "netproxy/services/firewall.h"
 #include "netproxy/netproxy.h"
+#include "netproxy/status_ports.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -20,7 +21,8 @@
 struct process {
     struct netproxy *proxy;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
-    const char *master_ip;
+    const char *master_ip, *health_address, *metrics_address;
+    struct status_ports *status_ports; /* NULL on a master without pods */
     bool masquerade, open_firewall;
     int64_t dns_port, dns_metrics_port;
     struct conntrack_limits conntrack;
@@ -89,7 +91,8 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (rv == 0)
         rv = netproxy_new(p->env, &o, &me->proxy, reterr);
     buf_release(&resolv_conf);
-    return rv;
+    const struct status_ports_options ports = {p->env, p->uv, me->proxy, me->mode, me->health_address, me->metrics_address};
+    return rv != 0 || me->master_ip != NULL ? rv : status_ports_new(&ports, &me->status_ports, reterr);
 }
 
 static void health_closed(void *arg)
@@ -98,11 +101,17 @@ static void health_closed(void *arg)
     netproxy_close(me->proxy, me->close.closed, me->close.arg);
 }
 
+static void status_ports_closed(void *arg)
+{
+    struct process *me = arg;
+    health_close(me->dns_health, health_closed, me);
+}
+
 static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
 {
     struct process *me = component;
     closing_begin(&me->close, closed, arg);
-    health_close(me->dns_health, health_closed, me);
+    status_ports_close(me->status_ports, status_ports_closed, me);
 }
 
 static void stop(void *uv) { uv_env_stop(uv); }
@@ -141,6 +150,8 @@ int main(int argc, char **argv)
         .mode = "nftables",
         .ipvs_scheduler = "rr",
         .pod_network = "",
+        .health_address = "127.0.0.1:10256",
+        .metrics_address = "127.0.0.1:10249",
         .open_firewall = true,
         .conntrack = {.per_core = 32768, .min = 131072, .established_ms = 24 * 3600 * 1000, .close_wait_ms = 3600 * 1000},
     };
@@ -173,6 +184,8 @@ int main(int argc, char **argv)
          "how long an idle TCP connection is tracked; 0 leaves the kernel's value", 0, NULL},
         {"conntrack-tcp-timeout-close-wait", FLAG_MS, &me.conntrack.close_wait_ms,
          "how long a half-closed TCP connection is tracked; 0 leaves the kernel's value", 0, NULL},
+        {"healthz-bind-address", FLAG_TEXT, &me.health_address, "address on which a node serves /healthz and /livez in kube-proxy's form; if empty, none", 0, NULL},
+        {"metrics-bind-address", FLAG_TEXT, &me.metrics_address, "address on which a node serves /proxyMode and /metrics; if empty, none", 0, NULL},
         {"master-ip", FLAG_TEXT, &me.master_ip,
          "IP address of a master without pods, on which netproxy maintains only the routes of --pod-network, and no Service rules or DNS", 0, NULL},
         {"cleanup", FLAG_BOOL, &cleanup, "remove netproxy's rules, routes and addresses from this host, and exit; must be the first flag, and only --dns-address ADDRESS may follow", 0, NULL},

@@ -103,6 +103,7 @@ struct netproxy {
     struct err last; /* why the kernel refused, or the machine could not be prepared */
     unsigned retry_ms;
     uint64_t syncs, synced_ms;
+    int64_t updated_ms;
     void (*serving)(void *arg);
     void *serving_arg;
     struct closing close;
@@ -215,6 +216,7 @@ static void committed(struct netproxy *n, int status, const struct err *why, boo
 {
     if (status == 0) {
         n->applied = n->applied || !more;
+        n->updated_ms = clock_wall_ms(&n->env->clock);
         n->retry_ms = NETPROXY_RETRY_MIN_MS;
         loop_timer_start(&n->env->loop, &n->forget, 0);
         if (!more)
@@ -906,6 +908,9 @@ bool netproxy_ready(const struct netproxy *n)
 {
     return n->routes_only ? routes_ready(n->routes, NULL) : n->applied && !lacks_dns(n);
 }
+
+bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }
+int64_t netproxy_updated_ms(const struct netproxy *n) { return n->updated_ms; }
 
 void netproxy_waits(const struct netproxy *n, struct buf *out)
 {

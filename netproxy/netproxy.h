@@ -40,6 +40,8 @@ struct netproxy_options {
 int netproxy_new(struct env *env, const struct netproxy_options *o, struct netproxy **ret, struct err *reterr);
 bool netproxy_ready(const struct netproxy *n); /* the rules in the kernel are those of a complete list */
 void netproxy_waits(const struct netproxy *n, struct buf *out); /* appends why it is not */
+bool netproxy_has_rules(const struct netproxy *n); /* ready, whatever the DNS server does */
+int64_t netproxy_updated_ms(const struct netproxy *n); /* wall time at which the kernel last took rules; 0: never */
 void netproxy_metrics(const struct netproxy *n, struct buf *out);
 /* The rules stay in the kernel. */
 void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg);

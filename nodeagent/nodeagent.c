@@ -14,6 +14,7 @@
 #include "nodeagent/runtime/image_node.h"
 #include "nodeagent/server/server.h"
 #include "nodeagent/server/streams.h"
+#include "nodeagent/server/system_logs.h"
 #include "nodeagent/volume/volumes.h"
 
 #define VOLUMES_MODE 0711 /* whoever may write into a volume does so from a pod */
@@ -185,7 +186,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 {
     struct report_options *report = &a->report_options;
     *report = (struct report_options){.env = a->env, .client = a->client, .images = agent_runtime_images,
-                                      .volumes_in_use = volumes_in_use, .node = node_of,
+                                      .handlers = agent_runtime_handlers, .volumes_in_use = volumes_in_use, .node = node_of,
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
@@ -210,6 +211,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     a->static_pods = static_pods_new(&static_pods);
     a->cgroups = cgroup_node_new(a, o->cgroup_root);
     a->stats = stats_new(a, o);
+    a->system_logs = o->serves_system_logs ? system_logs_new(a->env, o->self, HOST_LOGS) : NULL;
     struct evictor_options evictor = {.agent = a, .rules = o->eviction, .soft_grace_ms = o->eviction_grace_ms, .self = o->self};
     a->evictor = evictor_new(&evictor);
     struct shutdown_options shutdown = {.agent = a, .plan = o->shutdown, .self = o->self};
@@ -280,6 +282,7 @@ enum close_step {
     CLOSE_STATIC_PODS,
     CLOSE_SESSIONS,
     CLOSE_FORWARDS,
+    CLOSE_SYSTEM_LOGS,
     CLOSE_INFORMER,
     CLOSE_ADMISSION,
     CLOSE_RECLAIM,
@@ -313,6 +316,7 @@ static void close_next(void *arg)
     case CLOSE_STATIC_PODS: static_pods_close(a->static_pods, close_next, a); break;
     case CLOSE_SESSIONS: streams_close(a, close_next); break;
     case CLOSE_FORWARDS: forward_close(a, close_next); break;
+    case CLOSE_SYSTEM_LOGS: system_logs_close(a->system_logs, close_next, a); break;
     case CLOSE_INFORMER: informer_close(a->pods, close_next, a); break;
     case CLOSE_ADMISSION: {
         struct pod_admission *admission = a->admission;

@@ -11,6 +11,7 @@
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/pod/pod_spec.h"
 
 #define RUNTIME_DEFAULT "crun"
@@ -110,6 +111,7 @@ static int runtime_check(struct options *o, struct err *reterr)
         const char *name;
         bool is_set;
     } own[] = {{"runtime", strcmp(o->runtime, RUNTIME_DEFAULT) != 0},
+               {"runtime-handlers", o->runtime_handlers != NULL && *o->runtime_handlers != '\0'},
                {"pause-image", strcmp(o->pause_image, PAUSE_DEFAULT) != 0},
                {"cni-plugins", strcmp(o->cni_plugins, PLUGINS_DEFAULT) != 0},
                {"cni-conf-dir", o->cni_conf_dir != NULL},
@@ -124,7 +126,7 @@ static int runtime_check(struct options *o, struct err *reterr)
         if (own[i].is_set)
             rv = err_set(reterr, ERR_BAD_REQUEST, "--%s cannot be used with --container-runtime-endpoint: set it in that runtime's configuration",
                          own[i].name);
-    return rv;
+    return rv < 0 ? rv : runtime_handlers_check(o->runtime_handlers, reterr);
 }
 
 static int marks_check(const struct options *o, struct err *reterr)
@@ -153,7 +155,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .cluster_domain = "cluster.local", .gc_high_percent = 85, .gc_low_percent = 80, .pods_max = REPORT_PODS_MAX,
                             .manifests_every_ms = 20000, .manifest_url_every_ms = 20000, .runtime_request_ms = 120000,
                             .eviction_hard = EVICTION_HARD_DEFAULT, .eviction_soft = "", .eviction_soft_grace = "", .eviction_transition_ms = 300000,
-                            .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = ""};
+                            .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
         {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "IP address of the node; for dual-stack, two comma-separated addresses"},
@@ -164,6 +166,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "listen", .type = FLAG_TEXT, .target = &ret->listen, .help = "HOST:PORT of the HTTPS server for logs, exec, metrics and health checks"},
         {.name = "listen-http", .type = FLAG_TEXT, .target = &ret->listen_http, .environment = HEALTH_ADDRESS_VARIABLE,
          .help = "HOST:PORT on which to serve /livez, /readyz and the metrics of the process without TLS; if empty, there is no such listener"},
+        {.name = "enable-system-log-handler", .type = FLAG_BOOL, .target = &ret->serves_system_logs, .environment = "KEELSON_ENABLE_SYSTEM_LOG_HANDLER",
+         .help = "serve the node's /var/log at /logs/ of --listen"},
         {.name = "server-cert", .type = FLAG_TEXT, .target = &ret->server_cert, .help = "serving certificate file for --listen (PEM)"},
         {.name = "server-key", .type = FLAG_TEXT, .target = &ret->server_key, .help = "private key file for --server-cert (PEM)"},
         {.name = "root", .type = FLAG_TEXT, .target = &ret->root, .help = "data directory for pod state, images and logs"},
@@ -176,6 +180,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "max-pods", .type = FLAG_INT, .target = &ret->pods_max, .environment = "KEELSON_MAX_PODS", .help = "maximum number of pods on this node"},
         {.name = "images", .type = FLAG_TEXT, .target = &ret->images, .help = "OCI layout directory with preloaded images"},
         {.name = "runtime", .type = FLAG_TEXT, .target = &ret->runtime, .help = "OCI runtime: crun or runc"},
+        {.name = "runtime-handlers", .type = FLAG_TEXT, .target = &ret->runtime_handlers, .environment = "KEELSON_RUNTIME_HANDLERS",
+         .help = "comma-separated handlers of RuntimeClasses in addition to crun and runc, each with its OCI runtime, such as fast=/opt/bin/crun"},
         {.name = "container-runtime-endpoint", .type = FLAG_TEXT, .target = &ret->runtime_endpoint, .environment = "KEELSON_CONTAINER_RUNTIME_ENDPOINT",
          .help = "socket of a CRI runtime, such as unix:///run/containerd/containerd.sock; if unset, the built-in runtime is used"},
         {.name = "image-service-endpoint", .type = FLAG_TEXT, .target = &ret->image_endpoint, .environment = "KEELSON_IMAGE_SERVICE_ENDPOINT",
@@ -276,6 +282,8 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .requests_pod_cidr = o->requests_pod_cidr,
         .images = o->images,
         .runtime = o->runtime,
+        .runtime_handlers = o->runtime_handlers,
+        .serves_system_logs = o->serves_system_logs,
         .runtime_endpoint = o->runtime_endpoint,
         .runtime_request_ms = o->runtime_request_ms,
         .image_endpoint = o->image_endpoint,

@@ -294,6 +294,7 @@ static void sandbox_start(struct call *c)
         return;
     }
     json_set(c->doc, request, "config", sandbox_config(c));
+    json_set_str(c->doc, request, "runtime_handler", pod_data_handler(c->w.request->fetched, p));
     query(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
 }
 
@@ -877,6 +878,8 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
     *ret_cri = rt;
     return 0;
 }
+
+int runtime_cri_process(const struct runtime_cri *rt) { return host_socket_listener(rt->socket); }
 
 void runtime_cri_metrics(const struct runtime_cri *rt, struct buf *out)
 {

@@ -45,7 +45,10 @@ void runtime_cri_close(struct runtime_cri *r, void (*closed)(void *arg), void *a
 const char *runtime_cri_problem(const struct runtime_cri *r);
 const char *runtime_cri_version(const struct runtime_cri *r); /* "containerd://1.6.20"; "": not known yet */
 struct json *runtime_cri_images(const struct runtime_cri *r, struct json_doc *d, size_t max); /* as image_store_list */
-void runtime_cri_collect_images(struct runtime_cri *r); /* schedules image garbage collection */
+struct json *runtime_cri_handlers(const struct runtime_cri *r, struct json_doc *d); /* Node.status.runtimeHandlers */
+const char *runtime_cri_image_directory(const struct runtime_cri *r); /* on the image filesystem; NULL: not known yet */
+int runtime_cri_process(const struct runtime_cri *r);                 /* its process ID; 0: not known */
+void runtime_cri_collect_images(struct runtime_cri *r);               /* schedules image garbage collection */
 /* The size of a container's writable layer in bytes, measured a few seconds ago. `container` NULL: the sum for the
  * pod. */
 uint64_t runtime_cri_layers(struct runtime_cri *r, const char *uid, const char *container);

@@ -23,6 +23,7 @@ struct cri_images {
     struct json_doc *doc;
     struct json *list; /* from ListImages, in `doc`; NULL: not known yet */
     struct map used;   /* ID → monotonic time of last use */
+    char *directory;   /* from ImageFsInfo; NULL: not known yet */
     bool collecting, warned;
 };
 
@@ -184,7 +185,11 @@ static void on_disk(struct cri_query *q, int status, const struct err *why)
     const struct json *disk = json_element(json_get(q->query.response, "image_filesystems"), 0);
     const struct slice directory = json_string_at(disk, "fs_id.mountpoint");
     const unsigned percent = status < 0 || directory.size == 0 ? 0 : percent_used(directory.data);
-    (void)why;                                /* as above */
+    (void)why; /* as above */
+    if (status == 0 && directory.size > 0) {
+        mem_free(i->directory);
+        i->directory = mem_slice_dup(directory);
+    }
     if (!cri_monitor_knows(i->rt->monitor)) { /* the sandbox image is not known yet */
         loop_timer_start(&i->rt->env->loop, &i->timer, SOON_MS);
         return;
@@ -251,6 +256,8 @@ struct json *runtime_cri_images(const struct runtime_cri *rt, struct json_doc *d
     return images;
 }
 
+const char *runtime_cri_image_directory(const struct runtime_cri *rt) { return rt->images->directory; }
+
 struct cri_images *cri_images_new(struct runtime_cri *rt, unsigned high_percent, unsigned low_percent)
 {
     struct cri_images *i = NEW(struct cri_images);
@@ -267,6 +274,7 @@ void cri_images_free(struct cri_images *i)
     if (i == NULL)
         return;
     loop_timer_stop(&i->rt->env->loop, &i->timer);
+    mem_free(i->directory);
     MAP_RELEASE_WITH(&i->used, mem_free);
     json_doc_free(i->doc);
     mem_free(i);

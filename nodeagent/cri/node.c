@@ -26,6 +26,8 @@ struct cri_monitor {
     char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256];
     struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
+    struct json_doc *handlers_doc;
+    struct json *handlers; /* of the last Status; NULL: none */
     size_t next;
 };
 
@@ -254,7 +256,7 @@ static void sandboxes_list(struct cri_monitor *m)
 
 static unsigned silent_ms(const struct cri_monitor *m) { return MIN(m->rt->request_ms, (unsigned)SILENT_MS); }
 
-/* Pods run on the default handler, which has no name. */
+/* The default handler, which has no name, stands for all. */
 static struct runtime_features features_read(const struct json *response)
 {
     struct runtime_features f = {.strict_groups = json_bool_at(response, "features.supplemental_groups_policy", false)};
@@ -270,6 +272,9 @@ static void on_status(struct cri_query *q, int status, const struct err *why)
     if (status == 0) {
         m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
         m->rt->place.features = features_read(q->query.response);
+        json_doc_free(m->handlers_doc);
+        m->handlers_doc = json_doc_new();
+        m->handlers = json_copy(m->handlers_doc, json_get(q->query.response, "runtime_handlers"));
     }
     if (status < 0) {
         char text[ERR_MESSAGE_MAX + 32];
@@ -316,6 +321,7 @@ void cri_monitor_free(struct cri_monitor *m)
         return;
     loop_timer_stop(&m->rt->env->loop, &m->timer);
     json_doc_free(m->doc);
+    json_doc_free(m->handlers_doc);
     buf_release(&m->network);
     mem_free(m);
 }
@@ -326,3 +332,18 @@ const char *runtime_cri_problem(const struct runtime_cri *rt)
 }
 
 const char *runtime_cri_version(const struct runtime_cri *rt) { return rt->monitor->version; }
+
+struct json *runtime_cri_handlers(const struct runtime_cri *rt, struct json_doc *d)
+{
+    struct json *handlers = json_new_array(d);
+    for (struct json_iterator at = json_iterate(rt->monitor->handlers); json_next(&at);) {
+        struct json *handler = json_new_object(d), *features = json_ensure_object(d, handler, "features");
+        const struct slice name = json_string_at(at.value, "name");
+        json_set_string(d, handler, "name", name.size == 0 ? SLICE("") : name);
+        json_set_bool(d, features, "recursiveReadOnlyMounts",
+                      json_bool_at(at.value, "features.recursive_read_only_mounts", false));
+        json_set_bool(d, features, "userNamespaces", false); /* see cri_config_check */
+        json_append(handlers, handler);
+    }
+    return handlers;
+}

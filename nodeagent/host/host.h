@@ -75,6 +75,9 @@ unsigned host_restrictions(const char *path, struct buf *table); /* `table` keep
 /* Calls `each` for every device node below /dev that a privileged container gets. */
 void host_devices(void (*each)(void *arg, const char *path, const struct host_stat *st), void *arg);
 
+bool host_program_exists(const char *program); /* an absolute path, or a name on PATH */
+int host_socket_listener(const char *path);    /* the process that listens on a unix socket; 0: not known */
+
 /* Does the process run (zombies do not) with `marker` among its arguments? Guards against a reused pid. */
 bool host_process_is(int pid, const char *marker);
 
@@ -203,6 +206,8 @@ int host_shim_main(int argc, char **argv);
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
  *   with-agent PROGRAM …          that program, which ends with the agent
+ *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does
+ *   system-log DIRECTORY PATH     see host_linux_system_log.c
  *   reclaim FOLDER NAME           host_volume_remove
  *   own GID always|once PATH      a volume for a pod's fsGroup, with all that is in it; once: not if the volume itself is so already
  *   mount PID TYPE SOURCE OPTIONS TARGET
@@ -219,6 +224,7 @@ int host_helper_main(int argc, char **argv);
 #define HOST_HELPER_INVALID 40 /* its exit code where a pod asks for what cannot be had; 1: anything else */
 #define HOST_UNPACK_INHERITS "inherits"
 int host_unpack_main(int argc, char **argv);
+int host_system_log_main(int argc, char **argv);
 int host_forward_main(int argc, char **argv);
 int host_reclaim_main(int argc, char **argv);
 int host_own_main(int argc, char **argv);

@@ -16,11 +16,13 @@
 #include <sys/mman.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
 #include <sys/sysinfo.h>
 #include <sys/sysmacros.h>
+#include <sys/un.h>
 #include <sys/utsname.h>
 #include <unistd.h>
 
@@ -366,6 +368,32 @@ void host_devices(void (*each)(void *arg, const char *path, const struct host_st
 }
 
 /* --- processes --- */
+
+bool host_program_exists(const char *program)
+{
+    if (program[0] == '/')
+        return access(program, X_OK) == 0;
+    const char *search = getenv("PATH");
+    for (struct slice rest = slice_str(search == NULL ? "/bin:/usr/bin" : search); rest.size > 0;) {
+        const struct slice directory = slice_cut(&rest, ':');
+        char *path SCOPED_TEXT = mem_printf("%.*s/%s", SLICE_ARGS(directory), program);
+        if (access(path, X_OK) == 0)
+            return true;
+    }
+    return false;
+}
+
+int host_socket_listener(const char *path)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+    (void)snprintf(address.sun_path, sizeof address.sun_path, "%s", path);
+    int fd SCOPED_FD = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    const bool known = fd >= 0 && connect(fd, (struct sockaddr *)&address, sizeof address) == 0 &&
+                       getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0;
+    return known && peer.pid > 1 ? (int)peer.pid : 0; /* process 1 only holds the socket for a service */
+}
 
 static bool is_zombie(int pid)
 {

@@ -5,8 +5,11 @@
 
 #include <errno.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static int complain(const struct err *err)
@@ -68,17 +71,55 @@ static int with_agent_main(int argc, char **argv)
     return 127;
 }
 
+/* --- await --- */
+
+static int exit_code_of(pid_t pid)
+{
+    int status = 0;
+    if (waitpid(pid, &status, 0) != pid)
+        return 1;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+}
+
+/* As a subreaper, this becomes the parent of the process that the program leaves behind. */
+static int await_main(int argc, char **argv)
+{
+    struct buf text = {0};
+    struct err err;
+    pid_t pid;
+    if (argc < 3)
+        return 2;
+    const int failure = prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0
+                            ? errno
+                            : posix_spawnp(&pid, argv[2], NULL, NULL, argv + 2, environ);
+    if (failure != 0) {
+        (void)fprintf(stderr, "cannot run %s: %s\n", argv[2], strerror(failure));
+        return 127;
+    }
+    const int code = exit_code_of(pid);
+    if (code != 0)
+        return code;
+    if (host_read_file(argv[1], 0, 32, &text, &err) < 0)
+        return complain(&err);
+    pid = text.size == 0 ? 0 : (pid_t)strtol(text.data, NULL, 10);
+    buf_release(&text);
+    return pid > 0 ? exit_code_of(pid) : 1;
+}
+
 int host_helper_main(int argc, char **argv)
 {
     static const struct {
         const char *name;
         int (*main)(int argc, char **argv);
     } helpers[] = {
-        {"shim", host_shim_main},       {"remove", remove_main},         {"unpack", host_unpack_main},
-        {"mount", host_mount_main},     {"forward", host_forward_main},  {"reclaim", host_reclaim_main},
-        {"own", host_own_main},         {"mounts-of", host_mounts_main}, {"measure", host_measure_main},
-        {"inhibit", host_inhibit_main}, {"stage", stage_main},           {"with-agent", with_agent_main},
+        {"shim", host_shim_main},       {"remove", remove_main},
+        {"unpack", host_unpack_main},   {"mount", host_mount_main},
+        {"forward", host_forward_main}, {"reclaim", host_reclaim_main},
+        {"own", host_own_main},         {"mounts-of", host_mounts_main},
+        {"measure", host_measure_main}, {"inhibit", host_inhibit_main},
+        {"stage", stage_main},          {"with-agent", with_agent_main},
         {"leave", host_leave_main},     {"disk", host_disk_main},
+        {"await", await_main},          {"system-log", host_system_log_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

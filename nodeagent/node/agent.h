@@ -42,7 +42,7 @@ struct nodeagent {
     struct netns_repair *netns_repair;
     void (*runtime_closed)(void *arg);
     void (*report_closed)(void *arg); /* set while closing waits for version_run */
-    char *runtime_program, *runtime_version; /* of its own */
+    char *runtime_program, *runtime_version, *runtime_handlers; /* of its own */
     struct informer *pods;
     struct pod_admission *admission; /* NULL once it is closed */
     struct static_pods *static_pods;
@@ -62,6 +62,7 @@ struct nodeagent {
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */
+    struct system_logs *system_logs; /* NULL: /logs/ is disabled */
     struct list log_streams;
     struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */
     struct list sessions; /* of exec and attach, streams.c */

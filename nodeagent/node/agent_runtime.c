@@ -9,6 +9,7 @@
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/runtime/netns_repair.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/oci/runtime_handlers.h"
 
 #define VERSION_TIMEOUT_MS 10000
 #define VERSION_AGAIN_MS 10000
@@ -30,6 +31,7 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
     struct runtime_oci_options with_images = *oci;
     with_images.images = a->images;
     a->runtime_program = mem_strdup(o->runtime);
+    a->runtime_handlers = mem_strdup(o->runtime_handlers);
     rv = runtime_oci_new(a->env, &with_images, &a->runtime, &a->oci, reterr);
     if (rv < 0)
         return rv;
@@ -116,6 +118,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
     const struct runtime_oci_options oci = {
         .root = a->root,
         .program = o->runtime,
+        .handlers = o->runtime_handlers,
         .self = o->self,
         .cgroup_root = o->cgroup_root,
         .node_ip = o->node_ip,
@@ -191,6 +194,7 @@ void agent_runtime_free(struct nodeagent *a)
     image_store_free(a->images);
     credential_providers_free(a->providers);
     mem_free(a->runtime_program);
+    mem_free(a->runtime_handlers);
     mem_free(a->runtime_version);
 }
 
@@ -216,6 +220,26 @@ struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
 {
     const struct nodeagent *a = agent;
     return a->cri != NULL ? runtime_cri_images(a->cri, d, max) : image_store_list(a->images, d, max);
+}
+
+struct json *agent_runtime_handlers(void *agent, struct json_doc *d)
+{
+    const struct nodeagent *a = agent;
+    return a->cri != NULL ? runtime_cri_handlers(a->cri, d) : runtime_handlers_status(a->runtime_handlers, d);
+}
+
+const char *agent_runtime_image_directory(const struct nodeagent *a)
+{
+    return a->cri != NULL ? runtime_cri_image_directory(a->cri) : image_store_layers(a->images);
+}
+
+void agent_runtime_processes(const struct nodeagent *a, void (*each)(void *arg, int pid), void *arg)
+{
+    const int pid = a->cri == NULL ? 0 : runtime_cri_process(a->cri);
+    if (pid > 0)
+        each(arg, pid);
+    if (a->oci != NULL)
+        runtime_oci_processes(a->oci, each, arg);
 }
 
 void agent_runtime_collect_images(struct nodeagent *a)

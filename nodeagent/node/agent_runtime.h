@@ -18,6 +18,10 @@ void agent_runtime_report(struct nodeagent *a);
 void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);
+struct json *agent_runtime_handlers(void *agent, struct json_doc *d); /* Node.status.runtimeHandlers */
+const char *agent_runtime_image_directory(const struct nodeagent *a); /* on the image filesystem; NULL: not known yet */
+/* Calls `each` for the CRI service's process, or for the shims of the built-in runtime. */
+void agent_runtime_processes(const struct nodeagent *a, void (*each)(void *arg, int pid), void *arg);
 void agent_runtime_collect_images(struct nodeagent *a);       /* removes unused images under disk pressure */
 const char *agent_runtime_problem(const struct nodeagent *a); /* why pods cannot start, or NULL */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);

@@ -414,6 +414,9 @@ static struct json *status_body(struct report *r, struct json_doc *d)
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
     (void)extended_follow(r, d, json_at(body, "status.allocatable"));
+    struct json *handlers = r->o.handlers == NULL ? NULL : r->o.handlers(r->o.arg, d);
+    if (handlers != NULL)
+        json_set(d, json_get(body, "status"), "runtimeHandlers", json_size(handlers) > 0 ? handlers : json_new_null(d));
     struct json *volumes = r->o.volumes_in_use == NULL ? NULL : r->o.volumes_in_use(r->o.arg, d);
     if (r->o.volumes_in_use != NULL)
         json_set(d, json_get(body, "status"), "volumesInUse", json_size(volumes) > 0 ? volumes : json_new_null(d));
@@ -435,6 +438,7 @@ static bool status_changed(struct report *r)
     }
     changed = changed || extended_follow(r, d, json_new_object(d)) ||
               !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
+              !json_equal(json_at(body, "status.runtimeHandlers"), json_at(before, "status.runtimeHandlers")) ||
               !json_equal(json_at(body, "status.volumesInUse"), json_at(before, "status.volumesInUse"));
     json_doc_free(d);
     return changed;

@@ -59,6 +59,7 @@ struct report_options {
     struct report_facts facts; /* texts borrowed */
     const char *as_node; /* see struct kube_call; NULL: the client is the node */
     struct json *(*images)(void *arg, struct json_doc *d, size_t max);
+    struct json *(*handlers)(void *arg, struct json_doc *d); /* status.runtimeHandlers; may be NULL */
     struct json *(*volumes_in_use)(void *arg, struct json_doc *d); /* a list of names; NULL: none */
     struct json *(*node)(void *arg, struct json_doc *d); /* as the API has it, or NULL; may be NULL */
     const char *(*trouble)(void *arg); /* as of report_facts; may be NULL */

@@ -11,15 +11,20 @@
 #include "nodeagent/node/disk_stats.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/node/pod_walk.h"
+#include "nodeagent/node/process_usage.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 
 #include <inttypes.h>
+
+#define PROC_BYTES_MAX 65536
 
 struct stats {
     struct nodeagent *agent;
     char *cgroup_root;
     struct map meters; /* cgroup path and container attempt → struct meter * */
     uint64_t looks;
+    int64_t started_ms;
+    struct process_counters runtime;
     struct disk_stats *disks;
     struct tls *client_tls, *server_tls;
     struct timer timer;
@@ -39,28 +44,32 @@ static bool read_cpu(const char *path, struct buf *text, uint64_t *ret_ns)
            usage_read_cpu(version, buf_slice(text), ret_ns);
 }
 
-static bool read_memory(const char *path, struct buf *text, uint64_t *ret_bytes)
+static bool read_memory(const char *path, struct buf *text, struct usage_reading *ret)
 {
-    int version = host_cgroup_version();
-    const char *file = version == 2 ? "memory.current" : "memory.usage_in_bytes";
+    const int version = host_cgroup_version();
+    struct buf charged = {0}, limit = {0};
     buf_reset(text);
-    if (host_cgroup_read("memory", path, file, text, NULL) != 0)
-        return false;
-    size_t charged = text->size;
-    return host_cgroup_read("memory", path, "memory.stat", text, NULL) == 0 &&
-           usage_read_memory(version, slice_of(text->data, charged), slice_from(buf_slice(text), charged), ret_bytes);
+    const bool read =
+        host_cgroup_read("memory", path, version == 2 ? "memory.current" : "memory.usage_in_bytes", &charged, NULL) ==
+            0 &&
+        host_cgroup_read("memory", path, version == 2 ? "memory.max" : "memory.limit_in_bytes", &limit, NULL) == 0 &&
+        host_cgroup_read("memory", path, "memory.stat", text, NULL) == 0 &&
+        usage_read_cgroup_memory(version, buf_slice(&charged), buf_slice(text), buf_slice(&limit), ret);
+    buf_release(&charged);
+    buf_release(&limit);
+    return read;
 }
 
-/* The root cgroup lacks these figures in some versions. Like a kubelet, this counts all memory that is not
- * available. */
-static bool read_node(const struct stats *s, struct buf *text, struct usage_reading *ret)
+/* The root cgroup lacks the memory figures in some versions. */
+static bool read_node_memory(struct buf *text, struct usage_reading *ret)
 {
-    struct host_usage usage;
-    uint64_t all = s->agent->report_options.facts.host.memory_bytes;
-    if (host_usage(s->agent->root, &usage, NULL) != 0 || !read_cpu("", text, &ret->cpu_ns))
-        return false;
-    ret->memory_bytes = all - MIN(all, usage.memory_available_bytes);
-    return true;
+    struct buf vmstat = {0};
+    buf_reset(text);
+    (void)host_read_file("/proc/vmstat", 0, PROC_BYTES_MAX, &vmstat, NULL); /* it has only the page faults */
+    const bool read = host_read_file("/proc/meminfo", 0, PROC_BYTES_MAX, text, NULL) == 0 &&
+                      usage_read_node_memory(buf_slice(text), buf_slice(&vmstat), ret);
+    buf_release(&vmstat);
+    return read;
 }
 
 /* Returns the meter of a cgroup, and creates it on first use. Each attempt of a container has its own, because a
@@ -79,27 +88,21 @@ static struct usage_meter *meter_of(struct stats *s, const char *path, const str
     return m == NULL ? NULL : &m->usage;
 }
 
-static bool read_cgroup(const struct stats *s, const char *path, struct usage_reading *ret)
+static bool read_cgroup(const char *path, struct usage_reading *ret)
 {
     struct buf text = {0};
-    bool read = *path == '\0' ? read_node(s, &text, ret)
-                              : read_cpu(path, &text, &ret->cpu_ns) && read_memory(path, &text, &ret->memory_bytes);
+    const bool read = read_cpu(path, &text, &ret->cpu_ns) &&
+                      (*path == '\0' ? read_node_memory(&text, ret) : read_memory(path, &text, ret));
     buf_release(&text);
     return read;
 }
 
-/* Adds a cgroup's usage to the report. With `ret` NULL it only takes a sample for later rates. False: the cgroup
- * cannot be read. */
-static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
+/* Adds an entry that has its reading to the report. With `ret` NULL it only keeps the sample for later rates. */
+static void record(struct stats *s, const char *meter, struct usage_entry *e, struct usage_report *ret)
 {
-    struct usage_meter young = {0}, *m = meter_of(s, path, e, ret == NULL);
+    struct usage_meter young = {0}, *m = meter_of(s, meter, e, ret == NULL);
     e->at_ms = clock_wall_ms(&s->agent->env->clock);
     e->reading.at_ms = clock_monotonic_ms(&s->agent->env->clock);
-    if (!read_cgroup(s, path, &e->reading)) {
-        if (ret != NULL)
-            ret->failed = true; /* it may have just exited */
-        return false;
-    }
     uint64_t age_ms = e->started_ms == 0 ? UINT64_MAX : (uint64_t)MAX(e->at_ms - e->started_ms, (int64_t)0);
     if (ret == NULL || m == NULL)
         usage_meter_sample(m == NULL ? &young : m, &e->reading, age_ms);
@@ -107,7 +110,17 @@ static bool measure(struct stats *s, const char *path, struct usage_entry *e, st
         e->nanocores = usage_meter_rate(m == NULL ? &young : m, &e->reading, &e->window_ms);
         usage_report_add(ret, e);
     }
-    return true;
+}
+
+/* False: the cgroup cannot be read. */
+static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
+{
+    const bool read = read_cgroup(path, &e->reading);
+    if (read)
+        record(s, path, e, ret);
+    else if (ret != NULL)
+        ret->failed = true; /* it may have just exited */
+    return read;
 }
 
 void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret)
@@ -143,6 +156,20 @@ void stats_measure_node(struct stats *s, struct usage_report *ret)
     (void)measure(s, "", &(struct usage_entry){0}, ret); /* reported as scrape_error */
 }
 
+void stats_measure_system(struct stats *s, struct usage_report *ret)
+{
+    struct usage_entry agent = {.container = "kubelet", .started_ms = s->started_ms};
+    struct usage_entry runtime = {.container = "runtime"}, pods = {.container = "pods"};
+    char *path = mem_printf("%s/kubepods", s->cgroup_root);
+    if (process_usage_of_agent(&agent.reading))
+        record(s, agent.container, &agent, ret);
+    if (process_usage_of_runtime(&s->runtime, s->agent, &runtime.reading))
+        record(s, runtime.container, &runtime, ret);
+    if (read_cgroup(path, &pods.reading))
+        record(s, path, &pods, ret);
+    mem_free(path);
+}
+
 void stats_report(struct stats *s, struct usage_report *ret)
 {
     struct map_entry *e;
@@ -164,6 +191,7 @@ static void look_finish(struct pod_walk *walk)
     struct map_entry *e;
     pod_walk_stop(walk);
     stats_measure_node(s, NULL);
+    stats_measure_system(s, NULL);
     for (size_t i = 0; (e = map_next(&s->meters, &i)) != NULL;) {
         struct meter *m = e->value;
         if (m->look == s->looks)
@@ -222,6 +250,7 @@ struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
 {
     struct stats *s = NEW(struct stats);
     s->agent = a;
+    s->started_ms = clock_wall_ms(&a->env->clock);
     s->cgroup_root = mem_strdup(o->cgroup_root);
     s->disks = disk_stats_new(a, o->self);
     s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
@@ -245,6 +274,7 @@ void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
     if (s->looks > 0)
         pod_walk_stop(&s->look);
     MAP_RELEASE_WITH(&s->meters, mem_free);
+    process_counters_release(&s->runtime);
     mem_free(s->cgroup_root);
     mem_free(s);
 }

@@ -20,6 +20,7 @@ const char *stats_cgroup_root(const struct stats *s);
 struct disk_stats *stats_disks(const struct stats *s);
 /* These add the current usage to a report. `ret` NULL: they only take a sample for later rates. */
 void stats_measure_node(struct stats *s, struct usage_report *ret);
+void stats_measure_system(struct stats *s, struct usage_report *ret); /* the agent, the runtime, and all pods */
 void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage_report *ret);
 void stats_report(struct stats *s, struct usage_report *ret); /* a new report of all pods, synchronously; release it */
 /* Puts /proc/PID/net/dev of the pod's sandbox into `text`. False: it cannot be read, or the pod uses the node's

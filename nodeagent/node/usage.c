@@ -9,6 +9,9 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 
+#define NO_LIMIT_BYTES ((uint64_t)1 << 62) /* version 1 writes a number near 2^63 */
+#define TICK_NS 10000000                   /* USER_HZ is 100 on all supported architectures */
+
 /* --- files of cgroups --- */
 
 static bool number_of(struct slice text, uint64_t *ret)
@@ -54,13 +57,74 @@ bool usage_read_memory(int cgroup_version, struct slice charged, struct slice st
     return true;
 }
 
-/* --- disks and networks --- */
+bool usage_read_cgroup_memory(int cgroup_version, struct slice charged, struct slice stat, struct slice limit,
+                              struct usage_reading *ret)
+{
+    const bool is_v2 = cgroup_version == 2;
+    if (!number_of(limit, &ret->limit_bytes) || ret->limit_bytes >= NO_LIMIT_BYTES)
+        ret->limit_bytes = 0;
+    (void)usage_line(stat, is_v2 ? "anon" : "total_rss", &ret->rss_bytes); /* what is missing stays 0 */
+    (void)usage_line(stat, is_v2 ? "pgfault" : "total_pgfault", &ret->page_faults);
+    (void)usage_line(stat, is_v2 ? "pgmajfault" : "total_pgmajfault", &ret->major_page_faults);
+    return number_of(charged, &ret->charged_bytes) &&
+           usage_read_memory(cgroup_version, charged, stat, &ret->memory_bytes);
+}
+
+/* --- files of /proc --- */
 
 static struct slice next_word(struct slice *rest)
 {
     *rest = slice_trim(*rest);
     return slice_cut(rest, ' ');
 }
+
+/* "Name:   123 kB" on a line of its own. */
+static bool bytes_line(struct slice text, const char *name, uint64_t *ret_bytes)
+{
+    while (text.size > 0) {
+        struct slice line = slice_cut(&text, '\n');
+        if (slice_is(slice_cut(&line, ':'), name) && number_of(slice_trim(line), ret_bytes)) {
+            *ret_bytes *= 1024;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool usage_read_node_memory(struct slice meminfo, struct slice vmstat, struct usage_reading *ret)
+{
+    uint64_t unused, available;
+    if (!bytes_line(meminfo, "MemTotal", &ret->limit_bytes) || !bytes_line(meminfo, "MemFree", &unused) ||
+        !bytes_line(meminfo, "MemAvailable", &available))
+        return false;
+    ret->memory_bytes = ret->limit_bytes - MIN(ret->limit_bytes, available);
+    ret->charged_bytes = MAX(ret->limit_bytes - MIN(ret->limit_bytes, unused), ret->memory_bytes);
+    (void)bytes_line(meminfo, "AnonPages", &ret->rss_bytes); /* what is missing stays 0 */
+    (void)usage_line(vmstat, "pgfault", &ret->page_faults);
+    (void)usage_line(vmstat, "pgmajfault", &ret->major_page_faults);
+    return true;
+}
+
+/* The fields have the numbers of proc(5). The second one is the program's name, which may contain any character. */
+bool usage_read_process(struct slice stat, struct slice status, struct usage_reading *ret)
+{
+    enum { FIRST = 3, MINOR_FAULTS = 10, MAJOR_FAULTS = 12, USER_TICKS = 14, SYSTEM_TICKS = 15 };
+    uint64_t fields[SYSTEM_TICKS + 1] = {0};
+    const char *name_end = stat.size == 0 ? NULL : memrchr(stat.data, ')', stat.size);
+    if (name_end == NULL || !bytes_line(status, "VmRSS", &ret->memory_bytes) ||
+        !bytes_line(status, "RssAnon", &ret->rss_bytes))
+        return false;
+    stat = slice_from(stat, (size_t)(name_end + 1 - stat.data));
+    for (size_t i = FIRST; i < ARRAY_LEN(fields); i++)
+        (void)number_of(next_word(&stat), &fields[i]); /* the state is a letter */
+    ret->cpu_ns = (fields[USER_TICKS] + fields[SYSTEM_TICKS]) * TICK_NS;
+    ret->charged_bytes = ret->memory_bytes;
+    ret->page_faults = fields[MINOR_FAULTS] + fields[MAJOR_FAULTS];
+    ret->major_page_faults = fields[MAJOR_FAULTS];
+    return true;
+}
+
+/* --- disks and networks --- */
 
 bool usage_read_filesystem(struct slice line, struct usage_filesystem *ret)
 {
@@ -212,7 +276,7 @@ void usage_report_release(struct usage_report *r)
     *r = (struct usage_report){0};
 }
 
-enum subject { OF_NODE, OF_POD, OF_CONTAINER };
+enum subject { OF_NODE, OF_SYSTEM, OF_POD, OF_CONTAINER };
 enum value { CPU, MEMORY, STARTED };
 
 static const struct metric_row {
@@ -232,7 +296,9 @@ static const struct metric_row {
 
 static enum subject subject_of(const struct usage_entry *e)
 {
-    return e->pod == NULL ? OF_NODE : e->container == NULL ? OF_POD : OF_CONTAINER;
+    if (e->pod == NULL)
+        return e->container == NULL ? OF_NODE : OF_SYSTEM;
+    return e->container == NULL ? OF_POD : OF_CONTAINER;
 }
 
 /* Kubernetes names need no escaping. */
@@ -276,9 +342,14 @@ static void print_usage(const struct usage_entry *e, struct buf *out)
     if (e->window_ms > 0)
         buf_printf(out, "\"usageNanoCores\":%" PRIu64 ",\"windowMilliseconds\":%" PRIu64 ",", e->nanocores,
                    e->window_ms);
+    const struct usage_reading *r = &e->reading;
+    buf_printf(out, "\"usageCoreNanoSeconds\":%" PRIu64 "},\"memory\":{\"time\":\"%s\",", r->cpu_ns, time);
+    if (r->limit_bytes > 0)
+        buf_printf(out, "\"availableBytes\":%" PRIu64 ",", r->limit_bytes - MIN(r->limit_bytes, r->memory_bytes));
     buf_printf(out,
-               "\"usageCoreNanoSeconds\":%" PRIu64 "},\"memory\":{\"time\":\"%s\",\"workingSetBytes\":%" PRIu64 "}",
-               e->reading.cpu_ns, time, e->reading.memory_bytes);
+               "\"usageBytes\":%" PRIu64 ",\"workingSetBytes\":%" PRIu64 ",\"rssBytes\":%" PRIu64
+               ",\"pageFaults\":%" PRIu64 ",\"majorPageFaults\":%" PRIu64 "}",
+               r->charged_bytes, r->memory_bytes, r->rss_bytes, r->page_faults, r->major_page_faults);
     buf_append_slice(out, slice_str(e->more));
 }
 
@@ -293,9 +364,22 @@ static void print_entry(const struct usage_entry *e, struct buf *out)
         return;
     }
     time_format(e->started_ms * 1000, 0, time);
-    buf_printf(out, "{\"name\":\"%s\",\"startTime\":\"%s\",", e->container, time);
+    buf_printf(out, "{\"name\":\"%s\",", e->container);
+    if (e->started_ms > 0)
+        buf_printf(out, "\"startTime\":\"%s\",", time);
     print_usage(e, out);
     buf_append_char(out, '}');
+}
+
+static void print_system_containers(const struct usage_report *r, struct buf *out)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < r->count; i++)
+        if (subject_of(&r->entries[i]) == OF_SYSTEM) {
+            buf_append_str(out, count++ == 0 ? ",\"systemContainers\":[" : ",");
+            print_entry(&r->entries[i], out);
+        }
+    buf_append_str(out, count > 0 ? "]" : "");
 }
 
 void usage_print_summary(const struct usage_report *r, struct buf *out)
@@ -307,10 +391,11 @@ void usage_print_summary(const struct usage_report *r, struct buf *out)
             buf_append_char(out, ',');
             print_usage(&r->entries[i], out);
         }
+    print_system_containers(r, out);
     buf_append_str(out, "},\"pods\":[");
     for (size_t i = 0; i < r->count; i++) {
         enum subject of = subject_of(&r->entries[i]);
-        if (of == OF_NODE)
+        if (of == OF_NODE || of == OF_SYSTEM)
             continue;
         if (of == OF_POD && in_pod)
             buf_append_str(out, "]},");

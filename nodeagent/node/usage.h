@@ -11,8 +11,10 @@
 
 /* One sample of a cgroup. */
 struct usage_reading {
-    uint64_t at_ms; /* monotonic */
-    uint64_t cpu_ns, memory_bytes;
+    uint64_t at_ms;                /* monotonic */
+    uint64_t cpu_ns, memory_bytes; /* the latter is the working set */
+    uint64_t charged_bytes, rss_bytes, page_faults, major_page_faults;
+    uint64_t limit_bytes; /* 0: none */
 };
 
 /* These parse a cgroup's files, and return false if the value is missing. The working set is the charged memory
@@ -20,6 +22,13 @@ struct usage_reading {
 bool usage_read_cpu(int cgroup_version, struct slice text, uint64_t *ret_ns);
 bool usage_line(struct slice text, const char *name, uint64_t *ret); /* "name 123" on a line of its own */
 bool usage_read_memory(int cgroup_version, struct slice charged, struct slice stat, uint64_t *ret_bytes);
+/* All memory figures of a cgroup. `limit` is the text of memory.max or memory.limit_in_bytes. */
+bool usage_read_cgroup_memory(int cgroup_version, struct slice charged, struct slice stat, struct slice limit,
+                              struct usage_reading *ret);
+/* The same for the node, from /proc/meminfo and /proc/vmstat. Its working set is all memory that is not available. */
+bool usage_read_node_memory(struct slice meminfo, struct slice vmstat, struct usage_reading *ret);
+/* The CPU time and memory of one process without its children, from /proc/PID/stat and /proc/PID/status. */
+bool usage_read_process(struct slice stat, struct slice status, struct usage_reading *ret);
 
 struct usage_amounts {
     uint64_t total, free, used;
@@ -59,14 +68,14 @@ uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_readin
 
 struct usage_entry {
     const char *namespace, *pod, *uid; /* a report has copies; `pod` NULL: the node */
-    const char *container;             /* NULL: the whole pod */
+    const char *container;             /* NULL: the whole pod; without `pod`: a system container */
     int64_t at_ms, started_ms;         /* wall time; started_ms only for containers */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
     char *more; /* further members of its summary, each after a comma; owned by the report; NULL: none */
 };
 
-/* The node first, then each pod before its containers. */
+/* The node first, then its system containers, then each pod before its containers. */
 struct usage_report {
     const char *node;
     struct usage_entry *entries; /* owned */

@@ -14,6 +14,7 @@
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/runtime/recovery.h"
+#include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 #include "nodeagent/oci/volume_images.h"
 
@@ -96,7 +97,8 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
     const struct pod_container *container = c->w.request->verb == RUNTIME_CONTAINER_START ? runtime_work_container(&c->w) : NULL;
     const char *memory = runtime_work_pod_directory(&c->w, "/" HOST_MEMORY);
     const char *state = container == NULL ? c->rt->state : arena_printf(&c->w.arena, "%s/runtime", memory);
-    const char *argv[] = {c->rt->place.self, "shim", "--folder", c->folder, "--id", c->id, "--runtime", c->rt->program, "--state", state,
+    const char *program = runtime_oci_program(c->rt, c->w.request->pod->uid, &c->w.arena);
+    const char *argv[] = {c->rt->place.self, "shim", "--folder", c->folder, "--id", c->id, "--runtime", program, "--state", state,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
                           "--log", log_file, "--cgroup", cgroup, container == NULL ? "--memory" : "--sandbox",
                           container == NULL ? memory : arena_printf(&c->w.arena, "%d", runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid))};
@@ -311,6 +313,16 @@ static void on_sandbox_images(struct volume_images *v, int status, const struct 
         image_get(c, c->rt->pause_image, POD_PULL_IF_NOT_PRESENT, on_pause_image);
 }
 
+/* The sandbox keeps its program, whatever becomes of the RuntimeClass or the node's handlers. */
+static int program_note(struct call *c)
+{
+    const char *handler = pod_data_handler(c->w.request->fetched, c->w.request->pod), *program;
+    if (*handler == '\0')
+        return 0;
+    const int rv = runtime_handlers_find(c->rt->handlers, handler, &c->w.arena, &program, &c->w.err);
+    return rv < 0 ? rv : host_write_file(arena_printf(&c->w.arena, "%s/" RUNTIME_OCI_PROGRAM_FILE, c->folder), slice_str(program), 0640, &c->w.err);
+}
+
 static void sandbox_start(struct call *c)
 {
     c->folder = runtime_work_pod_directory(&c->w, "/sandbox");
@@ -326,6 +338,8 @@ static void sandbox_start(struct call *c)
             rv = host_remove_tree(arena_printf(&c->w.arena, "%s/%s", runtime_work_pod_directory(&c->w, "/volumes"), c->w.request->pod->volumes[i].name), &c->w.err);
     if (rv == 0)
         rv = runtime_work_pod_write(&c->w, "");
+    if (rv == 0)
+        rv = program_note(c);
     if (rv == 0)
         rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, c->rt->place.pod_pids_max, &c->w.err);
     if (rv < 0)
@@ -571,7 +585,7 @@ static void on_signalled(struct proc_run *run, int status, const struct proc_exi
 {
     struct call *c = run->data;
     if (status == 0 && exit->signal != 0)
-        finish(c, err_set(&c->w.err, ERR_TIMEOUT, "%s timed out", c->rt->program));
+        finish(c, err_set(&c->w.err, ERR_TIMEOUT, "%s timed out", run->argv[0]));
     else /* a container that ended meanwhile makes the runtime complain: its end is reported by its shim */
         finish_errno(c, status, status == 0 ? NULL : &run->err);
 }
@@ -850,6 +864,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     runtime_counts_init(&rt->counts);
     rt->state = mem_printf("%s/runtime", o->root); /* not below /run: it goes with the node's folder */
     rt->program = mem_strdup(o->program);
+    rt->handlers = mem_strdup(o->handlers);
     rt->cgroup_root = mem_strdup(o->cgroup_root);
     rt->pause_image = mem_strdup(o->pause_image);
     const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
@@ -895,6 +910,7 @@ void runtime_oci_free(struct runtime_oci *rt)
     runtime_place_release(&rt->place);
     mem_free(rt->state);
     mem_free(rt->program);
+    mem_free(rt->handlers);
     mem_free(rt->cgroup_root);
     mem_free(rt->pause_image);
     mem_free((char *)rt->network.pod_cidr);

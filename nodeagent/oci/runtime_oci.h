@@ -20,6 +20,7 @@ struct runtime_oci;
 struct runtime_oci_options {
     const char *root;        /* absolute */
     const char *program;     /* "crun" or "runc" */
+    const char *handlers;    /* see runtime_handlers.h */
     const char *self;        /* this program, for shims */
     const char *cgroup_root; /* "keelson-1a2b/node-1" */
     const char *node_ip;
@@ -40,6 +41,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
                     struct err *reterr);
 /* Appends what runs and what was asked for, under a kubelet's names. */
 void runtime_oci_metrics(const struct runtime_oci *r, struct buf *out);
+void runtime_oci_processes(const struct runtime_oci *r, void (*each)(void *arg, int pid), void *arg); /* the shims */
 void runtime_oci_free(struct runtime_oci *r); /* no call may be open; containers run on */
 
 /* Whose images and layers its containers use, for image_store_collect. */

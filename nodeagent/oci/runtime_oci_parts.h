@@ -27,7 +27,7 @@ struct shim_watch {
 struct runtime_oci {
     struct env *env;
     struct runtime_place place;
-    char *state, *program, *cgroup_root, *pause_image;
+    char *state, *program, *handlers, *cgroup_root, *pause_image;
     struct netns_options network;
     struct image_store *images;
     struct runtime_events events;
@@ -41,6 +41,9 @@ struct runtime_oci {
 
 /* Of what a pod has in memory: config.json of containers, the runtime program's state, files of volumes, process.json. */
 char *runtime_oci_config(const struct runtime_oci *rt, const char *uid, const char *container, unsigned attempt, struct arena *arena);
+/* The runtime program of a pod. The file of this name in its sandbox's directory records it, if it is not the default. */
+#define RUNTIME_OCI_PROGRAM_FILE "program"
+const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, struct arena *arena);
 /* The runtime program with its own options into `argv`, to ask it about container `id`; how many they are, at most 4. */
 size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const char *id, const char **argv, struct arena *arena);
 /* The process id in FOLDER/NAME; 0: none there. */

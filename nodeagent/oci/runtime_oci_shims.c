@@ -122,13 +122,23 @@ static const char *state_of(const struct runtime_oci *rt, const char *uid, const
     return on_disk ? rt->state : arena_printf(arena, "%s/runtime", runtime_memory_of(&rt->place, uid, arena));
 }
 
+const char *runtime_oci_program(const struct runtime_oci *rt, const char *uid, struct arena *arena)
+{
+    struct buf text = {0};
+    const char *path = arena_printf(arena, "%s/run/%s/sandbox/" RUNTIME_OCI_PROGRAM_FILE, rt->place.root, uid);
+    (void)host_read_file(path, 0, RUNTIME_STATE_BYTES_MAX, &text, NULL); /* most pods have none */
+    const char *program = text.size == 0 ? rt->program : arena_strdup(arena, buf_slice(&text));
+    buf_release(&text);
+    return program;
+}
+
 size_t runtime_oci_argv(const struct runtime_oci *rt, const char *uid, const char *id, const char **argv, struct arena *arena)
 {
     size_t n = 0;
-    argv[n++] = rt->program;
+    argv[n++] = runtime_oci_program(rt, uid, arena);
     argv[n++] = "--root";
     argv[n++] = state_of(rt, uid, id, arena);
-    if (strcmp(rt->program, "crun") == 0)
+    if (strcmp(argv[0], "crun") == 0)
         argv[n++] = "--cgroup-manager=cgroupfs";
     return n;
 }
@@ -189,6 +199,12 @@ int runtime_oci_pid(const char *folder, const char *name)
 {
     const int64_t pid = recovery_number(folder, name);
     return pid > 1 && pid < INT32_MAX ? (int)pid : 0;
+}
+
+void runtime_oci_processes(const struct runtime_oci *rt, void (*each)(void *arg, int pid), void *arg)
+{
+    LIST_FOR_EACH (at, (struct list *)&rt->shims)
+        each(arg, container_of(at, struct shim_watch, link)->watch.pid);
 }
 
 void runtime_oci_shims_free(struct runtime_oci *rt)

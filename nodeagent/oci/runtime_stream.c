@@ -17,7 +17,7 @@ struct stream {
     struct list link;
     struct arena arena;
     char *folder; /* of an exec: its own; of attach: the attempt's */
-    const char *argv[24];
+    const char *argv[28];
     struct proc_session session;
     struct buf words; /* of the runtime program on its standard error, which is the command's once it runs; of attach: frames
                          that wait for the connection */
@@ -145,6 +145,13 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
         return;
     }
     size_t n = runtime_oci_exec_argv(oom_score, s->argv, &s->arena);
+    /* Except for crun, runtimes hand a terminal over only if they do not wait for the command. */
+    const bool detaches = s->request->terminal && strcmp(runtime_oci_program(s->rt, uid, &s->arena), "crun") != 0;
+    if (detaches) {
+        s->argv[n++] = s->rt->place.self;
+        s->argv[n++] = "await";
+        s->argv[n++] = arena_printf(&s->arena, "%s/pid", s->folder);
+    }
     n += runtime_oci_argv(s->rt, uid, id, s->argv + n, &s->arena);
     s->argv[n++] = "--log";
     s->argv[n++] = arena_printf(&s->arena, "%s/log", s->folder);
@@ -157,6 +164,8 @@ static void exec_start(struct stream *s, const char *uid, const char *container)
         s->argv[n++] = "--console-socket";
         s->argv[n++] = "console"; /* in its folder; see proc.h */
     }
+    if (detaches)
+        s->argv[n++] = "--detach";
     s->argv[n++] = id;
     s->argv[n] = NULL;
     ASSERT(n < ARRAY_LEN(s->argv));

@@ -53,6 +53,8 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
     bool fits = p->is_static || add(d, POD_REF_MASTER, "kubernetes", 0); /* a static one may start before there is an API */
     if (p->service_links)
         fits &= add(d, POD_REF_SERVICES, "", 0);
+    if (p->runtime_class != NULL)
+        fits &= add(d, POD_REF_RUNTIME_CLASS, p->runtime_class, 0);
     for (size_t i = 0; i < p->pull_secret_count && fits; i++)
         fits &= add(d, POD_REF_SECRET, p->pull_secrets[i], 0);
     for (size_t i = 0; i < p->container_count; i++)
@@ -164,6 +166,7 @@ static const struct {
     [POD_REF_CLAIM] = {"persistentvolumeclaim", "persistentvolumeclaims", true, false},
     [POD_REF_VOLUME] = {"persistentvolume", "persistentvolumes", true, true},
     [POD_REF_NODE] = {"node", "nodes", true, true},
+    [POD_REF_RUNTIME_CLASS] = {"runtimeclass.node.k8s.io", "runtimeclasses", true, true},
 };
 
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr)
@@ -176,6 +179,13 @@ int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char 
     if (r->status == ERR_NOT_FOUND && kinds[kind].named)
         return err_set(reterr, ERR_NOT_FOUND, "%s \"%s\" not found", kinds[kind].word, name);
     return err_set(reterr, r->status, "%s", r->why.message);
+}
+
+const char *pod_data_handler(const struct pod_data *d, const struct pod *p)
+{
+    const struct pod_ref *r = p->runtime_class == NULL ? NULL : pod_data_find(d, POD_REF_RUNTIME_CLASS, p->runtime_class);
+    const char *handler = r == NULL ? NULL : json_string_at(r->tree, "handler").data;
+    return handler == NULL ? "" : handler;
 }
 
 /* --- fetching --- */
@@ -333,7 +343,9 @@ static void ask(struct pod_fetch *f, const struct pod_ref *r)
         pod_token_ask(f->client, &f->call, f->pod, r->name, r->expiration_s);
         return;
     }
-    if (kinds[r->kind].cluster)
+    if (r->kind == POD_REF_RUNTIME_CLASS)
+        kube_path_append(&path, "/apis/node.k8s.io/v1/%s", kinds[r->kind].resource);
+    else if (kinds[r->kind].cluster)
         kube_path_append(&path, "/api/v1/%s", kinds[r->kind].resource);
     else
         kube_path_append(&path, "/api/v1/namespaces/%s/%s", namespace, kinds[r->kind].resource);

@@ -21,6 +21,7 @@ enum pod_ref_kind {
     POD_REF_CLAIM,
     POD_REF_VOLUME, /* that a claim names: known only when that is there */
     POD_REF_NODE,   /* its own: a volume may be for some nodes only */
+    POD_REF_RUNTIME_CLASS,
 };
 
 struct pod_ref {
@@ -53,6 +54,8 @@ bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *are
 bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret);
 /* Why a reference cannot be used, as people know it from the kubelet. 0 when it can. */
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr);
+/* The handler of the pod's RuntimeClass, which pod_data_check has accepted; "": the default one. */
+const char *pod_data_handler(const struct pod_data *d, const struct pod *p);
 
 /* A token of the pod's account that ends with the pod; `audience` "" is the API's own. */
 void pod_token_ask(struct kube_client *client, struct kube_call *call, const struct pod *p, const char *audience, int64_t expiration_s);

@@ -349,14 +349,14 @@ static void parse_host_ports(struct pod *p, const struct json *container)
     while (json_next(&at)) {
         int64_t host = json_int_at(at.value, "hostPort", 0), own = json_int_at(at.value, "containerPort", 0);
         const char *protocol = text_or(p, json_get(at.value, "protocol"), "TCP");
+        const char *lower = strcmp(protocol, "UDP") == 0 ? "udp" : strcmp(protocol, "SCTP") == 0 ? "sctp" : "tcp";
         if (host == 0 || p->host_network) /* in the node's network every port is the node's */
             continue;
         if (host < 1 || host > 65535 || own < 1 || own > 65535 || p->port_count == POD_HOST_PORTS_MAX)
             mark(p, &p->unsupported, "a hostPort%s%s is out of range, or the pod has too many", "", "");
         else
-            p->ports[p->port_count++] = (struct pod_host_port){(int)host, (int)own, strcmp(protocol, "UDP") == 0 ? "udp" : "tcp",
-                                                               text_or(p, json_get(at.value, "hostIP"), "")};
-        if (strcmp(protocol, "TCP") != 0 && strcmp(protocol, "UDP") != 0)
+            p->ports[p->port_count++] = (struct pod_host_port){(int)host, (int)own, lower, text_or(p, json_get(at.value, "hostIP"), "")};
+        if (strcmp(lower, "tcp") == 0 && strcmp(protocol, "TCP") != 0)
             mark(p, &p->unsupported, "hostPort of protocol %s%s is not supported", protocol, "");
     }
 }
@@ -663,6 +663,9 @@ static void parse_meta(struct pod *p)
     p->hostname = hostname_of(p, text_or(p, json_get(spec, "hostname"), p->name));
     p->node_name = text_or(p, json_get(spec, "nodeName"), "");
     p->service_account = text_or(p, json_get(spec, "serviceAccountName"), "default");
+    p->runtime_class = text_or(p, json_get(spec, "runtimeClassName"), NULL);
+    p->overhead_cpu_milli = MAX(cpu_milli(spec, "overhead"), 0);
+    p->overhead_memory_bytes = MAX(resource_bytes(spec, "overhead", "memory"), 0);
     p->restart = slice_is(restart, "Never")       ? POD_RESTART_NEVER
                  : slice_is(restart, "OnFailure") ? POD_RESTART_ON_FAILURE
                                                   : POD_RESTART_ALWAYS;

@@ -180,6 +180,8 @@ struct pod_container {
 
 struct pod {
     const char *namespace, *name, *uid, *hostname, *node_name, *service_account;
+    const char *runtime_class; /* NULL: the default handler */
+    int64_t overhead_cpu_milli, overhead_memory_bytes; /* of its runtime class; 0: none */
     enum pod_restart restart;
     enum pod_qos qos;
     int64_t grace_ms; /* from TERM to KILL: the deletion's where there is one, else the spec's */

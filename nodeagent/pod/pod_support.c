@@ -14,7 +14,6 @@ struct setting {
 };
 
 static const struct setting of_pod[] = {
-    {.path = "runtimeClassName"},
     {.path = "resourceClaims"},
     {.path = "resources"},
     {.path = "hostnameOverride"},

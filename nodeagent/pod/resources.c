@@ -43,5 +43,7 @@ struct cgroup_limits pod_cgroup_limits(const struct pod *p)
                                       limit_max(most.cpu_limit_milli, now.cpu_limit_milli),
                                       limit_max(most.memory_limit_bytes, now.memory_limit_bytes)};
     }
-    return most;
+    return (struct cgroup_limits){most.cpu_request_milli + (p->qos == POD_QOS_BEST_EFFORT ? 0 : p->overhead_cpu_milli),
+                                  limit_sum(p->overhead_cpu_milli, most.cpu_limit_milli),
+                                  limit_sum(p->overhead_memory_bytes, most.memory_limit_bytes)};
 }

@@ -49,7 +49,7 @@ struct runtime_call {
     unsigned attempt;  /* from 0 */
     int signal;
     bool unlimited; /* of POD_LIMITS */
-    const struct pod_data *fetched; /* of VOLUMES_WRITE and CONTAINER_START */
+    const struct pod_data *fetched; /* of VOLUMES_WRITE, SANDBOX_START and CONTAINER_START */
     const char *const *command; /* of EXEC; needed during the call only */
     unsigned timeout_ms;        /* of EXEC */
     void (*done)(struct runtime_call *c, int status, const struct err *why);

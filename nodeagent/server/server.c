@@ -19,6 +19,7 @@
 #include "nodeagent/server/server_auth.h"
 #include "nodeagent/server/stats_summary.h"
 #include "nodeagent/server/streams.h"
+#include "nodeagent/server/system_logs.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/respond.h"
 
@@ -271,6 +272,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         stats_summary_serve(a, x, STATS_RESOURCE_METRICS);
     else if (slice_is(path, "/stats/summary"))
         stats_summary_serve(a, x, query_bool(x->request.query, "only_cpu_and_memory") ? STATS_CPU_AND_MEMORY : STATS_WHOLE_SUMMARY);
+    else if (slice_is(path, "/logs") || slice_has_prefix(path, SLICE("/logs/")))
+        system_logs_serve(a->system_logs, x, slice_from(path, strlen("/logs")));
     else if (slice_has_prefix(path, logs))
         serve_logs(a, x, slice_from(path, logs.size));
     else if (slice_has_prefix(path, forward))

@@ -80,6 +80,7 @@ static void attributes_read(struct check *c, const struct http_request *r)
     const bool pods = is_below(r->path, "/pods") || is_below(r->path, "/runningpods");
     c->subresources[0] = is_below(r->path, "/metrics") ? "metrics"
                          : is_below(r->path, "/stats") ? "stats"
+                         : is_below(r->path, "/logs")  ? "log"
                          : pods                        ? "pods"
                                                        : "proxy";
     c->subresources[1] = pods ? "proxy" : NULL;

@@ -2,8 +2,11 @@
 #include "common/base.h"
 #include "nodeagent/server/stats_summary.h"
 
+#include <inttypes.h>
+
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
+#include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/node/disk_stats.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/node/pod_walk.h"
@@ -27,18 +30,47 @@ static void print_filesystem(const char *name, struct usage_filesystem u, struct
     buf_append_char(out, '}');
 }
 
-static void print_node(const struct nodeagent *a, const struct usage_entry *e, struct buf *text, struct buf *out)
+static struct usage_filesystem filesystem_of(const struct host_usage *u, int64_t at_ms)
+{
+    return (struct usage_filesystem){
+        at_ms,
+        {u->disk_total_bytes, u->disk_free_bytes, u->disk_total_bytes - u->disk_free_bytes},
+        {u->inodes_total, u->inodes_free, u->inodes_total - u->inodes_free}};
+}
+
+/* As under a kubelet, the used bytes are the sum of the images' sizes. */
+static void print_runtime(struct nodeagent *a, int64_t at_ms, struct buf *out)
 {
     struct host_usage u;
+    const char *directory = agent_runtime_image_directory(a);
+    if (directory == NULL || host_usage(directory, &u, NULL) != 0)
+        return;
+    struct usage_filesystem fs = filesystem_of(&u, at_ms);
+    struct json_doc *d = json_doc_new();
+    fs.bytes.used = 0;
+    for (struct json_iterator at = json_iterate(agent_runtime_images(a, d, SIZE_MAX)); json_next(&at);)
+        fs.bytes.used += (uint64_t)MAX(json_int_at(at.value, "sizeBytes", 0), (int64_t)0);
+    json_doc_free(d);
+    buf_append_str(out, ",\"runtime\":{\"imageFs\":{");
+    usage_print_filesystem(&fs, out);
+    buf_append_str(out, "}}");
+}
+
+static void print_node(struct nodeagent *a, const struct usage_entry *e, struct buf *text, struct buf *out)
+{
+    struct host_usage u;
+    char time[TIME_TEXT_MAX];
     buf_reset(text);
     if (host_read_file("/proc/self/net/dev", 0, STATS_NETWORK_BYTES_MAX, text, NULL) == 0)
         usage_print_network(buf_slice(text), e->at_ms, out);
+    print_runtime(a, e->at_ms, out);
     if (host_usage(a->root, &u, NULL) != 0)
         return;
-    const struct usage_filesystem fs = {e->at_ms,
-                                        {u.disk_total_bytes, u.disk_free_bytes, u.disk_total_bytes - u.disk_free_bytes},
-                                        {u.inodes_total, u.inodes_free, u.inodes_total - u.inodes_free}};
-    print_filesystem("fs", fs, out);
+    print_filesystem("fs", filesystem_of(&u, e->at_ms), out);
+    time_format(e->at_ms * 1000, 0, time);
+    if (u.pids_total > 0)
+        buf_printf(out, ",\"rlimit\":{\"time\":\"%s\",\"maxpid\":%" PRIu64 ",\"curproc\":%" PRIu64 "}", time,
+                   u.pids_total, u.pids_total - u.pids_free);
 }
 
 /* The parts of a pod's ephemeral storage are all on the filesystem of the agent's directory. */
@@ -83,7 +115,7 @@ static void print_pod(const struct nodeagent *a, const struct pod *p, int64_t at
 /* Adds details to the report's entries from `first` on, which belong to `p`, or to the node if `p` is NULL. */
 static void details_add(struct request *r, const struct pod *p, size_t first)
 {
-    const struct nodeagent *a = r->walk.agent;
+    struct nodeagent *a = r->walk.agent;
     const struct disk_stats *disks = stats_disks(a->stats);
     for (size_t i = first; r->form == STATS_WHOLE_SUMMARY && i < r->report.count; i++) {
         struct usage_entry *e = &r->report.entries[i];
@@ -144,5 +176,7 @@ void stats_summary_serve(struct nodeagent *a, struct http_exchange *x, enum stat
         disk_stats_refresh(stats_disks(a->stats));
     stats_measure_node(a->stats, &r->report);
     details_add(r, NULL, 0);
+    if (form != STATS_RESOURCE_METRICS)
+        stats_measure_system(a->stats, &r->report);
     pod_walk_start(&r->walk);
 }

@@ -68,7 +68,7 @@ static struct pod_requests sum_of(const struct pod *p, bool wanted)
         all.cpu_milli += passes ? 0 : one.cpu_milli;
         all.memory_bytes += passes ? 0 : one.memory_bytes;
     }
-    return most;
+    return (struct pod_requests){most.cpu_milli + p->overhead_cpu_milli, most.memory_bytes + p->overhead_memory_bytes};
 }
 
 struct pod_requests pod_requests_of(const struct pod *p) { return sum_of(p, false); }

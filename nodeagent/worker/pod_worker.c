@@ -351,7 +351,8 @@ static void wait_reason(struct pod_observed_container *c, const char *reason, co
 
 static void sandbox_started(struct pod_worker *w, int status, const struct err *why)
 {
-    if (status != ERR_CANCELED)
+    /* A mistake in the pod, or a missing handler, says nothing about the node's health. */
+    if (status == 0 || (status != ERR_CANCELED && status != ERR_INVALID && w->pod->runtime_class == NULL))
         w->o->sandbox_tried(w->o->arg, w->uid, status < 0 ? why : NULL);
     if (status < 0) {
         pod_backoff_failed(&w->observed.sandbox_backoff, now_ms(w), false);
@@ -713,6 +714,20 @@ static int claims_check(const struct pod_worker *w, struct err *reterr)
     return 0;
 }
 
+/* The class may have been deleted since the pod was admitted. */
+static void runtime_class_fetched(struct pod_worker *w)
+{
+    struct err err;
+    const int rv = pod_data_check(w->fetched, POD_REF_RUNTIME_CLASS, w->pod->runtime_class, &err);
+    if (rv == 0) {
+        act(w);
+        return;
+    }
+    move(w, WORKER_IDLE);
+    sandbox_started(w, rv, &err);
+    step(w);
+}
+
 /* What the action needs of the API first: for volumes the files follow, for a container its start in the next step. */
 static void on_fetched(struct pod_fetch *f)
 {
@@ -721,6 +736,10 @@ static void on_fetched(struct pod_fetch *f)
     w->fetching = false;
     pod_data_free(w->fetched);
     w->fetched = f->result;
+    if (w->action.kind == POD_START_SANDBOX && !w->closing) {
+        runtime_class_fetched(w);
+        return;
+    }
     int taken = w->action.kind == POD_WRITE_VOLUMES && !w->closing ? claims_check(w, &err) : 0;
     if (w->action.kind == POD_WRITE_VOLUMES && !w->closing && taken == 0) {
         if (w->o->csi != NULL && csi_wanted(w->pod, w->fetched))
@@ -753,6 +772,8 @@ static void fetch(struct pod_worker *w)
         move(w, WORKER_IDLE);
         if (w->action.kind == POD_WRITE_VOLUMES)
             volumes_written(w, err.code, &err);
+        else if (w->action.kind == POD_START_SANDBOX)
+            sandbox_started(w, ERR_INVALID, &err);
         else
             container_started(w, ERR_INVALID, &err);
         wake(w);
@@ -899,6 +920,8 @@ static void step(struct pod_worker *w)
         return;
     if (w->next != NULL) {
         w->observed.refresh_due |= w->next->has_files && meta_differs(w->pod, w->next);
+        if (w->next->deleting && !w->pod->deleting) /* failed starts must not delay its removal */
+            w->observed.sandbox_backoff = (struct pod_backoff){0};
         observe_more(w, w->next->container_count);
         pod_resize_keep(w->next, w->pod);
         pod_free(w->pod);
@@ -939,6 +962,13 @@ static void step(struct pod_worker *w)
     case POD_WRITE_VOLUMES:
         move(w, WORKER_ACTING);
         fetch(w);
+        return;
+    case POD_START_SANDBOX:
+        move(w, WORKER_ACTING);
+        if (w->pod->runtime_class != NULL)
+            fetch(w);
+        else
+            act(w);
         return;
     case POD_RELEASE_VOLUMES:
         move(w, WORKER_ACTING);
@@ -1186,6 +1216,7 @@ void pod_worker_gone(struct pod_worker *w)
             first_pod(w, stub);
     }
     w->gone = true;
+    w->observed.sandbox_backoff = (struct pod_backoff){0};
     wait_cancel(w);
     if (w->pod == NULL && w->state == WORKER_IDLE)
         move(w, WORKER_OVER);

@@ -6,37 +6,21 @@
 #include "apiserver/verbs/admission/unserved.h"
 #include "common/mem.h"
 
-/* Conditions on a value. `root` is where the row's path begins: the object, or the pod spec. */
-typedef bool condition_fn(const struct json *v, const struct json *root);
+/* Conditions on a value. */
+typedef bool condition_fn(const struct json *v);
 
-static bool is_true(const struct json *v, UNUSED const struct json *root) { return json_bool(v, false); }
-static bool is_not_linux(const struct json *v, UNUSED const struct json *root)
-{
-    return !slice_is(json_string(v), "linux");
-}
-static bool is_not_default(const struct json *v, UNUSED const struct json *root)
-{
-    return !slice_is(json_string(v), "Default");
-}
-static bool is_not_memory(const struct json *v, UNUSED const struct json *root)
-{
-    return !slice_is(json_string(v), "Memory");
-}
+static bool is_true(const struct json *v) { return json_bool(v, false); }
+static bool is_not_linux(const struct json *v) { return !slice_is(json_string(v), "linux"); }
+static bool is_not_default(const struct json *v) { return !slice_is(json_string(v), "Default"); }
+static bool is_not_memory(const struct json *v) { return !slice_is(json_string(v), "Memory"); }
 
-static bool is_custom_metric(const struct json *v, UNUSED const struct json *root)
+static bool is_custom_metric(const struct json *v)
 {
     return !slice_is(json_string(v), "Resource") && !slice_is(json_string(v), "ContainerResource");
 }
 
-/* With hostNetwork, the node forwards no ports. */
-static bool is_sctp_host_port(const struct json *v, const struct json *root)
-{
-    return slice_is(json_string(json_get(v, "protocol")), "SCTP") && json_int_at(v, "hostPort", 0) != 0 &&
-           !json_bool_at(root, "hostNetwork", false);
-}
-
 /* If the first separator of a name is '/', then '/' and '.' are swapped (sysctl.d(5)). */
-static bool is_unsafe_sysctl(const struct json *v, UNUSED const struct json *root)
+static bool is_unsafe_sysctl(const struct json *v)
 {
     char *name = mem_slice_dup(json_string(v));
     const bool swapped = name[strcspn(name, "./")] == '/';
@@ -48,7 +32,7 @@ static bool is_unsafe_sysctl(const struct json *v, UNUSED const struct json *roo
     return !safe;
 }
 
-static bool lacks_supported_source(const struct json *v, UNUSED const struct json *root)
+static bool lacks_supported_source(const struct json *v)
 {
     static const char *const sources[] = {"projected", "configMap",   "secret",    "emptyDir", "persistentVolumeClaim",
                                           "hostPath",  "downwardAPI", "ephemeral", "csi",      "nfs",
@@ -63,9 +47,9 @@ static bool lacks_supported_source(const struct json *v, UNUSED const struct jso
 
 struct row {
     const struct kind *kind; /* NULL: the spec of every pod and pod template */
-    const char *path;        /* "volumes[].emptyDir", with at most PATH_LISTS_MAX lists; "": the object itself */
+    const char *path;        /* "volumes[].emptyDir", with at most PATH_LISTS_MAX lists */
     condition_fn *when;      /* NULL: whenever the field is set and not empty */
-    const char *text;        /* follows the path, or the name of the kind */
+    const char *text;        /* follows the path */
 };
 
 static const struct row rows[] = {
@@ -81,8 +65,6 @@ static const struct row rows[] = {
      "VolumeAttributesClass is not supported: the field has no effect"},
     {&kind_statefulset, "spec.volumeClaimTemplates[].spec.volumeAttributesClassName", NULL,
      "VolumeAttributesClass is not supported: the field has no effect"},
-    {&kind_runtimeclass, "", NULL, "nodes have one runtime: a pod that names a runtime class does not start"},
-    {NULL, "runtimeClassName", NULL, "nodes have one runtime: the pod does not start"},
     {NULL, "resourceClaims", NULL, "dynamic resource allocation is not supported: the pod does not start"},
     {NULL, "resources", NULL, "pod-level resources are not supported: the pod does not start"},
     {NULL, "os.name", is_not_linux, "nodes run only Linux: the pod does not start"},
@@ -94,14 +76,11 @@ static const struct row rows[] = {
     {NULL, "containers[].securityContext.procMount", is_not_default,
      "an unmasked /proc is not supported: the pod does not start"},
     {NULL, "containers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
-    {NULL, "containers[].ports[]", is_sctp_host_port, "a hostPort with SCTP is not supported: the pod does not start"},
     {NULL, "initContainers[].resources.claims", NULL,
      "dynamic resource allocation is not supported: the pod does not start"},
     {NULL, "initContainers[].securityContext.procMount", is_not_default,
      "an unmasked /proc is not supported: the pod does not start"},
     {NULL, "initContainers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
-    {NULL, "initContainers[].ports[]", is_sctp_host_port,
-     "a hostPort with SCTP is not supported: the pod does not start"},
     {NULL, "volumes[]", lacks_supported_source,
      "this volume type is not supported: the pod does not start (supported: configMap, csi, downwardAPI, emptyDir, "
      "ephemeral, hostPath, image, nfs, persistentVolumeClaim, projected, secret)"},
@@ -122,8 +101,7 @@ static bool is_set(const struct json *v)
 /* A walk along one row's path. Every write of a pod makes one for each row, so it allocates only for a match. */
 struct walk {
     const struct row *row;
-    const char *prefix; /* the path of `root` */
-    const struct json *root;
+    const char *prefix; /* where the row's path begins: the object, or the pod spec */
     size_t indexes[PATH_LISTS_MAX];
     struct strict *notes;
 };
@@ -161,7 +139,7 @@ static void walk_path(struct walk *w, const struct json *v, const struct json *o
             walk_path(w, now.value, json_next(&was) ? was.value : NULL, path + strlen("[]"), lists + 1);
         return;
     }
-    const bool matches = is_set(v) && (w->row->when == NULL || w->row->when(v, w->root));
+    const bool matches = is_set(v) && (w->row->when == NULL || w->row->when(v));
     if (matches && (old == NULL || !json_equal(v, old)))
         warn(w);
 }
@@ -170,7 +148,7 @@ static void walk_path(struct walk *w, const struct json *v, const struct json *o
 static void check_pod_rows(const char *prefix, const struct json *spec, const struct json *old_spec,
                            struct strict *notes)
 {
-    struct walk w = {.prefix = prefix, .root = spec, .notes = notes};
+    struct walk w = {.prefix = prefix, .notes = notes};
     struct slice key = {0};
     const struct json *member = NULL;
     for (w.row = rows; w.row < rows + ARRAY_LEN(rows); w.row++) {
@@ -188,15 +166,9 @@ static void check_pod_rows(const char *prefix, const struct json *spec, const st
 
 void unserved_note(const struct kind *k, const struct json *object, const struct json *old, struct strict *notes)
 {
-    for (const struct row *row = rows; row < rows + ARRAY_LEN(rows); row++) {
-        if (row->kind != k)
-            continue;
-        if (*row->path != '\0')
-            walk_path(&(struct walk){.row = row, .prefix = "", .root = object, .notes = notes}, object, old, row->path,
-                      0);
-        else if (old == NULL)
-            strict_note(notes, mem_printf("%s: %s", k->name, row->text));
-    }
+    for (const struct row *row = rows; row < rows + ARRAY_LEN(rows); row++)
+        if (row->kind == k)
+            walk_path(&(struct walk){.row = row, .prefix = "", .notes = notes}, object, old, row->path, 0);
     if (k->pod_spec != NULL)
         check_pod_rows(k->pod_spec, json_at(object, k->pod_spec), json_at(old, k->pod_spec), notes);
 }

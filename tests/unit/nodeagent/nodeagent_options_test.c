@@ -59,6 +59,9 @@ static void invalid_values_are_refused(void **state)
     static const char *const rows[][2] = {
         {"--pod-max-pids=-2", "--pod-max-pids -2: -1 (unlimited) to 4194304"},
         {"--pod-max-pids=4194305", "--pod-max-pids 4194305: -1 (unlimited) to 4194304"},
+        {"--runtime-handlers=a=x,a=y", "--runtime-handlers: a is given twice"},
+        {"--runtime-handlers=a=bin/x",
+         "--runtime-handlers: 'a=bin/x' must be NAME=PROGRAM, with a DNS label and a program's name or absolute path"},
         {"--resolv-conf=resolv.conf", "--resolv-conf resolv.conf must be an absolute path"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

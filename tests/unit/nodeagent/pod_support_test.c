@@ -30,7 +30,6 @@ static void refusals_name_the_setting(void **state)
     static const struct {
         const char *spec, *message;
     } rows[] = {
-        {ONE ",\"runtimeClassName\":\"kata\"", "runtimeClassName kata of the pod is not supported"},
         {ONE ",\"hostUsers\":false,\"hostPID\":true", "hostUsers false is not supported with hostNetwork, hostPID or hostIPC"},
         {ONE ",\"os\":{\"name\":\"windows\"}", "os.name windows of the pod is not supported"},
         {ONE ",\"securityContext\":{\"sysctls\":[{\"name\":\"kernel.panic\",\"value\":\"1\"}]}",
@@ -40,7 +39,6 @@ static void refusals_name_the_setting(void **state)
         {WITH("\"securityContext\":{\"procMount\":\"Unmasked\"}"),
          "securityContext.procMount Unmasked of container a is not supported"},
         {WITH("\"restartPolicy\":\"Always\""), "restartPolicy Always of container a is not supported"},
-        {WITH("\"ports\":[{\"containerPort\":1,\"hostPort\":2,\"protocol\":\"SCTP\"}]"), "hostPort of protocol SCTP is not supported"},
         {WITH("\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\",\"mountPropagation\":\"Bidirectional\"}]")
          ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]",
          "mountPropagation Bidirectional of volume mount v requires a privileged container, but a is not privileged"},

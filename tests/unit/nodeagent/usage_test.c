@@ -55,6 +55,27 @@ static void rates_are_over_one_to_two_windows(void **state)
     assert_int_equal(rate(&old, 102000, 51000, &window), 500);
 }
 
+static void reads_memory_figures(void **state)
+{
+    struct usage_reading r = {0};
+    (void)state;
+    assert_true(usage_read_cgroup_memory(
+        2, SLICE("1000\n"), SLICE("anon 5\ninactive_file 200\npgfault 7\npgmajfault 2\n"), SLICE("max\n"), &r));
+    assert_memory_equal(&r, (&(struct usage_reading){0, 0, 800, 1000, 5, 7, 2, 0}), sizeof r);
+    assert_true(usage_read_cgroup_memory(1, SLICE("9\n"), SLICE("total_inactive_file 0\n"),
+                                         SLICE("9223372036854771712\n"), &r));
+    assert_int_equal(r.limit_bytes, 0);
+    assert_true(
+        usage_read_node_memory(SLICE("MemTotal:  10 kB\nMemFree:   2 kB\nMemAvailable: 6 kB\nAnonPages: 3 kB\n"),
+                               SLICE("pgfault 9\npgmajfault 1\n"), &r));
+    assert_memory_equal(&r, (&(struct usage_reading){0, 0, 4096, 8192, 3072, 9, 1, 10240}), sizeof r);
+    r = (struct usage_reading){0};
+    assert_true(usage_read_process(SLICE("7 (a) 1 b) S 1 7 7 0 -1 4194560 100 900 3 90 20 5 70 70 20 0"),
+                                   SLICE("VmRSS:\t    8 kB\nRssAnon:\t    2 kB\n"), &r));
+    assert_memory_equal(&r, (&(struct usage_reading){0, 250000000, 8192, 8192, 2048, 103, 3, 0}), sizeof r);
+    assert_false(usage_read_process(SLICE("7 (a) Z 1"), SLICE("State:\tZ\n"), &r));
+}
+
 static struct usage_report report(void)
 {
     struct usage_report r = {.node = "n1"};
@@ -161,6 +182,7 @@ int main(void)
         cmocka_unit_test(reads_both_versions_of_cgroups),
         cmocka_unit_test(rates_are_over_one_to_two_windows),
         cmocka_unit_test(prints_prometheus_text),
+        cmocka_unit_test(reads_memory_figures),
         cmocka_unit_test(prints_a_summary),
         cmocka_unit_test(reads_block_devices),
         cmocka_unit_test(prints_a_network),

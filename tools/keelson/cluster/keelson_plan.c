@@ -550,6 +550,7 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
     }
     flag_joined(p, "node-labels", c->labels); /* for a Node that was deleted */
     flag_joined(p, "register-with-taints", c->taints);
+    flag_joined(p, "runtime-handlers", c->runtime_handlers);
     if (c->mirrors[0] != '\0' || c->insecure_registries[0] != '\0')
         arg(p, "--registries-conf=" KEELSON_REGISTRIES_FILE, c->directory);
     extra_arguments(p, m, c->nodeagent_arguments);

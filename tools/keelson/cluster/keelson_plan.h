@@ -75,7 +75,7 @@ struct cluster {
     /* More settings (keelson_settings.h, which also describes lists). "" stands for the default. */
     char cluster_cidr[96], service_cidr[96], domain[200];
     char audit[16]; /* the level of the audit policy */
-    char labels[2048], taints[1024];
+    char labels[2048], taints[1024], runtime_handlers[1024];
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];

@@ -183,6 +183,13 @@ static bool is_taint(struct slice effect)
            list_has("NoSchedule PreferNoSchedule NoExecute", effect);
 }
 
+static bool is_runtime_handler(struct slice program)
+{
+    return name_check_label(slice_cut(&program, '='), NULL) == 0 && program.size > 0 &&
+           slice_find(program, ',') == program.size &&
+           (program.data[0] == '/' || slice_find(program, '/') == program.size);
+}
+
 static bool is_registry(struct slice text)
 {
     return consists_of(text, ALPHANUMERIC ".-_:/[]") && text.data[0] != '/' &&
@@ -441,6 +448,16 @@ const struct setting settings[] = {
      .is_valid = is_taint,
      .rule = "must be KEY=VALUE:EFFECT or KEY:EFFECT, with the effect NoSchedule, PreferNoSchedule or NoExecute",
      .help = "taint of this host's Node, such as gpu=true:NoSchedule; may be repeated"},
+    {.key = "node.runtimeHandlers",
+     .stored = "installed.runtimeHandlers",
+     .type = SETTING_MAP,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     .restarts = "nodeagent",
+     FIELD(runtime_handlers),
+     .is_valid = is_runtime_handler,
+     .rule = "must be a DNS label with the name or absolute path of an OCI runtime without commas, such as fast: "
+             "/opt/bin/crun"},
     {.key = "registries.mirrors",
      .stored = "installed.registryMirrors",
      .type = SETTING_MULTIMAP,

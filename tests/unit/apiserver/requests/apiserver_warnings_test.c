@@ -6,6 +6,10 @@
 #define NS "/api/v1/namespaces/default"
 #define POLICIES "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies"
 #define RUNTIMES "/apis/node.k8s.io/v1/runtimeclasses"
+#define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
+#define DRIVER(name) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"seLinuxMount\":true}}"
+#define LIMITS(cpu) "\"resources\":{\"limits\":{\"cpu\":\"" cpu "\"}}"
+#define NO_LIMITS "resources: pod-level resources are not supported: the pod does not start"
 #define POD(spec)                                                                                                      \
     "{\"metadata\":{\"name\":\"p\"},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}"
 #define TEMPLATE(spec)                                                                                                 \
@@ -37,22 +41,12 @@ static void expect(struct fixture *f, const char *user, const char *line, const 
     client_release(&c);
 }
 
-static void make_runtime(struct fixture *f, const char *name)
-{
-    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"handler\":\"h\"}", name);
-    expect(f, NULL, "POST " RUNTIMES, body, 201, "RuntimeClass");
-    direct_run_ms(&f->d, 50);
-    mem_free(body);
-}
-
 static void test_kinds(void **state)
 {
     struct fixture *f = *state;
     expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
     expect(f, NULL, "POST " POLICIES, "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"podSelector\":{}}}", 201, NULL);
-    expect(f, NULL, "POST " RUNTIMES, "{\"metadata\":{\"name\":\"q\"},\"handler\":\"h\"}", 201,
-           "299 - \"RuntimeClass: nodes have one runtime: a pod that names a runtime class does not start\"");
-    expect(f, NULL, "PATCH " RUNTIMES "/q", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
+    expect(f, NULL, "POST " RUNTIMES, "{\"metadata\":{\"name\":\"q\"},\"handler\":\"h\"}", 201, NULL);
     expect(f, NULL, "POST " NS "/resourcequotas", "{\"metadata\":{\"name\":\"q\"},\"spec\":{\"hard\":{\"pods\":1}}}",
            201, NULL);
     expect(f, NULL, "POST " NS "/secrets", "{\"metadata\":{\"name\":\"o\"}}", 201, NULL);
@@ -68,7 +62,7 @@ static void test_kinds(void **state)
 static void test_pods(void **state)
 {
     struct fixture *f = *state;
-    static const char kata[] = POD("\"runtimeClassName\":\"x\",");
+    static const char limited[] = POD(LIMITS("1") ",");
     expect(f, NULL, "POST " NS "/pods?dryRun=All", POD(""), 201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All", POD("\"affinity\":{\"podAffinity\":{}},"), 201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All",
@@ -110,24 +104,20 @@ static void test_pods(void **state)
     expect(f, NULL, "POST " NS "/services?dryRun=All",
            "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"externalName\":\"a.b\",\"ports\":[{\"port\":80}]}}", 201,
            "spec.externalName is ignored when spec.type is not");
-    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments", TEMPLATE("\"runtimeClassName\":\"x\","), 201,
-           "\"spec.template.spec.runtimeClassName: nodes have one runtime: the pod does not start\"");
+    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments", TEMPLATE(LIMITS("1") ","), 201,
+           "\"spec.template.spec." NO_LIMITS "\"");
     expect(f, NULL, "PATCH /apis/apps/v1/namespaces/default/deployments/d",
-           "{\"spec\":{\"template\":{\"spec\":{\"runtimeClassName\":\"y\"}}}}", 200, "runtimeClassName");
-    make_runtime(f, "x");
-    expect(f, "system:serviceaccount:a:b", "POST " NS "/pods?dryRun=All", POD("\"runtimeClassName\":\"x\","), 201,
-           "runtimeClassName");
-    expect(f, NULL, "POST " NS "/pods", kata, 201,
-           "\"spec.runtimeClassName: nodes have one runtime: the pod does not start");
+           "{\"spec\":{\"template\":{\"spec\":{" LIMITS("2") "}}}}", 200, NO_LIMITS);
+    expect(f, "system:serviceaccount:a:b", "POST " NS "/pods?dryRun=All", limited, 201, NO_LIMITS);
+    expect(f, NULL, "POST " NS "/pods", limited, 201, "\"spec." NO_LIMITS);
     expect(f, NULL, "PATCH " NS "/pods/p", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
     expect(f, "system:kube-controller-manager", "DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 200, NULL);
-    expect(f, "system:kube-controller-manager", "POST " NS "/pods", kata, 201, NULL);
+    expect(f, "system:kube-controller-manager", "POST " NS "/pods", limited, 201, NULL);
 }
 
 #define PODS NS "/pods"
 #define CLAIMS NS "/persistentvolumeclaims"
 #define VOLUMES "/api/v1/persistentvolumes"
-#define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
 #define SCALERS "/apis/autoscaling/v2/namespaces/default/horizontalpodautoscalers"
 #define SETS "/apis/apps/v1/namespaces/default/statefulsets"
 
@@ -204,7 +194,7 @@ static const struct {
     {PODS,
      "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':81},{'containerPort':80,'hostPort':80,'"
      "protocol':'SCTP'}]}]}",
-     "spec.containers[0].ports[1]: "},
+     NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','resources':{'claims':[{'"
      "name':'g'}]}}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
@@ -217,16 +207,7 @@ static const struct {
      "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','securityContext':{'"
      "windowsOptions':{'runAsUserName':'u'}}}]}",
      "spec.initContainers[0].securityContext.windowsOptions: "},
-    {PODS,
-     "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','ports':[{'containerPort':"
-     "81},{'containerPort':80,'hostPort':80,'protocol':'SCTP'}]}]}",
-     "spec.initContainers[0].ports[1]: "},
     {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'procMount':'Default'}}]}", NULL},
-    {PODS,
-     "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':80,'hostPort':80,'protocol':'SCTP'}]}],'"
-     "hostNetwork':true}",
-     NULL},
-    {PODS, "{'containers':[{'name':'d','image':'i:1','ports':[{'containerPort':80,'protocol':'SCTP'}]}]}", NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','fc':{'wwids':['w']}"
      "}]}",
@@ -295,25 +276,25 @@ static void expect_event(struct fixture *f, const char *name, const char *messag
 static void test_events(void **state)
 {
     struct fixture *f = *state;
-    static const char runtime[] = "{\"metadata\":{\"name\":\"q\"},\"handler\":\"h\"}";
-    static const char told[] = "RuntimeClass: nodes have one runtime: a pod that names a runtime class does not start";
-    expect(f, NULL, "POST " RUNTIMES "?dryRun=All", runtime, 201, "RuntimeClass");
+    expect(f, NULL, "POST " DRIVERS "?dryRun=All", DRIVER("q"), 201, "seLinuxMount");
     expect_event(f, "q", NULL);
-    expect(f, NULL, "POST " RUNTIMES, runtime, 201, "RuntimeClass");
-    expect(f, NULL, "PATCH " RUNTIMES "/q", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
-    expect_event(f, "q", told);
-    make_runtime(f, "r");
-    assert_int_equal(ask(f, "POST " NS "/pods", POD("\"runtimeClassName\":\"r\","), NULL, NULL), 201);
-    expect_event(f, "p", "spec.runtimeClassName: nodes have one runtime: the pod does not start");
-    expect(f, "system:kube-controller-manager", "POST " RUNTIMES, "{\"metadata\":{\"name\":\"l\"},\"handler\":\"h\"}",
-           201, NULL);
+    expect(f, NULL, "POST " DRIVERS, DRIVER("q"), 201, "seLinuxMount");
+    expect(f, NULL, "PATCH " DRIVERS "/q", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
+    expect_event(
+        f, "q",
+        "spec.seLinuxMount: SELinux mount options are not supported: volumes are mounted without an SELinux context");
+    assert_int_equal(ask(f, "POST " NS "/pods", POD(LIMITS("1") ","), NULL, NULL), 201);
+    expect_event(f, "p", "spec." NO_LIMITS);
+    expect(f, "system:kube-controller-manager", "POST " DRIVERS, DRIVER("l"), 201, NULL);
     expect_event(f, "l", NULL);
     expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
     expect_event(f, "c", NULL);
-    char *name = mem_printf("%0250d", 1),
-         *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"handler\":\"h\"}", name); /* no room behind it */
-    expect(f, NULL, "POST " RUNTIMES, body, 201, "RuntimeClass");
-    expect_event(f, name, told);
+    char *name = mem_printf("%0250d", 1); /* no room behind it */
+    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{" LIMITS(
+                                "1") ",\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
+                            name);
+    expect(f, NULL, "POST " PODS, body, 201, "metadata.name: \n" NO_LIMITS);
+    expect_event(f, name, "spec." NO_LIMITS);
     mem_free(name);
     mem_free(body);
 }
