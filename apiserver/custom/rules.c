@@ -164,7 +164,7 @@ static const struct cel_type *text_type(struct arena *a, const struct json *sche
 
 static const struct cel_type *type_of(struct arena *a, const struct json *schema, bool root)
 {
-    struct slice type = json_string_at(schema, "type");
+    struct slice type = custom_int_or_string(schema) ? SLICE("") : json_string_at(schema, "type");
     if (slice_is(type, "object"))
         return object_type(a, schema, root);
     if (slice_is(type, "array")) {

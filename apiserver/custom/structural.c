@@ -78,8 +78,6 @@ static void check_marks(struct check *c, const struct json *schema)
 {
     static const char keeps[] = "x-kubernetes-preserve-unknown-fields";
     struct slice type = json_string_at(schema, "type");
-    if (custom_int_or_string(schema) && type.size > 0)
-        check_fail_text_at(c, "type", CHECK_INVALID, type, "must be empty if x-kubernetes-int-or-string is true");
     if (custom_embeds(schema) && !slice_is(type, "object"))
         check_fail_text_at(c, "type", CHECK_INVALID, type, "must be object if x-kubernetes-embedded-resource is true");
     if (custom_embeds(schema) && !custom_keeps(schema) && json_size(json_get(schema, "properties")) == 0)

@@ -29,10 +29,12 @@ static enum field_type scalar_type(const struct json *schema)
         const char *word;
         enum field_type type;
     } types[] = {{"string", FIELD_STRING}, {"integer", FIELD_INT64}, {"number", FIELD_DOUBLE}, {"boolean", FIELD_BOOL}};
+    if (custom_int_or_string(schema)) /* it overrides a type */
+        return FIELD_INT_OR_STRING;
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
         if (slice_is(json_string_at(schema, "type"), types[i].word))
             return types[i].type;
-    return custom_int_or_string(schema) ? FIELD_INT_OR_STRING : FIELD_FREE;
+    return FIELD_FREE;
 }
 
 static struct field field_of(struct arena *a, const struct json *schema, struct context outer);
