@@ -3,7 +3,7 @@
  *   listing ──▶ idle ──▶ changing ──▶ listing
  *
  * The listing shows what the host has, whichever program created it. The change then corrects all differences. The
- * listing is repeated periodically, because a link that goes down loses its routes. */
+ * listing is repeated after the kernel has reported a change, because a link that goes down loses its routes. */
 #include "common/base.h"
 
 #include "common/closing.h"
@@ -13,6 +13,7 @@
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/uv/uv_route_changes.h"
 #include "netproxy/services/model.h"
 #include "netproxy/routes/routes.h"
 #include "netproxy/routes/wireguard.h"
@@ -46,6 +47,7 @@ struct routes {
     struct err last;      /* of the last command that failed */
     struct route_self self;
     struct route_table has;
+    struct route_changes *kernel;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
@@ -211,6 +213,7 @@ static void end(struct deferred *d)
     struct routes *r = container_of(d, struct routes, end);
     route_table_release(&r->has);
     commands_release(&r->commands);
+    route_changes_free(r->kernel);
     mem_free(r->node_name);
     mem_free(r->all_pods);
     closing_free(r->close, r);
@@ -417,7 +420,9 @@ static void relist(struct timer *t)
     struct routes *r = container_of(t, struct routes, relist);
     r->changes = 0;
     r->masters_overdue = informer_synced(r->nodes);
-    if (r->state == ROUTES_IDLE)
+    /* The kernel does not report changes of WireGuard's peers. */
+    if (r->state == ROUTES_IDLE &&
+        (route_changes_take(r->kernel) || !r->agreed || r->self.mode == ROUTE_MODE_WIREGUARD))
         r->state = ROUTES_NEW;
     if (r->state == ROUTES_NEW)
         settle_in(r, 0);
@@ -497,6 +502,7 @@ struct routes *routes_new(const struct routes_options *o)
         route_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
         (void)snprintf(r->self.pods, sizeof r->self.pods, "%.15s/32", tunnel_address);
     }
+    r->kernel = route_changes_new();
     r->client = o->client;
     timer_init(&r->settle, settle);
     timer_init(&r->relist, relist);
