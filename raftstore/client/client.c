@@ -201,7 +201,9 @@ static void run_tick(struct timer *t)
         client_hang_up(c, ERR_TIMEOUT, "no response for 1.5 seconds");
         return;
     }
-    if (c->state != CLIENT_READY)
+    /* Every second tick pings, so that the member hears this client. The others ping only a silent member. */
+    const bool due = (uint64_t)clock_wall_ms(&c->env->clock) / CLIENT_PING_MS % 2 == 0;
+    if (c->state != CLIENT_READY || (!due && now_ms(c) - c->heard_ms <= CLIENT_PING_MS))
         return;
     struct buf number = {0};
     pack_uint(&number, ++c->ping);
