@@ -2,6 +2,7 @@
 
 #include "common/kube/condition.h"
 #include "common/mem.h"
+#include "common/encoding/json_scan.h"
 #include "controllers/framework/plan.h"
 #include "controllers/framework/pods.h"
 
@@ -33,6 +34,13 @@ bool pod_available(const struct object *pod, int64_t min_ready_s, int64_t wall_u
     uint64_t left_ms = (uint64_t)left_us / 1000 + 1;
     *again_ms = *again_ms == 0 ? left_ms : MIN(*again_ms, left_ms);
     return false;
+}
+
+bool pod_is_shut_down(const struct object *pod)
+{
+    static const char *const paths[] = {"metadata.deletionGracePeriodSeconds"};
+    struct slice grace;
+    return pod->deleting && json_pick(bytes_slice(pod->json), paths, 1, &grace, NULL) == 0 && slice_is(grace, "0");
 }
 
 bool pod_has_labels(const struct object *pod, const struct json *labels)

@@ -68,12 +68,7 @@ static uint64_t waits_ms(const struct view *v, const struct object *pod)
 }
 
 /* Only finalizers keep it. */
-static bool is_collected(const struct object *pod)
-{
-    static const char *const paths[] = {"metadata.deletionGracePeriodSeconds"};
-    struct slice grace;
-    return pod->ended && json_pick(bytes_slice(pod->json), paths, 1, &grace, NULL) == 0 && slice_is(grace, "0");
-}
+static bool is_collected(const struct object *pod) { return pod->ended && pod_is_shut_down(pod); }
 
 /* `node`: it must be gone; NULL: there is no such condition. */
 static void collect(const struct view *v, struct plan *plan, const struct object *pod, const struct plan_owner *node)

@@ -60,14 +60,14 @@ static void fail(struct half *h, const char *reason, const char *message)
 }
 
 /* The volume's provisioner deletes the storage: an external one at the phase Released, and local-path when the
- * object is deleted. */
+ * object is deleted. A CSI driver's provisioner also deletes volumes that it did not create. */
 static void reclaim(struct half *h, bool claim_gone)
 {
     struct slice policy = json_string_at(h->volume, "spec.persistentVolumeReclaimPolicy");
     struct slice provisioner = volume_annotation(h->volume, PROVISIONED_BY);
     if (slice_is(policy, "Recycle")) {
         fail(h, "VolumeFailedRecycle", "No recycler plugin found for the volume!");
-    } else if (slice_is(policy, "Delete") && provisioner.size == 0) {
+    } else if (slice_is(policy, "Delete") && provisioner.size == 0 && json_at(h->volume, "spec.csi") == NULL) {
         fail(h, "VolumeFailedDelete", "no deletable volume plugin matched");
     } else if (slice_is(policy, "Delete") && slice_is(provisioner, LOCAL_PATH_PROVISIONER) && !h->object->deleting) {
         plan_delete(h->plan, VOLUMES, h->object->namespace, h->object->name, h->object->uid);

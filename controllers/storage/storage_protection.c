@@ -3,15 +3,21 @@
  * at the end. Keys are those of claims ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
+#include "controllers/framework/pods.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
 #define SETTLE_US 1000000 /* by then the cache has every pod that was scheduled before the deletion */
 
-/* Only a pod's deletion matters. A pod owns the claims of its ephemeral volumes. */
+static bool pod_matters(const struct object *old, const struct object *new)
+{
+    return pod_is_shut_down(old) != pod_is_shut_down(new);
+}
+
+/* Only a pod's end matters. A pod owns the claims of its ephemeral volumes. */
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
-    if (view_get(v, "pods", slice_str(pod->key)) == pod)
+    if (view_get(v, "pods", slice_str(pod->key)) == pod && !pod_is_shut_down(pod))
         return;
     for (size_t i = 0; i < pod->claim_count; i++) {
         char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->claims[i].namespace), SLICE_ARGS(pod->claims[i].name));
@@ -24,17 +30,25 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
 static const struct controller_watch protection_watches[] = {
     {.resource = CLAIMS},
     {.resource = VOLUMES},
-    {.resource = "pods", .keys = pod_keys, .matters = controller_never},
+    {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
     {0},
 };
 
 /* Unscheduled pods do not count, because no agent starts a pod whose claim is terminating. */
 static void count_placed(void *arg, struct object *pod) { *(size_t *)arg += pod->node.size > 0; }
 
+/* A pod that is deleted in the foreground waits for its ephemeral claims, so these must not wait for it to go. */
+static void count_running(void *arg, struct object *pod)
+{
+    if (!pod_is_shut_down(pod))
+        count_placed(arg, pod);
+}
+
 static bool claim_in_use(const struct view *v, const struct object *claim)
 {
     size_t users = 0;
-    claim_each_user(v, claim, count_placed, &users);
+    view_claiming(v, "pods", claim->namespace, claim->name, count_placed, &users);
+    claim_each_user(v, claim, count_running, &users);
     return users > 0;
 }
 

@@ -409,6 +409,16 @@ static void gets_the_default_class_belatedly(void **state)
 
 /* --- when the claim is gone --- */
 
+static void leaves_a_static_csi_volume_to_its_driver(void **state)
+{
+    struct fixture *f = *state;
+    add_volume(
+        f, "v", "1Gi", "",
+        REF("c", ",\"uid\":\"gone\"") ",\"persistentVolumeReclaimPolicy\":\"Delete\",\"csi\":{\"driver\":\"x.y\"}");
+    settle(f);
+    assert_state(f, "v:Released>c");
+}
+
 static void reclaims(void **state)
 {
     static const struct {
@@ -517,6 +527,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(waits_for_a_node, setup, teardown),
         cmocka_unit_test_setup_teardown(asks_who_makes_volumes, setup, teardown),
         cmocka_unit_test_setup_teardown(gets_the_default_class_belatedly, setup, teardown),
+        cmocka_unit_test_setup_teardown(leaves_a_static_csi_volume_to_its_driver, setup, teardown),
         cmocka_unit_test_setup_teardown(reclaims, setup, teardown),
         cmocka_unit_test_setup_teardown(keeps_what_has_a_claim, setup, teardown),
         cmocka_unit_test_setup_teardown(a_changed_policy_counts, setup, teardown),

@@ -67,6 +67,19 @@ static void claims_wait_for_pods(void **state)
     }
 }
 
+/* The pod waits for its claim in a foreground deletion. */
+static void ephemeral_claims_do_not_wait_for_a_stopped_pod(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, "pods", NS, "p", GOING ",\"deletionGracePeriodSeconds\":0",
+        ",\"spec\":{\"nodeName\":\"n\"," USES("named") "}");
+    add(v, CLAIMS, NS, "c", GOING HELD("pvc") OWNED("u-p"), "");
+    add(v, CLAIMS, NS, "named", GOING HELD("pvc"), "");
+    v->view.wall_us += LATER_US;
+    assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), "null", 0);
+    assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/named"), NULL, 1);
+}
+
 /* The cache of pods may be behind the one of claims for a moment. */
 static void claims_stay_for_a_moment(void **state)
 {
@@ -120,6 +133,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(claims_wait_for_pods, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(ephemeral_claims_do_not_wait_for_a_stopped_pod, fake_view_setup,
+                                        fake_view_teardown),
         cmocka_unit_test_setup_teardown(claims_stay_for_a_moment, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(volumes_wait_for_claims, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_pod_that_goes_leads_to_its_claims, fake_view_setup, fake_view_teardown),
