@@ -175,7 +175,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                               .arg = a};
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
-                                                    .events = a->events, .csi = a->csi, .services = &a->services, .host_ip = a->node_ip,
+                                                    .events = a->events, .csi = a->csi, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
@@ -240,6 +240,7 @@ static void agent_free(struct nodeagent *a)
     mem_free(a->name);
     mem_free(a->node_ip);
     mem_free(a->root);
+    mem_free(a->self);
     mem_free(a->volumes_folder);
     mem_free(a->pod_cidr);
     mem_free(a);
@@ -252,6 +253,7 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     a->name = mem_strdup(o->name);
     a->node_ip = mem_strdup(o->node_ip);
     a->root = mem_strdup(o->root);
+    a->self = mem_strdup(o->self);
     a->volumes_folder = o->volumes_folder == NULL ? mem_printf("%s/volumes", o->root) : mem_strdup(o->volumes_folder);
     a->pod_cidr = mem_strdup(o->pod_cidr);
     a->metrics = metrics_new();

@@ -214,6 +214,8 @@ int host_shim_main(int argc, char **argv);
  *                                 for a pod whose sandbox's shim is PID; 0: only to find out whether it can be mounted
  *   disk PID DEVICE TYPE rw|ro OPTIONS TARGET [GID always|once]
  *                                 like `mount` and `own`, for a block device; an empty one is formatted unless it is "ro"
+ *   grow DEVICE TYPE OPTIONS TARGET
+ *                                 the file system of such a device gets all of its size
  *   measure PATH…                 tells on a line each how many bytes of disk the files in these folders take
  *   forward PID PORT              see host_linux_forward.c
  *   mounts-of ROOT                see host_linux_mounts.c
@@ -230,7 +232,8 @@ int host_reclaim_main(int argc, char **argv);
 int host_own_main(int argc, char **argv);
 int host_mount_main(int argc, char **argv);
 int host_disk_main(int argc, char **argv);
-/* For those two: enters the mounts of the sandbox's shim, or temporary ones if `sandbox` is 0, and creates `target`. */
+int host_grow_main(int argc, char **argv);
+/* For those three: enters the mounts of the sandbox's shim, or temporary ones if `sandbox` is 0, and creates `target`. */
 int host_mount_prepare(int sandbox, const char *target, struct err *reterr);
 bool host_is_mount_point(const char *path);
 int host_leave_main(int argc, char **argv);

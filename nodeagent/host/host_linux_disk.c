@@ -1,5 +1,6 @@
 /* `nodeagent disk` (host.h) mounts the block device of a local volume for one pod, and formats it first if it is
- * empty. Pods that share the device share the kernel's file system, each through a mount of its own. */
+ * empty. Pods that share the device share the kernel's file system, each through a mount of its own.
+ * `nodeagent grow` enlarges that file system. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 
@@ -54,21 +55,47 @@ static bool format_if_empty(const char *device, const char *type, bool read_only
     return made == 0;
 }
 
+static bool disk_mount(const char *device, const char *type, const char *options, const char *target)
+{
+    return run((const char *[]){"mount", "--no-mtab", "-t", type, "-o", *options == '\0' ? "defaults" : options, device,
+                                target, NULL}) == 0;
+}
+
+/* grow DEVICE TYPE OPTIONS TARGET: the programs need a mount that they can see, and the pods' are in other namespaces. */
+int host_grow_main(int argc, char **argv)
+{
+    struct err err;
+    if (argc != 5 || argv[1][0] != '/')
+        return 2;
+    const char *device = argv[1], *type = argv[2], *target = argv[4];
+    const char *const *program = strncmp(type, "ext", 3) == 0 ? (const char *[]){"resize2fs", device, NULL}
+                                 : strcmp(type, "xfs") == 0   ? (const char *[]){"xfs_growfs", "-d", target, NULL}
+                                 : strcmp(type, "btrfs") == 0
+                                     ? (const char *[]){"btrfs", "filesystem", "resize", "max", target, NULL}
+                                     : NULL;
+    if (program == NULL)
+        (void)err_set(&err, ERR_INVALID, "only ext3, ext4, xfs and btrfs can grow, not %s", type);
+    if (program == NULL || host_mount_prepare(0, target, &err) < 0) {
+        (void)fprintf(stderr, "%s\n", err.message);
+        return 1;
+    }
+    return (host_is_mount_point(target) || disk_mount(device, type, argv[3], target)) && run(program) == 0 ? 0 : 1;
+}
+
 /* disk PID DEVICE TYPE rw|ro OPTIONS TARGET [GID always|once] */
 int host_disk_main(int argc, char **argv)
 {
     struct err err;
     if ((argc != 7 && argc != 9) || argv[2][0] != '/')
         return 2;
-    const char *device = argv[2], *type = argv[3], *options = argv[5][0] == '\0' ? "defaults" : argv[5];
+    const char *device = argv[2], *type = argv[3];
     char *target = argv[6];
     if (host_mount_prepare((int)strtol(argv[1], NULL, 10), target, &err) < 0) {
         (void)fprintf(stderr, "%s\n", err.message);
         return 1;
     }
     if (!host_is_mount_point(target) &&
-        (!format_if_empty(device, type, strcmp(argv[4], "ro") == 0) ||
-         run((const char *[]){"mount", "--no-mtab", "-t", type, "-o", options, device, target, NULL}) != 0))
+        (!format_if_empty(device, type, strcmp(argv[4], "ro") == 0) || !disk_mount(device, type, argv[5], target)))
         return 1;
     return argc == 7 ? 0 : host_own_main(4, (char *[]){argv[0], argv[7], argv[8], target, NULL});
 }

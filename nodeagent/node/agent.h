@@ -28,7 +28,7 @@
 
 struct nodeagent {
     struct env *env;
-    char *name, *node_ip, *root, *volumes_folder, *pod_cidr;
+    char *name, *node_ip, *self, *root, *volumes_folder, *pod_cidr;
     char volumes_id[17];
     struct kube_client *client;
     struct events *events;

@@ -2,7 +2,9 @@
  * Every step is one request to the API, the driver or a helper process. Only one task at a time works on a volume.
  *
  *   next volume ──▶ wait while another task has it ──▶ step ──▶ step … ──▶ next volume … ──▶ finished
- *                                                       └── failed or canceled ────────────▶ finished */
+ *                                                       └── failed or canceled ────────────▶ finished
+ *
+ * The record of a volume's last pod stays as "released" until a background task has unstaged the volume. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_parts.h"
 
@@ -14,8 +16,21 @@
 #include "nodeagent/volume/volumes.h"
 
 #define STATS_TIMEOUT_MS 30000
+#define UNSTAGE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
+#define UNSTAGE_RETRY_MAX_MS 120000
+
+/* It names its record instead of pointing to it, because the same pod may mount and release the volume again. */
+struct unstaging {
+    struct csi *csi;
+    struct list link;
+    char *uid, *volume;
+    struct csi_call call; /* `impl` is set while its task runs */
+    struct timer retry;
+    unsigned delay_ms;
+};
 
 static void go_on(struct csi_task *t);
+static void unstaging_start(struct csi *s, const struct csi_record *record);
 
 /* --- completion --- */
 
@@ -49,8 +64,10 @@ void csi_step_failed(struct csi_task *t, const struct err *why)
     t->why = *why;
     if (t->has_volume)
         (void)err_wrap(&t->why, why->code, "%s failed for volume \"%s\" : driver %s",
-                       t->record == NULL ? "MountVolume.SetUp" : "UnmountVolume.TearDown", t->volume.volume,
-                       t->volume.driver);
+                       t->record == NULL               ? "MountVolume.SetUp"
+                       : t->steps == csi_unstage_steps ? "UnmountDevice"
+                                                       : "UnmountVolume.TearDown",
+                       t->volume.volume, t->volume.driver);
     end(t, why->code);
 }
 
@@ -96,14 +113,9 @@ static int record_drop(struct csi_task *t, struct csi_record *record, struct err
 
 void csi_volume_forget(struct csi_task *t)
 {
-    LIST_FOR_EACH(at, &t->csi->records.all)
-    {
-        struct csi_record *r = container_of(at, struct csi_record, link);
-        if (strcmp(r->uid, t->volume.uid) == 0 && strcmp(r->volume, t->volume.volume) == 0) {
-            (void)record_drop(t, r, NULL); /* a record that stays only causes calls that change nothing */
-            return;
-        }
-    }
+    struct csi_record *r = csi_records_find(&t->csi->records, t->volume.uid, t->volume.volume);
+    if (r != NULL)
+        (void)record_drop(t, r, NULL); /* a record that stays only causes calls that change nothing */
 }
 
 /* Finds the pod's next CSI volume from *index on. volumes_prepare reports volumes that cannot be resolved. */
@@ -148,8 +160,10 @@ static bool pick_to_mount(struct csi_task *t)
 
 static bool pick_to_unmount(struct csi_task *t)
 {
-    t->record = csi_records_of(&t->csi->records, t->call->pod->uid);
-    if (t->record == NULL)
+    const struct unstaging *u = t->steps == csi_unstage_steps ? t->call->data : NULL;
+    t->record = u != NULL ? csi_records_find(&t->csi->records, u->uid, u->volume)
+                          : csi_records_of(&t->csi->records, t->call->pod->uid);
+    if (t->record == NULL || t->record->released != (u != NULL))
         return false;
     t->volume = *t->record;
     t->v = (struct csi_volume){0};
@@ -168,16 +182,27 @@ static bool is_taken(const struct csi_task *t)
     return false;
 }
 
+/* Another pod is trying to stage the volume. If it gives up, the released record still has to be unstaged. */
+static bool is_wanted_again(const struct csi_task *t)
+{
+    bool staged;
+    return csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, &staged) > 1 && !staged;
+}
+
 static void volume_begin(struct csi_task *t)
 {
     arena_clear(&t->arena);
     t->waits_for = CSI_FOR_NOTHING;
-    if (!(t->steps == csi_unmount_steps ? pick_to_unmount(t) : pick_to_mount(t))) {
+    if (!(t->steps == csi_unmount_steps || t->steps == csi_unstage_steps ? pick_to_unmount(t) : pick_to_mount(t))) {
         end(t, 0);
         return;
     }
     if (is_taken(t)) {
         t->waits_for = CSI_FOR_VOLUME;
+        return;
+    }
+    if (t->steps == csi_unstage_steps && is_wanted_again(t)) {
+        end(t, err_set(&t->why, ERR_BUSY, "another pod is staging the volume"));
         return;
     }
     t->has_volume = true;
@@ -195,7 +220,11 @@ static void volume_begin(struct csi_task *t)
 static void volume_done(struct csi_task *t)
 {
     struct err err;
-    if (t->record != NULL && record_drop(t, t->record, &err) < 0) {
+    if (t->steps == csi_unmount_steps && csi_needs_unstaging(t)) {
+        t->record->released = true;
+        t->record->staged = false; /* after a failed NodeUnstageVolume, that is not known */
+        unstaging_start(t->csi, t->record);
+    } else if (t->record != NULL && record_drop(t, t->record, &err) < 0) {
         csi_step_failed(t, &err);
         return;
     }
@@ -300,7 +329,7 @@ const char *csi_next_holder(const struct csi *s, size_t *index)
 {
     size_t at = 0;
     LIST_FOR_EACH(link, (struct list *)&s->records.all)
-    if (at++ == *index) {
+    if (!container_of(link, struct csi_record, link)->released && at++ == *index) {
         (*index)++;
         return container_of(link, struct csi_record, link)->uid;
     }
@@ -322,6 +351,52 @@ struct json *csi_in_use(const struct csi *s, struct json_doc *d)
     }
     arena_clear(&arena);
     return list;
+}
+
+/* --- unstaging in the background --- */
+
+static void close_if_idle(struct csi *s);
+
+static void unstaging_free(struct unstaging *u)
+{
+    loop_timer_stop(&u->csi->env->loop, &u->retry);
+    list_remove(&u->link);
+    mem_free(u->uid);
+    mem_free(u->volume);
+    mem_free(u);
+}
+
+static void on_unstaged(struct csi_call *call, int status, const struct err *why)
+{
+    struct unstaging *u = call->data;
+    struct csi *s = u->csi;
+    if (status == 0 || s->close.begun) {
+        unstaging_free(u);
+        close_if_idle(s);
+        return;
+    }
+    log_warn(s->env->log, "cannot unstage a volume; retrying later", "volume=%s why=%s", u->volume, why->message);
+    loop_timer_start(&s->env->loop, &u->retry, u->delay_ms);
+    u->delay_ms = MIN(2 * u->delay_ms, (unsigned)UNSTAGE_RETRY_MAX_MS);
+}
+
+static void unstaging_try(struct timer *t)
+{
+    struct unstaging *u = container_of(t, struct unstaging, retry);
+    u->call = (struct csi_call){.done = on_unstaged, .data = u};
+    task_new(u->csi, &u->call, csi_unstage_steps);
+}
+
+static void unstaging_start(struct csi *s, const struct csi_record *record)
+{
+    struct unstaging *u = NEW(struct unstaging);
+    *u = (struct unstaging){.csi = s,
+                            .uid = mem_strdup(record->uid),
+                            .volume = mem_strdup(record->volume),
+                            .delay_ms = UNSTAGE_RETRY_FIRST_MS};
+    timer_init(&u->retry, unstaging_try);
+    list_push_back(&s->unstagings, &u->link);
+    unstaging_try(&u->retry);
 }
 
 /* --- life cycle --- */
@@ -347,6 +422,7 @@ struct csi *csi_new(const struct csi_options *o)
     s->changed = o->changed;
     s->arg = o->arg;
     list_init(&s->tasks);
+    list_init(&s->unstagings);
     csi_records_init(&s->records, o->directory, on_odd_record, s);
     s->drivers = csi_drivers_new(&drivers);
     s->publisher = csi_node_new(s->env, s->client, s->node, s->drivers);
@@ -369,11 +445,26 @@ static void on_publisher_closed(void *arg)
     csi_drivers_close(s->drivers, on_drivers_closed, s);
 }
 
+static void close_if_idle(struct csi *s)
+{
+    if (!s->close.begun || !list_empty(&s->unstagings))
+        return;
+    ASSERT(list_empty(&s->tasks));
+    csi_node_close(s->publisher, on_publisher_closed, s);
+}
+
 void csi_close(struct csi *s, void (*closed)(void *arg), void *arg)
 {
-    ASSERT(list_empty(&s->tasks));
     closing_begin(&s->close, closed, arg);
-    csi_node_close(s->publisher, on_publisher_closed, s);
+    LIST_FOR_EACH(at, &s->unstagings)
+    {
+        struct unstaging *u = container_of(at, struct unstaging, link);
+        if (u->call.impl != NULL)
+            csi_cancel(&u->call);
+        else
+            unstaging_free(u);
+    }
+    close_if_idle(s);
 }
 
 bool csi_query_stats(struct csi *s, struct grpc_query *query, const char *uid, const char *volume)

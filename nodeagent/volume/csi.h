@@ -1,6 +1,6 @@
 /* CSI volumes; the pod workers call this. Before a pod gets its sandbox, each volume is attached if the driver
  * requires it, staged once for the node, and published for the pod. The volumes are unpublished after the pod's
- * processes have exited, by a later agent if necessary. */
+ * processes have exited, by a later agent if necessary. Unstaging follows in the background, so no pod waits for it. */
 #ifndef NODEAGENT_VOLUME_CSI_H
 #define NODEAGENT_VOLUME_CSI_H
 
@@ -43,7 +43,7 @@ void csi_unmount(struct csi *s, struct csi_call *c);
 void csi_cancel(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */
 
 bool csi_wanted(const struct pod *p, const struct pod_data *fetched); /* the pod has CSI volumes */
-bool csi_holds(const struct csi *s, const char *uid); /* the pod has volumes that are at least partly mounted */
+bool csi_holds(const struct csi *s, const char *uid); /* the pod has volumes that are at least partly published */
 
 /* Iterates over the UIDs of such pods, possibly with duplicates. Start with *index 0. Returns NULL at the end. */
 const char *csi_next_holder(const struct csi *s, size_t *index);

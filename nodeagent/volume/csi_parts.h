@@ -18,7 +18,7 @@ struct csi {
     struct csi_drivers *drivers;
     struct csi_node *publisher;
     struct csi_records records;
-    struct list tasks;
+    struct list tasks, unstagings;
     struct closing close;
 };
 
@@ -66,9 +66,11 @@ struct csi_step {
     void (*begin)(struct csi_task *t); /* must lead to one of the two calls below; NULL in the last row */
 };
 
-extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[];
+extern const struct csi_step csi_mount_steps[], csi_refresh_steps[], csi_unmount_steps[], csi_unstage_steps[];
 void csi_poll_again(struct timer *timer); /* the timer of a task that waits for an attachment */
 bool csi_needs_attachment(const struct csi_task *t);
+bool csi_needs_unstaging(
+    const struct csi_task *t); /* the record that is being removed is the last of a staged volume */
 
 /* Of csi.c. */
 void csi_volume_forget(struct csi_task *t); /* the volume that is being mounted needs no unmounting */

@@ -40,12 +40,12 @@ static void record_free(struct csi_record *record)
     mem_free(record);
 }
 
-static struct csi_record *find(const struct csi_records *r, const char *uid, const char *volume)
+struct csi_record *csi_records_find(const struct csi_records *r, const char *uid, const char *volume)
 {
     LIST_FOR_EACH(at, (struct list *)&r->all)
     {
         struct csi_record *record = container_of(at, struct csi_record, link);
-        if (strcmp(record->uid, uid) == 0 && (volume == NULL || strcmp(record->volume, volume) == 0))
+        if (strcmp(record->uid, uid) == 0 && (volume == NULL ? !record->released : strcmp(record->volume, volume) == 0))
             return record;
     }
     return NULL;
@@ -64,7 +64,10 @@ static void keep(struct csi_records *r, const struct csi_record *texts)
     list_push_back(&r->all, &record->link);
 }
 
-struct csi_record *csi_records_of(const struct csi_records *r, const char *uid) { return find(r, uid, NULL); }
+struct csi_record *csi_records_of(const struct csi_records *r, const char *uid)
+{
+    return csi_records_find(r, uid, NULL);
+}
 
 size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged)
 {
@@ -89,9 +92,10 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     struct arena arena = {0};
     struct json_doc *d = json_doc_new();
     struct json *o = json_new_object(d);
-    struct csi_record *known = find(r, texts->uid, texts->volume);
+    struct csi_record *known = csi_records_find(r, texts->uid, texts->volume);
     if (known != NULL) {
         known->staged = texts->staged;
+        known->released = false;
         json_doc_free(d);
         return 0;
     }

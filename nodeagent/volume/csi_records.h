@@ -19,6 +19,8 @@ struct csi_record {
     char *attachment; /* name of the VolumeAttachment; "": it needs none */
     bool ephemeral;   /* an inline volume */
     bool staged;      /* not stored: a later agent stages again, which is harmless */
+    bool
+        released; /* the pod no longer has it, but it is not unstaged yet; not stored: a later agent unpublishes again */
 };
 
 struct csi_records {
@@ -31,7 +33,7 @@ void csi_records_init(struct csi_records *r, const char *directory, void (*odd)(
                       void *arg);
 void csi_records_release(struct csi_records *r);
 
-/* Copies the strings. If a record of that pod and volume exists, only `staged` is updated. */
+/* Copies the strings. If a record of that pod and volume exists, only `staged` and `released` are updated. */
 int csi_records_add(struct csi_records *r, const struct csi_record *texts, struct err *reterr);
 /* Call it after the volume was unmounted. Removes its directory, which must be empty. */
 int csi_records_remove(struct csi_records *r, struct csi_record *record, struct err *reterr);
@@ -39,7 +41,9 @@ int csi_records_remove(struct csi_records *r, struct csi_record *record, struct 
 /* Call it after the volume was unstaged. Removes its staging directory. */
 int csi_records_unstaged(const struct csi_records *r, const char *driver, const char *handle, struct err *reterr);
 
-struct csi_record *csi_records_of(const struct csi_records *r, const char *uid); /* the pod's first record, or NULL */
+/* The pod's first record that is not released, or NULL. */
+struct csi_record *csi_records_of(const struct csi_records *r, const char *uid);
+struct csi_record *csi_records_find(const struct csi_records *r, const char *uid, const char *volume); /* or NULL */
 /* Returns the number of pods that use the volume. *ret_staged (may be NULL) is set to whether it is staged. */
 size_t csi_records_users(const struct csi_records *r, const char *driver, const char *handle, bool *ret_staged);
 

@@ -8,6 +8,7 @@
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/volume/claim_resize.h"
 
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
 #define GROUP_TIMEOUT_MS 600000
@@ -265,14 +266,9 @@ static bool size_at(const struct json *v, const char *path, struct quantity *ret
     return quantity_parse(json_string_at(v, path), ret, NULL) == 0;
 }
 
-/* The volume is larger than its PVC's status says, and the driver's resizer has not kept the next step for itself. */
 static bool has_grown(const struct csi_task *t)
 {
-    struct quantity volume, claim;
-    const struct slice state = json_string_at(t->claim, "status.allocatedResourceStatuses.storage");
-    return csi_driver_can(t->v.driver, CSI_EXPANDS) && size_at(t->v.spec, "capacity.storage", &volume) &&
-           size_at(t->claim, "status.capacity.storage", &claim) && quantity_compare(claim, volume) < 0 &&
-           (state.size == 0 || slice_is(state, "NodeResizePending") || slice_is(state, "NodeResizeInProgress"));
+    return csi_driver_can(t->v.driver, CSI_EXPANDS) && claim_resize_is_due(t->claim, t->v.spec);
 }
 
 static bool is_resize_pending(const struct csi_task *t)
@@ -291,39 +287,12 @@ static void on_claim_written(struct kube_call *call, int status, struct slice bo
         csi_step_done(t);
 }
 
-/* `state` NULL removes it. */
 static void claim_write(struct csi_task *t, struct json *status, const char *state,
                         void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
-    struct json_doc *d = t->doc;
-    struct json *body = json_new_object(d);
-    struct buf text = {0};
-    json_set(d, json_ensure_object(d, status, "allocatedResourceStatuses"), "storage",
-             state == NULL ? json_new_null(d) : json_new_str(d, state));
-    json_set(d, body, "status", status);
-    json_print(body, &text);
     t->waits_for = CSI_FOR_API;
     t->kube = (struct kube_call){.done = done, .data = t};
-    char *path = kube_path("/api/v1/namespaces/%s/persistentvolumeclaims/%.*s/status", t->call->pod->namespace,
-                           SLICE_ARGS(json_string_at(t->claim, "metadata.name")));
-    kube_patch(t->csi->client, &t->kube, path, KUBE_PATCH_MERGE, buf_slice(&text));
-    mem_free(path);
-    buf_release(&text);
-}
-
-/* The PVC's conditions without an earlier error of the node, and after a success without all that concern the resize. */
-static struct json *conditions_kept(struct csi_task *t, bool succeeded)
-{
-    struct json *kept = json_new_array(t->doc);
-    struct json_iterator at = json_iterate(json_at(t->claim, "status.conditions"));
-    while (json_next(&at)) {
-        const struct slice type = json_string_at(at.value, "type");
-        const bool of_resize = slice_is(type, "Resizing") || slice_is(type, "FileSystemResizePending") ||
-                               slice_is(type, "ControllerResizeError");
-        if (!slice_is(type, "NodeResizeError") && !(succeeded && of_resize))
-            json_append(kept, json_copy(t->doc, at.value));
-    }
-    return kept;
+    claim_resize_write(t->csi->client, &t->kube, t->doc, t->claim, status, state);
 }
 
 static void report_start(struct csi_task *t)
@@ -344,7 +313,8 @@ static void report_failure(struct csi_task *t, enum grpc_status code, const stru
 {
     struct json_doc *d = t->doc;
     struct quantity volume, request;
-    struct json *status = json_new_object(d), *conditions = conditions_kept(t, false), *error = json_new_object(d);
+    struct json *status = json_new_object(d), *conditions = claim_resize_conditions(d, t->claim, false),
+                *error = json_new_object(d);
     const bool changed = size_at(t->v.spec, "capacity.storage", &volume) &&
                          size_at(t->claim, "spec.resources.requests.storage", &request) &&
                          quantity_compare(request, volume) != 0;
@@ -386,11 +356,7 @@ static void expand(struct csi_task *t)
 
 static void report_size(struct csi_task *t)
 {
-    struct json *status = json_new_object(t->doc);
-    json_set_string(t->doc, json_ensure_object(t->doc, status, "capacity"), "storage",
-                    json_string_at(t->v.spec, "capacity.storage"));
-    json_set(t->doc, status, "conditions", conditions_kept(t, true));
-    claim_write(t, status, NULL, on_claim_written);
+    claim_write(t, claim_resize_finished(t->doc, t->claim, t->v.spec), NULL, on_claim_written);
 }
 
 /* --- the pod's group --- */
@@ -459,7 +425,7 @@ static bool has_expand_secret(const struct csi_task *t)
 }
 static bool has_tokens(const struct csi_task *t) { return token_wish(t) != NULL; }
 static bool has_group(const struct csi_task *t) { return csi_wants_group(&t->v); }
-static bool is_last_user(const struct csi_task *t)
+bool csi_needs_unstaging(const struct csi_task *t)
 {
     struct host_stat st;
     return stages(t) && csi_records_users(&t->csi->records, t->volume.driver, t->volume.handle, NULL) == 1 &&
@@ -501,4 +467,5 @@ const struct csi_step csi_refresh_steps[] = {
     {has_grown, report_size},
     {NULL, NULL},
 };
-const struct csi_step csi_unmount_steps[] = {{always, unpublish}, {is_last_user, unstage}, {NULL, NULL}};
+const struct csi_step csi_unmount_steps[] = {{always, unpublish}, {NULL, NULL}};
+const struct csi_step csi_unstage_steps[] = {{csi_needs_unstaging, unstage}, {NULL, NULL}};

@@ -155,6 +155,8 @@ bool volumes_is_disk(const struct pod_volume *real)
     return real->kind == POD_VOLUME_LOCAL && !real->is_block && host_stat(real->path, &st) == 0 && st.is_block;
 }
 
+const char *volumes_fs_type(const struct pod_volume *real) { return *real->fs_type == '\0' ? "ext4" : real->fs_type; }
+
 /* The type becomes part of a program's name. */
 static int local_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
@@ -182,7 +184,7 @@ static size_t local_slow(const struct volumes *v, const struct pod_volume *volum
     const char *disk[] = {"disk",
                           arena_printf(v->arena, "%d", v->sandbox),
                           volume->path,
-                          *volume->fs_type == '\0' ? "ext4" : volume->fs_type,
+                          volumes_fs_type(volume),
                           volume->read_only ? "ro" : "rw",
                           volume->options,
                           own_directory(v, volume),

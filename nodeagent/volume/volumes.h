@@ -35,7 +35,8 @@ int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, st
 
 bool volumes_is_used(const struct pod_volume *volume); /* by a container; a kubelet ignores the others */
 /* `real` is the result of volumes_resolve. */
-bool volumes_is_disk(const struct pod_volume *real); /* a file system on a block device of the node */
+bool volumes_is_disk(const struct pod_volume *real);        /* a file system on a block device of the node */
+const char *volumes_fs_type(const struct pod_volume *real); /* of such a disk */
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);
 
 /* These handle all volumes that the pod uses. Errors name the volume, in the kubelet's words. */

@@ -110,6 +110,17 @@ void pod_observe_sandbox(const struct pod *p, struct pod_observed *o)
     }
 }
 
+void pod_observe_images(const struct pod *p, const struct pod *next, struct pod_observed *o)
+{
+    for (size_t i = 0; i < p->own_count; i++) {
+        struct pod_observed_container *c = &o->containers[i];
+        if (c->state == POD_CONTAINER_RUNNING || strcmp(p->containers[i].image, next->containers[i].image) == 0)
+            continue;
+        c->start_backoff = c->image_backoff = (struct pod_backoff){0};
+        c->image_ready = false;
+    }
+}
+
 static bool is_initialized(const struct pod *p, const struct pod_observed *o, size_t i)
 {
     return p->containers[i].sidecar ? o->containers[i].initialized : is_complete(&o->containers[i]);

@@ -130,6 +130,8 @@ void pod_observed_release(struct pod_observed_container *c);
 
 void pod_observe_initialized(const struct pod *p, struct pod_observed *o); /* before each pod_sync */
 void pod_observe_sandbox(const struct pod *p, struct pod_observed *o);     /* a new sandbox is initialised anew */
+/* A container that does not run and gets another image in `next` forgets its back-offs and the old image. */
+void pod_observe_images(const struct pod *p, const struct pod *next, struct pod_observed *o);
 
 bool pod_init_done(const struct pod *p, const struct pod_observed *o);
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c);

@@ -22,6 +22,7 @@
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/probes.h"
+#include "nodeagent/volume/local_resize.h"
 #include "nodeagent/volume/volume_claim.h"
 
 #define API_RETRY_MS 1000
@@ -82,6 +83,7 @@ struct pod_worker {
     bool has_credentials; /* they were fetched for the pull that comes now */
     struct csi_call csi;
     bool asking_drivers;
+    struct local_resize *resize; /* NULL: none is running */
     struct timer refresh_timer;
     struct pod_backoff mount_told; /* how often people hear of `mount_trouble` */
     char mount_trouble[ERR_MESSAGE_MAX];
@@ -362,6 +364,7 @@ static void sandbox_started(struct pod_worker *w, int status, const struct err *
     }
     w->observed.sandbox = POD_SANDBOX_READY;
     w->observed.limits = POD_LIMITS_SET;
+    w->observed.refresh_due |= local_resize_is_due(w->pod, w->fetched);
     w->observed.sandbox_backoff = (struct pod_backoff){0};
     if (w->call.notice != NULL)
         tell(w, NULL, true, "DNSConfigForming", "%s", w->call.notice);
@@ -536,7 +539,7 @@ static void volumes_written(struct pod_worker *w, int status, const struct err *
 static void on_refresh(struct timer *t)
 {
     struct pod_worker *w = container_of(t, struct pod_worker, refresh_timer);
-    w->observed.refresh_due = w->pod->has_files || w->observed.volumes_held;
+    w->observed.refresh_due = w->pod->has_files || w->pod->has_claims || w->observed.volumes_held;
     wake(w);
 }
 
@@ -700,6 +703,50 @@ static void drivers_ask(struct pod_worker *w)
         csi_unmount(w->o->csi, &w->csi);
 }
 
+static void volumes_write(struct pod_worker *w)
+{
+    if (w->o->csi != NULL && csi_wanted(w->pod, w->fetched))
+        drivers_ask(w);
+    else
+        act(w);
+}
+
+/* --- local volumes that have grown --- */
+
+static void on_volume_resized(struct local_resize *r, const char *volume, const struct err *why)
+{
+    struct pod_worker *w = r->data;
+    if (why == NULL)
+        tell(w, NULL, false, "FileSystemResizeSuccessful", "MountVolume.NodeExpandVolume succeeded for volume \"%s\"", volume);
+    else
+        tell(w, NULL, true, "VolumeResizeFailed", "NodeExpandVolume failed for volume \"%s\" : %s", volume, why->message);
+}
+
+static void on_volumes_resized(struct local_resize *r)
+{
+    struct pod_worker *w = r->data;
+    const bool canceled = r->canceled;
+    mem_free(r);
+    w->resize = NULL;
+    if (!canceled) {
+        volumes_write(w);
+        return;
+    }
+    move(w, WORKER_IDLE);
+    step(w);
+    check_closed(w);
+}
+
+static void volumes_resize(struct pod_worker *w)
+{
+    w->resize = NEW(struct local_resize);
+    *w->resize = (struct local_resize){.env = w->o->env, .client = w->o->client, .self = w->o->self, .root = w->o->root, .pod = w->pod,
+                                       .fetched = w->fetched, .resized = on_volume_resized, .done = on_volumes_resized, .data = w};
+    local_resize_start(w->resize);
+}
+
+/* --- what actions need from the API --- */
+
 /* The scheduler sees to this, too, but not for pods that name their node themselves. */
 static int claims_check(const struct pod_worker *w, struct err *reterr)
 {
@@ -742,10 +789,10 @@ static void on_fetched(struct pod_fetch *f)
     }
     int taken = w->action.kind == POD_WRITE_VOLUMES && !w->closing ? claims_check(w, &err) : 0;
     if (w->action.kind == POD_WRITE_VOLUMES && !w->closing && taken == 0) {
-        if (w->o->csi != NULL && csi_wanted(w->pod, w->fetched))
-            drivers_ask(w);
+        if (w->observed.sandbox == POD_SANDBOX_READY && local_resize_is_due(w->pod, w->fetched))
+            volumes_resize(w);
         else
-            act(w);
+            volumes_write(w);
         return;
     }
     move(w, WORKER_IDLE);
@@ -922,6 +969,7 @@ static void step(struct pod_worker *w)
         w->observed.refresh_due |= w->next->has_files && meta_differs(w->pod, w->next);
         if (w->next->deleting && !w->pod->deleting) /* failed starts must not delay its removal */
             w->observed.sandbox_backoff = (struct pod_backoff){0};
+        pod_observe_images(w->pod, w->next, &w->observed);
         observe_more(w, w->next->container_count);
         pod_resize_keep(w->next, w->pod);
         pod_free(w->pod);
@@ -1110,7 +1158,7 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     if (json_string_at(p->tree, "status.resize").size > 0)
         w->observed.limits = POD_LIMITS_STALE; /* it may have been interrupted */
     adopt_found(w);
-    w->observed.refresh_due = p->has_files && w->observed.sandbox == POD_SANDBOX_READY;
+    w->observed.refresh_due = (p->has_files || p->has_claims) && w->observed.sandbox == POD_SANDBOX_READY;
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
 }
@@ -1121,7 +1169,9 @@ static void wait_cancel(struct pod_worker *w)
     bool mounting = w->action.kind == POD_WRITE_VOLUMES && !w->fetching;
     if (w->state != WORKER_ACTING)
         return;
-    if (mounting && w->asking_drivers)
+    if (w->resize != NULL)
+        local_resize_cancel(w->resize);
+    else if (mounting && w->asking_drivers)
         csi_cancel(&w->csi);
     else if (mounting || w->action.kind == POD_GET_IMAGE)
         runtime_cancel(w->o->runtime, &w->call);

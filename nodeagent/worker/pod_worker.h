@@ -22,6 +22,7 @@ struct pod_worker_options {
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
     const char *host_ip;
+    const char *self, *root; /* the agent's executable and directory */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
     enum pod_resize (*resize_judge)(void *arg, const struct pod *p, char *why); /* as pod_resize_decide */

@@ -1,6 +1,6 @@
 /* A storage driver for stories: volumes are folders below DATA, staged and published as bind mounts. What it was asked
  * stands in DATA/calls, a line each ("NodeStageVolume a {…}"). A volume whose attribute `fail` names a method is
- * refused there.
+ * refused there. So is every call of a method while the file DATA/METHOD exists, with the status code in that file.
  *
  *   csi-driver NAME DATA SOCKET REGISTRATION_SOCKET
  *
@@ -214,22 +214,36 @@ static void note(const char *method, const struct json *request)
     mem_free(file);
 }
 
+/* NULL: the method is not to fail. */
+static const char *fault_of(const char *method)
+{
+    static char code[8];
+    char *file = mem_printf("%s/%s", data, method);
+    FILE *fault = fopen(file, "r");
+    const bool is_set = fault != NULL && fscanf(fault, "%7s", code) == 1;
+    if (fault != NULL)
+        (void)fclose(fault);
+    mem_free(file);
+    return is_set ? code : NULL;
+}
+
 static void method_run(size_t index, struct slice message, struct grpc_answer *ret)
 {
     struct json_doc *d = json_doc_new();
     struct json *request = NULL;
     const char *method = strrchr(methods[index].path, '/') + 1;
     int rv = protobuf_read(d, methods[index].request, message, &request, NULL) < 0 ? EPROTO : 0;
+    const char *fault = fault_of(method); /* before the note, after which a test may remove it */
     if (rv == 0 && json_get(request, "volume_id") != NULL)
         note(method, request);
-    bool fails = slice_is(json_string_at(request, "context.fail"), method);
+    bool fails = fault != NULL || slice_is(json_string_at(request, "context.fail"), method);
     if (fails)
         (void)snprintf(ret->message, sizeof ret->message, "the shelf is empty");
     else if (rv == 0)
         rv = methods[index].run(request, &ret->body);
     if (rv > 0)
         (void)snprintf(ret->message, sizeof ret->message, "%s: %s", method, strerror(rv));
-    ret->status = rv == 0 && !fails ? "0" : INTERNAL;
+    ret->status = rv == 0 && !fails ? "0" : fault != NULL ? fault : INTERNAL;
     json_doc_free(d);
 }
 

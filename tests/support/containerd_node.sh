@@ -53,4 +53,5 @@ if [ ! -e "$folder/imported" ]; then
     tar -cC "$folder/layout" index.json -C "$images" oci-layout blobs | ctr --address "$folder/sock" --namespace k8s.io images import - >/dev/null
     touch "$folder/imported"
 fi
-exec nsenter -t "$(cat "$folder/mounts.pid")" -m --wd="$PWD" "$real" "$@" --container-runtime-endpoint "unix://$folder/sock"
+# The imported images cannot be pulled again, so a full disk of the machine must not cost them.
+exec nsenter -t "$(cat "$folder/mounts.pid")" -m --wd="$PWD" "$real" --image-gc-high-threshold 100 "$@" --container-runtime-endpoint "unix://$folder/sock"

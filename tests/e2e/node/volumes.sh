@@ -152,6 +152,21 @@ until_true 20 "other contents are refused" told "FailedMount +pod/swapped +.*wro
 expect "and kept" "^swap$" "$(blkid --probe --output value --match-tag TYPE "${loops[1]}")"
 kubectl delete pod swapped writer reader --wait=false >/dev/null || fail "delete"
 
+step "the file system of a local volume grows with its PersistentVolume"
+pod grower "persistentVolumeClaim: {claimName: blank}" "sleep 1000"
+until_true 30 "a pod has it" phase_is pod/grower Running
+truncate -s 64M "$work/blank.img" && losetup --set-capacity "${loops[0]}" || fail "enlarge the disk"
+kubectl patch pv blank -p '{"spec":{"capacity":{"storage":"3Gi"}}}' >/dev/null && kubectl label pod grower refresh=now >/dev/null || fail "patch"
+capacity() { kubectl get pvc blank -o 'jsonpath={.status.capacity.storage}'; }
+if (($(sed -n 's/^CapEff:\t/0x/p' /proc/self/status) >> 24 & 1)); then # a mounted ext4 grows only with CAP_SYS_RESOURCE
+    until_output 20 "the claim's size" '^3Gi$' capacity
+    expect "the pod's file system" '^/dev/loop[0-9]+ +[56][0-9]{4} ' "$(kubectl exec grower -- df -k /data)"
+else
+    until_true 20 "the kernel's refusal is reported" told "VolumeResizeFailed +pod/grower +.*resize2fs: Permission denied"
+    refuse_output "the claim's size" '^3Gi$' capacity
+fi
+kubectl delete pod grower --wait=false >/dev/null || fail "delete"
+
 step "a volume that no container uses is ignored"
 kubectl run unused --image=keelson/demo:1 --restart=Never --command true \
     --overrides '{"spec": {"volumes": [{"name": "v", "configMap": {"name": "absent"}}]}}' >/dev/null || fail "run"
@@ -167,6 +182,9 @@ phase_is pod/patient Pending || fail "it did not wait"
 mkdir -m 0777 "$work/disk" || fail "mkdir"
 until_true 20 "the pod runs when the folder is there" phase_is pod/patient Succeeded
 [ -s "$work/disk/f" ] || fail "it wrote elsewhere"
+kubectl patch pv lost -p '{"spec":{"capacity":{"storage":"3Gi"}}}' >/dev/null || fail "patch"
+pod roomy "persistentVolumeClaim: {claimName: lost}" "sleep 1000"
+until_output 20 "a directory only gets its new size" '^3Gi$' kubectl get pvc lost -o 'jsonpath={.status.capacity.storage}'
 phase_is pod/early Pending || fail "a pod without its claim did not wait"
 node=node-1 pod never "persistentVolumeClaim: {claimName: nowhere}" "true"
 until_true 20 "the claim's name is told" told 'FailedMount +pod/never +.*persistentvolumeclaim "nowhere" not found'

@@ -97,6 +97,7 @@ static void leaves_the_rest(void **state)
         {FOLDER, "3Gi", "1Gi", "\"phase\":\"Bound\"", 0},
         {FOLDER, "much", "1Gi", BOUND("1Gi"), 0},
         {"\"csi\":{\"driver\":\"x\"}", "3Gi", "1Gi", BOUND("1Gi"), 1},
+        {"\"local\":{\"path\":\"/x\"}", "3Gi", "1Gi", BOUND("1Gi"), 1},
     };
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         struct fixture *f = *state;

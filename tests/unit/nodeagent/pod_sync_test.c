@@ -449,6 +449,24 @@ static void a_failed_probe_restarts_after_a_clean_exit(void **state)
     close_pod(f);
 }
 
+static void a_new_image_ends_the_back_off(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"a\",\"image\":\"a:1\"}]}");
+    struct fixture *changed = open_pod("", "{\"containers\":[{\"name\":\"a\",\"image\":\"a:2\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    for (int i = 0; i < 2; i++) {
+        run_through(f, 0);
+        ended(f, 0, 1);
+    }
+    pod_observe_images(f->pod, f->pod, &f->observed);
+    expect(f, POD_WAIT, 0);
+    pod_observe_images(f->pod, changed->pod, &f->observed);
+    expect(f, POD_GET_IMAGE, 0);
+    close_pod(changed);
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -456,6 +474,7 @@ int main(void)
         cmocka_unit_test(an_evicted_pod_says_so_once),
         cmocka_unit_test(init_then_all),
         cmocka_unit_test(crash_loop_doubles_and_resets),
+        cmocka_unit_test(a_new_image_ends_the_back_off),
         cmocka_unit_test(never_and_on_failure),
         cmocka_unit_test(a_failed_probe_restarts_after_a_clean_exit),
         cmocka_unit_test(what_cannot_start_has_ended),

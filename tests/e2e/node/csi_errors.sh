@@ -1,0 +1,57 @@
+#!/usr/bin/env bash
+# What follows a CSI driver's final and transient errors of staging, unstaging and expanding. Needs root.
+# check-all: kubelet
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/csi.bash
+final=3 transient=4 # InvalidArgument, DeadlineExceeded
+fails() { echo "$2" >"$work/data/$1"; }
+works() { rm "$work/data/$1"; }
+story() { awk -v id="handle-$1" '$2 == id { print $1 }' "$work/data/calls" | sed -E 's/^Node|Volume$//g' | grep -v Stats | uniq | xargs; }
+user() { pod "$1" "persistentVolumeClaim: {claimName: $2}" "sleep 1000"; }
+remove() { kubectl delete pod "$1" --timeout "$((30 * patience))s" >/dev/null || fail "$1 stays Terminating"; }
+is_forgotten() { [ -z "$(find "$CLUSTER_DIR" -name globalmount -o -name vol_data.json)" ]; }
+
+for code in $final $transient; do
+    step "NodeStageVolume fails with the code $code"
+    fails NodeStageVolume "$code"
+    volume "stage-$code"
+    user "stage-$code" "stage-$code"
+    until_true 20 "the Event" told "FailedMount +pod/stage-$code "
+    [ "$code" = "$transient" ] || until_true 10 "a final error leaves nothing to unstage" is_forgotten
+    remove "stage-$code"
+    until_true 20 "nothing is left" is_forgotten
+    [ "$code" = "$final" ] || expect "the volume may have been staged" "Unstage$" "$(story "stage-$code")"
+    works NodeStageVolume
+
+    step "NodeUnstageVolume fails with the code $code"
+    fails NodeUnstageVolume "$code"
+    volume "unstage-$code"
+    user first "unstage-$code"
+    until_true 20 "the pod runs" phase_is pod/first Running
+    remove first
+    is_retried() { [ "$(grep -c "^NodeUnstageVolume handle-unstage-$code " "$work/data/calls")" -ge 2 ]; }
+    until_true 20 "it is retried without the pod" is_retried
+    user second "unstage-$code"
+    until_true 20 "the next pod runs" phase_is pod/second Running
+    expect "it is staged again" "^Stage Publish Unpublish Unstage Stage Publish$" "$(story "unstage-$code")"
+    [ "$code" = "$transient" ] || works NodeUnstageVolume
+    remove second
+    [ "$code" = "$final" ] || { kill_agent && works NodeUnstageVolume; }
+    until_true 30 "it is unstaged in the end" is_forgotten
+done
+
+step "NodeExpandVolume fails"
+volume grown
+until_true 10 "the claim is bound" phase_is pvc/grown Bound
+kubectl patch pv grown -p '{"spec":{"capacity":{"storage":"2Gi"}}}' >/dev/null || fail "patch"
+claim() { kubectl get pvc grown -o 'jsonpath={.status.capacity.storage} {.status.conditions[*].type}'; }
+fails NodeExpandVolume "$transient"
+user grown grown
+until_true 20 "the Event" told "FailedMount +pod/grown .*DeadlineExceeded"
+expect "a transient error leaves the claim alone" '^1Gi $' "$(claim)"
+fails NodeExpandVolume "$final"
+until_output 20 "a final one is its condition" '^1Gi NodeResizeError$' claim
+works NodeExpandVolume
+until_output 20 "a success removes it" '^2Gi $' claim
+until_true 20 "the pod runs" phase_is pod/grown Running
+echo "csi_errors: all of it holds"
