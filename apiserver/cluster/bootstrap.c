@@ -27,6 +27,15 @@ void bootstrap_stop(struct apiserver *a)
         loop_timer_stop(&a->env->loop, &a->bootstrap->retry);
 }
 
+bool bootstrap_has(const struct apiserver *a, const char *kind)
+{
+    struct bootstrap_object o;
+    for (size_t at = a->bootstrap == NULL ? 0 : a->bootstrap->next; !a->bootstrapped && bootstrap_object_at(at, &o); at++)
+        if (strcmp(o.kind, kind) == 0)
+            return false;
+    return true;
+}
+
 void bootstrap_free(struct bootstrap *b)
 {
     if (b == NULL)

@@ -23,6 +23,7 @@ struct usages;
 
 /* bootstrap.c: the system namespaces, default roles and bindings, and the Service `kubernetes`. */
 void bootstrap_start(struct apiserver *a);
+bool bootstrap_has(const struct apiserver *a, const char *kind); /* all its objects of this kind exist */
 void bootstrap_stop(struct apiserver *a);
 void bootstrap_free(struct bootstrap *b);
 

@@ -5,6 +5,7 @@
 #include "apiserver/cluster/health.h"
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/auth/authz/node_authz.h"
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/request/request.h"
 
 #define STORE_SILENCE_MS 10000
@@ -22,16 +23,32 @@ static bool caches_synced(const struct apiserver *a)
     return node_graph_complete(a->authorizer->nodes->graph);
 }
 
-static bool definitions_synced(const struct apiserver *a)
+static bool is_synced(const struct apiserver *a, const struct kind *k)
 {
-    return watch_cache_synced(a->caches[kinds_index(&kind_customresourcedefinition)]);
+    return watch_cache_synced(a->caches[kinds_index(k)]);
+}
+static bool definitions_synced(const struct apiserver *a) { return is_synced(a, &kind_customresourcedefinition); }
+static bool extensions_synced(const struct apiserver *a) { return is_synced(a, &kind_apiservice); }
+
+static bool flow_synced(const struct apiserver *a)
+{
+    return is_synced(a, &kind_flowschema) && is_synced(a, &kind_prioritylevelconfiguration);
 }
 
+static bool has_namespaces(const struct apiserver *a) { return bootstrap_has(a, "Namespace"); }
+static bool has_authentication_map(const struct apiserver *a) { return bootstrap_has(a, "ConfigMap"); }
+static bool has_roles(const struct apiserver *a) { return bootstrap_has(a, "RoleBinding"); } /* they come last */
+static bool has_priority_classes(const struct apiserver *a) { return bootstrap_has(a, "PriorityClass"); }
+static bool has_flow_schemas(const struct apiserver *a) { return bootstrap_has(a, "FlowSchema"); }
+static bool has_api_services(const struct apiserver *a) { return bootstrap_has(a, "APIService"); }
+static bool repairs_allocations(const struct apiserver *a) { return a->repair != NULL; }
 static bool bootstrapped(const struct apiserver *a) { return a->bootstrapped; }
 static bool stays(const struct apiserver *a) { return !a->closing && !a->leaving; }
 
 enum endpoint { LIVEZ, HEALTHZ, READYZ }; /* each has the checks of those before it */
 static const char *const endpoints[] = {"livez", "healthz", "readyz"};
+
+#define HOOK "poststarthook/"
 
 static const struct health_check {
     const char *name;
@@ -42,10 +59,64 @@ static const struct health_check {
     {"ping", LIVEZ, NULL, NULL},
     {"etcd", READYZ, store_responds, "the store does not respond"},
     {"informer-sync", READYZ, caches_synced, "the watch caches are not synced"},
-    {"poststarthook/crd-informer-synced", READYZ, definitions_synced, "the CRDs are not loaded"},
-    {"poststarthook/bootstrap-controller", HEALTHZ, bootstrapped, "the bootstrap objects are incomplete"},
+    {HOOK "crd-informer-synced", READYZ, definitions_synced, "the CRDs are not loaded"},
+    {HOOK "start-kube-aggregator-informers", READYZ, extensions_synced, "the APIServices are not loaded"},
+    {HOOK "priority-and-fairness-config-consumer", READYZ, flow_synced,
+     "the FlowSchemas and priority levels are not loaded"},
+    {HOOK "start-system-namespaces-controller", HEALTHZ, has_namespaces, "the system namespaces are incomplete"},
+    {HOOK "start-cluster-authentication-info-controller", HEALTHZ, has_authentication_map,
+     "the ConfigMap extension-apiserver-authentication is not written"},
+    {HOOK "rbac/bootstrap-roles", HEALTHZ, has_roles, "the built-in roles and bindings are incomplete"},
+    {HOOK "scheduling/bootstrap-system-priority-classes", HEALTHZ, has_priority_classes,
+     "the system PriorityClasses are incomplete"},
+    {HOOK "priority-and-fairness-config-producer", HEALTHZ, has_flow_schemas,
+     "the built-in FlowSchemas are incomplete"},
+    {"autoregister-completion", HEALTHZ, has_api_services, "the APIServices of the built-in groups are incomplete"},
+    {HOOK "start-service-ip-repair-controllers", HEALTHZ, repairs_allocations,
+     "the repair of Service allocations has not started"},
+    {HOOK "bootstrap-controller", HEALTHZ, bootstrapped, "the bootstrap objects are incomplete"},
     {"shutdown", READYZ, stays, "the apiserver is shutting down"},
 };
+
+/* The other checks of kube-apiserver. A load balancer may probe one of them, so its path reports the whole endpoint. */
+static const char *const foreign_checks[] = {
+    "log",
+    "etcd-readiness",
+    HOOK "start-apiserver-admission-initializer",
+    HOOK "generic-apiserver-start-informers",
+    HOOK "max-in-flight-filter",
+    HOOK "priority-and-fairness-filter",
+    HOOK "storage-object-count-tracker-hook",
+    HOOK "start-apiextensions-informers",
+    HOOK "start-apiextensions-controllers",
+    HOOK "start-kube-apiserver-identity-lease-controller",
+    HOOK "start-kube-apiserver-identity-lease-garbage-collector",
+    HOOK "start-legacy-token-tracking-controller",
+    HOOK "aggregator-reload-proxy-client-cert",
+    HOOK "apiservice-status-local-available-controller",
+    HOOK "apiservice-status-remote-available-controller",
+    HOOK "apiservice-registration-controller",
+    HOOK "apiservice-discovery-controller",
+    HOOK "kube-apiserver-autoregistration",
+    HOOK "apiservice-openapi-controller",
+    HOOK "apiservice-openapiv3-controller",
+};
+
+static const struct health_check *check_named(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++)
+        if (slice_is(name, checks[i].name))
+            return &checks[i];
+    return NULL;
+}
+
+static bool is_known(struct slice name)
+{
+    for (size_t i = 0; i < ARRAY_LEN(foreign_checks); i++)
+        if (slice_is(name, foreign_checks[i]))
+            return true;
+    return check_named(name) != NULL;
+}
 
 static bool passes(const struct apiserver *a, const struct health_check *c)
 {
@@ -72,6 +143,24 @@ static bool is_excluded(struct slice query, const char *name)
     return excluded;
 }
 
+static void warn_of_unmatched(struct slice query, enum endpoint endpoint, struct buf *out)
+{
+    struct buf scratch = {0};
+    struct slice value;
+    size_t count = 0;
+    while (query.size > 0) {
+        if (!http_query_get(slice_cut(&query, '&'), "exclude", &scratch, &value))
+            continue;
+        const struct health_check *c = check_named(value);
+        if (c != NULL && c->from <= endpoint)
+            continue;
+        buf_append_str(out, count++ == 0 ? "warn: some health checks cannot be excluded: no matches for " : ",");
+        json_print_string(value, out);
+    }
+    buf_append_str(out, count > 0 ? "\n" : "");
+    buf_release(&scratch);
+}
+
 static void list_unsynced(const struct apiserver *a, struct buf *out)
 {
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
@@ -81,16 +170,15 @@ static void list_unsynced(const struct apiserver *a, struct buf *out)
     }
 }
 
-/* One line for each check. A `name` that is no check's stands for the whole endpoint. */
-static bool report(const struct api_request *r, enum endpoint endpoint, struct slice name, struct buf *out)
+/* One line for `single`, or if that is NULL, for each check of the endpoint. */
+static bool report(const struct api_request *r, enum endpoint endpoint, const struct health_check *single,
+                   struct buf *out)
 {
-    bool single = false, good = true;
-    for (size_t i = 0; i < ARRAY_LEN(checks); i++)
-        single |= slice_is(name, checks[i].name);
+    bool good = true;
     for (const struct health_check *c = checks; c < checks + ARRAY_LEN(checks); c++) {
-        if (single ? !slice_is(name, c->name) : c->from > endpoint)
+        if (single != NULL ? c != single : c->from > endpoint)
             continue;
-        if (is_excluded(r->x->request.query, c->name)) {
+        if (single == NULL && is_excluded(r->x->request.query, c->name)) {
             buf_printf(out, "[+]%s excluded: ok\n", c->name);
         } else if (passes(r->api, c)) {
             buf_printf(out, "[+]%s ok\n", c->name);
@@ -101,6 +189,7 @@ static bool report(const struct api_request *r, enum endpoint endpoint, struct s
             good = false;
         }
     }
+    warn_of_unmatched(r->x->request.query, endpoint, out);
     buf_printf(out, "%s check %s\n", endpoints[endpoint], good ? "passed" : "failed");
     return good;
 }
@@ -114,8 +203,12 @@ bool health_answer(struct api_request *r, struct slice path)
         endpoint++;
     if (endpoint == ARRAY_LEN(endpoints))
         return false;
+    if (path.size > 0 && !is_known(path)) {
+        request_answer(r, 404, "text/plain; charset=utf-8", SLICE("404 page not found\n"));
+        return true;
+    }
     struct buf out = {0}, scratch = {0};
-    const bool good = report(r, (enum endpoint)endpoint, path, &out);
+    const bool good = report(r, (enum endpoint)endpoint, check_named(path), &out);
     if (request_query(r, "store-id", &scratch)) { /* load balancers must not mix a recovered cluster with its origin */
         buf_reset(&out);
         store_client_print_cluster(r->api->store, &out);

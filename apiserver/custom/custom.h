@@ -9,6 +9,8 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 
+#define SELECTABLE_FIELDS_MAX 8 /* as in Kubernetes */
+
 struct custom_options {
     const char *group, *version, *kind; /* copied */
     const struct type *metadata;        /* ObjectMeta; outlives the type */
@@ -22,5 +24,11 @@ void custom_type_free(struct type *t); /* accepts NULL */
 /* Checks what the schema's own field table cannot: missing types, rules that do not compile, and invalid defaults.
  * Errors are reported at the current path of `c`. */
 void custom_schema_check(struct check *c, const struct json *schema);
+/* Checks a version's selectableFields against its schema, which may be NULL. */
+void custom_selectable_check(struct check *c, const struct json *list, const struct json *schema);
+/* Requires that a keyword of the schema has this value. `cause` ends the message. */
+void custom_expect_word(struct check *c, const struct json *schema, const char *keyword, const char *value,
+                        const char *cause);
+bool custom_is_keyword(struct slice name); /* CEL reserves it */
 
 #endif

@@ -9,10 +9,11 @@
 
 /* Patterns and rules are compiled at first use, and then kept. */
 struct custom_compiled {
-    struct arena arena;  /* of types that rules are compiled against */
-    struct map patterns; /* struct regex, by their text */
-    struct map rules;    /* struct custom_rules, by the address of their list in the schema */
-    struct map enums;    /* struct values in `arena`, by the address of their list */
+    struct arena arena;          /* of types that rules are compiled against */
+    struct map patterns;         /* struct regex, by their text */
+    struct map rules;            /* struct custom_rules, by the address of their list in the schema */
+    struct map enums;            /* struct values in `arena`, by the address of their list */
+    const struct type *metadata; /* of embedded objects; NULL: it is not validated */
     enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
 };
 void custom_compiled_release(struct custom_compiled *c);
@@ -68,8 +69,15 @@ int custom_decode(const struct type *t, struct json_doc *d, const struct json *i
                   struct json **ret, struct err *reterr);
 void custom_fill(const struct type *t, struct json_doc *d, struct json *v);
 void custom_drop_nulls(const struct type *t, struct json *v);
-/* Sets the defaults below a value. */
-void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root);
+bool custom_has_unknown(const struct json *schema, const struct json *v); /* decoding would drop a member */
+
+/* field_path.c. The schema of the member that a path such as .a['b.c'] names, or NULL with the reason. Appends the
+ * path to `out` as an error names it. */
+const struct json *custom_field_at(const struct json *schema, struct slice path, struct buf *out, struct err *reterr);
+
+/* junctors.c: allOf, anyOf, oneOf and not. */
+void custom_junctors_check(struct check *c, const struct json *schema);
+void custom_junctors_check_root(struct check *c, const struct json *schema); /* they name only declared members */
 
 /* validate.c. `old` is the previous value, or NULL. */
 void custom_validate(struct custom_compiled *compiled, const struct json *schema, struct check *c, const struct json *v,
@@ -121,7 +129,10 @@ struct custom_scope {
     struct custom_costs *costs;
     uint64_t repeats; /* custom_costs_below */
     const char
-        *apart; /* the path of an enclosing list whose elements cannot be correlated across an update; NULL: none */
+        *apart;   /* the path of an enclosing list whose elements cannot be correlated across an update; NULL: none */
+    bool in_meta; /* it describes apiVersion, kind or metadata, or a part of that */
+    bool in_map;  /* below additionalProperties, where Kubernetes validates no default */
+    const char *no_defaults; /* why a default is forbidden; NULL: it is allowed */
 };
 /* Reports compilation errors, excessive costs and forbidden variables at the path of each rule. */
 void custom_rules_check(struct check *c, const struct json *schema, bool root, const struct custom_scope *scope);

@@ -13,8 +13,8 @@ struct reader {
     struct json_doc *d;
     struct strict *strict; /* NULL: unknown fields are not reported */
     struct buf path;
-    const struct custom_type *type;
-    struct slice overflow; /* a number that no float64 holds */
+    const struct custom_type *type; /* NULL: the metadata of embedded objects is kept as it is */
+    struct slice overflow;          /* a number that no float64 holds */
 };
 
 /* How a value is decoded: by a schema (NULL: it has no known members), or kept whole. */
@@ -71,6 +71,8 @@ static struct json *read_metadata(const struct reader *r, const struct json *v)
 {
     struct json *made = NULL;
     struct strict noted = {0};
+    if (r->type == NULL)
+        return json_share(r->d, v);
     int code = schema_decode(r->d, r->type->metadata, v, r->strict == NULL ? NULL : &noted, &made, NULL);
     for (size_t i = 0; i < noted.count; i++) { /* their paths begin at the metadata */
         const char *path = strchr(noted.texts[i], '"') + 1;
@@ -156,6 +158,18 @@ static struct json *read_value(struct reader *r, struct how how, const struct js
     return out;
 }
 
+bool custom_has_unknown(const struct json *schema, const struct json *v)
+{
+    struct strict unknown = {0};
+    struct reader r = {.d = json_doc_new(), .strict = &unknown};
+    (void)read_value(&r, (struct how){.schema = schema}, v); /* only its notes count */
+    const bool found = unknown.count > 0;
+    strict_release(&unknown);
+    buf_release(&r.path);
+    json_doc_free(r.d);
+    return found;
+}
+
 /* Decodes it inside a wrapper object, so that errors have the full path. */
 static int read_root_metadata(struct reader *r, const struct json *v, struct json **ret, struct err *reterr)
 {
@@ -214,6 +228,8 @@ int custom_decode(const struct type *t, struct json_doc *d, const struct json *i
 
 /* ---- defaults ---- */
 
+static void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root);
+
 static bool is_bare_null(const struct json *schema, const struct json *v)
 {
     return json_type(v) == JSON_NULL && !json_bool_at(schema, "nullable", false);
@@ -259,7 +275,7 @@ static void default_members(struct json_doc *d, const struct json *schema, struc
     }
 }
 
-void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root)
+static void custom_default(struct json_doc *d, const struct json *schema, struct json *v, bool root)
 {
     const struct json *items = json_get(schema, "items");
     if (schema == NULL)

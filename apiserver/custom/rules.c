@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/custom/parts.h"
+#include "apiserver/fields/go_text.h"
 #include "common/cel/cel.h"
 
 #include <stdio.h>
@@ -39,20 +40,27 @@ static uint64_t bound(const struct json *schema, const char *name, uint64_t othe
     return v == NULL ? otherwise : (uint64_t)MAX(json_int_or(v, 0), 0);
 }
 
-/* Escapes a member name that is not a CEL identifier. */
-static const char *escaped(struct arena *a, struct slice key)
+bool custom_is_keyword(struct slice name)
 {
     static const char *const reserved[] = {"true",     "false",   "null",      "in",       "as",  "break",  "const",
                                            "continue", "else",    "for",       "function", "if",  "import", "let",
                                            "loop",     "package", "namespace", "return",   "var", "void",   "while"};
+    for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
+        if (slice_is(name, reserved[i]))
+            return true;
+    return false;
+}
+
+/* Escapes a member name that is not a CEL identifier. */
+static const char *escaped(struct arena *a, struct slice key)
+{
     static const struct {
         char c;
         const char *word;
     } marks[] = {{'.', "__dot__"}, {'-', "__dash__"}, {'/', "__slash__"}};
     struct buf out = {0};
-    for (size_t i = 0; i < ARRAY_LEN(reserved); i++)
-        if (slice_is(key, reserved[i]))
-            return arena_printf(a, "__%s__", reserved[i]);
+    if (custom_is_keyword(key))
+        return arena_printf(a, "__%.*s__", SLICE_ARGS(key));
     for (size_t i = 0; i < key.size; i++) {
         const char *word = NULL;
         for (size_t m = 0; m < ARRAY_LEN(marks); m++)
@@ -270,31 +278,32 @@ static void fail_rule(struct check *c, const struct json *schema, const struct j
                    {"FieldValueForbidden", CHECK_FORBIDDEN},
                    {"FieldValueDuplicate", CHECK_DUPLICATE}};
     enum check_kind kind = CHECK_INVALID;
-    struct slice path = json_string_at(rule, "fieldPath");
+    struct buf path = {0};
     char shown[32];
     for (size_t i = 0; i < ARRAY_LEN(reasons); i++)
         if (slice_is(json_string_at(rule, "reason"), reasons[i].reason))
             kind = reasons[i].kind;
     (void)snprintf(shown, sizeof shown, "\"%s\"", type_word(schema)); /* one of a few words */
     bool shows = kind == CHECK_INVALID || kind == CHECK_DUPLICATE;
-    check_fail_shown(c, path.size > 1 && path.data[0] == '.' ? path.data + 1 : "", kind, shows ? shown : NULL, "%.*s",
-                     SLICE_ARGS(text));
+    const bool found = custom_field_at(schema, json_string_at(rule, "fieldPath"), &path, NULL) != NULL;
+    check_fail_shown(c, found && path.size > 0 ? path.data : "", kind, shows ? shown : NULL, "%.*s", SLICE_ARGS(text));
+    buf_release(&path);
 }
 
 static void default_message(const struct json *rule, struct buf *out)
 {
-    struct slice message = slice_trim(json_string_at(rule, "message"));
+    struct slice message = go_trim(json_string_at(rule, "message"));
     if (message.size > 0)
         buf_append_slice(out, message);
     else
-        buf_printf(out, "failed rule: %.*s", SLICE_ARGS(slice_trim(json_string_at(rule, "rule"))));
+        buf_printf(out, "failed rule: %.*s", SLICE_ARGS(go_trim(json_string_at(rule, "rule"))));
 }
 
 /* The result of the rule's messageExpression. */
 static void message_of(struct cel_run *run, const struct rule *rule, const struct cel_value *variables, struct buf *out)
 {
     struct cel_value text = rule->message == NULL ? cel_null() : cel_eval(run, rule->message, variables);
-    struct slice given = text.kind == CEL_STRING ? slice_trim(text.text) : SLICE("");
+    struct slice given = text.kind == CEL_STRING ? go_trim(text.text) : SLICE("");
     if (given.size > 0 && slice_find(given, '\n') == given.size)
         buf_append_slice(out, given);
     else
@@ -319,7 +328,7 @@ static void check_result(struct cel_run *run, const struct rule *rule, const str
                 ? "'%.*s': call arguments did not match a supported operator, function or macro signature for rule: "
                 : "%.*s evaluating rule: ",
             SLICE_ARGS(why));
-        struct slice message = slice_trim(json_string_at(rule->json, "message"));
+        struct slice message = go_trim(json_string_at(rule->json, "message"));
         buf_append_slice(&text,
                          message.size > 0 && !overload && !run->ended ? message : json_string_at(rule->json, "rule"));
     }
@@ -420,9 +429,17 @@ static void check_old(struct check *c, const struct rule *rule, const struct cel
     if (uses && apart != NULL)
         check_fail_text_at(c, "rule", CHECK_INVALID, json_string_at(rule->json, "rule"),
                            "oldSelf cannot be used on the uncorrelatable portion of the schema within %s", apart);
-    else if (rule->optional_old && !uses)
+    else if (json_get(rule->json, "optionalOldSelf") != NULL && !uses)
         check_fail_at(c, "optionalOldSelf", CHECK_INVALID, json_get(rule->json, "optionalOldSelf"),
                       "may not be set if oldSelf is not used in rule");
+}
+
+static void check_field_path(struct check *c, const struct json *schema, const struct json *path)
+{
+    struct buf shown = {0};
+    if (custom_field_at(schema, json_string(path), &shown, NULL) == NULL)
+        check_fail_at(c, "fieldPath", CHECK_INVALID, path, "fieldPath must be a valid path");
+    buf_release(&shown);
 }
 
 void custom_rules_check(struct check *c, const struct json *schema, bool root, const struct custom_scope *scope)
@@ -447,6 +464,7 @@ void custom_rules_check(struct check *c, const struct json *schema, bool root, c
         add_cost(scope->costs, c, "messageExpression", rule.message, repeats);
         if (rule.program != NULL)
             check_old(c, &rule, self, scope->apart);
+        check_field_path(c, schema, json_get(i.value, "fieldPath"));
         check_leave(c, at);
         cel_program_free(rule.program);
         cel_program_free(rule.message);

@@ -18,7 +18,9 @@ static const struct type *object_type(struct arena *a, const struct json *schema
     struct type *t = arena_alloc(a, sizeof *t);
     t->name = "";
     t->fields = table_of(a, schema, outer, custom_embeds(schema));
-    t->rest = outer.keeps || json_size(json_get(schema, "properties")) == 0 ? type_free.rest : NULL;
+    const bool open =
+        json_size(json_get(schema, "properties")) == 0 || json_bool_at(schema, "additionalProperties", false);
+    t->rest = outer.keeps || open ? type_free.rest : NULL;
     t->atomic = slice_is(json_string_at(schema, "x-kubernetes-map-type"), "atomic");
     return t;
 }
@@ -29,7 +31,7 @@ static enum field_type scalar_type(const struct json *schema)
         const char *word;
         enum field_type type;
     } types[] = {{"string", FIELD_STRING}, {"integer", FIELD_INT64}, {"number", FIELD_DOUBLE}, {"boolean", FIELD_BOOL}};
-    if (custom_int_or_string(schema)) /* it overrides a type */
+    if (custom_int_or_string(schema))
         return FIELD_INT_OR_STRING;
     for (size_t i = 0; i < ARRAY_LEN(types); i++)
         if (slice_is(json_string_at(schema, "type"), types[i].word))

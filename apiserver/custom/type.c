@@ -153,6 +153,7 @@ struct type *custom_type_new(const struct custom_options *o)
     x->version = arena_strdup(&x->arena, slice_str(o->version));
     x->metadata = o->metadata;
     x->compiled = NEW(struct custom_compiled);
+    x->compiled->metadata = o->metadata;
     x->type = (struct type){.name = arena_strdup(&x->arena, slice_str(o->kind)), .rules = &rules};
     x->type.rest = o->schema == NULL || custom_keeps(o->schema) ? type_free.rest : NULL;
     x->wrapper = wrapper_new(x);

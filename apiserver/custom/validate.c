@@ -4,6 +4,7 @@
 
 #include "apiserver/custom/parts.h"
 #include "apiserver/fields/lookup.h"
+#include "apiserver/fields/names.h"
 #include "common/cel/cel.h"
 #include "common/cel/regex.h"
 
@@ -318,11 +319,51 @@ static void validate_required(struct check *c, const struct json *schema, const 
     while (json_next(&i))
         if (json_get_slice(have, json_string(i.value)) == NULL)
             check_fail_at(c, json_string(i.value).data, CHECK_REQUIRED, NULL, "%s", "");
-    for (size_t k = 0; custom_embeds(schema) && k < 2; k++) {
-        const char *name = k == 0 ? "apiVersion" : "kind";
-        if (json_string(json_get_slice(have, slice_str(name))).size == 0)
-            check_fail_at(c, name, CHECK_REQUIRED, NULL, "must not be empty");
+}
+
+/* False if the member is not a string with content. */
+static bool validate_embedded_word(struct check *c, const struct json *object, const char *name)
+{
+    const struct json *v = json_get(object, name);
+    if (json_string(v).size > 0)
+        return true;
+    check_fail_at(c, name, v == NULL ? CHECK_REQUIRED : CHECK_INVALID, v, "%s",
+                  v == NULL || json_type(v) == JSON_STRING ? "must not be empty" : "must be a string");
+    return false;
+}
+
+static void validate_embedded_metadata(struct check *c, const struct type *type, const struct json *v)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *decoded = NULL;
+    struct err why;
+    const struct slice name = json_string_at(v, "name");
+    const size_t mark = check_enter(c, "metadata");
+    if (schema_decode(d, type, v, NULL, &decoded, &why) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+    else
+        schema_check(c, type, decoded);
+    if (name.size > 0 && name_check_path_segment(name, &why) != 0)
+        check_fail_text_at(c, "name", CHECK_INVALID, name, "%s", why.message);
+    check_leave(c, mark);
+    json_doc_free(d);
+}
+
+static void validate_embedded(const struct validator *j, const struct json *v)
+{
+    const struct slice version = json_string_at(v, "apiVersion"), kind = json_string_at(v, "kind");
+    struct slice rest = version;
+    struct err why;
+    if (validate_embedded_word(j->c, v, "apiVersion")) {
+        (void)slice_cut(&rest, '/'); /* the group */
+        if (slice_find(rest, '/') < rest.size)
+            check_fail_text_at(j->c, "apiVersion", CHECK_INVALID, version, "unexpected GroupVersion string: %.*s",
+                               SLICE_ARGS(version));
     }
+    if (validate_embedded_word(j->c, v, "kind") && kind_name_check(kind, &why) != 0)
+        check_fail_text_at(j->c, "kind", CHECK_INVALID, kind, "%s", why.message);
+    if (j->compiled->metadata != NULL && json_type(json_get(v, "metadata")) > JSON_NULL)
+        validate_embedded_metadata(j->c, j->compiled->metadata, json_get(v, "metadata"));
 }
 
 static void validate_members(const struct validator *j, const struct json *schema, const struct json *v,
@@ -331,9 +372,13 @@ static void validate_members(const struct validator *j, const struct json *schem
     const struct json *rest = custom_rest(schema);
     struct json_iterator i = json_iterate(v);
     const struct json *properties = json_get(schema, "properties");
+    const bool closed = j->budget == NULL && !json_bool_at(schema, "additionalProperties", true);
     while (json_next(&i)) {
         const struct json *property = json_get_slice(properties, i.key);
         const struct json *own = property != NULL ? property : rest;
+        if (own == NULL && closed)
+            check_fail_text(j->c, CHECK_INVALID, i.key, "%s.%.*s in body is a forbidden property", place(j->c),
+                            SLICE_ARGS(i.key));
         if (own == NULL || (root && custom_is_meta(i.key) && !slice_is(i.key, "metadata")))
             continue;
         char *name = mem_slice_dup(i.key);
@@ -355,6 +400,8 @@ static void validate_itself(const struct validator *j, const struct json *schema
     case JSON_OBJECT:
         validate_size(j->c, schema, v, "maxProperties", "minProperties", "properties");
         validate_required(j->c, schema, v);
+        if (custom_embeds(schema))
+            validate_embedded(j, v);
         break;
     default: break;
     }

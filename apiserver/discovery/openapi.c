@@ -109,7 +109,7 @@ static void set_zero_default(struct openapi *o, const struct field *f, struct js
 
 static bool is_always_written(const struct field *f)
 {
-    const bool required = f->type != FIELD_OBJECT && schema_requires(f) && f->one_of == NULL; /* else it may be a pointer */
+    const bool required = f->type != FIELD_OBJECT && schema_requires(f); /* an object may be a pointer */
     return f->shape == FIELD_ONE && !(f->flags & FIELD_POINTER) && (required || (f->flags & FIELD_ALWAYS));
 }
 
@@ -160,10 +160,11 @@ static struct json *wrap(struct openapi *o, struct json *base)
 
 static void set_one_of(struct openapi *o, const struct field *f, struct json *schema)
 {
-    if (f->one_of == NULL)
+    const char *const *names = f->published != NULL ? f->published : f->one_of;
+    if (names == NULL)
         return;
     struct json *values = json_new_array(o->d);
-    for (const char *const *v = f->one_of; *v != NULL; v++)
+    for (const char *const *v = names; *v != NULL; v++)
         json_append(values, json_new_str(o->d, *v));
     json_set(o->d, schema, "enum", values);
 }

@@ -73,3 +73,14 @@ void go_float(double value, struct buf *out)
             buf_append_char(out, '.');
     }
 }
+
+static bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
+
+struct slice go_trim(struct slice text)
+{
+    while (text.size > 0 && is_space(text.data[0]))
+        text = slice_from(text, 1);
+    while (text.size > 0 && is_space(text.data[text.size - 1]))
+        text.size--;
+    return text;
+}

@@ -13,4 +13,6 @@ const char *go_type_word(const struct json *v);
 /* A finite float64 as encoding/json prints it: the fewest digits that give it back. */
 void go_float(double value, struct buf *out);
 
+struct slice go_trim(struct slice text); /* as strings.TrimSpace: line breaks go too */
+
 #endif

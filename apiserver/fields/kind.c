@@ -2,6 +2,10 @@
 #include "common/base.h"
 
 #include "apiserver/fields/kind.h"
+#include "apiserver/fields/names.h"
+#include "common/buf.h"
+
+#include <ctype.h>
 
 const struct kind *kinds_stored(const struct kind *k) { return k->stored_as == NULL ? k : k->stored_as; }
 
@@ -33,4 +37,15 @@ const char *kinds_api_version(const struct kind *k, char text[API_VERSION_MAX])
         *at++ = '/';
     memcpy(at, k->version, version + 1);
     return text;
+}
+
+int kind_name_check(struct slice name, struct err *reterr)
+{
+    struct buf lower = {0};
+    struct err why;
+    for (size_t i = 0; i < name.size; i++)
+        buf_append_char(&lower, (char)tolower((unsigned char)name.data[i]));
+    const int code = name_check_label1035(buf_slice(&lower), &why);
+    buf_release(&lower);
+    return code == 0 ? 0 : err_set(reterr, code, "may have mixed case, but should otherwise match: %s", why.message);
 }

@@ -62,6 +62,7 @@ struct field {
     const char *required;                                         /* what a missing one is told; NULL: no more */
     const char *told_at; /* the path, from the root, that its errors are told under where Kubernetes names another; NULL: its own */
     const char *const *one_of;                                    /* allowed strings, NULL-terminated */
+    const char *const *published; /* the enum in OpenAPI, which validates nothing; NULL: `one_of` */
     enum list_kind list;
     const char *list_keys; /* of LIST_MAP: "containerPort,protocol" */
     uint8_t patch;         /* of enum patch_strategy */
@@ -254,6 +255,7 @@ struct kind {
 
 #define API_VERSION_MAX 384 /* a group and a version */
 
+int kind_name_check(struct slice name, struct err *reterr); /* ERR_INVALID unless it is an RFC 1035 label in any case */
 const struct kind *kinds_stored(const struct kind *k); /* the storage version, usually `k` itself */
 const struct subresource *kinds_subresource(const struct kind *k, struct slice name);
 bool kinds_has_verb(const char *verbs, const char *verb);                        /* in a comma-separated list */

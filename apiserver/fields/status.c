@@ -123,6 +123,16 @@ int failure_not_found(struct failure *f, const struct kind *k, struct slice name
     return about(f, ERR_NOT_FOUND, k, name, "", " not found");
 }
 
+int failure_too_new(struct failure *f, int64_t wanted, int64_t have)
+{
+    failure_limit(f, LIMIT_FRESH_WAIT);
+    f->cause_reason = "ResourceVersionTooLarge";
+    f->cause_message = "Too large resource version";
+    f->retry_after_seconds = 1;
+    return failure_set(f, ERR_TIMEOUT, "Timeout: Too large resource version: %lld, current: %lld", (long long)wanted,
+                       (long long)have);
+}
+
 int failure_exists(struct failure *f, const struct kind *k, struct slice name)
 {
     return about(f, ERR_EXISTS, k, name, "", " already exists");

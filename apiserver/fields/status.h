@@ -46,6 +46,7 @@ int failure_not_found(struct failure *f, const struct kind *k, struct slice name
 int failure_forbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, ...) PRINTF_ARGS(4, 5);
 int failure_vforbidden(struct failure *f, const struct kind *k, struct slice name, const char *format, va_list args)
     PRINTF_ARGS(4, 0);
+int failure_too_new(struct failure *f, int64_t wanted, int64_t have); /* a revision that the server has not reached */
 int failure_exists(struct failure *f, const struct kind *k, struct slice name);
 int failure_conflict(struct failure *f, const struct kind *k, struct slice name); /* "the object has been modified" */
 int failure_conflict_with(struct failure *f, const struct kind *k, struct slice name, const char *format, ...)

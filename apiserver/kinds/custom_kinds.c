@@ -10,8 +10,7 @@
 
 #include <stdlib.h>
 
-#define SELECTABLE_FIELDS_MAX 8 /* as in Kubernetes */
-#define SCALE_PATH_MAX 255      /* a longer path disables the subresource */
+#define SCALE_PATH_MAX 255 /* a longer path disables the subresource */
 
 static const char *text_at(struct arena *a, const struct json *v, const char *path)
 {

@@ -26,7 +26,8 @@ static void set_condition(struct status *s, const char *type, bool holds, const 
     const struct json *was = condition_find(json_get(s->definition, "status"), type);
     struct json *made = json_new_object(s->d);
     char now[TIME_TEXT_MAX];
-    bool same = slice_is(json_string_at(was, "status"), holds ? "True" : "False");
+    bool same = slice_is(json_string_at(was, "status"), holds ? "True" : "False") &&
+                json_string_at(was, "lastTransitionTime").size > 0;
     time_format(s->wall_us, 0, now);
     json_set_str(s->d, made, "type", type);
     json_set_str(s->d, made, "status", holds ? "True" : "False");

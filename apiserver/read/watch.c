@@ -169,20 +169,20 @@ static void send_event(struct watch_stream *w, struct cache_event *e, enum event
     send(w, e->frames->of[type][format]);
 }
 
-static void send_error(struct watch_stream *w, int code, const char *text)
+/* Releases `f`. */
+static void send_error(struct watch_stream *w, struct failure *f)
 {
-    struct failure f = {0};
     struct buf out = {0};
-    failure_set(&f, code, "%s", text);
+    limit_hit(&w->request->api->count.limits, f->limit);
     buf_append_str(&out, "{\"type\":\"ERROR\",\"object\":");
-    status_failure(&f, &out);
+    status_failure(f, &out);
     out.size--; /* its newline */
     buf_append_str(&out, "}\n");
     struct bytes *frame = bytes_new(buf_slice(&out));
     write_frame(w, frame);
     bytes_unref(frame);
     buf_release(&out);
-    failure_release(&f);
+    failure_release(f);
 }
 
 static void finish(struct watch_stream *w)
@@ -205,31 +205,49 @@ static void append_blueprint(struct watch_stream *w, struct buf *out)
     else
         buf_printf(&list, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\"", KIND_LIST_ARGS(k), kinds_api_version(k, version));
     buf_append_str(&list, ",\"metadata\":{},\"items\":[]}");
-    buf_append_str(out, ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\","
-                        "\"kubernetes.io/initial-events-list-blueprint\":\"");
+    buf_append_str(out, ",\"kubernetes.io/initial-events-list-blueprint\":\"");
     base64_append(out, buf_slice(w->request->accept.protobuf && protobuf_response(buf_slice(&list), &encoded) ? &encoded : &list));
     buf_release(&encoded);
-    buf_append_str(out, "\"}");
+    buf_append_char(out, '"');
     buf_release(&list);
 }
 
-static void send_bookmark(struct watch_stream *w, int64_t revision, bool ends_initial)
+static void bookmark_object(struct watch_stream *w, int64_t revision, bool ends_initial, struct buf *out)
 {
-    struct buf out = {0};
     char version[API_VERSION_MAX];
     const struct kind *k = w->request->route.kind;
     bool partial = w->request->accept.format == EVENT_PARTIAL;
-    buf_printf(&out,
-               "{\"type\":\"BOOKMARK\",\"object\":{\"kind\":\"%s\",\"apiVersion\":\"%s\",\"metadata\":{"
-               "\"resourceVersion\":\"%" PRId64 "\"",
+    buf_printf(out, "{\"kind\":\"%s\",\"apiVersion\":\"%s\",\"metadata\":{\"resourceVersion\":\"%" PRId64 "\"",
                partial ? "PartialObjectMetadata" : k->name, partial ? "meta.k8s.io/v1" : kinds_api_version(k, version),
                revision);
-    if (ends_initial)
-        append_blueprint(w, &out);
-    buf_append_str(&out, "}}}\n");
+    if (ends_initial) {
+        buf_append_str(out, ",\"annotations\":{\"k8s.io/initial-events-end\":\"true\"");
+        if (!w->request->accept.table)
+            append_blueprint(w, out);
+        buf_append_char(out, '}');
+    }
+    buf_append_str(out, "}}");
+}
+
+/* In a Table, the bookmark is the only row. The row that ends a list always has its metadata, for the annotation. */
+static void send_bookmark(struct watch_stream *w, int64_t revision, bool ends_initial)
+{
+    const struct api_request *r = w->request;
+    struct buf object = {0}, out = {0};
+    bookmark_object(w, revision, ends_initial, &object);
+    buf_append_str(&out, "{\"type\":\"BOOKMARK\",\"object\":");
+    if (r->accept.table) {
+        format_object(r->route.kind, ends_initial && r->accept.format != EVENT_TABLE_OBJECT ? EVENT_TABLE : r->accept.format,
+                      buf_slice(&object), clock_wall_ms(&r->api->env->clock), !w->described, &out);
+        w->described = true;
+    } else {
+        buf_append_slice(&out, buf_slice(&object));
+    }
+    buf_append_str(&out, "}\n");
     struct bytes *frame = bytes_new(buf_slice(&out));
     write_frame(w, frame);
     bytes_unref(frame);
+    buf_release(&object);
     buf_release(&out);
 }
 
@@ -247,9 +265,11 @@ static bool caught_up(struct watch_stream *w)
 
 static void cut(struct watch_stream *w, const char *text)
 {
+    struct failure f = {0};
     metric_add(w->request->api->count.watch_cuts, 1);
-    limit_hit(&w->request->api->count.limits, LIMIT_WATCH_RING);
-    send_error(w, ERR_EXPIRED, text);
+    failure_set(&f, ERR_EXPIRED, "%s", text);
+    failure_limit(&f, LIMIT_WATCH_RING);
+    send_error(w, &f);
     finish(w);
 }
 
@@ -393,13 +413,24 @@ static void select_initial(struct watch_stream *w, const struct watch_cache *c)
     w->initial_count = all.count;
 }
 
+/* As in Kubernetes, a list from a future revision fails inside the stream. */
+static void end_too_new(struct watch_stream *w, int64_t newest)
+{
+    struct failure f = {0};
+    if (!begin_stream(w) || w->request->x == NULL)
+        return;
+    failure_too_new(&f, w->revision, newest);
+    send_error(w, &f);
+    finish(w);
+}
+
 static void begin(struct api_request *r, int status)
 {
     struct watch_stream *w = r->watch;
     struct watch_cache *c = request_cache(r);
     struct loop *loop = &r->api->env->loop;
     if (status == ERR_TIMEOUT && watch_cache_synced(c) && w->revision > watch_cache_revision(c)) {
-        request_fail_too_new(r, w->revision, watch_cache_revision(c));
+        end_too_new(w, watch_cache_revision(c));
         return;
     }
     if (status != 0) {

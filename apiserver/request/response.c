@@ -303,12 +303,8 @@ void request_fail_wait(struct api_request *r, int status)
 
 void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
 {
-    failure_limit(&r->failure, LIMIT_FRESH_WAIT);
-    r->failure.cause_reason = "ResourceVersionTooLarge";
-    r->failure.cause_message = "Too large resource version";
-    r->failure.retry_after_seconds = 1;
-    request_fail_with(r, ERR_TIMEOUT, "Timeout: Too large resource version: %" PRId64 ", current: %" PRId64, wanted,
-                      have);
+    failure_too_new(&r->failure, wanted, have);
+    request_fail(r);
 }
 
 /* `stored` is in the version of `k`. */

@@ -24,6 +24,20 @@ static void user_json(struct json_doc *d, const struct user *u, struct json *out
         json_set(d, out, "extra", json_copy(d, u->extra));
 }
 
+/* An unknown operator is allowed, because the client may be newer. */
+static void check_selector_term(struct check *c, const struct json *v)
+{
+    const struct slice op = json_string_at(v, "operator");
+    const bool values = json_size(json_get(v, "values")) > 0;
+    if (json_string_at(v, "key").size == 0)
+        check_fail_at(c, "key", CHECK_REQUIRED, NULL, "must be specified");
+    if ((slice_is(op, "In") || slice_is(op, "NotIn")) && !values)
+        check_fail_at(c, "values", CHECK_REQUIRED, NULL, "must be specified when `operator` is 'In' or 'NotIn'");
+    if ((slice_is(op, "Exists") || slice_is(op, "DoesNotExist")) && values)
+        check_fail_at(c, "values", CHECK_FORBIDDEN, NULL,
+                      "may not be specified when `operator` is 'Exists' or 'DoesNotExist'");
+}
+
 static void check_selector_attributes(struct check *c, const struct json *v)
 {
     const struct json *raw = json_get(v, "rawSelector");
@@ -31,6 +45,22 @@ static void check_selector_attributes(struct check *c, const struct json *v)
         check_fail_at(c, "rawSelector", CHECK_INVALID, raw, "may not specified at the same time as requirements");
     if (raw == NULL && json_size(json_get(v, "requirements")) == 0)
         check_fail_at(c, "requirements", CHECK_REQUIRED, NULL, "requirements or rawSelector is required");
+    for (struct json_iterator i = json_iterate(json_get(v, "requirements")); json_next(&i);) {
+        const size_t mark = check_enter_item(c, "requirements", i.position - 1);
+        check_selector_term(c, i.value);
+        check_leave(c, mark);
+    }
+}
+
+/* A review is not stored, so its metadata would be lost. */
+static void check_review_metadata(struct check *c, const struct json *metadata, bool local)
+{
+    for (struct json_iterator i = json_iterate(metadata); json_next(&i);) {
+        if (json_type(i.value) == JSON_NULL || slice_is(i.key, "managedFields") || slice_is(i.key, "namespace"))
+            continue;
+        check_fail_shown(c, "metadata", CHECK_INVALID, "v1.ObjectMeta", "must be empty%s", local ? " except for namespace" : "");
+        return;
+    }
 }
 
 static void check_review(struct check *c, const struct json *o, bool local)
@@ -39,6 +69,7 @@ static void check_review(struct check *c, const struct json *o, bool local)
     if (path != NULL && (local || json_at(o, "spec.resourceAttributes") != NULL))
         check_fail_at(c, "spec.nonResourceAttributes", CHECK_INVALID, path, "%s",
                       local ? "disallowed on this kind of request" : "cannot be specified in combination with resourceAttributes");
+    check_review_metadata(c, json_get(o, "metadata"), local);
     check_member(c, o, "spec.resourceAttributes.fieldSelector", check_selector_attributes);
     check_member(c, o, "spec.resourceAttributes.labelSelector", check_selector_attributes);
 }

@@ -140,6 +140,31 @@ async function* breakAll(lines) {
   }
 }
 
+// --- the published schemas ---
+
+/**
+ * Compares the enum of each field that both servers publish, and each default that Kubernetes publishes.
+ * @returns {Promise<void>}
+ */
+async function compareSchemas() {
+  const paths = Object.keys((await send(servers[1], { verb: 'GET', path: '/openapi/v3' })).object.paths);
+  const [real, ours] = await Promise.all(
+    servers.map(async s => {
+      const documents = await Promise.all(paths.map(p => send(s, { verb: 'GET', path: `/openapi/v3/${p}` })));
+      return Object.assign({}, ...documents.map(d => d.object.components?.schemas));
+    }),
+  );
+  /** @type {(field: any) => string} */
+  const values = field => JSON.stringify((field.items || field.additionalProperties || field).enum?.slice().sort()) || '(absent)';
+  for (const [type, schema] of Object.entries(real))
+    for (const [name, field] of Object.entries(schema.properties || {})) {
+      const own = ours[type]?.properties?.[name];
+      if (own && values(field) !== values(own)) found.push(`ENUM ${type}.${name} | real ${values(field)}, here ${values(own)}`);
+      if (own && field.default !== undefined && !isDeepStrictEqual(field.default, own.default))
+        found.push(`DEFAULT ${type}.${name} | real ${short(field.default)}, here ${short(own.default)}`);
+    }
+}
+
 // --- manifests: definitions are made and stay, since others need them; all else is only tried, in the namespace `default` ---
 
 async function manifests(folder) {
@@ -203,6 +228,7 @@ async function main() {
   };
   for (const s of servers) await send(s, { verb: 'POST', path: '/api/v1/namespaces/default/serviceaccounts', body: '{"metadata":{"name":"default"}}' });
   const began = Date.now();
+  if (!only || only.test('/openapi/v3')) await compareSchemas();
   if (MANIFESTS) {
     const [definitions, others] = await manifests(MANIFESTS);
     await run1(definitions);

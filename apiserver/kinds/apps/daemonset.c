@@ -12,6 +12,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
+
 static void check_rolling(struct check *c, const struct json *v)
 {
     const struct json *missing = json_get(v, "maxUnavailable"), *surge = json_get(v, "maxSurge");
@@ -36,10 +38,9 @@ static void fill_strategy(struct json_doc *d, struct json *v)
 
 static void check_strategy(struct check *c, const struct json *v)
 {
-    static const char *const types[] = {"RollingUpdate", "OnDelete", NULL};
     const struct json *type = json_get(v, "type");
-    if (!slice_is(json_string(type), types[0]) && !slice_is(json_string(type), types[1]))
-        check_fail_one_of(c, type, types);
+    if (!slice_is(json_string(type), strategy_types[0]) && !slice_is(json_string(type), strategy_types[1]))
+        check_fail_one_of(c, type, strategy_types);
     if (slice_is(json_string(type), "RollingUpdate"))
         check_member(c, v, "rollingUpdate", check_rolling);
 }
@@ -68,6 +69,7 @@ static const struct field fields_daemon_set_update_strategy[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .fallback = "\"RollingUpdate\"",
+     .published = strategy_types,
      .doc = "RollingUpdate or OnDelete."},
     {.name = "rollingUpdate",
      .type = FIELD_OBJECT,

@@ -65,6 +65,9 @@ static void check_spec(struct check *c, const struct json *v)
     if (json_string(policy).size > 0 && !slice_is(json_string(policy), "Always"))
         check_fail_one_of(c, policy, allowed);
     check_leave(c, mark);
+    if (json_at(template, "spec.activeDeadlineSeconds") != NULL)
+        check_fail_at(c, "template.spec.activeDeadlineSeconds", CHECK_FORBIDDEN, NULL,
+                      "activeDeadlineSeconds in ReplicationController is not Supported");
 }
 
 static const struct type type_replication_controller_spec = {.name = "ReplicationControllerSpec",

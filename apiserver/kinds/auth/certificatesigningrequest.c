@@ -70,6 +70,7 @@ static const struct field fields_certificate_signing_request_spec[] = {
      .shape = FIELD_LIST,
      .proto = 5,
      .check = check_usages,
+     .published = usages,
      .doc = "Key usages, such as \"client auth\"."},
     {.name = "extra",
      .type = FIELD_RAW,

@@ -53,7 +53,8 @@ static const struct type type_namespace_condition = {
 };
 
 static const struct field fields_namespace_status[] = {
-    {.name = "phase", .type = FIELD_STRING, .proto = 1, .fallback = "\"Active\"", .doc = "Active or Terminating."},
+    {.name = "phase", .type = FIELD_STRING, .proto = 1, .fallback = "\"Active\"", .published = WORDS("Active", "Terminating"),
+     .doc = "Active or Terminating."},
     CONDITIONS_ROW(type_namespace_condition, 2),
     {.name = NULL},
 };

@@ -12,6 +12,8 @@
 
 #include <stdio.h>
 
+static const char *const scope_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
+
 static bool one_of(struct slice s, const char *const *list)
 {
     for (; *list != NULL; list++) {
@@ -107,7 +109,6 @@ static void check_scopes(struct check *c, const struct json *v)
 
 static void check_scope_requirement(struct check *c, const struct json *v)
 {
-    static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
     struct slice name = json_string_at(v, "scopeName"), operator= json_string_at(v, "operator");
     bool values = json_size(json_get(v, "values")) > 0, lists = slice_is(operator, "In") || slice_is(operator, "NotIn");
     if (!one_of(name, scopes))
@@ -123,7 +124,7 @@ static void check_scope_requirement(struct check *c, const struct json *v)
     if (!lists && values)
         check_fail_at(c, "values", CHECK_INVALID, json_get(v, "values"),
                       "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector");
-    if (!one_of(operator, operators))
+    if (!one_of(operator, scope_operators))
         check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"), "not a valid selector operator");
 }
 
@@ -173,11 +174,13 @@ static void check_spec(struct check *c, const struct json *v)
 }
 
 static const struct field fields_scoped_resource_selector_requirement[] = {
-    {.name = "scopeName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the scope."},
+    {.name = "scopeName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .published = scopes,
+     .doc = "Name of the scope."},
     {.name = "operator",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_ZERO,
+     .published = scope_operators,
      .doc = "In, NotIn, Exists or DoesNotExist."},
     {.name = "values", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 3, .doc = "For In and NotIn."},
     {.name = NULL},
@@ -214,6 +217,7 @@ static const struct field fields_resource_quota_spec[] = {
      .shape = FIELD_LIST,
      .proto = 2,
      .check = check_scopes,
+     .published = scopes,
      .doc = "Scopes that an object must all match to be counted."},
     {.name = "scopeSelector",
      .type = FIELD_OBJECT,

@@ -24,7 +24,7 @@ static const struct field fields_service_reference[] = {
      .proto = 3,
      .flags = FIELD_POINTER,
      .fallback = "443",
-     .check = check_port,
+     .check = check_port_of_service,
      .doc = "Port of the Service, 443 by default."},
     {.name = NULL},
 };
@@ -80,9 +80,10 @@ static const struct field fields_api_service_condition[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_ZERO,
      .doc = "Type of the condition: Available."},
-    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "True, False or Unknown."},
+    {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .one_of = WORDS("True", "False", "Unknown"), .doc = "True, False or Unknown."},
     CONDITION_CHANGE_ROWS(3, 4, 5),
     {.name = NULL},
 };
@@ -143,7 +144,7 @@ static void check_local(struct check *c, const struct json *v)
     struct slice bundle = json_string_at(v, "caBundle");
     char shown[32];
     if (bundle.size > 0) {
-        (void)snprintf(shown, sizeof shown, "%zu bytes", bundle.size / 4 * 3); /* fits */
+        (void)snprintf(shown, sizeof shown, "%zu bytes", base64_bytes(bundle)); /* fits */
         check_fail_text_at(c, "caBundle", CHECK_INVALID, slice_str(shown), "local APIServices may not have a caBundle");
     }
     if (json_bool_at(v, "insecureSkipTLSVerify", false))

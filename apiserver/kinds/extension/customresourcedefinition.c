@@ -3,12 +3,13 @@
 
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/check.h"
-#include "apiserver/fields/print/json_path.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/crypto/pki_csr.h"
+#include "common/encoding/base64.h"
 #include "common/kube/list_limits.h"
 
 #include <ctype.h>
@@ -16,8 +17,14 @@
 
 static const char *const scopes[] = {"Cluster", "Namespaced", NULL};
 static const char *const strategies[] = {"None", "Webhook", NULL};
-static const char *const column_types[] = {"boolean", "date", "integer", "number", "string", NULL};
 
+#define COLUMN_TYPES "boolean,date,integer,number,string"
+#define COLUMN_FORMATS "byte,date,date-time,double,float,int32,int64,password"
+#define DEPRECATION_WARNING_BYTES_MAX 256
+
+static void check_column_type(struct check *c, const struct json *v);
+static void check_column_format(struct check *c, const struct json *v);
+static void check_accepted_names(struct check *c, const struct json *v);
 static void check_simple_path(struct check *c, const struct json *v);
 static void check_spec_path(struct check *c, const struct json *v);
 static void check_status_path(struct check *c, const struct json *v);
@@ -72,13 +79,14 @@ static const struct field fields_webhook_conversion[] = {
      .type = FIELD_OBJECT,
      .object = &type_conversion_client_config,
      .proto = 2,
+     .told_at = "spec.conversion.webhookClientConfig",
      .doc = "How to connect to the webhook."},
     {.name = "conversionReviewVersions",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 3,
-     .flags = FIELD_REQUIRED,
-     .required = "must specify one of v1, v1beta1",
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
+     .told_at = "spec.conversion.conversionReviewVersions",
      .check = check_review_versions,
      .doc = "Supported ConversionReview versions, in order of preference."},
     {.name = NULL},
@@ -155,9 +163,11 @@ static const struct field fields_custom_resource_column_definition[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .one_of = column_types,
+     .required = "must be one of " COLUMN_TYPES,
+     .check = check_column_type,
      .doc = "Type of the values: string, integer, number, boolean or date."},
-    {.name = "format", .type = FIELD_STRING, .proto = 3, .doc = "Format of the values within their type."},
+    {.name = "format", .type = FIELD_STRING, .proto = 3, .check = check_column_format,
+     .doc = "Format of the values within their type."},
     {.name = "description", .type = FIELD_STRING, .proto = 4, .doc = "Description of the column."},
     {.name = "priority", .type = FIELD_INT32, .proto = 5, .doc = "0 is always shown; higher values only in wide output."},
     {.name = "jsonPath",
@@ -385,6 +395,7 @@ static const struct field fields_custom_resource_definition_status[] = {
      .object = &type_custom_resource_definition_names,
      .proto = 2,
      .flags = FIELD_ALWAYS,
+     .check = check_accepted_names,
      .doc = "The names it is served under."},
     {.name = "storedVersions",
      .type = FIELD_STRING,
@@ -437,6 +448,19 @@ static void fill_spec(struct json_doc *d, struct json *v)
     buf_release(&text);
 }
 
+/* `words` is separated by commas. */
+static void check_listed(struct check *c, const struct json *v, const char *words)
+{
+    bool known = json_string(v).size == 0;
+    for (struct slice rest = slice_str(words); rest.data != NULL;)
+        known |= slice_equal(slice_cut(&rest, ','), json_string(v));
+    if (!known)
+        check_fail(c, CHECK_INVALID, v, "must be one of %s", words);
+}
+
+static void check_column_type(struct check *c, const struct json *v) { check_listed(c, v, COLUMN_TYPES); }
+static void check_column_format(struct check *c, const struct json *v) { check_listed(c, v, COLUMN_FORMATS); }
+
 static void check_simple_path(struct check *c, const struct json *v)
 {
     struct slice path = json_string(v);
@@ -469,28 +493,20 @@ static void check_group(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "should be a domain with at least one dot");
 }
 
-static void check_word(struct check *c, const struct json *names, const char *field, bool mixed_case)
+static void check_lowercase_name(struct check *c, const struct json *v)
 {
-    struct slice word = json_string_at(names, field);
-    struct buf lower = {0};
-    struct err why;
-    append_lower(&lower, word);
-    if (word.size == 0)
-        check_fail_at(c, field, CHECK_REQUIRED, NULL, "%s", "");
-    else if (name_check_label1035(mixed_case ? buf_slice(&lower) : word, &why) != 0)
-        check_fail_at(c, field, CHECK_INVALID, json_get(names, field), "%s%s",
-                      mixed_case ? "may have mixed case, but should otherwise match: " : "", why.message);
-    buf_release(&lower);
+    if (json_string(v).size > 0)
+        check_label1035(c, v);
 }
 
-static void check_names(struct check *c, const struct json *v)
+static void check_accepted_names(struct check *c, const struct json *v)
 {
     static const char *const lists[] = {"shortNames", "categories"};
     struct slice kind = json_string_at(v, "kind");
-    check_word(c, v, "plural", false);
-    check_word(c, v, "singular", false);
-    check_word(c, v, "kind", true);
-    check_word(c, v, "listKind", true);
+    check_member(c, v, "plural", check_lowercase_name);
+    check_member(c, v, "singular", check_lowercase_name);
+    check_member(c, v, "kind", check_kind_name);
+    check_member(c, v, "listKind", check_kind_name);
     if (kind.size > 0 && slice_equal(kind, json_string_at(v, "listKind")))
         check_fail_at(c, "listKind", CHECK_INVALID, json_get(v, "listKind"), "kind and listKind may not be the same");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
@@ -505,15 +521,27 @@ static void check_names(struct check *c, const struct json *v)
     }
 }
 
+static void check_names(struct check *c, const struct json *v)
+{
+    static const char *const needed[] = {"plural", "singular", "kind", "listKind"};
+    for (size_t i = 0; i < ARRAY_LEN(needed); i++)
+        check_required(c, v, needed[i]);
+    check_accepted_names(c, v);
+}
+
+/* The paths are those of Kubernetes' internal type. */
 static void check_conversion(struct check *c, const struct json *v)
 {
-    bool webhook = json_get(v, "webhook") != NULL;
-    if (!slice_is(json_string_at(v, "strategy"), "Webhook")) {
-        if (webhook)
-            check_fail_at(c, "webhook", CHECK_FORBIDDEN, NULL, "should not be set when strategy is not set to Webhook");
-    } else if (json_at(v, "webhook.clientConfig") == NULL) {
-        check_fail_at(c, "webhook.clientConfig", CHECK_REQUIRED, NULL, "required when strategy is set to Webhook");
-    }
+    const bool calls = slice_is(json_string_at(v, "strategy"), "Webhook"), client = json_at(v, "webhook.clientConfig") != NULL;
+    const bool versions = json_size(json_at(v, "webhook.conversionReviewVersions")) > 0;
+    if (calls && !client)
+        check_fail_at(c, "webhookClientConfig", CHECK_REQUIRED, NULL, "required when strategy is set to Webhook");
+    if (calls && !versions)
+        check_fail_at(c, "conversionReviewVersions", CHECK_REQUIRED, NULL, "%s", "");
+    if (!calls && client)
+        check_fail_at(c, "webhookClientConfig", CHECK_FORBIDDEN, NULL, "should not be set when strategy is not set to Webhook");
+    if (!calls && versions)
+        check_fail_at(c, "conversionReviewVersions", CHECK_FORBIDDEN, NULL, "should not be set when strategy is not set to Webhook");
 }
 
 static void check_conversion_client(struct check *c, const struct json *v)
@@ -525,7 +553,7 @@ static void check_conversion_client(struct check *c, const struct json *v)
 /* Every object has the same: a schema may only ask for its name. */
 static void check_own_metadata(struct check *c, const struct json *schema)
 {
-    static const char *const allowed[] = {"description", "title", "type", "default", "properties", NULL};
+    static const char *const allowed[] = {"type", "default", "properties", "example", "externalDocs", NULL};
     static const char *const names[] = {"name", "generateName", NULL};
     const struct json *metadata = json_get(json_get(schema, "properties"), "metadata");
     bool plain = true;
@@ -540,25 +568,32 @@ static void check_own_metadata(struct check *c, const struct json *schema)
                       "must not specify anything other than name and generateName, but metadata is implicitly specified");
 }
 
-static void check_selectable_paths(struct check *c, const struct json *list)
+/* It becomes a header. */
+static void check_deprecation_warning(struct check *c, const struct json *v)
 {
-    size_t mark = check_enter(c, "selectableFields");
-    struct json_iterator i = json_iterate(list);
-    while (json_next(&i)) {
-        const struct json *path = json_get(i.value, "jsonPath");
-        struct buf plain = {0};
-        struct err why;
-        size_t at = check_enter_index(c, i.position - 1);
-        if (json_string(path).size == 0)
-            ; /* told already */
-        else if (json_path_check(json_string(path), &why) != 0)
-            check_fail_at(c, "jsonPath", CHECK_INVALID, path, "%s", why.message);
-        else if (!json_path_simple(json_string(path), &plain))
-            check_fail_at(c, "jsonPath", CHECK_INVALID, path, "must be a simple json path starting with .");
-        buf_release(&plain);
-        check_leave(c, at);
-    }
-    check_leave(c, mark);
+    const struct slice text = json_string(v);
+    size_t at = 0;
+    while (at < text.size && !iscntrl((unsigned char)text.data[at]))
+        at++;
+    if (text.size > DEPRECATION_WARNING_BYTES_MAX)
+        check_fail(c, CHECK_INVALID, v, "must be <= %d characters long", DEPRECATION_WARNING_BYTES_MAX);
+    if (text.size == 0)
+        check_fail(c, CHECK_INVALID, v, "must not be an empty string");
+    if (at < text.size)
+        check_fail(c, CHECK_INVALID, v,
+                   "must only contain printable UTF-8 characters; non-printable character found at index %zu", at);
+}
+
+/* With a status subresource, the status is validated by its own schema alone. So the root may not constrain it. */
+static void check_root_beside_status(struct check *c, const struct json *schema)
+{
+    static const char *const refused[] = {"default", "enum", "maxProperties", "minProperties", "allOf", "oneOf", "anyOf",
+                                          "not", "x-kubernetes-embedded-resource", "x-kubernetes-int-or-string",
+                                          "x-kubernetes-map-type", NULL};
+    for (struct json_iterator i = json_iterate(schema); json_next(&i);)
+        if (is_one_of(i.key, refused))
+            check_fail_text(c, CHECK_INVALID, i.key,
+                            "is not allowed at the root of the schema if the status subresource is enabled");
 }
 
 static void check_definition_version(struct check *c, const struct json *v)
@@ -569,18 +604,21 @@ static void check_definition_version(struct check *c, const struct json *v)
         check_fail_at(c, "name", CHECK_INVALID, json_get(v, "name"), "%s", why.message);
     if (warning != NULL && !json_bool_at(v, "deprecated", false))
         check_fail_at(c, "deprecationWarning", CHECK_INVALID, warning, "can only be set for deprecated versions");
-    check_selectable_paths(c, json_get(v, "selectableFields"));
+    else
+        check_member(c, v, "deprecationWarning", check_deprecation_warning);
+    custom_selectable_check(c, json_get(v, "selectableFields"), schema);
     size_t mark = check_enter(c, "schema.openAPIV3Schema");
     struct slice type = json_string_at(schema, "type");
     if (schema == NULL)
         check_fail(c, CHECK_REQUIRED, NULL, "schemas are required");
     else if (type.size > 0 && !slice_is(type, "object"))
         check_fail_text_at(c, "type", CHECK_INVALID, type, "must be object at the root");
+    if (json_at(v, "subresources.status") != NULL)
+        check_root_beside_status(c, schema);
+    check_own_metadata(c, schema);
     size_t before = c->count;
-    if (schema != NULL) {
-        check_own_metadata(c, schema);
+    if (schema != NULL)
         check_structural(c, schema, "at the root");
-    }
     if (schema != NULL && c->count == before)
         custom_schema_check(c, schema);
     check_leave(c, mark);
@@ -666,11 +704,10 @@ static void tell_common_parts(struct check *c, const struct json *versions)
             check_move(c, path, n == 0 ? parts[p].place : NULL);
         }
     }
-    for (size_t n = 0; n < json_size(json_get(json_element(versions, 0), "additionalPrinterColumns")); n++) {
-        char path[64], other[64];
-        (void)snprintf(path, sizeof path, "spec.additionalPrinterColumns[%zu].jsonPath", n); /* fits */
-        (void)snprintf(other, sizeof other, "spec.additionalPrinterColumns[%zu].JSONPath", n);
-        check_move(c, path, other);
+    for (size_t n = 0; n < c->count; n++) { /* the name in Kubernetes' internal type */
+        char *last = strrchr(c->errors[n].path, '.');
+        if (strstr(c->errors[n].path, ".additionalPrinterColumns[") != NULL && strcmp(last, ".jsonPath") == 0)
+            memcpy(last, ".JSONPath", sizeof ".JSONPath");
     }
 }
 
@@ -688,7 +725,7 @@ static void check_definition(struct check *c, const struct json *v)
     buf_release(&wanted);
     if (json_bool_at(v, "spec.preserveUnknownFields", false))
         check_fail_at(c, "spec.preserveUnknownFields", CHECK_INVALID, json_at(v, "spec.preserveUnknownFields"),
-                      "must be false");
+                      "cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead");
     struct json_iterator i = json_iterate(json_at(v, "status.storedVersions"));
     struct elements versions;
     elements_init(&versions, json_at(v, "spec.versions"), "name");
@@ -750,6 +787,19 @@ static bool is_established(const struct json *o)
     return false;
 }
 
+static bool has_invalid_ca_bundle(const struct json *o)
+{
+    const struct slice bundle = json_string_at(o, "spec.conversion.webhook.clientConfig.caBundle");
+    struct buf pem = {0};
+    int64_t until;
+    bool invalid = bundle.size > 0 && base64_decode(bundle, &pem) == 0;
+    const char *first = invalid ? memmem(pem.data, pem.size, "-----BEGIN CERTIFICATE-----", strlen("-----BEGIN CERTIFICATE-----")) : NULL;
+    if (first != NULL) /* the parser takes less than a whole bundle */
+        invalid = pki_certificate_until(slice_of(first, MIN(pem.size - (size_t)(first - pem.data), (size_t)PKI_CSR_BYTES_MAX)), &until, NULL) != 0;
+    buf_release(&pem);
+    return invalid;
+}
+
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     static const struct {
@@ -761,6 +811,10 @@ static void check_update(struct check *c, const struct json *object, const struc
         if ((fixed[i].always || is_established(old)) && !json_equal(now, json_at(old, fixed[i].field)))
             check_fail_at(c, fixed[i].field, CHECK_INVALID, now, "field is immutable");
     }
+    /* A new CRD may have a placeholder, which an injector replaces. To apply that again would break the conversion. */
+    if (is_established(old) && has_invalid_ca_bundle(object) && !has_invalid_ca_bundle(old))
+        check_fail_shown(c, "spec.conversion.webhookClientConfig.caBundle", CHECK_INVALID, "[]byte",
+                         "unable to load root certificates: unable to parse bytes as PEM block");
 }
 
 static const char *const short_names[] = {"crd", "crds", NULL};

@@ -3,7 +3,9 @@
  * those that are schemas are brought into canonical form by a hook, since a table has one shape per field. */
 #include "common/base.h"
 
+#include "apiserver/custom/custom.h"
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/types.h"
@@ -39,7 +41,7 @@ static const struct field fields_validation_rule[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "CEL expression that must be true."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message if the rule fails."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .check = check_rule_message, .doc = "Error message if the rule fails."},
     {.name = "messageExpression",
      .type = FIELD_STRING,
      .proto = 3,
@@ -68,7 +70,7 @@ static const struct type type_validation_rule = {
 
 static const struct field fields_json_schema_props[] = {
     {.name = "id", .type = FIELD_STRING, .proto = 1, .doc = "Not allowed."},
-    {.name = "$schema", .type = FIELD_STRING, .proto = 2, .doc = "JSON Schema dialect."},
+    {.name = "$schema", .type = FIELD_STRING, .proto = 2, .doc = "Not allowed."},
     {.name = "$ref",
      .type = FIELD_STRING,
      .proto = 3,
@@ -178,7 +180,7 @@ static const struct field fields_json_schema_props[] = {
      .type = FIELD_RAW,
      .proto = 33,
      .flags = FIELD_POINTER | FIELD_SCHEMA_OR_BOOL,
-     .doc = "Not used: all items of a list have one schema."},
+     .doc = "Not allowed: all items of a list have one schema."},
     {.name = "definitions",
      .type = FIELD_OBJECT,
      .shape = FIELD_MAP,
@@ -262,13 +264,13 @@ static void fill_schema(struct json_doc *d, struct json *v)
 
 static void check_rule(struct check *c, const struct json *v)
 {
-    struct slice message = json_string_at(v, "message");
-    if (is_blank(json_string_at(v, "rule")))
+    const struct slice rule = go_trim(json_string_at(v, "rule")), message = json_string_at(v, "messageExpression");
+    if (rule.size == 0)
         check_fail_at(c, "rule", CHECK_REQUIRED, NULL, "rule is not specified");
+    else if (has_line_break(rule) && json_string_at(v, "message").size == 0)
+        check_fail_at(c, "message", CHECK_REQUIRED, NULL, "message must be specified if rule contains line breaks");
     if (message.size > 0 && is_blank(message))
-        check_fail_at(c, "message", CHECK_INVALID, json_get(v, "message"), "message must be non-empty if specified");
-    else if (slice_find(message, '\n') < message.size)
-        check_fail_at(c, "message", CHECK_INVALID, json_get(v, "message"), "message must not contain line breaks");
+        check_fail_at(c, "messageExpression", CHECK_REQUIRED, NULL, "messageExpression must be non-empty if specified");
 }
 
 static void check_pattern(struct check *c, const struct json *v)
@@ -286,6 +288,7 @@ static void check_forbidden(struct check *c, const struct json *v)
         const char *field, *text;
     } never[] = {
         {"$ref", "$ref is not supported"},
+        {"additionalItems", "additionalItems is not supported"},
         {"definitions", "definitions is not supported"},
         {"dependencies", "dependencies is not supported"},
         {"id", "id is not supported"},
@@ -298,25 +301,24 @@ static void check_forbidden(struct check *c, const struct json *v)
         check_fail_at(c, "uniqueItems", CHECK_FORBIDDEN, NULL,
                       "uniqueItems cannot be set to true since the runtime complexity becomes quadratic");
     const struct json *rest = json_get(v, "additionalProperties");
-    if (json_type(rest) == JSON_BOOL && !json_bool(rest, true))
-        check_fail_at(c, "additionalProperties", CHECK_FORBIDDEN, NULL, "additionalProperties cannot be set to false");
-    else if (rest != NULL && json_size(json_get(v, "properties")) > 0)
+    if (rest != NULL && !json_bool(rest, false) && json_size(json_get(v, "properties")) > 0)
         check_fail_at(c, "additionalProperties", CHECK_FORBIDDEN, NULL,
                       "additionalProperties and properties are mutual exclusive");
 }
 
 static void check_list_type(struct check *c, const struct json *v)
 {
-    struct slice kind = json_string_at(v, "x-kubernetes-list-type"), type = json_string_at(v, "type");
+    struct slice kind = json_string_at(v, "x-kubernetes-list-type");
     bool keyed = json_size(json_get(v, "x-kubernetes-list-map-keys")) > 0;
-    if (kind.size > 0 && !slice_is(type, "array"))
-        check_fail_text_at(c, "type", CHECK_INVALID, type, "must be array if x-kubernetes-list-type is specified");
+    if (kind.size > 0)
+        custom_expect_word(c, v, "type", "array", "x-kubernetes-list-type is specified");
+    if (json_get(v, "x-kubernetes-map-type") != NULL)
+        custom_expect_word(c, v, "type", "object", "x-kubernetes-map-type is specified");
     if (slice_is(kind, "map") && !keyed)
         check_fail_at(c, "x-kubernetes-list-map-keys", CHECK_REQUIRED, NULL,
                       "must not be empty if x-kubernetes-list-type is map");
-    if (keyed && !slice_is(kind, "map"))
-        check_fail_text_at(c, "x-kubernetes-list-type", CHECK_INVALID, kind,
-                           "must be map if x-kubernetes-list-map-keys is non-empty");
+    if (keyed)
+        custom_expect_word(c, v, "x-kubernetes-list-type", "map", "x-kubernetes-list-map-keys is non-empty");
 }
 
 /* One of two shapes: a schema that could not be read stands here as it came. */

@@ -247,6 +247,9 @@ static void check_level(struct check *c, const struct json *v)
         check_fail_at(c, "spec.limited", CHECK_REQUIRED, NULL, "must not be empty when type is Limited");
     if (limited && json_at(v, "spec.exempt") != NULL)
         check_fail_at(c, "spec.exempt", CHECK_FORBIDDEN, NULL, "must be nil if the type is Limited");
+    static const char reserved[] = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
+    if (json_get(json_at(v, "metadata.annotations"), reserved) != NULL)
+        check_fail_at(c, "metadata.annotations", CHECK_FORBIDDEN, NULL, "annotation '%s' is forbidden", reserved);
 }
 
 static const struct column columns[] = {

@@ -2,25 +2,33 @@
  * is for admission to say. */
 #include "common/base.h"
 
+#include "apiserver/custom/custom.h"
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
+#include "apiserver/fields/lookup.h"
+#include "apiserver/fields/names.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
-static const char *const reasons[] = {"Forbidden", "Invalid", "RequestEntityTooLarge", "Unauthorized", NULL};
+#define AUDIT_ANNOTATIONS_MAX 20
+#define AUDIT_EXPRESSION_BYTES_MAX (5 * 1024)
+
+static const char *const reasons[] = {"Forbidden", "Invalid", "RequestEntityTooLarge", NULL};
 
 static void check_param_version(struct check *c, const struct json *v);
 static void check_validation(struct check *c, const struct json *v);
 static void check_variable(struct check *c, const struct json *v);
 static void check_audit_annotation(struct check *c, const struct json *v);
 static void check_policy_spec(struct check *c, const struct json *v);
+static void check_audit_keys(struct check *c, const struct json *policy);
 
 static const struct field fields_audit_annotation[] = {
     {.name = "key",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "Annotation key, which is prefixed with the policy's name."},
     {.name = "valueExpression",
      .type = FIELD_STRING,
@@ -38,7 +46,7 @@ static const struct type type_audit_annotation = {
 
 static const struct field fields_param_kind[] = {
     {.name = "apiVersion", .type = FIELD_STRING, .proto = 1, .doc = "Group and version of the kind."},
-    {.name = "kind", .type = FIELD_STRING, .proto = 2, .doc = "The kind."},
+    {.name = "kind", .type = FIELD_STRING, .proto = 2, .check = check_kind_name, .doc = "The kind."},
     {.name = NULL},
 };
 static const struct type type_param_kind = {
@@ -55,7 +63,8 @@ static const struct field fields_validation[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "CEL expression."},
-    {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message if the validation fails."},
+    {.name = "message", .type = FIELD_STRING, .proto = 2, .check = check_rule_message,
+     .doc = "Error message if the validation fails."},
     {.name = "reason",
      .type = FIELD_STRING,
      .proto = 3,
@@ -161,12 +170,12 @@ static const struct field fields_expression_warning[] = {
     {.name = "fieldRef",
      .type = FIELD_STRING,
      .proto = 2,
-     .flags = FIELD_REQUIRED | FIELD_TOLD,
+     .flags = FIELD_REQUIRED,
      .doc = "Path of the field that holds the expression."},
     {.name = "warning",
      .type = FIELD_STRING,
      .proto = 3,
-     .flags = FIELD_REQUIRED | FIELD_TOLD,
+     .flags = FIELD_REQUIRED,
      .doc = "Text of the warning."},
     {.name = NULL},
 };
@@ -208,6 +217,7 @@ static const struct field fields_validating_admission_policy_status[] = {
      .proto = 3,
      .list = LIST_MAP,
      .list_keys = "type",
+     .check = check_conditions_fully,
      .doc = "Current conditions, one per type."},
     {.name = NULL},
 };
@@ -227,33 +237,44 @@ static const struct type type_validating_admission_policy = {
     .name = "ValidatingAdmissionPolicy",
     .doc = "CEL rules that validate objects at admission.",
     .fields = fields_validating_admission_policy,
+    .check = check_audit_keys,
 };
+
+static void check_group_version(struct check *c, const struct json *v)
+{
+    struct slice version = json_string(v);
+    const struct slice group = text_has(version, "/") ? slice_cut(&version, '/') : SLICE("");
+    struct err why;
+    if (text_has(version, "/")) {
+        check_fail(c, CHECK_INVALID, v, "unexpected GroupVersion string: %.*s", SLICE_ARGS(json_string(v)));
+        return;
+    }
+    if (group.size > 0 && name_check_subdomain(group, &why) != 0)
+        check_fail_text(c, CHECK_INVALID, group, "%s", why.message);
+    if (version.size == 0)
+        check_fail(c, CHECK_INVALID, v, "version must be specified");
+    else if (name_check_label1035(version, &why) != 0)
+        check_fail_text(c, CHECK_INVALID, version, "%s", why.message);
+}
 
 static void check_param_version(struct check *c, const struct json *v)
 {
     struct slice version = json_string_at(v, "apiVersion"), kind = json_string_at(v, "kind");
     if (version.size == 0)
         check_fail_at(c, "apiVersion", CHECK_REQUIRED, NULL, "%s", "");
+    else
+        check_member(c, v, "apiVersion", check_group_version);
     if (kind.size == 0)
         check_fail_at(c, "kind", CHECK_REQUIRED, NULL, "%s", "");
 }
 
 static void check_validation(struct check *c, const struct json *v)
 {
-    struct slice expression = json_string_at(v, "expression"), message = json_string_at(v, "message");
-    bool has_message = message.size > 0, has_other = json_string_at(v, "messageExpression").size > 0;
-    if (is_blank(expression))
+    const struct json *message = json_get(v, "messageExpression");
+    if (is_blank(json_string_at(v, "expression")))
         check_fail_at(c, "expression", CHECK_REQUIRED, NULL, "expression is not specified");
-    if (has_other && is_blank(json_string_at(v, "messageExpression")))
-        check_fail_at(c, "messageExpression", CHECK_INVALID, json_get(v, "messageExpression"),
-                      "must be non-empty if specified");
-    if (has_message && is_blank(message))
-        check_fail_at(c, "message", CHECK_INVALID, json_get(v, "message"), "message must be non-empty if specified");
-    else if (slice_find(message, '\n') < message.size)
-        check_fail_at(c, "message", CHECK_INVALID, json_get(v, "message"), "message must not contain line breaks");
-    else if (!has_message && slice_find(expression, '\n') < expression.size)
-        check_fail_at(c, "message", CHECK_REQUIRED, NULL,
-                      "message must be specified if expression contains line breaks");
+    if (json_string(message).size > 0 && is_blank(json_string(message)))
+        check_fail_at(c, "messageExpression", CHECK_INVALID, message, "must be non-empty if specified");
 }
 
 static bool is_identifier(struct slice s)
@@ -264,7 +285,7 @@ static bool is_identifier(struct slice s)
         if (!letter && (i == 0 || ch < '0' || ch > '9'))
             return false;
     }
-    return s.size > 0;
+    return s.size > 0 && !custom_is_keyword(s);
 }
 
 static void check_variable(struct check *c, const struct json *v)
@@ -280,6 +301,35 @@ static void check_audit_annotation(struct check *c, const struct json *v)
 {
     if (is_blank(json_string_at(v, "valueExpression")))
         check_fail_at(c, "valueExpression", CHECK_REQUIRED, NULL, "valueExpression is not specified");
+    else if (go_trim(json_string_at(v, "valueExpression")).size > AUDIT_EXPRESSION_BYTES_MAX)
+        check_fail_at(c, "valueExpression", CHECK_REQUIRED, NULL, "must not exceed %d bytes in length",
+                      AUDIT_EXPRESSION_BYTES_MAX);
+}
+
+/* The audit log has each key behind the policy's name and a slash. */
+static void check_audit_keys(struct check *c, const struct json *policy)
+{
+    const struct json *list = json_at(policy, "spec.auditAnnotations");
+    struct names seen = {.count = 0};
+    struct buf whole = {0};
+    if (json_size(list) > AUDIT_ANNOTATIONS_MAX)
+        check_fail_shown(c, "spec.auditAnnotations", CHECK_INVALID, "[]admissionregistration.AuditAnnotation",
+                         "must not have more than %d auditAnnotations", AUDIT_ANNOTATIONS_MAX);
+    for (struct json_iterator i = json_iterate(list); json_next(&i);) {
+        const struct slice key = json_string_at(i.value, "key");
+        const size_t mark = check_enter_item(c, "spec.auditAnnotations", i.position - 1);
+        (void)check_enter(c, "key"); /* check_leave(mark) undoes it */
+        buf_reset(&whole);
+        buf_append_slice(&whole, json_string_at(policy, "metadata.name"));
+        buf_append_char(&whole, '/');
+        buf_append_slice(&whole, key);
+        check_qualified_name(c, buf_slice(&whole), buf_slice(&whole));
+        if (key.size > 0 && !names_add(&seen, key))
+            check_fail_text(c, CHECK_DUPLICATE, key, "%s", "");
+        check_leave(c, mark);
+    }
+    names_release(&seen);
+    buf_release(&whole);
 }
 
 static void check_policy_spec(struct check *c, const struct json *v)
@@ -293,7 +343,7 @@ static void check_policy_spec(struct check *c, const struct json *v)
     for (size_t i = 0; i < ARRAY_LEN(either); i++)
         any |= json_size(json_get(v, either[i])) > 0;
     for (size_t i = 0; i < ARRAY_LEN(either) && !any; i++)
-        check_fail_at(c, either[i], CHECK_REQUIRED, NULL, "validations or auditAnnotations must be non-empty");
+        check_fail_at(c, either[i], CHECK_REQUIRED, NULL, "validations or auditAnnotations must contain at least one item");
 }
 
 static const struct column columns[] = {

@@ -19,12 +19,11 @@ static const struct field fields_param_ref[] = {
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 1,
-     .check = check_dns_subdomain,
+     .check = check_path_segment,
      .doc = "Name of the object. Excludes `selector`."},
     {.name = "namespace",
      .type = FIELD_STRING,
      .proto = 2,
-     .check = check_dns_label,
      .doc = "Namespace of the parameters. Default: that of the request."},
     {.name = "selector",
      .type = FIELD_OBJECT,
@@ -69,6 +68,7 @@ static const struct field fields_validating_admission_policy_binding_spec[] = {
      .proto = 4,
      .list = LIST_SET,
      .check = check_actions,
+     .published = actions,
      .doc = "Actions if a validation fails: Deny, Warn or Audit."},
     {.name = NULL},
 };
@@ -93,8 +93,10 @@ static const struct type type_validating_admission_policy_binding = {
 static void check_param_ref(struct check *c, const struct json *v)
 {
     bool named = json_string_at(v, "name").size > 0, selects = json_get(v, "selector") != NULL;
-    if (named && selects)
+    if (named && selects) {
         check_fail_at(c, "name", CHECK_FORBIDDEN, NULL, "name and selector are mutually exclusive");
+        check_fail_at(c, "selector", CHECK_FORBIDDEN, NULL, "name and selector are mutually exclusive");
+    }
     if (!named && !selects)
         check_fail(c, CHECK_REQUIRED, NULL, "one of name or selector must be specified");
     if (json_string_at(v, "parameterNotFoundAction").size == 0)

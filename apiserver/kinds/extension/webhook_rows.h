@@ -19,6 +19,7 @@
      .fallback = "{}", .doc = "Matches only objects in namespaces with these labels."}, \
     {.name = "sideEffects", .type = FIELD_STRING, .proto = 6, .flags = FIELD_REQUIRED | FIELD_POINTER, \
      .required = "must specify one of None, NoneOnDryRun", .one_of = side_effects, \
+     .published = WORDS("None", "NoneOnDryRun", "Some", "Unknown"), \
      .doc = "Whether a call has side effects: None or NoneOnDryRun."}, \
     {.name = "timeoutSeconds", .type = FIELD_INT32, .proto = 7, .flags = FIELD_POINTER, .fallback = "10", \
      .check = check_webhook_timeout, .doc = "Timeout of a call, 1 to 30 seconds."}, \

@@ -138,6 +138,7 @@ static const struct field fields_rule_with_operations[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .check = check_operations,
+     .published = operations,
      .doc = "CREATE, UPDATE, DELETE, CONNECT, or '*' for all."},
     {.name = "", .type = FIELD_OBJECT, .object = &type_rule, .proto = 2, .flags = FIELD_INLINE},
     {.name = NULL},
@@ -155,6 +156,7 @@ static const struct field fields_named_rule_with_operations[] = {
      .shape = FIELD_LIST,
      .proto = 1,
      .check = check_each_once,
+     .each = check_path_segment,
      .doc = "Names of the objects to match. Default: all."},
     {.name = "", .type = FIELD_OBJECT, .object = &type_rule_with_operations, .proto = 2, .flags = FIELD_INLINE},
     {.name = NULL},
@@ -232,24 +234,35 @@ static void check_versions(struct check *c, const struct json *v)
     check_star_alone(c, v, "API versions");
 }
 
-/* "*" stands for everything without subresources, "*" "/" "*" for all, "pods/" "*" for all of pods. */
+/* "*" stands for everything without subresources, "*" "/" "*" for all, "pods/" "*" for all of pods. As in
+ * Kubernetes, the order counts: an entry is refused only after the wildcard that covers it. */
 static void check_rule_resources(struct check *c, const struct json *v)
 {
-    bool plain = false;
+    bool plain = false; /* the last entry without a subresource */
+    struct names whole = {.count = 0}, everywhere = {.count = 0};
     struct json_iterator i = json_iterate(v);
     check_filled(c, v);
     while (json_next(&i)) {
-        struct slice rest = json_string(i.value), resource = slice_cut(&rest, '/');
-        struct buf whole = {0};
-        buf_printf(&whole, "%.*s/*", SLICE_ARGS(resource));
+        struct slice sub = json_string(i.value), resource = slice_cut(&sub, '/');
+        if (sub.data == NULL) {
+            plain = resource.size == 0 ? plain : !slice_is(resource, "*");
+            continue;
+        }
         size_t mark = check_enter_index(c, i.position - 1);
-        plain |= rest.data == NULL && !slice_is(resource, "*");
-        if (rest.size > 0 && !slice_is(rest, "*") && json_has(v, whole.data))
-            check_fail(c, CHECK_INVALID, i.value, "if '%s' is present, must not specify %.*s", whole.data,
+        if (names_have(&whole, resource))
+            check_fail(c, CHECK_INVALID, i.value, "if '%.*s/*' is present, must not specify %.*s", SLICE_ARGS(resource),
+                       SLICE_ARGS(json_string(i.value)));
+        if (names_have(&everywhere, sub))
+            check_fail(c, CHECK_INVALID, i.value, "if '*/%.*s' is present, must not specify %.*s", SLICE_ARGS(sub),
                        SLICE_ARGS(json_string(i.value)));
         check_leave(c, mark);
-        buf_release(&whole);
+        if (slice_is(sub, "*"))
+            (void)names_add(&whole, resource); /* a repetition is reported above */
+        if (slice_is(resource, "*"))
+            (void)names_add(&everywhere, sub); /* likewise */
     }
+    names_release(&whole);
+    names_release(&everywhere);
     if (json_size(v) > 1 && json_has(v, "*/*"))
         check_fail(c, CHECK_INVALID, v, "if '*/*' is present, must not specify other resources");
     if (plain && json_has(v, "*"))

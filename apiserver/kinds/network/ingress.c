@@ -206,7 +206,8 @@ static const struct field fields_ingress_port_status[] = {
      .flags = FIELD_REQUIRED,
      .fallback = "0",
      .doc = "Number of the port."},
-    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "TCP, UDP or SCTP."},
+    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .published = WORDS("SCTP", "TCP", "UDP"),
+     .doc = "TCP, UDP or SCTP."},
     {.name = "error", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable error of the port."},
     {.name = NULL},
 };

@@ -155,6 +155,7 @@ static const struct field fields_network_policy_spec[] = {
      .shape = FIELD_LIST,
      .proto = 4,
      .check = check_policy_types,
+     .published = policy_types,
      .doc = "Directions to restrict: Ingress, Egress or both."},
     {.name = NULL},
 };

@@ -157,6 +157,7 @@ static const struct field fields_service_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 19,
+     .published = WORDS("", "IPv4", "IPv6"),
      .doc = "IP families: IPv4, IPv6."},
     {.name = "allocateLoadBalancerNodePorts",
      .type = FIELD_BOOL,
@@ -189,7 +190,8 @@ static const struct type type_service_spec = {.name = "ServiceSpec",
 
 static const struct field fields_port_status[] = {
     {.name = "port", .type = FIELD_INT32, .proto = 1, .flags = FIELD_ZERO, .doc = "Number of the port."},
-    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "TCP, UDP or SCTP."},
+    {.name = "protocol", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .published = protocols,
+     .doc = "TCP, UDP or SCTP."},
     {.name = "error",
      .type = FIELD_STRING,
      .proto = 3,

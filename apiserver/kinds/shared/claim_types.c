@@ -6,21 +6,24 @@
 #include "apiserver/kinds/shared/types.h"
 #include "common/kube/quantity.h"
 
+const char *const volume_modes[] = {"Block", "Filesystem", NULL};
+
+const char *const access_modes[] = {"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod", NULL};
+
 void check_access_modes(struct check *c, const struct json *v)
 {
-    static const char *const modes[] = {"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod", NULL};
     bool alone = false;
     struct json_iterator i = json_iterate(v);
     while (json_next(&i)) {
         bool known = false;
-        for (size_t m = 0; modes[m] != NULL; m++)
-            known |= slice_is(json_string(i.value), modes[m]);
+        for (size_t m = 0; access_modes[m] != NULL; m++)
+            known |= slice_is(json_string(i.value), access_modes[m]);
         if (!known)
-            check_fail_one_of(c, i.value, modes);
+            check_fail_one_of(c, i.value, access_modes);
         alone |= slice_is(json_string(i.value), "ReadWriteOncePod");
     }
     if (alone && json_size(v) > 1)
-        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access modes");
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access access_modes");
 }
 
 static void check_storage(struct check *c, const struct json *v)
@@ -72,11 +75,10 @@ static void check_claim_spec(struct check *c, const struct json *v)
     if (json_string_at(v, "storageClassName").size > 0) /* "" means no class */
         check_dns_subdomain(c, json_get(v, "storageClassName"));
     check_leave(c, mark);
-    static const char *const modes[] = {"Block", "Filesystem", NULL};
     const struct json *mode = json_get(v, "volumeMode");
     mark = check_enter(c, "volumeMode");
-    if (mode != NULL && !slice_is(json_string(mode), modes[0]) && !slice_is(json_string(mode), modes[1]))
-        check_fail_one_of(c, mode, modes);
+    if (mode != NULL && !slice_is(json_string(mode), volume_modes[0]) && !slice_is(json_string(mode), volume_modes[1]))
+        check_fail_one_of(c, mode, volume_modes);
     check_leave(c, mark);
     check_source(c, v);
 }
@@ -135,6 +137,7 @@ static const struct field fields_modify_volume_status[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_ZERO,
+     .published = WORDS("InProgress", "Infeasible", "Pending"),
      .doc = "Pending, InProgress or Infeasible."},
     {.name = NULL},
 };
@@ -144,11 +147,17 @@ static const struct type type_modify_volume_status = {.name = "ModifyVolumeStatu
                                                       .fields = fields_modify_volume_status};
 
 static const struct field fields_persistent_volume_claim_status[] = {
-    {.name = "phase", .type = FIELD_STRING, .proto = 1, .fallback = "\"Pending\"", .doc = "Pending, Bound or Lost."},
+    {.name = "phase",
+     .type = FIELD_STRING,
+     .proto = 1,
+     .fallback = "\"Pending\"",
+     .published = WORDS("Bound", "Lost", "Pending"),
+     .doc = "Pending, Bound or Lost."},
     {.name = "accessModes",
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 2,
+     .published = access_modes,
      .doc = "Access modes of the bound volume."},
     {.name = "capacity", .type = FIELD_QUANTITY, .shape = FIELD_MAP, .proto = 3, .doc = "Capacity of the volume."},
     CONDITIONS_ROW(type_persistent_volume_claim_condition, 4),
@@ -161,6 +170,7 @@ static const struct field fields_persistent_volume_claim_status[] = {
      .type = FIELD_STRING,
      .shape = FIELD_MAP,
      .proto = 7,
+     .published = resize_states,
      .doc = "Progress of an expansion, by resource."},
     {.name = "currentVolumeAttributesClassName",
      .type = FIELD_STRING,

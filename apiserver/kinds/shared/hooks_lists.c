@@ -3,6 +3,7 @@
 
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/types.h"
 
@@ -71,20 +72,80 @@ void fill_port_443(struct json_doc *d, struct json *v)
         json_set_int(d, v, "port", 443);
 }
 
+void check_kind_name(struct check *c, const struct json *v)
+{
+    struct err why;
+    if (json_string(v).size > 0 && kind_name_check(json_string(v), &why) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+}
+
+bool has_line_break(struct slice text) { return text_has(text, "\n") || text_has(text, "\r"); }
+
+void check_rule_message(struct check *c, const struct json *v)
+{
+    if (json_string(v).size > 0 && is_blank(json_string(v)))
+        check_fail(c, CHECK_INVALID, v, "message must be non-empty if specified");
+    else if (has_line_break(go_trim(json_string(v))))
+        check_fail(c, CHECK_INVALID, v, "message must not contain line breaks");
+}
+
+void check_port_of_service(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 1 || json_int_or(v, 0) > 65535)
+        check_fail(c, CHECK_INVALID, v, "port is not valid: must be between 1 and 65535, inclusive");
+}
+
+/* Each segment is a DNS subdomain. A slash may end the path. */
+static void check_webhook_path(struct check *c, const struct json *v)
+{
+    struct slice rest = json_string(v);
+    struct err why;
+    if (rest.size == 0 || slice_is(rest, "/"))
+        return;
+    if (rest.data[0] != '/') {
+        check_fail(c, CHECK_INVALID, v, "must start with a '/'");
+        return;
+    }
+    rest = slice_from(rest, 1);
+    rest.size -= slice_has_suffix(rest, SLICE("/")) ? 1 : 0;
+    for (size_t n = 0; rest.data != NULL; n++) {
+        const struct slice segment = slice_cut(&rest, '/');
+        if (segment.size == 0)
+            check_fail(c, CHECK_INVALID, v, "segment[%zu] may not be empty", n);
+        else if (name_check_subdomain(segment, &why) != 0)
+            check_fail(c, CHECK_INVALID, v, "segment[%zu]: %s", n, why.message);
+    }
+}
+
 void check_webhook_service(struct check *c, const struct json *v)
 {
-    int64_t port = json_int_at(v, "port", 0);
-    struct slice path = json_string_at(v, "path");
-    if (port < 1 || port > 65535)
-        check_fail_at(c, "port", CHECK_INVALID, json_get(v, "port"),
-                      "port is not valid: must be between 1 and 65535, inclusive");
-    if (path.size > 0 && path.data[0] != '/')
-        check_fail_text_at(c, "path", CHECK_INVALID, path, "must start with a '/'");
-    else if (text_has(path, "//"))
-        check_fail_text_at(c, "path", CHECK_INVALID, path, "segment[%d] may not be empty", 0);
+    check_member(c, v, "port", check_port_of_service);
+    check_member(c, v, "path", check_webhook_path);
 }
 
 #define URL_FORM "; desired format: https://host[/path]"
+
+/* Why the text is no URL at all; NULL: it is one. */
+static const char *url_defect(struct slice url, struct slice host)
+{
+    const char *colon = host.size == 0 ? NULL : memrchr(host.data, ':', host.size);
+    const struct slice port = colon == NULL ? SLICE("") : slice_from(host, (size_t)(colon + 1 - host.data));
+    const size_t query = slice_find(url, '?');
+    const bool has_port = !text_has(port, "]") && !text_has(port, "@");
+    for (size_t i = 0; i < url.size; i++) {
+        if (iscntrl((unsigned char)url.data[i]))
+            return "invalid control character in URL";
+        if (url.data[i] == '%' && i < query &&
+            (i + 2 >= url.size || !isxdigit((unsigned char)url.data[i + 1]) || !isxdigit((unsigned char)url.data[i + 2])))
+            return "invalid URL escape";
+    }
+    if (text_has(host, " "))
+        return "invalid character in host name";
+    for (size_t i = 0; has_port && i < port.size; i++)
+        if (!isdigit((unsigned char)port.data[i]))
+            return "invalid port after host";
+    return NULL;
+}
 
 void check_webhook_url(struct check *c, const struct json *v)
 {
@@ -94,6 +155,11 @@ void check_webhook_url(struct check *c, const struct json *v)
     struct slice rest = colon == NULL ? url : slice_from(url, scheme.size + 3);
     struct slice host =
         slice_of(rest.data, MIN(slice_find(rest, '/'), MIN(slice_find(rest, '?'), slice_find(rest, '#'))));
+    const char *defect = url_defect(url, colon == NULL ? SLICE("") : host);
+    if (defect != NULL) {
+        check_fail(c, CHECK_REQUIRED, NULL, "url must be a valid URL: %s" URL_FORM, defect);
+        return;
+    }
     if (!slice_is(scheme, "https"))
         check_fail_text_at(c, "", CHECK_INVALID, scheme, "'https' is the only allowed URL scheme" URL_FORM);
     if (host.size == 0 || colon == NULL)

@@ -9,6 +9,8 @@
 
 #include <ctype.h>
 
+const char *const node_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt", NULL};
+
 #define ANNOTATIONS_BYTES_MAX (256 * 1024)
 #define EVENT_WORD_BYTES_MAX 128
 #define EVENT_NOTE_BYTES_MAX 1024
@@ -238,8 +240,7 @@ void check_selector_requirement(struct check *c, const struct json *v)
 
 void check_node_requirement(struct check *c, const struct json *v)
 {
-    static const char *const operators[] = {"In", "NotIn", "Exists", "DoesNotExist", "Gt", "Lt", NULL};
-    check_requirement(c, v, operators);
+    check_requirement(c, v, node_operators);
     struct slice operator= json_string_at(v, "operator");
     if ((slice_is(operator, "Gt") || slice_is(operator, "Lt")) && json_size(json_get(v, "values")) != 1)
         check_fail_at(c, "values", CHECK_REQUIRED, NULL, "must be specified single value when `operator` is 'Lt' or 'Gt'");
@@ -296,14 +297,14 @@ void check_field_path(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "error converting fieldPath: field label not supported: %.*s", SLICE_ARGS(bare));
 }
 
-static const char *const effects[] = {"NoSchedule", "PreferNoSchedule", "NoExecute", NULL};
+const char *const taint_effects[] = {"NoSchedule", "PreferNoSchedule", "NoExecute", NULL};
 
 void check_taint(struct check *c, const struct json *v)
 {
     const struct json *effect = json_get(v, "effect");
-    if (json_string(effect).size > 0 && !is_one_of(json_string(effect), effects)) {
+    if (json_string(effect).size > 0 && !is_one_of(json_string(effect), taint_effects)) {
         size_t mark = check_enter(c, "effect");
-        check_fail_one_of(c, effect, effects);
+        check_fail_one_of(c, effect, taint_effects);
         check_leave(c, mark);
     }
 }

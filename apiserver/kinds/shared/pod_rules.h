@@ -56,6 +56,10 @@ void check_template_annotations(struct check *c, const struct json *template);
 /* rules_pod_os.c */
 void check_pod_os(struct check *c, const struct json *spec);
 
+/* rules_windows.c */
+void check_windows_options(struct check *c, const struct json *v);
+void check_host_processes(struct check *c, const struct json *spec);
+
 /* rules_volumes.c */
 void check_absolute_path(struct check *c, const struct json *v);
 void check_disk_partition(struct check *c, const struct json *v);

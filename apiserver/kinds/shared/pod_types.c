@@ -369,6 +369,7 @@ static const struct type type_windows_security_context_options = {
     .name = "WindowsSecurityContextOptions",
     .doc = "Settings for Windows.",
     .fields = fields_windows_security_context_options,
+    .check = check_windows_options,
 };
 
 static const char *const seccomp_types[] = {"Localhost", "RuntimeDefault", "Unconfined", NULL};

@@ -243,6 +243,7 @@ void check_pod_spec(struct check *c, const struct json *v)
     check_pod_ports(c, v);
     check_pod_dns(c, v);
     check_pod_os(c, v);
+    check_host_processes(c, v);
     if (json_bool_at(v, "shareProcessNamespace", false) && json_bool_at(v, "hostPID", false))
         check_fail_at(c, "securityContext.shareProcessNamespace", CHECK_INVALID, json_get(v, "shareProcessNamespace"),
                       "ShareProcessNamespace and HostPID cannot both be enabled");

@@ -10,6 +10,10 @@
 
 #include <ctype.h>
 
+const char *const azure_disk_kinds[] = {"Dedicated", "Managed", "Shared", NULL};
+
+const char *const azure_caching_modes[] = {"None", "ReadOnly", "ReadWrite", NULL};
+
 #define QUOBYTE_TENANT_MAX 64
 
 /* Cuts off the leading letters, digits and characters of `more`, and returns how many they were. */
@@ -122,17 +126,15 @@ void check_cinder(struct check *c, const struct json *v) { check_secret_referenc
 
 void check_azure_disk(struct check *c, const struct json *v)
 {
-    static const char *const modes[] = {"None", "ReadOnly", "ReadWrite", NULL};
-    static const char *const kinds[] = {"Dedicated", "Managed", "Shared", NULL};
     static const char *const managed[] = {
         "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}", NULL};
     static const char *const blob[] = {"https://{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd",
                                        NULL};
     const bool is_managed = slice_is(json_string_at(v, "kind"), "Managed");
-    if (!is_one_of(json_string_at(v, "cachingMode"), modes))
-        check_fail_one_of_at(c, "cachingMode", json_get(v, "cachingMode"), modes);
-    if (!is_one_of(json_string_at(v, "kind"), kinds))
-        check_fail_one_of_at(c, "kind", json_get(v, "kind"), kinds);
+    if (!is_one_of(json_string_at(v, "cachingMode"), azure_caching_modes))
+        check_fail_one_of_at(c, "cachingMode", json_get(v, "cachingMode"), azure_caching_modes);
+    if (!is_one_of(json_string_at(v, "kind"), azure_disk_kinds))
+        check_fail_one_of_at(c, "kind", json_get(v, "kind"), azure_disk_kinds);
     if (!slice_has_prefix(json_string_at(v, "diskURI"), is_managed ? SLICE("/subscriptions/") : SLICE("https://")))
         check_fail_one_of_at(c, "diskURI", json_get(v, "diskURI"), is_managed ? managed : blob);
 }

@@ -17,6 +17,11 @@ extern const struct type type_node_selector, type_node_selector_term, type_resou
 extern const struct type type_volume, type_volume_source, type_pod_spec, type_pod_template_spec;
 extern const struct type type_condition;
 
+#define WORDS(...) ((const char *const[]){__VA_ARGS__, NULL}) /* for a row of a table */
+/* Values that a rule validates and a row in another file publishes. */
+extern const char *const access_modes[], *const volume_modes[], *const resize_states[], *const taint_effects[],
+    *const node_operators[], *const azure_caching_modes[], *const azure_disk_kinds[];
+
 /* Claims and volumes: claim_types.c, volume_types.c. */
 extern const struct type type_persistent_volume_claim, type_persistent_volume_claim_spec, type_claim_template;
 extern const struct type type_host_path_volume_source, type_gce_persistent_disk_volume_source,
@@ -134,6 +139,10 @@ void check_status_condition_types(struct check *c, const struct json *object, co
 void check_conditions_fully(struct check *c, const struct json *v); /* all rules of type_condition */
 size_t base64_bytes(struct slice text); /* its size when decoded */
 void check_label1035(struct check *c, const struct json *v);
+void check_kind_name(struct check *c, const struct json *v); /* a label of RFC 1035 in any case */
+void check_port_of_service(struct check *c, const struct json *v); /* of a reference to a Service */
+void check_rule_message(struct check *c, const struct json *v); /* of a CEL rule: one line that is not blank */
+bool has_line_break(struct slice text);
 void check_qualified(struct check *c, const struct json *v); /* NULL is "" */
 void check_qualified_name(struct check *c, struct slice name, struct slice shown); /* the same of a text that is `shown` otherwise */
 void check_webhook_service(struct check *c, const struct json *v);

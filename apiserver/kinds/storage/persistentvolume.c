@@ -15,7 +15,6 @@
 #include "common/kube/quantity.h"
 
 static const char *const reclaim_policies[] = {"Delete", "Recycle", "Retain", NULL};
-static const char *const volume_modes[] = {"Block", "Filesystem", NULL};
 
 /* Storage, and nothing else, more than none of it. */
 static void check_capacity(struct check *c, const struct json *v)
@@ -376,6 +375,7 @@ static const struct field fields_persistent_volume_spec[] = {
      .proto = 3,
      .flags = FIELD_REQUIRED | FIELD_OPTIONAL,
      .check = check_access_modes,
+     .published = access_modes,
      .doc = "Supported access modes."},
     {.name = "claimRef",
      .type = FIELD_OBJECT,
@@ -442,6 +442,7 @@ static const struct field fields_persistent_volume_status[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .fallback = "\"Pending\"",
+     .published = WORDS("Available", "Bound", "Failed", "Pending", "Released"),
      .doc = "Pending, Available, Bound, Released or Failed."},
     {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Human-readable details."},
     {.name = "reason", .type = FIELD_STRING, .proto = 3, .doc = "Machine-readable reason, in one word."},

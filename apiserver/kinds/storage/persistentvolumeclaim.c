@@ -7,6 +7,9 @@
 #include "apiserver/kinds/storage/storage.h"
 #include "common/kube/quantity.h"
 
+const char *const resize_states[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
+    "NodeResizeInfeasible", "NodeResizePending", NULL};
+
 static bool same(const struct json *a, const struct json *b)
 {
     return a == NULL || b == NULL ? a == b : json_equal(a, b);
@@ -87,8 +90,6 @@ static void check_resource_names(struct check *c, const struct json *v)
 
 static void check_status(struct check *c, const struct json *object, const struct json *old)
 {
-    static const char *const states[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
-                                         "NodeResizeInfeasible", "NodeResizePending", NULL};
     const struct json *resizes = json_at(object, "status.allocatedResourceStatuses");
     (void)old;
     check_member(c, object, "status.capacity", check_amounts);
@@ -97,8 +98,8 @@ static void check_status(struct check *c, const struct json *object, const struc
     const size_t mark = check_enter(c, "status.allocatedResourceStatus"); /* Kubernetes' path */
     check_resource_names(c, resizes);
     for (struct json_iterator i = json_iterate(resizes); json_next(&i);)
-        if (!is_one_of(json_string(i.value), states))
-            check_fail_one_of(c, i.value, states);
+        if (!is_one_of(json_string(i.value), resize_states))
+            check_fail_one_of(c, i.value, resize_states);
     check_leave(c, mark);
 }
 

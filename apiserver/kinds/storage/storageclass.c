@@ -81,6 +81,7 @@ static const struct field fields_storage_class[] = {
      .flags = FIELD_POINTER,
      .fallback = "\"Delete\"",
      .one_of = reclaim_policies,
+     .published = WORDS("Delete", "Recycle", "Retain"),
      .doc = "Action on a volume when its PVC is deleted: Delete or Retain."},
     {.name = "mountOptions",
      .type = FIELD_STRING,

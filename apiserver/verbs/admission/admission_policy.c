@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "common/kube/selector.h"
@@ -103,15 +104,15 @@ static void message_of(struct evaluation *e, const struct json *rule, struct buf
     struct buf why = {0};
     struct cel_value v;
     if (expression.size > 0 && evaluate(e, expression, &v, &why) && v.kind == CEL_STRING) {
-        text = slice_trim(v.text);
+        text = go_trim(v.text);
         if (text.size > MESSAGE_MAX || slice_find(text, '\n') < text.size)
             text = (struct slice){NULL, 0};
     }
     if (text.size == 0)
-        text = slice_trim(json_string_at(rule, "message"));
+        text = go_trim(json_string_at(rule, "message"));
     if (text.size == 0)
         buf_append_str(out, "failed expression: ");
-    buf_append_slice(out, text.size > 0 ? text : slice_trim(json_string_at(rule, "expression")));
+    buf_append_slice(out, text.size > 0 ? text : go_trim(json_string_at(rule, "expression")));
     buf_release(&why);
 }
 

@@ -189,6 +189,16 @@ static void checking_begin(struct checking *c, struct check *check, bool params)
             c->variables[c->count++] = c->variables[i];
 }
 
+/* Kubernetes gives a messageExpression no authorizer. */
+static void checking_drop_authorizer(struct checking *c)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < c->count; i++)
+        if (!slice_has_prefix(slice_str(c->variables[i].name), SLICE("authorizer")))
+            c->variables[kept++] = c->variables[i];
+    c->count = kept;
+}
+
 struct wanted {
     enum cel_kind kinds[2]; /* CEL_DYN first: anything */
     const char *text;
@@ -270,8 +280,9 @@ void expressions_check_policy(struct check *check, const struct json *spec)
         all.fields_count = ++count;
     }
     check_list(&c, json_get(spec, "validations"), "spec.validations", "expression", &truth);
-    check_list(&c, json_get(spec, "validations"), "spec.validations", "messageExpression", &words);
     check_list(&c, json_get(spec, "auditAnnotations"), "spec.auditAnnotations", "valueExpression", &note);
+    checking_drop_authorizer(&c);
+    check_list(&c, json_get(spec, "validations"), "spec.validations", "messageExpression", &words);
     while (count > 0)
         cel_program_free(programs[--count]);
     arena_clear(&names);

@@ -13,7 +13,8 @@ until_true 30 "the API shows all twelve parts" all_run
 [ "$(kubectl get nodes -l node-role.kubernetes.io/control-plane --no-headers | grep -cw Ready)" = 3 ] || fail "nodes: $(kubectl get nodes --show-labels)"
 kubectl create deployment web --image=keelson/demo:1 --replicas=2 >/dev/null && kubectl rollout status deployment/web --timeout=60s >/dev/null || fail "a Deployment"
 [ "$(kubectl get pods -l app=web -o 'jsonpath={.items[*].spec.nodeName}')" = "node-1 node-1" ] || fail "pods run on masters"
-out=$(kubectl -n kube-system logs apiserver-master-2) && [ -n "$out" ] || fail "logs of an apiserver"
+# The pod has no readiness probe, so it is ready before its program has written a line.
+until_output 30 "logs of an apiserver" 'bootstrap complete' kubectl -n kube-system logs apiserver-master-2
 
 step "an apiserver that dies is started again"
 read -r agent _ <"$CLUSTER_DIR/pids/master-1.nodeagent"

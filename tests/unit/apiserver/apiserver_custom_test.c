@@ -297,7 +297,7 @@ static const struct schema_case {
     {SPEC("'a':{'type':'string','anyOf':[{'type':'string'}]}"),
      "properties[spec].properties[a].anyOf[0].type: Forbidden: must be empty to be structural"},
     {SPEC("'a':{'x-kubernetes-int-or-string':true,'anyOf':[{'type':'integer'},{'type':'string'}]}"), ""},
-    {SPEC("'a':{'type':'string','x-kubernetes-int-or-string':true,'default':1}"), ""},
+    {SPEC("'a':{'type':'integer','x-kubernetes-int-or-string':true}"), ""},
     {SPEC("'a':{'type':'string','default':1}"),
      "properties[spec].properties[a].default: Invalid value: 'integer':  in body must be of type string: 'integer'"},
     {SPEC("'a':{'type':'string','x-kubernetes-validations':[{'rule':'self == 1'}]}"),

@@ -4,6 +4,7 @@
 #include "apiserver/discovery/openapi.h"
 #include "apiserver/discovery/openapi_names.h"
 #include "apiserver/kinds/kinds.h"
+#include "common/kube/fields.h"
 
 /* Every "$ref" below `v` names a member of `schemas`. */
 static size_t refs_resolve(const struct json *v, const struct json *schemas, const char *prefix)
@@ -72,6 +73,18 @@ static void test_what_kubectl_looks_for(void **state)
     struct json *scale =
         json_get(json_get(v, "paths"), "/apis/apps/v1/namespaces/{namespace}/deployments/{name}/scale");
     assert_slice_equal(json_string_at(json_get(scale, "put"), "operationId"), "replaceAppsV1NamespacedDeploymentScale");
+    json_doc_free(d);
+}
+
+/* Also of fields that a rule validates, or nothing does. */
+static void test_enums(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    const struct json *schemas = json_at(document(d, "", "v1"), "components.schemas");
+    assert_true(json_has(json_at(json_get(schemas, "io.k8s.api.core.v1.PodStatus"), "properties.phase.enum"), "Running"));
+    assert_true(json_has(json_at(json_get(schemas, "io.k8s.api.core.v1.PersistentVolumeSpec"), "properties.accessModes.items.enum"),
+                         "ReadWriteOncePod"));
     json_doc_free(d);
 }
 
@@ -200,6 +213,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_v3_is_whole),
+        cmocka_unit_test(test_enums),
         cmocka_unit_test(test_what_kubectl_looks_for),
         cmocka_unit_test(test_ids_are_unique),
         cmocka_unit_test(test_v2_protobuf),

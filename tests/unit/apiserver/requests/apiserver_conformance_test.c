@@ -3,6 +3,8 @@
 #define FIXTURE_COMPACTION_MS AGE_MS
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/cluster/cluster.h"
+
 #define MAPS "/api/v1/namespaces/default/configmaps"
 #define PODS "/api/v1/namespaces/default/pods"
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
@@ -39,12 +41,35 @@ static void test_health(void **state)
     struct fixture *f = *state;
     expect(f, "GET /readyz?verbose", "", 200, "[+]ping ok\n[+]etcd ok\n[+]informer-sync ok\n");
     expect(f, "GET /healthz?verbose=1", "", 200, "[+]poststarthook/bootstrap-controller ok\nhealthz check passed\n");
+    expect(f, "GET /healthz/poststarthook/rbac/bootstrap-roles", "", 200, "ok");
+    expect(f, "GET /healthz/zork", "", 404, "404 page not found");
+    expect(f, "GET /readyz/poststarthook/zork", "", 404, "404 page not found");
+    expect(f, "GET /livez?verbose&exclude=zork&exclude=etcd", "", 200, "no matches for 'zork','etcd'\n");
     apiserver_leave(f->api);
+    expect(f, "GET /readyz/log", "", 500, "[-]shutdown failed");
+    expect(f, "GET /livez/log", "", 200, "ok");
+    expect(f, "GET /readyz/shutdown?exclude=shutdown", "", 500, "[-]shutdown failed");
     expect(f, "GET /readyz", "", 500, "[-]shutdown failed");
     expect(f, "GET /readyz/shutdown", "", 500, "[-]shutdown failed");
     expect(f, "GET /readyz/etcd", "", 200, "ok");
     expect(f, "GET /readyz?exclude=etcd&exclude=shutdown&verbose", "", 200, "[+]shutdown excluded: ok\n");
     expect(f, "GET /livez", "", 200, "ok");
+}
+
+/* A server that has just been created has neither caches nor bootstrap objects. */
+static void test_health_at_start(void **state)
+{
+    struct fixture *f = NEW(struct fixture);
+    (void)state;
+    direct_init(&f->d);
+    assert_ok(
+        apiserver_new(&f->d.env, &(struct apiserver_options){.store = (struct store_client *)&f->d}, &f->api, NULL));
+    for (size_t i = 0; i < 2; i++) {
+        assert_int_equal(bootstrap_has(f->api, "Namespace"), i == 1);
+        assert_int_equal(bootstrap_has(f->api, "APIService"), i == 1);
+        direct_run_ms(&f->d, 100);
+    }
+    assert_ok(teardown((void **)&f));
 }
 
 static void test_timeout(void **state)
@@ -120,6 +145,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_health, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_health_at_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_timeout, setup, teardown),
         cmocka_unit_test_setup_teardown(test_impersonation, setup, teardown),
         cmocka_unit_test_setup_teardown(test_eviction, setup, teardown),

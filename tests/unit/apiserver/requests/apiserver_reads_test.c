@@ -2,6 +2,8 @@
  * compression. */
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/kinds/kinds.h"
+
 #include "common/encoding/gzip.h"
 
 #define CM "/api/v1/namespaces/default/configmaps"
@@ -84,11 +86,41 @@ static void test_streaming_list(void **state)
                 "GET " CM "?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&resourceVersion=999999",
                 NULL, NULL, SLICE(""));
     direct_run_ms(&f->d, 4000);
-    assert_int_equal(future.status, 504);
+    assert_int_equal(future.status, 200);
+    assert_slice_equal(json_string_at(event(d, &future, 0), "type"), "ERROR");
+    assert_int_equal(json_int_at(event(d, &future, 0), "object.code", 0), 504);
+    assert_slice_equal(json_string_at(json_element(json_at(event(d, &future, 0), "object.details.causes"), 0), "reason"),
+                       "ResourceVersionTooLarge");
     leave(f, &c);
     leave(f, &partial);
     leave(f, &none);
     leave(f, &future);
+    json_doc_free(d);
+}
+
+/* The row of a bookmark is printed from an object that has only a revision, whatever its kind. */
+static void test_bookmark_as_table(void **state)
+{
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
+        struct client c = {.status = 0};
+        char version[API_VERSION_MAX];
+        if ((*k)->never_stored)
+            continue;
+        char *line = mem_printf("GET /api%s/%s/%s?watch=1&sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
+                                "&allowWatchBookmarks=true&labelSelector=none&includeObject=None",
+                                *(*k)->group == '\0' ? "" : "s", kinds_api_version(*k, version), (*k)->plural);
+        client_send(f, &c, line, "application/json;as=Table;g=meta.k8s.io;v=v1", NULL, SLICE(""));
+        direct_run_ms(&f->d, 10);
+        assert_slice_equal(json_string_at(event(d, &c, 0), "type"), "BOOKMARK");
+        const struct json *table = json_get(event(d, &c, 0), "object"), *row = json_element(json_get(table, "rows"), 0);
+        assert_slice_equal(json_string_at(table, "kind"), "Table");
+        assert_int_equal(json_size(json_get(row, "cells")), json_size(json_get(table, "columnDefinitions")));
+        assert_non_null(json_get(json_at(row, "object.metadata.annotations"), "k8s.io/initial-events-end"));
+        leave(f, &c);
+        mem_free(line);
+    }
     json_doc_free(d);
 }
 
@@ -423,6 +455,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_streaming_list, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_bookmark_as_table, setup, teardown),
         cmocka_unit_test_setup_teardown(test_leaving_a_selection, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pages_of_a_selection, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_by_name, setup, teardown),
