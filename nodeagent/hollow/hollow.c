@@ -199,7 +199,7 @@ int hollow_main(int argc, char **argv)
         .usage =
             "nodeagent --hollow: simulates nodes that report their pods as running without starting containers\nusage: "
             "nodeagent --hollow N --apiservers URL,URL --ca FILE --cert FILE --key FILE (an administrator's)",
-        .listen_http = "127.0.0.1:10247",
+        .listen_http = "127.0.0.1:10249",
         .calls_max = CALLS_MAX,
         .flags = flags,
         .start = start,
