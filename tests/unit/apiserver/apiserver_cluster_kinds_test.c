@@ -526,6 +526,7 @@ static const struct {
      "spec.paramRef.parameterNotFoundAction FieldValueNotSupported Unsupported value: \"Ask\": support"
      "ed values: \"Allow\", \"Deny\"\n"
      "spec.paramRef.name FieldValueForbidden Forbidden: name and selector are mutually exclusive\n"
+     "spec.paramRef.selector FieldValueForbidden Forbidden: name and selector are mutually exclusive\n"
      "spec.validationActions[3] FieldValueNotSupported Unsupported value: \"Shout\": supported values:"
      " \"Audit\", \"Deny\", \"Warn\"\n"
      "spec.validationActions[2] FieldValueDuplicate Duplicate value: \"Deny\"\n"
