@@ -569,6 +569,7 @@ static const struct {
      "values: \"*\", \"CONNECT\", \"CREATE\", \"DELETE\", \"UPDATE\"\n"
      "webhooks[0].rules[0].apiGroups FieldValueInvalid Invalid value: []string{\"*\", \"a\"}: if '*' i"
      "s present, must not specify other API groups\n"
+     "webhooks[0].rules[0].resources[2] FieldValueInvalid Invalid value: \"pods/*\": if '*/*' is present, must not specify pods/*\n"
      "webhooks[0].rules[0].resources[3] FieldValueInvalid Invalid value: \"pods/log\": if 'pods/*' is "
      "present, must not specify pods/log\n"
      "webhooks[0].rules[0].resources FieldValueInvalid Invalid value: []string{\"*/*\", \"pods\", \"po"
@@ -686,8 +687,7 @@ static const struct {
      "spec.validation.openAPIV3Schema.properties[h].x-kubernetes-list-map-keys FieldValueRequi"
      "red Required value: must not be empty if x-kubernetes-list-type is map\n"
      "spec.additionalPrinterColumns[0].name FieldValueRequired Required value\n"
-     "spec.additionalPrinterColumns[0].type FieldValueNotSupported Unsupported value: \"te"
-     "xt\": supported values: \"boolean\", \"date\", \"integer\", \"number\", \"string\"\n"
+     "spec.additionalPrinterColumns[0].type FieldValueInvalid Invalid value: \"text\": must be one of boolean,date,integer,number,string\n"
      "spec.additionalPrinterColumns[0].JSONPath FieldValueRequired Required value\n"
      "spec.versions[0].name FieldValueInvalid Invalid value: \"V1\": a DNS-1035 label must consist of "
      "lower case alphanumeric characters or '-', start with an alphabetic character, and end with an a"
@@ -712,17 +712,17 @@ static const struct {
      ":{'plural':'ws','kind':'W'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'ope"
      "nAPIV3Schema':{'type':'object'}}}],'preserveUnknownFields':true,'conversion':{'strategy':'Webhoo"
      "k'}}}",
-     "spec.conversion.webhook.clientConfig FieldValueRequired Required value: required when strategy i"
-     "s set to Webhook\n"
-     "spec.preserveUnknownFields FieldValueInvalid Invalid value: true: must be false\n"},
+     "spec.conversion.webhookClientConfig FieldValueRequired Required value: required when strategy is set to Webhook\n"
+     "spec.conversion.conversionReviewVersions FieldValueRequired Required value\n"
+     "spec.preserveUnknownFields FieldValueInvalid Invalid value: true: cannot set to true, set x-kubernetes-preserve-unknown-fields to true in spec.versions[*].schema instead\n"},
     {&kind_customresourcedefinition,
      "{'metadata':{'name':'ws.example.com'},'spec':{'group':'example.com','scope':'Namespaced','names'"
      ":{'plural':'ws','kind':'W'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'ope"
      "nAPIV3Schema':{'type':'object'}}}],'conversion':{'strategy':'None','webhook':{'clientConfig':{},"
      "'conversionReviewVersions':['v1']}}}}",
-     "spec.conversion.webhook.clientConfig FieldValueRequired Required value: exactly one of url or se"
-     "rvice is required\n"
-     "spec.conversion.webhook FieldValueForbidden Forbidden: should not be set when strategy is not se"
+     "spec.conversion.webhookClientConfig FieldValueRequired Required value: exactly one of url or service is required\n"
+     "spec.conversion.webhookClientConfig FieldValueForbidden Forbidden: should not be set when strategy is not set to Webhook\n"
+     "spec.conversion.conversionReviewVersions FieldValueForbidden Forbidden: should not be set when strategy is not se"
      "t to Webhook\n"},
     {&kind_apiservice, "{'metadata':{'name':'x'},'spec':{}}",
      "spec.groupPriorityMinimum FieldValueInvalid Invalid value: 0: must be positive and less than 200"
@@ -748,7 +748,7 @@ static const struct {
     {&kind_apiservice,
      "{'metadata':{'name':'v1.a'},'spec':{'group':'a','version':'v1','groupPriorityMinimum':1,'version"
      "Priority':1,'caBundle':'YWFh','insecureSkipTLSVerify':true,'service':{'port':0}}}",
-     "spec.service.port FieldValueInvalid Invalid value: 0: must be between 1 and 65535, inclusive\n"
+     "spec.service.port FieldValueInvalid Invalid value: 0: port is not valid: must be between 1 and 65535, inclusive\n"
      "spec.service.namespace FieldValueRequired Required value\n"
      "spec.service.name FieldValueRequired Required value\n"
      "spec.insecureSkipTLSVerify FieldValueInvalid Invalid value: true: may not be true if caBundle is"
