@@ -67,7 +67,9 @@ static bool is_of_connections(struct slice name)
 static void response(struct stream *s, int status, const struct http_header *headers, size_t n, const char *length,
                      bool end)
 {
-    struct http2_header out[HTTP2_HEADERS_MAX];
+    /* Warnings and the headers of a proxied response can be many. Three are added here. */
+    struct http2_header few[HTTP2_HEADERS_MAX];
+    struct http2_header *out = n + 3 <= ARRAY_LEN(few) ? few : mem_alloc((n + 3) * sizeof *out);
     size_t count = 0, bytes = 0;
     char code[8];
     struct buf names = {0};
@@ -82,7 +84,6 @@ static void response(struct stream *s, int status, const struct http_header *hea
     for (size_t i = 0; i < n; i++) {
         if (is_of_connections(headers[i].name) || (length != NULL && http_header_is(&headers[i], "Content-Length")))
             continue;
-        ASSERT(count < ARRAY_LEN(out));
         char *name = names.data + names.size;
         buf_append_slice(&names, headers[i].name);
         for (size_t c = 0; c < headers[i].name.size; c++)
@@ -91,6 +92,8 @@ static void response(struct stream *s, int status, const struct http_header *hea
     }
     http2_exchange_respond(&s->exchange, out, count, end);
     buf_release(&names);
+    if (out != few)
+        mem_free(out);
 }
 
 static void expect_taken(struct stream *s)

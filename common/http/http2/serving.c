@@ -118,7 +118,6 @@ static bool is_new_each_time(struct slice name) { return slice_is(name, "audit-i
 
 static nghttp2_nv *to_pairs(const struct http2_header *headers, size_t n, nghttp2_nv *pairs)
 {
-    ASSERT(n <= HTTP2_HEADERS_MAX);
     for (size_t i = 0; i < n; i++)
         pairs[i] = (nghttp2_nv){(uint8_t *)headers[i].name.data, (uint8_t *)headers[i].value.data, headers[i].name.size,
                                 headers[i].value.size,
@@ -143,6 +142,7 @@ static ssize_t next_data(nghttp2_session *session, int32_t id, uint8_t *out, siz
         return (ssize_t)MIN(left, size);
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (x->trailer_count > 0) {
+        ASSERT(x->trailer_count <= ARRAY_LEN(pairs));
         *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
         int rv = nghttp2_submit_trailer(session, id, to_pairs(x->trailers, x->trailer_count, pairs), x->trailer_count);
         ASSERT(rv == 0); /* the stream is there */
@@ -451,15 +451,18 @@ void http2_serving_farewell(struct http2_serving *s)
 
 void http2_exchange_respond(struct http2_exchange *x, const struct http2_header *headers, size_t n, bool end)
 {
-    nghttp2_nv pairs[HTTP2_HEADERS_MAX];
+    nghttp2_nv few[HTTP2_HEADERS_MAX];
     nghttp2_data_provider data = {.source = {.ptr = x}, .read_callback = next_data};
     ASSERT(!x->answered);
     x->answered = true;
     x->ended = end;
     if (x->serving->is_over)
         return;
+    nghttp2_nv *pairs = n <= ARRAY_LEN(few) ? few : mem_alloc(n * sizeof *pairs);
     int rv = nghttp2_submit_response(x->serving->session, x->id, to_pairs(headers, n, pairs), n, end ? NULL : &data);
     ASSERT(rv == 0); /* the stream exists and has no response yet */
+    if (pairs != few)
+        mem_free(pairs);
     flush_soon(x->serving);
 }
 

@@ -22,6 +22,9 @@ expect "a header value that ends in a space, as Go sends it" '^2 200$' "$(two -A
 expect "HEAD" '^2 200 0$' "$(two -I -o /dev/null -w "$told %{size_download}" "$maps/one")"
 expect "a body" '^2 201$' "$(two -o /dev/null -w "$told" -H 'Content-Type: application/json' -d '{"metadata":{"name":"two"}}' "$maps")"
 
+unknown=$(jq -cn '{metadata: {name: "warned"}} + ([range(40) | {key: "f\(.)", value: 1}] | from_entries)')
+expect "as many warnings as a response can have" '^32$' "$(two -i -H 'Content-Type: application/json' -d "$unknown" "$maps?dryRun=All" | grep -c '^warning: ')"
+
 step "many at once on one connection"
 for i in $(seq 200); do printf 'url = "%s/one"\noutput = /dev/null\nwrite-out = "%%{http_code} %%{num_connects}\\n"\n' "$maps"; done >"$work/urls"
 two --parallel --parallel-max 100 -K "$work/urls" >"$work/codes"
