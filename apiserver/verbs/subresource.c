@@ -402,8 +402,7 @@ static int write_scale(const struct verb_facts *v, struct json_doc *d, const str
                            "the name of the object (%.*s based on URL) was undeterminable: name must be provided",
                            SLICE_ARGS(v->name));
     if (code == 0)
-        code = verb_preconditions(v, old, old_revision, json_string_at(s, "metadata.uid"),
-                                  json_string_at(s, "metadata.resourceVersion"), f);
+        code = verb_preconditions(v, old, old_revision, json_string_at(s, "metadata.uid"), verb_revision_of(s), f);
     if (code != 0)
         return code;
     const struct json *live = tracked_scale(v, d, old, old_revision);

@@ -259,7 +259,7 @@ static int create_object(const struct verb_facts *v, struct json_doc *d, struct 
 {
     meta_set_type(v, d, o);
     struct json *meta = json_ensure_object(d, o, "metadata");
-    ret->had_version |= json_string_at(meta, "resourceVersion").size > 0;
+    ret->had_version |= verb_revision_of(o).size > 0;
     int code = v->name.size > 0 ? meta_names_agree(v, d, o, f) : meta_namespace_agrees(v, d, o, f);
     if (code != 0)
         return code;
@@ -288,8 +288,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
     meta_set_type(v, d, o);
     int code = meta_names_agree(v, d, o, f);
     if (code == 0)
-        code = verb_preconditions(v, old, old_revision, json_string_at(o, "metadata.uid"),
-                                  json_string_at(o, "metadata.resourceVersion"), f);
+        code = verb_preconditions(v, old, old_revision, json_string_at(o, "metadata.uid"), verb_revision_of(o), f);
     if (code != 0)
         return code;
     if (is_custom(v) && !applied) /* what is kept of `old` gets no defaults of the client's version */
@@ -319,7 +318,7 @@ int verb_update(const struct verb_facts *v, struct json_doc *d, const struct jso
     int code = decode(v, d, body, old, &o, f);
     if (code != 0)
         return code;
-    if (v->kind->update_needs_version && json_string_at(o, "metadata.resourceVersion").size == 0) {
+    if (v->kind->update_needs_version && verb_revision_of(o).size == 0) {
         check_fail_shown(&f->check, "metadata.resourceVersion", CHECK_INVALID, "0x0",
                          "must be specified for an update");
         return failure_invalid_resource(f, v->kind, v->name);

@@ -62,6 +62,8 @@ int verb_delete(const struct verb_facts *v, struct json_doc *d, const struct jso
  * and uid as preconditions; `applied`: its managedFields are done. */
 int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct json *old, int64_t old_revision,
                  struct json *o, bool applied, struct verb_result *ret, struct failure *f);
+/* The resourceVersion of a request's object. Empty if it has none, or "0", which asks for no precondition either. */
+struct slice verb_revision_of(const struct json *o);
 int verb_preconditions(const struct verb_facts *v, const struct json *old, int64_t old_revision, struct slice uid,
                        struct slice revision, struct failure *f);
 /* `o`, of `old`, as bytes to store; nothing to do when they are the same. */

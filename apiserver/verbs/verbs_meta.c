@@ -134,6 +134,12 @@ void meta_keep(struct json_doc *d, struct json *o, const struct json *old)
         (void)json_remove(meta, cleared[i]); /* absent is as good */
 }
 
+struct slice verb_revision_of(const struct json *o)
+{
+    const struct slice revision = json_string_at(o, "metadata.resourceVersion");
+    return slice_is(revision, "0") ? SLICE("") : revision;
+}
+
 int verb_preconditions(const struct verb_facts *v, const struct json *old, int64_t old_revision, struct slice uid,
                        struct slice revision, struct failure *f)
 {

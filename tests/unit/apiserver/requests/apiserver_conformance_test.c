@@ -7,6 +7,7 @@
 
 #define MAPS "/api/v1/namespaces/default/configmaps"
 #define PODS "/api/v1/namespaces/default/pods"
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/default/leases"
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 
 /* Bodies and texts have ' for ". */
@@ -141,6 +142,16 @@ static void test_continue_token_expires(void **state)
     json_doc_free(d);
 }
 
+static void test_revision_zero_is_no_precondition(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "POST " MAPS, "{'metadata':{'name':'a','resourceVersion':'0'}}", 201, "'name':'a'");
+    expect(f, "PUT " MAPS "/a", "{'metadata':{'name':'a','resourceVersion':'0'},'data':{'k':'1'}}", 200, "'k':'1'");
+    expect(f, "PATCH " MAPS "/a", "{'metadata':{'resourceVersion':'0'},'data':{'k':'2'}}", 200, "'k':'2'");
+    expect(f, "POST " LEASES, "{'metadata':{'name':'a'}}", 201, "'name':'a'");
+    expect(f, "PUT " LEASES "/a", "{'metadata':{'name':'a','resourceVersion':'0'}}", 422, "must be specified");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -148,6 +159,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_health_at_start, setup, teardown),
         cmocka_unit_test_setup_teardown(test_timeout, setup, teardown),
         cmocka_unit_test_setup_teardown(test_impersonation, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_revision_zero_is_no_precondition, setup, teardown),
         cmocka_unit_test_setup_teardown(test_eviction, setup, teardown),
         cmocka_unit_test_setup_teardown(test_continue_token_expires, setup, teardown),
     };
