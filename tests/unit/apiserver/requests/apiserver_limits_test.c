@@ -394,8 +394,15 @@ static void fresh_wait(void **state)
     (void)snprintf(message, sizeof message, "Timeout: Too large resource version: 999999, current: %lld",
                    (long long)mvcc_revision(f->d.mvcc)); /* fits */
     refused(f, "GET " MAPS "?resourceVersion=999999", NULL, SLICE(""), 504, "Timeout", message);
-    refused(f, "GET " MAPS "?watch=1&resourceVersion=999999&sendInitialEvents=true&resourceVersionMatch=NotOlderThan",
-            NULL, SLICE(""), 504, "Timeout", message);
+    struct client c = {.status = 0};
+    client_send(f, &c,
+                "GET " MAPS "?watch=1&resourceVersion=999999&sendInitialEvents=true&resourceVersionMatch=NotOlderThan",
+                "application/json", NULL, SLICE(""));
+    direct_run_ms(&f->d, FRESH_WAIT_MS + 100);
+    assert_true(c.status == 200 && c.ended); /* a streaming list fails inside its stream */
+    assert_non_null(strstr(c.answer.data, "\"type\":\"ERROR\""));
+    assert_non_null(strstr(c.answer.data, message));
+    client_release(&c);
     assert_hits(f, LIMIT_FRESH_WAIT, 2);
     f->d.mute = true;
     put_map(f, "unheard-of", 1);
