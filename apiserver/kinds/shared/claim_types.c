@@ -8,6 +8,9 @@
 
 const char *const volume_modes[] = {"Block", "Filesystem", NULL};
 
+const char *const resize_states[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
+                                     "NodeResizeInfeasible",       "NodeResizePending",          NULL};
+
 const char *const access_modes[] = {"ReadOnlyMany", "ReadWriteMany", "ReadWriteOnce", "ReadWriteOncePod", NULL};
 
 void check_access_modes(struct check *c, const struct json *v)

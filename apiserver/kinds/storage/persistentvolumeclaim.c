@@ -7,9 +7,6 @@
 #include "apiserver/kinds/storage/storage.h"
 #include "common/kube/quantity.h"
 
-const char *const resize_states[] = {"ControllerResizeInProgress", "ControllerResizeInfeasible", "NodeResizeInProgress",
-    "NodeResizeInfeasible", "NodeResizePending", NULL};
-
 static bool same(const struct json *a, const struct json *b)
 {
     return a == NULL || b == NULL ? a == b : json_equal(a, b);
