@@ -27,6 +27,7 @@ static const char everything[] =
     "node:\n"
     "  labels: {tier: 1.10, gpu: yes, topology.kubernetes.io/zone: a, empty: }\n"
     "  taints: ['gpu=yes:NoSchedule', 'spot:NoExecute']\n"
+    "  runtimeHandlers: {fast: /opt/bin/crun}\n"
     "registries:\n"
     "  mirrors:\n"
     "    docker.io: ['https://one.example', 'http://two.example:5000/hub/']\n"
