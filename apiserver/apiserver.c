@@ -17,6 +17,7 @@
 #include "apiserver/verbs/admission/review.h"
 #include "apiserver/write/write.h"
 #include "common/mem.h"
+#include "apiserver/cluster/release.h"
 #include "common/crypto/tls.h"
 
 #define PROBE_MS 2000
@@ -27,7 +28,7 @@ void apiserver_trust(struct apiserver *a, const char *client_ca, const char *pro
 {
     a->client_ca = client_ca;
     a->proxy_ca = proxy_ca;
-    if (!a->closing)
+    if (!a->closing && release_is_known(a))
         bootstrap_start(a);
 }
 
@@ -84,6 +85,7 @@ static void finish_close(struct deferred *d)
         return;
     bootstrap_free(a->bootstrap);
     masters_free(a->masters);
+    release_free(a->release_record);
     flow_status_free(a->flow_status);
     policy_status_free(a->policy_status);
     flow_free(a->flow);
@@ -241,6 +243,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     expiry_start(a);
     unserved_events_start(a);
     a->registry = registry_new(&(struct registry_hooks){.unused = close_cache, .arg = a});
+    release_start(a, o->emulated_minor, o->strict_rules); /* first, so that the store responds to it first */
     api_set_begins(a->registry);
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
         if (!(*k)->never_stored && (*k)->stored_as == NULL) /* other versions begin when somebody asks for them */
@@ -254,7 +257,6 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     loop_timer_start(&env->loop, &a->probe, 0);
     definitions_start(a);
     extensions_start(a);
-    bootstrap_start(a);
     compaction_start(a, o->compaction_ms, o->history_versions);
     if (a->advertise != NULL)
         masters_start(a);
@@ -282,6 +284,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
         store_cancel(a->store, &a->probe_call->call);
     bootstrap_stop(a);
     masters_stop(a);
+    release_stop(a);
     flow_status_stop(a);
     policy_status_stop(a);
     flow_stop(a->flow);

@@ -3,13 +3,14 @@
 #include "apiserver/command_line.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
+#include "common/kube/version.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-#define FLAGS_MAX 64
+#define FLAGS_MAX 96
 #define INFLIGHT_MAX 1000000
 
 /* The rows' names are Kubernetes', and so are the defaults. */
@@ -188,6 +189,15 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_TEXT,
          .target = &o->advertise,
          .help = "HOST:PORT at which clients reach this API server"},
+        {.name = "emulated-version",
+         .type = FLAG_TEXT,
+         .target = &o->emulated_version,
+         .help = "serve only the kinds and fields of this Kubernetes version, such as 1.32; by default, those that all masters support"},
+        {.name = "strict-rules",
+         .type = FLAG_BOOL,
+         .target = &o->strict_rules,
+         .environment = "KEELSON_STRICT_RULES",
+         .help = "in an upgraded cluster, refuse what Kubernetes has refused since 1.32 instead of warning; new clusters always do"},
         {.name = "store", .type = FLAG_TEXT, .target = &o->store, .help = "comma-separated HOST:PORT endpoints of the store"},
         {.name = "store-ca",
          .type = FLAG_TEXT,
@@ -297,6 +307,19 @@ static int split_endpoints(struct command_line *o, struct err *reterr)
     return 0;
 }
 
+static bool read_minor(const char *version, unsigned *ret)
+{
+    for (unsigned minor = KUBE_MINOR_OLDEST; minor <= KUBE_MINOR_NUMBER; minor++) {
+        char text[16];
+        (void)snprintf(text, sizeof text, KUBE_MAJOR ".%u", minor); /* fits */
+        if (strcmp(text, version) == 0) {
+            *ret = minor;
+            return true;
+        }
+    }
+    return false;
+}
+
 int command_line_parse(int argc, char **argv, struct command_line *ret, bool *ret_help, struct err *reterr)
 {
     struct flag flags[FLAGS_MAX];
@@ -310,6 +333,9 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
     flags_release(&given);
     if (code != 0 || *ret_help)
         return code;
+    if (ret->emulated_version != NULL && !read_minor(ret->emulated_version, &ret->emulated_minor))
+        return err_set(reterr, ERR_BAD_REQUEST, "--emulated-version %s: must be from 1.%d to 1.%d", ret->emulated_version,
+                       KUBE_MINOR_OLDEST, KUBE_MINOR_NUMBER);
     if (ret->event_ttl < 1000)
         return err_set(reterr, ERR_BAD_REQUEST, "--event-ttl must be at least 1s");
     if (ret->reads_max < 0 || ret->mutations_max < 0 || ret->reads_max > INFLIGHT_MAX || ret->mutations_max > INFLIGHT_MAX)

@@ -17,6 +17,9 @@ struct command_line {
     const char *proxy_cert, *proxy_key;
     const char *service_networks;
     const char *enabled_plugins, *disabled_plugins; /* of admission */
+    const char *emulated_version;
+    unsigned emulated_minor; /* parsed from it; 0: not given */
+    bool strict_rules;
     unsigned service_repair_interval, event_ttl, compaction_interval, shutdown_delay; /* ms */
     bool fairness;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */

@@ -195,6 +195,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .enabled_plugins = o->enabled_plugins,
                                     .disabled_plugins = o->disabled_plugins,
                                     .event_ttl_ms = o->event_ttl,
+                                    .emulated_minor = o->emulated_minor,
+                                    .strict_rules = o->strict_rules,
                                     .compaction_ms = o->compaction_interval,
                                     .unfair = !o->fairness,
                                     .reads_max = o->reads_max == 0 ? UINT32_MAX : (unsigned)o->reads_max,

@@ -5,6 +5,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 
+#include <limits.h>
 #include <stdlib.h>
 
 /* The entries of one CRD. */
@@ -20,6 +21,7 @@ struct registry {
     struct map definitions;    /* struct defined, by name */
     const struct kind **kinds; /* registry_kinds */
     size_t built_in;
+    unsigned minor; /* registry_serve_up_to */
     bool stale; /* `kinds` is out of date; CRDs arrive in bursts, so it is rebuilt on demand */
     uint64_t changes;
 };
@@ -84,7 +86,8 @@ static void list_kinds(struct registry *r)
     qsort(others, count, sizeof *others, by_group);
     r->kinds = mem_realloc(r->kinds, (r->built_in + count + 1) * sizeof *r->kinds);
     for (size_t i = 0; i < r->built_in; i++) {
-        r->kinds[n++] = built_in[i];
+        if (built_in[i]->since <= r->minor)
+            r->kinds[n++] = built_in[i];
         if (count > 0 && (built_in[i + 1] == NULL || strcmp(built_in[i + 1]->group, built_in[i]->group) != 0))
             n = take_group(r, n, others, count, built_in[i]->group);
     }
@@ -100,6 +103,7 @@ struct registry *registry_new(const struct registry_hooks *hooks)
     if (hooks != NULL)
         r->hooks = *hooks;
     list_init(&r->entries);
+    r->minor = UINT_MAX;
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++, r->built_in++)
         make_findable(r, entry_new(r, *k));
     LIST_FOR_EACH(node, &r->entries)
@@ -215,6 +219,19 @@ void registry_define(struct registry *r, struct slice definition, struct custom_
         (void)map_put(&r->definitions, definition, d); /* removed above */
         custom_kinds_unref(kinds);                     /* each entry has its own reference */
     }
+    r->stale = true;
+    r->changes++;
+}
+
+void registry_serve_up_to(struct registry *r, unsigned minor)
+{
+    LIST_FOR_EACH(node, &r->entries)
+    {
+        struct registry_entry *e = container_of(node, struct registry_entry, link);
+        if (e->custom == NULL)
+            e->hidden = e->kind->since > minor;
+    }
+    r->minor = minor;
     r->stale = true;
     r->changes++;
 }

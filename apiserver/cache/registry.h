@@ -22,7 +22,7 @@ struct registry_entry {
     struct watch_cache *cache;     /* NULL: not requested yet, or the kind is not stored */
     bool cache_closing;
     void (*begin)(struct api_request *r); /* the handler of its requests; NULL: the usual ones */
-    bool hidden;                          /* a version that is not served; CRD cleanup can still reach its objects */
+    bool hidden;                          /* not served, except to the API server itself */
     bool ending;                          /* its CRD is being deleted, so creates are refused */
 };
 
@@ -45,6 +45,9 @@ void registry_free_entry(struct registry_entry *e);
 
 /* Replaces the kinds of the named CRD. Takes `kinds`; NULL removes them. Watchers of the old kinds must list again. */
 void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds, bool ending);
+
+/* Hides the built-in kinds that came after this minor version of Kubernetes. */
+void registry_serve_up_to(struct registry *r, unsigned minor);
 
 /* Calls `each` for every CRD that has a served version, with the entry of its storage version. */
 void registry_definitions(const struct registry *r,

@@ -1,5 +1,5 @@
 /* Makes what every cluster has from its first moment (bootstrap_objects.h), through the core itself; what is there already is left
- * alone, but for the authorities that extensions are told, which may be others since. */
+ * alone, but for the authorities that extensions are told, which may be others since, and the rules that a role lacks. */
 #include "common/base.h"
 
 #include "apiserver/auth/settings.h"
@@ -11,6 +11,7 @@
 
 #include <stdlib.h>
 
+#define AUTOUPDATE "rbac.authorization.kubernetes.io/autoupdate"
 #define PORT_UNTOLD 6443 /* when nothing is advertised: tests */
 
 struct bootstrap {
@@ -87,15 +88,65 @@ static bool tells(const struct cached *o, const char *authority)
     return told;
 }
 
-static bool is_outdated(const struct apiserver *a, const struct bootstrap_object *o, const struct cached *found)
+static bool has_rule(const struct json *rules, const struct json *rule)
 {
-    return strcmp(o->kind, "ConfigMap") == 0 && (!tells(found, a->client_ca) || !tells(found, a->proxy_ca));
+    for (struct json_iterator i = json_iterate(rules); json_next(&i);)
+        if (json_equal(i.value, rule))
+            return true;
+    return false;
+}
+
+/* Replaces `body`, a built-in role, by the stored one with the rules that it lacks. False: it lacks none. As in
+ * Kubernetes, no rule is removed, and an annotation protects the role. */
+static bool complete_role(const struct cached *found, struct buf *body)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *stored = NULL, *wanted = NULL;
+    bool lacks = false;
+    if (json_parse(d, bytes_slice(found->json), &stored, NULL) == 0 && json_parse(d, buf_slice(body), &wanted, NULL) == 0 &&
+        json_get(stored, "aggregationRule") == NULL &&
+        !slice_is(json_string(json_get(json_at(stored, "metadata.annotations"), AUTOUPDATE)), "false")) {
+        if (json_type(json_get(stored, "rules")) != JSON_ARRAY)
+            json_set(d, stored, "rules", json_new_array(d));
+        for (struct json_iterator i = json_iterate(json_get(wanted, "rules")); json_next(&i);)
+            if (!has_rule(json_get(stored, "rules"), i.value)) {
+                json_append(json_get(stored, "rules"), json_copy(d, i.value));
+                lacks = true;
+            }
+    }
+    if (lacks) {
+        struct buf text = {0};
+        json_print(stored, &text);
+        buf_release(body);
+        *body = text;
+    }
+    json_doc_free(d);
+    return lacks;
 }
 
 static unsigned port_of(const struct apiserver *a)
 {
     const char *colon = a->advertise == NULL ? NULL : strrchr(a->advertise, ':');
     return colon == NULL ? PORT_UNTOLD : (unsigned)strtoul(colon + 1, NULL, 10);
+}
+
+/* Prints the object to write. False: the stored one needs no change. */
+static bool body_print(struct bootstrap *b, const struct bootstrap_object *o, const struct cached *found)
+{
+    const struct apiserver *a = b->api;
+    const bool is_role = strcmp(o->kind, "ClusterRole") == 0 || strcmp(o->kind, "Role") == 0;
+    const bool is_stale_map =
+        found != NULL && strcmp(o->kind, "ConfigMap") == 0 && (!tells(found, a->client_ca) || !tells(found, a->proxy_ca));
+    if (found != NULL && !is_role && !is_stale_map)
+        return false;
+    char address[IP_TEXT_MAX];
+    masters_service_address(a, address);
+    struct bootstrap_facts facts = {.port = port_of(a), .address = address, .client_ca = a->client_ca, .proxy_ca = a->proxy_ca};
+    if (a->auth != NULL)
+        facts.proxy = a->auth->front_proxy;
+    buf_reset(&b->call.body);
+    bootstrap_object_print(b->next, &facts, &b->call.body);
+    return found == NULL || !is_role || complete_role(found, &b->call.body);
 }
 
 static void finish(struct bootstrap *b)
@@ -123,7 +174,7 @@ static void bootstrap_step(struct timer *t)
     bool more;
     b->next = b->again ? 0 : b->next;
     b->again = false;
-    while ((more = bootstrap_object_at(b->next, &o)) && (found = find(b->api, &o)) != NULL && !is_outdated(b->api, &o, found))
+    while ((more = bootstrap_object_at(b->next, &o)) && !body_print(b, &o, found = find(b->api, &o)))
         b->next++;
     if (!more) {
         finish(b);
@@ -133,16 +184,6 @@ static void bootstrap_step(struct timer *t)
     buf_append_str(&b->call.path, o.path);
     if (found != NULL)
         buf_printf(&b->call.path, "/%s", o.name);
-    buf_reset(&b->call.body);
-    char address[IP_TEXT_MAX];
-    masters_service_address(b->api, address);
-    struct bootstrap_facts facts = {.port = port_of(b->api),
-                                    .address = address,
-                                    .client_ca = b->api->client_ca,
-                                    .proxy_ca = b->api->proxy_ca};
-    if (b->api->auth != NULL)
-        facts.proxy = b->api->auth->front_proxy;
-    bootstrap_object_print(b->next, &facts, &b->call.body);
     self_send(&b->call, found != NULL ? "PUT" : "POST");
 }
 

@@ -67,7 +67,7 @@ static struct component *add(struct components *c)
 static void print(const struct component *x, struct buf *out)
 {
     buf_printf(out,
-               "\"metadata\":{\"name\":\"%s\",\"creationTimestamp\":null},\"conditions\":[{\"type\":\"Healthy\","
+               "\"metadata\":{\"name\":\"%s\"},\"conditions\":[{\"type\":\"Healthy\","
                "\"status\":\"%s\"",
                x->name, x->healthy ? "True" : "False");
     if (x->message[0] != '\0') {

@@ -10,6 +10,7 @@
 
 #include "apiserver/cluster/bootstrap_objects.h"
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/cluster/release.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
@@ -24,7 +25,6 @@
 #define MASTER_SILENCE_MS 10000
 #define MASTER_EARLY_MS 100 /* while what every cluster has is not there yet */
 #define MASTER_ADDRESS_MAX 48
-#define LEASE_PREFIX "/registry/masterleases/"
 
 struct master {
     char address[MASTER_ADDRESS_MAX];
@@ -279,6 +279,7 @@ static void beat_done(struct store_call *call, int status, const struct err *why
     for (size_t i = 0; i < all->kv_count; i++)
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
     judge_silence(m, now);
+    release_observe(a, all, &call->txn.results[2].range);
     if (a->bootstrapped)
         write_service(m);
     else
@@ -297,18 +298,20 @@ static void masters_beat(struct timer *t)
     a->ops_open++;
     m->step = MASTERS_BEATING;
     buf_printf(&key, LEASE_PREFIX "%s", m->address);
-    buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"beat\":%" PRIu64 "}", m->address, m->port, ++m->beats);
+    buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"minor\":%u,\"beat\":%" PRIu64 "}", m->address, m->port,
+               release_own_minor(a), ++m->beats);
     char silent[sizeof LEASE_PREFIX + MASTER_ADDRESS_MAX] = "";
     for (size_t i = 0; i < m->seen_count; i++) /* one in each beat */
         if (m->seen[i].stored && !m->seen[i].alive)
             (void)snprintf(silent, sizeof silent, LEASE_PREFIX "%s", m->seen[i].address);
-    struct kv_op ops[3] = {
+    struct kv_op ops[4] = {
         {.kind = KV_OP_PUT, .put = {.key = buf_slice(&key), .value = buf_slice(&value)}},
         {.kind = KV_OP_RANGE,
-         .range = {.span = {SLICE(LEASE_PREFIX), SLICE("/registry/masterleases0")}, .keys_only = true, .limit = 128}},
+         .range = {.span = {SLICE(LEASE_PREFIX), SLICE("/registry/masterleases0")}, .limit = 128}},
+        {.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE(RELEASE_KEY)}}},
         {.kind = KV_OP_DELETE, .delete = {.span = {.key = slice_str(silent)}}},
     };
-    struct kv_txn txn = {.success = ops, .success_count = silent[0] == '\0' ? 2 : 3};
+    struct kv_txn txn = {.success = ops, .success_count = silent[0] == '\0' ? 3 : 4};
     store_txn(a->store, &b->call, &txn, STORE_TIMEOUT_MS);
     buf_release(&key);
     buf_release(&value);

@@ -63,7 +63,7 @@ static void print_metadata(const struct cached *o, struct buf *out)
     buf_printf(out, "\"metadata\":{\"name\":\"%.*s\"", SLICE_ARGS(o->name));
     if (o->namespace.size > 0)
         buf_printf(out, ",\"namespace\":\"%.*s\"", SLICE_ARGS(o->namespace));
-    buf_append_str(out, ",\"creationTimestamp\":null");
+    buf_append_str(out, "");
     for (size_t i = 0; i < o->label_count; i++) {
         buf_append_str(out, i == 0 ? ",\"labels\":{" : ",");
         json_print_string(o->labels[i].key, out);

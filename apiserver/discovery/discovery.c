@@ -6,7 +6,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/health.h"
 #include "apiserver/discovery/discovery_extensions.h"
-#include "apiserver/fields/version.h"
+#include "common/kube/version.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/request/request.h"
 #include "common/crypto/sha256.h"
@@ -361,11 +361,15 @@ static bool answer_resources(struct api_request *r, struct slice group, struct s
 
 static void answer_version(struct api_request *r)
 {
-    request_answer(r, 200, "application/json",
-                   SLICE("{\"major\":\"" SERVER_MAJOR "\",\"minor\":\"" SERVER_MINOR
-                         "\",\"gitVersion\":\"" SERVER_VERSION
-                         "\",\"gitCommit\":\"\",\"gitTreeState\":\"clean\",\"buildDate\":\"1970-01-01T00:00:00Z\","
-                         "\"goVersion\":\"none\",\"compiler\":\"gcc\",\"platform\":\"linux/" ARCHITECTURE "\"}\n"));
+    const unsigned minor = r->api->release.held_at != 0 ? r->api->release.held_at : KUBE_MINOR_NUMBER;
+    char *text = mem_printf("{\"major\":\"" KUBE_MAJOR "\",\"minor\":\"" KUBE_MINOR "\",\"emulationMajor\":\"" KUBE_MAJOR
+                            "\",\"emulationMinor\":\"%u\",\"minCompatibilityMajor\":\"" KUBE_MAJOR
+                            "\",\"minCompatibilityMinor\":\"%u\",\"gitVersion\":\"" KUBE_VERSION
+                            "\",\"gitCommit\":\"\",\"gitTreeState\":\"clean\",\"buildDate\":\"1970-01-01T00:00:00Z\","
+                            "\"goVersion\":\"none\",\"compiler\":\"gcc\",\"platform\":\"linux/" ARCHITECTURE "\"}\n",
+                            minor, minor - 1);
+    request_answer(r, 200, "application/json", slice_str(text));
+    mem_free(text);
 }
 
 static void answer_metrics(struct api_request *r)

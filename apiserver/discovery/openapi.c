@@ -4,7 +4,7 @@
 #include "apiserver/discovery/openapi_parts.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/schema.h"
-#include "apiserver/fields/version.h"
+#include "common/kube/version.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/mem.h"
@@ -308,7 +308,7 @@ static void set_info(struct openapi *o, struct json *document)
 {
     struct json *info = json_new_object(o->d);
     json_set_str(o->d, info, "title", "Kubernetes");
-    json_set_str(o->d, info, "version", SERVER_VERSION);
+    json_set_str(o->d, info, "version", KUBE_VERSION);
     json_set(o->d, document, "info", info);
 }
 

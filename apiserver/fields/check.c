@@ -67,6 +67,12 @@ void check_forgive(struct check *c, const struct check *before)
     c->count = kept;
 }
 
+void check_mark_strict(struct check *c, size_t first)
+{
+    for (size_t i = first; i < c->count; i++)
+        c->errors[i].strict = true;
+}
+
 void check_at_most(struct check *c, const struct json *v, size_t most)
 {
     if (json_size(v) > most)
@@ -206,7 +212,7 @@ static void add(struct check *c, enum check_kind kind, struct buf *body, const c
     c->bytes += body->size;
     /* A path without any name is written "[]" by Go's field package. */
     char *path = c->path.size == 0 ? mem_strdup("[]") : mem_slice_dup(buf_slice(&c->path));
-    *next_error(c) = (struct check_error){kind, path, mem_slice_dup(buf_slice(body))};
+    *next_error(c) = (struct check_error){kind, path, mem_slice_dup(buf_slice(body)), false};
     buf_release(body);
 }
 
@@ -235,7 +241,7 @@ void check_take(struct check *c, const struct check *from)
     for (size_t i = 0; i < from->count && !is_full(c); i++) {
         const struct check_error *e = &from->errors[i];
         c->bytes += strlen(e->body);
-        *next_error(c) = (struct check_error){e->kind, mem_strdup(e->path), mem_strdup(e->body)};
+        *next_error(c) = (struct check_error){e->kind, mem_strdup(e->path), mem_strdup(e->body), e->strict};
     }
 }
 

@@ -1,6 +1,6 @@
 /* A kind is a table. One engine (schema.h) reads it for decoding, unknown fields, defaults, validation, patches,
  * canonical bytes, discovery and columns. Adding a kind is one file under kinds/ and one row in kinds/kinds.c. Facts:
- * the Kubernetes 1.32 API; field numbers are those of its protobuf messages. */
+ * the Kubernetes API of common/kube/version.h; field numbers are those of its protobuf messages. */
 #ifndef APISERVER_KIND_H
 #define APISERVER_KIND_H
 
@@ -42,8 +42,11 @@ enum field_flags {
     /* Of FIELD_RAW in a JSON schema: in protobuf a message with a schema or a list of schemas, or with a boolean or a schema. */
     FIELD_SCHEMA_OR_LIST = 2048,
     FIELD_SCHEMA_OR_BOOL = 4096,
+    FIELD_KEEPS_NULL = 8192, /* a null that the server has set is stored (verbs/release.h) */
     FIELD_ATOMIC = 128, /* of an object or a map: one owner has all of it (x-kubernetes-map-type: atomic) */
 };
+
+#define SINCE_DISABLED 255 /* as `since`: the feature is off by default, so the field is decoded but never stored */
 
 struct user;  /* user.h */
 struct strict; /* what a decoder notes: schema.h */
@@ -66,6 +69,7 @@ struct field {
     enum list_kind list;
     const char *list_keys; /* of LIST_MAP: "containerPort,protocol" */
     uint8_t patch;         /* of enum patch_strategy */
+    uint8_t since;         /* the minor version from which it is served (verbs/release.h); 0: always */
     const char *merge_key; /* of PATCH_MERGE on lists of objects */
     const struct field *element; /* of lists and maps whose elements are lists or maps; NULL: what `type` says */
     const char *doc;       /* one line in our own words */
@@ -187,6 +191,7 @@ struct kind {
     const char *list_name; /* kind of a list; NULL: the name with "List" behind it */
     const char *const *short_names, *const *categories;     /* NULL-terminated, or NULL */
     bool namespaced;
+    uint8_t since; /* as that of a field */
     const char *storage_prefix; /* below /registry: "pods", "minions", "services/specs" */
     /* Another version of a kind shares that one's storage: its objects are kept as `stored_as` has them. NULL: as they
      * are. The hooks turn a tree of the one into a tree of the other; apiVersion and kind are set by the caller. */

@@ -500,7 +500,7 @@ static int decode_map(struct decoder *x, const struct place *at, const struct fi
 /* Go's omitempty: what disappears from canonical bytes. */
 static bool is_empty(const struct field *f, const struct json *v)
 {
-    if (f->flags & (FIELD_POINTER | FIELD_ZERO | FIELD_REQUIRED))
+    if (f->flags & (FIELD_POINTER | FIELD_ZERO | FIELD_REQUIRED | FIELD_KEEPS_NULL))
         return false;
     int64_t n;
     switch (json_type(v)) {
@@ -543,6 +543,10 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
             note(x, "unknown", &p);
             continue;
         }
+        if (x->takes && f->since == SINCE_DISABLED)
+            continue;
+        if (x->takes && (f->flags & FIELD_KEEPS_NULL) && json_type(i.value) == JSON_NULL)
+            made[slot] = json_new_null(x->d);
         if (seen[slot])
             note_duplicate(x, &p, made[slot], i.value);
         if (seen[slot] && json_type(i.value) == JSON_NULL && (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER)))

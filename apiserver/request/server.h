@@ -7,6 +7,7 @@
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "apiserver/request/counts.h"
+#include "apiserver/verbs/admission/facts.h"
 #include "common/closing.h"
 #include "common/env/env.h"
 #include "common/env/http.h"
@@ -86,6 +87,8 @@ struct apiserver {
     struct bootstrap *bootstrap;         /* NULL after the bootstrap */
     struct flow_status *flow_status;     /* NULL: not yet bootstrapped */
     struct policy_status *policy_status; /* likewise */
+    struct cluster_release release;
+    struct release_record *release_record; /* cluster/release.c */
     struct masters *masters;             /* NULL: no address to advertise */
     unsigned event_ttl_ms;
     struct expiry *expiry;         /* store leases that Events are attached to */

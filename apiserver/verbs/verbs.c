@@ -7,6 +7,7 @@
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/managed/apply.h"
+#include "apiserver/verbs/release.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/verbs/verbs_parts.h"
 #include "common/mem.h"
@@ -125,6 +126,7 @@ static int validate(const struct verb_facts *v, const struct json *o, const stru
     int code = old == NULL ? 0 : validate_version(v, o, old, f);
     if (code != 0)
         return code;
+    release_relax(v, &f->check);
     return f->check.count == 0 ? 0 : failure_invalid(f, verb_stored_kind(v), json_string_at(o, "metadata.name"));
 }
 
@@ -235,6 +237,8 @@ int verb_finish(const struct verb_facts *v, struct json_doc *d, const struct jso
         prepare_change(v, d, o, old);
     if (verb_stored_kind(v)->complete != NULL)
         verb_stored_kind(v)->complete(d, o, old, v->now_us);
+    release_hold_back(v, &f->check, o, old);
+    release_keep_nulls(v, d, o, old);
     f->check.subresource = v->subresource;
     int code = validate(v, o, old, f);
     if (code == 0 && (old == NULL || v->subresource == NULL))
@@ -305,6 +309,7 @@ int verb_replace(const struct verb_facts *v, struct json_doc *d, const struct js
         schema_default_member(d, verb_stored_kind(v)->type, "status", o);
     else if (!is_custom(v))
         schema_default(d, verb_stored_kind(v)->type, o);
+    release_keep_nulls(v, d, o, old);
     code = applied ? 0 : record(v, d, old, o, f);
     if (code == 0)
         code = admit(v, d, o, old, f);

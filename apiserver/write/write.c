@@ -59,6 +59,7 @@ static void facts_make(struct api_request *r)
     char uid[UUID_TEXT_SIZE];
     random_uuid(random, uid);
     *v = (struct verb_facts){
+        .release = r->api->release,
         .kind = r->route.kind,
         .stored = kind_hub(r->route.kind),
         .versions = &r->write->versions,

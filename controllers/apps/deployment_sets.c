@@ -51,7 +51,7 @@ static int older(const void *x, const void *y)
 /* A set's template without the label that only sets carry. */
 static struct json *plain_template(struct json_doc *d, const struct json *set)
 {
-    struct json *template = json_copy(d, json_at(set, "spec.template"));
+    struct json *template = template_stable(d, json_at(set, "spec.template"));
     json_remove(json_at(template, "metadata.labels"), HASH_LABEL);
     return template;
 }
@@ -59,7 +59,7 @@ static struct json *plain_template(struct json_doc *d, const struct json *set)
 /* The oldest of them, so that all who look choose the same. */
 static void find_current(struct rollout *r)
 {
-    const struct json *template = json_at(r->deployment, "spec.template");
+    const struct json *template = template_stable(r->plan->doc, json_at(r->deployment, "spec.template"));
     for (size_t i = 0; i < r->count && r->current == NULL; i++)
         if (json_equal(plain_template(r->plan->doc, r->sets[i].tree), template))
             r->current = &r->sets[i];
@@ -222,7 +222,8 @@ static bool name_taken(const struct rollout *r, const char *name)
 void rollout_create_set(struct rollout *r)
 {
     char hash[TEMPLATE_HASH_BYTES];
-    template_hash(json_at(r->deployment, "spec.template"), json_int_at(r->deployment, "status.collisionCount", 0), hash);
+    template_hash(template_stable(r->plan->doc, json_at(r->deployment, "spec.template")),
+                  json_int_at(r->deployment, "status.collisionCount", 0), hash);
     char *name = arena_printf(&r->plan->arena, "%.*s-%s", SLICE_ARGS(json_string_at(r->deployment, "metadata.name")), hash);
     if (name_taken(r, name)) { /* another template, or another owner, has this name: count up and try once more */
         json_set_int(r->plan->doc, r->status, "collisionCount",

@@ -44,6 +44,14 @@ static struct json *data_of(struct json_doc *d, const struct json *set)
     return data;
 }
 
+static struct json *stable_data(struct json_doc *d, const struct json *data)
+{
+    struct json *stable = json_copy(d, data);
+    if (json_at(data, "spec.template") != NULL)
+        json_set(d, json_get(stable, "spec"), "template", template_stable(d, json_at(data, "spec.template")));
+    return stable;
+}
+
 struct member {
     struct slice key;
     const struct json *value;
@@ -106,7 +114,8 @@ static void create_next(const struct view *v, struct plan *p, const struct json 
     struct slice namespace = json_string_at(set, "metadata.namespace"), owner = json_string_at(set, "metadata.name");
     for (;; r->collisions++) {
         char hash[TEMPLATE_HASH_BYTES];
-        template_hash(data, r->collisions, hash); /* unsorted, so that every release gives a template the same name */
+        /* Unsorted, so that every release gives a template the same name. */
+        template_hash(stable_data(p->doc, data), r->collisions, hash);
         char *name = arena_printf(&p->arena, "%.*s-%s", SLICE_ARGS(owner), hash);
         char *key = arena_printf(&p->arena, "%.*s/%s", SLICE_ARGS(namespace), name);
         if (view_get(v, "controllerrevisions.apps", slice_str(key)) != NULL)
@@ -128,10 +137,10 @@ void revisions_sync(const struct view *v, struct plan *p, const struct json *set
     mem_free(c.list);
     if (claims > 0)
         return;
-    struct json *data = data_of(p->doc, set);
+    struct json *data = data_of(p->doc, set), *stable = stable_data(p->doc, data);
     int64_t newest = ret->count == 0 ? 0 : ret->list[ret->count - 1].number, next = saturate_add(newest, 1);
     for (size_t i = ret->count; i-- > 0 && ret->update == NULL;)
-        if (json_equal(json_get(ret->list[i].tree, "data"), data))
+        if (json_equal(stable_data(p->doc, json_get(ret->list[i].tree, "data")), stable))
             ret->update = &ret->list[i];
     if (json_at(set, "metadata.deletionTimestamp") != NULL)
         return;

@@ -25,6 +25,42 @@ struct json *pod_of_template(struct json_doc *d, const struct json *owner, const
     return pod;
 }
 
+static bool precedes_creation_time(struct slice key)
+{
+    static const char *const names[] = {"name", "generateName",    "namespace", "selfLink",
+                                        "uid",  "resourceVersion", "generation"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (slice_is(key, names[i]))
+            return true;
+    return false;
+}
+
+/* The position matters, because the hash is that of the printed text. */
+static void add_null_time(struct json_doc *d, struct json *template)
+{
+    const struct json *metadata = json_get(template, "metadata");
+    if (metadata == NULL || json_get(metadata, "creationTimestamp") != NULL)
+        return;
+    struct json *made = json_new_object(d);
+    for (struct json_iterator i = json_iterate(metadata); json_next(&i);)
+        if (precedes_creation_time(i.key))
+            json_add_slice(d, made, i.key, json_copy(d, i.value));
+    json_set(d, made, "creationTimestamp", json_new_null(d));
+    for (struct json_iterator i = json_iterate(metadata); json_next(&i);)
+        if (!precedes_creation_time(i.key))
+            json_add_slice(d, made, i.key, json_copy(d, i.value));
+    json_set(d, template, "metadata", made);
+}
+
+struct json *template_stable(struct json_doc *d, const struct json *template)
+{
+    struct json *copy = json_copy(d, template);
+    add_null_time(d, copy);
+    for (struct json_iterator i = json_iterate(json_at(copy, "spec.volumes")); json_next(&i);)
+        add_null_time(d, json_at(i.value, "ephemeral.volumeClaimTemplate"));
+    return copy;
+}
+
 void template_hash(const struct json *value, int64_t collisions, char text[TEMPLATE_HASH_BYTES])
 {
     struct buf printed = {0};

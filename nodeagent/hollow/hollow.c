@@ -7,6 +7,7 @@
 #include "common/closing.h"
 #include "common/decimal.h"
 #include "common/kube/client/process.h"
+#include "common/kube/version.h"
 #include "common/mem.h"
 #include "nodeagent/hollow/parts.h"
 #include "nodeagent/node/report.h"
@@ -94,7 +95,7 @@ static void begin_node(struct hollow *h, struct hollow_node *n)
                   .node_ip = n->address,
                   .pod_cidr = n->pod_cidr,
                   .runtime_version = "hollow://1",
-                  .agent_version = "v1.32.0",
+                  .agent_version = KUBE_PLAIN_VERSION,
                   .port = 10250,
                   .host = {.os_image = "Linux",
                            .kernel = "hollow",

@@ -2,13 +2,14 @@
 #include "nodeagent/host/addresses.h"
 #include "nodeagent/worker/handler.h"
 
+#include "common/kube/version.h"
 #include "common/http/http_route.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
 #include <stdio.h>
 
-#define USER_AGENT "kube-probe/1.32"
-#define HOOK_USER_AGENT "kube-lifecycle/1.32"
+#define USER_AGENT "kube-probe/" KUBE_MAJOR "." KUBE_MINOR
+#define HOOK_USER_AGENT "kube-lifecycle/" KUBE_MAJOR "." KUBE_MINOR
 #define REQUESTS_MAX 10 /* of one run: Go's limit for redirects */
 
 static void on_finished(struct deferred *d)

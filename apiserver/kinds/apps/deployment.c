@@ -144,6 +144,12 @@ static const struct field fields_deployment_status[] = {
      .proto = 8,
      .flags = FIELD_POINTER,
      .check = check_not_negative, .doc = "Number of name collisions of new ReplicaSets."},
+    {.name = "terminatingReplicas",
+     .type = FIELD_INT32,
+     .proto = 9,
+     .flags = FIELD_POINTER,
+     .since = 35,
+     .doc = "Number of pods that are being deleted and have not ended yet."},
     {.name = NULL},
 };
 static const struct type type_deployment_status = {

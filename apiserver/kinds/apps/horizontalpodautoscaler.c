@@ -249,6 +249,12 @@ static const struct field fields_hpa_scaling_rules[] = {
      .proto = 3,
      .flags = FIELD_POINTER,
      .doc = "Seconds for which past recommendations are considered."},
+    {.name = "tolerance",
+     .type = FIELD_QUANTITY,
+     .proto = 4,
+     .flags = FIELD_POINTER,
+     .since = 35,
+     .doc = "Relative deviation of a metric that causes no scaling in this direction; 0.1 if absent."},
     {.name = NULL},
 };
 static const struct type type_hpa_scaling_rules = {.name = "HPAScalingRules",

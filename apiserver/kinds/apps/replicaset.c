@@ -70,6 +70,12 @@ static const struct field fields_replica_set_status[] = {
     {.name = "readyReplicas", .type = FIELD_INT32, .proto = 4, .check = check_not_negative, .doc = "Pods that are ready."},
     {.name = "availableReplicas", .type = FIELD_INT32, .proto = 5, .check = check_not_negative, .doc = "Pods ready for at least minReadySeconds."},
     CONDITIONS_ROW(type_replica_set_condition, 6),
+    {.name = "terminatingReplicas",
+     .type = FIELD_INT32,
+     .proto = 7,
+     .flags = FIELD_POINTER,
+     .since = 35,
+     .doc = "Number of pods that are being deleted and have not ended yet."},
     {.name = NULL},
 };
 static const struct type type_replica_set_status = {

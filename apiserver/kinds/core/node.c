@@ -178,6 +178,15 @@ static const struct type type_node_daemon_endpoints = {
     .fields = fields_node_daemon_endpoints,
 };
 
+static const struct field fields_node_swap_status[] = {
+    {.name = "capacity", .type = FIELD_INT64, .proto = 1, .flags = FIELD_POINTER, .doc = "Its size in bytes."},
+    {.name = NULL},
+};
+static const struct type type_node_swap_status = {
+    .name = "NodeSwapStatus",
+    .doc = "Swap space of a node.",
+    .fields = fields_node_swap_status};
+
 static const struct field fields_node_system_info[] = {
     {.name = "machineID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "ID of the installation."},
     {.name = "systemUUID", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "ID of the machine."},
@@ -205,6 +214,12 @@ static const struct field fields_node_system_info[] = {
      .proto = 10,
      .flags = FIELD_ZERO | FIELD_ALWAYS,
      .doc = "CPU architecture, such as amd64."},
+    {.name = "swap",
+     .type = FIELD_OBJECT,
+     .object = &type_node_swap_status,
+     .proto = 11,
+     .since = 33,
+     .doc = "Swap space of the node."},
     {.name = NULL},
 };
 static const struct type type_node_system_info = {
@@ -357,6 +372,12 @@ static const struct field fields_node_status[] = {
      .proto = 12,
      .doc = "Available runtime handlers."},
     {.name = "features", .type = FIELD_OBJECT, .object = &type_node_features, .proto = 13, .doc = "Supported features."},
+    {.name = "declaredFeatures",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 14,
+     .since = 36,
+     .doc = "Features of the node that pods may depend on."},
     {.name = NULL},
 };
 static const struct type type_node_status = {

@@ -20,6 +20,11 @@ static const struct field fields_pod_condition[] = {
      .flags = FIELD_ALWAYS,
      .doc = "When the condition was last checked."},
     CONDITION_CHANGE_ROWS(4, 5, 6),
+    {.name = "observedGeneration",
+     .type = FIELD_INT64,
+     .proto = 7,
+     .since = 34,
+     .doc = "Generation of the pod that the condition is based on."},
     {.name = NULL},
 };
 static const struct type type_pod_condition = {
@@ -79,6 +84,28 @@ static const struct field fields_container_state[] = {
 static const struct type type_container_state = {
     .name = "ContainerState", .doc = "State of a container; one member is set.", .fields = fields_container_state};
 
+static const struct field fields_image_volume_status[] = {
+    {.name = "imageRef", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Digest of the mounted image."},
+    {.name = NULL},
+};
+static const struct type type_image_volume_status = {
+    .name = "ImageVolumeStatus",
+    .doc = "State of an image volume.",
+    .fields = fields_image_volume_status};
+
+static const struct field fields_volume_status[] = {
+    {.name = "image",
+     .type = FIELD_OBJECT,
+     .object = &type_image_volume_status,
+     .proto = 1,
+     .doc = "State of an image volume."},
+    {.name = NULL},
+};
+static const struct type type_volume_status = {
+    .name = "VolumeStatus",
+    .doc = "State of a mounted volume.",
+    .fields = fields_volume_status};
+
 static const struct field fields_volume_mount_status[] = {
     {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the volume."},
     {.name = "mountPath", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Where it is mounted."},
@@ -88,6 +115,12 @@ static const struct field fields_volume_mount_status[] = {
      .proto = 4,
      .flags = FIELD_POINTER,
      .doc = "Whether submounts are read-only too."},
+    {.name = "volumeStatus",
+     .type = FIELD_OBJECT,
+     .object = &type_volume_status,
+     .proto = 5,
+     .since = SINCE_DISABLED,
+     .doc = "State of the volume. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_volume_mount_status = {
@@ -122,6 +155,12 @@ static const struct type type_container_user = {
 static const struct field fields_resource_health[] = {
     {.name = "resourceID", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "ID of the device."},
     {.name = "health", .type = FIELD_STRING, .proto = 2, .doc = "Healthy, Unhealthy or Unknown."},
+    {.name = "message",
+     .type = FIELD_STRING,
+     .proto = 6,
+     .flags = FIELD_POINTER,
+     .since = 36,
+     .doc = "Details of the health."},
     {.name = NULL},
 };
 static const struct type type_resource_health = {
@@ -201,6 +240,12 @@ static const struct field fields_container_status[] = {
      .patch = PATCH_MERGE,
      .merge_key = "name",
      .doc = "Status of the allocated devices."},
+    {.name = "stopSignal",
+     .type = FIELD_STRING,
+     .proto = 15,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Signal that stops it. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_container_status = {
@@ -229,6 +274,58 @@ static const struct type type_pod_resource_claim_status = {
 
 static const struct type type_host_ip = {
     .name = "HostIP", .doc = "An address of a pod's node.", .fields = fields_ip};
+
+static const struct field fields_container_extended_resource_request[] = {
+    {.name = "containerName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the container."},
+    {.name = "resourceName",
+     .type = FIELD_STRING,
+     .proto = 2,
+     .flags = FIELD_ZERO,
+     .doc = "Name of the extended resource."},
+    {.name = "requestName", .type = FIELD_STRING, .proto = 3, .flags = FIELD_ZERO, .doc = "Name of the request."},
+    {.name = NULL},
+};
+static const struct type type_container_extended_resource_request = {
+    .name = "ContainerExtendedResourceRequest",
+    .doc = "Maps an extended resource of a container to a request of a claim.",
+    .fields = fields_container_extended_resource_request};
+
+static const struct field fields_pod_extended_resource_claim_status[] = {
+    {.name = "requestMappings",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_container_extended_resource_request,
+     .proto = 1,
+     .flags = FIELD_ZERO,
+     .doc = "The request of the claim for each container and resource."},
+    {.name = "resourceClaimName", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Name of the claim."},
+    {.name = NULL},
+};
+static const struct type type_pod_extended_resource_claim_status = {
+    .name = "PodExtendedResourceClaimStatus",
+    .doc = "The ResourceClaim for the extended resources of a pod.",
+    .fields = fields_pod_extended_resource_claim_status};
+
+static const struct field fields_node_allocatable_resource_claim_status[] = {
+    {.name = "resourceClaimName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Name of the claim."},
+    {.name = "containers",
+     .type = FIELD_STRING,
+     .shape = FIELD_LIST,
+     .proto = 2,
+     .list = LIST_SET,
+     .doc = "Containers that use it."},
+    {.name = "resources",
+     .type = FIELD_QUANTITY,
+     .shape = FIELD_MAP,
+     .proto = 3,
+     .flags = FIELD_ZERO,
+     .doc = "Amounts, by resource."},
+    {.name = NULL},
+};
+static const struct type type_node_allocatable_resource_claim_status = {
+    .name = "NodeAllocatableResourceClaimStatus",
+    .doc = "Node resources that a claim provides.",
+    .fields = fields_node_allocatable_resource_claim_status};
 
 static const struct field fields_pod_status[] = {
     {.name = "phase",
@@ -296,6 +393,36 @@ static const struct field fields_pod_status[] = {
      .patch = PATCH_MERGE,
      .merge_key = "ip",
      .doc = "Addresses of its node, one per IP family."},
+    {.name = "observedGeneration",
+     .type = FIELD_INT64,
+     .proto = 17,
+     .since = 34,
+     .doc = "Generation of the pod that the node has seen."},
+    {.name = "extendedResourceClaimStatus",
+     .type = FIELD_OBJECT,
+     .object = &type_pod_extended_resource_claim_status,
+     .proto = 18,
+     .since = 36,
+     .doc = "ResourceClaim that provides its extended resources."},
+    {.name = "allocatedResources",
+     .type = FIELD_QUANTITY,
+     .shape = FIELD_MAP,
+     .proto = 19,
+     .since = 36,
+     .doc = "Resources that the node has reserved for the whole pod."},
+    {.name = "resources",
+     .type = FIELD_OBJECT,
+     .object = &type_resource_requirements,
+     .proto = 20,
+     .since = 36,
+     .doc = "Requests and limits that are in force for the whole pod."},
+    {.name = "nodeAllocatableResourceClaimStatuses",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_node_allocatable_resource_claim_status,
+     .proto = 21,
+     .since = SINCE_DISABLED,
+     .doc = "Node resources that its claims provide. The feature is disabled."},
     {.name = NULL},
 };
 /* podIP and the first of podIPs are one thing; older node agents know the one only. */

@@ -371,6 +371,11 @@ static const struct field fields_custom_resource_definition_condition[] = {
      .doc = "Type of the condition, such as Established or NamesAccepted."},
     {.name = "status", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "True, False or Unknown."},
     CONDITION_CHANGE_ROWS(3, 4, 5),
+    {.name = "observedGeneration",
+     .type = FIELD_INT64,
+     .proto = 6,
+     .since = 36,
+     .doc = "Generation of the CRD that the condition is based on."},
     {.name = NULL},
 };
 static const struct type type_custom_resource_definition_condition = {
@@ -403,6 +408,11 @@ static const struct field fields_custom_resource_definition_status[] = {
      .proto = 3,
      .flags = FIELD_ALWAYS,
      .doc = "Versions ever used for storage; they must remain in spec.versions."},
+    {.name = "observedGeneration",
+     .type = FIELD_INT64,
+     .proto = 4,
+     .since = 36,
+     .doc = "Generation of the CRD that the status is based on."},
     {.name = NULL},
 };
 static const struct type type_custom_resource_definition_status = {

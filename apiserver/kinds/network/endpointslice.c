@@ -41,6 +41,15 @@ static void check_zones(struct check *c, const struct json *v)
     names_release(&seen);
 }
 
+static const struct field fields_for_node[] = {
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the Node."},
+    {.name = NULL},
+};
+static const struct type type_for_node = {
+    .name = "ForNode",
+    .doc = "A node that should use an endpoint.",
+    .fields = fields_for_node};
+
 static const struct field fields_endpoint_hints[] = {
     {.name = "forZones",
      .type = FIELD_OBJECT,
@@ -48,6 +57,13 @@ static const struct field fields_endpoint_hints[] = {
      .object = &type_for_zone,
      .proto = 1,
      .check = check_zones, .doc = "Zones whose traffic should go to it."},
+    {.name = "forNodes",
+     .type = FIELD_OBJECT,
+     .shape = FIELD_LIST,
+     .object = &type_for_node,
+     .proto = 2,
+     .since = 34,
+     .doc = "Nodes that should use this endpoint."},
     {.name = NULL},
 };
 static const struct type type_endpoint_hints = {

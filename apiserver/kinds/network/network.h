@@ -4,8 +4,8 @@
 
 #include "apiserver/fields/kind.h"
 
-extern const struct kind kind_endpoint_slice, kind_endpoints, kind_ingress, kind_ingressclass, kind_networkpolicy,
-    kind_service;
+extern const struct kind kind_endpoint_slice, kind_endpoints, kind_ingress, kind_ingressclass, kind_ipaddress,
+    kind_networkpolicy, kind_service, kind_servicecidr;
 
 /* hooks_service.c */
 void fill_service_spec(struct json_doc *d, struct json *v);

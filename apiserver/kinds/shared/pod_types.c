@@ -57,6 +57,31 @@ static const struct type type_secret_key_selector = {
     .atomic = true,
 };
 
+static const struct field fields_file_key_selector[] = {
+    {.name = "volumeName",
+     .type = FIELD_STRING,
+     .proto = 1,
+     .flags = FIELD_REQUIRED,
+     .doc = "Name of the emptyDir volume."},
+    {.name = "path",
+     .type = FIELD_STRING,
+     .proto = 2,
+     .flags = FIELD_REQUIRED,
+     .doc = "Path of the file in the volume."},
+    {.name = "key", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "The key."},
+    {.name = "optional",
+     .type = FIELD_BOOL,
+     .proto = 4,
+     .flags = FIELD_POINTER,
+     .doc = "Whether the file or the key may be missing."},
+    {.name = NULL},
+};
+static const struct type type_file_key_selector = {
+    .name = "FileKeySelector",
+    .doc = "A key of a file with lines of the form KEY='value'.",
+    .atomic = true,
+    .fields = fields_file_key_selector};
+
 static const struct field fields_env_var_source[] = {
     {.name = "fieldRef",
      .type = FIELD_OBJECT,
@@ -78,6 +103,12 @@ static const struct field fields_env_var_source[] = {
      .object = &type_secret_key_selector,
      .proto = 4,
      .doc = "A key of a Secret."},
+    {.name = "fileKeyRef",
+     .type = FIELD_OBJECT,
+     .object = &type_file_key_selector,
+     .proto = 5,
+     .since = 35,
+     .doc = "A key of a file in an emptyDir volume."},
     {.name = NULL},
 };
 static const struct type type_env_var_source = {
@@ -318,6 +349,12 @@ static const struct field fields_lifecycle[] = {
      .object = &type_lifecycle_handler,
      .proto = 2,
      .doc = "Runs before the container is stopped."},
+    {.name = "stopSignal",
+     .type = FIELD_STRING,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = SINCE_DISABLED,
+     .doc = "Signal that stops the container. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_lifecycle = {.name = "Lifecycle",
@@ -537,6 +574,34 @@ static const char *const pull_policies[] = {"Always", "IfNotPresent", "Never", N
 
 static const char *const message_policies[] = {"FallbackToLogsOnError", "File", NULL};
 
+static const struct field fields_container_restart_rule_on_exit_codes[] = {
+    {.name = "operator", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "In or NotIn."},
+    {.name = "values", .type = FIELD_INT32, .shape = FIELD_LIST, .proto = 2, .list = LIST_SET, .doc = "Exit codes."},
+    {.name = NULL},
+};
+static const struct type type_container_restart_rule_on_exit_codes = {
+    .name = "ContainerRestartRuleOnExitCodes",
+    .doc = "A condition on the exit code.",
+    .fields = fields_container_restart_rule_on_exit_codes};
+
+static const struct field fields_container_restart_rule[] = {
+    {.name = "action",
+     .type = FIELD_STRING,
+     .proto = 1,
+     .flags = FIELD_REQUIRED,
+     .doc = "Restart or RestartAllContainers."},
+    {.name = "exitCodes",
+     .type = FIELD_OBJECT,
+     .object = &type_container_restart_rule_on_exit_codes,
+     .proto = 2,
+     .doc = "Exit codes that match."},
+    {.name = NULL},
+};
+static const struct type type_container_restart_rule = {
+    .name = "ContainerRestartRule",
+    .doc = "What happens when a container exits in a certain way.",
+    .fields = fields_container_restart_rule};
+
 /* The rows of Container and EphemeralContainer. NOTE ends the description of each field that the latter may not set. */
 #define CONTAINER_ROWS(READINESS_CHECK, NOTE) \
     {.name = "name", \
@@ -665,7 +730,14 @@ static const char *const message_policies[] = {"FallbackToLogsOnError", "File", 
      .type = FIELD_STRING, \
      .proto = 24, \
      .flags = FIELD_POINTER, \
-     .doc = "Always makes an init container a sidecar." NOTE}
+     .doc = "Always makes an init container a sidecar." NOTE}, \
+    {.name = "restartPolicyRules", \
+     .type = FIELD_OBJECT, \
+     .shape = FIELD_LIST, \
+     .object = &type_container_restart_rule, \
+     .proto = 25, \
+     .since = 35, \
+     .doc = "Rules that decide by the exit code whether it restarts. The first match applies." NOTE}
 
 static const struct field fields_container[] = {
     CONTAINER_ROWS(check_readiness, ""),
@@ -1085,6 +1157,15 @@ static const char *const dns_policies[] = {"ClusterFirstWithHostNet", "ClusterFi
 
 static const char *const preemption_policies[] = {"Never", "PreemptLowerPriority", NULL};
 
+static const struct field fields_pod_scheduling_group[] = {
+    {.name = "podGroupName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_POINTER, .doc = "Name of the PodGroup."},
+    {.name = NULL},
+};
+static const struct type type_pod_scheduling_group = {
+    .name = "PodSchedulingGroup",
+    .doc = "The group that a pod is scheduled with.",
+    .fields = fields_pod_scheduling_group};
+
 static const struct field fields_pod_spec[] = {
     {.name = "volumes",
      .type = FIELD_OBJECT,
@@ -1327,6 +1408,18 @@ static const struct field fields_pod_spec[] = {
      .object = &type_resource_requirements,
      .proto = 40,
      .doc = "Resources of the whole pod."},
+    {.name = "hostnameOverride",
+     .type = FIELD_STRING,
+     .proto = 41,
+     .flags = FIELD_POINTER,
+     .since = 35,
+     .doc = "Host name that its processes see. It has no effect on DNS."},
+    {.name = "schedulingGroup",
+     .type = FIELD_OBJECT,
+     .object = &type_pod_scheduling_group,
+     .proto = 43,
+     .since = SINCE_DISABLED,
+     .doc = "Group of pods that are scheduled together. The feature is disabled."},
     {.name = NULL},
 };
 const struct type type_pod_spec = {

@@ -499,6 +499,29 @@ static const struct type type_cluster_trust_bundle_projection = {
     .fields = fields_cluster_trust_bundle_projection,
 };
 
+static const struct field fields_pod_certificate_projection[] = {
+    {.name = "signerName", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "Signer of the certificate."},
+    {.name = "keyType", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Type of the key."},
+    {.name = "maxExpirationSeconds",
+     .type = FIELD_INT32,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .doc = "Longest lifetime of the certificate."},
+    {.name = "credentialBundlePath", .type = FIELD_STRING, .proto = 4, .doc = "File for the key and the chain."},
+    {.name = "keyPath", .type = FIELD_STRING, .proto = 5, .doc = "File for the key."},
+    {.name = "certificateChainPath", .type = FIELD_STRING, .proto = 6, .doc = "File for the chain."},
+    {.name = "userAnnotations",
+     .type = FIELD_STRING,
+     .shape = FIELD_MAP,
+     .proto = 7,
+     .doc = "Annotations for the signer."},
+    {.name = NULL},
+};
+static const struct type type_pod_certificate_projection = {
+    .name = "PodCertificateProjection",
+    .doc = "A key and a certificate that the node requests for a pod.",
+    .fields = fields_pod_certificate_projection};
+
 static const struct field fields_volume_projection[] = {
     {.name = "secret", .type = FIELD_OBJECT, .object = &type_secret_projection, .proto = 1, .doc = "Keys of a Secret."},
     {.name = "downwardAPI",
@@ -521,6 +544,12 @@ static const struct field fields_volume_projection[] = {
      .object = &type_cluster_trust_bundle_projection,
      .proto = 5,
      .doc = "Trusted certificates."},
+    {.name = "podCertificate",
+     .type = FIELD_OBJECT,
+     .object = &type_pod_certificate_projection,
+     .proto = 6,
+     .since = SINCE_DISABLED,
+     .doc = "A key and a certificate for the pod. The feature is disabled."},
     {.name = NULL},
 };
 static const struct type type_volume_projection = {.name = "VolumeProjection",

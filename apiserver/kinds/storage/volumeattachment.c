@@ -88,6 +88,12 @@ static void check_status(struct check *c, const struct json *object, const struc
 static const struct field fields_volume_error[] = {
     {.name = "time", .type = FIELD_TIME, .proto = 1, .flags = FIELD_ALWAYS, .doc = "When the error occurred."},
     {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message, without secrets."},
+    {.name = "errorCode",
+     .type = FIELD_INT32,
+     .proto = 3,
+     .flags = FIELD_POINTER,
+     .since = 35,
+     .doc = "gRPC code of the error."},
     {.name = NULL},
 };
 static const struct type type_volume_error = {

@@ -14,7 +14,19 @@ struct remarks {
 };
 void remark(const struct remarks *r, const char *key, struct slice text);
 
+/* What the cluster as a whole supports. All zeros: everything, with all rules. */
+struct cluster_release {
+    unsigned held_at; /* the minor version of the oldest master, if that is not this server's; else 0 */
+    bool lenient;     /* rules that came after 1.32 only warn */
+};
+
+static inline bool release_serves(const struct cluster_release *r, unsigned since)
+{
+    return r->held_at == 0 || since <= r->held_at;
+}
+
 struct verb_facts {
+    struct cluster_release release;
     const struct kind *kind;      /* the requested version */
     const struct kind *stored;    /* kind_hub: the version of old objects and results; NULL: `kind` */
     struct versions *versions;    /* NULL: no conversion webhook can be called */

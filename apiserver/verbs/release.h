@@ -1,0 +1,21 @@
+/* Keeps writes compatible with the cluster's older masters, objects and users. Pure. verbs.c calls this with the
+ * facts that cluster/release.c has established. */
+#ifndef APISERVER_VERBS_RELEASE_H
+#define APISERVER_VERBS_RELEASE_H
+
+#include "apiserver/verbs/admission/facts.h"
+
+/* An older master drops the fields that it does not know at its next write. So while there is one, such a field is an
+ * error, or is removed if it is part of the status. `old` may be NULL. */
+void release_hold_back(const struct verb_facts *v, struct check *c, struct json *o, const struct json *old);
+
+/* Before 1.34, templates had `creationTimestamp: null`. Older controllers replace all pods if that changes, so objects
+ * that have it keep it, and all objects get it while there is an older master. */
+void release_keep_nulls(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old);
+
+/* In a lenient cluster, turns the errors of check_mark_strict into warnings. */
+void release_relax(const struct verb_facts *v, struct check *c);
+
+#define RELEASE_LENIENT_NOTE "(accepted only because this cluster was upgraded; see the setting strictRules)"
+
+#endif
