@@ -18,12 +18,13 @@ enum node_kind {
     NODE_CALL,   /* arguments; with `member` the first is the receiver */
     NODE_LIST,
     NODE_MAP,     /* key, value, key, value, … */
-    NODE_MESSAGE, /* a protobuf message: parsed, but never valid in Kubernetes */
+    NODE_MESSAGE, /* Name{field: value}: field name, value, … */
     NODE_AND,     /* two or more operands, as for NODE_OR */
     NODE_OR,
     NODE_IF,   /* condition, then, else */
     NODE_LOOP, /* range, filter or NULL, body */
     NODE_LET,  /* optMap and optFlatMap: an optional and a body */
+    NODE_BIND, /* cel.bind: a value and a body */
 };
 
 enum loop_kind { LOOP_ALL, LOOP_EXISTS, LOOP_EXISTS_ONE, LOOP_LIST, LOOP_MAP, LOOP_MAP_ENTRY };
@@ -54,7 +55,7 @@ struct node {
     bool *optional_items; /* of lists and maps: `?item`; NULL: none */
 
     enum loop_kind loop;
-    struct slice variables[2]; /* of a loop or LET; the second may be empty */
+    struct slice variables[2]; /* of a loop, LET or BIND; the second may be empty */
     uint32_t variables_at;     /* the slot of the first variable */
 
     enum node_place place; /* of a name */

@@ -19,6 +19,7 @@ struct cel_program {
     const struct node *root;
     struct checked checked;
     const struct cel_type *declared; /* the first variable's type, if estimates are enabled */
+    bool exact_paths;
 };
 
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors)
@@ -26,7 +27,7 @@ int cel_compile(struct slice text, const struct cel_options *options, struct cel
     struct cel_program *p = NEW(struct cel_program);
     struct complaints complaints = {.arena = &p->arena};
     struct slice kept = arena_slice(&p->arena, text); /* names in the tree point into it */
-    struct node *root = cel_parse(&p->arena, kept, &complaints);
+    struct node *root = cel_parse(&p->arena, kept, options->bindings, &complaints);
     if (root != NULL)
         cel_check(&p->arena, root, options, &complaints, &p->checked);
     if (complaints.count > 0) {
@@ -36,6 +37,7 @@ int cel_compile(struct slice text, const struct cel_options *options, struct cel
     }
     p->root = root;
     p->declared = options->estimated ? options->variables[0].type : NULL;
+    p->exact_paths = options->exact_paths;
     *ret = p;
     return 0;
 }
@@ -52,10 +54,21 @@ void cel_program_free(struct cel_program *p)
 
 const struct cel_type *cel_program_type(const struct cel_program *p) { return p->checked.type; }
 
+unsigned cel_expression_since(struct slice text)
+{
+    struct cel_program *p = NULL;
+    struct buf errors = {0};
+    const int code = cel_compile(text, &(struct cel_options){.unchecked = true, .mixed_literals = true}, &p, &errors);
+    const unsigned since = code == 0 ? p->checked.since : 0;
+    cel_program_free(p);
+    buf_release(&errors);
+    return since;
+}
+
 uint64_t cel_estimate(const struct cel_program *p)
 {
     ASSERT(p->declared != NULL);
-    return cel_estimate_tree(p->root, p->declared, p->checked.locals);
+    return cel_estimate_tree(p->root, p->declared, p->exact_paths, p->checked.locals);
 }
 
 void cel_run_begin(struct cel_run *r, struct arena *arena, uint64_t cost_max)

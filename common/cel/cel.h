@@ -1,4 +1,4 @@
-/* The Common Expression Language of Kubernetes 1.32, for the API server. An expression is compiled once against its
+/* The Common Expression Language of Kubernetes, for the API server and the scheduler. An expression is compiled once against its
  * declared variables. It is then evaluated over their values, such as JSON, within a cost limit.
  *
  *   struct cel_variable self = {"self", type};
@@ -30,17 +30,24 @@ struct cel_variable {
 struct cel_options {
     const struct cel_variable *variables;
     size_t variables_count;
-    const struct cel_function *functions; /* extra functions; ends with a nameless row; may be NULL */
+    const struct cel_function *functions; /* extra ones, up to a nameless row; may be NULL; not with `patches` */
     const char *container;                /* names are looked up in it first ("a.b"); NULL: none, as in Kubernetes */
     bool mixed_literals;                  /* allows [1, 'a'], which Kubernetes refuses */
     bool unchecked;                       /* type and name errors appear only at run time */
     bool estimated;                       /* enables cel_estimate; not with `unchecked` */
+    bool exact_paths;                     /* the estimate takes sizes only from paths that begin at the variable */
+    bool bindings;                        /* enables cel.bind */
+    bool patches;                         /* enables Object{…}, JSONPatch{…} and jsonpatch.escapeKey */
 };
 
 /* ERR_INVALID: `errors` has the errors and their positions, as cel-go prints them. */
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors);
 void cel_program_free(struct cel_program *p);                         /* NULL is fine */
 const struct cel_type *cel_program_type(const struct cel_program *p); /* of its results */
+
+/* The Kubernetes minor version from which all functions of the expression exist. 0: they are all in 1.32, or the
+ * expression does not parse. */
+unsigned cel_expression_since(struct slice text);
 
 /* The worst-case cost of an evaluation, as Kubernetes estimates it from the sizes that the first variable's type
  * declares. UINT64_MAX: the estimate overflows. */

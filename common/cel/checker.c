@@ -186,7 +186,7 @@ static const struct cel_type *member_type(struct checker *c, struct node *n, con
     case CEL_OPTIONAL: return member_type(c, n, t->parameters[0]);
     case CEL_OBJECT: {
         const struct cel_field *field = cel_type_field(t, n->name);
-        return field != NULL ? field->type : wrong(c, n, "undefined field '%.*s'", n->name);
+        return field != NULL ? field->type : t->open ? dyn() : wrong(c, n, "undefined field '%.*s'", n->name);
     }
     default: return wrong(c, n, "type '%.*s' does not support field selection", type_text(c, t));
     }
@@ -336,6 +336,11 @@ static const struct cel_type *check_literals(struct checker *c, struct node *n, 
     return good || c->options->unchecked ? result : wrong(c, n, "invalid %.*s argument", n->name);
 }
 
+static const struct cel_function *extra_functions(const struct checker *c)
+{
+    return c->options->patches ? cel_patches : c->options->functions;
+}
+
 /* "ip.isCanonical(x)" is parsed as a member call, but names a global function. */
 static struct slice qualified(struct checker *c, const struct node *n)
 {
@@ -345,7 +350,7 @@ static struct slice qualified(struct checker *c, const struct node *n)
     struct slice name = slice_str(arena_printf(c->arena, "%.*s.%.*s", SLICE_ARGS(target), SLICE_ARGS(n->name)));
     struct matching none = {.c = c, .count = SIZE_MAX};
     for (size_t step = 0; next_candidate(c, name, &step, &candidate);)
-        if (cel_functions_named(candidate, c->options->functions, match, &none))
+        if (cel_functions_named(candidate, extra_functions(c), match, &none))
             return candidate;
     return (struct slice){0};
 }
@@ -369,7 +374,7 @@ static const struct cel_type *check_call(struct checker *c, struct node *n)
     struct slice name = n->absolute ? slice_str(arena_printf(c->arena, ".%.*s", SLICE_ARGS(n->name))) : n->name;
     bool known = false;
     for (size_t step = 0; !known && next_candidate(c, name, &step, &candidate);)
-        known = cel_functions_named(candidate, c->options->functions, match, &m);
+        known = cel_functions_named(candidate, extra_functions(c), match, &m);
     if (!known)
         return undeclared(c, n, n->name);
     if (m.found == 0)
@@ -377,6 +382,7 @@ static const struct cel_type *check_call(struct checker *c, struct node *n)
                            n->member);
     n->overloads = arena_dup(c->arena, m.list, m.found * sizeof *m.list);
     n->overloads_count = m.found;
+    c->result->since = MAX(c->result->since, cel_function_since(m.list[0].function)); /* the oldest comes first */
     return check_literals(c, n, c->options->unchecked ? dyn() : m.result);
 }
 
@@ -436,6 +442,27 @@ static const struct cel_type *check_map(struct checker *c, struct node *n)
     fold(c, n);
     return cel_type_map(c->arena, key != NULL ? key : unify_fresh(&c->types),
                         value != NULL ? value : unify_fresh(&c->types));
+}
+
+static const struct cel_type *check_message(struct checker *c, struct node *n)
+{
+    const struct cel_type *t = c->options->patches ? cel_patch_type(c->arena, n->name) : NULL;
+    if (t == NULL)
+        return undeclared(c, n, n->name);
+    n->value = cel_type_value(t);
+    for (size_t i = 0; i < n->count; i += 2) {
+        struct node *key = n->children[i];
+        const struct cel_field *field = cel_type_field(t, key->value.text);
+        const struct cel_type *found = item_type(c, n, i + 1);
+        if (field == NULL && !t->open)
+            (void)wrong(c, key, "undefined field '%.*s'", key->value.text); /* the literal keeps its type */
+        if (field == NULL || assign(c, field->type, found))
+            continue;
+        const struct slice a = type_text(c, field->type), b = type_text(c, found);
+        complain(c->complaints, key->position, "expected type of field '%s' is '%.*s' but provided type is '%.*s'",
+                 field->name, SLICE_ARGS(a), SLICE_ARGS(b));
+    }
+    return t;
 }
 
 /* Conditions and loops. */
@@ -557,6 +584,18 @@ static const struct cel_type *check_let(struct checker *c, struct node *n)
     return assign(c, optional, body) ? optional : mismatch(c, n->children[1], optional, body);
 }
 
+static const struct cel_type *check_bind(struct checker *c, struct node *n)
+{
+    const struct local *outer = c->locals;
+    const struct cel_type *value = check(c, n->children[0]);
+    struct local variable;
+    n->variables_at = c->depth;
+    local_enter(c, &variable, n->variables[0], value);
+    const struct cel_type *body = check(c, n->children[1]);
+    locals_leave(c, outer, 1);
+    return body;
+}
+
 static const struct cel_type *type_of(struct checker *c, struct node *n)
 {
     if (unify_exhausted(&c->types))
@@ -570,12 +609,13 @@ static const struct cel_type *type_of(struct checker *c, struct node *n)
     case NODE_CALL: return check_call(c, n);
     case NODE_LIST: return check_list(c, n);
     case NODE_MAP: return check_map(c, n);
-    case NODE_MESSAGE: return undeclared(c, n, n->name);
+    case NODE_MESSAGE: return check_message(c, n);
     case NODE_AND:
     case NODE_OR: return check_logical(c, n);
     case NODE_IF: return check_if(c, n);
     case NODE_LOOP: return check_loop(c, n);
     case NODE_LET: return check_let(c, n);
+    case NODE_BIND: return check_bind(c, n);
     }
     return dyn();
 }

@@ -8,6 +8,7 @@
 struct checked {
     const struct cel_type *type;
     uint32_t locals; /* the most loop variables that are live at once */
+    unsigned since;  /* see cel_expression_since */
     struct node
         *regexes; /* calls with a compiled pattern, linked by next_regex; the caller frees them, also on error */
 };

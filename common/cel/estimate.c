@@ -1,6 +1,6 @@
 /* The cost estimator: one bottom-up walk, as in cel-go. Sizes come from literals, from functions that declare the
- * size of their results, or else from the schema at the value's path. A value without a path is looked up as if it
- * were the first variable. That is an accident of cel-go, but it decides which rules Kubernetes accepts. */
+ * size of their results, or else from the schema at the value's path. In a CRD, a value without a path is looked up
+ * as if it were the first variable. That is an accident of cel-go, but it decides which rules Kubernetes accepts. */
 #include "common/base.h"
 
 #include "common/cel/cel.h"
@@ -25,12 +25,15 @@ struct estimate {
     bool sized; /* `size` comes from the expression itself */
     struct range size;
     struct place place;
+    bool entries_sized; /* a literal, with these sizes of its keys and values */
+    struct range keys, values;
     const struct node *node;
 };
 
 struct estimator {
     const struct cel_type *root;
-    struct place *locals; /* by slot */
+    bool exact_paths;
+    struct estimate *locals; /* by slot */
 };
 
 static uint64_t plus(uint64_t a, uint64_t b) { return a > MANY - b ? MANY : a + b; }
@@ -39,6 +42,8 @@ static uint64_t times(uint64_t a, uint64_t b) { return b != 0 && a > MANY / b ? 
 static uint64_t share(uint64_t a, double factor)
 {
     double exact = (double)a * factor;
+    if (exact >= 0x1p64)
+        return MANY;
     uint64_t whole = (uint64_t)exact;
     return whole + ((double)whole < exact);
 }
@@ -61,11 +66,13 @@ static struct range range_join(struct range a, struct range b)
 
 static struct place below(const struct estimator *e, struct place place, const struct cel_type *next)
 {
-    return (struct place){true, place.known ? next : e->root};
+    return (struct place){true, place.known ? next : e->exact_paths ? NULL : e->root};
 }
 
 static struct place member(const struct estimator *e, struct place place, struct slice name)
 {
+    if (e->exact_paths && place.at != NULL && place.at->kind == CEL_MAP && place.at->parameters[1]->kind == CEL_DYN)
+        return below(e, place, place.at->parameters[1]); /* an attribute of a device */
     const struct cel_field *field =
         place.at == NULL || place.at->kind != CEL_OBJECT ? NULL : cel_type_field(place.at, name);
     return below(e, place, field == NULL ? NULL : field->type);
@@ -137,6 +144,12 @@ enum charge {
     CHARGE_SETS,
     CHARGE_SETS_TWICE,
     CHARGE_SELECTOR,
+    CHARGE_DYN,
+    CHARGE_SLICE,
+    CHARGE_RANGE,
+    CHARGE_FLATTEN, /* and reverse, which costs as much as one level */
+    CHARGE_DISTINCT,
+    CHARGE_SORT,
 };
 
 static const struct {
@@ -184,6 +197,8 @@ static const struct {
     {"isCIDR", CHARGE_READ},
     {"quantity", CHARGE_READ},
     {"isQuantity", CHARGE_READ},
+    {"semver", CHARGE_READ},
+    {"isSemver", CHARGE_READ},
     {"ip.isCanonical", CHARGE_READ_TWICE},
     {"containsIP", CHARGE_INSIDE},
     {"containsCIDR", CHARGE_INSIDE},
@@ -191,6 +206,14 @@ static const struct {
     {"sets.contains", CHARGE_SETS},
     {"sets.intersects", CHARGE_SETS},
     {"sets.equivalent", CHARGE_SETS_TWICE},
+    {"dyn", CHARGE_DYN},
+    {"slice", CHARGE_SLICE},
+    {"lists.range", CHARGE_RANGE},
+    {"flatten", CHARGE_FLATTEN},
+    {"reverse", CHARGE_FLATTEN},
+    {"distinct", CHARGE_DISTINCT},
+    {"sort", CHARGE_SORT},
+    {"@sortByAssociatedKeys", CHARGE_SORT},
 };
 
 struct call {
@@ -331,6 +354,26 @@ static void charge_selector(struct call *c)
     charge(c, plus(10, plus(tenth(size), times(share(size, 0.5), 50))));
 }
 
+/* The argument if it is a literal int. */
+static uint64_t literal_or(const struct call *c, size_t index, uint64_t fallback)
+{
+    const struct node *n = c->arguments[index].node;
+    return n->kind == NODE_VALUE && n->value.kind == CEL_INT ? (uint64_t)MAX(n->value.integer, (int64_t)0) : fallback;
+}
+
+static void charge_new_list(struct call *c, uint64_t size, double factor)
+{
+    charge(c, plus(share(size, factor), 11));
+    result(c, (struct range){0, size});
+}
+
+/* cel-go takes the number of comparisons for the size of the result as well. */
+static void charge_pairs(struct call *c, bool texts)
+{
+    const uint64_t size = size_of(&c->arguments[c->node->count - 1]).max;
+    charge_new_list(c, times(size, size), texts ? 2.1 : 2);
+}
+
 static void charge_overload(struct call *c, enum charge how, const struct overload *o)
 {
     const struct estimate *a = c->arguments;
@@ -380,6 +423,17 @@ static void charge_overload(struct call *c, enum charge how, const struct overlo
     case CHARGE_SETS_TWICE: pattern = 1; /* fall through */
     case CHARGE_SETS: charge(c, plus(times(times(size_of(&a[0]).max, size_of(&a[1]).max), 1 + pattern), 1)); break;
     case CHARGE_SELECTOR: charge_selector(c); break;
+    case CHARGE_DYN:
+        charge(c, 1);
+        result(c, size_or_one(&a[0]));
+        break;
+    case CHARGE_SLICE: charge_new_list(c, literal_or(c, 2, size_of(&a[0]).max) - literal_or(c, 1, 0), 1); break;
+    case CHARGE_RANGE: charge_new_list(c, literal_or(c, 0, MANY), 1); break;
+    case CHARGE_FLATTEN:
+        charge_new_list(c, size_of(&a[0]).max, o->count > 1 ? (double)literal_or(c, 1, MANY) : 1);
+        break;
+    case CHARGE_DISTINCT: charge_pairs(c, false); break;
+    case CHARGE_SORT: charge_pairs(c, is_text(o->parameters[o->count - 1]->parameters[0])); break;
     }
 }
 
@@ -424,11 +478,13 @@ static void look_loop(struct estimator *e, const struct node *n, struct estimate
 {
     struct estimate range = look(e, n->children[0]);
     const struct cel_type *t = range.node->type;
-    e->locals[n->variables_at] = t->kind == CEL_LIST  ? element(e, range.place)
-                                 : t->kind == CEL_MAP ? key(e, range.place)
-                                                      : (struct place){0};
-    if (n->variables[1].size > 0)
-        e->locals[n->variables_at + 1] = (struct place){true, e->root};
+    const struct estimate keys = {.place = key(e, range.place), .sized = range.entries_sized, .size = range.keys},
+                          values = {
+                              .place = element(e, range.place), .sized = range.entries_sized, .size = range.values};
+    const bool two = n->variables[1].size > 0;
+    e->locals[n->variables_at] = t->kind == CEL_LIST && !two ? values : keys;
+    if (two)
+        e->locals[n->variables_at + 1] = values;
     uint64_t filter = n->children[1] == NULL ? 0 : look(e, n->children[1]).cost, body = look(e, n->children[2]).cost;
     uint64_t around = n->loop == LOOP_ALL || n->loop == LOOP_EXISTS ? 1
                       : n->loop == LOOP_EXISTS_ONE                  ? 2
@@ -437,6 +493,8 @@ static void look_loop(struct estimator *e, const struct node *n, struct estimate
     ret->size = size_or_one(&range);
     ret->sized = true;
     ret->cost = plus(plus(range.cost, around), times(ret->size.max, turn(n, filter, body)));
+    if (n->loop <= LOOP_EXISTS_ONE)
+        ret->size = (struct range){1, 1};
 }
 
 static void look_if(struct estimator *e, const struct node *n, struct estimate *ret)
@@ -452,17 +510,43 @@ static void look_if(struct estimator *e, const struct node *n, struct estimate *
 static void look_let(struct estimator *e, const struct node *n, struct estimate *ret)
 {
     struct estimate optional = look(e, n->children[0]);
-    e->locals[n->variables_at] = (struct place){true, e->root};
+    e->locals[n->variables_at] = (struct estimate){.place = below(e, (struct place){0}, NULL)};
     ret->cost = plus(plus(times(optional.cost, 2), n->optional ? 12 : 13), look(e, n->children[1]).cost);
     ret->size = (struct range){0, MANY};
     ret->sized = true;
 }
 
+/* The expansion loops over an empty list. */
+static void look_bind(struct estimator *e, const struct node *n, struct estimate *ret)
+{
+    const struct estimate value = look(e, n->children[0]);
+    e->locals[n->variables_at] = value;
+    const struct estimate body = look(e, n->children[1]);
+    ret->cost = plus(plus(value.cost, 10), body.cost);
+    ret->size = size_or_one(&body);
+    ret->sized = true;
+}
+
+/* The size from a local name's path comes before that of its value. */
+static void look_name(const struct estimator *e, const struct node *n, struct estimate *ret)
+{
+    *ret = n->place == PLACE_LOCAL ? e->locals[n->slot] : (struct estimate){.place = {true, e->root}};
+    ret->sized = ret->sized && ret->place.at == NULL;
+    ret->cost = 1;
+    ret->node = n;
+}
+
 static void look_literal(struct estimator *e, const struct node *n, struct estimate *ret)
 {
     bool map = n->kind == NODE_MAP || (n->kind == NODE_VALUE && n->value.kind == CEL_MAP);
-    for (size_t i = 0; i < n->count; i++)
-        ret->cost = plus(ret->cost, look(e, n->children[i]).cost);
+    ret->entries_sized = true;
+    ret->keys.max = !map;
+    for (size_t i = 0; i < n->count; i++) {
+        const struct estimate item = look(e, n->children[i]);
+        struct range *sizes = map && i % 2 == 0 ? &ret->keys : &ret->values;
+        *sizes = i < 1u + map ? size_or_one(&item) : range_join(*sizes, size_or_one(&item));
+        ret->cost = plus(ret->cost, item.cost);
+    }
     ret->cost = plus(ret->cost, map ? 30 : 10);
     ret->size.min = ret->size.max = map ? n->count / 2 : n->count;
     ret->sized = true;
@@ -474,7 +558,7 @@ static void look_value(struct estimator *e, const struct node *n, struct estimat
         look_literal(e, n, ret); /* of constants, folded */
     } else if (n->value.kind == CEL_TYPE) {
         ret->cost = 1; /* a name like others */
-        ret->place = (struct place){true, e->root};
+        ret->place = below(e, (struct place){0}, NULL);
     } else {
         ret->size.min = ret->size.max = cel_size(&n->value);
         ret->sized = true;
@@ -494,8 +578,11 @@ static void look_index(struct estimator *e, const struct node *n, struct estimat
     struct estimate operand = look(e, n->children[0]);
     const struct cel_type *t = n->children[0]->type;
     ret->cost = plus(plus(operand.cost, look(e, n->children[1]).cost), 1);
-    if (!n->optional && t->kind != CEL_OPTIONAL)
-        ret->place = element(e, operand.place);
+    if (n->optional || t->kind == CEL_OPTIONAL)
+        return;
+    ret->place = element(e, operand.place);
+    ret->sized = operand.entries_sized;
+    ret->size = operand.values;
 }
 
 static struct estimate look(struct estimator *e, const struct node *n)
@@ -503,10 +590,7 @@ static struct estimate look(struct estimator *e, const struct node *n)
     struct estimate ret = {.node = n};
     switch (n->kind) {
     case NODE_VALUE: look_value(e, n, &ret); break;
-    case NODE_NAME:
-        ret.cost = 1;
-        ret.place = n->place == PLACE_LOCAL ? e->locals[n->slot] : (struct place){true, e->root};
-        break;
+    case NODE_NAME: look_name(e, n, &ret); break;
     case NODE_SELECT: look_select(e, n, &ret); break;
     case NODE_HAS: ret.cost = look(e, n->children[0]).cost; break;
     case NODE_INDEX: look_index(e, n, &ret); break;
@@ -521,14 +605,16 @@ static struct estimate look(struct estimator *e, const struct node *n)
     case NODE_IF: look_if(e, n, &ret); break;
     case NODE_LOOP: look_loop(e, n, &ret); break;
     case NODE_LET: look_let(e, n, &ret); break;
-    case NODE_MESSAGE: break; /* not checked */
+    case NODE_BIND: look_bind(e, n, &ret); break;
+    case NODE_MESSAGE: break; /* mutations are not estimated */
     }
     return ret;
 }
 
-uint64_t cel_estimate_tree(const struct node *n, const struct cel_type *root, size_t locals)
+uint64_t cel_estimate_tree(const struct node *n, const struct cel_type *root, bool exact_paths, size_t locals)
 {
-    struct estimator e = {.root = root, .locals = mem_zalloc((locals + 1) * sizeof *e.locals)};
+    struct estimator e = {
+        .root = root, .exact_paths = exact_paths, .locals = mem_zalloc((locals + 1) * sizeof *e.locals)};
     uint64_t cost = look(&e, n).cost;
     mem_free(e.locals);
     return cost;

@@ -5,8 +5,8 @@
 
 #include "common/cel/ast.h"
 
-/* `n` is a checked tree. `root` is the type of the first variable, and `locals` the most loop variables that are
+/* `n` is a checked tree, and `exact_paths` the option. `root` is the type of the first variable, and `locals` the most loop variables that are
  * live at once. UINT64_MAX: the estimate overflows. */
-uint64_t cel_estimate_tree(const struct node *n, const struct cel_type *root, size_t locals);
+uint64_t cel_estimate_tree(const struct node *n, const struct cel_type *root, bool exact_paths, size_t locals);
 
 #endif

@@ -6,12 +6,14 @@
 
 #include "common/cel/eval.h"
 #include "common/cel/functions.h"
+#include "common/cel/json_value.h"
 
 #include <inttypes.h>
 #include <math.h>
 
 #define COST_LIST_MADE 10
 #define COST_MAP_MADE 30
+#define COST_OBJECT_MADE 40
 #define COST_LET 3   /* hasValue(), value() and of() */
 #define NODE_WORK 16 /* the work of one node, in bytes (cel_work) */
 
@@ -46,8 +48,10 @@ static bool look_up(struct cel_run *r, const struct cel_value *container, const 
                     struct cel_value *ret)
 {
     *ret = cel_null();
+    if (container->kind == CEL_MAP && container->map->fallback != NULL)
+        *ret = *container->map->fallback;
     if (container->kind == CEL_MAP)
-        return cel_map_find(r, container->map, *key, ret);
+        return cel_map_find(r, container->map, *key, ret) || container->map->fallback != NULL;
     if (container->kind != CEL_LIST || (key->kind != CEL_INT && key->kind != CEL_UINT && key->kind != CEL_DOUBLE)) {
         *ret = cel_no_overload();
         return false;
@@ -217,6 +221,14 @@ static struct cel_value eval_map(struct cel_run *r, const struct node *n)
     return cel_charge(r, COST_MAP_MADE) && cel_reserve(r, 0) ? cel_map_of(r, entries, count) : cel_ended();
 }
 
+static struct cel_value eval_message(struct cel_run *r, const struct node *n)
+{
+    struct cel_value v = eval_map(r, n);
+    if (v.kind == CEL_MAP)
+        v.map->type = n->value.type;
+    return cel_charge(r, COST_OBJECT_MADE - COST_MAP_MADE) ? v : cel_ended();
+}
+
 /* `decides` is the value that short-circuits: false for &&, true for ||. */
 static struct cel_value eval_logical(struct cel_run *r, const struct node *n, bool decides)
 {
@@ -256,6 +268,13 @@ static struct cel_value eval_let(struct cel_run *r, const struct node *n)
     if (body.kind == CEL_ERROR || (n->optional && body.kind == CEL_OPTIONAL))
         return body;
     return n->optional ? cel_no_overload() : cel_optional_of(r, body);
+}
+
+/* An error is bound like any value, so it matters only if the body uses the name. */
+static struct cel_value eval_bind(struct cel_run *r, const struct node *n)
+{
+    r->locals[n->variables_at] = cel_evaluate(r, n->children[0]);
+    return cel_evaluate(r, n->children[1]);
 }
 
 /* Loops. */
@@ -409,7 +428,8 @@ struct cel_value cel_evaluate(struct cel_run *r, const struct node *n)
     case NODE_IF: return eval_if(r, n);
     case NODE_LOOP: return eval_loop(r, n);
     case NODE_LET: return eval_let(r, n);
-    case NODE_MESSAGE: /* the checker replaced it with an error */ break;
+    case NODE_BIND: return eval_bind(r, n);
+    case NODE_MESSAGE: return eval_message(r, n);
     }
     return cel_no_overload();
 }

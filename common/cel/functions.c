@@ -3,17 +3,31 @@
 
 #include "common/cel/functions.h"
 
-static const struct cel_function *const libraries[] = {
-    cel_operators, cel_conversions, cel_times,      cel_strings,   cel_formatting, cel_lists,     cel_sets,
-    cel_regexes,   cel_urls,        cel_quantities, cel_addresses, cel_formats,    cel_optionals, cel_authorization,
+static const struct {
+    const struct cel_function *rows;
+    unsigned since; /* the first version that accepts all of them in a new expression; 0: 1.32 or earlier */
+} libraries[] = {
+    {cel_operators, 0},  {cel_conversions, 0},   {cel_times, 0},     {cel_strings, 0},
+    {cel_formatting, 0}, {cel_lists, 0},         {cel_sets, 0},      {cel_regexes, 0},
+    {cel_urls, 0},       {cel_quantities, 0},    {cel_addresses, 0}, {cel_formats, 0},
+    {cel_optionals, 0},  {cel_authorization, 0}, {cel_semvers, 34},  {cel_sequences, 35},
 };
+
+unsigned cel_function_since(const struct cel_function *f)
+{
+    for (size_t i = 0; i < ARRAY_LEN(libraries); i++)
+        for (const struct cel_function *row = libraries[i].rows; libraries[i].since > 0 && row->name != NULL; row++)
+            if (row == f)
+                return libraries[i].since;
+    return 0;
+}
 
 bool cel_functions_named(struct slice name, const struct cel_function *more,
                          void (*each)(void *arg, const struct cel_function *f), void *arg)
 {
     bool found = false;
     for (size_t i = 0; i <= ARRAY_LEN(libraries); i++) {
-        for (const struct cel_function *f = i < ARRAY_LEN(libraries) ? libraries[i] : more;
+        for (const struct cel_function *f = i < ARRAY_LEN(libraries) ? libraries[i].rows : more;
              f != NULL && f->name != NULL; f++) {
             if (slice_is(name, f->name)) {
                 each(arg, f);

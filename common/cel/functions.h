@@ -37,11 +37,19 @@ struct cel_function {
 /* Each table ends with a row without a name. */
 extern const struct cel_function cel_operators[], cel_conversions[], cel_times[], cel_strings[], cel_formatting[],
     cel_lists[], cel_sets[], cel_regexes[], cel_urls[], cel_quantities[], cel_addresses[], cel_formats[],
-    cel_optionals[], cel_authorization[];
+    cel_optionals[], cel_authorization[], cel_semvers[], cel_sequences[], cel_patches[];
+
+/* As quantity() and semver() do. The value may point into `text`. */
+struct cel_value cel_quantity_parse(struct cel_run *r, struct slice text);
+struct cel_value cel_semver_parse(struct cel_run *r, struct slice text);
+/* The type of a literal with that name in a mutation; NULL: there is none. */
+const struct cel_type *cel_patch_type(struct arena *arena, struct slice name);
 
 /* Calls `each` for every row with that name, the built-in rows first. False if there is none. */
 bool cel_functions_named(struct slice name, const struct cel_function *more,
                          void (*each)(void *arg, const struct cel_function *f), void *arg);
+
+unsigned cel_function_since(const struct cel_function *f); /* see cel_expression_since */
 
 uint64_t cel_call_cost(enum cel_cost cost, const struct cel_value *arguments);
 

@@ -241,7 +241,10 @@ struct cel_value cel_from_json(struct cel_run *r, const struct json *v, const st
     }
 }
 
-/* Back to JSON. */
+/* Back to JSON. The run's limit of work then allows half a million values, or 16 MiB of text. */
+
+#define JSON_VALUE_WORK 512
+#define JSON_BYTE_WORK 16
 
 static int list_to_json(struct cel_run *r, struct cel_list *l, struct json_doc *d, struct json **ret,
                         struct err *reterr)
@@ -280,6 +283,10 @@ static int map_to_json(struct cel_run *r, struct cel_map *m, struct json_doc *d,
 int cel_to_json(struct cel_run *r, const struct cel_value *v, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct buf text = {0};
+    /* A value that repeats others can be exponentially large. */
+    if (!cel_work(r, JSON_VALUE_WORK +
+                         (v->kind == CEL_STRING || v->kind == CEL_BYTES ? v->text.size * JSON_BYTE_WORK : 0)))
+        return err_set(reterr, ERR_INVALID, "the value is too large");
     switch (v->kind) {
     case CEL_NULL: *ret = json_new_null(d); return 0;
     case CEL_BOOL: *ret = json_new_bool(d, v->boolean); return 0;

@@ -18,7 +18,8 @@ struct cel_map {
     uint32_t *slots; /* hash index: position + 1 in entries, 0 when free; NULL: none yet */
     size_t slots_count;
     const struct json *json;
-    const struct cel_type *type; /* map or object */
+    const struct cel_type *type;      /* map or object; NULL for a map that is not a view */
+    const struct cel_value *fallback; /* the result of selecting an absent key; NULL: an error */
 };
 
 void cel_view_items(struct cel_run *r, struct cel_list *l);

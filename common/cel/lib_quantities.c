@@ -20,11 +20,16 @@ static struct cel_value made(struct cel_run *r, struct quantity q)
     return (struct cel_value){.kind = CEL_OPAQUE, .opaque = {&class, arena_dup(r->arena, &q, sizeof q)}};
 }
 
-static struct cel_value quantity(struct cel_run *r, const struct cel_value *a)
+struct cel_value cel_quantity_parse(struct cel_run *r, struct slice text)
 {
     struct quantity q;
     struct err why;
-    return quantity_parse(a[0].text, &q, &why) == 0 ? made(r, q) : cel_error_of(r, "%s", why.message);
+    return quantity_parse(text, &q, &why) == 0 ? made(r, q) : cel_error_of(r, "%s", why.message);
+}
+
+static struct cel_value quantity(struct cel_run *r, const struct cel_value *a)
+{
+    return cel_quantity_parse(r, a[0].text);
 }
 
 static struct cel_value is_quantity(struct cel_run *r UNUSED, const struct cel_value *a)

@@ -1,4 +1,4 @@
-/* Expands the macros, for the parser: has, the loops with one or two variables, optMap and optFlatMap. */
+/* Expands the macros, for the parser: has, the loops with one or two variables, optMap, optFlatMap, sortBy and cel.bind. */
 #include "common/base.h"
 
 #include "common/cel/parser.h"
@@ -84,12 +84,60 @@ static struct node *let(struct parser *p, const struct node *call)
     return variable(p, call->children[1], &n->variables[0]) ? n : NULL;
 }
 
+static struct node *bind(struct parser *p, const struct node *call)
+{
+    struct node *n = node_new(p, NODE_BIND, call->position, 2);
+    const struct node *name = call->children[1];
+    if (name->kind != NODE_NAME || name->absolute) {
+        complain(p->complaints, name->position, "cel.bind() variable names must be simple identifiers");
+        return NULL;
+    }
+    n->variables[0] = name->name;
+    n->children[0] = call->children[2];
+    n->children[1] = call->children[3];
+    return n;
+}
+
+#define SORT_INPUT SLICE("@__sortBy_input__")
+
+static struct node *sort_input(struct parser *p, uint32_t position)
+{
+    struct node *n = node_new(p, NODE_NAME, position, 0);
+    n->name = SORT_INPUT;
+    return n;
+}
+
+/* list.sortBy(e, key) is cel.bind(input, list, input.@sortByAssociatedKeys(input.map(e, key))). */
+static struct node *sort_by(struct parser *p, const struct node *call)
+{
+    struct node *n = node_new(p, NODE_BIND, call->position, 2), *sort = node_new(p, NODE_CALL, call->position, 2),
+                *keys = node_new(p, NODE_LOOP, call->position, 3);
+    keys->loop = LOOP_LIST;
+    keys->children[0] = sort_input(p, call->position);
+    keys->children[2] = call->children[2];
+    sort->name = SLICE("@sortByAssociatedKeys");
+    sort->member = true;
+    sort->children[0] = sort_input(p, call->position);
+    sort->children[1] = keys;
+    n->variables[0] = SORT_INPUT;
+    n->children[0] = call->children[0];
+    n->children[1] = sort;
+    if (!variable(p, call->children[1], &keys->variables[0]) || node_done(p, keys) == NULL)
+        return NULL;
+    return node_done(p, sort) == NULL ? NULL : n;
+}
+
 struct node *macro_expand(struct parser *p, struct node *call)
 {
     if (!call->member)
         return slice_is(call->name, "has") && call->count == 1 ? has(p, call) : call;
     if ((slice_is(call->name, "optMap") || slice_is(call->name, "optFlatMap")) && call->count == 3)
         return let(p, call);
+    if (slice_is(call->name, "sortBy") && call->count == 3)
+        return sort_by(p, call);
+    if (p->bindings && slice_is(call->name, "bind") && call->count == 4 && call->children[0]->kind == NODE_NAME &&
+        slice_is(call->children[0]->name, "cel"))
+        return bind(p, call);
     for (size_t i = 0; i < ARRAY_LEN(loops); i++)
         if (call->count == loops[i].arguments + 1 && slice_is(call->name, loops[i].name))
             return loop(p, call, i);

@@ -122,6 +122,7 @@ static struct node *map(struct parser *p, enum node_kind kind)
             key = expression(p);
         } else if (p->token.kind == TOKEN_NAME || p->token.kind == TOKEN_QUOTED_NAME) {
             key = node_new(p, NODE_VALUE, p->token.position, 0);
+            key->value = cel_string(p->token.text);
             next(p);
         }
         if (key == NULL || !take(p, ":"))
@@ -263,6 +264,22 @@ static bool names_a_type(const struct node *n)
     return n->kind == NODE_NAME;
 }
 
+/* "a.b.c" for a node that names_a_type. */
+static struct slice type_name(struct parser *p, const struct node *n)
+{
+    size_t size = n->name.size;
+    for (const struct node *at = n; at->kind == NODE_SELECT; at = at->children[0])
+        size += at->children[0]->name.size + 1;
+    char *text = arena_alloc(p->arena, size + 1), *end = text + size;
+    for (; n->kind == NODE_SELECT; n = n->children[0]) {
+        end -= n->name.size;
+        memcpy(end, n->name.data, n->name.size);
+        *--end = '.';
+    }
+    memcpy(text, n->name.data, n->name.size);
+    return (struct slice){text, size};
+}
+
 /* Parses what follows an operand: selections, member calls and indexes. */
 static struct node *member(struct parser *p, struct node *n)
 {
@@ -280,7 +297,7 @@ static struct node *member(struct parser *p, struct node *n)
             struct node *type = n;
             n = map(p, NODE_MESSAGE);
             if (n != NULL)
-                n->name = type->name;
+                n->name = type_name(p, type);
         } else {
             break;
         }
@@ -403,9 +420,12 @@ static struct node *expression(struct parser *p)
     return n;
 }
 
-struct node *cel_parse(struct arena *arena, struct slice text, struct complaints *complaints)
+struct node *cel_parse(struct arena *arena, struct slice text, bool bindings, struct complaints *complaints)
 {
-    struct parser p = {.arena = arena, .complaints = complaints, .lexer = {.text = text, .complaints = complaints}};
+    struct parser p = {.arena = arena,
+                       .complaints = complaints,
+                       .lexer = {.text = text, .complaints = complaints},
+                       .bindings = bindings};
     size_t length = cel_text_length(text);
     if (length > CEL_TEXT_MAX || !json_utf8(text)) {
         complain(complaints, 0,

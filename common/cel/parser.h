@@ -10,10 +10,11 @@ struct parser {
     struct lexer lexer;
     struct token token; /* the one to be read next */
     unsigned depth;
+    bool bindings; /* cel.bind is a macro */
 };
 
 /* NULL on a syntax error. */
-struct node *cel_parse(struct arena *arena, struct slice text, struct complaints *complaints);
+struct node *cel_parse(struct arena *arena, struct slice text, bool bindings, struct complaints *complaints);
 
 struct node *node_new(struct parser *p, enum node_kind kind, uint32_t position, size_t count);
 /* Computes the node's height from its children. */

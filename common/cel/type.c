@@ -192,6 +192,7 @@ bool cel_type_named(struct slice name, const struct cel_type **ret)
         {.kind = CEL_OPAQUE, .name = "net.CIDR"},
         {.kind = CEL_OPAQUE, .name = "kubernetes.URL"},
         {.kind = CEL_OPAQUE, .name = "kubernetes.Quantity"},
+        {.kind = CEL_OPAQUE, .name = "kubernetes.Semver"},
         {.kind = CEL_OPAQUE, .name = "kubernetes.NamedFormat"},
         {.kind = CEL_OPAQUE, .name = "kubernetes.authorization.Authorizer"},
         {.kind = CEL_OPAQUE, .name = "kubernetes.authorization.ResourceCheck"},

@@ -45,6 +45,7 @@ struct cel_type {
     const struct cel_type *parameters[CEL_PARAMETERS_MAX]; /* a list's element type; a map's key and value types */
     const struct cel_field *fields;
     size_t fields_count;
+    bool open; /* of an object: every field exists, and is dyn */
     unsigned number;
     uint64_t size_max;  /* the largest cel_size that the schema allows; 0 if not applicable */
     uint64_t bytes_min; /* of the shortest value as JSON */

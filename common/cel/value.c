@@ -75,8 +75,15 @@ struct cel_value cel_optional_of(struct cel_run *r, struct cel_value v)
     return CEL_VALUE_OF(CEL_OPTIONAL, inside, arena_dup(r->arena, &v, sizeof v));
 }
 
+const char *cel_literal_name(const struct cel_value *v)
+{
+    return v->kind == CEL_MAP && v->map->json == NULL && v->map->type != NULL ? v->map->type->name : NULL;
+}
+
 const struct cel_type *cel_type_of(const struct cel_value *v)
 {
+    if (cel_literal_name(v) != NULL)
+        return v->map->type;
     return v->kind == CEL_OPAQUE ? &v->opaque.class->type : cel_type_plain(v->kind);
 }
 
@@ -203,7 +210,9 @@ static bool containers_equal(struct cel_run *r, const struct cel_value *a, const
 {
     if (!cel_charge(r, MIN(cel_size(a), cel_size(b)) / 10))
         return false;
-    return a->kind == CEL_LIST ? lists_equal(r, a->list, b->list) : maps_equal(r, a->map, b->map);
+    if (a->kind == CEL_LIST)
+        return lists_equal(r, a->list, b->list);
+    return cel_type_equal(cel_type_of(a), cel_type_of(b)) && maps_equal(r, a->map, b->map);
 }
 
 bool cel_equal(struct cel_run *r, const struct cel_value *a, const struct cel_value *b)
@@ -317,6 +326,14 @@ struct cel_value cel_map_of(struct cel_run *r, struct cel_entry *entries, size_t
     }
     if (key_repeats(r, m))
         return cel_error("Failed with repeated key");
+    return CEL_VALUE_OF(CEL_MAP, map, m);
+}
+
+struct cel_value cel_map_of_distinct(struct cel_run *r, const struct cel_entry *entries, size_t n,
+                                     const struct cel_value *fallback)
+{
+    struct cel_map *m = arena_alloc(r->arena, sizeof *m);
+    *m = (struct cel_map){.entries = entries, .size = n, .fallback = fallback};
     return CEL_VALUE_OF(CEL_MAP, map, m);
 }
 

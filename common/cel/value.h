@@ -99,6 +99,12 @@ const struct cel_value *cel_list_items(struct cel_run *r, struct cel_list *l);
 
 /* Keeps `entries`. Returns an error for a repeated key, or for a key that is not a bool, int, uint or string. */
 struct cel_value cel_map_of(struct cel_run *r, struct cel_entry *entries, size_t n);
+/* The same for keys that are known to be valid and distinct. Selecting an absent key gives `*fallback`, unless that is
+ * NULL. Keeps both. */
+struct cel_value cel_map_of_distinct(struct cel_run *r, const struct cel_entry *entries, size_t n,
+                                     const struct cel_value *fallback);
+/* The type name of a map that was written as a literal such as Object.spec{…}; NULL for any other value. */
+const char *cel_literal_name(const struct cel_value *v);
 size_t cel_map_size(const struct cel_map *m);
 const struct cel_entry *cel_map_entries(struct cel_run *r, struct cel_map *m);
 /* False if the key is absent. Numbers of different kinds match by value. */

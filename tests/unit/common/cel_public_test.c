@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdio.h>
 
-/* What does not apply to Kubernetes 1.32: the cases of a file and section (NULL: all) in whose text `holds` stands
+/* What does not apply to Kubernetes: the cases of a file and section (NULL: all) in whose text `holds` stands
  * (NULL: all of them). */
 static const struct group {
     const char *file, *section, *holds;
@@ -25,11 +25,10 @@ static const struct group {
     {"comparisons", NULL, "google.protobuf.Value{", "protobuf's message for any JSON"},
     {NULL, NULL, "TestAllTypes", "other cases with a message of protobuf"},
     {"block_ext", NULL, NULL, "cel.block, which only optimizers write"},
-    {"bindings_ext", NULL, NULL, "cel.bind: 1.32 does not have it"},
-    {"math_ext", NULL, NULL, "the math library: 1.32 does not have it"},
-    {"encoders_ext", NULL, NULL, "the encoders library: 1.32 does not have it"},
+    {"math_ext", NULL, NULL, "the math library: Kubernetes does not have it"},
+    {"encoders_ext", NULL, NULL, "the encoders library: Kubernetes does not have it"},
     {"network_ext", "ipv4", "::ffff:c0a8", "IPv4 addresses written as IPv6: Kubernetes refuses them"},
-    {"string_ext", "reverse", NULL, "version 3 of the strings library: 1.32 has version 2"},
+    {"string_ext", "reverse", NULL, "version 3 of the strings library: Kubernetes has version 2"},
 };
 
 struct tally {
@@ -279,6 +278,7 @@ static bool passes(const struct textproto *test, struct buf *why)
         .functions = c.functions,
         .container = arena_strdup(&arena, textproto_value(test, "container")),
         .mixed_literals = true,
+        .bindings = true,
         .unchecked = slice_is(textproto_value(test, "disable_check"), "true"),
     };
     /* What Kubernetes refuses at once, others only find when it runs. */

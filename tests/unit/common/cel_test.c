@@ -4,6 +4,7 @@
 
 #include "common/cel/authorizer.h"
 #include "common/cel/cel.h"
+#include "common/kube/device_selector.h"
 
 #include <stdio.h>
 
@@ -498,13 +499,107 @@ static void authorizer(void **state)
     }
 }
 
+static void versions_and_lists(void **state)
+{
+    (void)state;
+    static const char *const rules[] = {
+        "semver('1.2.3').major() == 1 && semver('1.2.3').minor() == 2 && semver('1.2.3-a-b+c.01').patch() == 3",
+        "semver('1.2.3+a') == semver('1.2.3+b') && semver('1.10.0').isGreaterThan(semver('1.9.0'))",
+        "semver('v01.2', true) == semver('1.2.0') && semver('1.0.00-a', true) == semver('1.0.0-a')",
+        "isSemver('1', true) && !isSemver('1', false) && !isSemver('', true) && !isSemver('1.0-a', true)",
+        "['', 'v1.0.0', '1.0', '1.0.0-', '1.0.0+', '1.0.0-a..b', '1.0.0-01', '1..0', ' 1.0.0'].all(v, !isSemver(v))",
+        /* the order of semver.org, section 11 */
+        "[['alpha', 'alpha.1', 'alpha.beta', 'beta', 'beta.2', 'beta.11', 'rc.1'].map(p, semver('1.0.0-' + p)) +"
+        " [semver('1.0.0')]].all(l, l.all(i, a, l.all(k, b, a.compareTo(b) == (i < k ? -1 : i > k ? 1 : 0))))",
+        "self.spec.hosts.first().value() == 'a.example' && [1, 2].last().value() == 2 && ![].first().hasValue()",
+        "optional.unwrap([optional.of(1), optional.none()]) == [1] && [self.?no, self.?spec.name].unwrapOpt() == "
+        "['web-1']",
+        "[1, 2, 3, 4].slice(1, 3) == [2, 3] && [].slice(0, 0) == [] && [1, 2].reverse() == [2, 1]",
+        "[[1], [], [2, 3]].flatten() == [1, 2, 3] && [[[1]], [[2]]].flatten(2) == [1, 2] && [[1]].flatten(0) == [[1]]",
+        "[1, 2, 1, 3, 2].distinct() == [1, 2, 3] && lists.range(3) == [0, 1, 2] && lists.range(-1) == []",
+        "['b', 'c', 'a'].sort() == ['a', 'b', 'c'] && self.spec.hosts.reverse().sort() == self.spec.hosts",
+        "self.spec.ports.sortBy(p, -p.port).map(p, p.name) == ['https', 'http']",
+    };
+    all_true(rules, ARRAY_LEN(rules), NULL);
+    error_is("semver('1.02.3')", "Minor number must not contain leading zeroes \"02\"");
+    error_is("semver('1.2.x')", "Invalid character(s) found in patch number \"x\"");
+    error_is("[1].slice(0, 2)", "cannot slice(0, 2), list is length 1");
+    error_is("[1].flatten(-1)", "level must be non-negative");
+    error_is("[dyn(1), dyn('a')].sort()", "list elements must have the same type");
+    error_is("self.spec.ports.sort()", "list elements must be comparable");
+    error_is("lists.range(9223372036854775807)", "operation cancelled: actual cost limit exceeded");
+    error_is("lists.range(708).sort()", "operation cancelled: actual cost limit exceeded");
+    refused("Object{}", NULL,
+            "ERROR: <input>:1:7: undeclared reference to 'Object' (in container '')\n | Object{}\n | ......^");
+    assert_int_equal(cel_expression_since(SLICE("self.a.compareTo(quantity('1')) == 0")), 0);
+    assert_int_equal(cel_expression_since(SLICE("self.a.all(v, isSemver(v))")), 34);
+    assert_int_equal(cel_expression_since(SLICE("self.a.sortBy(e, e.b)[0].c")), 35);
+}
+
+static void device_selectors(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *text, *outcome;
+        uint64_t cost; /* by the rules of cel-go's estimator; 0: not compared */
+    } cases[] = {
+        {"device.driver == 'gpu.example'", "true", 4},
+        {"device.attributes['gpu.example'].healthy", "true", 4},
+        {"device.attributes['gpu.example'].model.lowerAscii() == 'a100'", "true", 12},
+        {"device.attributes['other.example'].index == 1", "false", 5},
+        {"device.attributes['gpu.example'].firmware.isGreaterThan(semver('1.2.0'))", "true", 6},
+        {"device.capacity['gpu.example'].memory.compareTo(quantity('40Gi')) >= 0", "true", 7},
+        {"cel.bind(a, device.attributes['gpu.example'], a.healthy && a.model.startsWith('A'))", "true", 18},
+        {"['A100', 'H100'].exists(m, device.attributes['gpu.example'].model.contains(m))", "true", 43},
+        {"device.attributes['none'].size() == 0 && !('none' in device.attributes)", "true", 0},
+        {"device.attributes['none'].?a.orValue(false) || device.allowMultipleAllocations", "false", 0},
+        {"lists.range(10).sortBy(e, -e)[0] == 9", "true", 397},
+        {"device.attributes['none'].a", "no such key: a", 0},
+        {"device.attributes['gpu.example'].model", "CEL result of type string could not be converted to bool", 0},
+        {"lists.range(2000).all(a, lists.range(2000).size() > 0)", "operation cancelled: actual cost limit exceeded",
+         0},
+        {"device.driver", "must evaluate to bool or the unknown type, not string", 0},
+        {"device.x", "compilation failed: ERROR: <input>:1:7: undefined field 'x'\n | device.x\n | ......^", 0},
+    };
+    struct json_doc *d = json_doc_new();
+    struct json *device;
+    assert_ok(
+        json_parse(d,
+                   SLICE("{\"attributes\": {\"model\": {\"string\": \"A100\"}, \"other.example/index\": {\"int\": 0},"
+                         " \"gpu.example/healthy\": {\"bool\": true}, \"firmware\": {\"version\": \"1.10.0\"}},"
+                         " \"capacity\": {\"memory\": {\"value\": \"80Gi\"}}}"),
+                   &device, NULL));
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct device_selector *s = NULL;
+        struct err why;
+        bool matches = false;
+        int code = device_selector_compile(slice_str(cases[i].text), &s, &why);
+        if (code == 0)
+            code = device_selector_matches(s, SLICE("gpu.example"), device, &matches, &why);
+        assert_string_equal(code != 0 ? why.message : matches ? "true" : "false", cases[i].outcome);
+        if (cases[i].cost > 0)
+            assert_int_equal(device_selector_cost(s), cases[i].cost);
+        device_selector_free(s);
+    }
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(rules_over_json),    cmocka_unit_test(rules_over_types),     cmocka_unit_test(libraries),
-        cmocka_unit_test(errors_at_run_time), cmocka_unit_test(errors_when_compiled), cmocka_unit_test(cost_is_counted),
-        cmocka_unit_test(budget_ends_it),     cmocka_unit_test(large_objects),        cmocka_unit_test(deep_and_long),
-        cmocka_unit_test(results_as_json),    cmocka_unit_test(authorizer),
+        cmocka_unit_test(rules_over_json),
+        cmocka_unit_test(rules_over_types),
+        cmocka_unit_test(libraries),
+        cmocka_unit_test(errors_at_run_time),
+        cmocka_unit_test(errors_when_compiled),
+        cmocka_unit_test(cost_is_counted),
+        cmocka_unit_test(budget_ends_it),
+        cmocka_unit_test(large_objects),
+        cmocka_unit_test(deep_and_long),
+        cmocka_unit_test(results_as_json),
+        cmocka_unit_test(authorizer),
+        cmocka_unit_test(versions_and_lists),
+        cmocka_unit_test(device_selectors),
     };
     return RUN_TESTS(tests);
 }
