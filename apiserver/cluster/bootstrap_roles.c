@@ -30,10 +30,12 @@ static const struct rule view[] = {
      "replicationcontrollers/scale serviceaccounts services services/status",
      READ, NULL, NULL},
     {"core",
-     "bindings events limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas "
+     "bindings limitranges namespaces/status pods/log pods/status replicationcontrollers/status resourcequotas "
      "resourcequotas/status",
      READ, NULL, NULL},
     {"core", "namespaces", READ, NULL, NULL},
+    {"core events.k8s.io", "events", READ, NULL, NULL},
+    {"resource.k8s.io", "resourceclaims resourceclaims/status resourceclaimtemplates", READ, NULL, NULL},
     {"discovery.k8s.io", "endpointslices", READ, NULL, NULL},
     {"apps",
      "controllerrevisions daemonsets/status deployments/status replicasets/status statefulsets/status daemonsets "
@@ -60,8 +62,10 @@ static const struct rule edit[] = {
     {"core",
      "pods pods/attach pods/exec pods/portforward pods/proxy configmaps persistentvolumeclaims "
      "replicationcontrollers "
-     "replicationcontrollers/scale secrets serviceaccounts services services/proxy events",
+     "replicationcontrollers/scale secrets serviceaccounts services services/proxy",
      CHANGE, NULL, NULL},
+    {"core events.k8s.io", "events", CHANGE, NULL, NULL},
+    {"resource.k8s.io", "resourceclaims resourceclaimtemplates", CHANGE, NULL, NULL},
     {"core", "pods/eviction serviceaccounts/token", "create", NULL, NULL},
     {"apps",
      "deployments/rollback daemonsets deployments deployments/scale replicasets replicasets/scale statefulsets "
@@ -101,7 +105,10 @@ static const struct rule basic_user[] = {
 static const struct rule public_info[] = {{.verbs = "get", .paths = "/healthz /livez /readyz /version /version/"}, {0}};
 
 static const struct rule monitoring[] = {
-    {.verbs = "get", .paths = "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"}, {0}};
+    {.verbs = "get", .paths = "/healthz /healthz/* /livez /livez/* /metrics /metrics/slis /readyz /readyz/*"},
+    {"core", "nodes/metrics", "get", NULL, NULL},
+    {0},
+};
 
 static const struct rule auth_delegator[] = {{"authentication.k8s.io", "tokenreviews", "create", NULL, NULL},
                                              {"authorization.k8s.io", "subjectaccessreviews", "create", NULL, NULL},
@@ -117,6 +124,7 @@ static const struct rule node_proxier[] = {
     {"core", "nodes", READ, NULL, NULL},
     {"core events.k8s.io", "events", "create patch update", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
+    {"networking.k8s.io", "servicecidrs", "list watch", NULL, NULL},
     {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL}, /* for policies between pods */
     {"core", "pods namespaces", "list watch", NULL, NULL},
     {0},
@@ -126,7 +134,7 @@ static const struct rule node_proxier[] = {
 static const struct rule netproxy[] = {
     {"core", "services nodes namespaces pods/network", "list watch", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
-    {"networking.k8s.io", "networkpolicies", "list watch", NULL, NULL},
+    {"networking.k8s.io", "networkpolicies servicecidrs", "list watch", NULL, NULL},
     {"core", "events", "create", NULL, NULL},
     {0},
 };
@@ -175,6 +183,11 @@ static const struct rule kube_scheduler[] = {
     {"apps", "statefulsets", READ, NULL, NULL},
     {"policy", "poddisruptionbudgets", READ, NULL, NULL},
     {"storage.k8s.io", "csidrivers csinodes csistoragecapacities volumeattachments", READ, NULL, NULL},
+    {"resource.k8s.io", "deviceclasses resourceslices", READ, NULL, NULL},
+    {"resource.k8s.io", "resourceclaims", "create delete get list patch update watch", NULL, NULL},
+    {"resource.k8s.io", "resourceclaims/status", "get list patch update watch", NULL, NULL},
+    {"resource.k8s.io", "resourceclaims/binding", "patch update", NULL, NULL},
+    {"core", "pods/finalizers", "update", NULL, NULL},
     REVIEWS,
     {0},
 };
@@ -213,13 +226,13 @@ static const struct rule bootstrapper[] = {
     {"certificates.k8s.io", "certificatesigningrequests", "create get list watch", NULL, NULL}, {0}};
 static const struct rule kubelet_admin[] = {
     {"core", "nodes", "get list proxy watch", NULL, NULL},
-    {"core", "nodes/log nodes/metrics nodes/proxy nodes/stats", "*", NULL, NULL},
+    {"core", "nodes/configz nodes/healthz nodes/log nodes/metrics nodes/pods nodes/proxy nodes/stats", "*", NULL, NULL},
     {0},
 };
 /* It has no subjects: the Node authorizer grants permissions by a node's pods. */
 static const struct rule node[] = {
     REVIEWS,
-    {"core", "events", "create patch update", NULL, NULL},
+    EVENTS,
     {"core", "serviceaccounts", "get", NULL, NULL},
     {"authorization.k8s.io", "localsubjectaccessreviews", "create", NULL, NULL},
     {"core", "services", READ, NULL, NULL},
@@ -237,6 +250,8 @@ static const struct rule node[] = {
     {"storage.k8s.io", "csidrivers", READ, NULL, NULL},
     {"storage.k8s.io", "csinodes", "create delete get patch update", NULL, NULL},
     {"node.k8s.io", "runtimeclasses", READ, NULL, NULL},
+    {"resource.k8s.io", "resourceclaims", "get", NULL, NULL},
+    {"resource.k8s.io", "resourceslices", "deletecollection", NULL, NULL},
     {0},
 };
 
@@ -292,6 +307,11 @@ static const struct controller_role {
       {"apps extensions", "replicasets", "create delete get list patch update watch", NULL, NULL},
       {"core", "pods", "get list update watch", NULL, NULL},
       EVENTS}},
+    {CONTROLLER "device-taint-eviction-controller",
+     {{"core", "pods", "delete get list watch", NULL, NULL},
+      {"core", "pods/status", "patch update", NULL, NULL},
+      {"resource.k8s.io", "deviceclasses resourceclaims resourceslices", READ, NULL, NULL},
+      EVENTS}},
     {CONTROLLER "disruption-controller",
      {{"apps extensions", "deployments replicasets", READ, NULL, NULL},
       {"core", "replicationcontrollers", READ, NULL, NULL},
@@ -325,7 +345,6 @@ static const struct controller_role {
      {{"core", "persistentvolumes", "get list patch update watch", NULL, NULL},
       {"core", "persistentvolumeclaims/status", "patch update", NULL, NULL},
       {"core", "persistentvolumeclaims", READ, NULL, NULL},
-      {"core", "services", "get", NULL, NULL},
       EVENTS}},
     {CONTROLLER "generic-garbage-collector", {{"*", "*", "delete get list patch update watch", NULL, NULL}, EVENTS}},
     {CONTROLLER "horizontal-pod-autoscaler",
@@ -361,7 +380,6 @@ static const struct controller_role {
       {"storage.k8s.io", "storageclasses", READ, NULL, NULL},
       {"core", "nodes", "list watch", NULL, NULL},
       {"core", "events", "watch", NULL, NULL},
-      {"core", "services", "get", NULL, NULL},
       EVENTS}},
     {CONTROLLER "pod-garbage-collector",
      {{"core", "pods", "delete list watch", NULL, NULL},
@@ -371,6 +389,7 @@ static const struct controller_role {
      {{"core", "persistentvolumes", "get list update watch", NULL, NULL}, EVENTS}},
     {CONTROLLER "pvc-protection-controller",
      {{"core", "persistentvolumeclaims", "get list update watch", NULL, NULL},
+      {"core", "persistentvolumeclaims/status", "update", NULL, NULL},
       {"core", "pods", READ, NULL, NULL},
       EVENTS}},
     {CONTROLLER "replicaset-controller",
@@ -383,12 +402,28 @@ static const struct controller_role {
       {"core", "replicationcontrollers/finalizers replicationcontrollers/status", "update", NULL, NULL},
       {"core", "pods", "create delete list patch watch", NULL, NULL},
       EVENTS}},
+    {CONTROLLER "resource-claim-controller",
+     {{"core", "pods", READ, NULL, NULL},
+      {"core", "pods/finalizers", "update", NULL, NULL},
+      {"core", "pods/status", "patch update", NULL, NULL},
+      {"resource.k8s.io", "resourceclaims", "create delete get list patch update watch", NULL, NULL},
+      {"resource.k8s.io", "resourceclaims/binding resourceclaims/status", "patch update", NULL, NULL},
+      EVENTS}},
     {CONTROLLER "resourcequota-controller",
      {{"*", "*", "list watch", NULL, NULL}, {"core", "resourcequotas/status", "update", NULL, NULL}, EVENTS}},
     {CONTROLLER "root-ca-cert-publisher", {{"core", "configmaps", "create update", NULL, NULL}, EVENTS}},
     {CONTROLLER "route-controller",
      {{"core", "nodes", "list watch", NULL, NULL}, {"core", "nodes/status", "patch", NULL, NULL}, EVENTS}},
+    {CONTROLLER "selinux-warning-controller",
+     {{"core", "persistentvolumeclaims persistentvolumes pods", READ, NULL, NULL},
+      {"storage.k8s.io", "csidrivers", READ, NULL, NULL},
+      EVENTS}},
     {CONTROLLER "service-account-controller", {{"core", "serviceaccounts", "create", NULL, NULL}, EVENTS}},
+    {CONTROLLER "service-cidrs-controller",
+     {{"networking.k8s.io", "servicecidrs", "get list patch update watch", NULL, NULL},
+      {"networking.k8s.io", "servicecidrs/finalizers servicecidrs/status", "patch update", NULL, NULL},
+      {"networking.k8s.io", "ipaddresses", READ, NULL, NULL},
+      EVENTS}},
     {CONTROLLER "service-controller",
      {{"core", "services", READ, NULL, NULL},
       {"core", "services/status", "patch update", NULL, NULL},
@@ -407,6 +442,10 @@ static const struct controller_role {
     {CONTROLLER "validatingadmissionpolicy-status-controller",
      {{"admissionregistration.k8s.io", "validatingadmissionpolicies", READ, NULL, NULL},
       {"admissionregistration.k8s.io", "validatingadmissionpolicies/status", "get patch update", NULL, NULL},
+      EVENTS}},
+    {CONTROLLER "volumeattributesclass-protection-controller",
+     {{"core", "persistentvolumeclaims persistentvolumes", READ, NULL, NULL},
+      {"storage.k8s.io", "volumeattributesclasses", "get list update watch", NULL, NULL},
       EVENTS}},
 };
 

@@ -1,5 +1,5 @@
-/* Paths, kinds and texts of validation errors. The wording of values follows Go's %q and %#v, which is what users of
- * Kubernetes see and search for. */
+/* Paths, kinds and texts of validation errors. Values are shown as JSON, which is what users of Kubernetes see and search
+ * for. */
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
@@ -161,35 +161,24 @@ void check_leave(struct check *c, size_t mark)
         c->path.data[mark] = '\0';
 }
 
+/* Go's JSON encoder escapes the characters of HTML. A plain string does not pass through it. */
 static void append_value(const struct json *bad, struct buf *out)
 {
-    switch (json_type(bad)) {
-    case JSON_STRING: json_print_string(json_string(bad), out); break;
-    case JSON_OBJECT:
-        buf_append_str(out, "map[string]string{");
-        struct json_iterator i = json_iterate(bad);
-        while (json_next(&i)) {
-            if (i.position > 1)
-                buf_append_str(out, ", ");
-            json_print_string(i.key, out);
-            buf_append_char(out, ':');
-            json_print(i.value, out);
-        }
-        buf_append_char(out, '}');
-        break;
-    case JSON_ARRAY:
-        buf_append_str(out, "[]string{");
-        struct json_iterator e = json_iterate(bad);
-        while (json_next(&e)) {
-            buf_append_str(out, e.position > 1 ? ", " : "");
-            append_value(e.value, out);
-        }
-        buf_append_char(out, '}');
-        break;
-    case JSON_NONE: /* Go's field package shows a nil pointer as a string */
-    case JSON_NULL: buf_append_str(out, "\"null\""); break;
-    default: json_print(bad, out);
+    struct buf text = {0};
+    if (json_type(bad) == JSON_STRING) {
+        json_print_string(json_string(bad), out);
+        return;
     }
+    if (bad == NULL)
+        buf_append_str(&text, "null");
+    else
+        json_print(bad, &text);
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == '<' || text.data[i] == '>' || text.data[i] == '&')
+            buf_printf(out, "\\u%04x", (unsigned)text.data[i]);
+        else
+            buf_append_char(out, text.data[i]);
+    buf_release(&text);
 }
 
 static bool is_full(const struct check *c) { return c->count == CHECK_ERRORS_MAX || c->bytes >= CHECK_BYTES_MAX; }

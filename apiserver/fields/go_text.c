@@ -5,6 +5,7 @@
 #include "apiserver/fields/lookup.h"
 #include "common/mem.h"
 
+#include <ctype.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -83,4 +84,87 @@ struct slice go_trim(struct slice text)
     while (text.size > 0 && is_space(text.data[text.size - 1]))
         text.size--;
     return text;
+}
+
+/* --- structs --- */
+
+static struct json *struct_of(struct json_doc *d, const struct type *t, const struct json *v);
+
+static void go_name(const char *name, struct buf *out)
+{
+    static const char *const initialisms[] = {"api", "cel", "dns", "grpc", "http", "ip", "os", "se", "tcp", "uid"};
+    const size_t word = strcspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ");
+    size_t upper = 1;
+    for (size_t i = 0; i < ARRAY_LEN(initialisms); i++)
+        if (slice_is(slice_of(name, word), initialisms[i]))
+            upper = word;
+    buf_reset(out);
+    for (size_t i = 0; name[i] != '\0'; i++)
+        buf_append_char(out, i < upper ? (char)toupper((unsigned char)name[i]) : name[i]);
+}
+
+static struct json *zero_of(struct json_doc *d, const struct field *f)
+{
+    if (f->shape != FIELD_ONE || (f->flags & FIELD_POINTER))
+        return json_new_null(d);
+    switch (f->type) {
+    case FIELD_STRING: return json_new_str(d, "");
+    case FIELD_BOOL: return json_new_bool(d, false);
+    case FIELD_INT32:
+    case FIELD_INT64: return json_new_int(d, 0);
+    default: return json_new_null(d);
+    }
+}
+
+static struct json *member_of(struct json_doc *d, const struct field *f, const struct json *v)
+{
+    if (v == NULL)
+        return zero_of(d, f);
+    if (f->type != FIELD_OBJECT || json_type(v) == JSON_NULL)
+        return json_share(d, v);
+    if (f->shape != FIELD_MAP)
+        return struct_of(d, f->object, v);
+    struct json *map = json_new_object(d);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        json_add_slice(d, map, i.key, struct_of(d, f->object, i.value));
+    return map;
+}
+
+static void add_members(struct json_doc *d, const struct type *t, const struct json *v, struct json *out)
+{
+    struct buf name = {0};
+    for (const struct field *f = type_fields(t); f->name != NULL; f++) {
+        if (f->flags & FIELD_INLINE) {
+            add_members(d, f->object, v, out);
+        } else if (strcmp(f->name, "metadata") == 0) { /* it is embedded, and keeps its JSON names */
+            for (struct json_iterator i = json_iterate(json_get(v, f->name)); json_next(&i);)
+                json_add_slice(d, out, i.key, json_share(d, i.value));
+        } else {
+            go_name(f->name, &name);
+            json_set_slice(d, out, buf_slice(&name), member_of(d, f, json_get(v, f->name)));
+        }
+    }
+    buf_release(&name);
+}
+
+static struct json *struct_of(struct json_doc *d, const struct type *t, const struct json *v)
+{
+    if (v == NULL || (t->definition != NULL && strstr(t->definition, ".meta.v1.") != NULL)) /* it has no internal twin */
+        return json_share(d, v);
+    struct json *out = json_type(v) == JSON_ARRAY ? json_new_array(d) : json_new_object(d);
+    if (json_type(v) != JSON_ARRAY)
+        add_members(d, t, v, out);
+    for (struct json_iterator i = json_iterate(json_type(v) == JSON_ARRAY ? v : NULL); json_next(&i);)
+        json_append(out, struct_of(d, t, i.value));
+    return out;
+}
+
+void check_fail_struct(struct check *c, const char *field, enum check_kind kind, const struct type *t,
+                       const struct json *bad, const char *text)
+{
+    if (c->count == CHECK_ERRORS_MAX)
+        return;
+    struct json_doc *d = json_doc_new();
+    check_fail_at(c, field, kind, bad == NULL ? NULL : struct_of(d, t, bad), "%s", text);
+    json_doc_free(d);
 }

@@ -2,6 +2,8 @@
 #ifndef APISERVER_GO_TEXT_H
 #define APISERVER_GO_TEXT_H
 
+#include "apiserver/fields/check.h"
+#include "apiserver/fields/kind.h"
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/encoding/json.h"
@@ -14,5 +16,10 @@ const char *go_type_word(const struct json *v);
 void go_float(double value, struct buf *out);
 
 struct slice go_trim(struct slice text); /* as strings.TrimSpace: line breaks go too */
+
+/* As check_fail_at, for a value or a list of the type `t`. Kubernetes shows the JSON of its internal struct, which has
+ * capitalized names and every member. */
+void check_fail_struct(struct check *c, const char *field, enum check_kind kind, const struct type *t,
+                       const struct json *bad, const char *text);
 
 #endif

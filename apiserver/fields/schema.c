@@ -543,7 +543,7 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
             note(x, "unknown", &p);
             continue;
         }
-        if (x->takes && f->since == SINCE_DISABLED)
+        if (f->since == SINCE_DISABLED) /* dropped without a warning, as in Kubernetes */
             continue;
         if (x->takes && (f->flags & FIELD_KEEPS_NULL) && json_type(i.value) == JSON_NULL)
             made[slot] = json_new_null(x->d);

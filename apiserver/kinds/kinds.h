@@ -8,6 +8,7 @@
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/network/network.h"
+#include "apiserver/kinds/resource/resource.h"
 #include "apiserver/kinds/shared/shared.h"
 #include "apiserver/kinds/storage/storage.h"
 

@@ -4,7 +4,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/resize.h"
-#include "common/kube/quantity.h"
+#include "common/kube/amounts.h"
 
 #define MIRROR_ANNOTATION "kubernetes.io/config.mirror"
 
@@ -49,7 +49,8 @@ void resize_take(struct json_doc *d, struct json *to, const struct json *from)
 {
     struct json *spec = json_ensure_object(d, to, "spec");
     const struct json *requested = json_get(from, "spec");
-    bool changed = false;
+    bool changed = !json_same(json_get(spec, "resources"), json_get(requested, "resources"));
+    member_keep(d, spec, requested, "resources");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         const struct json *new = json_get(requested, lists[l]);
         if (same_names(json_get(spec, lists[l]), new))
@@ -83,46 +84,60 @@ static bool lacks_some(const struct json *now, const struct json *was)
     return false;
 }
 
-static bool memory_shrinks(const struct json *now, const struct json *was)
-{
-    struct quantity a, b;
-    return quantity_parse(json_string_at(now, "resources.limits.memory"), &a, NULL) == 0 &&
-           quantity_parse(json_string_at(was, "resources.limits.memory"), &b, NULL) == 0 && quantity_compare(a, b) < 0;
-}
-
-static bool memory_restarts(const struct json *container)
-{
-    const struct json *policy = json_find(json_get(container, "resizePolicy"), "resourceName", SLICE("memory"));
-    return slice_is(json_string_at(policy, "restartPolicy"), "RestartContainer");
-}
-
-static void check_container_resize(struct check *c, const struct json *now, const struct json *was)
+/* For a container, or for the pod's spec with the prefix "pod-level ". */
+static void check_none_removed(struct check *c, const struct json *now, const struct json *was, const char *prefix)
 {
     if (lacks_some(json_at(now, "resources.requests"), json_at(was, "resources.requests")))
-        check_fail_at(c, "resources.requests", CHECK_FORBIDDEN, NULL, "resource requests cannot be removed");
+        check_fail_at(c, "resources.requests", CHECK_FORBIDDEN, NULL, "%sresource requests cannot be removed", prefix);
     if (lacks_some(json_at(now, "resources.limits"), json_at(was, "resources.limits")))
-        check_fail_at(c, "resources.limits", CHECK_FORBIDDEN, NULL, "resource limits cannot be removed");
-    if (memory_shrinks(now, was) && !memory_restarts(now))
-        check_fail_at(c, "resources.limits[memory]", CHECK_FORBIDDEN, NULL,
-                      "memory limits cannot be decreased unless resizePolicy is RestartContainer");
+        check_fail_at(c, "resources.limits", CHECK_FORBIDDEN, NULL, "%sresource limits cannot be removed", prefix);
 }
 
-/* Compares the containers without the fields that a resize may change. */
-static const char *immutable(const struct json *now, const struct json *was, bool init)
+static bool same_member(const struct json *now, const struct json *was, const char *path)
+{
+    return json_at(now, path) == NULL ? json_at(was, path) == NULL : json_equal(json_at(now, path), json_at(was, path));
+}
+
+static bool changes_only_compute(const struct json *now, const struct json *was)
 {
     static const char *const members[] = {"resources.limits", "resources.requests"};
-    const bool sidecar = slice_is(json_string_at(was, "restartPolicy"), "Always");
-    if (init && !sidecar)
-        return json_equal(json_get(now, "resources"), json_get(was, "resources"))
-                   ? NULL
-                   : "resources for non-sidecar init containers are immutable";
     for (size_t n = 0; n < ARRAY_LEN(members); n++) {
         const struct json *a = json_at(was, members[n]), *b = json_at(now, members[n]);
         if (!only_compute_differs(a, b) || !only_compute_differs(b, a))
-            return init ? "only cpu and memory resources for sidecar containers are mutable"
-                        : "only cpu and memory resources are mutable";
+            return false;
     }
-    return NULL;
+    return same_member(now, was, "resources.claims");
+}
+
+static void check_pod_level(struct check *c, const struct json *now, const struct json *was)
+{
+    if (pod_has_own_resources(was) && json_get(now, "resources") == NULL) {
+        check_fail_at(c, "resources", CHECK_FORBIDDEN, NULL, "pod-level resources cannot be removed");
+        return;
+    }
+    check_none_removed(c, now, was, "pod-level ");
+    if (!changes_only_compute(now, was))
+        check_fail(c, CHECK_FORBIDDEN, NULL, "only cpu and memory resources are mutable at pod-level");
+}
+
+/* Earlier releases let a resize change resizePolicy too. */
+static void check_mutable(struct check *c, const struct json *now, const struct json *was, const char *text)
+{
+    const size_t first = c->count;
+    const bool only_compute = changes_only_compute(now, was);
+    if (!only_compute || !same_member(now, was, "resizePolicy"))
+        check_fail(c, CHECK_FORBIDDEN, NULL, "%s", text);
+    if (only_compute)
+        check_mark_strict(c, first);
+}
+
+static void check_init_container(struct check *c, const struct json *now, const struct json *was)
+{
+    check_mutable(c, now, was, "only cpu and memory resources for init or sidecar containers are mutable");
+    if (!slice_is(json_string_at(was, "restartPolicy"), "Always") && !same_member(now, was, "resources") &&
+        json_find(json_get(now, "resizePolicy"), "restartPolicy", SLICE("RestartContainer")) != NULL)
+        check_fail(c, CHECK_FORBIDDEN, NULL,
+                   "non-sidecar init containers with a resize policy of RestartContainer cannot be resized");
 }
 
 static void check_list(struct check *c, const char *list, const struct json *now, const struct json *was)
@@ -134,17 +149,17 @@ static void check_list(struct check *c, const char *list, const struct json *now
         return;
     }
     while (json_next(&i) && json_next(&k)) {
-        size_t mark = check_enter(c, list);
-        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
+        const size_t mark = check_enter_item(c, list, i.position - 1);
         const bool same = slice_equal(json_string_at(i.value, "name"), json_string_at(k.value, "name"));
-        const char *why = same ? immutable(i.value, k.value, init) : NULL;
-        if (!same)
+        if (same)
+            check_none_removed(c, i.value, k.value, "");
+        else
             check_fail_at(c, "name", CHECK_FORBIDDEN, NULL, "%s may not be renamed or reordered on resize", list);
-        else if (why == NULL)
-            check_container_resize(c, i.value, k.value);
+        if (same && init)
+            check_init_container(c, i.value, k.value);
         check_leave(c, mark);
-        if (why != NULL)
-            check_fail(c, CHECK_FORBIDDEN, NULL, "%s", why);
+        if (same && !init)
+            check_mutable(c, i.value, k.value, "only cpu and memory resources are mutable");
     }
 }
 
@@ -166,11 +181,16 @@ void resize_check(struct check *c, const struct json *o, const struct json *old)
         check_fail(c, CHECK_FORBIDDEN, NULL, "static pods cannot be resized");
         return;
     }
+    if (slice_is(json_string_at(old, "spec.os.name"), "windows")) {
+        check_fail(c, CHECK_FORBIDDEN, NULL, "windows pods cannot be resized");
+        return;
+    }
     size_t mark = check_enter(c, "spec");
     if (old_class.size > 0 && !slice_is(old_class, class))
-        check_fail_text(c, CHECK_INVALID, slice_str(class), "Pod QOS Class may not change as a result of resizing");
+        check_fail_text(c, CHECK_INVALID, old_class, "Pod QOS Class may not change as a result of resizing");
     if (!node_resizes(old))
         check_fail(c, CHECK_FORBIDDEN, NULL, "Pod running on node without support for resize");
+    check_pod_level(c, json_get(o, "spec"), json_get(old, "spec"));
     for (size_t l = 0; l < ARRAY_LEN(lists); l++)
         check_list(c, lists[l], json_at(o, l == 0 ? "spec.containers" : "spec.initContainers"),
                    json_at(old, l == 0 ? "spec.containers" : "spec.initContainers"));

@@ -6,6 +6,7 @@
 #include "apiserver/fields/spelling.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/managed/apply.h"
 #include "apiserver/verbs/resize.h"
 #include "apiserver/verbs/subresource.h"
@@ -184,7 +185,8 @@ bool subresource_counts(const struct verb_facts *v)
 {
     const struct part *p = part_of(v);
     bool own = v->kind->keep != NULL && v->subresource != NULL && strcmp(v->subresource, "scale") != 0;
-    return p == NULL ? !own : p->counts;
+    bool binds = v->subresource != NULL && strcmp(v->subresource, "binding") == 0;
+    return p == NULL ? !own && !binds : p->counts;
 }
 
 /* ---- binding ---- */
@@ -194,6 +196,7 @@ static void set_scheduled(const struct verb_facts *v, struct json_doc *d, struct
     struct json *status = json_ensure_object(d, o, "status"), *conditions = json_get(status, "conditions");
     char now[TIME_TEXT_MAX];
     time_format(v->now_us, 0, now);
+    (void)json_remove(status, "nominatedNodeName"); /* most pods have none */
     if (conditions == NULL) {
         json_set(d, status, "conditions", json_new_array(d));
         conditions = json_get(status, "conditions");
@@ -210,6 +213,17 @@ static void set_scheduled(const struct verb_facts *v, struct json_doc *d, struct
         }
     }
     json_append(conditions, made);
+}
+
+static void take_metadata(struct json_doc *d, struct json *pod, const struct json *binding)
+{
+    static const char *const maps[] = {"annotations", "labels"};
+    struct json *metadata = json_ensure_object(d, pod, "metadata");
+    for (size_t i = 0; i < ARRAY_LEN(maps); i++) {
+        const struct json *given = json_get(json_get(binding, "metadata"), maps[i]);
+        if (json_size(given) > 0)
+            json_set(d, metadata, maps[i], patch_merge(d, json_get(metadata, maps[i]), given));
+    }
 }
 
 int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json *old, const struct json *body,
@@ -231,6 +245,13 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
     if (json_at(old, "metadata.deletionTimestamp") != NULL)
         return failure_conflict_with(f, v->kind, v->name, ": pod %.*s is being deleted, cannot be assigned to a host",
                                      SLICE_ARGS(v->name));
+    if (json_size(json_at(old, "spec.schedulingGates")) > 0) {
+        failure_about(f, v->kind, v->name);
+        return failure_set(f, ERR_CONFLICT,
+                           "Operation cannot be fulfilled on pods/binding \"%.*s\": pod %.*s has non-empty "
+                           ".spec.schedulingGates",
+                           SLICE_ARGS(v->name), SLICE_ARGS(v->name));
+    }
     if (bound.size > 0) {
         failure_about(f, v->kind, v->name);
         return failure_set(
@@ -241,10 +262,8 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
     }
     struct json *o = json_share(d, old);
     json_set_string(d, json_ensure_object(d, o, "spec"), "nodeName", node);
-    const struct json *annotations = json_at(binding, "metadata.annotations");
-    if (json_size(annotations) > 0)
-        json_set(d, json_ensure_object(d, o, "metadata"), "annotations",
-                 patch_merge(d, json_at(o, "metadata.annotations"), annotations));
+    admission_binding(v, d, binding);
+    take_metadata(d, o, binding);
     v->kind->check_subresource_metadata(&f->check, o, old); /* Kubernetes omits this, but the effect on a node is the same */
     if (f->check.count > 0)
         return failure_invalid(f, &kind_binding, v->name);

@@ -113,6 +113,7 @@ static int validate(const struct verb_facts *v, const struct json *o, const stru
     check_object(v, &f->check, o, old);
     if (old != NULL && f->check.count > 0)
         forgive_old(v, &f->check, old);
+    admission_admin_access(v, &f->check, o, old);
     if (old == NULL && verb_stored_kind(v)->check_create != NULL)
         verb_stored_kind(v)->check_create(&f->check, o);
     if (old != NULL && verb_stored_kind(v)->check_update != NULL &&
@@ -324,7 +325,7 @@ int verb_update(const struct verb_facts *v, struct json_doc *d, const struct jso
     if (code != 0)
         return code;
     if (v->kind->update_needs_version && verb_revision_of(o).size == 0) {
-        check_fail_shown(&f->check, "metadata.resourceVersion", CHECK_INVALID, "0x0",
+        check_fail_shown(&f->check, "metadata.resourceVersion", CHECK_INVALID, "0",
                          "must be specified for an update");
         return failure_invalid_resource(f, v->kind, v->name);
     }

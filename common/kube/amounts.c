@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/kube/amounts.h"
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/table_hash.h"
 
@@ -150,28 +151,37 @@ void amounts_print(const struct amounts *a, struct buf *out)
     mem_free(list);
 }
 
-/* The state of a pod that is being resized; NULL for any other pod. */
+/* The state of a pod that may be being resized; NULL for any other pod. */
 struct resizing {
     struct map statuses; /* container name → its status */
+    const struct json *status;
     bool infeasible;
 };
+
+/* `status` is that of a container or of the pod. Until the node has applied a resize, both sizes count. */
+static struct amounts effective(struct amounts wanted, const struct json *status, bool infeasible)
+{
+    const struct json *allocated = json_get(status, "allocatedResources"), *applied = json_get(status, "resources");
+    if (allocated == NULL && applied == NULL)
+        return wanted;
+    struct amounts given = amounts_from_json(wanted.memory, allocated);
+    const struct amounts in_force = amounts_from_json(wanted.memory, json_get(applied, "requests"));
+    amounts_raise(&given, &in_force);
+    if (infeasible)
+        return given;
+    amounts_raise(&wanted, &given);
+    return wanted;
+}
 
 static struct amounts of_container(struct arena *memory, const struct json *container, const char *member,
                                    const struct resizing *r)
 {
-    struct amounts own = amounts_from_json(memory, json_get(json_get(container, "resources"), member));
-    const struct json *status = r == NULL ? NULL : map_get(&r->statuses, json_string_at(container, "name"));
-    if (status == NULL)
-        return own;
-    struct amounts given = amounts_from_json(memory, json_get(status, "allocatedResources"));
-    if (r->infeasible)
-        return given;
-    amounts_raise(&own, &given);
-    return own;
+    const struct amounts own = amounts_from_json(memory, json_get(json_get(container, "resources"), member));
+    return r == NULL ? own : effective(own, map_get(&r->statuses, json_string_at(container, "name")), r->infeasible);
 }
 
-static struct amounts sum_of(struct arena *memory, const struct json *spec, const char *member, bool overhead,
-                             const struct resizing *r)
+static struct amounts of_containers(struct arena *memory, const struct json *spec, const char *member,
+                                    const struct resizing *r)
 {
     struct amounts all = {.memory = memory}, beside = {.memory = memory}, before = {.memory = memory};
     struct json_iterator i = json_iterate(json_get(spec, "containers"));
@@ -197,6 +207,42 @@ static struct amounts sum_of(struct arena *memory, const struct json *spec, cons
         }
     }
     amounts_raise(&all, &before);
+    return all;
+}
+
+struct amounts container_amounts(struct arena *memory, const struct json *spec, const char *member)
+{
+    return of_containers(memory, spec, member, NULL);
+}
+
+bool resource_is_pod_level(struct slice name)
+{
+    return slice_is(name, "cpu") || slice_is(name, "memory") || slice_has_prefix(name, SLICE("hugepages-"));
+}
+
+bool pod_has_own_resources(const struct json *spec)
+{
+    const struct json *own = json_get(spec, "resources");
+    return json_size(json_get(own, "requests")) + json_size(json_get(own, "limits")) > 0;
+}
+
+static void take_pod_level(struct amounts *all, const struct json *map, const struct resizing *r)
+{
+    struct amounts own = amounts_from_json(all->memory, map);
+    if (r != NULL)
+        own = effective(own, r->status, r->infeasible);
+    for (size_t k = 0; k < own.count; k++)
+        if (resource_is_pod_level(own.list[k].name) && json_get_slice(map, own.list[k].name) != NULL)
+            amounts_set(all, own.list[k].name, own.list[k].is);
+}
+
+static struct amounts sum_of(struct arena *memory, const struct json *spec, const char *member, bool overhead,
+                             const struct resizing *r)
+{
+    struct amounts all = of_containers(memory, spec, member, r);
+    const struct json *own = json_get(json_get(spec, "resources"), member);
+    if (own != NULL)
+        take_pod_level(&all, own, r);
     struct amounts more = amounts_from_json(memory, overhead ? json_get(spec, "overhead") : NULL);
     for (size_t k = 0; k < more.count; k++) /* overhead does not create a limit */
         if (strcmp(member, "limits") != 0 || amounts_get(&all, more.list[k].name) != NULL)
@@ -211,14 +257,17 @@ struct amounts pod_amounts(struct arena *memory, const struct json *spec, const 
 
 struct amounts pod_takes(struct arena *memory, const struct json *pod)
 {
-    static const char *const lists[] = {"status.containerStatuses", "status.initContainerStatuses"};
-    const struct slice resize = json_string_at(pod, "status.resize");
-    struct resizing r = {.infeasible = slice_is(resize, "Infeasible")};
-    for (size_t l = 0; l < ARRAY_LEN(lists) && resize.size > 0; l++) {
-        struct json_iterator i = json_iterate(json_at(pod, lists[l]));
-        while (json_next(&i))
+    static const char *const lists[] = {"containerStatuses", "initContainerStatuses"};
+    struct resizing r = {.status = json_get(pod, "status")};
+    const struct json *pending = json_find(json_get(r.status, "conditions"), "type", SLICE("PodResizePending"));
+    const struct slice resize = json_string(json_get(r.status, "resize")); /* older nodes report only this */
+    /* Most pods have never changed, and their statuses need not be read. */
+    if (resize.size == 0 && pending == NULL && json_int_at(pod, "metadata.generation", 0) <= 1)
+        return sum_of(memory, json_get(pod, "spec"), "requests", true, NULL);
+    r.infeasible = slice_is(resize, "Infeasible") || slice_is(json_string_at(pending, "reason"), "Infeasible");
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++)
+        for (struct json_iterator i = json_iterate(json_get(r.status, lists[l])); json_next(&i);)
             (void)map_put(&r.statuses, json_string_at(i.value, "name"), i.value); /* a name has one status */
-    }
     const struct amounts all = sum_of(memory, json_get(pod, "spec"), "requests", true, &r);
     map_release(&r.statuses);
     return all;

@@ -32,12 +32,19 @@ void amounts_subtract_all(struct amounts *a, const struct amounts *less);
 void amounts_raise(struct amounts *a, const struct amounts *least); /* each to the larger of both */
 void amounts_print(const struct amounts *a, struct buf *out);       /* "cpu=1,memory=1Gi", by name */
 
-/* A pod's total requests (`member` "requests") or limits ("limits"): the sum over the containers that run together,
- * or an init container's need if that is larger. If `overhead` is set, the pod's overhead is added. */
+/* The requests (`member` "requests") or limits ("limits") of a pod's containers: the sum over those that run together,
+ * or an init container's need if that is larger. */
+struct amounts container_amounts(struct arena *memory, const struct json *spec, const char *member);
+
+bool resource_is_pod_level(struct slice name);       /* spec.resources may name it: cpu, memory, hugepages-* */
+bool pod_has_own_resources(const struct json *spec); /* spec.resources has a request or a limit */
+
+/* A pod's totals. spec.resources replaces the containers' amount of each resource that it names. If `overhead` is set,
+ * the pod's overhead is added. */
 struct amounts pod_amounts(struct arena *memory, const struct json *spec, const char *member, bool overhead);
 
-/* The resources that a pod occupies on its node: its requests. During a resize, each container counts with the
- * larger of its requested and its allocated amount. An infeasible resize does not count. */
+/* The resources that a pod occupies on its node: its requests. During a resize, the pod and each container count with
+ * the largest of their requested, allocated and applied amounts. An infeasible resize does not count. */
 struct amounts pod_takes(struct arena *memory, const struct json *pod);
 
 #endif

@@ -452,6 +452,9 @@ static void check_pod(struct check *c, const struct json *v)
 {
     check_pod_annotations(c, v);
     check_pod_volumes(c, v);
+    if (json_at(v, "spec.resourceClaims") != NULL &&
+        json_get(json_at(v, "metadata.annotations"), "kubernetes.io/config.mirror") != NULL)
+        check_fail(c, CHECK_FORBIDDEN, NULL, "static pods do not support resource claims");
 }
 
 static const struct type type_pod = {
@@ -698,11 +701,32 @@ static int64_t grace_seconds(const struct json *o, int64_t asked)
     return asked >= 0 ? asked : json_int_at(o, "spec.terminationGracePeriodSeconds", 30);
 }
 
+static void keep_observed(struct json_doc *d, struct json *now, const struct json *was)
+{
+    const int64_t before = json_int_or(json_get(was, "observedGeneration"), 0);
+    if (before != 0 && json_get(now, "observedGeneration") == NULL)
+        json_set_int(d, now, "observedGeneration", before);
+}
+
+/* A client that does not know observedGeneration must not erase it. */
+static void keep_generations(struct json_doc *d, struct json *status, const struct json *old)
+{
+    struct elements before;
+    keep_observed(d, status, old);
+    elements_init(&before, json_get(old, "conditions"), "type");
+    for (struct json_iterator i = json_iterate(json_get(status, "conditions")); json_next(&i);)
+        if (json_get(i.value, "observedGeneration") == NULL)
+            keep_observed(d, i.value, elements_get(&before, json_string(json_get(i.value, "type"))));
+    elements_release(&before);
+}
+
 static void complete(struct json_doc *d, struct json *o, const struct json *old, int64_t now_us)
 {
     (void)now_us;
-    if (old != NULL)
+    if (old != NULL) {
+        keep_generations(d, json_ensure_object(d, o, "status"), json_get(old, "status"));
         return;
+    }
     merge_label_keys(d, o);
     copy_app_armor_annotations(d, o);
 }
@@ -775,7 +799,6 @@ const struct kind kind_pod = {
     .check_create = check_create,
     .check_update = check_pod_update,
     .grace_seconds = grace_seconds,
-    .no_generation = true,
     .delete_answers_object = true,
     .check_subresource_metadata = check_pod_annotation_changes,
     .drop_derived = drop_qos_class,

@@ -40,6 +40,30 @@ void check_each_of(struct check *c, const struct json *list, const char *const *
     }
 }
 
+void check_items(struct check *c, const struct json *v, const char *list,
+                 void (*rule)(struct check *c, const struct json *element))
+{
+    for (struct json_iterator i = json_iterate(json_at(v, list)); json_next(&i);) {
+        const size_t mark = check_enter_item(c, list, i.position - 1);
+        rule(c, i.value);
+        check_leave(c, mark);
+    }
+}
+
+bool check_item_count(struct check *c, const struct json *v, const char *path, size_t most)
+{
+    const size_t count = json_size(*path == '\0' ? v : json_at(v, path));
+    if (count > most)
+        check_fail_at(c, path, CHECK_TOO_MANY, NULL, "%zu: must have at most %zu items", count, most);
+    return count <= most;
+}
+
+void check_text_size(struct check *c, const struct json *v, const char *path, size_t most)
+{
+    if (json_string(*path == '\0' ? v : json_at(v, path)).size > most)
+        check_fail_at(c, path, CHECK_TOO_LONG, NULL, "may not be more than %zu bytes", most);
+}
+
 void check_each_once(struct check *c, const struct json *list)
 {
     struct json_iterator i = json_iterate(list);

@@ -6,6 +6,7 @@
 #include "apiserver/fields/schema.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/kube/amounts.h"
 #include "common/kube/quantity.h"
 
 void fill_container(struct json_doc *d, struct json *v)
@@ -73,6 +74,10 @@ static struct share share_of(const struct json *spec, const char *resource)
 {
     static const char *const lists[] = {"containers", "initContainers"};
     struct share s = {.everywhere = true};
+    if (pod_has_own_resources(spec)) {
+        s.limit = amount(spec, "resources.limits", resource);
+        return (struct share){amount(spec, "resources.requests", resource), s.limit, s.limit > 0};
+    }
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
         struct json_iterator i = json_iterate(json_get(spec, lists[l]));
         while (json_next(&i)) {
@@ -115,6 +120,7 @@ void fill_pod(struct json_doc *d, struct json *v)
         if (json_bool_at(spec, "hostNetwork", false)) /* templates keep what they say */
             fill_host_ports(d, json_get(spec, lists[l]));
     }
+    fill_pod_resources(d, spec);
     if (json_string_at(v, "status.qosClass").size == 0)
         json_set_str(d, json_ensure_object(d, v, "status"), "qosClass", pod_qos_class(json_get(v, "spec")));
 }
@@ -149,7 +155,8 @@ void check_env_var(struct check *c, const struct json *v)
         check_fail_shown(c, "valueFrom", CHECK_INVALID, "\"\"", "may not be specified when `value` is not empty");
     else if (json_size(from) == 0)
         check_fail_shown(c, "valueFrom", CHECK_INVALID, "\"\"",
-                         "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef` or `secretKeyRef`");
+                         "must specify one of: `fieldRef`, `resourceFieldRef`, `configMapKeyRef`, `secretKeyRef` or "
+                         "`fileKeyRef`");
     else if (json_size(from) > 1)
         check_fail_shown(c, "valueFrom", CHECK_INVALID, "\"\"", "may not have more than one field specified at a time");
 }

@@ -5,12 +5,14 @@
 
 #include "apiserver/fields/kind.h"
 #include "common/base.h"
+#include "common/map.h"
 
 /* rules_env.c: the environment and the downward API. */
 void check_config_key(struct check *c, const struct json *v);
 void check_env_field(struct check *c, const struct json *v);
 void check_env_resource(struct check *c, const struct json *v);
 void check_env_from(struct check *c, const struct json *v);
+void check_env_files(struct check *c, const struct json *container, const struct map *volumes);
 void check_file_field(struct check *c, const struct json *v);
 void check_file_resource(struct check *c, const struct json *v);
 void check_reference_name(struct check *c, const struct json *v);
@@ -41,6 +43,22 @@ void merge_label_keys(struct json_doc *d, struct json *pod); /* adds matchLabelK
 void check_skew(struct check *c, const struct json *v);
 void check_spread(struct check *c, const struct json *v);
 void check_spreads(struct check *c, const struct json *v);
+
+/* rules_pod_resources.c: spec.resources. */
+void fill_pod_resources(struct json_doc *d, struct json *spec);
+void check_pod_resources(struct check *c, const struct json *spec);
+
+/* rules_pod_claims.c: references to ResourceClaims. */
+extern const struct type type_pod_resource_claim;
+void check_pod_claim(struct check *c, const struct json *v);
+void check_container_claims(struct check *c, const struct json *spec);
+void check_claim_statuses(struct check *c, const struct json *pod);
+
+/* rules_restart.c: restart policies and rules of containers. */
+void check_restart_rule(struct check *c, const struct json *v);
+void check_container_restart(struct check *c, const struct json *container);
+bool container_restarts(const struct json *spec, const struct json *container, int64_t exit_code);
+bool pod_can_restart_all(const struct json *spec);
 
 /* rules_pod_update.c */
 void check_pod_update(struct check *c, const struct json *object, const struct json *old);

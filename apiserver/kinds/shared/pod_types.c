@@ -62,13 +62,15 @@ static const struct field fields_file_key_selector[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
+     .check = check_dns_label,
      .doc = "Name of the emptyDir volume."},
     {.name = "path",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
+     .check = check_no_way_up,
      .doc = "Path of the file in the volume."},
-    {.name = "key", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "The key."},
+    {.name = "key", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .check = check_env_name, .doc = "The key."},
     {.name = "optional",
      .type = FIELD_BOOL,
      .proto = 4,
@@ -575,7 +577,7 @@ static const char *const pull_policies[] = {"Always", "IfNotPresent", "Never", N
 static const char *const message_policies[] = {"FallbackToLogsOnError", "File", NULL};
 
 static const struct field fields_container_restart_rule_on_exit_codes[] = {
-    {.name = "operator", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "In or NotIn."},
+    {.name = "operator", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_TOLD, .doc = "In or NotIn."},
     {.name = "values", .type = FIELD_INT32, .shape = FIELD_LIST, .proto = 2, .list = LIST_SET, .doc = "Exit codes."},
     {.name = NULL},
 };
@@ -588,7 +590,7 @@ static const struct field fields_container_restart_rule[] = {
     {.name = "action",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "Restart or RestartAllContainers."},
     {.name = "exitCodes",
      .type = FIELD_OBJECT,
@@ -600,7 +602,8 @@ static const struct field fields_container_restart_rule[] = {
 static const struct type type_container_restart_rule = {
     .name = "ContainerRestartRule",
     .doc = "What happens when a container exits in a certain way.",
-    .fields = fields_container_restart_rule};
+    .fields = fields_container_restart_rule,
+    .check = check_restart_rule};
 
 /* The rows of Container and EphemeralContainer. NOTE ends the description of each field that the latter may not set. */
 #define CONTAINER_ROWS(READINESS_CHECK, NOTE) \
@@ -730,7 +733,7 @@ static const struct type type_container_restart_rule = {
      .type = FIELD_STRING, \
      .proto = 24, \
      .flags = FIELD_POINTER, \
-     .doc = "Always makes an init container a sidecar." NOTE}, \
+     .doc = "Replaces the policy of the pod. Always makes an init container a sidecar." NOTE}, \
     {.name = "restartPolicyRules", \
      .type = FIELD_OBJECT, \
      .shape = FIELD_LIST, \
@@ -1134,22 +1137,24 @@ static const struct type type_pod_scheduling_gate = {
 };
 
 static const struct field fields_pod_resource_claim[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the claim in the pod."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_dns_label, .doc = "Name of the claim in the pod."},
     {.name = "resourceClaimName",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_POINTER,
+     .check = check_dns_subdomain,
      .doc = "Name of the ResourceClaim."},
     {.name = "resourceClaimTemplateName",
      .type = FIELD_STRING,
      .proto = 4,
      .flags = FIELD_POINTER,
+     .check = check_dns_subdomain,
      .doc = "Name of a template that a claim is made from."},
     {.name = NULL},
 };
-static const struct type type_pod_resource_claim = {.name = "PodResourceClaim",
+const struct type type_pod_resource_claim = {.name = "PodResourceClaim",
                                                     .doc = "A resource claim that the pod's containers may use.",
-                                                    .fields = fields_pod_resource_claim};
+                                                    .fields = fields_pod_resource_claim, .check = check_pod_claim};
 
 static const char *const restart_policies[] = {"Always", "OnFailure", "Never", NULL};
 

@@ -8,6 +8,8 @@
 #include "common/kube/list_limits.h"
 #include "common/map.h"
 
+#define HOSTNAME_BYTES_MAX 64
+
 void begin_pod_spec(struct check *c, const struct json *v) { c->pod_spec = v; }
 void begin_pod(struct check *c, const struct json *v)
 {
@@ -111,28 +113,35 @@ static void check_resize_policies(struct check *c, const struct json *container)
         if (slice_is(json_string_at(c->pod_spec, "restartPolicy"), "Never") &&
             slice_is(json_string_at(i.value, "restartPolicy"), "RestartContainer"))
             check_fail_text(c, CHECK_INVALID, SLICE("RestartContainer"),
-                            "must be 'NotRequired' when `restartPolicy` is 'Never'");
+                            "must be 'NotRequired' when pod `restartPolicy` is 'Never'");
         check_leave(c, mark);
     }
     names_release(&seen);
 }
 
-/* Fields that only init containers may have, and fields that only sidecars may have. */
+static void check_init_resize_policy(struct check *c, const struct json *v)
+{
+    if (slice_is(json_string_at(v, "restartPolicy"), "RestartContainer"))
+        check_fail_at(c, "restartPolicy", CHECK_INVALID, json_get(v, "restartPolicy"),
+                      "must not be set to 'RestartContainer' for non-sidecar initContainers");
+}
+
+/* An init container that is not a sidecar runs to its end, so some fields do not apply to it. */
 static void check_role(struct check *c, const struct json *container, bool init)
 {
     static const char *const lasting[] = {"lifecycle", "livenessProbe", "readinessProbe", "startupProbe"};
-    static const char *const policies[] = {"Always", NULL};
-    const struct json *policy = json_get(container, "restartPolicy");
     check_resize_policies(c, container);
     check_recursive_mounts(c, container);
-    if (policy != NULL && !init)
-        check_fail_at(c, "restartPolicy", CHECK_FORBIDDEN, NULL, "may not be set for non-init containers");
-    if (policy != NULL && init && !slice_is(json_string(policy), "Always"))
-        check_fail_one_of_at(c, "restartPolicy", policy, policies);
-    for (size_t i = 0; i < ARRAY_LEN(lasting) && init && !slice_is(json_string(policy), "Always"); i++)
+    check_container_restart(c, container);
+    if (!init || slice_is(json_string_at(container, "restartPolicy"), "Always"))
+        return;
+    for (size_t i = 0; i < ARRAY_LEN(lasting); i++)
         if (json_get(container, lasting[i]) != NULL)
             check_fail_at(c, lasting[i], CHECK_FORBIDDEN, NULL,
                           "may not be set for init containers without restartPolicy=Always");
+    const size_t first = c->count;
+    check_items(c, container, "resizePolicy", check_init_resize_policy);
+    check_mark_strict(c, first);
 }
 
 #define NOT_EPHEMERAL "cannot be set for an Ephemeral Container"
@@ -141,7 +150,7 @@ static void check_role(struct check *c, const struct json *container, bool init)
 static void check_ephemeral_fields(struct check *c, const struct json *container)
 {
     static const char *const fields[] = {"ports",          "resources",    "resizePolicy", "livenessProbe",
-                                         "readinessProbe", "startupProbe", "lifecycle",    "restartPolicy"};
+                                         "readinessProbe", "startupProbe", "lifecycle",    "restartPolicy", "restartPolicyRules"};
     static const char *const sub_paths[] = {"subPath", "subPathExpr"};
     for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
         const struct json *v = json_get(container, fields[k]);
@@ -170,6 +179,7 @@ static void check_ephemeral_containers(struct check *c, const struct json *v, co
         (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         check_mounts(c, i.value, volumes);
         check_devices(c, i.value, volumes);
+        check_env_files(c, i.value, volumes);
         if (json_string(name).size > 0 && map_get(others, json_string(name)) != NULL)
             check_fail_at(c, "name", CHECK_DUPLICATE, name, "%s", "");
         if (json_string(target).size > 0 && map_get(others, json_string(target)) == NULL)
@@ -190,6 +200,7 @@ static void check_containers(struct check *c, const struct json *v, const struct
             size_t index = check_enter_index(c, i.position - 1);
             check_mounts(c, i.value, volumes);
             check_devices(c, i.value, volumes);
+            check_env_files(c, i.value, volumes);
             check_port_names(c, i.value);
             check_role(c, i.value, l == 1);
             /* The generic validation has already reported duplicates within one list. */
@@ -228,6 +239,16 @@ static void check_own_users(struct check *c, const struct json *v)
     }
 }
 
+static void check_hostname_override(struct check *c, const struct json *name)
+{
+    if (json_bool_at(c->pod_spec, "setHostnameAsFQDN", false))
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not be specified when setHostnameAsFQDN is true");
+    if (json_bool_at(c->pod_spec, "hostNetwork", false))
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not be specified when hostNetwork is true");
+    check_text_size(c, name, "", HOSTNAME_BYTES_MAX);
+    check_dns_subdomain(c, name);
+}
+
 void check_pod_spec(struct check *c, const struct json *v)
 {
     struct map volumes = {0}; /* by name: a volume, or the template of a claim */
@@ -240,6 +261,9 @@ void check_pod_spec(struct check *c, const struct json *v)
     check_length(c, v, "volumes", POD_VOLUMES_MAX);
     check_containers(c, v, &volumes);
     map_release(&volumes);
+    check_container_claims(c, v);
+    check_pod_resources(c, v);
+    check_member(c, v, "hostnameOverride", check_hostname_override);
     check_pod_ports(c, v);
     check_pod_dns(c, v);
     check_pod_os(c, v);

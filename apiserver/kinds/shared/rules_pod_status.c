@@ -6,6 +6,8 @@
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
 
+#define HEALTH_MESSAGE_BYTES_MAX 1024
+
 static void check_addresses(struct check *c, const struct json *v)
 {
     unsigned char bytes[IP_BYTES_MAX];
@@ -20,51 +22,101 @@ static void check_addresses(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "may specify no more than one IP for each IP family");
 }
 
-static void check_condition_names(struct check *c, const struct json *v)
+static void check_generation(struct check *c, const struct json *v)
 {
-    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
-        const size_t mark = check_enter_item(c, "metadata.conditions", i.position - 1); /* Kubernetes' path */
-        (void)check_enter(c, "Type");                                                   /* `mark` undoes it */
-        check_qualified(c, json_get(i.value, "type"));
-        check_leave(c, mark);
-    }
+    if (json_int_at(v, "observedGeneration", 0) < 0)
+        check_fail_at(c, "observedGeneration", CHECK_INVALID, json_get(v, "observedGeneration"),
+                      "must be a non-negative integer");
 }
 
-/* A container that has ended and will not be restarted stays terminated. Sidecars are always restarted. */
-static void check_transitions(struct check *c, const struct json *pod, const struct json *old, const char *list,
-                              struct slice policy)
+static void check_condition(struct check *c, const struct json *v)
 {
-    struct elements statuses, init_containers;
-    if (slice_is(policy, "Always"))
+    check_generation(c, v);
+    const size_t mark = check_enter(c, "Type"); /* Kubernetes' path */
+    check_qualified(c, json_get(v, "type"));
+    check_leave(c, mark);
+}
+
+static void check_nomination(struct check *c, const struct json *pod, const struct json *old)
+{
+    const struct slice name = json_string_at(pod, "status.nominatedNodeName");
+    check_member(c, pod, "status.nominatedNodeName", check_dns_subdomain);
+    const size_t first = c->count;
+    if (name.size > 0 && json_string_at(old, "spec.nodeName").size > 0 &&
+        !slice_equal(name, json_string_at(old, "status.nominatedNodeName")))
+        check_fail_at(c, "status.nominatedNodeName", CHECK_FORBIDDEN, NULL,
+                      "may not be set on pods that are already bound to a node");
+    check_mark_strict(c, first);
+}
+
+static void check_user(struct check *c, const struct json *v)
+{
+    check_member(c, v, "uid", check_id);
+    check_member(c, v, "gid", check_id);
+    check_items(c, v, "supplementalGroups", check_id);
+}
+
+static void check_health(struct check *c, const struct json *v)
+{
+    const char *const *const states = WORDS("Healthy", "Unhealthy", "Unknown");
+    const struct json *state = json_get(v, "health"), *message = json_get(v, "message");
+    const size_t mark = check_enter(c, "health");
+    if (!is_one_of(json_string(state), states))
+        check_fail_one_of_text(c, state == NULL ? SLICE("") : json_string(state), states);
+    check_leave(c, mark);
+    if (message != NULL && json_string(message).size == 0)
+        check_fail_at(c, "message", CHECK_REQUIRED, NULL, "must be non-empty if specified");
+    check_text_size(c, v, "message", HEALTH_MESSAGE_BYTES_MAX);
+}
+
+static void check_devices(struct check *c, const struct json *v) { check_items(c, v, "resources", check_health); }
+
+static void check_container_status(struct check *c, const struct json *v)
+{
+    check_member(c, v, "user.linux", check_user);
+    check_items(c, v, "allocatedResourcesStatus", check_devices);
+}
+
+/* A container that has ended and will not be restarted stays terminated. `containers` is their list in the spec;
+ * NULL: they never restart. */
+static void check_transitions(struct check *c, const struct json *pod, const struct json *old, const char *list,
+                              const char *containers)
+{
+    const struct json *spec = json_get(old, "spec");
+    struct elements statuses, specs;
+    check_items(c, pod, list, check_container_status);
+    if (containers != NULL && pod_can_restart_all(spec))
         return;
     elements_init(&statuses, json_at(pod, list), "name");
-    elements_init(&init_containers, json_at(old, "spec.initContainers"), "name");
+    elements_init(&specs, containers == NULL ? NULL : json_get(spec, containers), "name");
     for (struct json_iterator i = json_iterate(json_at(old, list)); json_next(&i);) {
         const struct slice name = json_string_at(i.value, "name");
         const struct json *ended = json_at(i.value, "state.terminated"), *now = elements_get(&statuses, name);
-        const bool restarts = json_get(elements_get(&init_containers, name), "restartPolicy") != NULL ||
-                              (slice_is(policy, "OnFailure") && json_int_at(ended, "exitCode", 0) != 0);
+        if (ended == NULL || now == NULL || json_at(now, "state.terminated") != NULL ||
+            (containers != NULL &&
+             container_restarts(spec, elements_get(&specs, name), json_int_at(ended, "exitCode", 0))))
+            continue;
         const size_t mark = check_enter_item(c, list, i.position - 1);
-        if (ended != NULL && !restarts && now != NULL && json_at(now, "state.terminated") == NULL)
-            check_fail_at(c, "state", CHECK_FORBIDDEN, NULL, "may not be transitioned to non-terminated state");
+        check_fail_at(c, "state", CHECK_FORBIDDEN, NULL, "may not be transitioned to non-terminated state");
         check_leave(c, mark);
     }
     elements_release(&statuses);
-    elements_release(&init_containers);
+    elements_release(&specs);
 }
 
 void check_pod_status(struct check *c, const struct json *pod, const struct json *old)
 {
     const struct json *class = json_at(pod, "status.qosClass"),
                       *first = json_get(json_element(json_at(pod, "status.hostIPs"), 0), "ip");
-    const struct slice policy = json_string_at(old, "spec.restartPolicy");
-    check_condition_names(c, json_at(pod, "status.conditions"));
-    check_member(c, pod, "status.nominatedNodeName", check_dns_subdomain);
+    check_items(c, pod, "status.conditions", check_condition);
+    check_nomination(c, pod, old);
+    check_member(c, pod, "status", check_generation);
     if (json_at(old, "status.qosClass") != NULL && !json_equal(class, json_at(old, "status.qosClass")))
         check_fail_at(c, "status.qosClass", CHECK_INVALID, class, "field is immutable");
-    check_transitions(c, pod, old, "status.containerStatuses", policy);
-    check_transitions(c, pod, old, "status.initContainerStatuses", policy);
-    check_transitions(c, pod, old, "status.ephemeralContainerStatuses", SLICE("Never"));
+    check_transitions(c, pod, old, "status.containerStatuses", "containers");
+    check_transitions(c, pod, old, "status.initContainerStatuses", "initContainers");
+    check_transitions(c, pod, old, "status.ephemeralContainerStatuses", NULL);
+    check_claim_statuses(c, pod);
     check_member(c, pod, "status.podIPs", check_addresses);
     check_member(c, pod, "status.hostIPs", check_addresses);
     if (first != NULL && !slice_equal(json_string(first), json_string_at(pod, "status.hostIP")))

@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
@@ -75,7 +76,7 @@ static void check_node_terms(struct check *c, const struct json *now, const stru
         return;
     const size_t list = check_enter(c, "spec." REQUIRED_NODES ".nodeSelectorTerms");
     if (json_size(terms) != json_size(before))
-        check_fail_shown(c, "", CHECK_INVALID, "[]core.NodeSelectorTerm{}",
+        check_fail_struct(c, "", CHECK_INVALID, &type_node_selector_term, terms,
                          "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
     struct json_iterator i = json_iterate(terms), old = json_iterate(before);
     while (json_size(terms) == json_size(before) && json_next(&i) && json_next(&old)) {
@@ -83,7 +84,7 @@ static void check_node_terms(struct check *c, const struct json *now, const stru
         if ((json_size(old.value) == 0 && json_size(i.value) > 0) ||
             !begins_with(json_get(i.value, "matchExpressions"), json_get(old.value, "matchExpressions")) ||
             !begins_with(json_get(i.value, "matchFields"), json_get(old.value, "matchFields")))
-            check_fail_shown(c, "", CHECK_INVALID, "core.NodeSelectorTerm{}",
+            check_fail_struct(c, "", CHECK_INVALID, &type_node_selector_term, i.value,
                              "only additions are allowed (no mutations or deletions)");
         check_leave(c, mark);
     }
@@ -200,6 +201,11 @@ void check_pod_update(struct check *c, const struct json *object, const struct j
     struct json_doc *d = json_doc_new();
     struct buf text = {0};
     const struct json *now = munged(d, spec, was);
+    if (json_get(was, "resources") != NULL) { /* an earlier release may have stored them without their defaults */
+        struct json *filled = json_share(d, was);
+        fill_pod_resources(d, filled);
+        was = filled;
+    }
     if (!json_equal(now, was)) {
         difference(was, now, &text);
         check_fail_at(

@@ -61,23 +61,43 @@ void check_sleep(struct check *c, const struct json *v)
             grace = json_int_at(c->pod_spec, "terminationGracePeriodSeconds", 30);
     char shown[24];
     (void)snprintf(shown, sizeof shown, "%lld", (long long)seconds); /* fits */
-    if (seconds <= 0 || seconds > grace)
+    if (seconds < 0 || seconds > grace)
         check_fail_shown(c, "", CHECK_INVALID, shown,
-                         "must be greater than 0 and less than terminationGracePeriodSeconds (%lld). Enable "
-                         "AllowPodLifecycleSleepActionZeroValue feature gate for zero sleep.",
-                         (long long)grace);
+                         "must be non-negative and less than terminationGracePeriodSeconds (%lld)", (long long)grace);
 }
 
 /* --- names --- */
 
+/* A label that may have underscores inside, and one in front. */
+static bool is_search_label(struct slice label)
+{
+    if (slice_has_prefix(label, SLICE("_")))
+        label = slice_from(label, 1);
+    bool good = label.size > 0;
+    for (size_t i = 0; i < label.size; i++) {
+        const unsigned char one = (unsigned char)label.data[i];
+        good &= islower(one) || isdigit(one) || ((one == '-' || one == '_') && i > 0 && i + 1 < label.size);
+    }
+    return good;
+}
+
 void check_search_domain(struct check *c, const struct json *v)
 {
-    struct err why;
     struct slice name = json_string(v);
-    if (name.size > 0 && name.data[name.size - 1] == '.')
+    bool good = true;
+    if (slice_is(name, "."))
+        return;
+    if (slice_has_suffix(name, SLICE(".")))
         name.size--;
-    if (name_check_subdomain(name, &why) != 0)
-        check_fail_text(c, CHECK_INVALID, name, "%s", why.message);
+    for (struct slice rest = name; rest.data != NULL;)
+        good &= is_search_label(slice_cut(&rest, '.'));
+    if (name.size > NAME_SUBDOMAIN_MAX)
+        check_fail_text(c, CHECK_INVALID, name, "must be no more than %d characters", NAME_SUBDOMAIN_MAX);
+    if (!good)
+        check_fail_text(c, CHECK_INVALID, name,
+                        "a lowercase RFC 1123 subdomain must consist of lower case alphanumeric characters, '_', '-' "
+                        "or '.', and must start and end with an alphanumeric character (e.g. 'example.com', regex used "
+                        "for validation is '_?[a-z0-9]([-_a-z0-9]*[a-z0-9])?(\\._?[a-z0-9]([-_a-z0-9]*[a-z0-9])?)*')");
 }
 
 void check_dns_option(struct check *c, const struct json *v)

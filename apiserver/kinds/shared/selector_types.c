@@ -75,11 +75,11 @@ const struct type type_node_selector = {.name = "NodeSelector",
                                         .atomic = true, .check = check_node_selector_values};
 
 static const struct field fields_resource_claim[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the claim in the pod."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_TOLD, .doc = "Name of the claim in the pod."},
     {.name = "request", .type = FIELD_STRING, .proto = 2, .doc = "Request of the claim to use. Default: all."},
     {.name = NULL},
 };
-static const struct type type_resource_claim = {
+static const struct type type_container_claim = {
     .name = "ResourceClaim", .doc = "A claim of the pod that a container uses.", .fields = fields_resource_claim};
 
 static const struct field fields_resource_requirements[] = {
@@ -98,10 +98,11 @@ static const struct field fields_resource_requirements[] = {
     {.name = "claims",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
-     .object = &type_resource_claim,
+     .object = &type_container_claim,
      .proto = 3,
      .list = LIST_MAP,
      .list_keys = "name",
+     .flags = FIELD_REPEATS,
      .doc = "Resource claims that it uses."},
     {.name = NULL},
 };

@@ -128,6 +128,12 @@ bool is_time_zone(struct slice name); /* of the IANA database */
 bool is_one_of(struct slice s, const char *const *allowed);
 bool is_pod_field(struct slice path); /* that a pod may tell: "metadata.name" */
 void check_each_of(struct check *c, const struct json *list, const char *const *allowed); /* each one of these */
+/* Runs `rule` on each element of the list at `list`. */
+void check_items(struct check *c, const struct json *v, const char *list,
+                 void (*rule)(struct check *c, const struct json *element));
+/* Kubernetes' limits. `path` may be "" for `v` itself. False if there are too many. */
+bool check_item_count(struct check *c, const struct json *v, const char *path, size_t most);
+void check_text_size(struct check *c, const struct json *v, const char *path, size_t most);
 void check_each_once(struct check *c, const struct json *list);
 void check_star_alone(struct check *c, const struct json *list, const char *others); /* '*' and nothing else */
 void check_path_segment(struct check *c, const struct json *v);

@@ -543,6 +543,7 @@ static const struct field fields_volume_projection[] = {
      .type = FIELD_OBJECT,
      .object = &type_cluster_trust_bundle_projection,
      .proto = 5,
+     .since = SINCE_DISABLED,
      .doc = "Trusted certificates."},
     {.name = "podCertificate",
      .type = FIELD_OBJECT,

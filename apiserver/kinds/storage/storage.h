@@ -5,7 +5,11 @@
 #include "apiserver/fields/kind.h"
 
 extern const struct kind kind_csidriver, kind_csinode, kind_csistoragecapacity, kind_persistentvolume,
-    kind_persistentvolumeclaim, kind_storageclass, kind_volumeattachment;
+    kind_persistentvolumeclaim, kind_storageclass, kind_volumeattachment, kind_volumeattributesclass;
+
+/* storageclass.c */
+void check_parameters(struct check *c, const struct json *v);
+void check_provisioner(struct check *c, const struct json *v);
 
 /* persistentvolume.c */
 extern const struct type type_inline_volume_spec;

@@ -17,8 +17,6 @@
 static const char *const reclaim_policies[] = {"Delete", "Retain", NULL};
 static const char *const binding_modes[] = {"Immediate", "WaitForFirstConsumer", NULL};
 
-static void check_provisioner(struct check *c, const struct json *v);
-static void check_parameters(struct check *c, const struct json *v);
 static void check_topologies(struct check *c, const struct json *v);
 static void check_topology_term(struct check *c, const struct json *v);
 
@@ -115,7 +113,7 @@ static const struct type type_storage_class = {
     .fields = fields_storage_class,
 };
 
-static void check_provisioner(struct check *c, const struct json *v)
+void check_provisioner(struct check *c, const struct json *v)
 {
     struct err why;
     struct buf lower = {0};
@@ -127,7 +125,7 @@ static void check_provisioner(struct check *c, const struct json *v)
     buf_release(&lower);
 }
 
-static void check_parameters(struct check *c, const struct json *v)
+void check_parameters(struct check *c, const struct json *v)
 {
     size_t bytes = 0;
     if (json_size(v) > PARAMETERS_MAX)

@@ -28,7 +28,11 @@ static const struct admission_plugin plugins[] = {
     {"DefaultIngressClass", false, admission_ingress_class, NULL},
     {"OwnerReferencesPermissionEnforcement", true, NULL, NULL}, /* depends on the user: write/owners.c */
     {"DenyServiceExternalIPs", true, NULL, admission_external_ips},
+    {"PodTopologyLabels", false, admission_topology_labels, NULL},
+    {"NodeDeclaredFeatureValidator", false, NULL, admission_node_features},
+    {"PodResizeValidator", false, NULL, admission_node_capacity},
     /* These are stages of a write, or conditions of its transaction: */
+    {"MutatingAdmissionPolicy", false, NULL, NULL},
     {"MutatingAdmissionWebhook", false, NULL, NULL},
     {"ValidatingAdmissionPolicy", false, NULL, admission_expressions},
     {"ValidatingAdmissionWebhook", false, NULL, NULL},

@@ -16,6 +16,8 @@ struct admission_view {
                    const struct json *const **ret);
     /* A label of the namespace; data NULL: it has none. */
     struct slice (*label)(const struct admission_view *view, struct slice namespace, const char *key);
+    /* A label of a node, without parsing the node; data NULL: it has none. The function may be NULL. */
+    struct slice (*node_label)(const struct admission_view *view, struct slice node, const char *key);
     /* Finds a custom kind, or a built-in one in another version, and makes `get` and `list` work for it. NULL: it is not
      * served, or its objects are not loaded. The function may be NULL. */
     const struct kind *(*open)(const struct admission_view *view, struct slice group, struct slice version,
@@ -71,7 +73,8 @@ int admission_ingress_class(const struct admission *a, struct failure *f);
 /* The kind of the classes that objects of kind `k` may name; NULL: they name none. */
 const struct kind *admission_class_kind(const struct kind *k);
 
-/* StorageObjectInUseProtection: a new PVC or PV gets the finalizer that keeps it while it is in use. */
+/* StorageObjectInUseProtection: a new PVC, PV or VolumeAttributesClass gets the finalizer that keeps it while it is in
+ * use. */
 int admission_protection(const struct admission *a, struct failure *f);
 
 /* PersistentVolumeClaimResize: a PVC may grow only if its class, one of v->classes, allows that. */
@@ -93,6 +96,17 @@ int admission_priority_validate(const struct admission *a, struct failure *f);
 /* RuntimeClass: a pod gets the overhead and scheduling constraints of its class. */
 int admission_runtime_change(const struct admission *a, struct failure *f);
 int admission_runtime_validate(const struct admission *a, struct failure *f);
+
+/* PodTopologyLabels: a Binding, and a pod that is created on a node, get the node's zone and region as labels. */
+int admission_topology_labels(const struct admission *a, struct failure *f);
+void admission_binding(const struct verb_facts *v, struct json_doc *d, struct json *binding);
+
+/* NodeDeclaredFeatureValidator, PodResizeValidator: a resize must be one that the pod's node can apply. */
+int admission_node_features(const struct admission *a, struct failure *f);
+int admission_node_capacity(const struct admission *a, struct failure *f);
+
+/* Not a plugin, but a rule that reads the namespace: administrative access to devices needs a label there. */
+void admission_admin_access(const struct verb_facts *v, struct check *c, const struct json *o, const struct json *old);
 
 /* PodSecurity: the levels that the labels of a namespace demand. */
 int admission_security(const struct admission *a, struct failure *f);

@@ -11,9 +11,10 @@ int admission_protection(const struct admission *a, struct failure *f)
     const struct verb_facts *v = a->v;
     struct json_doc *d = a->d;
     (void)f; /* it rejects nothing */
-    const char *name = v->kind == &kind_persistentvolumeclaim ? "kubernetes.io/pvc-protection"
-                       : v->kind == &kind_persistentvolume    ? "kubernetes.io/pv-protection"
-                                                              : NULL;
+    const char *name = v->kind == &kind_persistentvolumeclaim   ? "kubernetes.io/pvc-protection"
+                       : v->kind == &kind_persistentvolume      ? "kubernetes.io/pv-protection"
+                       : v->kind == &kind_volumeattributesclass ? "kubernetes.io/vac-protection"
+                                                                : NULL;
     if (name == NULL || a->old != NULL)
         return 0;
     struct json *metadata = json_ensure_object(d, a->object, "metadata");
