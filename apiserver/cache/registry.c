@@ -22,7 +22,7 @@ struct registry {
     const struct kind **kinds; /* registry_kinds */
     size_t built_in;
     unsigned minor; /* registry_serve_up_to */
-    bool stale; /* `kinds` is out of date; CRDs arrive in bursts, so it is rebuilt on demand */
+    bool stale;     /* `kinds` is out of date; CRDs arrive in bursts, so it is rebuilt on demand */
     uint64_t changes;
 };
 

@@ -149,7 +149,8 @@ static void add_members(struct json_doc *d, const struct type *t, const struct j
 
 static struct json *struct_of(struct json_doc *d, const struct type *t, const struct json *v)
 {
-    if (v == NULL || (t->definition != NULL && strstr(t->definition, ".meta.v1.") != NULL)) /* it has no internal twin */
+    if (v == NULL ||
+        (t->definition != NULL && strstr(t->definition, ".meta.v1.") != NULL)) /* it has no internal twin */
         return json_share(d, v);
     struct json *out = json_type(v) == JSON_ARRAY ? json_new_array(d) : json_new_object(d);
     if (json_type(v) != JSON_ARRAY)

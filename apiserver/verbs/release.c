@@ -96,7 +96,8 @@ static bool visit_templates(struct json_doc *d, const struct kind *k, const stru
 void release_keep_nulls(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old)
 {
     const struct kind *k = verb_stored_kind(v);
-    if (k->pod_spec != NULL && (old != NULL ? visit_templates(NULL, k, old) : !release_serves(&v->release, NULL_TIMES_UNTIL)))
+    if (k->pod_spec != NULL &&
+        (old != NULL ? visit_templates(NULL, k, old) : !release_serves(&v->release, NULL_TIMES_UNTIL)))
         (void)visit_templates(d, k, o); /* which has it now */
 }
 

@@ -45,10 +45,9 @@ static void check_version(struct check *c, const struct json *v)
 
 static void check_attribute(struct check *c, const struct json *v)
 {
-    static const char *const members[][2] = {{"IntValue", "int"},         {"BoolValue", "bool"},
-                                             {"StringValue", "string"},   {"VersionValue", "version"},
-                                             {"IntValues", "ints"},       {"BoolValues", "bools"},
-                                             {"StringValues", "strings"}, {"VersionValues", "versions"}};
+    static const char *const members[][2] = {
+        {"IntValue", "int"},   {"BoolValue", "bool"},   {"StringValue", "string"},   {"VersionValue", "version"},
+        {"IntValues", "ints"}, {"BoolValues", "bools"}, {"StringValues", "strings"}, {"VersionValues", "versions"}};
     check_text_size(c, v, "string", ATTRIBUTE_BYTES_MAX);
     check_text_size(c, v, "version", ATTRIBUTE_BYTES_MAX);
     if (json_size(v) == 1)

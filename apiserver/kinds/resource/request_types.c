@@ -363,8 +363,9 @@ static void check_full_name(struct check *c, const struct json *v)
 static void check_constraint(struct check *c, const struct json *v)
 {
     if (json_get(v, "matchAttribute") == NULL && json_get(v, "distinctAttribute") == NULL)
-        check_fail(c, CHECK_REQUIRED, NULL,
-                   "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set");
+        check_fail(
+            c, CHECK_REQUIRED, NULL,
+            "exactly one of \"matchAttribute\" or \"distinctAttribute\" is required, but multiple fields are set");
 }
 
 static const struct field fields_device_constraint[] = {

@@ -149,8 +149,9 @@ static void check_role(struct check *c, const struct json *container, bool init)
 /* Nothing may depend on an ephemeral container. A subPath is a bind mount that would stay until the pod is gone. */
 static void check_ephemeral_fields(struct check *c, const struct json *container)
 {
-    static const char *const fields[] = {"ports",          "resources",    "resizePolicy", "livenessProbe",
-                                         "readinessProbe", "startupProbe", "lifecycle",    "restartPolicy", "restartPolicyRules"};
+    static const char *const fields[] = {"ports",         "resources",      "resizePolicy",
+                                         "livenessProbe", "readinessProbe", "startupProbe",
+                                         "lifecycle",     "restartPolicy",  "restartPolicyRules"};
     static const char *const sub_paths[] = {"subPath", "subPathExpr"};
     for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
         const struct json *v = json_get(container, fields[k]);

@@ -77,7 +77,7 @@ static void check_node_terms(struct check *c, const struct json *now, const stru
     const size_t list = check_enter(c, "spec." REQUIRED_NODES ".nodeSelectorTerms");
     if (json_size(terms) != json_size(before))
         check_fail_struct(c, "", CHECK_INVALID, &type_node_selector_term, terms,
-                         "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
+                          "no additions/deletions to non-empty NodeSelectorTerms list are allowed");
     struct json_iterator i = json_iterate(terms), old = json_iterate(before);
     while (json_size(terms) == json_size(before) && json_next(&i) && json_next(&old)) {
         const size_t mark = check_enter_index(c, i.position - 1);
@@ -85,7 +85,7 @@ static void check_node_terms(struct check *c, const struct json *now, const stru
             !begins_with(json_get(i.value, "matchExpressions"), json_get(old.value, "matchExpressions")) ||
             !begins_with(json_get(i.value, "matchFields"), json_get(old.value, "matchFields")))
             check_fail_struct(c, "", CHECK_INVALID, &type_node_selector_term, i.value,
-                             "only additions are allowed (no mutations or deletions)");
+                              "only additions are allowed (no mutations or deletions)");
         check_leave(c, mark);
     }
     check_leave(c, list);

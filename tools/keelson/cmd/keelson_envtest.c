@@ -370,7 +370,8 @@ int keelson_envtest(struct keelson_args a)
         return complain_usage(KEELSON_ENVTEST_USAGE);
     int rv = flags_take(a.argc - 1, a.argv + 1, &f, &err);
     if (rv == 0 && f.version) { /* test suites query both programs' versions this way */
-        (void)printf(strcmp(s->name, "etcd") == 0 ? "etcd Version: 3.5.0 (keelson)\n" : "Kubernetes " KUBE_VERSION "\n");
+        (void)printf(strcmp(s->name, "etcd") == 0 ? "etcd Version: 3.5.0 (keelson)\n"
+                                                  : "Kubernetes " KUBE_VERSION "\n");
         return 0;
     }
     if (rv == 0 && f.help) {

@@ -7,10 +7,12 @@
 
 #include "common/buf.h"
 #include "common/encoding/json.h"
+#include "common/kube/version.h"
 #include "common/map.h"
 #include "common/mem.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 struct fact_number {
     struct slice message, name; /* "api/core/v1.Volume", "name"; without a name: inlined, its fields are `type`'s */
@@ -27,10 +29,15 @@ struct facts {
     struct map first; /* of a message: its first row in `numbers`; its rows stand together */
 };
 
-static inline void facts_read(const char *name, struct buf *out)
+/* KEELSON_API_FACTS names the files of another release, without their endings: DIRECTORY/kubernetes-1.37. */
+static inline void facts_read(const char *ending, struct buf *out)
 {
+    const char *other = getenv("KEELSON_API_FACTS");
     char path[512];
-    (void)snprintf(path, sizeof path, "tests/data/%s", name);
+    if (other != NULL)
+        (void)snprintf(path, sizeof path, "%s-%s", other, ending); /* a longer path is reported as missing */
+    else
+        (void)snprintf(path, sizeof path, "tests/data/kubernetes-1.%d-%s", KUBE_MINOR_NUMBER, ending); /* fits */
     FILE *f = fopen(path, "r");
     if (f == NULL)
         fail_msg("%s is missing: run the test in the root of the repository", path);
@@ -69,8 +76,8 @@ static inline void facts_load(struct facts *f)
 {
     struct err why;
     *f = (struct facts){.d = json_doc_new()};
-    facts_read("kubernetes-1.32-api.json", &f->schema);
-    facts_read("kubernetes-1.32-protobuf.tsv", &f->table);
+    facts_read("api.json", &f->schema);
+    facts_read("protobuf.tsv", &f->table);
     if (json_parse(f->d, buf_slice(&f->schema), &f->root, &why) != 0)
         fail_msg("the facts of the API: %s", why.message);
     f->definitions = json_get(f->root, "definitions");

@@ -1,4 +1,4 @@
-/* Our tables beside the facts of the Kubernetes 1.32 API: from every kind down, each field with its name, type,
+/* Our tables beside the facts of the Kubernetes API: from every kind down, each field with its name, type,
  * protobuf number, list type and keys, patch strategy and merge key, map type and whether it is required; each path
  * with its verbs. What is left out on purpose stands with its reason in api_facts_exempt.txt; an exemption that nothing
  * needs fails too.

@@ -1,5 +1,6 @@
 /* Test files that others published, run against our tables and patches. They are no part of the repository: they lie
  * beside it, or where KEELSON_PUBLIC_TESTS says (tests/data/README.md); without them the cases are skipped. */
+#include "common/kube/version.h"
 #include "tests/test.h"
 
 #include "apiserver/fields/patch/patch.h"
@@ -95,9 +96,21 @@ static bool same(const char *path, const struct buf *json, const struct buf *pro
     return false;
 }
 
+/* The canonical form drops the fields of disabled features. This shows that they are decoded too. */
+static bool encodes_again(const struct type *t, const struct json *decoded, struct slice message, const char *path)
+{
+    struct buf again = {0};
+    proto_encode(t, decoded, &again);
+    const bool equal = slice_equal(buf_slice(&again), message);
+    if (!equal)
+        print_error("%s: decoding loses something\n", path);
+    buf_release(&again);
+    return equal;
+}
+
 /* "…/core.v1.Pod.json" and its protobuf beside it hold one object; true when both read as the same,
- * and the JSON is encoded as those very bytes. */
-static bool pair_is_one_object(const char *path, size_t *tableless)
+ * and the JSON of the current release is encoded as those very bytes. */
+static bool pair_is_one_object(const char *path, bool current, size_t *tableless)
 {
     char proto_path[1024];
     struct buf text = {0}, wire = {0}, left = {0}, right = {0};
@@ -129,11 +142,11 @@ static bool pair_is_one_object(const char *path, size_t *tableless)
         json_set_string(d, from_proto, "apiVersion", e.api_version);
         canonical(t, from_json, path, &left);
         canonical(t, from_proto, proto_path, &right);
-        good = same(path, &left, &right);
+        good = same(path, &left, &right) && (!current || encodes_again(t, from_proto, e.raw, proto_path));
     }
     buf_reset(&left);
-    if (protobuf_response(buf_slice(&text), &left) ? !slice_equal(buf_slice(&left), buf_slice(&wire))
-                                                   : t != NULL && t != &type_delete_options) {
+    if (current && (protobuf_response(buf_slice(&text), &left) ? !slice_equal(buf_slice(&left), buf_slice(&wire))
+                                                               : t != NULL && t != &type_delete_options)) {
         print_error("%s: encoded differently\n", path);
         good = false;
     }
@@ -145,20 +158,32 @@ static bool pair_is_one_object(const char *path, size_t *tableless)
     return good;
 }
 
-static void serialization_pairs(void **state)
+static void check_pairs(int minor)
 {
-    (void)state;
     char pattern[1024];
     glob_t found;
     size_t differing = 0, tableless = 0;
-    (void)snprintf(pattern, sizeof pattern, "%s/serialization-1.32/*.json", public_tests());
+    (void)snprintf(pattern, sizeof pattern, "%s/serialization-1.%d/*.json", public_tests(), minor);
     if (glob(pattern, 0, NULL, &found) != 0)
         skip();
     for (size_t i = 0; i < found.gl_pathc; i++)
-        differing += !pair_is_one_object(found.gl_pathv[i], &tableless);
+        differing += !pair_is_one_object(found.gl_pathv[i], minor == KUBE_MINOR_NUMBER, &tableless);
     assert_int_equal(differing, 0);
     assert_int_equal(tableless, ARRAY_LEN(no_bodies)); /* each of them is needed */
     globfree(&found);
+}
+
+static void serialization_pairs(void **state)
+{
+    (void)state;
+    check_pairs(KUBE_MINOR_NUMBER);
+}
+
+/* Clients of that release, and its data in etcd. */
+static void older_serialization_pairs(void **state)
+{
+    (void)state;
+    check_pairs(KUBE_MINOR_OLDEST);
 }
 
 /* Errors of the standard that Kubernetes does not make: clients rely on it. */
@@ -248,7 +273,7 @@ static void pod_security_cases(void **state)
 {
     (void)state;
     size_t run = 0;
-    for (int version = 0; version <= 32; version++) {
+    for (int version = 0; version <= KUBE_MINOR_NUMBER; version++) {
         for (int good = 0; good < 2; good++) {
             run += security_cases(SECURITY_BASELINE, "baseline", version, good == 1);
             run += security_cases(SECURITY_RESTRICTED, "restricted", version, good == 1);
@@ -264,6 +289,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(serialization_pairs),
+        cmocka_unit_test(older_serialization_pairs),
         cmocka_unit_test(json_patch_cases),
         cmocka_unit_test(pod_security_cases),
     };
