@@ -270,6 +270,9 @@ void audit_acts_as(struct api_request *r)
     struct audit_event *e = r->audit;
     if (e != NULL && http_header_get(r->x->request.headers, r->x->request.header_count, "Impersonate-User").size > 0)
         json_set(e->doc, e->event, "impersonatedUser", user_json(e->doc, &r->user));
+    if (e != NULL && r->impersonation != NULL)
+        json_set_str(e->doc, json_ensure_object(e->doc, e->event, "authenticationMetadata"), "impersonationConstraint",
+                     r->impersonation);
 }
 
 /* Records the Status of a failure, and only the code of other responses. */

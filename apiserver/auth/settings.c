@@ -63,8 +63,8 @@ static int read_proxies(const struct auth_flags *f, struct auth_settings *s, str
 {
     const struct front_proxy *p = &f->front_proxy;
     s->front_proxy = *p;
-    bool any =
-        p->user_headers != NULL || p->group_headers != NULL || p->extra_prefixes != NULL || p->allowed_names != NULL;
+    bool any = p->user_headers != NULL || p->group_headers != NULL || p->extra_prefixes != NULL ||
+               p->allowed_names != NULL || p->uid_headers != NULL;
     if (f->proxy_ca == NULL)
         return any ? err_set(reterr, ERR_BAD_REQUEST,
                              "the --requestheader-* flags require --requestheader-client-ca-file")
@@ -73,6 +73,8 @@ static int read_proxies(const struct auth_flags *f, struct auth_settings *s, str
         return err_set(
             reterr, ERR_BAD_REQUEST,
             "--requestheader-client-ca-file requires --requestheader-username-headers, such as X-Remote-User");
+    if (!front_proxy_uid_headers_fit(p))
+        return err_set(reterr, ERR_BAD_REQUEST, "--requestheader-uid-headers must contain X-Remote-Uid");
     return tls_new(&(struct tls_options){.ca_file = f->proxy_ca, .verify = TLS_VERIFY_IF_GIVEN}, &s->proxies, reterr);
 }
 

@@ -83,7 +83,15 @@ static void agreed(struct connection *c)
     struct api_request *r = c->request;
     struct http_header headers[HEADERS_MAX];
     size_t n = answer_headers(&c->dial, headers);
+    struct buf warning = {0};
+    for (size_t i = 0; r != NULL && i < r->notes.count && warning.size + strlen(r->notes.texts[i]) < WARNINGS_BYTES_MAX; i++) {
+        buf_append_str(&warning, i == 0 ? "299 - " : ", 299 - ");
+        json_print_string(slice_str(r->notes.texts[i]), &warning);
+    }
+    if (warning.size > 0)
+        headers[n++] = (struct http_header){SLICE("Warning"), buf_slice(&warning)};
     int rv = r == NULL || r->x == NULL ? ERR_CANCELED : request_upgrade(r, headers, n, &c->splice.near.tunnel);
+    buf_release(&warning);
     splice_open(&c->splice.far);
     if (rv < 0) {
         splice_shut(&c->splice.far);

@@ -52,6 +52,7 @@ struct api_request {
     bool looked;                  /* definitions of other replicas were waited for */
     void (*after_look)(struct api_request *r);
     struct user user;
+    const char *impersonation; /* the verb of the constrained mode that gave `user`; NULL: none */
     struct asked asked;             /* what others were asked about it */
     struct browser_token browser_token;
     struct answer_wait answer_wait; /* for the one that a decision lacked */

@@ -89,7 +89,10 @@ struct apiserver {
     struct policy_status *policy_status; /* likewise */
     struct cluster_release release;
     struct release_record *release_record; /* cluster/release.c */
-    struct masters *masters;               /* NULL: no address to advertise */
+    struct service_cidrs *service_cidrs;   /* NULL until the bootstrap is complete, as the next two */
+    struct ip_addresses *ip_addresses;
+    struct identity *identity;
+    struct masters *masters; /* NULL: no address to advertise */
     unsigned event_ttl_ms;
     struct expiry *expiry;         /* store leases that Events are attached to */
     struct old_events *old_events; /* NULL until the bootstrap is complete */

@@ -1,5 +1,5 @@
 /* The admission plugin NodeRestriction, with Kubernetes' messages. It limits the writes that the Node authorizer
- * allows. A node may write its own Node except taints, owners and protected labels, and its own Lease and pods, and
+ * allows. A node may write its own Node except taints, owners and protected labels, and its own Lease, ResourceSlices and pods, and
  * may request tokens for these pods. */
 #include "common/base.h"
 
@@ -190,6 +190,9 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
                               SLICE_ARGS(node));
     if (status && differ(object, old, "status.resourceClaimStatuses"))
         return request_forbid(r, name_of(old), "node \"%.*s\" cannot update resource claim statuses", SLICE_ARGS(node));
+    if (status && differ(object, old, "status.extendedResourceClaimStatus"))
+        return request_forbid(r, name_of(old), "node \"%.*s\" cannot update extended resource claim status",
+                              SLICE_ARGS(node));
     if (status && slice_equal(host_of(old), node) &&
         values_differ(r->write->result.labels, json_at(old, "metadata.labels")))
         return request_forbid(r, name_of(old), "node \"%.*s\" cannot update labels through pod status",
@@ -254,6 +257,16 @@ static int check_volume(struct api_request *r, struct slice node, const struct j
                                 SLICE_ARGS(node));
 }
 
+/* spec.nodeName is immutable, and the Node authorizer has checked it for an update. */
+static int check_slice(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
+{
+    const struct json *slice = object != NULL ? object : old;
+    if ((object != NULL && old != NULL) || slice_equal(host_of(slice), node))
+        return 0;
+    return request_forbid(r, name_of(slice), "can only %s ResourceSlice with the same NodeName as the requesting node",
+                          old == NULL ? "create" : "delete");
+}
+
 /* The kubelet signers issue a node's identity, so a node may ask them for its own only. */
 static int check_certificate_request(struct api_request *r, struct slice node, const struct json *csr)
 {
@@ -290,6 +303,8 @@ int node_restriction_check(struct api_request *r, const struct json *object, con
         return check_claim(r, node, object, old);
     if (k == &kind_persistentvolume && object != NULL && old != NULL)
         return check_volume(r, node, object, old);
+    if (k == &kind_resourceslice)
+        return check_slice(r, node, object, old);
     if (k == &kind_certificatesigningrequest && old == NULL)
         return check_certificate_request(r, node, object);
     return k == &kind_lease || k == &kind_csinode ? check_named(r, node, object, old) : 0;

@@ -1,4 +1,5 @@
-/* Calls admission webhooks as stages of a write: mutating ones in sequence, validating ones in parallel.
+/* Calls admission webhooks as stages of a write: mutating ones in sequence, validating ones in parallel. Mutating
+ * policies (mutations.h) come first in that sequence.
  *
  *   list ──▶ call ──response──▶ next call … ──last──▶ done
  *              └──denied, or failed with failurePolicy Fail──▶ the request fails
@@ -11,9 +12,9 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/webhook_server.h"
+#include "apiserver/verbs/admission/policy_binding.h"
 #include "apiserver/verbs/admission/webhook.h"
-#include "apiserver/verbs/managed/managed.h"
-#include "apiserver/verbs/subresource.h"
+#include "apiserver/write/mutations.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
@@ -24,15 +25,17 @@
 #define ANNOTATIONS_MAX 64 /* of one response, for the audit event */
 
 struct hook {
-    const struct json *config; /* one of `webhooks` */
+    const struct json *config;           /* one of `webhooks`, or the spec of a policy */
+    const struct invocation *invocation; /* NULL: it is a webhook */
     bool called;
     size_t seen; /* the object's change count after its response */
 };
 
 struct hooks {
-    bool mutating, patched, reinvoking;
+    bool mutating, reinvoking;
+    struct mutations made;
     struct hook *list;
-    size_t count, next, changes, pending;
+    size_t count, next, pending;
 };
 
 /* One call in flight. It may outlive the client's connection. */
@@ -80,43 +83,21 @@ static struct api_request *call_over(struct hook_call *c)
     return r;
 }
 
-/* A webhook may change managedFields, but not damage them. */
-static void repair_managers(struct json_doc *d, struct json *patched, const struct json *before)
-{
-    struct managed m = {.list = NULL};
-    if (managed_read(&m, json_at(patched, "metadata.managedFields"), NULL) != 0)
-        member_keep(d, json_get(patched, "metadata"), json_get(before, "metadata"), "managedFields");
-    managed_release(&m);
-}
-
 static int take_patch(struct api_request *r, struct hook *h, const struct kind *as, const struct json *operations)
 {
-    struct write *w = r->write;
-    const bool scales = w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH;
-    const struct webhook_patch p = {.webhook = name_of(h),
-                                    .kind = scales                ? &kind_scale
-                                            : w->unstored != NULL ? w->unstored
-                                                                  : as,
-                                    .operations = operations,
-                                    .may_rename = w->kind == WRITE_CREATE};
+    struct mutations *made = &r->write->hooks->made;
     struct review q;
     struct json *patched = NULL;
     struct err why;
-    bool changed = false;
     review_make(r, &q);
     if (review_in(&q, as, &q, &why) != 0) /* it has succeeded for the call */
         return failure_from(&r->failure, &why);
-    int code = webhook_patch(&q, &p, &patched, &changed, &r->failure);
-    if (code != 0)
-        return code;
-    repair_managers(r->doc, patched, q.object);
-    if (scales)
-        scale_set_replicas(r->doc, w->result.draft, r->route.kind, json_int_at(patched, "spec.replicas", 0));
-    else
-        w->result.draft = patched;
-    w->hooks->patched = true;
-    w->hooks->changes += changed;
-    h->seen = w->hooks->changes;
+    if (patch_json(r->doc, q.object, operations, &patched, &why) != 0 ||
+        mutations_keep(r, &q, as, patched, NULL, made, &why) != 0) {
+        (void)err_wrap(&why, why.code, "cannot apply its patch"); /* returns the same code */
+        return webhook_failed(name_of(h), why.message, &r->failure);
+    }
+    h->seen = made->changes;
     return 0;
 }
 
@@ -191,7 +172,7 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     c->hook = h;
     c->as = as;
     h->called = true;
-    h->seen = r->write->hooks->changes;
+    h->seen = r->write->hooks->made.changes;
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
     if (webhook_server_find(r->api, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0) {
         struct buf text = {0};
@@ -258,26 +239,48 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
     return met == CONDITIONS_HOLD;
 }
 
-/* Lists all webhooks, ordered by configuration and position. */
-static void list_hooks(struct api_request *r, bool mutating)
+/* Lists the mutating policies that match, and then all webhooks by configuration and position. */
+static void list_hooks(struct api_request *r, bool mutating, bool policies, bool webhooks)
 {
     struct write *w = r->write;
     const struct kind *k = mutating ? &kind_mutatingwebhookconfiguration : &kind_validatingwebhookconfiguration;
-    const struct json *const *configs;
-    size_t n = w->view.list(&w->view, k, (struct slice){NULL, 0}, NULL, &configs), all = 0;
+    const struct json *const *configs = NULL;
+    struct invocation *invocations = NULL;
+    const size_t first = policies ? mutations_list(r, &invocations) : 0;
+    size_t n = webhooks ? w->view.list(&w->view, k, (struct slice){NULL, 0}, NULL, &configs) : 0, all = 0;
     for (size_t i = 0; i < n; i++)
         all += json_size(json_get(configs[i], "webhooks"));
     w->hooks = arena_alloc(&w->memory, sizeof *w->hooks);
     *w->hooks = (struct hooks){
-        .mutating = mutating, .list = arena_alloc(&w->memory, (MIN(all, (size_t)HOOKS_MAX) + 1) * sizeof(struct hook))};
+        .mutating = mutating,
+        .list = arena_alloc(&w->memory, (first + MIN(all, (size_t)HOOKS_MAX) + 1) * sizeof(struct hook))};
+    for (size_t i = 0; i < first; i++)
+        w->hooks->list[w->hooks->count++] =
+            (struct hook){.config = json_get(invocations[i].policy, "spec"), .invocation = &invocations[i]};
     for (size_t i = 0; i < n; i++) {
         struct json_iterator each = json_iterate(json_get(configs[i], "webhooks"));
-        while (json_next(&each) && w->hooks->count < HOOKS_MAX)
+        while (json_next(&each) && w->hooks->count < first + HOOKS_MAX)
             w->hooks->list[w->hooks->count++].config = each.value;
     }
 }
 
-/* Calls the next mutating webhook. False: none is left. */
+/* Kubernetes repeats a policy after any policy's patch, even its own. */
+static bool runs_again(const struct hooks *all, const struct hook *h)
+{
+    return h->called && (h->seen != all->made.changes || (h->invocation != NULL && all->made.by_policy)) &&
+           slice_is(json_string_at(h->config, "reinvocationPolicy"), "IfNeeded");
+}
+
+/* In the first round, a policy's selectors have seen the object before any policy changed it. */
+static bool matches(const struct hooks *all, const struct review *q, const struct hook *h, const struct kind **ret_as)
+{
+    if (h->invocation == NULL)
+        return review_matches(q, h->config, "rules", ret_as);
+    *ret_as = h->invocation->as;
+    return all->next < all->count || policy_matches(q, h->invocation->policy, h->invocation->binding, ret_as);
+}
+
+/* Applies policies, and calls the next mutating webhook. False: none is left. */
 static bool call_next(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
@@ -286,11 +289,10 @@ static bool call_next(struct api_request *r)
         const struct kind *as;
         struct review q;
         struct err why;
-        if (all->next >= all->count && (!h->called || h->seen == all->changes ||
-                                        !slice_is(json_string_at(h->config, "reinvocationPolicy"), "IfNeeded")))
+        if (all->next >= all->count && !runs_again(all, h))
             continue;
         review_make(r, &q);
-        if (!review_matches(&q, h->config, "rules", &as))
+        if (!matches(all, &q, h, &as))
             continue;
         const struct json *draft = r->write->result.draft;
         if (return_draft(r, all->next >= all->count && !all->reinvoking ? NULL : as) != 0)
@@ -302,7 +304,10 @@ static bool call_next(struct api_request *r)
             fail_conversion(r, &why);
             return false;
         }
-        if (wanted(r, &q, h, as) && call(r, &q, h, as)) {
+        if (h->invocation != NULL) {
+            h->called = mutations_run(r, &q, h->invocation, &all->made);
+            h->seen = all->made.changes;
+        } else if (wanted(r, &q, h, as) && call(r, &q, h, as)) {
             all->next++;
             return true;
         }
@@ -355,9 +360,14 @@ enum stage_end webhooks_run(struct api_request *r, bool mutating)
 {
     struct write *w = r->write;
     if (w->hooks == NULL || w->hooks->mutating != mutating) {
-        if (!are_there(r, mutating))
+        const bool policies = mutating && mutations_possible(r), webhooks = are_there(r, mutating);
+        if (!policies && !webhooks)
             return STAGE_DONE;
-        list_hooks(r, mutating);
+        list_hooks(r, mutating, policies, webhooks);
+        if (policies && view_waits(r)) {
+            w->hooks = NULL;
+            return STAGE_WAITS;
+        }
     }
     if (r->failure.code == 0 && mutating && call_next(r))
         return STAGE_WAITS;
@@ -365,7 +375,7 @@ enum stage_end webhooks_run(struct api_request *r, bool mutating)
         call_all(r);
     if (w->hooks->pending > 0)
         return STAGE_WAITS;
-    const bool patched = w->hooks->patched && w->kind != WRITE_UNSTORED;
+    const bool patched = w->hooks->made.patched && w->kind != WRITE_UNSTORED;
     if (r->failure.code == 0 && patched && return_draft(r, NULL) == 0)
         (void)verb_mutated(&w->facts, r->doc, w->result.draft, w->tree, &r->failure); /* an error is recorded */
     if (conversion_waits(r))

@@ -17,6 +17,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/verbs/admission/object_warnings.h"
 #include "apiserver/verbs/admission/unserved.h"
+#include "apiserver/write/device_rights.h"
 #include "apiserver/write/write.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/write/write_parts.h"
@@ -293,10 +294,12 @@ static int check_writer(struct api_request *r, const struct json *old)
     const struct json *now = r->write->result.object;
     int code = node_restriction_check(r, r->write->kind == WRITE_DELETE ? NULL : now, old);
     code = code == 0 ? signers_check(r, now, old) : code;
+    code = code == 0 ? device_rights_check(r, now, old) : code;
     if (code != 0 || r->write->result.action != VERB_PUT)
         return code;
     if (r->write->kind != WRITE_DELETE) /* which only marks an object that has finalizers */
         code = escalation_check(r, now, old);
+    code = code == 0 ? policy_rights_check(r, now, old) : code;
     return code == 0 ? owners_check(r, now, old) : code;
 }
 
@@ -347,13 +350,10 @@ static bool makes(const struct api_request *r)
            (r->route.sub == NULL && w->kind == WRITE_PATCH && w->patch == PATCH_TYPE_APPLY);
 }
 
-/* An apply or a PUT was authorized as patch or update, which does not include creating the object. */
-static int authorize_create(struct api_request *r)
+int write_authorize_create(struct api_request *r)
 {
-    struct route route = r->route;
     struct ruling ruling = {.brief = true};
-    route.verb = ROUTE_CREATE;
-    int code = authorize(r->api->authorizer, &r->user, &route, &r->x->request, &ruling, &r->failure);
+    int code = authorize_verb(r->api->authorizer, &r->user, &r->route, &r->x->request, "create", &ruling, &r->failure);
     ruling_release(&ruling);
     return code;
 }
@@ -382,7 +382,8 @@ static enum stage_end change(struct api_request *r)
     w->creating = is_new(w);
     if (is_new(w) && !makes(r))
         return miss(r);
-    if (is_new(w) && w->kind != WRITE_CREATE && authorize_create(r) != 0)
+    /* An apply or a PUT was authorized as patch or update, which does not include creating the object. */
+    if (is_new(w) && w->kind != WRITE_CREATE && write_authorize_create(r) != 0)
         return refuse(r);
     /* The class of an existing PVC decides whether it may grow. */
     if (is_new(w) || (r->route.kind->update_needs_classes && r->route.sub == NULL && w->kind != WRITE_DELETE))

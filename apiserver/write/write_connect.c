@@ -2,6 +2,7 @@
  * operation CONNECT, whose object is the connection's options. */
 #include "common/base.h"
 
+#include "apiserver/verbs/release.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
@@ -65,8 +66,28 @@ static bool has_admission_rules(const struct api_request *r)
     return false;
 }
 
+/* A WebSocket begins with a GET, but exec, attach and port-forward do more than read. */
+static int authorize_stream(struct api_request *r)
+{
+    const struct route *o = &r->route;
+    if (o->sub->connects != CONNECTS_NODE || o->verb == ROUTE_CREATE || write_authorize_create(r) == 0)
+        return 0;
+    if (!r->api->release.lenient || r->asked.missing != NULL)
+        return r->failure.code;
+    failure_release(&r->failure);
+    strict_note(&r->notes, mem_printf("pods/%s needs the verb create " RELEASE_LENIENT_NOTE, o->sub->name));
+    log_warn(r->api->env->log, "allowed a connection without the verb create, because strictRules is off",
+             "subresource=pods/%s namespace=%.*s user=\"%.*s\"", o->sub->name, SLICE_ARGS(o->namespace),
+             SLICE_ARGS(r->user.name));
+    return 0;
+}
+
 void admit_connection(struct api_request *r, void (*next)(struct api_request *r))
 {
+    if (authorize_stream(r) != 0) {
+        request_fail(r);
+        return;
+    }
     if (!has_admission_rules(r)) {
         next(r);
         return;

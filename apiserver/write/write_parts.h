@@ -136,6 +136,8 @@ void write_reserve_again(struct api_request *r);
 void write_decide_again(struct api_request *r);
 /* Runs the stages of a connection, or of an object that is not stored. */
 void write_connect(struct api_request *r);
+/* Authorizes the request once more, with the verb create. Sets the failure. */
+int write_authorize_create(struct api_request *r);
 /* True if the write may be retried after a conflict. Otherwise the request has failed. */
 bool write_tries_again(struct api_request *r);
 
@@ -247,6 +249,9 @@ int node_restriction_token(struct api_request *r, const struct json *token_reque
 
 /* signers.c: 0, or ERR_FORBIDDEN if the user may not approve or sign a CSR for its signer. 0 for other kinds. */
 int signers_check(struct api_request *r, const struct json *object, const struct json *old);
+
+/* policy_rights.c: 0, or an error if the user may not read the parameters that a policy or binding names. */
+int policy_rights_check(struct api_request *r, const struct json *object, const struct json *old);
 
 /* owners.c: 0, or ERR_FORBIDDEN if the user lacks the permissions to change the object's owners. */
 int owners_check(struct api_request *r, const struct json *object, const struct json *old);

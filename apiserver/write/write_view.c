@@ -71,14 +71,23 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
     return n;
 }
 
-static struct slice view_label(const struct admission_view *view, struct slice namespace, const char *key)
+static struct slice label_of(const struct api_request *r, const struct kind *k, struct slice name, const char *key)
 {
-    const struct api_request *r = view->impl;
-    const struct cached *o = watch_cache_get(api_cache_of(r->api, &kind_namespace), namespace);
+    const struct cached *o = watch_cache_get(api_cache_of(r->api, k), name);
     for (size_t i = 0; o != NULL && i < o->label_count; i++)
         if (slice_is(o->labels[i].key, key))
             return o->labels[i].value;
     return (struct slice){NULL, 0};
+}
+
+static struct slice view_label(const struct admission_view *view, struct slice namespace, const char *key)
+{
+    return label_of(view->impl, &kind_namespace, namespace, key);
+}
+
+static struct slice view_node_label(const struct admission_view *view, struct slice node, const char *key)
+{
+    return label_of(view->impl, &kind_node, node, key);
 }
 
 void view_make(struct api_request *r)
@@ -87,6 +96,7 @@ void view_make(struct api_request *r)
                                              .get = view_get,
                                              .list = view_list,
                                              .label = view_label,
+                                             .node_label = view_node_label,
                                              .open = view_open,
                                              .impl = r};
 }

@@ -6,11 +6,7 @@
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
 #include "common/crypto/jwt.h"
-#include "common/kube/names.h"
 
-#include <strings.h>
-
-#define EXTRA_HEADER "Impersonate-Extra-"
 #define TOKEN_SKEW_SECONDS 60 /* clocks of masters may differ so much */
 
 static bool names_audience(const struct json *list, struct slice value)
@@ -148,112 +144,4 @@ int account_token(struct api_request *r, struct slice token, const struct json *
         user_of(r, claims, own, ret);
     buf_release(&text);
     return code;
-}
-
-/* Any other name, even with the prefix, is that of an ordinary user. */
-static bool split_account(struct slice user, struct slice *ret_namespace, struct slice *ret_name)
-{
-    if (!slice_has_prefix(user, SLICE(ACCOUNT_PREFIX)))
-        return false;
-    struct slice name = slice_from(user, strlen(ACCOUNT_PREFIX)), namespace = slice_cut(&name, ':');
-    if (name.size == 0 || name_check_label(namespace, NULL) != 0 || name_check_subdomain(name, NULL) != 0)
-        return false;
-    *ret_namespace = namespace;
-    *ret_name = name;
-    return true;
-}
-
-static int may_impersonate(struct api_request *r, const char *group, const char *resource, struct slice subresource,
-                           struct slice name)
-{
-    struct attributes a = {.is_resource = true,
-                           .verb = SLICE("impersonate"),
-                           .group = slice_str(group),
-                           .version = *group == '\0' ? SLICE("") : SLICE("v1"),
-                           .resource = slice_str(resource),
-                           .subresource = subresource,
-                           .name = name};
-    if (!json_utf8(name)) /* it would be stored in objects and written to the audit log */
-        return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot impersonate %s whose name is not UTF-8", resource);
-    if (strcmp(resource, "users") == 0 && split_account(name, &a.namespace, &a.name))
-        a.resource = SLICE("serviceaccounts");
-    if (authorizer_allows(r->api->authorizer, &r->user, &a, NULL))
-        return 0;
-    return failure_set(&r->failure, ERR_FORBIDDEN,
-                       "%.*s%s%s \"%.*s\" is forbidden: User \"%.*s\" cannot impersonate resource \"%.*s%s%.*s\" in API "
-                       "group \"%s\" %s%.*s%s",
-                       SLICE_ARGS(a.resource), *group == '\0' ? "" : ".", group, SLICE_ARGS(a.name),
-                       SLICE_ARGS(r->user.name), SLICE_ARGS(a.resource), subresource.size > 0 ? "/" : "",
-                       SLICE_ARGS(subresource), group,
-                       a.namespace.size > 0 ? "in the namespace \"" : "at the cluster scope", SLICE_ARGS(a.namespace),
-                       a.namespace.size > 0 ? "\"" : "");
-}
-
-/* Groups that come with a user who names none itself. */
-static void impersonated_groups(struct api_request *r, struct user *u)
-{
-    struct slice namespace, name;
-    if (u->group_count == 0 && split_account(u->name, &namespace, &name)) {
-        struct buf text = {0};
-        buf_printf(&text, "system:serviceaccounts:%.*s", SLICE_ARGS(namespace));
-        user_add_group(u, r->doc, SLICE("system:serviceaccounts"));
-        user_add_group(u, r->doc, json_string(json_new_string(r->doc, buf_slice(&text))));
-        buf_release(&text);
-    }
-    bool anonymous = slice_is(u->name, "system:anonymous");
-    if (user_in_group(u, SLICE("system:unauthenticated")))
-        return;
-    if (anonymous)
-        user_add_group(u, r->doc, SLICE("system:unauthenticated"));
-    else if (!user_in_group(u, SLICE("system:authenticated")))
-        user_add_group(u, r->doc, SLICE("system:authenticated"));
-}
-
-static int take_group(struct api_request *r, struct user *as, struct slice group)
-{
-    if (as->group_count == USER_GROUPS_MAX - 1) /* one more comes with every user */
-        return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot impersonate more than %d groups", USER_GROUPS_MAX - 1);
-    user_add_group(as, r->doc, group);
-    return may_impersonate(r, "", "groups", SLICE(""), group);
-}
-
-static bool is_extra(const struct http_header *h)
-{
-    return h->name.size > strlen(EXTRA_HEADER) && strncasecmp(h->name.data, EXTRA_HEADER, strlen(EXTRA_HEADER)) == 0;
-}
-
-/* The user, each group, each extra value and the uid need a permission of their own. */
-int impersonate(struct api_request *r)
-{
-    const struct http_request *q = &r->x->request;
-    struct user as = {.name = http_header_get(q->headers, q->header_count, "Impersonate-User"),
-                      .uid = http_header_get(q->headers, q->header_count, "Impersonate-Uid"),
-                      .asked = &r->asked};
-    if (as.name.size == 0) {
-        bool orphaned = as.uid.size > 0;
-        for (size_t i = 0; i < q->header_count; i++)
-            orphaned |= is_extra(&q->headers[i]) || http_header_is(&q->headers[i], "Impersonate-Group");
-        return orphaned ? failure_set(&r->failure, ERR_BAD_REQUEST,
-                                      "requested impersonation of groups, uids or extras without impersonating a user")
-                        : 0;
-    }
-    struct json *extra = json_new_object(r->doc);
-    int code = may_impersonate(r, "", "users", SLICE(""), as.name);
-    for (size_t i = 0; code == 0 && i < q->header_count; i++) {
-        const struct http_header *h = &q->headers[i];
-        if (http_header_is(h, "Impersonate-Group"))
-            code = take_group(r, &as, h->value);
-        else if (is_extra(h))
-            code = may_impersonate(r, "authentication.k8s.io", "userextras",
-                                   user_add_extra(r->doc, extra, slice_from(h->name, strlen(EXTRA_HEADER)), h->value),
-                                   h->value);
-    }
-    if (code == 0 && as.uid.size > 0)
-        code = may_impersonate(r, "authentication.k8s.io", "uids", SLICE(""), as.uid);
-    if (code != 0)
-        return code;
-    as.extra = json_size(extra) > 0 ? extra : NULL;
-    impersonated_groups(r, &as);
-    r->user = as;
-    return 0;
 }

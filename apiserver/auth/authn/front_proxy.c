@@ -20,10 +20,19 @@ static bool allowed(const struct front_proxy *p, const char *name)
     return found;
 }
 
-/* The first header of the list that has a value. */
-static struct slice user_name(const struct front_proxy *p, const struct http_request *q)
+bool front_proxy_uid_headers_fit(const struct front_proxy *p)
 {
-    for (struct slice rest = slice_str(p->user_headers); rest.size > 0;) {
+    struct slice rest = slice_str(p->uid_headers);
+    bool found = rest.size == 0;
+    while (rest.size > 0 && !found)
+        found = same_name(slice_trim(slice_cut(&rest, ',')), SLICE("X-Remote-Uid"));
+    return found;
+}
+
+/* The first header of the list that has a value. */
+static struct slice first_value(const char *headers, const struct http_request *q)
+{
+    for (struct slice rest = slice_str(headers); rest.size > 0;) {
         struct slice name = slice_trim(slice_cut(&rest, ','));
         for (size_t i = 0; i < q->header_count; i++) {
             if (same_name(q->headers[i].name, name) && q->headers[i].value.size > 0)
@@ -71,7 +80,7 @@ int front_proxy_user(const struct front_proxy *p, const struct http_request *q, 
         return ERR_NOT_FOUND;
     if (!allowed(p, proxy))
         return err_set(reterr, ERR_UNAUTHORIZED, "x509: subject with cn=%s is not in the allowed list", proxy);
-    struct user u = {.name = user_name(p, q)};
+    struct user u = {.name = first_value(p->user_headers, q), .uid = first_value(p->uid_headers, q)};
     if (u.name.size == 0)
         return ERR_NOT_FOUND;
     int code = add_groups(p, q, d, &u, reterr);

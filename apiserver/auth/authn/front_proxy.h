@@ -11,8 +11,11 @@
 /* Comma-separated lists, as on the command line; NULL: empty. */
 struct front_proxy {
     const char *allowed_names; /* common names; empty: any certificate that the CA signed */
-    const char *user_headers, *group_headers, *extra_prefixes;
+    const char *user_headers, *group_headers, *extra_prefixes, *uid_headers;
 };
+
+/* Aggregated servers are told the list, and get the uid in X-Remote-Uid. So a list must contain that name. */
+bool front_proxy_uid_headers_fit(const struct front_proxy *p);
 
 /* The user in the headers. Its strings borrow from the request or are allocated in `d`. ERR_NOT_FOUND: the peer is
  * not a proxy, or names no user. ERR_UNAUTHORIZED: the proxy is not allowed. */

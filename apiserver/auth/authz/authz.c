@@ -39,7 +39,7 @@ static const struct rule rules[] = {
                   "endpointslices,secrets,serviceaccounts,serviceaccounts/token,replicationcontrollers,"
                   "replicationcontrollers/status,replicationcontrollers/scale,replicasets/scale,podtemplates,"
                   "controllerrevisions,roles,clusterroles,rolebindings,clusterrolebindings,pods/eviction,jobs,"
-                  "persistentvolumeclaims,persistentvolumes,volumeattachments"},
+                  "persistentvolumeclaims,persistentvolumes,volumeattachments,resourceclaims"},
     {.user = "system:kube-controller-manager",
      .resources = "clusterroles",
      .verbs = "escalate"}, /* their aggregation */
@@ -69,7 +69,8 @@ static const struct rule rules[] = {
     {.user = "system:kube-scheduler",
      .api_groups = ",apps,policy,storage.k8s.io",
      .resources = "pods,nodes,namespaces,services,replicationcontrollers,replicasets,persistentvolumeclaims,"
-                  "persistentvolumes,storageclasses,csinodes,csidrivers,csistoragecapacities,poddisruptionbudgets",
+                  "persistentvolumes,storageclasses,csinodes,csidrivers,csistoragecapacities,poddisruptionbudgets,"
+                  "volumeattachments",
      .verbs = READ},
     {.user = "system:kube-scheduler",
      .api_groups = "",
@@ -77,6 +78,19 @@ static const struct rule rules[] = {
      .verbs = "update,patch"},
     {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods/binding,bindings,events", .verbs = "create"},
     {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods", .verbs = "delete"},
+    {.user = "system:kube-scheduler", .api_groups = "", .resources = "pods/finalizers", .verbs = "update"},
+    {.user = "system:kube-scheduler",
+     .api_groups = "resource.k8s.io",
+     .resources = "deviceclasses,resourceslices,resourceclaims",
+     .verbs = READ},
+    {.user = "system:kube-scheduler",
+     .api_groups = "resource.k8s.io",
+     .resources = "resourceclaims",
+     .verbs = "create,delete"},
+    {.user = "system:kube-scheduler",
+     .api_groups = "resource.k8s.io",
+     .resources = "resourceclaims,resourceclaims/status,resourceclaims/binding",
+     .verbs = "update,patch"},
     {.user = "system:kube-scheduler",
      .api_groups = "coordination.k8s.io",
      .namespace = "kube-system",
@@ -173,7 +187,7 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     f->bare_details = !a->is_resource;
     if (!a->is_resource)
         return failure_set(f, ERR_FORBIDDEN, "forbidden: User \"%.*s\" cannot %s path \"%.*s\"%s", SLICE_ARGS(u->name),
-                           route_verb_name(r), SLICE_ARGS(a->path), why);
+                           a->verb.data, SLICE_ARGS(a->path), why);
     struct buf about = {0}, resource = {0}, where = {0};
     attributes_resource(a, &resource);
     buf_printf(&about, "%.*s", SLICE_ARGS(a->resource));
@@ -188,7 +202,7 @@ static int refuse(const struct user *u, const struct route *r, const struct attr
     failure_about(f, r->kind, a->name);
     int code = failure_set(
         f, ERR_FORBIDDEN, "%s is forbidden: User \"%.*s\" cannot %s resource \"%s\" in API group \"%.*s\"%s%s",
-        about.data, SLICE_ARGS(u->name), route_verb_name(r), resource.data, SLICE_ARGS(a->group), where.data, why);
+        about.data, SLICE_ARGS(u->name), a->verb.data, resource.data, SLICE_ARGS(a->group), where.data, why);
     buf_release(&about);
     buf_release(&resource);
     buf_release(&where);
@@ -237,8 +251,14 @@ static struct slice required(const struct selector *fields, const char *label)
 int authorize(const struct authorizer *z, const struct user *u, const struct route *r, const struct http_request *q,
               struct ruling *ruling, struct failure *f)
 {
+    return authorize_verb(z, u, r, q, route_verb_name(r), ruling, f);
+}
+
+int authorize_verb(const struct authorizer *z, const struct user *u, const struct route *r,
+                   const struct http_request *q, const char *verb, struct ruling *ruling, struct failure *f)
+{
     struct attributes a = {.is_resource = r->is_resource,
-                           .verb = slice_str(route_verb_name(r)),
+                           .verb = slice_str(verb),
                            .group = r->group,
                            .version = r->version,
                            .resource = r->resource,
@@ -249,14 +269,14 @@ int authorize(const struct authorizer *z, const struct user *u, const struct rou
     struct selector fields = {0}, labels = {0};
     struct buf scratch = {0};
     struct slice text;
-    bool lists = slice_is(a.verb, "list") || slice_is(a.verb, "watch");
-    bool many = r->is_resource && r->name.size == 0 && (lists || slice_is(a.verb, "deletecollection"));
+    bool lists = r->verb == ROUTE_LIST || r->verb == ROUTE_WATCH;
+    bool many = r->is_resource && r->name.size == 0 && (lists || r->verb == ROUTE_DELETECOLLECTION);
     /* An invalid selector is ignored here. The handler rejects it. */
     if (many && http_query_get(q->query, "fieldSelector", &scratch, &text) && text.size <= SELECTOR_BYTES_MAX &&
         selector_parse_fields(text, &fields, NULL) == 0) {
         a.fields = &fields;
         a.name = lists ? required(&fields, "metadata.name") : a.name;
-        a.selected_node = lists ? required(&fields, "spec.nodeName") : a.selected_node;
+        a.selected_node = required(&fields, "spec.nodeName");
     }
     buf_reset(&scratch);
     if (many && z->webhook != NULL && http_query_get(q->query, "labelSelector", &scratch, &text) &&

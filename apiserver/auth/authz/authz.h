@@ -24,7 +24,7 @@ void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user
 struct attributes {
     bool is_resource;
     struct slice verb, group, version, resource, subresource, namespace, name, path;
-    struct slice selected_node; /* the spec.nodeName that the field selector of a list or watch requires; empty: none */
+    struct slice selected_node;             /* the spec.nodeName that the field selector requires; empty: none */
     const struct selector *fields, *labels; /* of a list, watch or deletecollection, for the webhook; NULL: none */
 };
 /* "pods/log" */
@@ -80,5 +80,8 @@ bool authorizer_may_read(const struct authorizer *z, const struct user *u, const
  * watch whose field selector requires a name is authorized for that name. */
 int authorize(const struct authorizer *z, const struct user *u, const struct route *r, const struct http_request *q,
               struct ruling *ruling, struct failure *f);
+/* The same with another verb than the request's own. */
+int authorize_verb(const struct authorizer *z, const struct user *u, const struct route *r,
+                   const struct http_request *q, const char *verb, struct ruling *ruling, struct failure *f);
 
 #endif

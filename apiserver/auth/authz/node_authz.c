@@ -50,6 +50,11 @@ static enum node_response used_account(const struct question *q, struct buf *why
     return used(q, POD_USES_ACCOUNT, why);
 }
 
+static enum node_response used_resource_claim(const struct question *q, struct buf *why)
+{
+    return used(q, NODE_USES_RESOURCE_CLAIM, why);
+}
+
 static struct json *tree_of(struct json_doc *d, const struct watch_cache *c, struct slice key)
 {
     struct json *tree = NULL;
@@ -144,6 +149,13 @@ static enum node_response own_attachment(const struct question *q, struct buf *w
     return related(q, own, why);
 }
 
+static enum node_response selects_own_slices(const struct question *q, struct buf *why)
+{
+    return slice_equal(q->a->selected_node, q->node)
+               ? NODE_YES
+               : no(why, "can only list/watch/deletecollection resourceslices with nodeName field selector");
+}
+
 /* --- pods, and what has the node's name --- */
 
 static enum node_response own_pod(const struct question *q, struct buf *why)
@@ -212,6 +224,9 @@ static const struct row {
     {"storage.k8s.io", "csinodes", "", "get,create,update,patch,delete", own_csi_node},
     {"storage.k8s.io", "csidrivers", "", READ, NULL},
     {"storage.k8s.io", "volumeattachments", "", "get", own_attachment},
+    {"resource.k8s.io", "resourceclaims", "", "get", used_resource_claim},
+    {"resource.k8s.io", "resourceslices", "", "create", NULL},
+    {"resource.k8s.io", "resourceslices", "", "list,watch,deletecollection", selects_own_slices},
     {"node.k8s.io", "runtimeclasses", "", READ, NULL},
     {"certificates.k8s.io", "certificatesigningrequests", "", "create," READ, NULL},
     {"authentication.k8s.io", "tokenreviews", "", "create", NULL},

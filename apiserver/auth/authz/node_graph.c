@@ -80,6 +80,22 @@ static struct node_uses *uses_of(struct node_graph *g, struct slice node)
     return u;
 }
 
+static void count_claim(struct counting *c, const struct json *reference)
+{
+    const struct slice name = json_string_at(reference, "resourceClaimName");
+    if (name.size > 0)
+        count_use(c, NODE_USES_RESOURCE_CLAIM, name);
+}
+
+static void count_resource_claims(struct counting *c, const struct json *pod)
+{
+    for (struct json_iterator i = json_iterate(json_at(pod, "spec.resourceClaims")); json_next(&i);)
+        count_claim(c, i.value);
+    for (struct json_iterator i = json_iterate(json_at(pod, "status.resourceClaimStatuses")); json_next(&i);)
+        count_claim(c, i.value);
+    count_claim(c, json_at(pod, "status.extendedResourceClaimStatus"));
+}
+
 static void count_pod(struct node_graph *g, const struct cached *pod, int by)
 {
     struct slice node = node_of(pod);
@@ -94,6 +110,7 @@ static void count_pod(struct node_graph *g, const struct cached *pod, int by)
     struct counting c = {uses_of(g, node), pod->namespace, by};
     struct slice account = json_string_at(tree, "spec.serviceAccountName");
     pod_uses(json_get(tree, "spec"), pod->name, count_use, &c);
+    count_resource_claims(&c, tree);
     if (account.size > 0) /* a mirror pod has none, and a node can create one in any namespace */
         count_use(&c, POD_USES_ACCOUNT, account);
     if (c.node->counts.size == 0) {
@@ -119,14 +136,16 @@ static void forget(struct node_graph *g)
     g->complete = false;
 }
 
-/* Most pod events change only the status. */
-static bool same_spec(const struct cached *a, const struct cached *b)
+/* Most pod events change other parts of the status. */
+static bool same_uses(const struct cached *a, const struct cached *b)
 {
-    static const char *const paths[] = {"spec"};
-    struct slice one, other;
+    static const char *const paths[] = {"spec", "status.resourceClaimStatuses", "status.extendedResourceClaimStatus"};
+    struct slice one[ARRAY_LEN(paths)] = {{0}}, other[ARRAY_LEN(paths)] = {{0}};
     struct bytes *first = cached_json(a), *second = cached_json(b);
-    bool same = json_pick(bytes_slice(first), paths, 1, &one, NULL) == 0 &&
-                json_pick(bytes_slice(second), paths, 1, &other, NULL) == 0 && slice_equal(one, other);
+    bool same = json_pick(bytes_slice(first), paths, ARRAY_LEN(paths), one, NULL) == 0 &&
+                json_pick(bytes_slice(second), paths, ARRAY_LEN(paths), other, NULL) == 0;
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
+        same = same && slice_equal(one[i], other[i]);
     bytes_unref(first);
     bytes_unref(second);
     return same;
@@ -135,7 +154,7 @@ static bool same_spec(const struct cached *a, const struct cached *b)
 static void follow(struct node_graph *g, const struct cache_event *e)
 {
     bool counted = g->complete || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0;
-    if (!counted || (e->previous != NULL && !e->is_delete && same_spec(e->previous, e->object)))
+    if (!counted || (e->previous != NULL && !e->is_delete && same_uses(e->previous, e->object)))
         return;
     if (e->previous != NULL)
         count_pod(g, e->previous, -1);

@@ -8,6 +8,9 @@
 #include "common/base.h"
 #include "common/env/env.h"
 
+/* A further use, which the pod's status can name too. */
+#define NODE_USES_RESOURCE_CLAIM ((enum pod_use)(POD_USES_ACCOUNT + 1))
+
 struct node_graph;
 
 /* `pods` is borrowed. Existing pods are counted in batches, one per event-loop iteration. */

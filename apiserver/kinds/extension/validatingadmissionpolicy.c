@@ -9,6 +9,7 @@
 #include "apiserver/fields/names.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/extension/policy_parts.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
@@ -49,7 +50,7 @@ static const struct field fields_param_kind[] = {
     {.name = "kind", .type = FIELD_STRING, .proto = 2, .check = check_kind_name, .doc = "The kind."},
     {.name = NULL},
 };
-static const struct type type_param_kind = {
+const struct type type_param_kind = {
     .name = "ParamKind",
     .doc = "Kind of the policy's parameter objects.",
     .atomic = true,
@@ -98,7 +99,7 @@ static const struct field fields_variable[] = {
      .doc = "CEL expression."},
     {.name = NULL},
 };
-static const struct type type_variable = {
+const struct type type_policy_variable = {
     .name = "Variable",
     .doc = "An expression with a name.",
     .atomic = true,
@@ -150,7 +151,7 @@ static const struct field fields_validating_admission_policy_spec[] = {
     {.name = "variables",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
-     .object = &type_variable,
+     .object = &type_policy_variable,
      .proto = 7,
      .list = LIST_MAP,
      .list_keys = "name",
@@ -332,14 +333,19 @@ static void check_audit_keys(struct check *c, const struct json *policy)
     buf_release(&whole);
 }
 
+void check_match_constraints(struct check *c, const struct json *spec)
+{
+    if (json_get(spec, "matchConstraints") == NULL)
+        check_fail_at(c, "matchConstraints", CHECK_REQUIRED, NULL, "%s", "");
+    else if (json_size(json_at(spec, "matchConstraints.resourceRules")) == 0)
+        check_fail_at(c, "matchConstraints.resourceRules", CHECK_REQUIRED, NULL, "%s", "");
+}
+
 static void check_policy_spec(struct check *c, const struct json *v)
 {
     static const char *const either[] = {"validations", "auditAnnotations"};
     bool any = false;
-    if (json_get(v, "matchConstraints") == NULL)
-        check_fail_at(c, "matchConstraints", CHECK_REQUIRED, NULL, "%s", "");
-    else if (json_size(json_at(v, "matchConstraints.resourceRules")) == 0)
-        check_fail_at(c, "matchConstraints.resourceRules", CHECK_REQUIRED, NULL, "%s", "");
+    check_match_constraints(c, v);
     for (size_t i = 0; i < ARRAY_LEN(either); i++)
         any |= json_size(json_get(v, either[i])) > 0;
     for (size_t i = 0; i < ARRAY_LEN(either) && !any; i++)
@@ -354,11 +360,11 @@ static const struct column columns[] = {
     {.name = NULL},
 };
 
-static void row(const struct json *o, const struct column_now *now, struct cells *out)
+void policy_row(const struct json *o, const struct column_now *now, struct cells *out)
 {
     const struct json *kind = json_at(o, "spec.paramKind");
     cells_add(out, json_string_at(o, "metadata.name"));
-    cells_int(out, (int64_t)json_size(json_at(o, "spec.validations")));
+    cells_int(out, (int64_t)(json_size(json_at(o, "spec.validations")) + json_size(json_at(o, "spec.mutations"))));
     if (kind == NULL)
         cells_str(out, "<unset>");
     else
@@ -384,6 +390,6 @@ const struct kind kind_validatingadmissionpolicy = {
     .type = &type_validating_admission_policy,
     .subresources = subresources,
     .columns = columns,
-    .row = row,
+    .row = policy_row,
     .update_needs_version = true,
 };

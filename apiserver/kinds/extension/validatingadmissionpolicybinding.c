@@ -5,6 +5,7 @@
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/extension/extension.h"
+#include "apiserver/kinds/extension/policy_parts.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
@@ -38,7 +39,7 @@ static const struct field fields_param_ref[] = {
      .doc = "Action if no parameter object is found: Allow or Deny."},
     {.name = NULL},
 };
-static const struct type type_param_ref = {
+const struct type type_param_ref = {
     .name = "ParamRef",
     .doc = "Objects with a policy's parameters.",
     .atomic = true,
@@ -113,15 +114,20 @@ static void check_actions(struct check *c, const struct json *v)
                    "response and headers serves no purpose)");
 }
 
+void check_policy_name(struct check *c, const struct json *spec)
+{
+    if (json_string_at(spec, "policyName").size == 0)
+        check_fail_at(c, "policyName", CHECK_REQUIRED, NULL, "%s", "");
+}
+
 static void check_binding_spec(struct check *c, const struct json *v)
 {
-    if (json_string_at(v, "policyName").size == 0)
-        check_fail_at(c, "policyName", CHECK_REQUIRED, NULL, "%s", "");
+    check_policy_name(c, v);
     if (json_size(json_get(v, "validationActions")) == 0)
         check_fail_at(c, "validationActions", CHECK_REQUIRED, NULL, "at least one validation action is required");
 }
 
-static const struct column columns[] = {
+const struct column policy_binding_columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique in the cluster."},
     {.name = "PolicyName", .type = "string", .doc = "Name of the bound policy."},
     {.name = "ParamRef", .type = "string", .doc = "Reference to the policy's parameters."},
@@ -141,7 +147,7 @@ static void param_cell(const struct json *ref, struct cells *out)
     buf_release(&text);
 }
 
-static void row(const struct json *o, const struct column_now *now, struct cells *out)
+void policy_binding_row(const struct json *o, const struct column_now *now, struct cells *out)
 {
     cells_add(out, json_string_at(o, "metadata.name"));
     cells_add(out, json_string_at(o, "spec.policyName"));
@@ -159,7 +165,7 @@ const struct kind kind_validatingadmissionpolicybinding = {
     .storage_prefix = "validatingadmissionpolicybindings",
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_validating_admission_policy_binding,
-    .columns = columns,
-    .row = row,
+    .columns = policy_binding_columns,
+    .row = policy_binding_row,
     .update_needs_version = true,
 };

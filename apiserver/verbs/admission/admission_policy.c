@@ -5,7 +5,7 @@
 #include "apiserver/fields/go_text.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission_policy.h"
-#include "common/kube/selector.h"
+#include "apiserver/verbs/admission/policy_binding.h"
 #include "common/mem.h"
 
 #define ANNOTATION_MAX (10 * 1024)
@@ -93,7 +93,7 @@ static void object_to(const struct bound *b, struct slice reason, struct slice m
 /* An error of the policy itself, which failurePolicy handles. */
 static void fail(const struct bound *b, struct slice why)
 {
-    if (!slice_is(json_string_at(b->policy, "spec.failurePolicy"), "Ignore"))
+    if (!policy_ignores_errors(b->policy))
         object_to(b, (struct slice){NULL, 0}, why);
 }
 
@@ -145,8 +145,9 @@ static void evaluate_rules(const struct bound *b, struct evaluation *e)
     }
 }
 
-static void evaluate_with(const struct bound *b, const struct json *params)
+static void evaluate_with(void *arg, const struct json *params)
 {
+    const struct bound *b = arg;
     struct evaluation e;
     struct buf why = {0};
     evaluation_begin(&e, b->q, b->as, params);
@@ -154,76 +155,19 @@ static void evaluate_with(const struct bound *b, const struct json *params)
     if (met == CONDITIONS_ERROR)
         fail(b, buf_slice(&why));
     if (met == CONDITIONS_HOLD) {
-        struct json_iterator i = json_iterate(json_at(b->policy, "spec.variables"));
-        while (json_next(&i))
-            evaluation_add(&e, json_string_at(i.value, "name"), json_string_at(i.value, "expression"));
+        evaluation_add_variables(&e, json_at(b->policy, "spec.variables"));
         evaluate_rules(b, &e);
     }
     buf_release(&why);
     evaluation_end(&e);
 }
 
-/* --- parameters --- */
-
-static const struct kind *param_kind(const struct admission_view *view, const struct json *param)
-{
-    struct slice version = json_string_at(param, "apiVersion"), group = SLICE("");
-    if (slice_find(version, '/') < version.size)
-        group = slice_cut(&version, '/');
-    const struct kind *k = kinds_find_name(group, version, json_string_at(param, "kind"));
-    if (k != NULL && k->stored_as == NULL)
-        return k->never_stored ? NULL : k;
-    return view->open == NULL ? NULL : view->open(view, group, version, json_string_at(param, "kind"));
-}
-
-static size_t evaluate_selected(const struct bound *b, const struct kind *k, struct slice namespace,
-                                const struct json *selector)
-{
-    const struct json *const *all;
-    struct selector s = {0};
-    size_t found = 0;
-    if (selector_from_json(selector, &s, NULL) != 0)
-        return 0;
-    size_t n = b->q->view->list(b->q->view, k, namespace, NULL, &all);
-    for (size_t i = 0; i < n; i++) {
-        if (!selector_matches_json(&s, json_at(all[i], "metadata.labels")))
-            continue;
-        found++;
-        evaluate_with(b, all[i]);
-    }
-    selector_release(&s);
-    return found;
-}
-
 /* Evaluates the policy once for each parameter object of the binding. */
-static void evaluate_binding(const struct bound *b)
+static void evaluate_binding(struct bound *b)
 {
-    const struct json *param = json_at(b->policy, "spec.paramKind"), *ref = json_at(b->binding, "spec.paramRef");
-    if (param == NULL || ref == NULL) {
-        evaluate_with(b, NULL);
-        return;
-    }
-    const struct kind *k = param_kind(b->q->view, param);
-    struct slice namespace = json_string_at(ref, "namespace"), name = json_string_at(ref, "name");
-    if (k == NULL) {
-        fail(b, SLICE("failed to configure policy: failed to find resource referenced by paramKind"));
-        return;
-    }
-    namespace = !k->namespaced ? SLICE("") : namespace.size > 0 ? namespace : b->q->namespace;
-    if (k->namespaced && namespace.size == 0) {
-        fail(b, SLICE("failed to configure binding: cannot use namespaced paramRef in policy binding that matches "
-                      "cluster-scoped resources"));
-        return;
-    }
-    const struct json *one = name.size == 0 ? NULL : b->q->view->get(b->q->view, k, namespace, name);
-    size_t found = one != NULL;
-    if (one != NULL)
-        evaluate_with(b, one);
-    else if (name.size == 0)
-        found = evaluate_selected(b, k, namespace, json_get(ref, "selector"));
-    if (found == 0 && !slice_is(json_string_at(ref, "parameterNotFoundAction"), "Allow"))
-        fail(b, SLICE("failed to configure binding: no params found for policy binding with `Deny` "
-                      "parameterNotFoundAction"));
+    const char *why = policy_each_params(b->q, b->policy, b->binding, evaluate_with, b);
+    if (why != NULL)
+        fail(b, slice_str(why));
 }
 
 static void fail_conversion(const struct bound *b, const struct err *why)
@@ -236,7 +180,6 @@ static void fail_conversion(const struct bound *b, const struct err *why)
 int admission_policies(const struct review *q, struct strict *notes, const struct remarks *remarks, struct failure *f)
 {
     const struct json *const *bindings;
-    const struct kind *as;
     if (review_is_exempt(q))
         return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
@@ -246,9 +189,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
             .q = q, .binding = bindings[i], .notes = notes, .remarks = remarks, .failures = failures, .f = f};
         b.policy = q->view->get(q->view, &kind_validatingadmissionpolicy, (struct slice){NULL, 0},
                                 json_string_at(b.binding, "spec.policyName"));
-        if (b.policy == NULL ||
-            !review_matches(q, json_at(b.policy, "spec.matchConstraints"), "resourceRules", &b.as) ||
-            !review_matches(q, json_at(b.binding, "spec.matchResources"), "resourceRules", &as))
+        if (!policy_matches(q, b.policy, b.binding, &b.as))
             continue;
         struct review shown;
         struct err why;
@@ -266,16 +207,19 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
 int admission_expressions(const struct admission *a, struct failure *f)
 {
     const struct kind *k = a->v->kind;
-    bool policy = k == &kind_validatingadmissionpolicy;
-    const char *part = policy ? "spec" : "webhooks";
+    const bool policy = k == &kind_validatingadmissionpolicy || k == &kind_mutatingadmissionpolicy,
+               hooks = k == &kind_validatingwebhookconfiguration || k == &kind_mutatingwebhookconfiguration,
+               definition = k == &kind_customresourcedefinition && a->v->release.held_at != 0;
+    const char *part = hooks ? "webhooks" : "spec";
     const struct json *now = json_get(a->object, part);
-    if (a->v->view == NULL || a->v->subresource != NULL ||
-        !(policy || k == &kind_validatingwebhookconfiguration || k == &kind_mutatingwebhookconfiguration) ||
+    if (a->v->view == NULL || a->v->subresource != NULL || !(policy || hooks || definition) ||
         (a->old != NULL && json_equal(now, json_get(a->old, part))))
         return 0;
     if (policy)
         expressions_check_policy(&f->check, now);
-    struct json_iterator i = json_iterate(policy ? NULL : now);
+    if (a->v->release.held_at != 0)
+        expressions_hold_back(&f->check, a->object, a->old, a->v->release.held_at);
+    struct json_iterator i = json_iterate(hooks ? now : NULL);
     while (json_next(&i)) {
         size_t mark = check_enter(&f->check, part);
         (void)check_enter_index(&f->check, i.position - 1); /* left together */

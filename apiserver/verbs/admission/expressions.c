@@ -2,6 +2,7 @@
  * and its declared variables. */
 #include "common/base.h"
 
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/review.h"
 #include "common/map.h"
@@ -49,11 +50,11 @@ static const struct expression *compiled(struct evaluation *v, struct slice text
     struct buf key = {0};
     for (size_t i = VARIABLES_GIVEN; i < v->count; i++)
         buf_printf(&key, "%s\n", v->variables[i].name);
-    buf_append_char(&key, '\n');
+    buf_append_str(&key, v->patches ? "mutation\n\n" : "\n");
     buf_append_slice(&key, text);
     struct expression *one = map_get(&e->by_text, buf_slice(&key));
     if (one == NULL) {
-        struct cel_options o = {.variables = v->variables, .variables_count = v->count};
+        struct cel_options o = {.variables = v->variables, .variables_count = v->count, .patches = v->patches};
         one = NEW(struct expression);
         if (cel_compile(text, &o, &one->program, &one->errors) != 0)
             one->program = NULL;
@@ -97,6 +98,8 @@ void evaluation_begin(struct evaluation *e, const struct review *q, const struct
         forget(q->expressions);
     e->kept = q->expressions;
     e->arena = (struct arena){0};
+    e->budget = UINT64_MAX;
+    e->patches = false;
     cel_run_begin(&e->run, &e->arena, CEL_COST_MAX);
     e->resource = (struct cel_access){.group = slice_str(as->group),
                                       .resource = slice_str(as->plural),
@@ -117,6 +120,17 @@ void evaluation_end(struct evaluation *e)
     arena_clear(&e->arena);
 }
 
+static struct cel_value run(struct evaluation *e, const struct cel_program *p)
+{
+    if (e->budget > 0) {
+        const struct cel_value v = cel_eval(&e->run, p, e->values);
+        e->budget -= MIN(e->budget, e->run.cost);
+        if (e->budget > 0)
+            return v;
+    }
+    return cel_error("validation failed due to running out of cost budget, no further validation rules will be run");
+}
+
 bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *ret, struct buf *why)
 {
     const struct expression *one = compiled(e, expression);
@@ -124,14 +138,14 @@ bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *r
         buf_printf(why, "compilation error: compilation failed: %s", one->errors.data);
         return false;
     }
-    *ret = cel_eval(&e->run, one->program, e->values);
+    *ret = run(e, one->program);
     if (ret->kind != CEL_ERROR)
         return true;
     buf_printf(why, "expression '%.*s' resulted in error: %.*s", SLICE_ARGS(expression), SLICE_ARGS(ret->text));
     return false;
 }
 
-void evaluation_add(struct evaluation *e, struct slice name, struct slice expression)
+static void add_variable(struct evaluation *e, struct slice name, struct slice expression)
 {
     struct buf why = {0};
     struct cel_value v = {.kind = CEL_NULL};
@@ -140,13 +154,19 @@ void evaluation_add(struct evaluation *e, struct slice name, struct slice expres
     const struct expression *one = compiled(e, expression);
     if (one->program == NULL)
         (void)evaluate(e, expression, &v, &why); /* for its error message */
-    else if ((v = cel_eval(&e->run, one->program, e->values)).kind == CEL_ERROR)
+    else if ((v = run(e, one->program)).kind == CEL_ERROR)
         buf_printf(&why, "composited variable \"%.*s\" fails to evaluate: %.*s", SLICE_ARGS(name), SLICE_ARGS(v.text));
     if (why.size > 0)
         v = cel_error(arena_strdup(&e->arena, buf_slice(&why)));
     e->variables[e->count] = (struct cel_variable){arena_printf(&e->arena, "variables.%.*s", SLICE_ARGS(name)), NULL};
     e->values[e->count++] = v;
     buf_release(&why);
+}
+
+void evaluation_add_variables(struct evaluation *e, const struct json *variables)
+{
+    for (struct json_iterator i = json_iterate(variables); json_next(&i);)
+        add_variable(e, json_string_at(i.value, "name"), json_string_at(i.value, "expression"));
 }
 
 enum conditions review_conditions(struct evaluation *e, const struct json *conditions, struct buf *why)
@@ -202,15 +222,28 @@ static void checking_drop_authorizer(struct checking *c)
 struct wanted {
     enum cel_kind kinds[2]; /* CEL_DYN first: anything */
     const char *text;
+    const char *literal; /* of a mutation: the type of its result, or of that list's elements */
 };
-static const struct wanted anything = {{CEL_DYN, CEL_DYN}, ""}, truth = {{CEL_BOOL, CEL_BOOL}, "bool"},
-                           words = {{CEL_STRING, CEL_STRING}, "string"},
-                           note = {{CEL_STRING, CEL_NULL}, "one of [string null_type]"};
+static const struct wanted anything = {{CEL_DYN, CEL_DYN}, "", NULL}, truth = {{CEL_BOOL, CEL_BOOL}, "bool", NULL},
+                           words = {{CEL_STRING, CEL_STRING}, "string", NULL},
+                           note = {{CEL_STRING, CEL_NULL}, "one of [string null_type]", NULL},
+                           configuration = {{CEL_OBJECT, CEL_OBJECT}, "Object", "Object"},
+                           operations = {{CEL_LIST, CEL_LIST}, "list(JSONPatch)", "JSONPatch"};
+
+static bool is_wanted(const struct wanted *wanted, const struct cel_type *t)
+{
+    if (wanted->kinds[0] == CEL_DYN || t->kind == CEL_DYN)
+        return true;
+    if (t->kind != wanted->kinds[0] && t->kind != wanted->kinds[1])
+        return false;
+    t = t->kind == CEL_LIST ? t->parameters[0] : t;
+    return wanted->literal == NULL || t->kind == CEL_DYN || strcmp(cel_type_name(t), wanted->literal) == 0;
+}
 
 /* `ret` (may be NULL) gets the compiled program. */
 static void check_one(struct checking *c, struct slice text, const struct wanted *wanted, struct cel_program **ret)
 {
-    struct cel_options o = {.variables = c->variables, .variables_count = c->count};
+    struct cel_options o = {.variables = c->variables, .variables_count = c->count, .patches = wanted->literal != NULL};
     struct cel_program *program = NULL;
     struct buf errors = {0};
     if (cel_compile(text, &o, &program, &errors) != 0) {
@@ -220,8 +253,7 @@ static void check_one(struct checking *c, struct slice text, const struct wanted
         const struct cel_type *gives = cel_program_type(program);
         struct buf got = {0};
         cel_type_print(gives, &got);
-        if (wanted->kinds[0] != CEL_DYN && gives->kind != CEL_DYN && gives->kind != wanted->kinds[0] &&
-            gives->kind != wanted->kinds[1])
+        if (!is_wanted(wanted, gives))
             check_fail_text(c->check, CHECK_INVALID, text, "must evaluate to %s but got %s", wanted->text, got.data);
         buf_release(&got);
     }
@@ -281,9 +313,59 @@ void expressions_check_policy(struct check *check, const struct json *spec)
     }
     check_list(&c, json_get(spec, "validations"), "spec.validations", "expression", &truth);
     check_list(&c, json_get(spec, "auditAnnotations"), "spec.auditAnnotations", "valueExpression", &note);
+    check_list(&c, json_get(spec, "mutations"), "spec.mutations", "applyConfiguration.expression", &configuration);
+    check_list(&c, json_get(spec, "mutations"), "spec.mutations", "jsonPatch.expression", &operations);
     checking_drop_authorizer(&c);
     check_list(&c, json_get(spec, "validations"), "spec.validations", "messageExpression", &words);
     while (count > 0)
         cel_program_free(programs[--count]);
     arena_clear(&names);
+}
+
+/* --- while masters are mixed --- */
+
+struct holding {
+    struct check *check; /* NULL: the expressions are only collected */
+    struct names stored;
+    unsigned minor;
+};
+
+static void hold_one(struct holding *h, struct slice text)
+{
+    if (h->check == NULL) {
+        (void)names_add(&h->stored, text); /* it may be there */
+        return;
+    }
+    const unsigned since = names_have(&h->stored, text) ? 0 : cel_expression_since(text);
+    if (since > h->minor)
+        check_fail(h->check, CHECK_FORBIDDEN, NULL,
+                   "uses a CEL function of Kubernetes 1.%u, but the cluster serves 1.%u until all masters are upgraded",
+                   since, h->minor);
+}
+
+/* `v` is the member or element `key` of an object or list. `inside`: it is part of a list of expressions. */
+static void hold_all(struct holding *h, const struct json *v, struct slice key, bool inside)
+{
+    inside |= slice_is(key, "x-kubernetes-validations") || slice_is(key, "matchConditions") ||
+              (json_type(v) == JSON_ARRAY &&
+               (slice_is(key, "validations") || slice_is(key, "variables") || slice_is(key, "auditAnnotations")));
+    if (inside && json_type(v) == JSON_STRING && (slice_is(key, "rule") || slice_has_suffix(key, SLICE("xpression"))))
+        hold_one(h, json_string(v));
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        const size_t mark = h->check == NULL             ? 0
+                            : json_type(v) == JSON_ARRAY ? check_enter_index(h->check, i.position - 1)
+                                                         : check_enter(h->check, i.key.data);
+        hold_all(h, i.value, i.key, inside);
+        if (h->check != NULL)
+            check_leave(h->check, mark);
+    }
+}
+
+void expressions_hold_back(struct check *check, const struct json *object, const struct json *old, unsigned minor)
+{
+    struct holding h = {.minor = minor};
+    hold_all(&h, old, SLICE(""), false);
+    h.check = check;
+    hold_all(&h, object, SLICE(""), false);
+    names_release(&h.stored);
 }

@@ -7,7 +7,9 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define VERSION_MAX 32 /* the newest known version, which also applies to later ones */
+#define VERSION_OF_LATEST 36
+
+static int version_of(int named) { return named == SECURITY_LATEST ? VERSION_OF_LATEST : named; }
 
 /* --- what checks gather --- */
 
@@ -70,7 +72,8 @@ static bool print_offenders(bool pod, const struct texts *bad, struct buf *out)
 struct subject {
     const struct json *metadata, *spec;
     int version;
-    bool windows; /* the Linux restrictions do not apply */
+    bool windows;        /* the Linux restrictions do not apply */
+    bool user_namespace; /* root in it is not root on the node */
 };
 
 /* All containers of the pod, in Kubernetes' order. */
@@ -243,6 +246,34 @@ static bool host_ports(const struct subject *s, struct buf *out)
     return bad.count == 0;
 }
 
+static bool probe_hosts(const struct subject *s, struct buf *out)
+{
+    static const char *const handlers[] = {"livenessProbe", "readinessProbe", "startupProbe", "lifecycle.postStart",
+                                           "lifecycle.preStop"};
+    struct texts bad = {.count = 0}, hosts = {.count = 0};
+    struct walk w = {.spec = s->spec};
+    for (const struct json *c; (c = next(&w)) != NULL;) {
+        const size_t before = hosts.seen;
+        for (size_t i = 0; i < 2 * ARRAY_LEN(handlers); i++) {
+            const struct slice host =
+                json_string_at(json_at(c, handlers[i / 2]), i % 2 ? "httpGet.host" : "tcpSocket.host");
+            if (host.size > 0)
+                note(&hosts, host);
+        }
+        if (hosts.seen > before)
+            note(&bad, name_of(c));
+    }
+    if (bad.count == 0)
+        return true;
+    sort(&bad);
+    sort(&hosts);
+    buf_append_str(out, "probe or lifecycle host (");
+    containers(&bad, out);
+    buf_printf(out, " %s probe or lifecycle host%s ", bad.count == 1 ? "uses" : "use", hosts.count == 1 ? "" : "s");
+    join(&hosts, "\"", out);
+    return false;
+}
+
 static bool privileged(const struct subject *s, struct buf *out)
 {
     struct texts bad = {.count = 0};
@@ -274,6 +305,11 @@ static bool proc_mount(const struct subject *s, struct buf *out)
     buf_append_str(out, " must not set securityContext.procMount to ");
     join(&values, "\"", out);
     return false;
+}
+
+static bool proc_mount_baseline(const struct subject *s, struct buf *out)
+{
+    return s->user_namespace || proc_mount(s, out);
 }
 
 struct se_linux {
@@ -407,9 +443,11 @@ bool security_sysctl_is_safe(struct slice name, int version)
         {"net.ipv4.tcp_keepalive_probes", 29},
         {"net.ipv4.tcp_rmem", 32},
         {"net.ipv4.tcp_wmem", 32},
+        {"net.ipv4.tcp_slow_start_after_idle", 37},
+        {"net.ipv4.tcp_notsent_lowat", 37},
     };
     for (size_t k = 0; k < ARRAY_LEN(allowed); k++)
-        if (version >= allowed[k].since && slice_is(name, allowed[k].name))
+        if (version_of(version) >= allowed[k].since && slice_is(name, allowed[k].name))
             return true;
     return false;
 }
@@ -524,7 +562,7 @@ static bool non_root(const struct subject *s, struct buf *out)
         if (own != NULL && !json_bool(own, true))
             note(&bad, name_of(c));
     }
-    if (!pod && bad.count + silent.count == 0)
+    if (s->user_namespace || (!pod && bad.count + silent.count == 0))
         return true;
     buf_append_str(out, "runAsNonRoot != true (");
     if (print_offenders(pod, &bad, out)) {
@@ -545,7 +583,7 @@ static bool root_user(const struct subject *s, struct buf *out)
     for (const struct json *c; (c = next(&w)) != NULL;)
         if (json_int_at(c, "securityContext.runAsUser", 1) == 0)
             note(&bad, name_of(c));
-    if (!pod && bad.count == 0)
+    if (s->user_namespace || (!pod && bad.count == 0))
         return true;
     buf_append_str(out, "runAsUser=0 (");
     (void)print_offenders(pod, &bad, out); /* somebody is to blame */
@@ -568,31 +606,36 @@ static const struct {
     {SECURITY_BASELINE, 0, host_namespaces, 0},
     {SECURITY_BASELINE, 0, host_paths, 1},
     {SECURITY_BASELINE, 0, host_ports, 0},
+    {SECURITY_BASELINE, 34, probe_hosts, 0},
     {SECURITY_BASELINE, 0, privileged, 0},
-    {SECURITY_BASELINE, 0, proc_mount, 0},
+    {SECURITY_BASELINE, 0, proc_mount_baseline, 35},
     {SECURITY_BASELINE, 0, se_linux, 0},
     {SECURITY_BASELINE, 0, seccomp_baseline, 19},
     {SECURITY_BASELINE, 0, sysctls, 0},
     {SECURITY_BASELINE, 0, host_process, 0},
     {SECURITY_RESTRICTED, 8, escalation, 0},
     {SECURITY_RESTRICTED, 22, capabilities_restricted, 0},
+    {SECURITY_RESTRICTED, 35, proc_mount, 0},
     {SECURITY_RESTRICTED, 0, volumes, 0},
     {SECURITY_RESTRICTED, 0, non_root, 0},
     {SECURITY_RESTRICTED, 23, root_user, 0},
     {SECURITY_RESTRICTED, 19, seccomp_restricted, 0},
 };
 
-bool security_allows(struct security_policy p, const struct json *pod, bool details, struct buf *out)
+/* `lenient` leaves out the checks that refuse what 1.32 allowed. */
+static bool allows(struct security_policy p, const struct json *pod, bool details, bool lenient, struct buf *out)
 {
     struct subject s = {
-        .metadata = json_get(pod, "metadata"), .spec = json_get(pod, "spec"), .version = MIN(p.version, VERSION_MAX)};
+        .metadata = json_get(pod, "metadata"), .spec = json_get(pod, "spec"), .version = version_of(p.version)};
     struct buf one = {0};
     bool good = true;
     s.windows = s.version >= 25 && slice_is(json_string_at(s.spec, "os.name"), "windows");
+    s.user_namespace = s.version >= 35 && !json_bool_at(s.spec, "hostUsers", true);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++) {
         bool covered =
             p.level == SECURITY_RESTRICTED && checks[i].until_restricted > 0 && s.version >= checks[i].until_restricted;
-        if (checks[i].level > p.level || s.version < checks[i].since || covered)
+        if (checks[i].level > p.level || s.version < checks[i].since || covered ||
+            (lenient && checks[i].check == probe_hosts))
             continue;
         buf_reset(&one);
         if (checks[i].check(&s, &one))
@@ -603,6 +646,19 @@ bool security_allows(struct security_policy p, const struct json *pod, bool deta
         good = false;
     }
     buf_release(&one);
+    return good;
+}
+
+bool security_allows(struct security_policy p, const struct json *pod, bool details, struct buf *out)
+{
+    return allows(p, pod, details, false, out);
+}
+
+bool security_allows_leniently(struct security_policy p, const struct json *pod)
+{
+    struct buf why = {0};
+    const bool good = allows(p, pod, false, true, &why);
+    buf_release(&why);
     return good;
 }
 

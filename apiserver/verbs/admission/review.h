@@ -44,6 +44,9 @@ void expressions_free(struct expressions *e);
 /* Check that the expressions compile and have the required result types. */
 void expressions_check_conditions(struct check *check, const struct json *list, const char *path);
 void expressions_check_policy(struct check *check, const struct json *spec);
+/* Refuses the expressions of a policy, webhook configuration or CRD that a master of Kubernetes 1.`minor` cannot compile,
+ * unless `old` (may be NULL) has them too. */
+void expressions_hold_back(struct check *check, const struct json *object, const struct json *old, unsigned minor);
 
 #define VARIABLES_MAX 64 /* of a policy */
 #define VARIABLES_GIVEN 7
@@ -59,6 +62,8 @@ struct evaluation {
     struct cel_value values[VARIABLES_GIVEN + VARIABLES_MAX];
     size_t count;
     struct cel_access resource; /* of the request */
+    uint64_t budget;            /* the cost that all further expressions may have; the caller may lower it */
+    bool patches;               /* further expressions are mutations */
 };
 /* `q` is the result of review_in. `params` may be NULL. */
 void evaluation_begin(struct evaluation *e, const struct review *q, const struct kind *as, const struct json *params);
@@ -66,8 +71,8 @@ void evaluation_end(struct evaluation *e);
 /* False if the expression does not compile or fails; `why` gets Kubernetes' message. The value lives as long as the
  * evaluation. */
 bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *ret, struct buf *why);
-/* Adds variables.NAME. Its error affects only the expressions that use it. */
-void evaluation_add(struct evaluation *e, struct slice name, struct slice expression);
+/* Adds variables.NAME for each of a policy's variables. An error affects only the expressions that use it. */
+void evaluation_add_variables(struct evaluation *e, const struct json *variables);
 
 /* The result of a list of matchConditions. An error counts only if no condition is false, and is reported in `why`. */
 enum conditions { CONDITIONS_HOLD, CONDITIONS_FAIL, CONDITIONS_ERROR };

@@ -1,9 +1,7 @@
-/* Builds AdmissionReviews and applies their responses. */
+/* Builds AdmissionReviews and reads their responses. */
 #include "common/base.h"
 
-#include "apiserver/fields/convert.h"
 #include "apiserver/fields/lookup.h"
-#include "apiserver/fields/patch/patch.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/webhook.h"
 #include "common/encoding/base64.h"
@@ -109,41 +107,4 @@ int webhook_failed(struct slice name, const char *why, struct failure *f)
 {
     return failure_set(f, ERR_INTERNAL, "Internal error occurred: failed calling webhook \"%.*s\": %s",
                        SLICE_ARGS(name), why);
-}
-
-static void keep_identity(const struct review *q, struct json *o, bool may_rename)
-{
-    struct json *metadata = json_ensure_object(q->d, o, "metadata");
-    const struct json *before = json_get(q->object, "metadata");
-    member_keep(q->d, metadata, before, "namespace");
-    if (!may_rename)
-        member_keep(q->d, metadata, before, "name");
-}
-
-int webhook_patch(const struct review *q, const struct webhook_patch *p, struct json **ret, bool *ret_changed,
-                  struct failure *f)
-{
-    struct json *patched = NULL, *o = NULL, *before = NULL;
-    struct err why;
-    int code = patch_json(q->d, q->object, p->operations, &patched, &why);
-    if (code == 0)
-        code = schema_decode(q->d, p->kind->type, patched, NULL, &o, &why);
-    if (code == 0)
-        code = schema_decode(q->d, p->kind->type, q->object, NULL, &before, &why);
-    if (code != 0) {
-        struct buf text = {0};
-        buf_printf(&text, "cannot apply its patch: %s", why.message);
-        code = webhook_failed(p->webhook, text.data, f);
-        buf_release(&text);
-        return code;
-    }
-    convert_set_version(p->kind, q->d, o);
-    keep_identity(q, o, p->may_rename);
-    *ret_changed = !json_equal(o, before);
-    if (p->kind->to_stored != NULL)
-        convert_to_stored(p->kind, q->d, o);
-    schema_default(q->d, kind_hub(p->kind)->type, o);
-    (void)json_remove(json_get(o, "metadata"), "resourceVersion"); /* a draft has none */
-    *ret = o;
-    return 0;
 }

@@ -24,15 +24,4 @@ int webhook_response_read(struct json_doc *d, int http_status, struct slice body
 int webhook_refuses(struct slice name, const struct webhook_response *a, struct failure *f);
 int webhook_failed(struct slice name, const char *why, struct failure *f);
 
-struct webhook_patch {
-    struct slice webhook;
-    const struct kind *kind; /* of the object that the webhook saw */
-    const struct json *operations;
-    bool may_rename; /* the URL has no name */
-};
-/* Applies a patch to the object of `q`, the result of review_in. *ret is a draft with defaults, in the version of
- * kind_hub(p->kind). */
-int webhook_patch(const struct review *q, const struct webhook_patch *p, struct json **ret, bool *ret_changed,
-                  struct failure *f);
-
 #endif

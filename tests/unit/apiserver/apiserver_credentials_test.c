@@ -171,7 +171,8 @@ static void test_front_proxies(void **state)
     struct buf text = {0};
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct front_proxy p = {cases[i].allowed, "X-Remote-User,X-Other-User", "X-Remote-Group", "X-Remote-Extra-"};
+        struct front_proxy p = {cases[i].allowed, "X-Remote-User,X-Other-User", "X-Remote-Group", "X-Remote-Extra-",
+                                NULL};
         struct net_peer peer = {.proxy = cases[i].proxy};
         struct http_header headers[4];
         struct http_request q = {.headers = headers, .peer = &peer};
@@ -192,9 +193,10 @@ static void test_front_proxies(void **state)
 
 static void test_extra_of_proxies(void **state)
 {
-    struct front_proxy p = {NULL, "X-Remote-User", NULL, "X-Remote-Extra-"};
+    struct front_proxy p = {NULL, "X-Remote-User", NULL, "X-Remote-Extra-", "X-Other-Uid,x-remote-uid"};
     struct net_peer peer = {.proxy = "front"};
     struct http_header headers[] = {{SLICE("X-Remote-User"), SLICE("jane")},
+                                    {SLICE("X-Remote-Uid"), SLICE("7")},
                                     {SLICE("X-Remote-Extra-Scopes"), SLICE("a")},
                                     {SLICE("X-Remote-Extra-Acme.com%2Fproject"), SLICE("some")},
                                     {SLICE("x-remote-extra-scopes"), SLICE("b")}};
@@ -206,6 +208,12 @@ static void test_extra_of_proxies(void **state)
     assert_ok(front_proxy_user(&p, &q, d, &u, NULL));
     json_print(u.extra, &text);
     assert_string_equal(text.data, "{\"scopes\":[\"a\",\"b\"],\"acme.com/project\":[\"some\"]}");
+    assert_true(slice_is(u.uid, "7"));
+    assert_true(front_proxy_uid_headers_fit(&p));
+    p.uid_headers = "X-Other-Uid";
+    assert_false(front_proxy_uid_headers_fit(&p));
+    assert_ok(front_proxy_user(&p, &q, d, &u, NULL));
+    assert_int_equal(u.uid.size, 0);
     buf_release(&text);
     json_doc_free(d);
 }
@@ -406,7 +414,7 @@ static void world_begin(struct world *w)
     void *state;
     auth = (struct auth_settings){.anonymous = true,
                                   .bootstrap_tokens = true,
-                                  .front_proxy = {NULL, "X-Remote-User", "X-Remote-Group", "X-Remote-Extra-"},
+                                  .front_proxy = {NULL, "X-Remote-User", "X-Remote-Group", "X-Remote-Extra-", NULL},
                                   .issuers = {{.url = ISSUER,
                                                .audiences = {SLICE("us")},
                                                .audience_count = 1,

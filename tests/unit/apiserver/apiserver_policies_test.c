@@ -2,6 +2,7 @@
 #define FIXTURE_TOKENS true
 #include "tests/support/api/api_expect.h"
 
+#include "apiserver/request/request.h"
 #include "common/encoding/base64.h"
 
 #define NS "/api/v1/namespaces/default"
@@ -430,11 +431,271 @@ static void webhooks(void **state)
     assert_true(s.asked > 15);
 }
 
+#define RUN(f, ...)                                                                                                    \
+    do {                                                                                                               \
+        static const struct expectation table[] = {__VA_ARGS__};                                                       \
+        run(f, table, ARRAY_LEN(table));                                                                               \
+    } while (0)
+
+#define MUTATORS REG "/mutatingadmissionpolicies"
+#define MUTATOR_BINDINGS REG "/mutatingadmissionpolicybindings"
+#define MERGE(text) "{'patchType':'ApplyConfiguration','applyConfiguration':{'expression':'" text "'}}"
+#define PATCH(text) "{'patchType':'JSONPatch','jsonPatch':{'expression':'" text "'}}"
+#define ANY_RULE(resource)                                                                                             \
+    "'matchConstraints':{'resourceRules':[{'apiGroups':['*'],'apiVersions':['v1'],'operations':['*'],'resources':["    \
+    "'" resource "']}]}"
+#define MUTATOR(name, rule, again, mutations, more)                                                                    \
+    "{'metadata':{'name':'" name "'},'spec':{" rule ",'reinvocationPolicy':'" again "','mutations':[" mutations        \
+    "]" more "}}"
+#define MUTATE_WITH(name, rule, again, mutations, more, binding)                                                       \
+    {"POST " MUTATORS, MUTATOR(name, rule, again, mutations, more), 201, ""},                                          \
+        {"POST " MUTATOR_BINDINGS, "{'metadata':{'name':'" name "'},'spec':{'policyName':'" name "'" binding "}}",     \
+         201, ""}
+#define MUTATE(resource, mutations, more) MUTATE_WITH("p", ANY_RULE(resource), "Never", mutations, more, "")
+#define DROP_MUTATORS {"DELETE " MUTATOR_BINDINGS, "", 200, ""}, {"DELETE " MUTATORS, "", 200, ""}
+#define REFUSED(mutations, text) {"POST " MUTATORS, MUTATOR("x", MAPS_RULE, "Never", mutations, ""), 422, text}
+#define APPEND(text) PATCH("[JSONPatch{op: ~replace~, path: ~/data/a~, value: object.data.a + ~" text "~}]")
+#define DRY_POD "POST " NS "/pods?dryRun=All"
+#define POD_WITH(container) "{'metadata':{'name':'m'},'spec':{'containers':[{'name':'c','image':'i'" container "}]}}"
+
+static void mutating_policies_are_validated(void **state)
+{
+    RUN(*state, REFUSED("", "spec.mutations: Required value: mutations must contain at least one item"),
+        REFUSED(MERGE("1"),
+                "applyConfiguration.expression: Invalid value: \\'1\\': must evaluate to Object but got int"),
+        REFUSED(MERGE("Object.spec{}"), "must evaluate to Object but got Object.spec"),
+        REFUSED(MERGE(" "), "spec.mutations[0].applyConfiguration.expression: Required value"),
+        REFUSED(PATCH("[Object{}]"), "must evaluate to list(JSONPatch) but got list(Object)"),
+        REFUSED(PATCH("[JSONPatch{op: 1}]"), "expected type of field ~op~ is ~string~ but provided type is ~int~"),
+        REFUSED("{'patchType':'JSONPatch'}",
+                "jsonPatch: Required value: must be specified when patchType is JSONPatch"),
+        {"POST " MUTATORS, MUTATOR("x", MAPS_RULE, "", MERGE("Object{}"), ""), 422,
+         "spec.reinvocationPolicy: Required value"},
+        {"POST " MUTATORS,
+         MUTATOR("x", "'matchConstraints':{" RULE("'DELETE'", "pods") "}", "Never", MERGE("Object{}"), ""), 422,
+         "spec.matchConstraints.resourceRules.operations: Unsupported value: \\'DELETE\\'"});
+}
+
+static void policies_mutate(void **state)
+{
+    RUN(*state,
+        /* each mutation sees the result of the one before, and so do the variables */
+        MUTATE("configmaps",
+               MERGE("Object{data: {~b~: variables.n}}") "," MERGE("Object{data: {~c~: variables.n}, ?immutable: "
+                                                                   "optional.none()}") "," PATCH("[JSONPatch{op: "
+                                                                                                 "~add~, path: "
+                                                                                                 "~/metadata/labels~, "
+                                                                                                 "value: {}},"
+                                                                                                 " JSONPatch{op: "
+                                                                                                 "~add~, path: "
+                                                                                                 "~/metadata/labels/~ "
+                                                                                                 "+ "
+                                                                                                 "jsonpatch.escapeKey(~"
+                                                                                                 "a.b/c~), value: "
+                                                                                                 "~d~}]") "," PATCH("[J"
+                                                                                                                    "SO"
+                                                                                                                    "NP"
+                                                                                                                    "at"
+                                                                                                                    "ch"
+                                                                                                                    "{o"
+                                                                                                                    "p:"
+                                                                                                                    " ~"
+                                                                                                                    "re"
+                                                                                                                    "mo"
+                                                                                                                    "ve"
+                                                                                                                    "~,"
+                                                                                                                    " p"
+                                                                                                                    "at"
+                                                                                                                    "h:"
+                                                                                                                    " ~"
+                                                                                                                    "/d"
+                                                                                                                    "at"
+                                                                                                                    "a/"
+                                                                                                                    "a~"
+                                                                                                                    "},"
+                                                                                                                    " J"
+                                                                                                                    "SO"
+                                                                                                                    "NP"
+                                                                                                                    "at"
+                                                                                                                    "ch"
+                                                                                                                    "{o"
+                                                                                                                    "p:"
+                                                                                                                    " ~"
+                                                                                                                    "te"
+                                                                                                                    "st"
+                                                                                                                    "~,"
+                                                                                                                    " p"
+                                                                                                                    "at"
+                                                                                                                    "h:"
+                                                                                                                    " ~"
+                                                                                                                    "/d"
+                                                                                                                    "at"
+                                                                                                                    "a/"
+                                                                                                                    "b~"
+                                                                                                                    ", "
+                                                                                                                    "va"
+                                                                                                                    "lu"
+                                                                                                                    "e:"
+                                                                                                                    " ~"
+                                                                                                                    "no"
+                                                                                                                    "~}"
+                                                                                                                    "]"),
+               ",'variables':[{'name':'n','expression':'string(size(object.data))'}],"
+               "'matchConditions':[{'name':'c','expression':'request.name != ~free~'}]"),
+        {DRY, MAP("m", "'a':'1'"), 201, "'data':{'a':'1','b':'1','c':'2'}"},
+        {DRY, MAP("free", "'a':'1'"), 201, "'data':{'a':'1'}"},
+        {"POST " MAPS, MAP("m", "'a':'1'"), 201, "'labels':{'a.b/c':'d'}"},
+        {"PATCH " MAPS "/m", "{'data':{'z':'1'}}", 200, "'data':{'a':'1','b':'4','c':'4','z':'1'}"},
+        {"DELETE " MAPS "/m", "", 200, ""}, DROP_MUTATORS,
+
+        /* a keyed list is merged, and what is added gets its defaults */
+        {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
+        MUTATE(
+            "pods",
+            MERGE("Object{spec: Object.spec{containers: [Object.spec.containers{name: ~s~, image: ~s:1~}]}}") "," MERGE(
+                "Object{spec: Object.spec{hostname: object.spec.containers.map(c, c.name + "
+                "c.imagePullPolicy).join().lowerAscii()}}"),
+            ""),
+        {DRY_POD, POD_WITH(""), 201, "'hostname':'calwayssifnotpresent'"}, DROP_MUTATORS,
+        MUTATE("pods", MERGE("Object{spec: Object.spec{containers: [Object.spec.containers{name: ~c~, args: [~a~]}]}}"),
+               ""),
+        {DRY_POD, POD_WITH(""), 403,
+         "policy ~p~ with binding ~p~ denied request: error applying patch: invalid "
+         "ApplyConfiguration: may not mutate atomic arrays, maps or structs: .spec.containers[0].args"},
+        DROP_MUTATORS,
+
+        /* errors */
+        MUTATE("configmaps", MERGE("Object{metadata: Object.spec{}}"), ""),
+        {DRY, MAP("m", ""), 403, "unexpected type name \\'Object.spec\\', expected \\'Object.metadata\\'"},
+        DROP_MUTATORS, MUTATE("configmaps", MERGE("Object{zork: 1}") "," APPEND("x"), ""),
+        {DRY, MAP("m", "'a':'1'"), 403, ".zork: field not declared in schema"},
+        {"PATCH " MUTATORS "/p", "{'spec':{'failurePolicy':'Ignore'}}", 200, ""},
+        {DRY, MAP("m", "'a':'1'"), 201, "'data':{'a':'1x'}"}, DROP_MUTATORS,
+        MUTATE("configmaps", PATCH("[JSONPatch{op: ~add~, path: ~/zork~, value: 1}]"), ""),
+        {DRY, MAP("m", ""), 500, "strict decoding error: unknown field \\'zork\\'"}, DROP_MUTATORS,
+#define COSTLY(name) "{'name':'" name "','expression':'size(lists.range(900000)) > 0'}"
+        MUTATE("configmaps", APPEND("x"), ",'matchConditions':[" COSTLY("a") "," COSTLY("b") "," COSTLY("c") "]"),
+        {DRY, MAP("m", "'a':'1'"), 403, "running out of cost budget"}, DROP_MUTATORS,
+
+        /* reinvocation */
+        MUTATE_WITH("p", MAPS_RULE, "IfNeeded", APPEND("p"), "", ""),
+        MUTATE_WITH("q", MAPS_RULE, "Never", APPEND("q"), "", ""),
+        {DRY, MAP("m", "'a':'1'"), 201, "'data':{'a':'1pqp'}"}, DROP_MUTATORS,
+
+        /* the scale subresource */
+        {"POST /apis/apps/v1/namespaces/default/replicasets",
+         "{'metadata':{'name':'r'},'spec':{'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'"
+         "b'}},"
+         "'spec':{'containers':[{'name':'c','image':'i'}]}}}}",
+         201, ""},
+        MUTATE("replicasets/scale", MERGE("Object{spec: Object.spec{replicas: object.spec.replicas * 2}}"), ""),
+        {"PATCH /apis/apps/v1/namespaces/default/replicasets/r/scale", "{'spec':{'replicas':3}}", 200, "'replicas':6"},
+        DROP_MUTATORS);
+}
+
+#define WIDGET_VERSION(name, storage)                                                                                  \
+    "{'name':'" name "','served':true,'storage':" storage                                                              \
+    ",'schema':{'openAPIV3Schema':{'type':'object','properties':{"                                                     \
+    "'a':{'type':'string'},'b':{'type':'string'}}}}}"
+#define WIDGETS(plural, kind, more)                                                                                    \
+    "{'metadata':{'name':'" plural                                                                                     \
+    ".example.com'},'spec':{'group':'example.com','scope':'Cluster','names':{'plural':'" plural "','kind':'" kind      \
+    "'},'versions':[" more "]}}"
+#define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
+
+static void policies_mutate_custom_resources_with_parameters(void **state)
+{
+    RUN(*state,
+        {"POST " DEFINITIONS,
+         WIDGETS("widgets", "Widget", WIDGET_VERSION("v1", "true") "," WIDGET_VERSION("v2", "false")), 201, ""},
+        {"POST " DEFINITIONS, WIDGETS("knobs", "Knob", WIDGET_VERSION("v1", "true")), 201, ""},
+        MUTATE_WITH("p", ANY_RULE("widgets"), "Never", MERGE("Object{b: object.apiVersion + params.a}"),
+                    ",'paramKind':{'apiVersion':'example.com/v1','kind':'Knob'}",
+                    ",'paramRef':{'name':'k','parameterNotFoundAction':'Deny'}"),
+#define WIDGET                                                                                                         \
+    "POST /apis/example.com/v2/widgets?dryRun=All",                                                                    \
+        "{'apiVersion':'example.com/v2','kind':'Widget','metadata':{'name':'w'}}"
+        {WIDGET, 403, "no params found for policy binding"},
+        {"POST /apis/example.com/v1/knobs",
+         "{'apiVersion':'example.com/v1','kind':'Knob','metadata':{'name':'k'},'a':'!'}", 201, ""},
+        {WIDGET, 201, "'b':'example.com/v1!'"}, {WIDGET, 201, "'apiVersion':'example.com/v2'"});
+}
+
+/* The webhook sees the policy's result, and is called again after the policy's second run. */
+static void policies_and_webhooks_take_turns(void **state)
+{
+    struct fixture *f = *state;
+    static const struct http_client_ops ops = {start, cancel};
+    struct script s = {.d = &f->d};
+    f->d.env.http = (struct http_client){&ops, &s};
+    deferred_init(&s.answer, answer_all);
+    RUN(f, MUTATE_WITH("p", MAPS_RULE, "IfNeeded", APPEND("p"), "", ""),
+        MAKE_CHANGERS(HOOK("yes", "/yes",
+                           ",'reinvocationPolicy':'IfNeeded','matchConditions':[{'name':'c','expression':"
+                           "'object.data.a.startsWith(~1p~)'}]")),
+        {DRY, MAP("m", "'a':'1'"), 201, "'data':{'a':'1pp'}"});
+    assert_int_equal(s.asked, 2);
+}
+
+static void newer_functions_wait_for_all_masters(void **state)
+{
+    struct fixture *f = *state;
+#define SORTED "'validations':[{'expression':'[1].sort() == [1]'}]"
+    RUN(f, MAKE(MAPS_RULE "," SORTED));
+    f->api->release.held_at = 32;
+    RUN(f, {"PATCH " POLICIES "/p", "{'spec':{'failurePolicy':'Ignore'}}", 200, ""},
+        {"POST " POLICIES, "{'metadata':{'name':'x'},'spec':{" MAPS_RULE "," SORTED "}}", 422,
+         "spec.validations[0].expression: Forbidden: uses a CEL function of Kubernetes 1.35"},
+        {"POST " DEFINITIONS,
+         WIDGETS("widgets", "Widget",
+                 "{'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':"
+                 "{'type':'object','x-kubernetes-validations':[{'rule':'isSemver(~1~)'}]}}}"),
+         422, "CEL function of Kubernetes 1.34"});
+}
+
+#define SECURE(level, version)                                                                                         \
+    {"PATCH " NS,                                                                                                      \
+     "{'metadata':{'labels':{'pod-security.kubernetes.io/enforce':'" level                                             \
+     "','pod-security.kubernetes.io/enforce-version':'" version "'}}}",                                                \
+     200, ""}
+#define PROBING POD_WITH(",'livenessProbe':{'tcpSocket':{'host':'192.0.2.1','port':1}}")
+#define UNMASKED                                                                                                       \
+    "{'metadata':{'name':'m'},'spec':{'hostUsers':false,'containers':[{'name':'c','image':'i','securityContext':"      \
+    "{'procMount':'Unmasked','runAsUser':0,'allowPrivilegeEscalation':false,'capabilities':{'drop':['ALL']},"          \
+    "'seccompProfile':{'type':'RuntimeDefault'}}}]}}"
+#define TUNED                                                                                                          \
+    "{'metadata':{'name':'m'},'spec':{'securityContext':{'sysctls':[{'name':'net.ipv4.tcp_notsent_lowat','value':'1'}" \
+    "]},"                                                                                                              \
+    "'containers':[{'name':'c','image':'i'}]}}"
+
+static void pod_security_versions(void **state)
+{
+    struct fixture *f = *state;
+    RUN(f, {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""}, SECURE("baseline", "v1.33"),
+        {DRY_POD, PROBING, 201, ""}, SECURE("baseline", "v1.34"), {DRY_POD, UNMASKED, 403, "procMount"},
+        SECURE("restricted", "v1.34"), {DRY_POD, UNMASKED, 403, "runAsUser=0"}, SECURE("restricted", "v1.35"),
+        {DRY_POD, UNMASKED, 403,
+         "v1.35\\': procMount (container \\'c\\' must not set securityContext.procMount to \\'Unmasked\\')'"},
+        SECURE("baseline", "v1.37"), {DRY_POD, TUNED, 201, ""}, SECURE("baseline", "latest"),
+        {DRY_POD, TUNED, 403, "forbidden sysctls"}, {DRY_POD, UNMASKED, 201, ""},
+        {DRY_POD, PROBING, 403,
+         "probe or lifecycle host (container \\'c\\' uses probe or lifecycle host \\'192.0.2.1\\')"});
+    f->api->release.lenient = true;
+    RUN(f, {DRY_POD, PROBING, 201, "Warning: 192.0.2.1\\') (accepted only because this cluster was upgraded"},
+        {DRY_POD, TUNED, 403, "forbidden sysctls"});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(policies, setup, teardown),
         cmocka_unit_test_setup_teardown(webhooks, setup, teardown),
+        cmocka_unit_test_setup_teardown(mutating_policies_are_validated, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_mutate, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_mutate_custom_resources_with_parameters, setup, teardown),
+        cmocka_unit_test_setup_teardown(policies_and_webhooks_take_turns, setup, teardown),
+        cmocka_unit_test_setup_teardown(newer_functions_wait_for_all_masters, setup, teardown),
+        cmocka_unit_test_setup_teardown(pod_security_versions, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -181,6 +181,145 @@ static void create_does_not_allow_a_get_of_exec(void **state)
            {"alice GET " NS "/pods/p/exec", "", 403, "cannot get resource"});
 }
 
+static void get_does_not_allow_exec(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, GRANT("alice", RULE("''", "'*'", "'get'")), GRANT("bob", RULE("''", "'pods/exec'", "'get','create'")),
+           {"alice GET " NS "/pods/p/exec", "", 403, "cannot create resource"},
+           {"alice GET " NS "/pods/p/attach", "", 403, "cannot create resource"},
+           {"alice GET " NS "/pods/p/portforward", "", 403, "cannot create resource"},
+           {"alice GET " NS "/pods/p/log", "", 404, ""}, {"bob GET " NS "/pods/p/exec", "", 400, "at least 1 command"});
+    f->api->release.lenient = true;
+    EXPECT(f, {"alice GET " NS "/pods/p/exec", "", 400, "at least 1 command"});
+}
+
+static void constrained_impersonation(void **state)
+{
+    struct fixture *f = *state;
+    const struct request bob = {.user = "alice", .as_user = "bob"},
+                         node = {.user = "alice", .as_user = "system:node:n1"};
+#define ON(resources, verbs) RULE("''", resources, verbs) ","
+#define WHOM(resources, mode, names)                                                                                   \
+    "{'apiGroups':['authentication.k8s.io'],'resources':[" resources "],'verbs':['impersonate:" mode                   \
+    "'],'resourceNames':[" names "]}"
+    EXPECT(
+        f, GRANT("bob", RULE("''", "'pods','secrets'", "'list'")),
+        GRANT("alice",
+              ON("'pods','nodes'", "'impersonate-on:user-info:list'")
+                  ON("'services'", "'impersonate-on:arbitrary-node:list','impersonate-on:associated-node:get'") ON(
+                      "'services'", "'impersonate-on:serviceaccount:list'")
+                      WHOM("'users','groups'", "user-info", "'bob','dev','system:masters','system:node:n1'") "," WHOM(
+                          "'nodes'", "arbitrary-node", "'n1'") "," WHOM("'nodes'", "associated-node",
+                                                                        "") "," WHOM("'serviceaccounts'",
+                                                                                     "serviceaccount", "'robot'")));
+    expect_as(f, bob, "GET " NS "/pods", "", 200, "");
+    expect_as(f, bob, "GET " NS "/secrets", "", 403, "User \\'alice\\' cannot impersonate");
+    expect_as(f, bob, "GET /api/v1/nodes", "", 403, "User \\'bob\\' cannot list");
+    expect_as(f, (struct request){.user = "alice", .as_user = "carol"}, "GET " NS "/pods", "", 403,
+              "cannot impersonate:user-info");
+    expect_as(f, (struct request){.user = "alice", .as_user = "bob", .as_group = "dev"}, "GET " NS "/pods", "", 200,
+              "");
+    expect_as(f, (struct request){.user = "alice", .as_user = "bob", .as_group = "system:masters"}, "GET " NS "/pods",
+              "", 403, "impersonating the system:masters group is not allowed");
+    expect_as(f, node, "GET " NS "/services", "", 200, ""); /* as a member of system:nodes */
+    expect_as(f, node, "GET " NS "/pods", "", 403, "User \\'alice\\' cannot impersonate");
+    expect_as(f, node, "GET " NS "/services/kubernetes", "", 403,
+              "User \\'alice\\' cannot impersonate"); /* she is on no node */
+    expect_as(f, (struct request){.user = "alice", .as_user = "system:node:n2"}, "GET " NS "/services", "", 403,
+              "cannot impersonate:arbitrary-node");
+    expect_as(f, (struct request){.user = "alice", .as_user = "system:serviceaccount:default:robot"},
+              "GET " NS "/services", "", 403, "default:robot\\' cannot list");
+}
+
+/* Without a client certificate, which would take precedence over the token. */
+static int list_services_as(struct fixture *f, const char *authorization, const char *user)
+{
+    struct client c = {
+        .headers = {{SLICE("Authorization"), slice_str(authorization)}, {SLICE("Impersonate-User"), slice_str(user)}}};
+    c.x.ops = &client_ops;
+    c.x.request = (struct http_request){
+        .method = SLICE("GET"), .path = SLICE(NS "/services"), .headers = c.headers, .header_count = 2};
+    api_handle(f->api, &c.x);
+    direct_run_ms(&f->d, 50);
+    const int status = c.status;
+    client_release(&c);
+    return status;
+}
+
+static void a_pod_impersonates_only_its_own_node(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(
+        f, CREATE(NS "/serviceaccounts", NAMED("default")), CREATE("/api/v1/nodes", NAMED("n1")),
+        CREATE(NS "/pods", "{'metadata':{'name':'p'},'spec':{'nodeName':'n1'," CONTAINERS "}}"),
+        CREATE(RBAC "/clusterroles", ROLE("r", ON("'services'", "'impersonate-on:associated-node:list'")
+                                                   WHOM("'nodes'", "associated-node", ""))),
+        CREATE(RBAC "/clusterrolebindings", BINDING("r", "ClusterRole", "r", "system:serviceaccount:default:default")));
+    char *token = field_of(f, "POST " NS "/serviceaccounts/default/token",
+                           "{'spec':{'boundObjectRef':{'apiVersion':'v1','kind':'Pod','name':'p'}}}", "status.token");
+    char *bearer = mem_printf("Bearer %s", token);
+    assert_int_equal(list_services_as(f, bearer, "system:node:n1"), 200);
+    assert_int_equal(list_services_as(f, bearer, "system:node:n2"), 403);
+    mem_free(bearer);
+    mem_free(token);
+}
+
+static void a_policy_needs_the_right_to_read_its_parameters(void **state)
+{
+#define WITH_PARAMS(kind)                                                                                              \
+    "{'metadata':{'name':'p'},'spec':{'paramKind':{'apiVersion':'v1','kind':'" kind "'},'reinvocationPolicy':'Never'," \
+    "'matchConstraints':{'resourceRules':[{'apiGroups':[''],'apiVersions':['v1'],'operations':['CREATE'],'resources':" \
+    "['pods']}]},"                                                                                                     \
+    "'mutations':[{'patchType':'ApplyConfiguration','applyConfiguration':{'expression':'Object{}'}}]}}"
+#define WITH_REF(ref)                                                                                                  \
+    "{'metadata':{'name':'b'},'spec':{'policyName':'p','paramRef':{" ref ",'parameterNotFoundAction':'Allow'}}}"
+    EXPECT(
+        *state,
+        GRANT("alice",
+              RULE("'admissionregistration.k8s.io'", "'*'", "'create'") "," RULE("''", "'configmaps'", "'get'")),
+        {"alice POST " ADMISSION "/mutatingadmissionpolicies", WITH_PARAMS("Secret"), 422, "spec.paramKind: Forbidden"},
+        {"alice POST " ADMISSION "/mutatingadmissionpolicies", WITH_PARAMS("ConfigMap"), 201, ""},
+        {"alice POST " ADMISSION "/mutatingadmissionpolicybindings", WITH_REF("'selector':{}"), 422,
+         "spec.paramRef: Forbidden"},
+        {"alice POST " ADMISSION "/mutatingadmissionpolicybindings", WITH_REF("'name':'c'"), 201, ""});
+}
+
+#define SLICES "/apis/resource.k8s.io/v1/resourceslices"
+#define CLAIMS "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
+#define SLICE_OF(node)                                                                                                 \
+    "{'metadata':{'name':'" node "'},'spec':{'driver':'gpu.example','nodeName':'" node                                 \
+    "','pool':{'name':'p','generation':1,'resourceSliceCount':1}}}"
+
+static void a_node_has_its_own_slices_and_claims(void **state)
+{
+    struct fixture *f = *state;
+    const struct request n1 = {.user = "system:node:n1"};
+    EXPECT(f, CREATE(SLICES, SLICE_OF("n2")), CREATE(NS "/serviceaccounts", NAMED("default")),
+           CREATE(NS "/pods",
+                  "{'metadata':{'name':'p'},'spec':{'nodeName':'n1','resourceClaims':[{'name':'a','resourceClaimName':"
+                  "'named'},{'name':'b','resourceClaimTemplateName':'t'}]," CONTAINERS "}}"));
+    expect_as(f, n1, "POST " SLICES, SLICE_OF("n1"), 201, "");
+    expect_as(f, n1, "POST " SLICES, SLICE_OF("n3"), 403, "can only create ResourceSlice with the same NodeName");
+    expect_as(f, n1, "GET " SLICES, "", 403, "with nodeName field selector");
+    expect_as(f, n1, "DELETE " SLICES "?fieldSelector=spec.nodeName%3Dn2", "", 403, "with nodeName field selector");
+    expect_as(f, n1, "DELETE " SLICES "/n2", "", 403, "");
+    expect_as(f, n1, "GET " SLICES "?fieldSelector=spec.nodeName%3Dn1", "", 200, "'name':'n1'");
+    expect_as(f, n1, "DELETE " SLICES "?fieldSelector=spec.nodeName%3Dn1", "", 200, "");
+    EXPECT(f, {"GET " SLICES "/n1", "", 404, ""}, {"GET " SLICES "/n2", "", 200, ""});
+    expect_as(f, n1, "GET " CLAIMS "/named", "", 404, "");
+    expect_as(f, n1, "GET " CLAIMS "/made", "", 403, "no relationship found");
+    expect_as(f, n1, "PATCH " NS "/pods/p/status",
+              "{'status':{'extendedResourceClaimStatus':{'resourceClaimName':'made',"
+              "'requestMappings':[{'containerName':'c','resourceName':'a.example/b','requestName':'r'}]}}}",
+              403, "cannot update extended");
+    EXPECT(f, {"PATCH " NS "/pods/p/status",
+               "{'status':{'resourceClaimStatuses':[{'name':'b','resourceClaimName':'made'}]}}", 200, ""});
+    expect_as(f, n1, "GET " CLAIMS "/made", "", 404, "");
+    expect_as(f, (struct request){.user = "system:node:n2"}, "GET " CLAIMS "/made", "", 403, "no relationship found");
+    EXPECT(f, {"DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 200, ""});
+    expect_as(f, n1, "GET " CLAIMS "/made", "", 403, "no relationship found");
+}
+
 static void only_a_user_is_impersonated_as_a_service_account(void **state)
 {
     struct fixture *f = *state;
@@ -665,6 +804,11 @@ int main(void)
         CASE(bindings_of_many_namespaces_come_and_go),
         CASE(namespaces_are_in_no_namespace),
         CASE(create_does_not_allow_a_get_of_exec),
+        CASE(get_does_not_allow_exec),
+        CASE(constrained_impersonation),
+        CASE(a_pod_impersonates_only_its_own_node),
+        CASE(a_policy_needs_the_right_to_read_its_parameters),
+        CASE(a_node_has_its_own_slices_and_claims),
         CASE(only_a_user_is_impersonated_as_a_service_account),
         CASE(system_users_have_only_what_they_need),
         CASE(labels_of_a_role_are_checked_for_escalation),

@@ -1,0 +1,155 @@
+/* See mutations.h. */
+#include "common/base.h"
+
+#include "apiserver/write/mutations.h"
+#include "apiserver/fields/lookup.h"
+#include "apiserver/verbs/admission/policy_binding.h"
+#include "apiserver/verbs/managed/managed.h"
+#include "apiserver/verbs/subresource.h"
+
+/* Policies and their bindings are exempt, so that a broken one can be repaired. Reviews are exempt as in Kubernetes. */
+bool mutations_possible(const struct api_request *r)
+{
+    const struct kind *k = r->route.kind;
+    return watch_cache_count(r->api->caches[kinds_index(&kind_mutatingadmissionpolicybinding)]) > 0 &&
+           r->write->result.draft != NULL && r->write->unstored != k && k != &kind_mutatingadmissionpolicy &&
+           k != &kind_mutatingadmissionpolicybinding && k != &kind_validatingadmissionpolicy &&
+           k != &kind_validatingadmissionpolicybinding &&
+           admission_plugin_runs(r->api->plugins, "MutatingAdmissionPolicy");
+}
+
+static void fail(struct api_request *r, const struct review *q, const struct invocation *v, const char *why)
+{
+    struct buf text = {0};
+    if (policy_ignores_errors(v->policy) || r->failure.code != 0)
+        return;
+    buf_printf(&text, "policy '%.*s' with binding '%.*s' denied request: %s",
+               SLICE_ARGS(json_string_at(v->policy, "metadata.name")),
+               SLICE_ARGS(json_string_at(v->binding, "metadata.name")), why);
+    failure_about(&r->failure, q->kind, q->name);
+    failure_cause(&r->failure, "", buf_slice(&text), (struct slice){NULL, 0});
+    failure_set_text(&r->failure, ERR_FORBIDDEN, buf_slice(&text));
+    buf_release(&text);
+}
+
+struct listing {
+    struct arena *memory;
+    struct invocation next, *all;
+    size_t count, capacity;
+};
+
+static void add(void *arg, const struct json *params)
+{
+    struct listing *l = arg;
+    l->next.params = params;
+    ARENA_GROW(l->memory, l->all, l->count, l->capacity, 4);
+    l->all[l->count++] = l->next;
+}
+
+size_t mutations_list(struct api_request *r, struct invocation **ret)
+{
+    const struct admission_view *view = &r->write->view;
+    const struct json *const *bindings;
+    struct listing l = {.memory = &r->write->memory};
+    struct review q;
+    review_make(r, &q);
+    const size_t count =
+        view->list(view, &kind_mutatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
+    for (size_t i = 0; i < count; i++) {
+        l.next.binding = bindings[i];
+        l.next.policy = view->get(view, &kind_mutatingadmissionpolicy, (struct slice){NULL, 0},
+                                  json_string_at(bindings[i], "spec.policyName"));
+        if (!policy_matches(&q, l.next.policy, l.next.binding, &l.next.as))
+            continue;
+        const char *why = policy_each_params(&q, l.next.policy, l.next.binding, add, &l);
+        if (why != NULL)
+            fail(r, &q, &l.next, why);
+    }
+    *ret = l.all;
+    return l.count;
+}
+
+static bool scales(const struct write *w) { return w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH; }
+
+/* The kind of the object that a review shows. */
+static const struct kind *shown_kind(const struct write *w, const struct kind *as)
+{
+    return scales(w) ? &kind_scale : w->unstored != NULL ? w->unstored : as;
+}
+
+/* A patch may change managedFields, but not damage them. */
+static void repair_managers(struct json_doc *d, struct json *patched, const struct json *before)
+{
+    struct managed m = {.list = NULL};
+    if (managed_read(&m, json_at(patched, "metadata.managedFields"), NULL) != 0)
+        member_keep(d, json_get(patched, "metadata"), json_get(before, "metadata"), "managedFields");
+    managed_release(&m);
+}
+
+int mutations_keep(struct api_request *r, const struct review *q, const struct kind *as, const struct json *patched,
+                   struct strict *unknown, struct mutations *m, struct err *reterr)
+{
+    struct write *w = r->write;
+    const struct mutation_target t = {shown_kind(w, as), w->kind == WRITE_CREATE, unknown};
+    struct json *draft = NULL;
+    bool changed = false;
+    const int code = mutation_draft(q, &t, patched, &draft, &changed, reterr);
+    if (code != 0)
+        return code;
+    repair_managers(r->doc, draft, q->object);
+    if (scales(w))
+        scale_set_replicas(r->doc, w->result.draft, r->route.kind, json_int_at(draft, "spec.replicas", 0));
+    else
+        w->result.draft = draft;
+    m->patched = true;
+    m->changes += changed;
+    return 0;
+}
+
+/* As in Kubernetes, a result that cannot be decoded fails the request whatever the failurePolicy. Unknown fields of a
+ * custom resource are pruned. */
+static void keep_or_fail(struct api_request *r, const struct review *q, const struct invocation *v,
+                         const struct json *patched, struct mutations *m)
+{
+    struct strict unknown = {.count = 0};
+    struct buf why = {0};
+    struct err bad;
+    if (mutations_keep(r, q, v->as, patched, shown_kind(r->write, v->as)->type->rules == NULL ? &unknown : NULL, m,
+                       &bad) != 0) {
+        buf_append_str(&why, bad.message);
+    } else if (unknown.count > 0) {
+        buf_append_str(&why, "strict decoding error: ");
+        strict_message(&unknown, &why);
+    }
+    if (why.size > 0)
+        failure_set(&r->failure, ERR_INTERNAL, "Internal error occurred: %s (after the mutation of policy '%.*s')",
+                    why.data, SLICE_ARGS(json_string_at(v->policy, "metadata.name")));
+    m->by_policy = true;
+    strict_release(&unknown);
+    buf_release(&why);
+}
+
+bool mutations_run(struct api_request *r, struct review *q, const struct invocation *v, struct mutations *m)
+{
+    struct buf why = {0};
+    struct err bad;
+    const enum conditions met = mutation_conditions(q, v, &why);
+    if (met == CONDITIONS_ERROR)
+        fail(r, q, v, why.data);
+    struct json_iterator i = json_iterate(json_at(v->policy, "spec.mutations"));
+    while (met == CONDITIONS_HOLD && r->failure.code == 0 && q->object != NULL && json_next(&i)) {
+        buf_reset(&why);
+        const struct json *patched = mutation_apply(q, v, i.value, shown_kind(r->write, v->as)->type, &why);
+        if (patched == NULL) {
+            fail(r, q, v, why.data);
+            continue;
+        }
+        keep_or_fail(r, q, v, patched, m);
+        review_make(r, q);
+        if (review_in(q, v->as, q, &bad) !=
+            0) /* no webhook converts: the draft is in that version, and `old` is known */
+            failure_from(&r->failure, &bad);
+    }
+    buf_release(&why);
+    return met == CONDITIONS_HOLD;
+}
