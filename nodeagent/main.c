@@ -74,6 +74,8 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     p->uv = uv_env_new("nodeagent", o->level);
     uv_env_add_http(p->uv);
     uv_env_add_proc(p->uv);
+    if (o->ignored != NULL)
+        log_warn(uv_env_env(p->uv)->log, "settings of the KubeletConfiguration have no effect", "settings=\"%s\"", o->ignored);
     struct nodeagent_options agent = agent_options_component(o, client, self);
     agent.machine_mounts = machine_mounts;
     agent.server_tls = server;

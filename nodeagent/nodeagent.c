@@ -6,7 +6,6 @@
 
 #include "common/kube/version.h"
 #include "common/mem.h"
-#include "common/saturate.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/node/pods.h"
@@ -32,22 +31,21 @@ static bool claim_used(void *arg, const struct pod *p, const char *claim)
 }
 
 /* Pods that ask for more than they have, of what the others leave. */
-static enum pod_resize resize_judge(void *arg, const struct pod *p, char *why)
+static enum pod_resize resize_judge(void *arg, const struct pod_resize_rival *own, char *why)
 {
     struct nodeagent *a = arg;
     struct map_entry *e;
-    struct pod_requests others = {0};
-    const struct node_amounts all = node_allocatable(&a->report_options.facts.host, &a->report_options.facts.reserved);
-    const struct pod_requests capacity = {(int64_t)all.cpu_milli, (int64_t)all.memory_bytes};
-    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
-        const struct pod *other = pod_worker_pod(e->value);
-        if (other == NULL || strcmp(other->uid, p->uid) == 0 || pod_worker_is_over(e->value))
-            continue;
-        const struct pod_requests one = pod_requests_of(other);
-        others.cpu_milli += one.cpu_milli;
-        others.memory_bytes = saturate_add(others.memory_bytes, one.memory_bytes);
-    }
-    return pod_resize_decide(p, &capacity, &others, why);
+    const struct report_facts *facts = &a->report_options.facts;
+    const struct node_amounts all = node_allocatable(&facts->host, &facts->reserved);
+    struct pod_resize_node node = {.capacity = {(int64_t)all.cpu_milli, (int64_t)all.memory_bytes},
+                                   .host = &facts->host,
+                                   .others = mem_alloc(a->workers.size * sizeof *node.others)};
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
+        if (pod_worker_pod(e->value) != own->pod && !pod_worker_is_over(e->value))
+            node.others[node.other_count++] = pod_worker_rival(e->value);
+    const enum pod_resize verdict = pod_resize_decide(own, &node, why);
+    mem_free(node.others);
+    return verdict;
 }
 
 static void on_sandbox_tried(void *arg, const char *uid, const struct err *why)
@@ -175,7 +173,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                               .arg = a};
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
-                                                    .events = a->events, .csi = a->csi, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
+                                                    .events = a->events, .csi = a->csi, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
@@ -186,13 +184,19 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
 {
     struct report_options *report = &a->report_options;
     *report = (struct report_options){.env = a->env, .client = a->client, .images = agent_runtime_images,
-                                      .handlers = agent_runtime_handlers, .volumes_in_use = volumes_in_use, .node = node_of,
+                                      .handlers = agent_runtime_handlers, .features = agent_runtime_features, .volumes_in_use = volumes_in_use, .node = node_of,
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
                                           .agent_version = KUBE_VERSION, .port = o->port, .reserved = o->reserved};
     int rv = host_facts(a->root, &report->facts.host, reterr);
+    const struct host_facts *host = &report->facts.host;
+    report->facts.host.limited_swap = o->policy.limited_swap;
+    if (rv == 0 && o->fails_with_swap && host->swap_bytes > 0)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "running with swap on is not supported, please disable swap or set --fail-swap-on flag to false");
+    if (rv == 0 && host->limited_swap && !(host->cgroup_v2 && host->swap_accounting))
+        log_warn(a->env->log, "pods get no swap, because LimitedSwap needs cgroup v2 with swap accounting", "cgroup_v2=%d", host->cgroup_v2);
     if (rv == 0)
         rv = runtime_recover(&a->runtime, agent_pod_found, a, reterr);
     if (rv < 0)
@@ -243,6 +247,8 @@ static void agent_free(struct nodeagent *a)
     mem_free(a->self);
     mem_free(a->volumes_folder);
     mem_free(a->pod_cidr);
+    mem_free(a->unsafe_sysctls);
+    mem_free(a->configz);
     mem_free(a);
 }
 
@@ -256,6 +262,8 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     a->self = mem_strdup(o->self);
     a->volumes_folder = o->volumes_folder == NULL ? mem_printf("%s/volumes", o->root) : mem_strdup(o->volumes_folder);
     a->pod_cidr = mem_strdup(o->pod_cidr);
+    a->unsafe_sysctls = mem_strdup(o->unsafe_sysctls);
+    a->configz = mem_strdup(o->configz);
     a->metrics = metrics_new();
     list_init(&a->log_streams);
     a->log_shares.capacity = a->session_shares.capacity = a->forward_shares.capacity = AGENT_STREAMS_MAX;

@@ -11,11 +11,15 @@
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "common/text_file.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/kubelet_config.h"
 #include "nodeagent/oci/runtime_handlers.h"
-#include "nodeagent/pod/pod_spec.h"
+#include "nodeagent/pod/pod_support.h"
 
 #define RUNTIME_DEFAULT "crun"
 #define PAUSE_DEFAULT "keelson/pause:1"
+#define VERIFICATION_DEFAULT "NeverVerifyPreloadedImages"
 #define PLUGINS_DEFAULT "/usr/lib/cni:/opt/cni/bin:" CARRIED_CNI_PLUGINS
 #define PLUGINS_OF_NETWORKS "/opt/cni/bin:/usr/lib/cni:" CARRIED_CNI_PLUGINS /* a network installs the versions that it needs there */
 #define SOCKET_PATH_MAX 100 /* the kernel takes little more */
@@ -67,7 +71,7 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--image-gc-low-threshold %lld must be below --image-gc-high-threshold %lld, both from 0 to 100",
                        (long long)o->gc_low_percent, (long long)o->gc_high_percent);
     if (o->config != NULL && (o->manifests != NULL || o->config[0] != '/'))
-        return err_set(reterr, ERR_BAD_REQUEST, "--config %s: this is the older name of --pod-manifest-path; give an absolute directory, and set only one of them",
+        return err_set(reterr, ERR_BAD_REQUEST, "--config %s must be a KubeletConfiguration file; as the older name of --pod-manifest-path it needs an absolute directory, and only one of them may be set",
                        o->config);
     if (o->manifests_every_ms == 0 || o->manifest_url_every_ms == 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--file-check-frequency and --http-check-frequency must be greater than 0");
@@ -87,7 +91,12 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--image-credential-provider-config and --image-credential-provider-bin-dir must be set together");
     if (strchr(o->listen, ':') == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--listen %s must be HOST:PORT", o->listen);
-    return 0;
+    if (strcmp(o->swap_behavior, "NoSwap") != 0 && strcmp(o->swap_behavior, "LimitedSwap") != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--swap-behavior %s must be NoSwap or LimitedSwap", o->swap_behavior);
+    if (strcmp(o->image_verification, VERIFICATION_DEFAULT) != 0 && strcmp(o->image_verification, "NeverVerify") != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--image-pull-credentials-verification-policy %s must be " VERIFICATION_DEFAULT " or NeverVerify",
+                       o->image_verification);
+    return pod_sysctls_allowlist_check(o->unsafe_sysctls, reterr);
 }
 
 /* "unix:///run/containerd/containerd.sock", or the path alone. */
@@ -148,6 +157,35 @@ static int endpoints_split(struct options *o, struct err *reterr)
     return 0;
 }
 
+/* The file's values become the defaults: the environment and the command line are then applied again. Anything but
+ * a file is the directory of static pods, which --config named in earlier releases. */
+static int config_apply(struct options *o, const struct flag *flags, int argc, char **argv, char *(*lookup)(const char *name), struct err *reterr)
+{
+    struct host_stat st;
+    struct buf text = {0};
+    struct kubelet_config config = {0};
+    struct flags_result of_file = {0}, again = {0};
+    const char *path = o->config;
+    if (path == NULL)
+        return 0;
+    const bool is_named_as_file = slice_has_suffix(slice_str(path), SLICE(".yaml")) || slice_has_suffix(slice_str(path), SLICE(".json"));
+    if (host_stat(path, &st) == 0 ? st.is_folder : !is_named_as_file)
+        return 0;
+    int rv = text_file_read(path, &text, reterr);
+    if (rv == 0)
+        rv = kubelet_config_read(buf_slice(&text), &o->arena, &config, reterr);
+    if (rv == 0)
+        rv = flags_parse(flags, config.argc, (char **)config.argv, NULL, &of_file, reterr);
+    if (rv == 0)
+        rv = flags_parse(flags, argc, argv, lookup, &again, reterr);
+    o->config = NULL;
+    o->ignored = config.ignored;
+    flags_release(&of_file);
+    flags_release(&again);
+    buf_release(&text);
+    return rv == 0 ? 0 : err_wrap(reterr, ERR_BAD_REQUEST, "--config %s", path);
+}
+
 int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name), struct options *ret, struct err *reterr)
 {
     *ret = (struct options){.listen = "0.0.0.0:10250", .runtime = RUNTIME_DEFAULT, .cgroup_root = "keelson", .log_level = "info",
@@ -155,7 +193,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .cluster_domain = "cluster.local", .gc_high_percent = 85, .gc_low_percent = 80, .pods_max = REPORT_PODS_MAX,
                             .manifests_every_ms = 20000, .manifest_url_every_ms = 20000, .runtime_request_ms = 120000,
                             .eviction_hard = EVICTION_HARD_DEFAULT, .eviction_soft = "", .eviction_soft_grace = "", .eviction_transition_ms = 300000,
-                            .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true};
+                            .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true,
+                            .swap_behavior = "NoSwap", .image_verification = VERIFICATION_DEFAULT};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
         {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "IP address of the node; for dual-stack, two comma-separated addresses"},
@@ -200,6 +239,12 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
          .help = "file that pods inherit DNS settings from; default: /etc/resolv.conf, or the upstream file of systemd-resolved"},
         {.name = "pod-max-pids", .type = FLAG_INT, .target = &ret->pod_pids_max, .environment = "KEELSON_POD_MAX_PIDS",
          .help = "maximum number of processes and threads in one pod; -1: unlimited"},
+        {.name = "allowed-unsafe-sysctls", .type = FLAG_TEXT, .target = &ret->unsafe_sysctls, .environment = "KEELSON_ALLOWED_UNSAFE_SYSCTLS",
+         .help = "comma-separated sysctls that pods may set in addition to the safe ones, such as net.core.somaxconn,kernel.msg*"},
+        {.name = "swap-behavior", .type = FLAG_TEXT, .target = &ret->swap_behavior, .help = "NoSwap, or LimitedSwap to let Burstable pods use swap on cgroup v2"},
+        {.name = "fail-swap-on", .type = FLAG_BOOL, .target = &ret->fails_with_swap, .help = "do not start if the host has swap"},
+        {.name = "image-pull-credentials-verification-policy", .type = FLAG_TEXT, .target = &ret->image_verification,
+         .help = "NeverVerify lets every pod use an image that another pod has pulled with its own credentials"},
         {.name = "insecure-registry", .type = FLAG_BOOL, .target = &ret->insecure_registry, .help = "pull images without verifying TLS certificates, or over HTTP"},
         {.name = "registries-conf", .type = FLAG_TEXT, .target = &ret->registries_conf, .help = "file of mirrors and insecure registries that replaces /etc/containers/registries.conf"},
         {.name = "image-credential-provider-config", .type = FLAG_TEXT, .target = &ret->provider_config, .environment = "KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG",
@@ -209,7 +254,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "image-gc-high-threshold", .type = FLAG_INT, .target = &ret->gc_high_percent, .help = "disk usage in percent at which image garbage collection starts"},
         {.name = "image-gc-low-threshold", .type = FLAG_INT, .target = &ret->gc_low_percent, .help = "disk usage in percent at which image garbage collection stops"},
         {.name = "pod-manifest-path", .type = FLAG_TEXT, .target = &ret->manifests, .help = "directory of static pod manifests; if unset, `manifests` in --root"},
-        {.name = "config", .type = FLAG_TEXT, .target = &ret->config, .help = "older name of --pod-manifest-path"},
+        {.name = "config", .type = FLAG_TEXT, .target = &ret->config, .environment = "KEELSON_KUBELET_CONFIG",
+         .help = "KubeletConfiguration file, whose settings flags and variables override; a directory is taken as --pod-manifest-path"},
         {.name = "file-check-frequency", .type = FLAG_MS, .target = &ret->manifests_every_ms, .help = "interval between reads of the static pod directory"},
         {.name = "manifest-url", .type = FLAG_TEXT, .target = &ret->manifest_url, .help = "URL of a static pod manifest, or of a list of pods"},
         {.name = "http-check-frequency", .type = FLAG_MS, .target = &ret->manifest_url_every_ms, .help = "interval between requests to --manifest-url"},
@@ -246,7 +292,9 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
     flags_release(&result);
     if (rv != 0)
         return rv;
-    rv = check(ret, reterr);
+    rv = config_apply(ret, flags, argc, argv, lookup, reterr);
+    if (rv == 0)
+        rv = check(ret, reterr);
     if (rv == 0)
         rv = runtime_check(ret, reterr);
     if (rv == 0)
@@ -262,6 +310,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         rv = report_reserve(ret->kube_reserved, &ret->reserved, reterr);
     if (rv == 0 && log_level_parse(ret->log_level, &ret->level) < 0)
         rv = err_set(reterr, ERR_BAD_REQUEST, "--log-level %s must be debug, info, warn or error", ret->log_level);
+    if (rv == 0)
+        kubelet_config_print(flags, &ret->configz);
     return rv == 0 ? endpoints_split(ret, reterr) : rv;
 }
 
@@ -300,6 +350,10 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .eviction = o->eviction,
         .shutdown = o->shutdown,
         .reserved = o->reserved,
+        .policy = {.limited_swap = strcmp(o->swap_behavior, "LimitedSwap") == 0, .shares_images = strcmp(o->image_verification, "NeverVerify") == 0},
+        .fails_with_swap = o->fails_with_swap,
+        .unsafe_sysctls = o->unsafe_sysctls,
+        .configz = o->configz.data,
         .eviction_grace_ms = o->eviction_grace_s * 1000,
         .manifests = o->manifests != NULL ? o->manifests : o->config,
         .manifest_url = o->manifest_url,
@@ -320,4 +374,6 @@ void agent_options_release(struct options *o)
     for (size_t i = 0; i < o->endpoint_count; i++)
         mem_free(o->endpoints[i]);
     o->endpoint_count = 0;
+    arena_clear(&o->arena);
+    buf_release(&o->configz);
 }

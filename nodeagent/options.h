@@ -3,6 +3,7 @@
 #define NODEAGENT_OPTIONS_H
 
 #include "common/base.h"
+#include "common/buf.h"
 #include "common/err.h"
 #include "common/kube/client/client.h"
 #include "nodeagent/nodeagent.h"
@@ -34,6 +35,11 @@ struct options {
     enum log_level level;
     char *endpoints[KUBE_ENDPOINTS_MAX];
     size_t endpoint_count;
+    const char *unsafe_sysctls, *swap_behavior, *image_verification;
+    bool fails_with_swap;
+    struct arena arena;  /* of the values from a KubeletConfiguration */
+    const char *ignored; /* its settings that have no effect, for a warning; NULL: none */
+    struct buf configz;
 };
 
 /* 0, 1 when help was asked for and printed, ERR_BAD_REQUEST naming the flag. */

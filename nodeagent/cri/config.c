@@ -7,6 +7,7 @@
 
 #include "nodeagent/host/host.h"
 #include "nodeagent/cri/messages.h"
+#include "nodeagent/pod/resources.h"
 
 int cri_config_check(const struct pod *p, struct err *reterr)
 {
@@ -283,17 +284,18 @@ struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const
                                   const struct host_facts *host)
 {
     struct json *r = json_new_object(d);
-    const int64_t milli = c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli;
+    const struct pod_resources has = pod_container_limits(c);
     json_set_int(d, r, "cpu_period", OCI_CPU_PERIOD_US);
-    json_set_int(d, r, "cpu_shares", oci_cpu_shares(milli));
-    if (c->has.cpu_limit_milli > 0)
-        json_set_int(d, r, "cpu_quota", oci_cpu_quota_us(c->has.cpu_limit_milli));
-    if (c->has.memory_limit_bytes > 0)
-        json_set_int(d, r, "memory_limit_in_bytes", c->has.memory_limit_bytes);
+    json_set_int(d, r, "cpu_shares",
+                 oci_cpu_shares(has.cpu_request_milli < 0 ? has.cpu_limit_milli : has.cpu_request_milli));
+    if (has.cpu_limit_milli > 0)
+        json_set_int(d, r, "cpu_quota", oci_cpu_quota_us(has.cpu_limit_milli));
+    if (has.memory_limit_bytes > 0)
+        json_set_int(d, r, "memory_limit_in_bytes", has.memory_limit_bytes);
     if (oci_swap_limit(c, host) > 0)
         json_set_int(d, r, "memory_swap_limit_in_bytes", oci_swap_limit(c, host));
     if (host->cgroup_v2)
-        json_set(d, r, "unified", oci_unified(d, host));
+        json_set(d, r, "unified", oci_unified(d, c, host));
     json_set_int(d, r, "oom_score_adj", oci_oom_score(p, c, host->memory_bytes, oci_may_lower_oom(host->capabilities)));
     return r;
 }

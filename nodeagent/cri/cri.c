@@ -10,6 +10,7 @@
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/image/credentials.h"
+#include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/cri/config.h"
 #include "nodeagent/cri/parts.h"
@@ -27,6 +28,7 @@ struct call {
     void (*got)(struct call *c, int status);  /* the image */
     struct json_doc *doc;                     /* holds what is kept between steps */
     struct json *image, *sandboxes, *config, *logins;
+    struct slice keyring; /* of the pull, with what the providers have added */
     struct credential_query credentials;
     size_t next, login_index;
     char *directory, *id, *log_directory;
@@ -100,6 +102,7 @@ static void on_pulled(struct call *c, int status)
         return;
     }
     if (status < 0) {
+        image_access_pull_end(c->rt->place.root, &c->credentials.ref, c->w.request->pod->uid);
         (void)err_wrap(&c->w.err, ERR_UNAVAILABLE, "failed to pull image \"%s\"", image);
         credential_query_explain(&c->credentials, &c->w.err);
         runtime_work_pull_failed(&c->w);
@@ -123,11 +126,17 @@ static void on_provided(struct credential_query *q)
 {
     struct call *c = container_of(q, struct call, credentials);
     c->logins = credentials_lookup(c->doc, buf_slice(&q->keyring), &q->ref);
+    c->keyring = arena_slice(&c->w.arena, buf_slice(&q->keyring));
     buf_release(&q->keyring);
-    if (c->w.canceled)
-        on_pulled(c, err_set(&c->w.err, ERR_CANCELED, "canceled"));
-    else
+    int rv = c->w.canceled ? err_set(&c->w.err, ERR_CANCELED, "canceled") : 0;
+    if (rv == 0 && json_size(credentials_proofs_held(c->doc, c->keyring, &q->ref)) > 0)
+        rv = image_access_pull_begin(c->rt->place.root, &q->ref, c->w.request->pod->uid, &c->w.err);
+    if (rv == 0) {
         login_try(c);
+        return;
+    }
+    c->login_index = json_size(c->logins); /* no other login would help */
+    on_pulled(c, rv);
 }
 
 static void image_pull(struct call *c)
@@ -139,14 +148,31 @@ static void image_pull(struct call *c)
     credential_query_start(&c->credentials);
 }
 
+static int access_record(struct call *c, struct slice id)
+{
+    const struct image_ref *ref = &c->credentials.ref;
+    const struct json *proofs = credentials_proofs_of(c->doc, c->keyring, ref, json_element(c->logins, c->login_index));
+    const int rv = image_access_record(c->rt->place.root, id, ref, proofs, &c->w.err);
+    if (rv == 0)
+        image_access_pull_end(c->rt->place.root, ref, c->w.request->pod->uid);
+    return rv;
+}
+
+/* The start of a container follows a RUNTIME_IMAGE that has checked it. */
+static bool access_allows(struct call *c, struct slice id)
+{
+    return c->w.request->pulled || c->w.request->verb != RUNTIME_IMAGE || c->rt->place.shares_images ||
+           image_access_allows(c->rt->place.root, id, &c->credentials.ref, runtime_work_credentials(&c->w));
+}
+
 static void on_image_status(struct call *c, int status)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
     const struct json *image = json_get(c->query.response, "image");
     const struct slice id = json_string(json_get(image, "id"));
-    if (status < 0) {
+    if (status < 0 || (id.size > 0 && c->w.request->pulled && access_record(c, id) < 0)) {
         c->got(c, ERR_UNAVAILABLE);
-    } else if (id.size > 0) {
+    } else if (id.size > 0 && access_allows(c, id)) {
         c->image = json_copy(c->doc, image);
         (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s", SLICE_ARGS(id));
         cri_image_digest_ref(image, container->image, c->w.request->image_ref);
@@ -698,6 +724,11 @@ static void container_resize(struct call *c)
     struct cri_watch *w = watch_of(c);
     if (w == NULL)
         return;
+    const int rv = runtime_work_resize_check(&c->w, c->rt->cgroup_root, w->id);
+    if (rv < 0) {
+        finish(c, rv);
+        return;
+    }
     struct json *request = cri_by_id(c->doc, w->id);
     json_set(c->doc, request, "linux",
              cri_config_resources(c->doc, c->w.request->pod, runtime_work_container(&c->w), &c->rt->place.facts));
@@ -706,7 +737,7 @@ static void container_resize(struct call *c)
 
 static void pod_limit(struct call *c)
 {
-    finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->unlimited, &c->w.err));
+    finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->raises_only, &c->w.err));
 }
 
 /* Runtimes report a command's timeout in different ways, so the elapsed time decides. The result is unknown if the
@@ -849,8 +880,9 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
                     struct runtime_cri **ret_cri, struct err *reterr)
 {
     struct runtime_cri *rt = NEW(struct runtime_cri);
-    const struct runtime_place_options place = {o->root,           o->self,        o->node_ip,      o->cluster_dns,
-                                                o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
+    const struct runtime_place_options place = {o->root,         o->self,           o->node_ip,
+                                                o->cluster_dns,  o->cluster_domain, o->resolv_conf,
+                                                o->pod_pids_max, o->reserved,       o->policy};
     rt->env = env;
     rt->providers = o->providers;
     rt->events = o->events;

@@ -27,6 +27,7 @@ struct runtime_cri_options {
     const char *resolv_conf;                  /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
     struct node_amounts reserved;
+    struct runtime_policy policy;
     const struct netns_options *network;      /* used if the runtime has no CNI configuration */
     unsigned gc_high_percent, gc_low_percent; /* of the image filesystem (image_collect.h) */
     unsigned request_ms;                      /* timeout of a request, except pulls and exec */

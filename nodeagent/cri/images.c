@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "common/map.h"
+#include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_collect.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/runtime/image_node.h"
@@ -25,6 +26,7 @@ struct cri_images {
     struct map used;   /* ID → monotonic time of last use */
     char *directory;   /* from ImageFsInfo; NULL: not known yet */
     bool collecting, warned;
+    char *removing; /* ID of the last image that was to be removed; NULL: none yet */
 };
 
 void cri_images_used(struct cri_images *i, const char *id)
@@ -146,6 +148,7 @@ static void on_removed(struct cri_query *q, int status, const struct err *why)
         rest(i);
         return;
     }
+    image_access_forget(i->rt->place.root, slice_str(i->removing));
     look(&i->timer);
 }
 
@@ -165,6 +168,8 @@ static void on_containers(struct cri_query *q, int status, const struct err *why
     } else {
         log_info(i->rt->env->log, "removing an image to free disk space", "id=%.*s", SLICE_ARGS(id));
         json_set_string(d, json_ensure_object(d, request, "image"), "image", id);
+        mem_free(i->removing);
+        i->removing = mem_slice_dup(id);
         q->done = on_removed;
         cri_query_start(i->rt, q, &cri_image_remove, request, i->rt->request_ms);
     }
@@ -275,6 +280,7 @@ void cri_images_free(struct cri_images *i)
         return;
     loop_timer_stop(&i->rt->env->loop, &i->timer);
     mem_free(i->directory);
+    mem_free(i->removing);
     MAP_RELEASE_WITH(&i->used, mem_free);
     json_doc_free(i->doc);
     mem_free(i);

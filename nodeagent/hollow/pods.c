@@ -34,14 +34,14 @@ struct pod_call {
     struct hollow_pods *pods;
     struct list link;
     char *key;
-    bool deletes;
+    bool deletes, repeats; /* repeats: the pod was running already */
 };
 
 /* --- pure --- */
 
 void hollow_digest(struct slice pod, struct buf *out)
 {
-    enum { NAME, NAMESPACE, UID, VERSION, DELETED, NODE, POLICY, CONTAINERS, PHASE, IP, PATHS };
+    enum { NAME, NAMESPACE, UID, VERSION, DELETED, NODE, POLICY, CONTAINERS, PHASE, IP, GENERATION, OBSERVED, PATHS };
     static const char *const paths[PATHS] = {
         [NAME] = "metadata.name",
         [NAMESPACE] = "metadata.namespace",
@@ -53,6 +53,8 @@ void hollow_digest(struct slice pod, struct buf *out)
         [CONTAINERS] = "spec.containers",
         [PHASE] = "status.phase",
         [IP] = "status.podIP",
+        [GENERATION] = "metadata.generation",
+        [OBSERVED] = "status.observedGeneration",
     };
     struct slice v[PATHS];
     if (json_pick(pod, paths, PATHS, v, NULL) != 0) {
@@ -66,6 +68,8 @@ void hollow_digest(struct slice pod, struct buf *out)
     digest_put(out, "\"uid\"", v[UID]);
     digest_put(out, "\"resourceVersion\"", v[VERSION]);
     digest_put(out, "\"deletionTimestamp\"", v[DELETED]);
+    if (!slice_equal(v[GENERATION], v[OBSERVED])) /* see unobserved() */
+        digest_put(out, "\"generation\"", v[GENERATION]);
     buf_append_char(out, '}');
     digest_open(out, "\"spec\"", '{');
     digest_put(out, "\"nodeName\"", v[NODE]);
@@ -114,13 +118,40 @@ bool hollow_address_take(struct hollow_node *n, char ret[16])
     return false;
 }
 
-static void put_condition(struct json_doc *d, struct json *list, const char *type, bool holds, const char *now)
+static void put_generation(struct json_doc *d, struct json *object, const struct json *pod)
 {
-    struct json *c = json_new_object(d);
-    json_set_str(d, c, "type", type);
-    json_set_str(d, c, "status", holds ? "True" : "False");
-    json_set_str(d, c, "lastTransitionTime", now);
-    json_append(list, c);
+    if (json_int_at(pod, "metadata.generation", 0) > 0)
+        json_set_int(d, object, "observedGeneration", json_int_at(pod, "metadata.generation", 0));
+}
+
+/* `now` NULL: only their generation changes. */
+static void put_conditions(struct json_doc *d, struct json *status, const struct json *pod, bool ends, const char *now)
+{
+    static const char *const types[] = {"Initialized", "PodReadyToStartContainers", "Ready", "ContainersReady"};
+    struct json *list = json_new_array(d);
+    for (size_t i = 0; i < ARRAY_LEN(types); i++) {
+        struct json *c = json_new_object(d);
+        json_set_str(d, c, "type", types[i]);
+        put_generation(d, c, pod);
+        json_append(list, c);
+        if (now == NULL)
+            continue;
+        json_set_str(d, c, "status", i == 0 || !ends ? "True" : "False");
+        json_set_str(d, c, "lastTransitionTime", now);
+    }
+    json_set(d, status, "conditions", list);
+}
+
+/* No container is restarted after the exit code 0. */
+static bool runs_to_completion(const struct json *pod)
+{
+    for (struct json_iterator i = json_iterate(json_at(pod, "spec.containers")); json_next(&i);) {
+        const struct json *own = json_get(i.value, "restartPolicy");
+        const struct slice policy = json_string(own != NULL ? own : json_at(pod, "spec.restartPolicy"));
+        if (policy.size == 0 || slice_is(policy, "Always"))
+            return false;
+    }
+    return true;
 }
 
 static void put_container(struct json_doc *d, struct json *list, const struct json *container, bool ends,
@@ -152,24 +183,13 @@ static struct json *addresses(struct json_doc *d, const char *address)
     return list;
 }
 
-void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out)
+static void put_first_status(struct json_doc *d, struct json *status, const struct json *pod, const char *address,
+                             const char *node_address, const char *now)
 {
-    static const char *const conditions[] = {"Initialized", "PodReadyToStartContainers", "Ready", "ContainersReady"};
-    char now[TIME_TEXT_MAX];
-    struct json_doc *d = json_doc_new();
-    struct json *pod = NULL, *patch = json_new_object(d);
-    struct json *status = json_ensure_object(d, patch, "status"), *list = json_new_array(d),
-                *reported = json_new_array(d);
-    int code = json_parse(d, kept, &pod, NULL);
-    ASSERT(code == 0); /* the informer has parsed it */
-    time_format(now_us, 0, now);
-    json_set_string(d, json_ensure_object(d, patch, "metadata"), "uid", json_string_at(pod, "metadata.uid"));
-    struct slice policy = json_string_at(pod, "spec.restartPolicy");
-    const bool ends = policy.size > 0 && !slice_is(policy, "Always");
+    struct json *list = json_new_array(d);
+    const bool ends = runs_to_completion(pod);
     json_set_str(d, status, "phase", ends ? "Succeeded" : "Running");
-    for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-        put_condition(d, reported, conditions[i], i == 0 || !ends, now);
-    json_set(d, status, "conditions", reported);
+    put_conditions(d, status, pod, ends, now);
     json_set_str(d, status, "hostIP", node_address);
     json_set(d, status, "hostIPs", addresses(d, node_address));
     json_set_str(d, status, "podIP", address);
@@ -179,6 +199,22 @@ void hollow_running(struct slice kept, const char *address, const char *node_add
     while (json_next(&i))
         put_container(d, list, i.value, ends, now);
     json_set(d, status, "containerStatuses", list);
+}
+
+void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out)
+{
+    char now[TIME_TEXT_MAX];
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL, *patch = json_new_object(d), *status = json_ensure_object(d, patch, "status");
+    int code = json_parse(d, kept, &pod, NULL);
+    ASSERT(code == 0); /* the informer has parsed it */
+    time_format(now_us, 0, now);
+    json_set_string(d, json_ensure_object(d, patch, "metadata"), "uid", json_string_at(pod, "metadata.uid"));
+    put_generation(d, status, pod);
+    if (slice_is(json_string_at(pod, "status.phase"), "Running"))
+        put_conditions(d, status, pod, false, NULL);
+    else
+        put_first_status(d, status, pod, address, node_address, now);
     json_print(patch, out);
     json_doc_free(d);
 }
@@ -202,7 +238,7 @@ static void done(struct kube_call *call, int status, struct slice body, const st
     if (status != 0 && !gone && status != ERR_CANCELED)
         log_warn(p->env->log, "cannot update a pod; retrying", "pod=%s why=\"%s\"", c->key, why->message);
     if (status == 0)
-        *(c->deletes ? &p->removed : &p->started) += 1;
+        *(c->deletes ? &p->removed : &p->started) += c->repeats ? 0 : 1;
     if (!p->close.begun)
         workqueue_done(p->queue, slice_str(c->key), status == 0 || gone);
     list_remove(&c->link);
@@ -229,18 +265,30 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
         (void)snprintf(address, sizeof address, "%.*s", SLICE_ARGS(o->ip));
     else if (!hollow_address_take(n, address))
         (void)snprintf(address, sizeof address, "%s", n->address); /* the range is exhausted: use the node's address */
+    c->repeats = o->running;
     hollow_running(bytes_slice(o->json), address, n->address, clock_wall_ms(&c->pods->env->clock) * 1000, &patch);
     kube_patch(c->pods->client, &c->call, status, KUBE_PATCH_STRATEGIC, buf_slice(&patch));
     buf_release(&patch);
     mem_free(status);
 }
 
+/* The digest has a generation only while the status lacks it. API servers of 1.32 drop observedGeneration, and then the
+ * patch changes nothing and causes no further event. */
+static bool unobserved(const struct object *o)
+{
+    static const char *const path = "metadata.generation";
+    struct slice generation;
+    return json_pick(bytes_slice(o->json), &path, 1, &generation, NULL) == 0 && generation.size > 0;
+}
+
+static bool needs_work(const struct object *o) { return o->deleting || (!o->ended && (!o->running || unobserved(o))); }
+
 static void work(void *arg, struct slice key)
 {
     struct hollow_pods *p = arg;
     const struct object *o = informer_get(p->informer, key);
     struct hollow_node *n = o == NULL ? NULL : hollow_find(p->nodes, o->node);
-    if (n == NULL || (!o->deleting && (o->running || o->ended))) {
+    if (n == NULL || !needs_work(o)) {
         workqueue_done(p->queue, key, true);
         return;
     }
@@ -263,7 +311,7 @@ static void changed(void *arg, struct object *old, struct object *new)
     if (n == NULL)
         return;
     hollow_address_mark(n, o->ip, new != NULL);
-    if (new != NULL && (new->deleting || (!new->running && !new->ended)))
+    if (new != NULL && needs_work(new))
         workqueue_add(p->queue, slice_str(new->key));
 }
 

@@ -41,6 +41,9 @@ int host_secret_file(struct slice content, char ret_path[64], int *ret_fd, struc
 void host_secret_file_close(int fd); /* -1 is fine */
 int host_write_file(const char *path, struct slice content, unsigned mode, struct err *reterr); /* whole or not at all */
 int host_read_file(const char *path, uint64_t offset, size_t bytes_max, struct buf *out, struct err *reterr); /* appends */
+/* Appends a regular file that a container controls. Links are resolved as if `root` were "/", so none leads out.
+ * ERR_NOT_FOUND; ERR_INVALID: it is not a regular file; ERR_TOO_LARGE. */
+int host_read_in_root(const char *root, const char *path, size_t bytes_max, struct buf *out, struct err *reterr);
 /* `path` belongs to the group and what is made in it will, too; with `tree` also what is there, for reading. Only trees that
  * no container can write: their names are walked. */
 int host_give_group(const char *path, int64_t gid, bool tree, struct err *reterr);
@@ -96,11 +99,12 @@ void host_cgroup_kill(const char *path);   /* SIGKILL to every process in it and
 
 struct host_facts {
     unsigned cpu_count;
-    uint64_t memory_bytes, disk_bytes, open_files_max;
+    uint64_t memory_bytes, swap_bytes, disk_bytes, open_files_max;
     bool selinux;          /* is on: containers need labels */
     bool apparmor;         /* is on */
     bool cgroup_v2;
     bool swap_accounting;  /* cgroups can limit swap */
+    bool limited_swap;     /* pods may use swap: the agent sets this from --swap-behavior */
     bool thermal_throttle; /* the CPUs have such a directory in /sys */
     char hostname[65];
     uint64_t capabilities; /* what this process may hand on (CapBnd and CapPrm) */

@@ -624,6 +624,7 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     long cpus = sysconf(_SC_NPROCESSORS_ONLN);
     facts.cpu_count = cpus > 0 ? (unsigned)cpus : 1;
     facts.memory_bytes = (uint64_t)info.totalram * info.mem_unit;
+    facts.swap_bytes = (uint64_t)info.totalswap * info.mem_unit;
     facts.disk_bytes = (uint64_t)fs.f_blocks * fs.f_frsize;
     facts.open_files_max = files.rlim_max;
     facts.capabilities = capabilities_of_self();

@@ -1,6 +1,6 @@
-/* Prepares a container's subPath mounts. The shim and `nodeagent stage` call this. A container can replace any name
- * in a volume with a symbolic link at any time. So the kernel resolves the whole path below the volume in one call,
- * and the resulting descriptor is mounted. */
+/* Opens paths in volumes: for subPath mounts, which the shim and `nodeagent stage` prepare, and for the files of
+ * fileKeyRef. A container can replace any name in a volume with a symbolic link at any time. So the kernel resolves
+ * the whole path below the volume in one call, and the resulting descriptor is mounted or read. */
 #include "common/base.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_linux_parts.h"
@@ -9,6 +9,7 @@
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <sched.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
@@ -17,15 +18,15 @@
 
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
 #define RACES_MAX 64 /* retries when a name changes during the lookup */
 
-/* Opens `path` below `root`, following only links that stay below it. Returns a descriptor or -errno. */
-static int open_below(int root, const char *path, int flags)
+/* Returns an O_PATH descriptor or -errno. */
+static int open_resolving(int root, const char *path, int flags, unsigned resolve)
 {
-    struct open_how how = {.flags = (unsigned)(flags | O_PATH | O_CLOEXEC),
-                           .resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS};
+    struct open_how how = {.flags = (unsigned)(flags | O_PATH | O_CLOEXEC), .resolve = resolve | RESOLVE_NO_MAGICLINKS};
     for (int tries = 0; tries < RACES_MAX; tries++) {
         long fd = syscall(SYS_openat2, root, path, &how, sizeof how);
         if (fd >= 0)
@@ -34,6 +35,35 @@ static int open_below(int root, const char *path, int flags)
             return -errno;
     }
     return -EAGAIN;
+}
+
+/* Opens `path` below `root`, following only links that stay below it. */
+static int open_below(int root, const char *path, int flags)
+{
+    return open_resolving(root, path, flags, RESOLVE_BENEATH);
+}
+
+/* The type is checked before the file is really opened, because opening a device has effects. O_NONBLOCK keeps a
+ * lease on the file from blocking the agent. */
+int host_read_in_root(const char *root, const char *path, size_t bytes_max, struct buf *out, struct err *reterr)
+{
+    char again[64];
+    struct stat st;
+    const size_t before = out->size;
+    int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int place SCOPED_FD = volume < 0 ? -errno : open_resolving(volume, path, 0, RESOLVE_IN_ROOT | RESOLVE_NO_XDEV);
+    if (place < 0)
+        return err_set_errno(reterr, -place, "open it");
+    if (fstat(place, &st) != 0 || !S_ISREG(st.st_mode))
+        return err_set(reterr, ERR_INVALID, "it is not a regular file");
+    (void)snprintf(again, sizeof again, "/proc/self/fd/%d", place); /* fits */
+    int file SCOPED_FD = open(again, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    const int number = file < 0 ? errno : fd_read_all(file, bytes_max + 1, out);
+    if (number != 0)
+        return err_set_errno(reterr, number, "read it");
+    return out->size - before <= bytes_max
+               ? 0
+               : err_set(reterr, ERR_TOO_LARGE, "it is larger than %zu KiB", bytes_max / 1024);
 }
 
 /* Creates the directory `name` in `parent`, with the parent's group. Returns a descriptor or -errno. */

@@ -4,6 +4,7 @@
 
 #include "common/duration.h"
 #include "common/encoding/yaml.h"
+#include "common/kube/fields.h"
 #include "nodeagent/image/credentials.h"
 
 #define CONFIG_GROUP "kubelet.config.k8s.io/"
@@ -74,6 +75,37 @@ static bool is_file_name(const struct json *v)
            !slice_is(name, "..");
 }
 
+static const char *token_fault(const struct json *p)
+{
+    static const struct field fields[] = {{"serviceAccountTokenAudience", JSON_STRING},
+                                          {"cacheType", JSON_STRING},
+                                          {"requireServiceAccount", JSON_BOOL},
+                                          {"requiredServiceAccountAnnotationKeys", JSON_ARRAY},
+                                          {"optionalServiceAccountAnnotationKeys", JSON_ARRAY},
+                                          {0}};
+    const struct json *t = json_get(p, "tokenAttributes"),
+                      *required = json_get(t, "requiredServiceAccountAnnotationKeys"),
+                      *optional = json_get(t, "optionalServiceAccountAnnotationKeys");
+    const struct slice cache = json_string_at(t, "cacheType");
+    if (bad_field(t, fields) != NULL || !all_are(required, is_text) || !all_are(optional, is_text))
+        return "tokenAttributes has an unknown field, or one of the wrong type";
+    if (!slice_is(json_string_at(p, "apiVersion"), PLUGIN_GROUP "v1"))
+        return "tokenAttributes is only supported for " PLUGIN_GROUP "v1 API version";
+    if (json_string_at(t, "serviceAccountTokenAudience").size == 0)
+        return "tokenAttributes.serviceAccountTokenAudience is required";
+    if (json_type(json_get(t, "requireServiceAccount")) != JSON_BOOL)
+        return "tokenAttributes.requireServiceAccount is required";
+    if (!slice_is(cache, "ServiceAccount") && !slice_is(cache, "Token"))
+        return "tokenAttributes.cacheType must be ServiceAccount or Token";
+    if (json_size(required) > 0 && !json_bool_at(t, "requireServiceAccount", false))
+        return "tokenAttributes: requireServiceAccount cannot be false when requiredServiceAccountAnnotationKeys is "
+               "set";
+    for (struct json_iterator i = json_iterate(required); json_next(&i);)
+        if (json_has_slice(optional, json_string(i.value)))
+            return "tokenAttributes: annotation keys cannot be both required and optional";
+    return NULL;
+}
+
 /* Returns a literal that describes the provider's error, or NULL. */
 static const char *provider_fault(const struct json *p, const struct json *earlier)
 {
@@ -92,9 +124,7 @@ static const char *provider_fault(const struct json *p, const struct json *earli
         return "args must be a list of strings";
     if (!all_are(json_get(p, "env"), is_variable))
         return "env must be a list of objects with a name and a value";
-    if (json_type(json_get(p, "tokenAttributes")) == JSON_OBJECT)
-        return "tokenAttributes is not supported: plugins get no ServiceAccount token";
-    return NULL;
+    return json_type(json_get(p, "tokenAttributes")) == JSON_OBJECT ? token_fault(p) : NULL;
 }
 
 static int provider_add(struct json_doc *d, const struct json *p, size_t index, struct json *providers,
@@ -153,12 +183,76 @@ bool credential_plugin_matches(const struct json *provider, const char *reposito
     return false;
 }
 
-void credential_plugin_request(const struct json *provider, const char *repository, struct buf *out)
+/* False: the account lacks one of them. */
+static bool annotations_copy(const struct json *keys, const struct json *account, struct json_doc *d, struct json *to)
+{
+    bool has_all = true;
+    for (struct json_iterator i = json_iterate(keys); json_next(&i);) {
+        const struct json *value = json_get_slice(json_get(account, "annotations"), json_string(i.value));
+        has_all &= value != NULL;
+        if (value != NULL)
+            json_set_slice(d, to, json_string(i.value), json_copy(d, value));
+    }
+    return has_all;
+}
+
+static bool caches_by_token(const struct json *provider)
+{
+    return slice_is(json_string_at(provider, "tokenAttributes.cacheType"), "Token");
+}
+
+int credential_plugin_identity(const struct json *provider, const struct json *account, struct json_doc *d,
+                               struct credential_identity *ret, struct err *reterr)
+{
+    const struct json *t = json_get(provider, "tokenAttributes");
+    *ret = (struct credential_identity){0};
+    if (json_type(t) != JSON_OBJECT || account == NULL)
+        return json_bool_at(t, "requireServiceAccount", false) ? ERR_NOT_FOUND : 0;
+    const struct slice uid = json_string_at(account, "uid"), error = json_string_at(account, "error");
+    ret->annotations = json_new_object(d);
+    if (uid.size > 0 &&
+        !annotations_copy(json_get(t, "requiredServiceAccountAnnotationKeys"), account, d, ret->annotations))
+        return ERR_NOT_FOUND;
+    (void)annotations_copy(json_get(t, "optionalServiceAccountAnnotationKeys"), account, d, ret->annotations);
+    ret->token =
+        json_string(json_get_slice(json_get(account, "tokens"), json_string_at(t, "serviceAccountTokenAudience")));
+    if (uid.size == 0 || ret->token.size == 0)
+        return err_set(reterr, ERR_UNAVAILABLE, "failed to get service account%s: %s", uid.size == 0 ? "" : " token",
+                       error.size == 0 ? "it was not fetched" : error.data);
+    struct buf text = {0};
+    buf_append_slice(&text, caches_by_token(provider) ? ret->token : uid);
+    json_print(ret->annotations, &text);
+    tls_sha256_text(buf_slice(&text), ret->key);
+    buf_release(&text);
+    return 0;
+}
+
+int credential_plugin_check_token(const struct json *provider, const struct credential_response *r, struct slice token,
+                                  struct err *reterr)
+{
+    for (struct json_iterator i = json_iterate(r->auth); token.size > 0 && !caches_by_token(provider) && json_next(&i);)
+        if (slice_equal(json_string_at(i.value, "password"), token))
+            return err_set(
+                reterr, ERR_CORRUPT,
+                "the plugin returned the service account token as the password, which requires cacheType Token");
+    return 0;
+}
+
+void credential_plugin_request(const struct json *provider, const char *repository,
+                               const struct credential_identity *identity, struct buf *out)
 {
     buf_append_str(out, "{\"kind\":\"CredentialProviderRequest\",\"apiVersion\":");
     json_print(json_get(provider, "apiVersion"), out);
     buf_append_str(out, ",\"image\":");
     json_print_string(slice_str(repository), out);
+    if (identity->token.size > 0) {
+        buf_append_str(out, ",\"serviceAccountToken\":");
+        json_print_string(identity->token, out);
+    }
+    if (json_size(identity->annotations) > 0) {
+        buf_append_str(out, ",\"serviceAccountAnnotations\":");
+        json_print(identity->annotations, out);
+    }
     buf_append_str(out, "}\n");
 }
 

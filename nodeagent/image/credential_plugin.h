@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "common/crypto/tls.h"
 #include "common/err.h"
 #include "common/encoding/json.h"
 
@@ -16,7 +17,19 @@ int credential_plugin_config_add(struct json_doc *d, struct slice text, struct j
 
 /* `repository` has no tag or digest: "docker.io/library/nginx". */
 bool credential_plugin_matches(const struct json *provider, const char *repository);
-void credential_plugin_request(const struct json *provider, const char *repository, struct buf *out);
+
+/* What a plugin learns of the pod. Everything is NULL or empty for a provider without tokenAttributes. */
+struct credential_identity {
+    struct slice token;
+    struct json *annotations;
+    char key[TLS_SHA256_TEXT]; /* responses are shared among the pods that have the same */
+};
+/* `account` is that of credentials_account. ERR_NOT_FOUND: the provider is not for this pod. ERR_UNAVAILABLE: the
+ * ServiceAccount or its token could not be fetched. The result points into `d` and `account`. */
+int credential_plugin_identity(const struct json *provider, const struct json *account, struct json_doc *d,
+                               struct credential_identity *ret, struct err *reterr);
+void credential_plugin_request(const struct json *provider, const char *repository,
+                               const struct credential_identity *identity, struct buf *out);
 
 /* The images that a response is valid for, in the order in which the cache is searched. */
 enum credential_scope { CREDENTIAL_IMAGE, CREDENTIAL_REGISTRY, CREDENTIAL_GLOBAL, CREDENTIAL_SCOPES };
@@ -30,5 +43,8 @@ struct credential_response {
 /* ERR_CORRUPT. The message has no part of `text`, which may hold a password. */
 int credential_plugin_response(const struct json *provider, struct slice text, struct json_doc *d,
                                struct credential_response *ret, struct err *reterr);
+/* ERR_CORRUPT if the response has the token as a password, and would be cached for other pods of the account. */
+int credential_plugin_check_token(const struct json *provider, const struct credential_response *r, struct slice token,
+                                  struct err *reterr);
 
 #endif

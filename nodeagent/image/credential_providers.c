@@ -36,7 +36,7 @@ struct cached {
 static char *cache_key(const struct credential_query *q, enum credential_scope scope)
 {
     const char *const names[CREDENTIAL_SCOPES] = {q->ref.repository, q->ref.registry, ""};
-    return mem_printf("%zu %d %s", q->index, (int)scope, names[scope]);
+    return mem_printf("%zu %s %d %s", q->index, q->identity.key, (int)scope, names[scope]);
 }
 
 static void cached_free(struct cached *c)
@@ -92,7 +92,8 @@ static const char *name_of(const struct json *provider) { return json_string_at(
 
 static bool is_same_query(const struct credential_query *a, const struct credential_query *b)
 {
-    return a->index == b->index && strcmp(a->ref.repository, b->ref.repository) == 0;
+    return a->index == b->index && strcmp(a->ref.repository, b->ref.repository) == 0 &&
+           strcmp(a->identity.key, b->identity.key) == 0;
 }
 
 /* Continues the query in the next event-loop iteration, so that the list of queries does not change during a walk. */
@@ -109,7 +110,7 @@ static void response_take(struct credential_query *q, const struct credential_re
     if (r == NULL)
         q->failed = name_of(provider_of(q));
     else
-        credentials_add_provided(&q->keyring, r->auth);
+        credentials_add_provided(&q->keyring, r->auth, q->identity.token.size > 0);
     q->index++;
 }
 
@@ -123,7 +124,8 @@ static int response_of(const struct credential_query *q, const struct proc_exit 
     if (exit->code != 0)
         return err_set(reterr, ERR_IO, "exit code %d: %.*s", exit->code,
                        (int)MIN(errors->size, (size_t)STDERR_LOGGED_MAX), errors->size == 0 ? "" : errors->data);
-    return credential_plugin_response(provider_of(q), buf_slice(&q->run.output), d, ret, reterr);
+    const int rv = credential_plugin_response(provider_of(q), buf_slice(&q->run.output), d, ret, reterr);
+    return rv < 0 ? rv : credential_plugin_check_token(provider_of(q), ret, q->identity.token, reterr);
 }
 
 static void on_exit_of_plugin(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -185,7 +187,7 @@ static void plugin_run(struct credential_query *q, const struct json *provider)
         *next++ = json_string(i.value).data;
     *next = NULL;
     struct buf request = {0};
-    credential_plugin_request(provider, q->ref.repository, &request);
+    credential_plugin_request(provider, q->ref.repository, &q->identity, &request);
     q->run = (struct proc_run){.argv = argv,
                                .environment = environment_of(provider, &q->arena),
                                .input = arena_slice(&q->arena, buf_slice(&request)),
@@ -211,19 +213,37 @@ static void plugin_query(struct credential_query *q, const struct json *provider
         plugin_run(q, provider);
 }
 
+/* False: the provider is skipped. */
+static bool identity_take(struct credential_query *q, const struct json *provider)
+{
+    struct err why;
+    if (q->doc == NULL)
+        q->doc = json_doc_new();
+    const int rv = credential_plugin_identity(provider, credentials_account(q->doc, buf_slice(&q->keyring)), q->doc,
+                                              &q->identity, &why);
+    if (rv < 0 && rv != ERR_NOT_FOUND) {
+        log_error(q->env->log, "an image credential provider failed", "provider=%s image=%s why=%s", name_of(provider),
+                  q->ref.repository, why.message);
+        q->failed = name_of(provider);
+    }
+    return rv == 0;
+}
+
 static void on_resumed(struct deferred *d)
 {
     struct credential_query *q = container_of(d, struct credential_query, deferred);
     for (const struct json *provider; !q->canceled && (provider = provider_of(q)) != NULL; q->index++) {
-        if (!credential_plugin_matches(provider, q->ref.repository))
+        if (!credential_plugin_matches(provider, q->ref.repository) || !identity_take(q, provider))
             continue;
         const struct cached *c = cache_get(q);
         if (c == NULL) {
             plugin_query(q, provider);
             return;
         }
-        credentials_add_provided(&q->keyring, c->auth);
+        credentials_add_provided(&q->keyring, c->auth, q->identity.token.size > 0);
     }
+    json_doc_free(q->doc);
+    q->doc = NULL;
     q->done(q);
 }
 
@@ -249,6 +269,41 @@ void credential_query_explain(const struct credential_query *q, struct err *pull
     char *note = mem_printf("the credential provider %.60s failed: see the node agent's log", q->failed);
     credentials_note(pull_error, note);
     mem_free(note);
+}
+
+/* --- ServiceAccounts --- */
+
+static bool matches_image(const struct json *provider, const char *image)
+{
+    struct image_ref ref;
+    return image_ref_parse(image, &ref, NULL) == 0 && credential_plugin_matches(provider, ref.repository);
+}
+
+static bool matches_pod(const struct json *provider, const struct pod *pod)
+{
+    for (size_t i = 0; i < pod->container_count; i++)
+        if (matches_image(provider, pod->containers[i].image))
+            return true;
+    for (size_t i = 0; i < pod->volume_count; i++)
+        if (pod->volumes[i].kind == POD_VOLUME_IMAGE && matches_image(provider, pod->volumes[i].path))
+            return true;
+    return false;
+}
+
+bool credential_providers_want(const struct credential_providers *p, const struct pod *pod, struct pod_data *wanted)
+{
+    bool any = false;
+    if (p == NULL || pod->is_static || json_string_at(pod->tree, "spec.serviceAccountName").size == 0)
+        return false;
+    for (struct json_iterator i = json_iterate(p->list); json_next(&i);) {
+        const struct slice audience = json_string_at(i.value, "tokenAttributes.serviceAccountTokenAudience");
+        if (audience.size == 0 || !matches_pod(i.value, pod))
+            continue;
+        any = true;
+        if (wanted != NULL)
+            pod_data_add_account(wanted, pod, audience.data);
+    }
+    return any;
 }
 
 /* --- configuration --- */

@@ -7,7 +7,9 @@
 #include "common/env/env.h"
 #include "common/list.h"
 #include "common/mem.h"
+#include "nodeagent/image/credential_plugin.h"
 #include "nodeagent/image/image_ref.h"
+#include "nodeagent/pod/pod_data.h"
 
 #define CREDENTIAL_PLUGIN_TIMEOUT_MS 60000 /* as the kubelet's */
 #define CREDENTIAL_CACHE_MAX 1024          /* responses */
@@ -20,6 +22,10 @@ int credential_providers_new(struct env *env, const char *config, const char *di
                              struct credential_providers **ret, struct err *reterr);
 void credential_providers_free(struct credential_providers *p); /* NULL is fine; no query may be open */
 
+/* Whether a provider with tokenAttributes matches one of the pod's images. If so, this adds the ServiceAccount and the
+ * tokens to `wanted`. `p` and `wanted` may be NULL. */
+bool credential_providers_want(const struct credential_providers *p, const struct pod *pod, struct pod_data *wanted);
+
 /* The caller embeds it, sets the first group of fields and zeroes the rest. A plugin that fails is logged and
  * skipped. */
 struct credential_query {
@@ -31,7 +37,9 @@ struct credential_query {
     struct buf keyring; /* a keyring of credentials.h, which the query extends; the caller fills and releases it */
     const char *failed; /* the name of a plugin that failed, or NULL; valid as long as `providers` */
 
-    size_t index; /* of the current provider */
+    size_t index;                        /* of the current provider */
+    struct json_doc *doc;                /* holds `identity` */
+    struct credential_identity identity; /* for the current provider */
     enum { CREDENTIAL_QUERY_IDLE, CREDENTIAL_QUERY_RUNS, CREDENTIAL_QUERY_WAITS } state;
     bool canceled;
     struct list link;

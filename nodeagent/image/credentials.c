@@ -5,12 +5,14 @@
 #include <fnmatch.h>
 #include <stdio.h>
 
+#include "common/crypto/tls.h"
 #include "common/encoding/base64.h"
 #include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
 
-/* A keyring is {OWNER: [ENTRY…], "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}}. */
+/* A keyring is {OWNER: [ENTRY…], "account": {…}, "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}, "source":
+ * UID}. Only the pod's own entries have a source: their Secret or ServiceAccount. */
 static const char *const owners[] = {"pod", "node", "provided"};
 
 /* "https://HOST/v2/PATH" → "HOST/PATH" */
@@ -60,7 +62,7 @@ static struct json *login_of(struct json_doc *d, const struct json *entry)
     return login;
 }
 
-static void entries_add(struct json_doc *d, struct json *entries, const struct json *auths)
+static void entries_add(struct json_doc *d, struct json *entries, const struct json *auths, struct slice source)
 {
     struct json_iterator i = json_iterate(auths);
     while (json_next(&i)) {
@@ -69,18 +71,46 @@ static void entries_add(struct json_doc *d, struct json *entries, const struct j
             continue;
         json_set(d, entry, "key", key_of(d, i.key));
         json_set(d, entry, "login", login);
+        if (source.data != NULL)
+            json_set_string(d, entry, "source", source);
         json_append(entries, entry);
     }
 }
 
 /* Returns the parsed file. */
-static struct json *add(struct json_doc *d, struct json *entries, struct slice text, bool wrapped)
+static struct json *add(struct json_doc *d, struct json *entries, struct slice text, bool wrapped, struct slice source)
 {
     struct json *file = NULL;
     if (text.size == 0 || json_parse(d, text, &file, NULL) != 0)
         return NULL;
-    entries_add(d, entries, wrapped ? json_get(file, "auths") : file);
+    entries_add(d, entries, wrapped ? json_get(file, "auths") : file, source);
     return file;
+}
+
+static struct slice uid_of(const struct pod_ref *r)
+{
+    const struct slice uid = json_string_at(r->tree, "metadata.uid");
+    return uid.data == NULL ? SLICE("") : uid;
+}
+
+static void account_put(struct json_doc *d, struct json *keyring, const struct pod *p, const struct pod_data *fetched)
+{
+    const struct pod_ref *own = fetched == NULL ? NULL : pod_data_find(fetched, POD_REF_ACCOUNT, p->service_account);
+    if (own == NULL)
+        return;
+    struct json *account = json_ensure_object(d, keyring, "account");
+    json_set_string(d, account, "uid", uid_of(own));
+    if (json_at(own->tree, "metadata.annotations") != NULL)
+        json_set(d, account, "annotations", json_copy(d, json_at(own->tree, "metadata.annotations")));
+    for (size_t i = 0; i < fetched->count; i++) {
+        const struct pod_ref *r = &fetched->refs[i];
+        const bool is_token = r->kind == POD_REF_TOKEN && r->name[0] != '\0';
+        if ((is_token || r == own) && r->tree == NULL && json_utf8(slice_str(r->why.message)))
+            json_set_str(d, account, "error", r->why.message);
+        else if (is_token && json_string_at(r->tree, "status.token").size > 0)
+            json_set_string(d, json_ensure_object(d, account, "tokens"), r->name,
+                            json_string_at(r->tree, "status.token"));
+    }
 }
 
 void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out)
@@ -94,11 +124,11 @@ void credentials_build(const struct pod *p, const struct pod_data *fetched, stru
         if (r == NULL || r->tree == NULL)
             continue;
         if (pod_data_value(r, SLICE(".dockerconfigjson"), &arena, &text))
-            (void)add(d, of_pod, text, true);
+            (void)add(d, of_pod, text, true, uid_of(r));
         else if (pod_data_value(r, SLICE(".dockercfg"), &arena, &text))
-            (void)add(d, of_pod, text, false);
+            (void)add(d, of_pod, text, false, uid_of(r));
     }
-    const struct json *file = add(d, of_node, node_file, true);
+    const struct json *file = add(d, of_node, node_file, true, (struct slice){0});
     const bool helpers =
         json_size(json_get(file, "credHelpers")) > 0 || json_string(json_get(file, "credsStore")).size > 0;
     const bool invalid = file == NULL && node_file.size > 0;
@@ -106,7 +136,8 @@ void credentials_build(const struct pod *p, const struct pod_data *fetched, stru
     json_set(d, keyring, "node", of_node);
     json_set_bool(d, keyring, "helpers", helpers);
     json_set_bool(d, keyring, "invalid", invalid);
-    if (json_size(of_pod) + json_size(of_node) > 0 || helpers || invalid)
+    account_put(d, keyring, p, fetched);
+    if (json_size(of_pod) + json_size(of_node) > 0 || json_get(keyring, "account") != NULL || helpers || invalid)
         json_print(keyring, out);
     arena_clear(&arena);
     json_doc_free(d);
@@ -128,13 +159,19 @@ static struct json *keyring_parse(struct json_doc *d, struct slice text)
     return text.size > 0 && json_parse(d, text, &keyring, NULL) == 0 ? keyring : NULL;
 }
 
-void credentials_add_provided(struct buf *keyring, const struct json *auth)
+const struct json *credentials_account(struct json_doc *d, struct slice keyring)
+{
+    return json_get(keyring_parse(d, keyring), "account");
+}
+
+void credentials_add_provided(struct buf *keyring, const struct json *auth, bool of_account)
 {
     struct json_doc *d = json_doc_new();
     struct json *k = keyring_parse(d, buf_slice(keyring));
     if (k == NULL)
         k = json_new_object(d);
-    entries_add(d, json_ensure_array(d, k, "provided"), auth);
+    entries_add(d, json_ensure_array(d, k, "provided"), auth,
+                of_account ? json_string_at(k, "account.uid") : (struct slice){0});
     buf_reset(keyring);
     json_print(k, keyring);
     json_doc_free(d);
@@ -195,23 +232,79 @@ static size_t matching(const struct json *entries, const char *repository, const
     return count;
 }
 
+/* All entries for the image, in the order in which they are tried. */
+struct candidates {
+    const struct json *entries[ARRAY_LEN(owners) * CREDENTIALS_TRIED_MAX + 1];
+    size_t count;
+};
+
+static struct candidates candidates_of(const struct json *keyring, const struct image_ref *ref)
+{
+    struct candidates c = {0};
+    for (size_t o = 0; o < ARRAY_LEN(owners); o++) {
+        size_t count = matching(json_get(keyring, owners[o]), ref->repository, c.entries + c.count);
+        if (count == 0 && strcmp(ref->registry, "docker.io") == 0) /* the key that `docker login` writes */
+            count = matching(json_get(keyring, owners[o]), "index.docker.io/", c.entries + c.count);
+        c.count += count;
+    }
+    return c;
+}
+
 struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref)
 {
-    const struct json *k = keyring_parse(d, keyring), *found[CREDENTIALS_TRIED_MAX + 1];
+    const struct candidates c = candidates_of(keyring_parse(d, keyring), ref);
     struct json *logins = json_new_array(d);
-    for (size_t o = 0; o < ARRAY_LEN(owners); o++) {
-        size_t count = matching(json_get(k, owners[o]), ref->repository, found);
-        if (count == 0 && strcmp(ref->registry, "docker.io") == 0) /* the key that `docker login` writes */
-            count = matching(json_get(k, owners[o]), "index.docker.io/", found);
-        for (size_t i = 0; i < count; i++) {
-            bool is_new = true;
-            for (struct json_iterator at = json_iterate(logins); is_new && json_next(&at);)
-                is_new = !json_equal(at.value, json_get(found[i], "login"));
-            if (is_new)
-                json_append(logins, json_copy(d, json_get(found[i], "login")));
-        }
+    for (size_t i = 0; i < c.count; i++) {
+        bool is_new = true;
+        for (struct json_iterator at = json_iterate(logins); is_new && json_next(&at);)
+            is_new = !json_equal(at.value, json_get(c.entries[i], "login"));
+        if (is_new)
+            json_append(logins, json_copy(d, json_get(c.entries[i], "login")));
     }
     return logins;
+}
+
+/* --- proofs --- */
+
+/* The hash finds the same login in another Secret, and the UID a Secret whose password was rotated. */
+static void proofs_add(struct json_doc *d, struct json *proofs, const struct json *entry)
+{
+    struct buf text = {0};
+    char hash[TLS_SHA256_TEXT];
+    json_print(json_get(entry, "login"), &text);
+    tls_sha256_text(buf_slice(&text), hash);
+    buf_release(&text);
+    json_append(proofs, json_new_str(d, hash));
+    if (json_string_at(entry, "source").size > 0)
+        json_append(proofs, json_copy(d, json_get(entry, "source")));
+}
+
+struct json *credentials_proofs_held(struct json_doc *d, struct slice keyring, const struct image_ref *ref)
+{
+    const struct json *k = keyring_parse(d, keyring);
+    const struct candidates c = candidates_of(k, ref);
+    struct json *proofs = json_new_array(d);
+    for (size_t i = 0; i < c.count; i++)
+        if (json_get(c.entries[i], "source") != NULL)
+            proofs_add(d, proofs, c.entries[i]);
+    if (json_string_at(k, "account.uid").size > 0)
+        json_append(proofs, json_copy(d, json_at(k, "account.uid")));
+    return proofs;
+}
+
+struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
+                                   const struct json *login)
+{
+    const struct candidates c = candidates_of(keyring_parse(d, keyring), ref);
+    struct json *proofs = json_new_array(d);
+    for (size_t i = 0; login != NULL && i < c.count; i++) {
+        if (!json_equal(json_get(c.entries[i], "login"), login))
+            continue;
+        if (json_get(c.entries[i], "source") == NULL)
+            return json_new_array(d);
+        proofs_add(d, proofs, c.entries[i]);
+    }
+    return proofs;
 }
 
 /* --- for skopeo --- */

@@ -16,13 +16,22 @@ void credentials_build(const struct pod *p, const struct pod_data *fetched, stru
 /* Returns the name of the first imagePullSecret that is missing, or NULL. */
 const char *credentials_missing(const struct pod *p, const struct pod_data *fetched);
 
-/* Adds the `auth` of a credential provider's response to a keyring. */
-void credentials_add_provided(struct buf *keyring, const struct json *auth);
+/* The pod's ServiceAccount, as {"uid", "annotations", "tokens": {AUDIENCE: TOKEN}, "error"}. Each member may be
+ * missing. NULL: the pod has none, or no provider wants it. */
+const struct json *credentials_account(struct json_doc *d, struct slice keyring);
+/* Adds the `auth` of a credential provider's response to a keyring. `of_account`: the plugin got the pod's token. */
+void credentials_add_provided(struct buf *keyring, const struct json *auth, bool of_account);
 
 /* Each label of the pattern's host is a glob. The ports are equal, and its path is a prefix of the repository's. */
 bool credentials_match(struct slice pattern, const char *repository);
 /* The logins to try for an image, in order: an array of CRI AuthConfig in `d`, empty where none matches. */
 struct json *credentials_lookup(struct json_doc *d, struct slice keyring, const struct image_ref *ref);
+/* Proofs are strings that identify a pod's own credentials without revealing them: the hash of a login, and the UID
+ * of its Secret or of the ServiceAccount. These return arrays of them, in `d`. */
+struct json *credentials_proofs_held(struct json_doc *d, struct slice keyring, const struct image_ref *ref);
+/* Those of one of the logins. There are none if it is NULL, or if every pod of the node has it. */
+struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, const struct image_ref *ref,
+                                   const struct json *login);
 /* Appends a Docker config.json with `login` (may be NULL) for this image. It also has the entries of other
  * registries, which may be mirrors. Appends nothing if there are no entries. */
 void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out);

@@ -16,6 +16,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/image_pull.h"
 
@@ -341,6 +342,17 @@ static void urls_release(struct image_store *s)
     MAP_RELEASE_WITH(&s->urls, mem_free);
 }
 
+/* This comes before the image is added to the layout, so that it is never there without its record. */
+static int access_record(struct job *j, const struct json *entry, struct json_doc *d)
+{
+    struct image_store *s = j->store;
+    struct json *manifest = NULL;
+    const int rv = image_layout_manifest(s->own, image_layout_digest(entry), s->architecture, d, &manifest, &j->err);
+    if (rv < 0)
+        return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
+    return image_access_record(s->root, json_string_at(manifest, "config.digest"), &j->ref, j->pull->proofs, &j->err);
+}
+
 /* An unchanged image is added again only to win over one that was imported meanwhile. */
 static int pull_store(struct job *j)
 {
@@ -353,6 +365,8 @@ static int pull_store(struct job *j)
                                       .now_ms = clock_wall_ms(&s->env->clock)};
     int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
     a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
+    if (rv == 0)
+        rv = access_record(j, a.entry, d);
     if (rv == 0 && (!p->unchanged || image_layout_find(s->imported, &j->ref, d) != NULL))
         rv = image_layout_add(s->own, &a, &j->err);
     if (s->urls.size >= URLS_MAX)
@@ -455,6 +469,9 @@ static void begin(struct job *j)
 {
     struct image_request *r = j->request;
     int rv = r->pull == POD_PULL_ALWAYS && !r->pulled ? ERR_NOT_FOUND : find(j);
+    if (rv == 0 && r->checks_access && !r->pulled && j->layout == j->store->own &&
+        !image_access_allows(j->store->root, slice_str(r->id), &j->ref, r->credentials))
+        rv = ERR_NOT_FOUND;
     if (rv == 0)
         unpack_next(j);
     else if (rv != ERR_NOT_FOUND)

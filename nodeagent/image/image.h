@@ -47,6 +47,7 @@ struct image_request {
     const char *image; /* as the container names it; borrowed until done, like `credentials` */
     struct slice credentials; /* for the registry (credentials.h); empty: what this machine has for everybody */
     enum pod_pull pull;
+    bool checks_access; /* a pulled image counts as absent unless image_access_allows it for these credentials */
     /* status: 0; ERR_INVALID (InvalidImageName), ERR_NOT_FOUND (ErrImageNeverPull), anything else: ErrImagePull. */
     void (*done)(struct image_request *r, int status, const struct err *why);
     void *data;

@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_layout.h"
 
 #define REMOVED_MAX 512 /* paths per round; the rest waits for the next */
@@ -154,6 +155,9 @@ static void round_plan(struct image_collect *c, bool removes_image)
             log_warn(c->o.env->log, "cannot remove an image", "why=%s", err.message);
         } else {
             log_info(c->o.env->log, "removed an image to free disk space", "digest=%.*s", SLICE_ARGS(image));
+            const struct slice id = json_string_at(manifest, "config.digest");
+            if (map_get(&needed, id) == NULL) /* else another manifest has the same configuration */
+                image_access_forget(c->o.root, id);
             struct map own = {0};
             struct json_iterator at = json_iterate(json_get(manifest, "layers"));
             while (json_next(&at))

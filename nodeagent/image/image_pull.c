@@ -25,12 +25,15 @@ static void run_release(struct image_pull *p)
 static void on_finished(struct deferred *d)
 {
     struct image_pull *p = container_of(d, struct image_pull, deferred);
-    json_doc_free(p->doc);
+    struct json_doc *doc = p->doc; /* `done` may free the pull */
+    p->proofs =
+        credentials_proofs_of(doc, buf_slice(&p->query.keyring), p->ref, json_element(p->logins, p->login_index));
     arena_clear(&p->arena);
     buf_release(&p->query.keyring);
     if (p->status < 0)
         credential_query_explain(&p->query, &p->err);
     p->done(p, p->status);
+    json_doc_free(doc);
 }
 
 static void finish(struct image_pull *p, int status)

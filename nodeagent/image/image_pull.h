@@ -35,6 +35,7 @@ struct image_pull {
     char url[1024];                 /* of the manifest. The caller passes that of the last pull, or "" */
     char digest[IMAGE_DIGEST_SIZE]; /* the registry's; "": not known */
     bool unchanged;                 /* nothing was copied */
+    const struct json *proofs;      /* credentials_proofs_of the login that worked; valid inside `done` */
     struct err err;
 
     enum image_pull_state state;

@@ -30,6 +30,7 @@ struct nodeagent {
     struct env *env;
     char *name, *node_ip, *self, *root, *volumes_folder, *pod_cidr;
     char volumes_id[17];
+    char *unsafe_sysctls, *configz; /* as in nodeagent_options */
     struct kube_client *client;
     struct events *events;
     struct credential_providers *providers; /* NULL: none */

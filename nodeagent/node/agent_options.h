@@ -6,6 +6,7 @@
 #include "nodeagent/node/eviction.h"
 #include "nodeagent/node/report.h"
 #include "nodeagent/node/shutdown_plan.h"
+#include "nodeagent/runtime/runtime.h"
 
 struct tls;
 
@@ -37,6 +38,10 @@ struct nodeagent_options {
     const char *manifests, *manifest_url;             /* sources of static pods (static_pods.h) */
     unsigned manifests_every_ms, manifest_url_every_ms;
     struct node_amounts reserved;
+    struct runtime_policy policy;
+    bool fails_with_swap;          /* the agent does not start on a host with swap */
+    const char *unsafe_sysctls;    /* see pod_support.h */
+    const char *configz;           /* the response to /configz; NULL: none */
     struct eviction eviction;      /* thresholds of node-pressure eviction */
     int64_t eviction_grace_ms;     /* maximum grace period of a pod that a soft threshold evicts */
     struct shutdown_plan shutdown; /* of a graceful node shutdown */

@@ -128,6 +128,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .resolv_conf = o->resolv_conf,
         .pod_pids_max = o->pod_pids_max,
         .reserved = o->reserved,
+        .policy = o->policy,
         .network = {.root = a->root,
                     .pod_cidr = o->pod_cidr,
                     .plugins = o->cni_plugins,
@@ -158,6 +159,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .resolv_conf = o->resolv_conf,
         .pod_pids_max = o->pod_pids_max,
         .reserved = o->reserved,
+        .policy = o->policy,
         .network = &oci.network,
         .gc_high_percent = o->gc_high_percent,
         .gc_low_percent = o->gc_low_percent,
@@ -226,6 +228,12 @@ struct json *agent_runtime_handlers(void *agent, struct json_doc *d)
 {
     const struct nodeagent *a = agent;
     return a->cri != NULL ? runtime_cri_handlers(a->cri, d) : runtime_handlers_status(a->runtime_handlers, d);
+}
+
+const struct runtime_features *agent_runtime_features(void *agent)
+{
+    const struct nodeagent *a = agent;
+    return a->cri != NULL && *runtime_cri_version(a->cri) == '\0' ? NULL : a->runtime.features;
 }
 
 const char *agent_runtime_image_directory(const struct nodeagent *a)

@@ -19,6 +19,7 @@ void agent_runtime_report_close(struct nodeagent *a, void (*closed)(void *arg));
 
 struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max);
 struct json *agent_runtime_handlers(void *agent, struct json_doc *d); /* Node.status.runtimeHandlers */
+const struct runtime_features *agent_runtime_features(void *agent);   /* NULL: the runtime has not responded yet */
 const char *agent_runtime_image_directory(const struct nodeagent *a); /* on the image filesystem; NULL: not known yet */
 /* Calls `each` for the CRI service's process, or for the shims of the built-in runtime. */
 void agent_runtime_processes(const struct nodeagent *a, void (*each)(void *arg, int pid), void *arg);

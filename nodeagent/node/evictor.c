@@ -102,14 +102,6 @@ static void evict_for(struct evictor *e, const struct eviction_threshold *t, con
 
 /* --- memory and process ids --- */
 
-static int64_t memory_requested(const struct pod *p)
-{
-    int64_t bytes = 0;
-    for (size_t i = p->init_count; i < p->own_count; i++)
-        bytes += MAX(p->containers[i].has.memory_request_bytes, (int64_t)0);
-    return bytes;
-}
-
 static void evict_by_memory(struct evictor *e, const struct eviction_threshold *t)
 {
     struct usage_report all = {0};
@@ -124,7 +116,7 @@ static void evict_by_memory(struct evictor *e, const struct eviction_threshold *
             continue;
         const struct pod *p = pod_worker_pod(w);
         const struct eviction_pod one = {json_int_at(p->tree, "spec.priority", 0), u->reading.memory_bytes,
-                                         (uint64_t)memory_requested(p)};
+                                         (uint64_t)pod_requests_of(p).memory_bytes};
         if (uid == NULL || eviction_goes_first(&one, &first)) {
             first = one;
             uid = u->uid;

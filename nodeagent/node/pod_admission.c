@@ -121,6 +121,7 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
     struct pod_admission_node node = {
         .object = object,
         .apparmor = a->report_options.facts.host.apparmor,
+        .unsafe_sysctls = a->unsafe_sysctls,
         .memory_pressure = evictor_pressure(a->evictor, EVICTION_MEMORY),
         .disk_pressure = evictor_pressure(a->evictor, EVICTION_DISK) || evictor_pressure(a->evictor, EVICTION_INODES),
         .pid_pressure = evictor_pressure(a->evictor, EVICTION_PIDS),
@@ -243,6 +244,8 @@ static void reject(struct pod_admission *m, struct candidate *c, const struct po
     struct buf text = {0};
     json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", p->uid);
     json_set_str(d, status, "phase", "Failed");
+    if (p->generation > 0)
+        json_set_int(d, status, "observedGeneration", p->generation);
     json_set_str(d, status, "reason", v->reason);
     json_set_str(d, status, "message", arena_printf(arena, "Pod was rejected: %s", v->message));
     json_set(d, status, "conditions", json_new_null(d));

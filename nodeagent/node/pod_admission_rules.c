@@ -65,17 +65,23 @@ static bool check_pressure(struct review *r)
 
 static bool check_sysctls(struct review *r)
 {
-    for (size_t i = 0; i < r->pod->sysctl_count; i++) {
-        const char *name = r->pod->sysctls[i].name;
-        const bool of_network = strncmp(name, "net.", 4) == 0;
-        const char *why = !pod_sysctl_is_safe(slice_str(name)) ? "not allowlisted"
-                          : of_network && r->pod->host_network ? "not allowed with host net enabled"
-                          : !of_network && r->pod->host_ipc    ? "not allowed with host ipc enabled"
-                                                               : NULL;
-        if (why != NULL)
-            return reject(r, "SysctlForbidden", arena_printf(r->arena, "forbidden sysctl: \"%.253s\" %s", name, why));
-    }
-    return true;
+    const char *why = pod_sysctls_refusal(r->pod, r->node->unsafe_sysctls, r->arena);
+    return why == NULL || reject(r, "SysctlForbidden", why);
+}
+
+/* Of the features that a pod can need, this is the only one that report.c does not declare. */
+static bool check_declared_features(struct review *r)
+{
+    return !r->pod->own_users || !r->pod->host_network ||
+           reject(r, "PodFeatureUnsupported",
+                  "Pod requires node features that are not available: UserNamespacesHostNetworkSupport");
+}
+
+static bool check_groups_policy(struct review *r)
+{
+    return !r->pod->strict_groups || json_bool_at(r->node->object, "status.features.supplementalGroupsPolicy", true) ||
+           reject(r, "SupplementalGroupsPolicyNotSupported",
+                  "SupplementalGroupsPolicy=Strict is not supported in this node");
 }
 
 static bool check_os(struct review *r)
@@ -347,8 +353,8 @@ struct pod_admission_verdict pod_admission_decide(const struct pod *p, const str
                                                   struct arena *arena)
 {
     static bool (*const checks[])(struct review *r) = {
-        check_pressure, check_sysctls, check_os,         check_resources, check_affinity,
-        check_ports,    check_taints,  check_preemption, check_apparmor,
+        check_pressure, check_sysctls, check_os,         check_groups_policy, check_resources,         check_affinity,
+        check_ports,    check_taints,  check_preemption, check_apparmor,      check_declared_features,
     };
     struct review r = {.pod = p, .node = node, .arena = arena, .critical = eviction_spares(p)};
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)

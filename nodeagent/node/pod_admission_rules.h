@@ -10,6 +10,7 @@
 struct pod_admission_node {
     const struct json *object; /* the Node */
     bool apparmor;
+    const char *unsafe_sysctls; /* see pod_support.h */
     bool memory_pressure, disk_pressure, pid_pressure;
     const struct pod *const *pods; /* admitted, and not terminated yet */
     size_t pod_count;

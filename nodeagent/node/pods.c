@@ -4,6 +4,7 @@
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/pod/pod_support.h"
 
 struct pod_worker *agent_worker(struct nodeagent *a, const char *uid) { return map_get(&a->workers, slice_str(uid)); }
 
@@ -54,6 +55,8 @@ void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
         pod_free(p);
         return;
     }
+    if (p->unsupported == NULL) /* static pods, and those of an earlier agent, have not passed admission here */
+        p->unsupported = pod_sysctls_refusal(p, a->unsafe_sysctls, &p->arena);
     const bool is_new = pod_worker_pod(w) == NULL;
     pod_worker_update(w, p);
     cgroup_node_changed(a->cgroups); /* a termination or resize also arrives here, as a status update */

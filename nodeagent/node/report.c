@@ -15,6 +15,7 @@
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
+#include "nodeagent/runtime/runtime.h"
 
 #define LEASE_SECONDS 40
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
@@ -241,6 +242,21 @@ static void put_info(struct json_doc *d, struct json *status, const struct repor
     json_set_str(d, info, "kubeProxyVersion", "");
     json_set_str(d, info, "operatingSystem", "linux");
     json_set_str(d, info, "architecture", f->host.architecture);
+    if (f->host.swap_bytes > 0)
+        json_set_int(d, json_ensure_object(d, info, "swap"), "capacity", (int64_t)f->host.swap_bytes);
+    else /* the status is merged, and swap may have been turned off */
+        json_set(d, info, "swap", json_new_null(d));
+}
+
+/* The scheduler and the API server keep pods and resizes that need a feature from nodes that lack it. Sorted. */
+static void put_declared_features(struct json_doc *d, struct json *status)
+{
+    static const char *const names[] = {"ExtendWebSocketsToKubelet", "InPlacePodLevelResourcesVerticalScaling",
+                                        "InPlacePodVerticalScalingInitContainers", "RestartAllContainersOnContainerExits"};
+    struct json *list = json_new_array(d);
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        json_append(list, json_new_str(d, names[i]));
+    json_set(d, status, "declaredFeatures", list);
 }
 
 struct json *report_status(struct json_doc *d, const struct report_facts *f, int64_t now_ms, struct json *images,
@@ -257,6 +273,7 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
     json_set(d, status, "addresses", addresses);
     json_set_int(d, json_ensure_object(d, status, "daemonEndpoints.kubeletEndpoint"), "Port", f->port);
     put_info(d, status, f);
+    put_declared_features(d, status);
     json_set(d, status, "images", images);
     return status;
 }
@@ -417,6 +434,9 @@ static struct json *status_body(struct report *r, struct json_doc *d)
     struct json *handlers = r->o.handlers == NULL ? NULL : r->o.handlers(r->o.arg, d);
     if (handlers != NULL)
         json_set(d, json_get(body, "status"), "runtimeHandlers", json_size(handlers) > 0 ? handlers : json_new_null(d));
+    const struct runtime_features *features = r->o.features == NULL ? NULL : r->o.features(r->o.arg);
+    if (features != NULL)
+        json_set_bool(d, json_ensure_object(d, body, "status.features"), "supplementalGroupsPolicy", features->strict_groups);
     struct json *volumes = r->o.volumes_in_use == NULL ? NULL : r->o.volumes_in_use(r->o.arg, d);
     if (r->o.volumes_in_use != NULL)
         json_set(d, json_get(body, "status"), "volumesInUse", json_size(volumes) > 0 ? volumes : json_new_null(d));
@@ -439,6 +459,7 @@ static bool status_changed(struct report *r)
     changed = changed || extended_follow(r, d, json_new_object(d)) ||
               !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
               !json_equal(json_at(body, "status.runtimeHandlers"), json_at(before, "status.runtimeHandlers")) ||
+              !json_same(json_at(body, "status.features"), json_at(before, "status.features")) ||
               !json_equal(json_at(body, "status.volumesInUse"), json_at(before, "status.volumesInUse"));
     json_doc_free(d);
     return changed;

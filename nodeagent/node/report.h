@@ -52,6 +52,7 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
 struct json *report_lease(struct json_doc *d, const char *name, const char *node_uid, int64_t now_ms);
 
 struct report;
+struct runtime_features;
 
 struct report_options {
     struct env *env;
@@ -60,6 +61,7 @@ struct report_options {
     const char *as_node; /* see struct kube_call; NULL: the client is the node */
     struct json *(*images)(void *arg, struct json_doc *d, size_t max);
     struct json *(*handlers)(void *arg, struct json_doc *d); /* status.runtimeHandlers; may be NULL */
+    const struct runtime_features *(*features)(void *arg); /* may be NULL, and may return NULL */
     struct json *(*volumes_in_use)(void *arg, struct json_doc *d); /* a list of names; NULL: none */
     struct json *(*node)(void *arg, struct json_doc *d); /* as the API has it, or NULL; may be NULL */
     const char *(*trouble)(void *arg); /* as of report_facts; may be NULL */

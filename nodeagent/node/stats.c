@@ -112,10 +112,28 @@ static void record(struct stats *s, const char *meter, struct usage_entry *e, st
     }
 }
 
+/* cgroup v1 has it only for the whole node. */
+static void read_pressure(const char *path, struct usage_entry *e)
+{
+    static const char *const of_node[USAGE_RESOURCES] = {"/proc/pressure/cpu", "/proc/pressure/memory",
+                                                         "/proc/pressure/io"};
+    static const char *const of_cgroup[USAGE_RESOURCES] = {"cpu.pressure", "memory.pressure", "io.pressure"};
+    struct buf text = {0};
+    for (size_t i = 0; i < USAGE_RESOURCES && (*path == '\0' || host_cgroup_version() == 2); i++) {
+        buf_reset(&text);
+        if ((*path == '\0' ? host_read_file(of_node[i], 0, PROC_BYTES_MAX, &text, NULL)
+                           : host_cgroup_read("cpu", path, of_cgroup[i], &text, NULL)) == 0)
+            e->pressure[i] = usage_read_pressure(buf_slice(&text));
+    }
+    buf_release(&text);
+}
+
 /* False: the cgroup cannot be read. */
 static bool measure(struct stats *s, const char *path, struct usage_entry *e, struct usage_report *ret)
 {
     const bool read = read_cgroup(path, &e->reading);
+    if (read && ret != NULL && ret->wants_pressure)
+        read_pressure(path, e);
     if (read)
         record(s, path, e, ret);
     else if (ret != NULL)
@@ -165,6 +183,8 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
         record(s, agent.container, &agent, ret);
     if (process_usage_of_runtime(&s->runtime, s->agent, &runtime.reading))
         record(s, runtime.container, &runtime, ret);
+    if (ret != NULL && ret->wants_pressure)
+        read_pressure(path, &pods);
     if (read_cgroup(path, &pods.reading))
         record(s, path, &pods, ret);
     mem_free(path);

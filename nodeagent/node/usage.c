@@ -124,6 +124,27 @@ bool usage_read_process(struct slice stat, struct slice status, struct usage_rea
     return true;
 }
 
+/* "some avg10=0.12 avg60=0.00 avg300=0.00 total=345", and a line for "full" where the kernel has it. */
+struct usage_pressure usage_read_pressure(struct slice text)
+{
+    struct usage_pressure p = {0};
+    while (text.size > 0) {
+        struct slice line = slice_cut(&text, '\n');
+        __typeof__(p.some) *stall = slice_is(next_word(&line), "some") ? &p.some : &p.full;
+        for (size_t i = 0; line.size > 0; i++) {
+            struct slice value = next_word(&line);
+            uint64_t whole = 0, hundredths = 0;
+            const bool is_total = slice_is(slice_cut(&value, '='), "total");
+            if (is_total)
+                p.known = number_of(value, &stall->total_us);
+            else if (i < ARRAY_LEN(stall->averages) && number_of(slice_cut(&value, '.'), &whole) &&
+                     number_of(value, &hundredths))
+                stall->averages[i] = (unsigned)(whole * 100 + hundredths);
+        }
+    }
+    return p;
+}
+
 /* --- disks and networks --- */
 
 bool usage_read_filesystem(struct slice line, struct usage_filesystem *ret)
@@ -333,6 +354,18 @@ void usage_print_metrics(const struct usage_report *r, struct buf *out)
                r->failed);
 }
 
+static void print_pressure(const struct usage_pressure *p, struct buf *out)
+{
+    static const unsigned seconds[] = {10, 60, 300};
+    for (int is_some = 0; p->known && is_some <= 1; is_some++) {
+        const __typeof__(p->some) *stall = is_some ? &p->some : &p->full;
+        buf_printf(out, "%s:{\"total\":%" PRIu64, is_some ? ",\"some\"" : ",\"psi\":{\"full\"", stall->total_us);
+        for (size_t i = 0; i < ARRAY_LEN(seconds); i++)
+            buf_printf(out, ",\"avg%u\":%u.%02u", seconds[i], stall->averages[i] / 100, stall->averages[i] % 100);
+        buf_append_str(out, is_some ? "}}" : "}");
+    }
+}
+
 /* `windowMilliseconds`, the interval of usageNanoCores, is an extension: a kubelet does not report it. */
 static void print_usage(const struct usage_entry *e, struct buf *out)
 {
@@ -343,13 +376,20 @@ static void print_usage(const struct usage_entry *e, struct buf *out)
         buf_printf(out, "\"usageNanoCores\":%" PRIu64 ",\"windowMilliseconds\":%" PRIu64 ",", e->nanocores,
                    e->window_ms);
     const struct usage_reading *r = &e->reading;
-    buf_printf(out, "\"usageCoreNanoSeconds\":%" PRIu64 "},\"memory\":{\"time\":\"%s\",", r->cpu_ns, time);
+    buf_printf(out, "\"usageCoreNanoSeconds\":%" PRIu64, r->cpu_ns);
+    print_pressure(&e->pressure[USAGE_CPU], out);
+    buf_printf(out, "},\"memory\":{\"time\":\"%s\",", time);
     if (r->limit_bytes > 0)
         buf_printf(out, "\"availableBytes\":%" PRIu64 ",", r->limit_bytes - MIN(r->limit_bytes, r->memory_bytes));
     buf_printf(out,
                "\"usageBytes\":%" PRIu64 ",\"workingSetBytes\":%" PRIu64 ",\"rssBytes\":%" PRIu64
-               ",\"pageFaults\":%" PRIu64 ",\"majorPageFaults\":%" PRIu64 "}",
+               ",\"pageFaults\":%" PRIu64 ",\"majorPageFaults\":%" PRIu64,
                r->charged_bytes, r->memory_bytes, r->rss_bytes, r->page_faults, r->major_page_faults);
+    print_pressure(&e->pressure[USAGE_MEMORY], out);
+    if (e->pressure[USAGE_IO].known)
+        buf_printf(out, "},\"io\":{\"time\":\"%s\"", time);
+    print_pressure(&e->pressure[USAGE_IO], out);
+    buf_append_char(out, '}');
     buf_append_slice(out, slice_str(e->more));
 }
 

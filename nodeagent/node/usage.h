@@ -66,12 +66,24 @@ void usage_meter_sample(struct usage_meter *m, const struct usage_reading *now, 
 /* The CPU usage since the older sample, in nanocores. *ret_window_ms is that interval, or 0 if there is no rate yet. */
 uint64_t usage_meter_rate(const struct usage_meter *m, const struct usage_reading *now, uint64_t *ret_window_ms);
 
+/* Pressure stall information of one resource: how long some or all tasks have waited for it. */
+enum usage_resource { USAGE_CPU, USAGE_MEMORY, USAGE_IO, USAGE_RESOURCES };
+struct usage_pressure {
+    bool known;
+    struct {
+        uint64_t total_us;
+        unsigned averages[3]; /* over 10, 60 and 300 seconds, in hundredths of a percent */
+    } some, full;
+};
+struct usage_pressure usage_read_pressure(struct slice text); /* parses a file such as cpu.pressure */
+
 struct usage_entry {
     const char *namespace, *pod, *uid; /* a report has copies; `pod` NULL: the node */
     const char *container;             /* NULL: the whole pod; without `pod`: a system container */
     int64_t at_ms, started_ms;         /* wall time; started_ms only for containers */
     struct usage_reading reading;
     uint64_t nanocores, window_ms;
+    struct usage_pressure pressure[USAGE_RESOURCES];
     char *more; /* further members of its summary, each after a comma; owned by the report; NULL: none */
 };
 
@@ -80,8 +92,9 @@ struct usage_report {
     const char *node;
     struct usage_entry *entries; /* owned */
     size_t count, capacity;
-    struct arena names; /* a pod may be removed while the report is built */
-    bool failed;        /* the cgroup of a running container could not be read */
+    struct arena names;  /* a pod may be removed while the report is built */
+    bool wants_pressure; /* set by the caller: it costs three more files for each entry */
+    bool failed;         /* the cgroup of a running container could not be read */
 };
 void usage_report_add(struct usage_report *r, const struct usage_entry *e);
 void usage_report_release(struct usage_report *r);

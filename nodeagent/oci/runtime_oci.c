@@ -190,6 +190,7 @@ static void volume_images_start(struct call *c, void (*done)(struct volume_image
                                        .pod_directory = runtime_work_pod_directory(&c->w, ""),
                                        .credentials = runtime_work_credentials(&c->w),
                                        .renews = c->w.request->verb == RUNTIME_VOLUMES_WRITE,
+                                       .checks_access = !c->rt->place.shares_images,
                                        .done = done,
                                        .data = c};
     volume_images_get(&c->images);
@@ -624,7 +625,9 @@ static void container_resize(struct call *c)
     struct buf text = {0};
     const char *file = arena_printf(&c->w.arena, "%s/resources.json", runtime_work_attempt_directory(&c->w, c->w.request->attempt));
     oci_limits_build(runtime_work_container(&c->w), &c->rt->place.facts, &text);
-    int rv = host_write_file(file, buf_slice(&text), 0600, &c->w.err);
+    int rv = runtime_work_resize_check(&c->w, c->rt->cgroup_root, runtime_work_container(&c->w)->name);
+    if (rv == 0)
+        rv = host_write_file(file, buf_slice(&text), 0600, &c->w.err);
     buf_release(&text);
     if (rv < 0) {
         finish(c, rv);
@@ -642,7 +645,7 @@ static void container_resize(struct call *c)
     proc_run(&c->rt->env->proc, &c->w.run);
 }
 
-static void pod_limit(struct call *c) { finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->unlimited, &c->w.err)); }
+static void pod_limit(struct call *c) { finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->raises_only, &c->w.err)); }
 
 /* --- RUNTIME_CONTAINER_EXEC --- */
 
@@ -808,6 +811,7 @@ static void call_pod_image(struct call *c)
     const struct pod_container *container = runtime_work_container(&c->w);
     c->image = (struct image_request){.image = container->image,
                                       .pull = container->pull,
+                                      .checks_access = !c->rt->place.shares_images,
                                       .credentials = runtime_work_credentials(&c->w),
                                       .done = on_image,
                                       .data = c};
@@ -867,7 +871,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->handlers = mem_strdup(o->handlers);
     rt->cgroup_root = mem_strdup(o->cgroup_root);
     rt->pause_image = mem_strdup(o->pause_image);
-    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved};
+    const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved, o->policy};
     rt->place.mounts_of = runtime_oci_sandbox_shim;
     rt->place.features = (struct runtime_features){.recursive_read_only = true, .strict_groups = true};
     int rv = runtime_place_init(&rt->place, env, &place, reterr);

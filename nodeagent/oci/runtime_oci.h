@@ -29,6 +29,7 @@ struct runtime_oci_options {
     const char *resolv_conf; /* this and the next two as in nodeagent_options */
     int64_t pod_pids_max;
     struct node_amounts reserved;
+    struct runtime_policy policy;
     struct netns_options network;
     struct image_store *images;
     unsigned request_ms; /* how long the program may take to start a container, or for anything else but commands */

@@ -75,6 +75,7 @@ static bool get_next(struct volume_images *v)
     v->request = (struct image_request){.image = volume->path,
                                         .pull = stays ? POD_PULL_IF_NOT_PRESENT : volume->pull,
                                         .credentials = v->credentials,
+                                        .checks_access = v->checks_access,
                                         .done = on_image,
                                         .data = v};
     v->open = true;

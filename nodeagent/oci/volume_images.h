@@ -14,6 +14,7 @@ struct volume_images {
     const char *pod_directory;
     struct slice credentials; /* as in struct image_request */
     bool renews;              /* apply the pull policies; otherwise a local image is enough */
+    bool checks_access;       /* as in struct image_request */
     /* Never inside the call. The error names the volume. */
     void (*done)(struct volume_images *v, int status, const struct err *why);
     void *data;

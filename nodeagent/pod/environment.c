@@ -9,6 +9,9 @@
 #include "common/buf.h"
 #include "common/kube/quantity.h"
 #include "common/saturate.h"
+#include "nodeagent/pod/env_file.h"
+
+#define FILE_COST_BYTES (16 * 1024) /* the least that reading a file counts as */
 
 /* --- the downward API --- */
 
@@ -112,16 +115,17 @@ static const struct pod_container *container_named(const struct pod *p, const ch
     return NULL;
 }
 
-/* In thousandths; what is not limited is what the node has, what is not requested is nothing. */
+/* In thousandths; what is not limited is what the pod or else the node has, what is not requested is nothing. */
 static bool resource_milli(const struct pod_container *c, const struct environment_facts *facts, const char *resource, __int128 *ret)
 {
+    const struct pod_resources *whole = &c->pod->has;
     const struct {
         const char *name;
         int64_t value, fallback, unit;
     } known[] = {
-        {"limits.cpu", c->has.cpu_limit_milli, facts->cpu_milli, 1},
+        {"limits.cpu", c->has.cpu_limit_milli, whole->cpu_limit_milli > 0 ? whole->cpu_limit_milli : facts->cpu_milli, 1},
         {"requests.cpu", c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli, 0, 1},
-        {"limits.memory", c->has.memory_limit_bytes, facts->memory_bytes, 1000},
+        {"limits.memory", c->has.memory_limit_bytes, whole->memory_limit_bytes > 0 ? whole->memory_limit_bytes : facts->memory_bytes, 1000},
         {"requests.memory", c->has.memory_request_bytes < 0 ? c->has.memory_limit_bytes : c->has.memory_request_bytes, 0, 1000},
         {"limits.ephemeral-storage", pod_resources_storage(&c->wanted, "limits"), facts->disk_bytes, 1000},
         {"requests.ephemeral-storage", pod_resources_storage(&c->wanted, "requests"), 0, 1000},
@@ -335,6 +339,46 @@ static int value_of_key(struct environment *e, const struct environment_options 
     return 0;
 }
 
+/* Each variable reads its file again, in the event loop, so the total is limited. */
+static int file_read(struct environment *e, const struct environment_options *o, const struct pod_env *env, struct buf *out,
+                     struct err *reterr)
+{
+    bool is_empty_dir = false;
+    for (size_t i = 0; i < o->pod->volume_count; i++)
+        is_empty_dir |= o->pod->volumes[i].kind == POD_VOLUME_EMPTY_DIR && strcmp(o->pod->volumes[i].name, env->object) == 0;
+    if (!is_empty_dir || o->facts.file_read == NULL)
+        return err_set(reterr, ERR_INVALID, "the pod has no such emptyDir volume");
+    if (e->file_bytes >= ENVIRONMENT_BYTES_MAX)
+        return err_set(reterr, ERR_TOO_LARGE, "the container's variables read more than %zu MiB of files: use fewer or smaller ones",
+                       ENVIRONMENT_BYTES_MAX >> 20);
+    const int rv = o->facts.file_read(o->facts.arg, env->object, env->path, out, reterr);
+    e->file_bytes += MAX(out->size, (size_t)FILE_COST_BYTES);
+    return rv;
+}
+
+/* As under a kubelet, an empty value counts as missing. */
+static int value_of_file(struct environment *e, const struct environment_options *o, const struct pod_env *env, const char **ret,
+                         struct err *reterr)
+{
+    struct buf text = {0}, value = {0};
+    int rv = file_read(e, o, env, &text, reterr);
+    if (rv == 0)
+        rv = env_file_value(buf_slice(&text), slice_str(env->key), &value, reterr);
+    if (rv == 0 && !json_utf8(buf_slice(&value)))
+        rv = err_set(reterr, ERR_INVALID, "the value of %s is not UTF-8", env->key);
+    if (rv == ERR_NOT_FOUND && env->optional)
+        rv = 0;
+    else if (rv < 0)
+        (void)err_wrap(reterr, rv, "couldn't parse env file \"%s\" of volume \"%s\"", env->path, env->object);
+    else if (value.size > 0)
+        *ret = value_keep(e, buf_slice(&value));
+    else if (!env->optional)
+        rv = err_set(reterr, ERR_INVALID, "environment variable key \"%s\" not found in file \"%s\"", env->key, env->path);
+    buf_release(&text);
+    buf_release(&value);
+    return rv;
+}
+
 /* *ret stays NULL for an optional one that is not there. */
 static int value_of(struct environment *e, const struct environment_options *o, const struct pod_env *env, const char **ret,
                     struct err *reterr)
@@ -353,6 +397,7 @@ static int value_of(struct environment *e, const struct environment_options *o, 
         if (rv == 0)
             *ret = arena_printf(&e->arena, "%lld", (long long)number);
         break;
+    case POD_ENV_FILE: rv = value_of_file(e, o, env, ret, reterr); break;
     default: rv = value_of_key(e, o, env, ret, reterr);
     }
     return rv;

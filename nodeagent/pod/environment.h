@@ -11,6 +11,9 @@
 struct environment_facts {
     const char *pod_ip, *host_ip;
     int64_t cpu_milli, memory_bytes, disk_bytes; /* allocatable on the node: what a container without limits may use */
+    /* Appends a file of one of the pod's emptyDir volumes, as host_read_in_root does. NULL: there are no volumes. */
+    int (*file_read)(const void *arg, const char *volume, const char *path, struct buf *out, struct err *reterr);
+    const void *arg;
 };
 
 struct environment_options {
@@ -32,6 +35,7 @@ struct environment {
     size_t count, capacity;
     struct map places;  /* name → its index in `names`, as a size_t in the arena */
     size_t bytes;       /* counted against ENVIRONMENT_BYTES_MAX */
+    size_t file_bytes;  /* read for fileKeyRef; counted against the same limit, on their own */
     size_t skipped;     /* keys of envFrom that are no names of variables */
 };
 

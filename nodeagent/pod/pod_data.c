@@ -6,6 +6,7 @@
 #include "common/mem.h"
 
 #define TOKEN_FRESH_PERCENT 80 /* of its life; then it is asked for anew */
+#define PULL_TOKEN_S 3600
 
 /* --- what is referred to --- */
 
@@ -67,6 +68,12 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
     }
     *ret = d;
     return 0;
+}
+
+void pod_data_add_account(struct pod_data *d, const struct pod *p, const char *audience)
+{
+    (void)add(d, POD_REF_ACCOUNT, p->service_account, 0); /* without room, the provider fails for lack of it */
+    (void)add(d, POD_REF_TOKEN, audience, PULL_TOKEN_S);
 }
 
 void pod_data_free(struct pod_data *d)
@@ -167,6 +174,7 @@ static const struct {
     [POD_REF_VOLUME] = {"persistentvolume", "persistentvolumes", true, true},
     [POD_REF_NODE] = {"node", "nodes", true, true},
     [POD_REF_RUNTIME_CLASS] = {"runtimeclass.node.k8s.io", "runtimeclasses", true, true},
+    [POD_REF_ACCOUNT] = {"serviceaccount", "serviceaccounts", true, false},
 };
 
 int pod_data_check(const struct pod_data *d, enum pod_ref_kind kind, const char *name, struct err *reterr)

@@ -22,6 +22,7 @@ enum pod_ref_kind {
     POD_REF_VOLUME, /* that a claim names: known only when that is there */
     POD_REF_NODE,   /* its own: a volume may be for some nodes only */
     POD_REF_RUNTIME_CLASS,
+    POD_REF_ACCOUNT, /* its ServiceAccount, for image credential providers */
 };
 
 struct pod_ref {
@@ -43,6 +44,7 @@ struct pod_data {
 
 /* What `p` refers to, each once; nothing fetched yet. ERR_TOO_LARGE beyond POD_REFS_MAX. */
 int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr);
+void pod_data_add_account(struct pod_data *d, const struct pod *p, const char *audience); /* and a token of it */
 void pod_data_free(struct pod_data *d); /* NULL is fine */
 /* Who starts no container has no use for the namespace's Services, which may be thousands. */
 void pod_data_drop_services(struct pod_data *d); /* NULL is fine */

@@ -120,6 +120,12 @@ static void parse_env_source(struct pod *p, const struct pod_container *c, struc
     } else if (json_get(from, "resourceFieldRef") != NULL) {
         e->from = POD_ENV_RESOURCE;
         e->resource = resource_field(p, json_get(from, "resourceFieldRef"));
+    } else if (json_get(from, "fileKeyRef") != NULL) {
+        e->from = POD_ENV_FILE;
+        e->object = text_or(p, json_at(from, "fileKeyRef.volumeName"), "");
+        e->path = text_or(p, json_at(from, "fileKeyRef.path"), "");
+        e->key = text_or(p, json_at(from, "fileKeyRef.key"), "");
+        e->optional = json_bool_at(from, "fileKeyRef.optional", false);
     } else {
         mark(p, &p->unsupported, "environment variable %s of container %s has an unsupported source",
              e->name, c->name);
@@ -400,12 +406,25 @@ static void parse_resize_policy(struct pod_container *c, const struct json *poli
     }
 }
 
+static enum pod_restart restart_of(const struct json *owner, enum pod_restart fallback)
+{
+    const struct slice policy = json_string(json_get(owner, "restartPolicy"));
+    return slice_is(policy, "Never")       ? POD_RESTART_NEVER
+           : slice_is(policy, "OnFailure") ? POD_RESTART_ON_FAILURE
+           : slice_is(policy, "Always")    ? POD_RESTART_ALWAYS
+                                           : fallback;
+}
+
 static int parse_container(struct pod *p, const struct json *container, bool init, struct err *reterr)
 {
     struct pod_container *c = &p->containers[p->container_count++];
     const struct json *context = json_get(container, "securityContext");
     const struct json *pod_context = json_at(p->tree, "spec.securityContext");
     c->init = init;
+    c->pod = p;
+    c->restart = restart_of(container, p->restart);
+    c->restart_rules = json_get(container, "restartPolicyRules");
+    c->unmasked_proc = slice_is(json_string(json_get(context, "procMount")), "Unmasked");
     c->name = text_or(p, json_get(container, "name"), NULL);
     if (c->name == NULL)
         return err_set(reterr, ERR_INVALID, "a container has no name");
@@ -614,16 +633,31 @@ static void check_mounts(struct pod *p)
     map_release(&volumes);
 }
 
+static bool asks_for_any(const struct pod_resources *r)
+{
+    return r->cpu_request_milli > 0 || r->cpu_limit_milli > 0 || r->memory_request_bytes > 0 || r->memory_limit_bytes > 0;
+}
+
+static bool is_guaranteed(const struct pod_resources *r)
+{
+    return r->cpu_limit_milli > 0 && r->memory_limit_bytes > 0 &&
+           (r->cpu_request_milli < 0 || r->cpu_request_milli == r->cpu_limit_milli) &&
+           (r->memory_request_bytes < 0 || r->memory_request_bytes == r->memory_limit_bytes);
+}
+
 /* Guaranteed: every container has limits for both, equal to its requests; BestEffort: nobody asks for anything. */
 static enum pod_qos qos_of(const struct pod *p)
 {
+    /* The class cannot change, and API servers before 1.34 stored spec.resources without counting it. */
+    for (enum pod_qos qos = POD_QOS_GUARANTEED; p->has.tree != NULL && qos <= POD_QOS_BEST_EFFORT; qos++)
+        if (slice_is(json_string_at(p->tree, "status.qosClass"), pod_qos_text(qos)))
+            return qos;
+    if (asks_for_any(&p->has))
+        return is_guaranteed(&p->has) ? POD_QOS_GUARANTEED : POD_QOS_BURSTABLE;
     bool any = false, all = true;
     for (size_t i = 0; i < p->own_count; i++) {
-        const struct pod_container *c = &p->containers[i];
-        any |= c->has.cpu_request_milli > 0 || c->has.cpu_limit_milli > 0 || c->has.memory_request_bytes > 0 || c->has.memory_limit_bytes > 0;
-        all &= c->has.cpu_limit_milli > 0 && c->has.memory_limit_bytes > 0 &&
-               (c->has.cpu_request_milli < 0 || c->has.cpu_request_milli == c->has.cpu_limit_milli) &&
-               (c->has.memory_request_bytes < 0 || c->has.memory_request_bytes == c->has.memory_limit_bytes);
+        any |= asks_for_any(&p->containers[i].has);
+        all &= is_guaranteed(&p->containers[i].has);
     }
     return !any ? POD_QOS_BEST_EFFORT : all ? POD_QOS_GUARANTEED : POD_QOS_BURSTABLE;
 }
@@ -641,34 +675,40 @@ static const char *hostname_of(struct pod *p, const char *name)
 }
 
 /* sysctl.d(5): where the first separator is a slash, slashes and dots change places. */
+const char *pod_sysctl_name(struct arena *arena, struct slice given)
+{
+    char *name = arena_strdup(arena, given);
+    const bool has_slashes = name[strcspn(name, "./")] == '/';
+    for (char *c = name; has_slashes && *c != '\0'; c++)
+        *c = (char)(*c == '/' ? '.' : *c == '.' ? '/' : *c);
+    return name;
+}
+
 static void parse_sysctls(struct pod *p, const struct json *sysctls)
 {
     p->sysctls = arena_alloc(&p->arena, json_size(sysctls) * sizeof *p->sysctls);
-    for (struct json_iterator at = json_iterate(sysctls); json_next(&at);) {
-        char *name = arena_strdup(&p->arena, json_string(json_get(at.value, "name")));
-        const bool has_slashes = name[strcspn(name, "./")] == '/';
-        for (char *c = name; has_slashes && *c != '\0'; c++)
-            *c = (char)(*c == '/' ? '.' : *c == '.' ? '/' : *c);
-        p->sysctls[p->sysctl_count++] = (struct pod_sysctl){name, text_or(p, json_get(at.value, "value"), "")};
-    }
+    for (struct json_iterator at = json_iterate(sysctls); json_next(&at);)
+        p->sysctls[p->sysctl_count++] = (struct pod_sysctl){pod_sysctl_name(&p->arena, json_string(json_get(at.value, "name"))),
+                                                            text_or(p, json_get(at.value, "value"), "")};
 }
 
 static void parse_meta(struct pod *p)
 {
     const struct json *meta = json_get(p->tree, "metadata"), *spec = json_get(p->tree, "spec");
-    struct slice restart = json_string(json_get(spec, "restartPolicy"));
+    const char *override = text_or(p, json_get(spec, "hostnameOverride"), NULL);
     p->namespace = text_or(p, json_get(meta, "namespace"), "default");
     p->name = text_or(p, json_get(meta, "name"), NULL);
     p->uid = text_or(p, json_get(meta, "uid"), NULL);
-    p->hostname = hostname_of(p, text_or(p, json_get(spec, "hostname"), p->name));
+    p->generation = json_int_at(meta, "generation", 0);
+    p->hostname = hostname_of(p, override != NULL ? override : text_or(p, json_get(spec, "hostname"), p->name));
+    p->subdomain = override != NULL ? NULL : text_or(p, json_get(spec, "subdomain"), NULL);
+    p->wanted = p->has = pod_resources_read(json_get(spec, "resources"));
     p->node_name = text_or(p, json_get(spec, "nodeName"), "");
     p->service_account = text_or(p, json_get(spec, "serviceAccountName"), "default");
     p->runtime_class = text_or(p, json_get(spec, "runtimeClassName"), NULL);
     p->overhead_cpu_milli = MAX(cpu_milli(spec, "overhead"), 0);
     p->overhead_memory_bytes = MAX(resource_bytes(spec, "overhead", "memory"), 0);
-    p->restart = slice_is(restart, "Never")       ? POD_RESTART_NEVER
-                 : slice_is(restart, "OnFailure") ? POD_RESTART_ON_FAILURE
-                                                  : POD_RESTART_ALWAYS;
+    p->restart = restart_of(spec, POD_RESTART_ALWAYS);
     p->deleting = json_get(meta, "deletionTimestamp") != NULL;
     int64_t seconds = json_int_at(spec, "terminationGracePeriodSeconds", GRACE_DEFAULT_MS / 1000);
     if (p->deleting)

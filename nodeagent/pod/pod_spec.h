@@ -46,7 +46,7 @@ struct pod_probe {
     int64_t grace_ms; /* -1: the pod's */
 };
 
-enum pod_env_from { POD_ENV_VALUE, POD_ENV_FIELD, POD_ENV_RESOURCE, POD_ENV_CONFIG_MAP, POD_ENV_SECRET };
+enum pod_env_from { POD_ENV_VALUE, POD_ENV_FIELD, POD_ENV_RESOURCE, POD_ENV_CONFIG_MAP, POD_ENV_SECRET, POD_ENV_FILE };
 
 /* "limits.cpu" of a container, in units of `divisor`. */
 struct pod_resource_field {
@@ -60,7 +60,8 @@ struct pod_env {
     const char *value;        /* before expansion */
     const char *field;        /* "status.podIP" */
     struct pod_resource_field resource;
-    const char *object, *key; /* of a ConfigMap or Secret */
+    const char *object, *key; /* of a ConfigMap or Secret; of a file, `object` is its volume */
+    const char *path;         /* of a file, in that volume */
     bool optional;
 };
 
@@ -135,7 +136,7 @@ struct pod_sysctl {
     const char *name, *value; /* the name with dots, however the pod writes it */
 };
 
-/* What a container asks for and may use. */
+/* What a container or a whole pod asks for and may use. */
 struct pod_resources {
     int64_t cpu_request_milli, cpu_limit_milli;       /* -1: none */
     int64_t memory_request_bytes, memory_limit_bytes; /* -1: none */
@@ -143,6 +144,7 @@ struct pod_resources {
 };
 
 struct pod_container {
+    const struct pod *pod;
     const char *name, *image;
     bool init, sidecar; /* sidecar: an init container that goes on beside the others */
     bool ephemeral;     /* put into the running pod by somebody who looks at it: starts once, and counts for nothing */
@@ -150,6 +152,8 @@ struct pod_container {
     const char *unsupported; /* of an ephemeral one: as of the pod */
     enum pod_pull pull;
     const char **command, **args; /* NULL-terminated; NULL when absent */
+    enum pod_restart restart;         /* its own policy, or else the pod's */
+    const struct json *restart_rules; /* restartPolicyRules; NULL: none */
     const char *working_dir;
     const char *message_path; /* where it may leave its last words */
     bool message_from_log;    /* where it left none and failed, the end of its log is told */
@@ -168,6 +172,7 @@ struct pod_container {
     bool read_only_root, privileged, no_new_privileges;
     bool non_root;                                      /* must not run as user 0 */
     bool has_stdin, stdin_once, tty;
+    bool unmasked_proc;                                 /* procMount: Unmasked */
     bool seccomp;                                       /* the runtime's default profile */
     const char *seccomp_file;                           /* one of the node's, below its folder of them; NULL: none */
     const char *apparmor;                               /* a profile that the kernel has, "": the runtime's own; NULL: none */
@@ -181,6 +186,9 @@ struct pod_container {
 struct pod {
     const char *namespace, *name, *uid, *hostname, *node_name, *service_account;
     const char *runtime_class; /* NULL: the default handler */
+    const char *subdomain;     /* of its host name; NULL: none */
+    int64_t generation;        /* 0: none, as of a static pod or from an API server before 1.33 */
+    struct pod_resources wanted, has; /* spec.resources; as those of a container */
     int64_t overhead_cpu_milli, overhead_memory_bytes; /* of its runtime class; 0: none */
     enum pod_restart restart;
     enum pod_qos qos;
@@ -230,6 +238,7 @@ int64_t pod_resources_storage(const struct pod_resources *r, const char *kind);
 bool pod_path_descends(const char *path); /* relative, and no part of it is ".." */
 /* The absolute path without ".", ".." and repeated or trailing slashes. A relative one begins at the root. */
 const char *pod_path_clean(struct arena *arena, struct slice path);
+const char *pod_sysctl_name(struct arena *arena, struct slice given); /* with dots as separators */
 const char *pod_qos_text(enum pod_qos qos);
 const char *pod_probe_text(enum pod_probe_kind kind); /* "Liveness" */
 

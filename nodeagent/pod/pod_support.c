@@ -15,17 +15,14 @@ struct setting {
 
 static const struct setting of_pod[] = {
     {.path = "resourceClaims"},
-    {.path = "resources"},
-    {.path = "hostnameOverride"},
     {"os.name", ONE_OF, "linux", false},
     {.path = "securityContext.windowsOptions"},
 };
 static const struct setting of_container[] = {
     {.path = "resources.claims"},
-    {.path = "restartPolicyRules"},
     {.path = "lifecycle.stopSignal"},
     {.path = "securityContext.windowsOptions"},
-    {"securityContext.procMount", ONE_OF, "Default", false},
+    {"securityContext.procMount", ONE_OF, "Default,Unmasked", false},
 };
 static const struct setting of_volume[] = {
     {"emptyDir.medium", ONE_OF, "Memory", false},
@@ -85,36 +82,88 @@ static void check_each(struct pod *p, const struct setting *settings, size_t cou
         check(p, settings, count, at.value, what, name_of(p, at.value));
 }
 
-static void check_containers(struct pod *p, const struct json *containers, const char *restart_policy)
+/* Without a user namespace, an unmasked /proc would let the container's root change the host's kernel. */
+static void check_proc(struct pod *p)
 {
-    const struct setting policy = {"restartPolicy", ONE_OF, restart_policy, false};
-    struct json_iterator at = json_iterate(containers);
-    while (json_next(&at)) {
-        check(p, of_container, ARRAY_LEN(of_container), at.value, "container", name_of(p, at.value));
-        check(p, &policy, 1, at.value, "container", name_of(p, at.value));
+    for (size_t i = 0; i < p->container_count && !p->own_users; i++) {
+        struct pod_container *c = &p->containers[i];
+        const char **target = c->ephemeral ? &c->unsupported : &p->unsupported;
+        if (c->unmasked_proc && *target == NULL)
+            *target = arena_printf(&p->arena, "securityContext.procMount Unmasked of container %s requires hostUsers false", c->name);
     }
 }
 
-bool pod_sysctl_is_safe(struct slice name)
+/* --- sysctls --- */
+
+#define SAFE_SYSCTLS                                                                                                   \
+    "kernel.shm_rmid_forced,net.ipv4.ip_local_port_range,net.ipv4.tcp_syncookies,net.ipv4.ping_group_range,"           \
+    "net.ipv4.ip_unprivileged_port_start,net.ipv4.ip_local_reserved_ports,net.ipv4.tcp_keepalive_time,"                \
+    "net.ipv4.tcp_fin_timeout,net.ipv4.tcp_keepalive_intvl,net.ipv4.tcp_keepalive_probes,net.ipv4.tcp_rmem,"           \
+    "net.ipv4.tcp_wmem"
+
+static bool is_of_network(struct slice name) { return slice_has_prefix(name, SLICE("net.")); }
+
+/* The names without a suffix are the beginnings of patterns. */
+static bool is_of_ipc(struct slice name)
 {
-    return is_listed("kernel.shm_rmid_forced,net.ipv4.ip_local_port_range,net.ipv4.tcp_syncookies,net.ipv4.ping_group_range,"
-                     "net.ipv4.ip_unprivileged_port_start,net.ipv4.ip_local_reserved_ports,net.ipv4.tcp_keepalive_time,"
-                     "net.ipv4.tcp_fin_timeout,net.ipv4.tcp_keepalive_intvl,net.ipv4.tcp_keepalive_probes,net.ipv4.tcp_rmem,"
-                     "net.ipv4.tcp_wmem",
-                     name);
+    return slice_has_prefix(name, SLICE("fs.mqueue.")) ||
+           is_listed("kernel.sem,kernel.shm,kernel.shmall,kernel.shmmax,kernel.shmmni,kernel.shm_rmid_forced,"
+                     "kernel.msg,kernel.msgmax,kernel.msgmnb,kernel.msgmni", name);
 }
 
-static void check_sysctls(struct pod *p)
+/* Takes the next pattern from a list. Returns it with dots and without its '*'. */
+static struct slice pattern_next(struct slice *rest, struct arena *arena, bool *ret_is_prefix)
+{
+    struct slice pattern = slice_str(pod_sysctl_name(arena, slice_cut(rest, ',')));
+    *ret_is_prefix = slice_has_suffix(pattern, SLICE("*"));
+    pattern.size -= *ret_is_prefix ? 1 : 0;
+    return pattern;
+}
+
+int pod_sysctls_allowlist_check(const char *allowed, struct err *reterr)
+{
+    struct arena arena = {0};
+    int rv = 0;
+    for (struct slice rest = slice_str(allowed); rest.size > 0 && rv == 0;) {
+        bool is_prefix;
+        const struct slice name = pattern_next(&rest, &arena, &is_prefix);
+        if (strspn(name.data, "abcdefghijklmnopqrstuvwxyz0123456789-_./") != name.size)
+            rv = err_set(reterr, ERR_BAD_REQUEST, "--allowed-unsafe-sysctls: \"%s\" must be a sysctl name, or the beginning of one and '*'", name.data);
+        else if (!is_of_network(name) && !is_of_ipc(name))
+            rv = err_set(reterr, ERR_BAD_REQUEST, "--allowed-unsafe-sysctls: the sysctls \"%.*s\" are not known to be namespaced", SLICE_ARGS(name));
+    }
+    arena_clear(&arena);
+    return rv;
+}
+
+static bool is_allowlisted(struct slice name, const char *allowed)
+{
+    struct arena arena = {0};
+    bool found = is_listed(SAFE_SYSCTLS, name);
+    for (struct slice rest = slice_str(allowed); rest.size > 0 && !found;) {
+        bool is_prefix;
+        const struct slice pattern = pattern_next(&rest, &arena, &is_prefix);
+        found = is_prefix ? slice_has_prefix(name, pattern) : slice_equal(name, pattern);
+    }
+    arena_clear(&arena);
+    return found;
+}
+
+const char *pod_sysctls_refusal(const struct pod *p, const char *allowed, struct arena *arena)
 {
     for (size_t i = 0; i < p->sysctl_count; i++) {
-        struct slice name = slice_str(p->sysctls[i].name);
-        bool fits = pod_sysctl_is_safe(name) && !(p->host_network && slice_has_prefix(name, SLICE("net."))) &&
-                    !(p->host_ipc && slice_has_prefix(name, SLICE("kernel.shm")));
-        if (!fits && p->unsupported == NULL)
-            p->unsupported = arena_printf(&p->arena, "securityContext.sysctls %.*s is not supported: forbidden sysctl",
-                                          (int)MIN(name.size, (size_t)200), name.data == NULL ? "" : name.data);
+        const struct slice name = slice_str(p->sysctls[i].name);
+        const char *why = !is_allowlisted(name, allowed)           ? "not allowlisted"
+                          : is_of_network(name) && p->host_network ? "not allowed with host net enabled"
+                          : !is_of_network(name) && p->host_ipc    ? "not allowed with host ipc enabled"
+                                                                   : NULL;
+        if (why != NULL)
+            return arena_printf(arena, "forbidden sysctl: \"%.253s\" %s", name.data, why);
     }
+    return NULL;
 }
+
+/* --- the whole pod --- */
 
 /* As in pod_spec.c: each for itself. */
 static void check_ephemeral(struct pod *p, const struct json *containers)
@@ -133,10 +182,10 @@ void pod_support_check(struct pod *p)
 {
     const struct json *spec = json_get(p->tree, "spec");
     check(p, of_pod, ARRAY_LEN(of_pod), spec, "the pod", "");
-    check_containers(p, json_get(spec, "initContainers"), "Always");
-    check_containers(p, json_get(spec, "containers"), "");
+    check_each(p, of_container, ARRAY_LEN(of_container), json_get(spec, "initContainers"), "container");
+    check_each(p, of_container, ARRAY_LEN(of_container), json_get(spec, "containers"), "container");
     check_each(p, of_volume, ARRAY_LEN(of_volume), json_get(spec, "volumes"), "volume");
-    check_sysctls(p);
+    check_proc(p);
     if (p->own_users && (p->host_network || p->host_pid || p->host_ipc) && p->unsupported == NULL) /* of a static pod: the API refuses it */
         p->unsupported = "hostUsers false is not supported with hostNetwork, hostPID or hostIPC";
     check_ephemeral(p, json_get(spec, "ephemeralContainers"));

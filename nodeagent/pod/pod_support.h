@@ -8,7 +8,10 @@
 /* Fills p->unsupported and p->unserved with the first setting of each sort, where they are still NULL. */
 void pod_support_check(struct pod *p);
 
-/* May a pod set this sysctl? Those that are the pod's own and harm nobody else: the API's "safe" ones. */
-bool pod_sysctl_is_safe(struct slice name);
+
+/* `allowed` is the value of --allowed-unsafe-sysctls, such as "net.core.somaxconn,kernel.msg*"; NULL: none. */
+int pod_sysctls_allowlist_check(const char *allowed, struct err *reterr); /* ERR_BAD_REQUEST names the entry */
+/* The reason why the pod cannot have its sysctls, in the kubelet's words, or NULL. */
+const char *pod_sysctls_refusal(const struct pod *p, const char *allowed, struct arena *arena);
 
 #endif

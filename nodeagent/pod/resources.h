@@ -14,10 +14,24 @@ struct node_amounts node_capacity(const struct host_facts *host);
 /* The capacity minus `reserved` and a margin of memory. */
 struct node_amounts node_allocatable(const struct host_facts *host, const struct node_amounts *reserved);
 
-/* A limit is -1 if a container has none. */
+/* A limit is -1 if neither the pod nor each of its containers has one. */
 struct cgroup_limits {
     int64_t cpu_request_milli, cpu_limit_milli, memory_limit_bytes;
 };
 struct cgroup_limits pod_cgroup_limits(const struct pod *p);
+
+struct pod_requests {
+    int64_t cpu_milli, memory_bytes;
+};
+/* What the pod takes of its node: spec.resources, or else the peak of its containers, and the overhead. */
+struct pod_requests pod_requests_of(const struct pod *p);         /* as granted */
+struct pod_requests pod_requests_wanted(const struct pod *p);     /* as in its spec, which differs during a resize */
+struct pod_requests pod_containers_requests(const struct pod *p); /* only the peak of its containers, as granted */
+
+/* What the container's cgroup gets: its own resources, and the pod's limits where it has none. `tree` is NULL. */
+struct pod_resources pod_container_limits(const struct pod_container *c);
+/* The swap that the container may use with the resources `r`. */
+int64_t pod_container_swap_bytes(const struct pod_container *c, const struct pod_resources *r,
+                                 const struct host_facts *host);
 
 #endif

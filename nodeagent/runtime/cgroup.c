@@ -1,6 +1,8 @@
 #include "common/base.h"
 #include "nodeagent/runtime/cgroup.h"
 
+#include <stdlib.h>
+
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/runtime/oci_spec.h"
@@ -46,21 +48,43 @@ static int limits_v2(const char *path, const struct cgroup_limits *s, struct err
     return rv;
 }
 
-static int limits_lift(const char *path, struct err *reterr)
+/* The first number in a file of the cgroup. INT64_MAX: "max" or -1, or the file cannot be read. */
+static int64_t get(const char *controller, const char *path, const char *v1_file, const char *v2_file)
 {
-    const bool is_v2 = host_cgroup_version() == 2;
-    int rv = host_cgroup_write("memory", path, is_v2 ? "memory.max" : "memory.limit_in_bytes", is_v2 ? "max" : "-1", reterr);
-    return rv < 0 ? rv : host_cgroup_write("cpu", path, is_v2 ? "cpu.max" : "cpu.cfs_quota_us", is_v2 ? "max" : "-1", reterr);
+    struct buf text = {0};
+    const char *file = host_cgroup_version() == 2 ? v2_file : v1_file;
+    const bool is_number = host_cgroup_read(controller, path, file, &text, NULL) == 0 && text.size > 0 &&
+                           text.data[0] >= '0' && text.data[0] <= '9';
+    const int64_t value = is_number ? strtoll(text.data, NULL, 10) : INT64_MAX;
+    buf_release(&text);
+    return value;
 }
 
-int cgroup_pod_limit(const char *root, const struct pod *p, bool unlimited, struct err *reterr)
+static int64_t memory_limit(const char *path) { return get("memory", path, "memory.limit_in_bytes", "memory.max"); }
+
+int cgroup_memory_check(const char *path, const char *container, int64_t limit_bytes, struct err *reterr)
+{
+    if (limit_bytes <= 0 || limit_bytes >= memory_limit(path))
+        return 0;
+    const int64_t used = get("memory", path, "memory.usage_in_bytes", "memory.current");
+    if (used < limit_bytes || used == INT64_MAX) /* a cgroup that is gone fails the next step */
+        return 0;
+    return err_set(reterr, ERR_UNAVAILABLE,
+                   "cannot decrease memory limits: attempting to set %s%s%s memory limit (%lld) below current usage (%lld)",
+                   container == NULL ? "pod" : "container \"", container == NULL ? "" : container, container == NULL ? "" : "\"",
+                   (long long)limit_bytes, (long long)used);
+}
+
+int cgroup_pod_limit(const char *root, const struct pod *p, bool raises_only, struct err *reterr)
 {
     char *path = cgroup_path_of(root, p, NULL);
     struct cgroup_limits sums = pod_cgroup_limits(p);
-    int rv = unlimited                     ? limits_lift(path, reterr)
-             : host_cgroup_version() == 2 ? limits_v2(path, &sums, reterr)
-                                          : limits_v1(path, &sums, reterr);
-    if (rv < 0)
+    if (raises_only && oci_cpu_quota_us(sums.cpu_limit_milli) <= get("cpu", path, "cpu.cfs_quota_us", "cpu.max"))
+        sums.cpu_limit_milli = -1;
+    if (raises_only && sums.memory_limit_bytes <= memory_limit(path))
+        sums.memory_limit_bytes = -1;
+    int rv = cgroup_memory_check(path, NULL, sums.memory_limit_bytes, reterr);
+    if (rv == 0 && (rv = host_cgroup_version() == 2 ? limits_v2(path, &sums, reterr) : limits_v1(path, &sums, reterr)) < 0)
         (void)err_wrap(reterr, rv, "cgroup of pod %s/%s", p->namespace, p->name);
     mem_free(path);
     return rv;

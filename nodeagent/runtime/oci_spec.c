@@ -9,6 +9,7 @@
 #include "common/kube/fields.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/oci_image.h"
+#include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/oci_seccomp.h"
 
 #define NOBODY 65534
@@ -221,13 +222,15 @@ static int put_user(struct json_doc *d, struct json *process, const struct oci_s
     return o->container == NULL ? 0 : oci_user_check(o->pod, o->container, user, reterr);
 }
 
-/* A sidecar counts as requesting at least what the smallest main container does, so that it is not ended before that one. */
+/* A sidecar counts as requesting at least what the smallest main container does, so that it is not ended before that one.
+ * The containers share equally what the pod requests beyond their own requests. */
 static int64_t oom_request(const struct pod *p, const struct pod_container *c)
 {
     int64_t least = INT64_MAX;
     for (size_t i = p->init_count; i < p->own_count; i++)
         least = MIN(least, p->containers[i].has.memory_request_bytes);
-    return MAX(c->has.memory_request_bytes, c->sidecar ? MAX(least, 0) : 0);
+    const int64_t rest = MAX(p->has.memory_request_bytes - pod_containers_requests(p).memory_bytes, 0);
+    return MAX(c->has.memory_request_bytes, c->sidecar ? MAX(least, 0) : 0) + rest / (int64_t)p->own_count;
 }
 
 int64_t oci_oom_score(const struct pod *p, const struct pod_container *c, uint64_t memory_capacity_bytes, bool may_lower)
@@ -421,36 +424,38 @@ static void put_namespaces(struct json_doc *d, struct json *platform, const stru
 }
 
 /* With memory.oom.group the OOM killer ends the whole container, not one worker of it. */
-struct json *oci_unified(struct json_doc *d, const struct host_facts *host)
+struct json *oci_unified(struct json_doc *d, const struct pod_container *c, const struct host_facts *host)
 {
+    char room[DECIMAL_TEXT_SIZE];
     struct json *files = host->cgroup_v2 ? json_new_object(d) : NULL;
     if (host->cgroup_v2)
         json_set_str(d, files, "memory.oom.group", "1");
     if (host->cgroup_v2 && host->swap_accounting)
-        json_set_str(d, files, "memory.swap.max", "0");
+        json_set_string(d, files, "memory.swap.max", decimal_text(pod_container_swap_bytes(c, &c->has, host), room));
     return files;
 }
 
 int64_t oci_swap_limit(const struct pod_container *c, const struct host_facts *host)
 {
-    return host->swap_accounting && !host->cgroup_v2 ? MAX(c->has.memory_limit_bytes, 0) : 0;
+    return host->swap_accounting && !host->cgroup_v2 ? MAX(pod_container_limits(c).memory_limit_bytes, 0) : 0;
 }
 
 /* Of the container's own cgroup; c NULL: the sandbox. */
 static void put_limits(struct json_doc *d, struct json *resources, const struct pod_container *c, const struct host_facts *host)
 {
     struct json *cpu = json_ensure_object(d, resources, "cpu");
-    json_set_int(d, cpu, "shares", c == NULL ? 2 : oci_cpu_shares(c->has.cpu_request_milli < 0 ? c->has.cpu_limit_milli : c->has.cpu_request_milli));
-    if (c != NULL && c->has.cpu_limit_milli > 0) {
-        json_set_int(d, cpu, "quota", oci_cpu_quota_us(c->has.cpu_limit_milli));
+    const struct pod_resources r = c == NULL ? pod_resources_read(NULL) : pod_container_limits(c);
+    json_set_int(d, cpu, "shares", oci_cpu_shares(r.cpu_request_milli < 0 ? r.cpu_limit_milli : r.cpu_request_milli));
+    if (r.cpu_limit_milli > 0) {
+        json_set_int(d, cpu, "quota", oci_cpu_quota_us(r.cpu_limit_milli));
         json_set_int(d, cpu, "period", OCI_CPU_PERIOD_US);
     }
-    if (c != NULL && c->has.memory_limit_bytes > 0)
-        json_set_int(d, json_ensure_object(d, resources, "memory"), "limit", c->has.memory_limit_bytes);
+    if (r.memory_limit_bytes > 0)
+        json_set_int(d, json_ensure_object(d, resources, "memory"), "limit", r.memory_limit_bytes);
     if (c != NULL && oci_swap_limit(c, host) > 0)
         json_set_int(d, json_ensure_object(d, resources, "memory"), "swap", oci_swap_limit(c, host));
     if (c != NULL && host->cgroup_v2)
-        json_set(d, resources, "unified", oci_unified(d, host));
+        json_set(d, resources, "unified", oci_unified(d, c, host));
 }
 
 void oci_limits_build(const struct pod_container *c, const struct host_facts *host, struct buf *out)
@@ -513,7 +518,7 @@ struct json *oci_read_only_paths(struct json_doc *d)
 
 static void put_paths(struct json_doc *d, struct json *platform, const struct oci_spec_options *o)
 {
-    if (o->container != NULL && o->container->privileged)
+    if (o->container != NULL && (o->container->privileged || o->container->unmasked_proc))
         return;
     json_set(d, platform, "maskedPaths", oci_masked_paths(d, o->host));
     json_set(d, platform, "readonlyPaths", oci_read_only_paths(d));

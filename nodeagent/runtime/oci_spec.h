@@ -54,7 +54,7 @@ int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err
 /* Appends the limits of a container alone, as the runtime's `update` takes them. */
 void oci_limits_build(const struct pod_container *c, const struct host_facts *host, struct buf *out);
 /* The files of cgroup v2 that a kubelet sets in every container, as an object; NULL on cgroup v1. */
-struct json *oci_unified(struct json_doc *d, const struct host_facts *host);
+struct json *oci_unified(struct json_doc *d, const struct pod_container *c, const struct host_facts *host);
 /* The limit of memory and swap together on cgroup v1, which keeps a container from swapping; 0: none. */
 int64_t oci_swap_limit(const struct pod_container *c, const struct host_facts *host);
 

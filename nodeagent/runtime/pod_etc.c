@@ -151,7 +151,7 @@ const char *pod_resolver_build(const struct pod_etc_options *o, struct buf *out)
 
 const char *pod_hostname(const struct pod *p, const char *cluster_domain, struct arena *arena)
 {
-    const struct slice subdomain = json_string_at(p->tree, "spec.subdomain");
+    const struct slice subdomain = slice_str(p->subdomain);
     if (!is_word(subdomain) || !json_bool_at(p->tree, "spec.setHostnameAsFQDN", false))
         return p->hostname;
     return arena_printf(arena, "%s.%.*s.%s.svc.%s", p->hostname, SLICE_ARGS(subdomain), p->namespace, cluster_domain);
@@ -160,7 +160,7 @@ const char *pod_hostname(const struct pod *p, const char *cluster_domain, struct
 void pod_hosts_build(const struct pod_etc_options *o, struct buf *out)
 {
     const struct pod *p = o->pod;
-    struct slice subdomain = json_string_at(p->tree, "spec.subdomain");
+    struct slice subdomain = slice_str(p->subdomain);
     if (p->host_network) {
         buf_append_str(out, "# Kubernetes-managed hosts file (host network).\n");
         buf_append_slice(out, o->node_file);

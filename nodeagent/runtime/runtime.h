@@ -22,6 +22,7 @@ struct runtime_exit {
     bool oom_killed; /* the kernel killed one of its processes for want of memory */
     bool unknown;    /* its shim was gone: the code is made up (137) */
     bool unstarted;  /* it could not be started: the code is made up (128), the message says why */
+    bool reset;      /* RestartAllContainers has removed it: the code is made up (137) */
     int64_t finished_ms;
     char message[RUNTIME_MESSAGE_MAX + 1]; /* what it left at terminationMessagePath, as UTF-8; "": nothing */
 };
@@ -34,7 +35,7 @@ enum runtime_verb {
     RUNTIME_IMAGE,           /* → image_id, pulled; status as image.h */
     RUNTIME_CONTAINER_START, /* attempt `attempt` of container `index` → container_id, started_ms */
     RUNTIME_CONTAINER_RESIZE, /* its cgroup gets what the container has by now */
-    RUNTIME_POD_LIMITS,       /* what all of them may use together: nothing binds them when `unlimited` */
+    RUNTIME_POD_LIMITS,       /* what all of them may use together; with `raises_only`, no limit is lowered */
     RUNTIME_CONTAINER_SIGNAL, /* `signal` to its first process, for SIGTERM its image's stop signal; gone already is fine; ERR_TIMEOUT: it may not have got it */
     RUNTIME_CONTAINER_EXEC,   /* `command` beside it → exit_code, output; ERR_TIMEOUT: it was killed after timeout_ms;
                                  ERR_CONNECT: the runtime is down, and nobody knows how it went */
@@ -48,7 +49,7 @@ struct runtime_call {
     size_t index;      /* of the container in pod->containers */
     unsigned attempt;  /* from 0 */
     int signal;
-    bool unlimited; /* of POD_LIMITS */
+    bool raises_only; /* of POD_LIMITS */
     const struct pod_data *fetched; /* of VOLUMES_WRITE, SANDBOX_START and CONTAINER_START */
     const char *const *command; /* of EXEC; needed during the call only */
     unsigned timeout_ms;        /* of EXEC */
@@ -124,6 +125,12 @@ struct runtime_ops {
     /* Once, before any call: tells what an earlier agent left and goes on watching what runs. Pod by pod, sandbox first,
      * attempts in rising order. */
     int (*recover)(void *impl, void (*found)(void *arg, const struct runtime_found *f), void *arg, struct err *reterr);
+};
+
+/* Settings of the node that both runtimes apply. */
+struct runtime_policy {
+    bool limited_swap;  /* LimitedSwap instead of NoSwap */
+    bool shares_images; /* every pod may use every image on the node (image_access.h) */
 };
 
 struct runtime_features {

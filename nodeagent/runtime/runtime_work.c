@@ -7,6 +7,8 @@
 
 #include "common/encoding/json.h"
 #include "nodeagent/image/credentials.h"
+#include "nodeagent/pod/env_file.h"
+#include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/log_links.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
@@ -47,7 +49,10 @@ int runtime_place_init(struct runtime_place *p, struct env *env, const struct ru
     p->resolv_conf = mem_strdup(o->resolv_conf);
     p->pod_pids_max = o->pod_pids_max;
     p->reserved = o->reserved;
-    return host_facts(p->root, &p->facts, reterr);
+    p->shares_images = o->policy.shares_images;
+    const int rv = host_facts(p->root, &p->facts, reterr);
+    p->facts.limited_swap = o->policy.limited_swap;
+    return rv;
 }
 
 void runtime_place_release(struct runtime_place *p)
@@ -306,6 +311,27 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
 
 /* --- what containers are made with --- */
 
+int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name)
+{
+    const struct pod_container *c = runtime_work_container(w);
+    char *path = cgroup_path_of(cgroup_root, w->request->pod, name);
+    const int rv = cgroup_memory_check(path, c->name, pod_container_limits(c).memory_limit_bytes, &w->err);
+    mem_free(path);
+    return rv;
+}
+
+/* A volume in memory is mounted only among the pod's mounts. */
+static int env_file_read(const void *arg, const char *volume, const char *path, struct buf *out, struct err *reterr)
+{
+    const struct runtime_work *w = arg;
+    const char *uid = w->request->pod->uid;
+    char *root = mem_printf("/proc/%d/root%s/run/%s/volumes/%s", w->place->mounts_of(w->place, uid), w->place->root,
+                            uid, volume);
+    const int rv = host_read_in_root(root, path, ENV_FILE_BYTES_MAX, out, reterr);
+    mem_free(root);
+    return rv;
+}
+
 struct environment_facts runtime_work_facts(const struct runtime_work *w)
 {
     const struct node_amounts allocatable = node_allocatable(&w->place->facts, &w->place->reserved);
@@ -313,7 +339,9 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w)
                                       .host_ip = w->place->node_ip,
                                       .cpu_milli = (int64_t)allocatable.cpu_milli,
                                       .memory_bytes = (int64_t)allocatable.memory_bytes,
-                                      .disk_bytes = (int64_t)allocatable.disk_bytes};
+                                      .disk_bytes = (int64_t)allocatable.disk_bytes,
+                                      .file_read = env_file_read,
+                                      .arg = w};
 }
 
 struct slice runtime_work_credentials(struct runtime_work *w)

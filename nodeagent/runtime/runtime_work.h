@@ -29,6 +29,7 @@ struct runtime_place {
     int64_t pod_pids_max;
     struct host_facts facts;
     struct runtime_features features;
+    bool shares_images;           /* see runtime_policy */
     struct node_amounts reserved; /* not available to pods */
     /* Returns a process in the mount namespace that has the pod's tmpfs and private mounts; 0: there is none yet. */
     int (*mounts_of)(const struct runtime_place *p, const char *uid);
@@ -38,6 +39,7 @@ struct runtime_place_options {
     const char *root, *self, *node_ip, *cluster_dns, *cluster_domain, *resolv_conf;
     int64_t pod_pids_max;
     struct node_amounts reserved;
+    struct runtime_policy policy;
 };
 int runtime_place_init(struct runtime_place *p, struct env *env, const struct runtime_place_options *o,
                        struct err *reterr);
@@ -92,6 +94,8 @@ const char *runtime_work_hostname(struct runtime_work *w);
 
 /* Errors are in w->err. */
 int runtime_work_hostname_check(struct runtime_work *w);
+/* Before a resize of the request's container, whose cgroup is `name` in the pod's: see cgroup_memory_check. */
+int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name);
 int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
 int runtime_work_etc_write(struct runtime_work *w); /* the pod's files in /etc; the request has the pod's address */
 

@@ -248,10 +248,11 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
         struct row *r = add(all, p, path, c->name, id, c->image);
         read_cpu(r, path, text);
         read_memory(r, path, text);
-        set(r, MEMORY_LIMIT, (uint64_t)MAX(c->has.memory_limit_bytes, (int64_t)0));
+        const struct pod_resources limits = pod_container_limits(c);
+        set(r, MEMORY_LIMIT, (uint64_t)MAX(limits.memory_limit_bytes, (int64_t)0));
         set(r, CPU_PERIOD, PERIOD_US);
-        if (c->has.cpu_limit_milli > 0)
-            set(r, CPU_QUOTA, (uint64_t)c->has.cpu_limit_milli * PERIOD_US / 1000);
+        if (limits.cpu_limit_milli > 0)
+            set(r, CPU_QUOTA, (uint64_t)limits.cpu_limit_milli * PERIOD_US / 1000);
         set(r, START_MS, (uint64_t)pod_worker_started_ms(w, c->name));
         set_filesystem(r, disk_stats_get(stats_disks(a->stats), p->uid, DISK_ROOTFS, c->name));
         add_devices(all, r->labels, path, text);

@@ -262,6 +262,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_pods(a, x, false);
     else if (slice_is(path, "/runningpods") || slice_is(path, "/runningpods/"))
         serve_pods(a, x, true);
+    else if (slice_is(path, "/configz") && a->configz != NULL)
+        http_respond(x, 200, &(struct http_header){SLICE("Content-Type"), SLICE("application/json")}, 1, slice_str(a->configz), NULL);
     else if (slice_is(path, "/metrics"))
         serve_metrics(a, x);
     else if (slice_is(path, "/metrics/probes"))

@@ -77,13 +77,20 @@ static void attributes_read(struct check *c, const struct http_request *r)
     const bool connects =
         is_below(r->path, "/exec") || is_below(r->path, "/attach") || is_below(r->path, "/portForward");
     c->verb = connects || slice_is(r->method, "POST") ? "create" : "get";
-    const bool pods = is_below(r->path, "/pods") || is_below(r->path, "/runningpods");
-    c->subresources[0] = is_below(r->path, "/metrics") ? "metrics"
-                         : is_below(r->path, "/stats") ? "stats"
-                         : is_below(r->path, "/logs")  ? "log"
-                         : pods                        ? "pods"
-                                                       : "proxy";
-    c->subresources[1] = pods ? "proxy" : NULL;
+    static const struct {
+        const char *root, *subresources[2];
+    } rows[] = {
+        {"/metrics", {"metrics"}},
+        {"/stats", {"stats"}},
+        {"/logs", {"log"}},
+        {"/pods", {"pods", "proxy"}},
+        {"/runningpods", {"pods", "proxy"}},
+        {"/configz", {"configz", "proxy"}},
+    };
+    c->subresources[0] = "proxy";
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        if (is_below(r->path, rows[i].root))
+            memcpy(c->subresources, rows[i].subresources, sizeof rows[i].subresources);
 }
 
 static const struct json *user_of_certificate(struct json_doc *d, const struct net_peer *peer)

@@ -168,8 +168,10 @@ static void on_gone(struct http_exchange *x) { request_free(x->data); }
 void stats_summary_serve(struct nodeagent *a, struct http_exchange *x, enum stats_summary_form form)
 {
     struct request *r = NEW(struct request);
-    *r = (struct request){
-        .walk = {.agent = a, .visit = visit, .finish = respond}, .x = x, .form = form, .report = {.node = a->name}};
+    *r = (struct request){.walk = {.agent = a, .visit = visit, .finish = respond},
+                          .x = x,
+                          .form = form,
+                          .report = {.node = a->name, .wants_pressure = form == STATS_WHOLE_SUMMARY}};
     x->data = r;
     x->gone = on_gone;
     if (form == STATS_WHOLE_SUMMARY)

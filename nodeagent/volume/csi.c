@@ -9,6 +9,7 @@
 #include "nodeagent/volume/csi_parts.h"
 
 #include "common/kube/attachment.h"
+#include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "nodeagent/volume/csi_node.h"
@@ -401,7 +402,27 @@ static void unstaging_start(struct csi *s, const struct csi_record *record)
 
 /* --- life cycle --- */
 
-static void on_drivers_changed(void *arg) { csi_node_changed(((struct csi *)arg)->publisher); }
+static void on_drivers_changed(void *arg)
+{
+    struct csi *s = arg;
+    if (!s->close.begun)
+        csi_node_changed(s->publisher);
+}
+
+static uint64_t update_period_ms(void *arg, const char *driver)
+{
+    struct csi *s = arg;
+    if (s->close.begun)
+        return 0;
+    if (s->objects == NULL)
+        s->objects = informer_new(s->client, &(struct informer_options){.path = "/apis/storage.k8s.io/v1/csidrivers"});
+    struct object *o = informer_get(s->objects, slice_str(driver));
+    struct json_doc *d = json_doc_new();
+    const int64_t seconds =
+        o == NULL ? 0 : json_int_at(object_tree(o, d), "spec.nodeAllocatableUpdatePeriodSeconds", 0);
+    json_doc_free(d);
+    return (uint64_t)MIN(MAX(seconds, 0), (int64_t)INT32_MAX) * 1000;
+}
 
 static void on_odd_record(void *arg, const char *path)
 {
@@ -413,8 +434,11 @@ struct csi *csi_new(const struct csi_options *o)
 {
     struct csi *s = NEW(struct csi);
     char *registry = mem_printf("%s/plugins_registry", o->directory);
-    struct csi_drivers_options drivers = {
-        .env = o->env, .directory = registry, .changed = on_drivers_changed, .arg = s};
+    struct csi_drivers_options drivers = {.env = o->env,
+                                          .directory = registry,
+                                          .changed = on_drivers_changed,
+                                          .update_period_ms = update_period_ms,
+                                          .arg = s};
     s->env = o->env;
     s->client = o->client;
     s->node = mem_strdup(o->node);
@@ -439,10 +463,19 @@ static void on_drivers_closed(void *arg)
     closing_free(s->close, s);
 }
 
-static void on_publisher_closed(void *arg)
+static void on_objects_closed(void *arg)
 {
     struct csi *s = arg;
     csi_drivers_close(s->drivers, on_drivers_closed, s);
+}
+
+static void on_publisher_closed(void *arg)
+{
+    struct csi *s = arg;
+    if (s->objects != NULL)
+        informer_close(s->objects, on_objects_closed, s);
+    else
+        on_objects_closed(s);
 }
 
 static void close_if_idle(struct csi *s)

@@ -3,7 +3,8 @@
  *   GET_INFO ──▶ GET_NODE ──▶ GET_CAPABILITIES ──▶ NOTIFY ──▶ KNOWN ──(the socket is replaced)──▶ GET_INFO
  *      └────────────┴──────────(rejected)────────▶ NOTIFY ──▶ RESTING ──(after a delay)─────────▶ GET_INFO
  *
- * A socket that does not respond, such as one left by a crash, skips NOTIFY and is retried with a back-off. */
+ * A socket that does not respond, such as one left by a crash, skips NOTIFY and is retried with a back-off. A driver
+ * with nodeAllocatableUpdatePeriodSeconds goes from KNOWN to GET_LIMIT and back. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_drivers.h"
 
@@ -16,14 +17,15 @@
 #define REST_MAX_MS 60000
 #define DRIVER_NAME_MAX 63
 
-enum plugin_state { GET_INFO, GET_NODE, GET_CAPABILITIES, NOTIFY, KNOWN, RESTING, PLUGIN_STATE_COUNT };
+enum plugin_state { GET_INFO, GET_NODE, GET_CAPABILITIES, GET_LIMIT, NOTIFY, KNOWN, RESTING, PLUGIN_STATE_COUNT };
 
 static const bool moves[PLUGIN_STATE_COUNT][PLUGIN_STATE_COUNT] = {
     [GET_INFO] = {[GET_NODE] = true, [NOTIFY] = true, [RESTING] = true},
     [GET_NODE] = {[GET_CAPABILITIES] = true, [NOTIFY] = true},
     [GET_CAPABILITIES] = {[NOTIFY] = true},
     [NOTIFY] = {[KNOWN] = true, [RESTING] = true},
-    [KNOWN] = {[GET_INFO] = true},
+    [KNOWN] = {[GET_INFO] = true, [GET_LIMIT] = true},
+    [GET_LIMIT] = {[KNOWN] = true},
     [RESTING] = {[GET_INFO] = true},
 };
 
@@ -40,12 +42,14 @@ struct plugin {
     struct grpc_query query;
     struct err why; /* why it was rejected */
     uint64_t rest_ms, again_at_ms;
+    uint64_t limit_at_ms; /* when it was last asked for its volume limit */
 };
 
 struct csi_drivers {
     struct env *env;
     char *directory;
     void (*changed)(void *arg);
+    uint64_t (*update_period_ms)(void *arg, const char *driver);
     void *arg;
     struct list plugins;
     size_t count;
@@ -182,6 +186,20 @@ static void node_take(struct plugin *p, const struct json *info)
     move(p, GET_CAPABILITIES);
 }
 
+/* After a failure the previous limit stays. */
+static void limit_take(struct plugin *p, const struct json *info, const struct err *why)
+{
+    const int64_t most = MAX(json_int_at(info, "max_volumes_per_node", 0), (int64_t)0);
+    move(p, KNOWN);
+    if (why != NULL)
+        log_warn(p->all->env->log, "cannot update the volume limit of a CSI driver", "name=%s why=%s", p->driver.name,
+                 why->message);
+    if (why != NULL || most == p->driver.volumes_max)
+        return;
+    p->driver.volumes_max = most;
+    p->all->changed(p->all->arg);
+}
+
 static void abilities_take(struct plugin *p, const struct json *response)
 {
     struct json_iterator at = json_iterate(json_get(response, "capabilities"));
@@ -230,6 +248,10 @@ static void on_response(struct grpc_query *a, int status, const struct err *why)
         check_closed(d);
         return;
     }
+    if (p->state == GET_LIMIT) {
+        limit_take(p, a->response, status < 0 ? why : NULL);
+        return;
+    }
     if (p->state == NOTIFY) {
         notified(p, status, why);
         return;
@@ -253,16 +275,16 @@ static void on_response(struct grpc_query *a, int status, const struct err *why)
 static void query(struct plugin *p)
 {
     static const struct grpc_method *const methods[] = {
-        [GET_INFO] = &csi_registration_info,
-        [GET_NODE] = &csi_node_info,
-        [GET_CAPABILITIES] = &csi_node_capabilities,
-        [NOTIFY] = &csi_registration_status,
+        [GET_INFO] = &csi_registration_info,         [GET_NODE] = &csi_node_info,         [GET_LIMIT] = &csi_node_info,
+        [GET_CAPABILITIES] = &csi_node_capabilities, [NOTIFY] = &csi_registration_status,
     };
     struct json_doc *d = json_doc_new();
     struct json *request = json_new_object(d);
-    bool of_driver = p->state == GET_NODE || p->state == GET_CAPABILITIES;
+    bool of_driver = p->state == GET_NODE || p->state == GET_CAPABILITIES || p->state == GET_LIMIT;
     char *registration = mem_printf("%s/%s", p->all->directory, p->file);
     ASSERT(is_querying(p));
+    if (methods[p->state] == &csi_node_info)
+        p->limit_at_ms = clock_monotonic_ms(&p->all->env->clock);
     if (p->state == NOTIFY) {
         json_set_bool(d, request, "plugin_registered", p->usable);
         json_set_str(d, request, "error", p->why.message);
@@ -293,6 +315,13 @@ static struct plugin *plugin_named(struct csi_drivers *d, const char *file)
     return NULL;
 }
 
+static bool limit_is_due(const struct plugin *p)
+{
+    const struct csi_drivers *d = p->all;
+    const uint64_t period_ms = d->update_period_ms == NULL ? 0 : d->update_period_ms(d->arg, p->driver.name);
+    return period_ms > 0 && clock_monotonic_ms(&d->env->clock) - p->limit_at_ms >= period_ms;
+}
+
 static void see(void *arg, const char *file)
 {
     struct csi_drivers *d = arg;
@@ -317,6 +346,9 @@ static void see(void *arg, const char *file)
     if (!is_querying(p) && (is_new || (p->state == RESTING && is_due))) {
         p->inode = st.inode;
         begin(p);
+    } else if (p->state == KNOWN && limit_is_due(p)) {
+        move(p, GET_LIMIT);
+        query(p);
     }
 }
 
@@ -357,6 +389,7 @@ struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o)
     d->env = o->env;
     d->directory = mem_strdup(o->directory);
     d->changed = o->changed;
+    d->update_period_ms = o->update_period_ms;
     d->arg = o->arg;
     list_init(&d->plugins);
     timer_init(&d->timer, scan);

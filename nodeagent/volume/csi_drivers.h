@@ -28,6 +28,8 @@ struct csi_drivers_options {
     struct env *env;
     const char *directory;      /* plugins_registry; copied; may be missing */
     void (*changed)(void *arg); /* also once after the drivers found at startup have been queried */
+    /* How often the driver is asked for its volume limit again; 0: never. May be NULL. */
+    uint64_t (*update_period_ms)(void *arg, const char *driver);
     void *arg;
 };
 

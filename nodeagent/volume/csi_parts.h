@@ -17,6 +17,7 @@ struct csi {
     void *arg;
     struct csi_drivers *drivers;
     struct csi_node *publisher;
+    struct informer *objects; /* of CSIDrivers; NULL until a driver has registered */
     struct csi_records records;
     struct list tasks, unstagings;
     struct closing close;

@@ -83,8 +83,9 @@ struct json *csi_publish_request(struct json_doc *d, const struct csi_volume *v)
     if (v->tokens != NULL) {
         struct buf text = {0};
         json_print(v->tokens, &text);
-        json_set_string(d, json_ensure_object(d, r, "volume_context"), POD_INFO "serviceAccount.tokens",
-                        buf_slice(&text));
+        const char *place =
+            json_bool_at(v->object, "spec.serviceAccountTokenInSecrets", false) ? "secrets" : "volume_context";
+        json_set_string(d, json_ensure_object(d, r, place), POD_INFO "serviceAccount.tokens", buf_slice(&text));
         buf_release(&text);
     }
     if (!json_bool_at(v->object, "spec.podInfoOnMount", false))

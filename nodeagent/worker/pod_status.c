@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/buf.h"
+#include "common/kube/amounts.h"
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
 
@@ -27,6 +28,8 @@ static void put_time(struct json_doc *d, struct json *object, const char *key, i
 
 static const char *end_reason(const struct runtime_exit *exit)
 {
+    if (exit->reset)
+        return POD_RESET_REASON;
     return exit->unknown ? "ContainerStatusUnknown" : exit->unstarted ? "StartError" : exit->oom_killed ? "OOMKilled" : exit->code == 0 ? "Completed" : "Error";
 }
 
@@ -191,13 +194,20 @@ static void put_containers(struct builder *b, struct json *status)
 
 /* --- conditions --- */
 
-static void put_condition(struct builder *b, struct json *conditions, const char *type, bool holds, const char *reason,
-                          const char *message)
+static void put_generation(struct builder *b, struct json *object, int64_t generation)
+{
+    if (generation > 0)
+        json_set_int(b->d, object, "observedGeneration", generation);
+}
+
+static struct json *put_condition(struct builder *b, struct json *conditions, const char *type, bool holds, const char *reason,
+                                  const char *message)
 {
     struct json *condition = json_new_object(b->d);
     const struct json *before = condition_find(b->o->previous, type);
     const char *status = holds ? "True" : "False";
     json_set_str(b->d, condition, "type", type);
+    put_generation(b, condition, b->pod->generation);
     json_set_str(b->d, condition, "status", status);
     json_set(b->d, condition, "lastProbeTime", json_new_null(b->d));
     if (slice_is(json_string(json_get(before, "status")), status))
@@ -209,6 +219,7 @@ static void put_condition(struct builder *b, struct json *conditions, const char
     if (*message != '\0')
         json_set_str(b->d, condition, "message", message);
     json_append(conditions, condition);
+    return condition;
 }
 
 /* "containers with <what> status: [a b]", or empty when all are fine. */
@@ -280,34 +291,46 @@ static void put_ready_conditions(struct builder *b, struct json *conditions, con
 static bool is_own(struct slice type)
 {
     static const char *const own[] = {"PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled",
-                                       "PodResizePending", "PodResizeInProgress"};
+                                       "PodResizePending", "PodResizeInProgress", "AllContainersRestarting"};
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (slice_is(type, own[i]))
             return true;
     return false;
 }
 
-/* Clients of 1.32 read `resize`, those of 1.33 the conditions. The status is merged: what is over has to be taken away. */
+/* status.resize is for masters of 1.32, which set it to Proposed and whose scheduler reads it. The status is merged: what
+ * is over has to be taken away. */
 static void put_resize(struct builder *b, struct json *status, struct json *conditions)
 {
     const struct pod_observed *o = b->observed;
     const char *pending = o->resize == POD_RESIZE_DEFERRED ? "Deferred" : o->resize == POD_RESIZE_INFEASIBLE ? "Infeasible" : NULL;
-    const bool failed = pending == NULL && o->resize_why[0] != '\0', acts = pending == NULL && (failed || !pod_is_sized(b->pod, o));
+    const char *error = o->resize_error == NULL ? "" : o->resize_error;
     if (pending != NULL)
         put_condition(b, conditions, "PodResizePending", true, pending, o->resize_why);
-    if (acts)
-        put_condition(b, conditions, "PodResizeInProgress", true, failed ? "Error" : "", failed ? o->resize_why : "");
-    if (pending != NULL || acts)
+    if (o->resizing)
+        put_generation(b, put_condition(b, conditions, "PodResizeInProgress", true, *error == '\0' ? "" : "Error", error),
+                       o->resizing_generation);
+    if ((pending != NULL || o->resizing) && json_string_at(b->pod->tree, "status.resize").size > 0)
         json_set_str(b->d, status, "resize", pending != NULL ? pending : "InProgress");
     else
         json_set(b->d, status, "resize", json_new_null(b->d));
+}
+
+static void put_restarting(struct builder *b, struct json *conditions, const char *phase)
+{
+    const char *over = strcmp(phase, "Succeeded") == 0 ? "PodCompleted" : strcmp(phase, "Failed") == 0 ? "PodFailed" : "";
+    const bool holds = b->observed->restarting_all && *over == '\0';
+    put_condition(b, conditions, "AllContainersRestarting", holds, holds ? "RestartAllContainersStarted" : over,
+                  holds ? "container exited with restart policy rule" : "");
 }
 
 static void put_conditions(struct builder *b, struct json *status, const char *phase)
 {
     struct json *conditions = json_new_array(b->d);
     struct buf message = {0};
-    bool initialized = pod_init_done(b->pod, b->observed), over = strcmp(phase, "Succeeded") == 0;
+    const bool over = strcmp(phase, "Succeeded") == 0, can_restart = pod_can_restart_all(b->pod);
+    const bool was_initialized = slice_is(json_string_at(condition_find(b->o->previous, "Initialized"), "status"), "True");
+    const bool initialized = pod_init_done(b->pod, b->observed) || (can_restart && was_initialized);
     put_condition(b, conditions, "PodReadyToStartContainers", b->observed->sandbox == POD_SANDBOX_READY, "", "");
     unready(b, true, "incomplete", &message);
     put_condition(b, conditions, "Initialized", initialized,
@@ -315,6 +338,8 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
                   initialized || message.data == NULL ? "" : message.data);
     put_ready_conditions(b, conditions, phase);
     put_condition(b, conditions, "PodScheduled", true, "", "");
+    if (can_restart)
+        put_restarting(b, conditions, phase);
     const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0; /* that one never ran */
     if (ends)
         put_condition(b, conditions, "DisruptionTarget", true, "TerminationByKubelet",
@@ -327,6 +352,51 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
             json_append(conditions, json_copy(b->d, at.value));
     json_set(b->d, status, "conditions", conditions);
     buf_release(&message);
+}
+
+/* --- the resources of the whole pod --- */
+
+static void amounts_put(struct amounts *a, int64_t cpu_milli, int64_t memory_bytes)
+{
+    if (cpu_milli > 0)
+        amounts_set(a, SLICE("cpu"), (struct quantity){(__int128)cpu_milli * 1000000, QUANTITY_DECIMAL});
+    if (memory_bytes > 0)
+        amounts_set(a, SLICE("memory"), (struct quantity){(__int128)memory_bytes * 1000000000, QUANTITY_BINARY});
+}
+
+/* The spec's amounts, with the CPU and memory that were granted. The spec's notation stays where they are the same. */
+static void put_amounts(struct builder *b, struct json *to, const char *key, const struct amounts *of_spec,
+                        struct pod_requests granted)
+{
+    struct amounts all = {.memory = of_spec->memory};
+    amounts_put(&all, granted.cpu_milli, granted.memory_bytes);
+    for (size_t i = 0; i < of_spec->count; i++) {
+        const struct amount *one = &of_spec->list[i];
+        const struct quantity *has = amounts_get(&all, one->name);
+        const bool is_resizable = slice_is(one->name, "cpu") || slice_is(one->name, "memory");
+        if (!is_resizable || (has != NULL && has->nano == one->is.nano))
+            amounts_set(&all, one->name, one->is);
+    }
+    if (all.count > 0)
+        json_set(b->d, to, key, amounts_to_json(&all, b->d));
+}
+
+/* `allocatedResources` are granted, `resources` are those of the pod's cgroup. */
+static void put_pod_resources(struct builder *b, struct json *status)
+{
+    struct arena arena = {0};
+    struct json *resources = json_new_object(b->d);
+    const struct pod_requests requests = pod_requests_of(b->pod);
+    const struct cgroup_limits limits = pod_cgroup_limits(b->pod);
+    const struct amounts all = pod_amounts(&arena, json_get(b->pod->tree, "spec"), "requests", true);
+    const struct amounts own_requests = amounts_from_json(&arena, json_get(b->pod->wanted.tree, "requests"));
+    const struct amounts own_limits = amounts_from_json(&arena, json_get(b->pod->wanted.tree, "limits"));
+    const struct json *before = json_get(b->o->previous, "resources");
+    put_amounts(b, status, "allocatedResources", &all, requests);
+    put_amounts(b, resources, "requests", &own_requests, requests);
+    put_amounts(b, resources, "limits", &own_limits, (struct pod_requests){limits.cpu_limit_milli, limits.memory_limit_bytes});
+    json_set(b->d, status, "resources", b->observed->resizing && before != NULL ? json_copy(b->d, before) : resources);
+    arena_clear(&arena);
 }
 
 static void put_addresses(struct builder *b, struct json *status)
@@ -345,6 +415,7 @@ struct json *pod_status_build(const struct pod_status_options *o, struct json_do
     struct json *status = json_new_object(d);
     const char *phase = pod_phase(o->pod, o->observed);
     json_set_str(d, status, "phase", phase);
+    put_generation(&b, status, o->pod->generation);
     if (o->observed->evicted[0] != '\0') {
         json_set_str(d, status, "reason", o->observed->evicted_reason);
         json_set_str(d, status, "message", o->observed->evicted);
@@ -359,6 +430,7 @@ struct json *pod_status_build(const struct pod_status_options *o, struct json_do
     if (started.size > 0)
         json_set_string(d, status, "startTime", started);
     put_containers(&b, status);
+    put_pod_resources(&b, status);
     json_set_str(d, status, "qosClass", pod_qos_text(o->pod->qos));
     return status;
 }

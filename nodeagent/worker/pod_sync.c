@@ -1,6 +1,7 @@
 #include "common/base.h"
 #include "nodeagent/worker/pod_sync.h"
 
+#include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -21,8 +22,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
 {
     c->state = POD_CONTAINER_RUNNING;
     c->image_hash = hash_bytes(slice_str(spec->image));
-    c->sized = spec->has;
-    c->sized.tree = NULL;
+    c->sized = pod_container_limits(spec);
     c->size_unknown = false;
     c->attempts = call->attempt + 1;
     c->term_sent = c->kill_sent = false;
@@ -76,16 +76,83 @@ void pod_observed_release(struct pod_observed_container *c)
 
 static bool has_failed(const struct pod_observed_container *c) { return c->exit != NULL && c->exit->code != 0; }
 
+/* The action of the first of restartPolicyRules that matches the container's last exit; empty: none does. */
+static struct slice rule_action(const struct pod_container *spec, const struct pod_observed_container *c)
+{
+    for (struct json_iterator rule = json_iterate(spec->restart_rules); c->exit != NULL && json_next(&rule);) {
+        bool is_listed = false;
+        for (struct json_iterator code = json_iterate(json_at(rule.value, "exitCodes.values")); json_next(&code);)
+            is_listed |= json_int_or(code.value, -1) == c->exit->code;
+        if (slice_is(json_string_at(rule.value, "exitCodes.operator"), is_listed ? "In" : "NotIn"))
+            return json_string_at(rule.value, "action");
+    }
+    return (struct slice){0};
+}
+
+static bool is_replaced(const struct pod_observed_container *c)
+{
+    return strcmp(c->kill_reason, POD_NEW_IMAGE) == 0 || strcmp(c->kill_reason, POD_NEW_SIZE) == 0;
+}
+
+static bool restarts_all(const struct pod_container *spec, const struct pod_observed_container *c)
+{
+    return c->state == POD_CONTAINER_ENDED && !is_replaced(c) && slice_is(rule_action(spec, c), "RestartAllContainers");
+}
+
+bool pod_can_restart_all(const struct pod *p)
+{
+    for (size_t i = 0; i < p->own_count; i++)
+        if (json_find(p->containers[i].restart_rules, "action", SLICE("RestartAllContainers")) != NULL)
+            return true;
+    return false;
+}
+
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c)
 {
-    bool failed = has_failed(c) || strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
-    if (p->containers[index].ephemeral)
+    const struct pod_container *spec = &p->containers[index];
+    const bool failed = has_failed(c) || strcmp(c->kill_reason, POD_NOT_LIVE) == 0 || strcmp(c->kill_reason, POD_NOT_STARTED) == 0;
+    if (spec->ephemeral)
         return false;
-    if (p->containers[index].sidecar || strcmp(c->kill_reason, POD_NEW_IMAGE) == 0 || strcmp(c->kill_reason, POD_NEW_SIZE) == 0)
+    if (spec->sidecar || is_replaced(c) || restarts_all(spec, c))
         return true;
-    if (p->containers[index].init)
-        return failed && p->restart != POD_RESTART_NEVER;
-    return p->restart == POD_RESTART_ALWAYS || (p->restart == POD_RESTART_ON_FAILURE && failed);
+    if (spec->init && !failed)
+        return false;
+    return slice_is(rule_action(spec, c), "Restart") || spec->restart == POD_RESTART_ALWAYS ||
+           (spec->restart == POD_RESTART_ON_FAILURE && failed);
+}
+
+/* A sidecar that is stopped because its pod has finished restarts nothing. */
+void pod_observe_rules(const struct pod *p, struct pod_observed *o)
+{
+    bool matches = o->restarting_all;
+    for (size_t i = 0; i < p->own_count; i++)
+        matches |= restarts_all(&p->containers[i], &o->containers[i]);
+    o->restarting_all = matches && !p->deleting && !pod_is_over(p, o);
+}
+
+void pod_observe_container_reset(struct pod_observed_container *c)
+{
+    const struct runtime_exit exit = {.code = 137, .reset = true, .finished_ms = c->exit->finished_ms, .message = POD_RESET_MESSAGE};
+    pod_observe_exit(c, &exit);
+    pod_observe_last(c, c);
+    c->state = POD_CONTAINER_NEW;
+    c->initialized = false;
+    (void)snprintf(c->reason, sizeof c->reason, POD_RESET_REASON);
+    (void)snprintf(c->message, sizeof c->message, POD_RESET_MESSAGE);
+}
+
+/* Only the container that caused it keeps its back-off, which keeps the pod from restarting in a tight loop. */
+void pod_observe_reset(const struct pod *p, struct pod_observed *o)
+{
+    for (size_t i = 0; i < p->own_count; i++) {
+        struct pod_observed_container *c = &o->containers[i];
+        if (c->state != POD_CONTAINER_ENDED)
+            continue;
+        if (!restarts_all(&p->containers[i], c))
+            c->start_backoff = (struct pod_backoff){0};
+        pod_observe_container_reset(c);
+    }
+    o->restarting_all = false;
 }
 
 static bool is_complete(const struct pod_observed_container *c)
@@ -155,6 +222,8 @@ const char *pod_phase(const struct pod *p, const struct pod_observed *o)
 {
     const bool never = pod_is_abandoned(p, o); /* what has not started never will, and a Job waits for a final phase */
     bool waiting = false, active = false, failed = false;
+    if (o->restarting_all && !o->expired) /* the exits of the killed containers do not count */
+        return pod_init_done(p, o) ? "Running" : "Pending";
     if (o->expired || init_failed(p, o))
         return "Failed";
     if (!pod_init_done(p, o))
@@ -178,7 +247,8 @@ bool pod_is_over(const struct pod *p, const struct pod_observed *o)
 
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c)
 {
-    return c->state != POD_CONTAINER_RUNNING || (!c->size_unknown && pod_resources_equal(&c->sized, &spec->has));
+    const struct pod_resources limits = pod_container_limits(spec);
+    return c->state != POD_CONTAINER_RUNNING || (!c->size_unknown && pod_resources_equal(&c->sized, &limits));
 }
 
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o)
@@ -343,6 +413,18 @@ static struct pod_action run_own(const struct pod *p, const struct pod_observed 
     return wait_for(wait_ms);
 }
 
+/* As under a kubelet, there is no grace period and no preStop hook. The sandbox and the volumes stay. */
+static struct pod_action restart_all(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
+{
+    bool running = false;
+    for (size_t i = 0; i < p->own_count; i++) {
+        if (stands(&o->containers[i]))
+            return stop(p, i, o, 0, now_ms);
+        running |= o->containers[i].state == POD_CONTAINER_RUNNING;
+    }
+    return running ? wait_for(POD_NEVER) : act(POD_RESET_ALL, 0);
+}
+
 static struct pod_action run(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
 {
     if (o->sandbox == POD_SANDBOX_READY && o->limits == POD_LIMITS_STALE) /* a container may start with more than its pod had */
@@ -371,6 +453,8 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
         return release_volumes(o, now_ms);
     if (p->unsupported != NULL || pod_is_over(p, o))
         return wait_for(POD_NEVER);
+    if (o->restarting_all)
+        return restart_all(p, o, now_ms);
     struct pod_action a = run(p, o, now_ms);
     if (a.kind == POD_WAIT && o->sandbox == POD_SANDBOX_READY && o->limits == POD_LIMITS_OPEN && pod_is_sized(p, o))
         return now_ms < o->resize_retry_at_ms ? wait_for(MIN(a.wait_ms, left(o->resize_retry_at_ms, now_ms))) : act(POD_SET_LIMITS, 0);

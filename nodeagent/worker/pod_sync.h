@@ -23,8 +23,10 @@
 enum pod_sandbox_state { POD_SANDBOX_NONE, POD_SANDBOX_READY, POD_SANDBOX_ENDED };
 enum pod_container_state { POD_CONTAINER_NEW, POD_CONTAINER_RUNNING, POD_CONTAINER_ENDED };
 
-/* Of all containers together. While those of a pod are resized, nothing but their own limits binds them: no sum of old and
- * new ones would always do. */
+#define POD_RESET_REASON "RestartingAllContainers"
+#define POD_RESET_MESSAGE "The container is removed because RestartAllContainers in place"
+
+/* Of all containers together. While those of a pod are resized, they are OPEN: the larger of the old and the new ones. */
 enum pod_limits_state { POD_LIMITS_SET, POD_LIMITS_STALE, POD_LIMITS_OPEN };
 
 enum pod_hook_state { POD_HOOK_NONE, POD_HOOK_RUNNING, POD_HOOK_OVER };
@@ -82,7 +84,12 @@ struct pod_observed {
     uint64_t volumes_retry_at_ms; /* after a failure */
     enum pod_limits_state limits;
     enum pod_resize resize;
-    char resize_why[ERR_MESSAGE_MAX]; /* why it is not granted, or could not be carried out; "" else */
+    char resize_why[ERR_MESSAGE_MAX]; /* why it is not granted; "" else */
+    int64_t deferred_ms;              /* wall: since when it is deferred; 0: it is not */
+    bool resizing;                    /* a granted resize is not in force yet */
+    int64_t resizing_generation;      /* of the pod when that was granted */
+    char *resize_error;               /* why it could not be carried out; NULL: no failure. The worker frees it */
+    bool restarting_all;              /* a rule with RestartAllContainers has matched, and containers are being killed */
     uint64_t resize_retry_at_ms;      /* after a failure */
     bool expired;  /* the node ends it: activeDeadlineSeconds are over, or `evicted` says why */
     char evicted[ERR_MESSAGE_MAX]; /* why the node does not keep it; "": it does */
@@ -102,6 +109,7 @@ enum pod_action_kind {
     POD_RESIZE_CONTAINER, /* its cgroup gets what it has been granted */
     POD_SIGNAL_CONTAINER, /* `signal` */
     POD_PRE_STOP,         /* begin the preStop hook of container `index`; its grace period runs from here */
+    POD_RESET_ALL,        /* all containers have ended for RestartAllContainers: pod_observe_reset */
     POD_OPEN_LIMITS,      /* of the pod, before its containers are resized */
     POD_SET_LIMITS,       /* and after that */
     POD_RELEASE_VOLUMES,  /* storage drivers take back what they have mounted */
@@ -129,11 +137,15 @@ void pod_observe_last(struct pod_observed_container *c, const struct pod_observe
 void pod_observed_release(struct pod_observed_container *c);
 
 void pod_observe_initialized(const struct pod *p, struct pod_observed *o); /* before each pod_sync */
+void pod_observe_rules(const struct pod *p, struct pod_observed *o);       /* likewise: sets `restarting_all` */
+void pod_observe_reset(const struct pod *p, struct pod_observed *o);       /* the pod's containers start from the beginning */
+void pod_observe_container_reset(struct pod_observed_container *c);        /* one of them, which has ended */
 void pod_observe_sandbox(const struct pod *p, struct pod_observed *o);     /* a new sandbox is initialised anew */
 /* A container that does not run and gets another image in `next` forgets its back-offs and the old image. */
 void pod_observe_images(const struct pod *p, const struct pod *next, struct pod_observed *o);
 
 bool pod_init_done(const struct pod *p, const struct pod_observed *o);
+bool pod_can_restart_all(const struct pod *p); /* a container has a rule with RestartAllContainers */
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c);
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c);
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all that run have the limits they were granted */

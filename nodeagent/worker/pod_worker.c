@@ -15,9 +15,11 @@
 #include <stdio.h>
 
 #include "common/kube/condition.h"
+#include "common/kube/fields.h"
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "nodeagent/image/credential_providers.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/pod_status.h"
@@ -392,7 +394,7 @@ static void image_got(struct pod_worker *w, int status, const struct err *why)
         c->image_backoff = (struct pod_backoff){0};
         c->reason[0] = c->message[0] = '\0';
         tell(w, spec->name, false, "Pulled",
-             w->call.pulled ? "Successfully pulled image \"%s\"" : "Container image \"%s\" already present on machine", spec->image);
+             w->call.pulled ? "Successfully pulled image \"%s\"" : "Container image \"%s\" already present on machine and can be accessed by the pod", spec->image);
         return;
     }
     if (status == ERR_CANCELED)
@@ -437,8 +439,8 @@ static void container_started(struct pod_worker *w, int status, const struct err
         pod_observe_last(c, c);
         pod_observe_start(spec, c, &w->call, now_ms(w));
         c->post_starting = spec->post_start.kind != POD_HANDLER_NONE;
-        tell(w, spec->name, false, "Created", "Created container: %s", spec->name);
-        tell(w, spec->name, false, "Started", "Started container %s", spec->name);
+        tell(w, spec->name, false, "Created", "Container created");
+        tell(w, spec->name, false, "Started", "Container started");
         if (w->call.notice != NULL)
             tell(w, spec->name, true, "ImageSettingChanged", "%s", w->call.notice);
         if (w->call.skipped_variables > 0)
@@ -479,34 +481,51 @@ static void signalled(struct pod_worker *w, int status, const struct err *why)
     }
 }
 
+static void resize_tell(struct pod_worker *w, const char *reason, const char *what, const char *error)
+{
+    const bool is_pending = strcmp(reason, "ResizeDeferred") == 0 || strcmp(reason, "ResizeInfeasible") == 0;
+    struct buf text = {0};
+    pod_resize_describe(w->pod, is_pending, is_pending ? w->pod->generation : w->observed.resizing_generation, error, &text);
+    tell(w, NULL, *error != '\0', reason, "Pod resize %s: %s", what, text.data);
+    buf_release(&text);
+}
+
+static void resize_error_clear(struct pod_worker *w)
+{
+    mem_free(w->observed.resize_error);
+    w->observed.resize_error = NULL;
+}
+
+/* The message has the current memory usage. Only the first is reported, or each retry would write the status. */
+static void resize_failed(struct pod_worker *w, const struct err *why)
+{
+    w->observed.resize_retry_at_ms = now_ms(w) + RESIZE_RETRY_MS;
+    if (w->observed.resize_error != NULL)
+        return;
+    w->observed.resizing = true;
+    w->observed.resize_error = mem_strdup(why->message);
+    resize_tell(w, "ResizeError", "error", why->message);
+}
+
 static void limits_changed(struct pod_worker *w, int status, const struct err *why)
 {
     const bool opening = w->action.kind == POD_OPEN_LIMITS;
-    if (status < 0) {
-        log_warn(w->o->env->log, "cannot change the limits of a pod", "uid=%s why=%s", w->uid, why->message);
-        w->observed.resize_retry_at_ms = now_ms(w) + RESIZE_RETRY_MS;
-    }
+    if (status < 0)
+        resize_failed(w, why);
     if (status == 0 || opening) /* if they stand in the way, the containers' will be refused */
         w->observed.limits = opening ? POD_LIMITS_OPEN : POD_LIMITS_SET;
 }
 
 static void container_resized(struct pod_worker *w, int status, const struct err *why)
 {
-    const struct pod_container *spec = &w->pod->containers[w->action.index];
     struct pod_observed_container *c = &w->observed.containers[w->action.index];
-    if (status == 0) {
-        c->sized = spec->has;
-        c->sized.tree = NULL;
-        if (!c->size_unknown)
-            tell(w, spec->name, false, "ResizeCompleted", "Container %s resized", spec->name);
-        c->size_unknown = false;
-        w->observed.resize_why[0] = '\0';
+    if (status < 0) {
+        resize_failed(w, why);
         return;
     }
-    w->observed.resize_retry_at_ms = now_ms(w) + RESIZE_RETRY_MS;
-    if (strcmp(w->observed.resize_why, why->message) != 0)
-        tell(w, spec->name, true, "ResizeError", "%s", why->message);
-    (void)snprintf(w->observed.resize_why, sizeof w->observed.resize_why, "%s", why->message);
+    c->sized = pod_container_limits(&w->pod->containers[w->action.index]);
+    c->size_unknown = false;
+    resize_error_clear(w);
 }
 
 /* Volumes are tried again sooner than people want to hear of them. */
@@ -639,7 +658,7 @@ static void act(struct pod_worker *w)
     const struct pod_container *spec = of_container ? &w->pod->containers[w->action.index] : NULL;
     struct pod_observed_container *c = of_container ? &w->observed.containers[w->action.index] : NULL;
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
-                                    .signal = w->action.signal, .unlimited = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched, .done = on_called, .data = w};
+                                    .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched, .done = on_called, .data = w};
     (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
@@ -828,6 +847,8 @@ static void fetch(struct pod_worker *w)
     }
     if (w->action.kind != POD_FETCH && map_get(w->o->services, slice_str(w->pod->namespace)) != NULL)
         drop_services(w, wanted);
+    if (w->action.kind == POD_GET_IMAGE || (w->action.kind == POD_WRITE_VOLUMES && w->observed.sandbox == POD_SANDBOX_NONE))
+        (void)credential_providers_want(w->o->providers, w->pod, wanted);
     w->fetching = true;
     w->fetch.done = on_fetched;
     w->fetch.data = w;
@@ -922,13 +943,18 @@ static void follow_images(struct pod_worker *w)
 static void resize_begin(struct pod_worker *w)
 {
     pod_resize_grant(w->pod);
+    w->observed.resizing = true;
+    w->observed.resizing_generation = w->pod->generation;
+    w->observed.resize_retry_at_ms = 0;
+    resize_error_clear(w);
+    resize_tell(w, "ResizeStarted", "started", "");
     w->observed.refresh_due |= w->pod->has_files; /* they may tell of resources */
     if (w->observed.sandbox == POD_SANDBOX_READY)
         w->observed.limits = POD_LIMITS_STALE;
     for (size_t i = 0; i < w->pod->own_count; i++) {
         const struct pod_container *spec = &w->pod->containers[i];
         struct pod_observed_container *c = &w->observed.containers[i];
-        const struct pod_resources *was = &c->sized, *has = &spec->has;
+        const struct pod_resources limits = pod_container_limits(spec), *was = &c->sized, *has = &limits;
         const bool cpu = was->cpu_request_milli != has->cpu_request_milli || was->cpu_limit_milli != has->cpu_limit_milli;
         const bool memory = was->memory_request_bytes != has->memory_request_bytes || was->memory_limit_bytes != has->memory_limit_bytes;
         if (c->state != POD_CONTAINER_RUNNING || c->size_unknown || c->kill_reason[0] != '\0' ||
@@ -939,32 +965,44 @@ static void resize_begin(struct pod_worker *w)
     }
 }
 
-/* How long it takes until it is looked at again; POD_NEVER: nobody asks, or in vain. */
-static uint64_t follow_resize(struct pod_worker *w)
+/* A new sandbox and new containers get the granted resources anyway. */
+static void resize_end_check(struct pod_worker *w)
 {
     struct pod_observed *o = &w->observed;
-    char why[ERR_MESSAGE_MAX];
-    const bool asked = pod_resize_is_requested(w->pod);
+    const bool is_over = w->pod->deleting || pod_worker_is_over(w);
+    const bool is_done = pod_is_sized(w->pod, o) && (o->limits == POD_LIMITS_SET || o->sandbox != POD_SANDBOX_READY);
+    if (!o->resizing || !(is_over || is_done))
+        return;
+    o->resizing = false;
+    resize_error_clear(w);
+    if (!is_over)
+        resize_tell(w, "ResizeCompleted", "completed", "");
+}
+
+/* How long it takes until it is looked at again; POD_NEVER: nobody asks, or in vain. `is_new`: the spec has changed. */
+static uint64_t follow_resize(struct pod_worker *w, bool is_new)
+{
+    struct pod_observed *o = &w->observed;
     const enum pod_resize before = o->resize;
-    if (!asked && before == POD_RESIZE_GRANTED)
-        return POD_NEVER;
-    o->resize = POD_RESIZE_GRANTED;
-    o->resize_why[0] = '\0';
-    if (!asked || w->gone || w->pod->deleting || pod_is_over(w->pod, o))
-        return POD_NEVER;
-    o->resize = w->o->resize_judge(w->o->arg, w->pod, why);
-    (void)snprintf(o->resize_why, sizeof o->resize_why, "%s", why);
-    if (o->resize == POD_RESIZE_GRANTED)
+    const bool asked = pod_resize_is_requested(w->pod) && !w->pod->deleting && !pod_worker_is_over(w);
+    const struct pod_resize_rival own = pod_worker_rival(w);
+    o->resize = asked ? w->o->resize_judge(w->o->arg, &own, o->resize_why) : POD_RESIZE_GRANTED;
+    const bool is_deferred = o->resize == POD_RESIZE_DEFERRED;
+    if (!is_deferred || o->deferred_ms == 0)
+        o->deferred_ms = is_deferred ? clock_wall_ms(&w->o->env->clock) : 0;
+    if (asked && o->resize == POD_RESIZE_GRANTED)
         resize_begin(w);
-    else if (o->resize != before)
-        tell(w, NULL, true, o->resize == POD_RESIZE_DEFERRED ? "ResizeDeferred" : "ResizeInfeasible", "%s", why);
-    return o->resize == POD_RESIZE_DEFERRED ? RESIZE_RETRY_MS : POD_NEVER;
+    else if (asked && (o->resize != before || is_new))
+        resize_tell(w, is_deferred ? "ResizeDeferred" : "ResizeInfeasible", is_deferred ? "Deferred" : "Infeasible", o->resize_why);
+    resize_end_check(w);
+    return is_deferred ? RESIZE_RETRY_MS : POD_NEVER;
 }
 
 static void step(struct pod_worker *w)
 {
     if (w->closing || w->state != WORKER_IDLE || w->pod == NULL)
         return;
+    const bool is_new_spec = w->next != NULL && w->next->generation != w->pod->generation;
     if (w->next != NULL) {
         w->observed.refresh_due |= w->next->has_files && meta_differs(w->pod, w->next);
         if (w->next->deleting && !w->pod->deleting) /* failed starts must not delay its removal */
@@ -977,9 +1015,10 @@ static void step(struct pod_worker *w)
         w->next = NULL;
     }
     loop_timer_stop(&w->o->env->loop, &w->timer);
+    pod_observe_rules(w->pod, &w->observed);
     uint64_t expires_ms = deadline_check(w);
     follow_images(w);
-    expires_ms = MIN(expires_ms, follow_resize(w));
+    expires_ms = MIN(expires_ms, follow_resize(w, is_new_spec));
     pod_observe_initialized(w->pod, &w->observed);
     probes_sync(w->probes, w->pod, &w->observed);
     w->action = pod_sync(w->pod, w->gone, &w->observed, now_ms(w));
@@ -1022,10 +1061,14 @@ static void step(struct pod_worker *w)
         move(w, WORKER_ACTING);
         drivers_ask(w);
         return;
+    case POD_RESET_ALL:
+        pod_observe_reset(w->pod, &w->observed);
+        wake(w);
+        return;
     case POD_PRE_STOP: pre_stop(w, w->action.index); return;
     case POD_GET_IMAGE:
         move(w, WORKER_ACTING);
-        if (w->pod->pull_secret_count > 0 && !w->has_credentials) {
+        if (!w->has_credentials && (w->pod->pull_secret_count > 0 || credential_providers_want(w->o->providers, w->pod, NULL))) {
             fetch(w);
             return;
         }
@@ -1110,11 +1153,10 @@ static void adopt_probes(struct pod_worker *w, const char *name, struct pod_obse
 static void adopt_size(struct pod_worker *w, struct pod_observed_container *c)
 {
     const size_t index = (size_t)(c - w->observed.containers);
-    c->sized = w->pod->containers[index].has;
-    c->size_unknown = index < w->pod->own_count && !w->pod->is_static && c->sized.tree != NULL && !pod_resize_is_reported(w->pod, index);
+    c->sized = pod_container_limits(&w->pod->containers[index]);
+    c->size_unknown = index < w->pod->own_count && !w->pod->is_static && w->pod->containers[index].has.tree != NULL && !pod_resize_is_reported(w->pod, index);
     if (c->size_unknown)
         w->observed.limits = POD_LIMITS_STALE;
-    c->sized.tree = NULL;
 }
 
 static void found_release(struct pod_worker *w)
@@ -1148,16 +1190,44 @@ static void adopt_found(struct pod_worker *w)
     found_release(w);
 }
 
+/* The status has what an earlier agent had begun of a resize. */
+static void adopt_resize(struct pod_worker *w)
+{
+    const struct json *status = json_get(w->pod->tree, "status"), *acting = condition_find(status, "PodResizeInProgress");
+    int64_t deferred_us;
+    pod_resize_recall(w->pod);
+    if (acting != NULL || json_string_at(status, "resize").size > 0)
+        w->observed.limits = POD_LIMITS_STALE;
+    w->observed.resizing = acting != NULL;
+    w->observed.resizing_generation = json_int_at(acting, "observedGeneration", 0);
+    if (time_parse(json_string_at(condition_find(status, "PodResizePending"), "lastTransitionTime"), &deferred_us) == 0)
+        w->observed.deferred_ms = deferred_us / 1000;
+}
+
+/* Likewise of RestartAllContainers. On disk, a container that it has killed looks like one that has failed. */
+static void adopt_restart(struct pod_worker *w)
+{
+    const struct json *status = json_get(w->pod->tree, "status");
+    w->observed.restarting_all = slice_is(json_string_at(condition_find(status, "AllContainersRestarting"), "status"), "True");
+    for (size_t i = 0; i < w->pod->own_count; i++) {
+        struct pod_observed_container *c = &w->observed.containers[i];
+        const struct json *list = json_get(status, i < w->pod->init_count ? "initContainerStatuses" : "containerStatuses");
+        const struct json *last = json_at(json_find(list, "name", slice_str(w->pod->containers[i].name)), "lastState.terminated");
+        if (c->state == POD_CONTAINER_ENDED && slice_is(json_string_at(last, "reason"), POD_RESET_REASON) &&
+            slice_is(json_string_at(last, "containerID"), c->container_id))
+            pod_observe_container_reset(c);
+    }
+}
+
 static void first_pod(struct pod_worker *w, struct pod *p)
 {
     w->pod = p;
     w->accepted_ms = clock_wall_ms(&w->o->env->clock);
     w->observed.containers = mem_zalloc(p->container_count * sizeof *w->observed.containers);
     struct slice phase = json_string_at(p->tree, "status.phase");
-    pod_resize_recall(p);
-    if (json_string_at(p->tree, "status.resize").size > 0)
-        w->observed.limits = POD_LIMITS_STALE; /* it may have been interrupted */
+    adopt_resize(w);
     adopt_found(w);
+    adopt_restart(w);
     w->observed.refresh_due = (p->has_files || p->has_claims) && w->observed.sandbox == POD_SANDBOX_READY;
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
@@ -1345,6 +1415,7 @@ void pod_worker_free(struct pod_worker *w)
     for (size_t i = 0; w->observed.containers != NULL && i < w->pod->container_count; i++)
         pod_observed_release(&w->observed.containers[i]);
     mem_free(w->observed.containers);
+    mem_free(w->observed.resize_error);
     pod_free(w->pod);
     pod_free(w->next);
     mem_free(w->found_namespace);
@@ -1358,6 +1429,8 @@ void pod_worker_free(struct pod_worker *w)
 
 const char *pod_worker_uid(const struct pod_worker *w) { return w->uid; }
 const struct pod *pod_worker_pod(const struct pod_worker *w) { return w->pod; }
+
+struct pod_resize_rival pod_worker_rival(const struct pod_worker *w) { return (struct pod_resize_rival){w->pod, w->observed.deferred_ms}; }
 
 bool pod_worker_has_sandbox(const struct pod_worker *w) { return w->observed.sandbox != POD_SANDBOX_NONE; }
 

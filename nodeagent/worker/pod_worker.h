@@ -11,6 +11,7 @@
 #include "nodeagent/worker/pod_sync.h"
 #include "nodeagent/runtime/runtime.h"
 
+struct credential_providers;
 struct pod_worker;
 
 struct pod_worker_options {
@@ -19,13 +20,14 @@ struct pod_worker_options {
     struct kube_client *client;
     struct events *events;
     struct csi *csi; /* NULL: no storage drivers */
+    const struct credential_providers *providers; /* NULL: none */
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
     const char *host_ip;
     const char *self, *root; /* the agent's executable and directory */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
     bool (*claim_used)(void *arg, const struct pod *p, const char *claim); /* by another pod that runs here */
-    enum pod_resize (*resize_judge)(void *arg, const struct pod *p, char *why); /* as pod_resize_decide */
+    enum pod_resize (*resize_judge)(void *arg, const struct pod_resize_rival *own, char *why); /* as pod_resize_decide */
     void (*sandbox_tried)(void *arg, const char *uid, const struct err *why); /* why it did not start; NULL: it did */
     void (*ended)(void *arg); /* of a pod that the node does not keep: pod_worker_is_ending may be false now */
     void *arg;
@@ -44,6 +46,7 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
 /* The pod fails, and ends within `grace_ms` or its own grace period, whichever is shorter. `reason`, a literal, is its status's. */
 void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, int64_t grace_ms);
 
+struct pod_resize_rival pod_worker_rival(const struct pod_worker *w);
 bool pod_worker_has_sandbox(const struct pod_worker *w);
 bool pod_worker_is_over(const struct pod_worker *w);          /* Succeeded, Failed, or about to be */
 bool pod_worker_is_being_evicted(const struct pod_worker *w); /* and still has something of the node */

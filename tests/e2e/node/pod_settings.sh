@@ -177,16 +177,14 @@ if [ -d /sys/fs/cgroup/cpu ]; then
 else
     cpu_is() { [ "$(limit_of . main/cpu.max) $(limit_of . cpu.max)" = "$1 100000 $1 100000" ]; }
 fi
-sized() { [ "$(kubectl get pod sized -o 'jsonpath={.status.resize}|{.status.containerStatuses[0].resources.limits}|{.status.containerStatuses[0].restartCount}')" = "$1" ]; }
+sized() { [ "$(kubectl get pod sized -o 'jsonpath={.status.conditions[?(@.type=="PodResizePending")].reason}|{.status.containerStatuses[0].resources.limits}|{.status.containerStatuses[0].restartCount}')" = "$1" ]; }
 cpu_is 20000 || fail "its limit at first: $(limit_of cpu main/cpu.cfs_quota_us)"
 resize '{"limits":{"cpu":"300m"}}' >/dev/null || fail "resize"
 until_true 10 "more cpu, without a restart" sized '|{"cpu":"300m","memory":"64Mi"}|0'
 until_true 5 "the kernel knows" cpu_is 30000
 resize '{"limits":{"memory":"48Mi"}}' >/dev/null || fail "resize"
 until_true 10 "less memory, started anew" sized '|{"cpu":"300m","memory":"48Mi"}|1'
-resize '{"requests":{"cpu":"900"},"limits":{"cpu":"900"}}' >/dev/null || fail "resize"
-until_true 10 "more than the node has" sized 'Infeasible|{"cpu":"300m","memory":"48Mi"}|1'
-expect "why" "enough capacity: cpu, requested: 900000" "$(kubectl get pod sized -o 'jsonpath={.status.conditions[?(@.type=="PodResizePending")].message}')"
+expect "more than the node has" "Forbidden" "$(resize '{"requests":{"cpu":"900"},"limits":{"cpu":"900"}}')"
 expect "a container that is not there" "may not be added or removed on resize" "$(kubectl patch pod sized --subresource resize -p '{"spec":{"containers":[{"name":"man"}]}}' 2>&1)"
 kubectl delete pod sized --now >/dev/null 2>&1 || fail "delete"
 

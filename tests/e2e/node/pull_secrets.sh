@@ -39,6 +39,16 @@ until_true 20 "the pod's own" runs guest
 image_id() { kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].imageID}'; }
 expect "imageID is the registry's digest" "^$registry/keelson/demo@$digest$" "$(image_id guest)"
 
+step "the pulled image is only for pods with these credentials"
+local_pod() { pod "$1" "\"nodeName\": \"node-1\", $3" | sed "s/Always/$2/"; } # name, pull policy, more of its spec
+kubectl create secret docker-registry copy --docker-server="$registry" --docker-username=ann --docker-password=sesame >/dev/null || fail "secret"
+{ local_pod borrower IfNotPresent "" && local_pod sneak Never "" && local_pod friend Never '"imagePullSecrets": [{"name": "copy"}],'; } |
+    kubectl create -f - >/dev/null || fail "create"
+until_true 20 "the registry decides" refused borrower
+until_output 20 "it counts as absent" ErrImageNeverPull kubectl get pod sneak
+until_true 20 "the same password in another Secret" runs friend
+kubectl delete pod borrower sneak friend --now >/dev/null 2>&1 || fail "delete"
+
 step "a stale Secret before one with a wildcard and without the field auth; the unchanged manifest is not downloaded"
 kubectl create secret generic plain --type kubernetes.io/dockerconfigjson \
     --from-literal=.dockerconfigjson="{\"auths\": {\"$network.*:5000/\": {\"username\": \"ann\", \"password\": \"sesame\"}}}" >/dev/null || fail "secret"

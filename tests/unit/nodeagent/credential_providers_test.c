@@ -26,7 +26,10 @@ static void configurations_are_validated(void **state)
         {HEAD "providers: [" NAMED("argv: []") "]", "providers[0].argv: unknown field"},
         {HEAD "providers: [" NAMED("args: [1]") "]", "providers[0].args must"},
         {HEAD "providers: [" NAMED("env: [{value: v}]") "]", "providers[0].env must"},
-        {HEAD "providers: [" NAMED("tokenAttributes: {}") "]", "tokenAttributes is not supported"},
+        {HEAD "providers: [" NAMED("tokenAttributes: {}") "]", "serviceAccountTokenAudience is required"},
+        {HEAD
+         "providers: [" NAMED("tokenAttributes: {serviceAccountTokenAudience: a, requireServiceAccount: true}") "]",
+         "cacheType must"},
         {HEAD "providers: [" NAMED("") ", " NAMED("") "]", "providers[1].name is already used"},
         {HEAD "providers: [" PROVIDER("name: ../p, defaultCacheDuration: 0s") "]", "providers[0].name must"},
         {HEAD "providers: [" PROVIDER("name: p") "]", "providers[0].defaultCacheDuration must"},
@@ -148,9 +151,53 @@ static void queries_for_one_image_share_a_run_and_survive_a_cancel(void **state)
     arena_clear(&arena);
 }
 
+static void a_plugin_gets_the_token_and_annotations_that_it_names(void **state)
+{
+    (void)state;
+#define ACCOUNT(uid, annotations, token)                                                                               \
+    "{\"uid\":\"" uid "\",\"annotations\":{" annotations "},\"tokens\":{" token "}}"
+    static const char *const accounts[] = {ACCOUNT("u", "\"role\":\"r\",\"other\":\"o\"", "\"a\":\"t1\""),
+                                           ACCOUNT("u", "\"role\":\"r\"", "\"a\":\"t2\""),
+                                           ACCOUNT("v", "\"role\":\"r\"", "\"a\":\"t3\""),
+                                           ACCOUNT("u", "", "\"a\":\"t4\""),
+                                           ACCOUNT("u", "\"role\":\"r\"", ""),
+                                           "null"};
+    static const int results[] = {0, 0, 0, ERR_NOT_FOUND, ERR_UNAVAILABLE, ERR_NOT_FOUND};
+    struct json_doc *d = json_doc_new();
+    struct json *list = json_new_array(d), *account;
+    struct credential_identity identities[ARRAY_LEN(accounts)];
+    struct credential_response response;
+    struct buf request = {0};
+    assert_ok(credential_plugin_config_add(
+        d,
+        SLICE(HEAD
+              "providers: [" NAMED("tokenAttributes: {serviceAccountTokenAudience: a, cacheType: ServiceAccount, "
+                                   "requireServiceAccount: true, requiredServiceAccountAnnotationKeys: [role]}") "]"),
+        list, NULL));
+    const struct json *provider = json_element(list, 0);
+    for (size_t i = 0; i < ARRAY_LEN(accounts); i++) {
+        assert_ok(json_parse(d, slice_str(accounts[i]), &account, NULL));
+        assert_int_equal(
+            credential_plugin_identity(provider, json_size(account) > 0 ? account : NULL, d, &identities[i], NULL),
+            results[i]);
+    }
+    assert_string_equal(identities[0].key, identities[1].key);
+    assert_string_not_equal(identities[0].key, identities[2].key);
+    credential_plugin_request(provider, "r.example/app", &identities[0], &request);
+    assert_non_null(
+        strstr(request.data, ",\"serviceAccountToken\":\"t1\",\"serviceAccountAnnotations\":{\"role\":\"r\"}}"));
+    assert_ok(credential_plugin_response(
+        provider, SLICE(RESPONSE("\"cacheKeyType\":\"Image\",\"auth\":{\"r\":{\"password\":\"t1\"}}")), d, &response,
+        NULL));
+    assert_int_equal(credential_plugin_check_token(provider, &response, SLICE("t1"), NULL), ERR_CORRUPT);
+    buf_release(&request);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_plugin_gets_the_token_and_annotations_that_it_names),
         cmocka_unit_test(configurations_are_validated),
         cmocka_unit_test(responses_are_validated),
         cmocka_unit_test(queries_for_one_image_share_a_run_and_survive_a_cancel),

@@ -31,6 +31,7 @@ struct fixture {
     bool over;
     struct timer look;
     size_t changes;
+    uint64_t period_ms;
 };
 
 /* --- the driver --- */
@@ -45,15 +46,17 @@ static void put(struct grpc_answer *ret, const struct protobuf_message *m, struc
 
 static void handle(void *arg, struct slice method, struct slice request, struct grpc_answer *ret)
 {
+    static int limit = 10; /* of the driver's process: each response has a lower one */
     const struct says *s = arg;
+    limit -= slice_is(method, csi_node_info.path) && limit > 8;
     struct json_doc *d = json_doc_new();
     struct json *heard = NULL;
     char *info =
         mem_printf("{\"type\":\"%s\",\"name\":\"%s\",\"endpoint\":\"%s\",\"supported_versions\":[\"0.3.0\",\"%s\"]}",
                    s->type, s->name, s->endpoint, s->version);
-    char *node = mem_printf("{\"node_id\":\"%s\",\"max_volumes_per_node\":9,\"accessible_topology\":{\"segments\":{"
+    char *node = mem_printf("{\"node_id\":\"%s\",\"max_volumes_per_node\":%d,\"accessible_topology\":{\"segments\":{"
                             "\"x.y/zone\":\"b\",\"x.y/rack\":\"a\"}}}",
-                            s->node_id);
+                            s->node_id, limit);
     if (slice_is(method, csi_registration_info.path))
         put(ret, csi_registration_info.response, d, info);
     else if (slice_is(method, csi_node_info.path))
@@ -90,6 +93,11 @@ static void driver_start(struct fixture *f)
 /* --- the node --- */
 
 static void on_changed(void *arg) { ((struct fixture *)arg)->changes++; }
+
+static uint64_t period_of(void *arg, const char *driver)
+{
+    return strcmp(driver, "d.e") == 0 ? ((struct fixture *)arg)->period_ms : 0;
+}
 
 static void on_closed(void *arg)
 {
@@ -132,7 +140,11 @@ static int setup(void **state)
     f->says = (struct says){.type = "CSIPlugin", .name = "d.e", .version = "1.0.0", .node_id = "here"};
     timer_init(&f->limit, on_limit);
     timer_init(&f->look, on_look);
-    struct csi_drivers_options o = {.env = uv_env_env(f->uv), .directory = f->folder, .changed = on_changed, .arg = f};
+    struct csi_drivers_options o = {.env = uv_env_env(f->uv),
+                                    .directory = f->folder,
+                                    .changed = on_changed,
+                                    .update_period_ms = period_of,
+                                    .arg = f};
     f->drivers = csi_drivers_new(&o);
     *state = f;
     return 0;
@@ -232,9 +244,24 @@ static void refusals(void **state)
     }
 }
 
+static bool has_lower_limit(struct fixture *f)
+{
+    const struct csi_driver *driver = csi_drivers_find(f->drivers, SLICE("d.e"));
+    return driver != NULL && driver->volumes_max == 8;
+}
+
+static void the_volume_limit_is_asked_for_again(void **state)
+{
+    struct fixture *f = *state;
+    f->period_ms = 1;
+    driver_start(f);
+    wait_until(f, has_lower_limit);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_volume_limit_is_asked_for_again, setup, teardown),
         cmocka_unit_test_setup_teardown(known_until_its_socket_goes, setup, teardown),
         cmocka_unit_test_setup_teardown(refusals, setup, teardown),
     };

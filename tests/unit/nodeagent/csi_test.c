@@ -230,9 +230,29 @@ static void records_outlive_the_agent(void **state)
     assert_int_equal(host_remove_tree(folder, NULL), 0);
 }
 
+static void tokens_can_go_in_secrets(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct json *object;
+    assert_ok(json_parse(d, SLICE("{\"spec\":{\"serviceAccountTokenInSecrets\":true}}"), &object, NULL));
+    const struct csi_volume v = {.pod = &(struct pod){.fs_group = -1},
+                                 .driver = &(struct csi_driver){0},
+                                 .handle = "h",
+                                 .target = "/t",
+                                 .object = object,
+                                 .tokens = json_new_object(d)};
+    const struct json *request = csi_publish_request(d, &v);
+    assert_slice_equal(json_string(json_get(json_get(request, "secrets"), "csi.storage.k8s.io/serviceAccount.tokens")),
+                       "{}");
+    assert_null(json_get(request, "volume_context"));
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(tokens_can_go_in_secrets),
         cmocka_unit_test_setup_teardown(staging_tells_all_of_the_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(publishing_tells_of_the_pod_on_request, setup, teardown),
         cmocka_unit_test_setup_teardown(access_modes_have_numbers, setup, teardown),

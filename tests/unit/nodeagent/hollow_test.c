@@ -95,9 +95,25 @@ static void addresses_are_given_once(void **state)
     assert_int_equal(more, HOLLOW_ADDRESSES - 2 - 3);
 }
 
+static void a_running_pod_reports_its_new_generation(void **state)
+{
+    (void)state;
+    struct buf kept = {0}, patch = {0};
+    hollow_digest(SLICE("{\"metadata\":{\"uid\":\"u\",\"generation\":2},\"status\":{\"phase\":\"Running\","
+                        "\"observedGeneration\":1}}"),
+                  &kept);
+    hollow_running(buf_slice(&kept), "100.64.3.9", "198.18.0.4", 0, &patch);
+    assert_non_null(strstr(
+        patch.data, "{\"observedGeneration\":2,\"conditions\":[{\"type\":\"Initialized\",\"observedGeneration\":2}"));
+    assert_null(strstr(patch.data, "containerStatuses"));
+    buf_release(&kept);
+    buf_release(&patch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_running_pod_reports_its_new_generation),
         cmocka_unit_test(a_waiting_pod_keeps_its_containers),
         cmocka_unit_test(a_running_pod_keeps_little),
         cmocka_unit_test(every_container_is_ready),

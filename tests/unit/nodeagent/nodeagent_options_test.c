@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "common/uv/uv_env.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/cgroup_node.h"
@@ -63,6 +64,9 @@ static void invalid_values_are_refused(void **state)
         {"--runtime-handlers=a=bin/x",
          "--runtime-handlers: 'a=bin/x' must be NAME=PROGRAM, with a DNS label and a program's name or absolute path"},
         {"--resolv-conf=resolv.conf", "--resolv-conf resolv.conf must be an absolute path"},
+        {"--allowed-unsafe-sysctls=net.*,kernel.*",
+         "--allowed-unsafe-sysctls: the sysctls \"kernel.\" are not known to be namespaced"},
+        {"--swap-behavior=UnlimitedSwap", "--swap-behavior UnlimitedSwap must be NoSwap or LimitedSwap"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct options o;
@@ -105,9 +109,84 @@ static void reservations_limit_all_pods_together(void **state)
     agent_options_release(&o);
 }
 
+static int parse_config(const char *settings, const char *flag, struct options *ret, struct err *reterr)
+{
+    char path[TEXT_FILE_PATH_MAX];
+    char *text = mem_printf("apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n%s", settings);
+    assert_ok(text_file_of(slice_str(text), path, NULL));
+    char *config = mem_printf("--config=%s", path);
+    const int rv = parse(config, flag, ret, reterr);
+    mem_free(text);
+    mem_free(config);
+    return rv;
+}
+
+/* The first part is what kubeadm writes. */
+static void a_kubelet_configuration_takes_effect(void **state)
+{
+    (void)state;
+    struct options o;
+    assert_ok(parse_config(
+        "authentication: {anonymous: {enabled: false}, webhook: {cacheTTL: 0s, enabled: true}, x509: {clientCAFile: "
+        "/etc/kubernetes/pki/ca.crt}}\n"
+        "authorization: {mode: Webhook, webhook: {cacheAuthorizedTTL: 0s}}\ncgroupDriver: systemd\nclusterDNS: "
+        "[10.96.0.10]\n"
+        "containerRuntimeEndpoint: ''\ncpuManagerReconcilePeriod: 0s\ncrashLoopBackOff: {}\nfileCheckFrequency: 0s\n"
+        "healthzBindAddress: 127.0.0.1\nhealthzPort: 10248\nlogging: {flushFrequency: 0, options: {json: "
+        "{infoBufferSize: '0'}}}\n"
+        "rotateCertificates: true\nstaticPodPath: /etc/kubernetes/manifests\n"
+        "maxPods: 20\npodPidsLimit: 99\nport: 1234\ncpuManagerPolicy: none\nmemorySwap: {swapBehavior: "
+        "LimitedSwap}\nfailSwapOn: true\n"
+        "evictionHard: {memory.available: 1Gi, nodefs.available: 0%}\nsystemReserved: {cpu: 1, memory: "
+        "1Gi}\nfeatureGates: {A: false}\n"
+        "registerWithTaints: [{key: k, effect: NoSchedule}]\nallowedUnsafeSysctls: [net.*, kernel.sem]\n"
+        "shutdownGracePeriodByPodPriority: [{priority: 7, shutdownGracePeriodSeconds: 9}]\n",
+        "--max-pods=30", &o, NULL));
+    const struct nodeagent_options a = agent_options_component(&o, NULL, "self");
+    assert_string_equal(o.ignored, "cgroupDriver, featureGates.A");
+    assert_int_equal(a.pods_max, 30);
+    assert_int_equal(a.pod_pids_max, 99);
+    assert_int_equal(a.manifests_every_ms, 20000);
+    assert_int_equal(a.reserved.cpu_milli, 1000);
+    assert_string_equal(a.manifests, "/etc/kubernetes/manifests");
+    assert_string_equal(a.cluster_dns, "10.96.0.10");
+    assert_string_equal(o.listen, "0.0.0.0:1234");
+    assert_string_equal(o.listen_http, "127.0.0.1:10248");
+    assert_true(a.policy.limited_swap && a.fails_with_swap);
+    static const char *const printed[] = {"\"port\":1234",
+                                          "\"evictionHard\":{\"memory.available\":\"1Gi\"}",
+                                          "\"allowedUnsafeSysctls\":[\"net.*\",\"kernel.sem\"]",
+                                          "\"registerWithTaints\":[{\"key\":\"k\",\"effect\":\"NoSchedule\"}]",
+                                          "\"memorySwap\":{\"swapBehavior\":\"LimitedSwap\"}",
+                                          "[{\"priority\":7,\"shutdownGracePeriodSeconds\":9}]"};
+    for (size_t i = 0; i < ARRAY_LEN(printed); i++)
+        if (strstr(a.configz, printed[i]) == NULL)
+            fail_msg("%s is not in %s", printed[i], a.configz);
+    agent_options_release(&o);
+
+    static const char *const refused[][2] = {
+        {"cpuManagerPolicy: static", "the CPU manager is not supported"},
+        {"memoryManagerPolicy: Static", "the memory manager is not supported"},
+        {"topologyManagerPolicy: restricted", "the topology manager is not supported"},
+        {"tracing: {samplingRatePerMillion: 1}", "tracing is not supported"},
+        {"allowedUnsafeSysctls: net.*", "allowedUnsafeSysctls has the wrong type"},
+        {"systemReserved: {cpu: '1,memory=1Gi'}", "systemReserved has the wrong type or an invalid character"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++) {
+        struct err err;
+        assert_int_equal(parse_config(refused[i][0], NULL, &o, &err), ERR_BAD_REQUEST);
+        assert_non_null(strstr(err.message, refused[i][1]));
+        agent_options_release(&o);
+    }
+    assert_ok(parse("--config=/r/older-manifests", NULL, &o, NULL));
+    assert_string_equal(agent_options_component(&o, NULL, "self").manifests, "/r/older-manifests");
+    agent_options_release(&o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_kubelet_configuration_takes_effect),
         cmocka_unit_test(a_chosen_network_finds_its_own_plugins_first),
         cmocka_unit_test(invalid_values_are_refused),
         cmocka_unit_test(reservations_limit_all_pods_together),

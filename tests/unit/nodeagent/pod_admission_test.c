@@ -7,7 +7,8 @@
 
 #define NODE                                                                                                           \
     "{'metadata':{'name':'n','labels':{'disk':'ssd'}},'spec':{'taints':[{'key':'a','effect':'NoSchedule'}]},"          \
-    "'status':{'allocatable':{'cpu':'1','memory':'1Gi','pods':'5','example.com/foo':'3'}}}"
+    "'status':{'features':{'supplementalGroupsPolicy':false},'allocatable':{'cpu':'1','memory':'1Gi','pods':'5','"     \
+    "example.com/foo':'3'}}}"
 #define MAIN(more) "'containers':[{'name':'c','image':'i'" more "}]"
 #define CPU(amount) MAIN(",'resources':{'requests':{'cpu':'" amount "'}}")
 #define PORT(more) MAIN(",'ports':[{'containerPort':1,'hostPort':80" more "}]")
@@ -50,6 +51,10 @@ static void verdicts(void **state)
     } rows[] = {
         {.spec = CPU("100m"), .verdict = ""},
         {.spec = CPU("101m"), .verdict = "OutOfcpu"},
+        {.spec = "'resources':{'requests':{'cpu':'101m'}}," MAIN(""), .verdict = "OutOfcpu"},
+        {.spec = "'securityContext':{'supplementalGroupsPolicy':'Strict'}," MAIN(""),
+         .verdict = "SupplementalGroupsPolicyNotSupported"},
+        {.spec = "'hostUsers':false,'hostNetwork':true," MAIN(""), .verdict = "PodFeatureUnsupported"},
         {.spec = MAIN(",'resources':{'requests':{'hugepages-2Mi':'2Mi'}}"), .verdict = "OutOfhugepages-2Mi"},
         {.spec = MAIN(",'resources':{'requests':{'example.com/foo':'4'}}"), .verdict = "OutOfexample.com/foo"},
         {.spec = MAIN(",'resources':{'requests':{'example.com/bar':'4'}}"), .verdict = ""},

@@ -8,6 +8,8 @@
 
 #include "common/mem.h"
 #include "nodeagent/runtime/oci_spec.h"
+#include "nodeagent/runtime/pod_etc.h"
+#include "nodeagent/pod/env_file.h"
 #include "nodeagent/pod/pod_support.h"
 
 static struct pod *parsed(const char *spec)
@@ -32,13 +34,8 @@ static void refusals_name_the_setting(void **state)
     } rows[] = {
         {ONE ",\"hostUsers\":false,\"hostPID\":true", "hostUsers false is not supported with hostNetwork, hostPID or hostIPC"},
         {ONE ",\"os\":{\"name\":\"windows\"}", "os.name windows of the pod is not supported"},
-        {ONE ",\"securityContext\":{\"sysctls\":[{\"name\":\"kernel.panic\",\"value\":\"1\"}]}",
-         "securityContext.sysctls kernel.panic is not supported: forbidden sysctl"},
-        {ONE ",\"hostNetwork\":true,\"securityContext\":{\"sysctls\":[{\"name\":\"net.ipv4.tcp_syncookies\",\"value\":\"1\"}]}",
-         "securityContext.sysctls net.ipv4.tcp_syncookies is not supported: forbidden sysctl"},
         {WITH("\"securityContext\":{\"procMount\":\"Unmasked\"}"),
-         "securityContext.procMount Unmasked of container a is not supported"},
-        {WITH("\"restartPolicy\":\"Always\""), "restartPolicy Always of container a is not supported"},
+         "securityContext.procMount Unmasked of container a requires hostUsers false"},
         {WITH("\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\",\"mountPropagation\":\"Bidirectional\"}]")
          ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]",
          "mountPropagation Bidirectional of volume mount v requires a privileged container, but a is not privileged"},
@@ -226,9 +223,77 @@ static void seccomp_and_groups(void **state)
     json_doc_free(d);
 }
 
+static void unsafe_sysctls_need_the_allowlist(void **state)
+{
+    (void)state;
+    static const char *const rows[][4] = {
+        {"net.ipv4.tcp_rmem", "", NULL, NULL},
+        {"net.core.somaxconn", "", NULL, "forbidden sysctl: \"net.core.somaxconn\" not allowlisted"},
+        {"net.core.somaxconn", "", "kernel.msg*,net/core/somaxconn", NULL},
+        {"kernel.msgmax", "", "kernel.msg*", NULL},
+        {"kernel.msgmax", ",\"hostIPC\":true", "kernel.msg*", "forbidden sysctl: \"kernel.msgmax\" not allowed with host ipc enabled"},
+        {"net.core.somaxconn", ",\"hostNetwork\":true", "net.*", "forbidden sysctl: \"net.core.somaxconn\" not allowed with host net enabled"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *spec = mem_printf(ONE ",\"securityContext\":{\"sysctls\":[{\"name\":\"%s\",\"value\":\"1\"}]}%s", rows[i][0], rows[i][1]);
+        struct pod *p = parsed(spec);
+        assert_ok(pod_sysctls_allowlist_check(rows[i][2], NULL));
+        assert_true(slice_equal(slice_str(pod_sysctls_refusal(p, rows[i][2], &p->arena)), slice_str(rows[i][3])));
+        pod_free(p);
+        mem_free(spec);
+    }
+}
+
+static void an_unmasked_proc_and_names_of_the_pod(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct buf hosts = {0}, resolver = {0};
+    struct pod *p = parsed(WITH("\"securityContext\":{\"procMount\":\"Unmasked\"}") ",\"hostUsers\":false,\"hostname\":\"h\",\"subdomain\":\"s\","
+                           "\"hostnameOverride\":\"my.name\",\"dnsPolicy\":\"None\",\"dnsConfig\":{\"searches\":[\"_a.b\",\".\"]}");
+    const struct pod_etc_options o = {.pod = p, .address = "10.0.0.2", .cluster_domain = "cluster.local"};
+    assert_null(p->unsupported);
+    assert_null(json_at(built(p, false, 0, d), "linux.maskedPaths"));
+    pod_hosts_build(&o, &hosts);
+    assert_non_null(strstr(hosts.data, "\n10.0.0.2\tmy.name\n"));
+    assert_null(pod_resolver_build(&o, &resolver));
+    assert_string_equal(resolver.data, "search _a.b .\n");
+    buf_release(&hosts);
+    buf_release(&resolver);
+    json_doc_free(d);
+    pod_free(p);
+}
+
+static void files_of_variables_are_parsed_as_by_a_kubelet(void **state)
+{
+    (void)state;
+    static const char *const rows[][2] = {
+        {"# a\n\n  A='1'\n\tK='x $y \"z\"' # b\nK='2'", "x $y \"z\""},
+        {"A='\nK=1\n'\r\nK='a\r\nb'\r\nbroken", "a\nb"},
+        {"K= 'a'", ""},
+        {"KK='a'", ""},
+        {"A='1'\nK", "invalid environment variable format at line 2: missing '='"},
+        {"='a'", "invalid environment variable format at line 1: empty variable name"},
+        {"K ='a'", "invalid environment variable format at line 1: whitespace before '=' is not allowed"},
+        {"K=a", "invalid environment variable format at line 1: value must be enclosed in single quotes"},
+        {"K='a'b", "invalid environment variable format at line 1: unexpected content after closing quote"},
+        {"K='a", "invalid environment variable format at line 1: unclosed single quote"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf value = {0};
+        struct err err;
+        const int rv = env_file_value(slice_str(rows[i][0]), SLICE("K"), &value, &err);
+        assert_string_equal(rv < 0 ? err.message : value.size == 0 ? "" : value.data, rows[i][1]);
+        buf_release(&value);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(unsafe_sysctls_need_the_allowlist),
+        cmocka_unit_test(an_unmasked_proc_and_names_of_the_pod),
+        cmocka_unit_test(files_of_variables_are_parsed_as_by_a_kubelet),
         cmocka_unit_test(selinux_labels),
         cmocka_unit_test(apparmor_profiles),
         cmocka_unit_test(refusals_name_the_setting),

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include "common/kube/condition.h"
 #include "common/mem.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/pod_sync.h"
@@ -467,9 +468,81 @@ static void a_new_image_ends_the_back_off(void **state)
     close_pod(f);
 }
 
+#define RULE(action, operator, code) "{\"action\":\"" action "\",\"exitCodes\":{\"operator\":\"" operator "\",\"values\":[" code "]}}"
+#define OWN_POLICY(policy, rules) ",\"restartPolicy\":\"" policy "\",\"restartPolicyRules\":[" rules "]"
+
+static void a_container_has_its_own_policy_and_rules(void **state)
+{
+    (void)state;
+    static const struct {
+        const char *of_pod, *own;
+        int code;
+        const char *phase;
+    } rows[] = {
+        {"Always", OWN_POLICY("Never", ""), 0, "Succeeded"},
+        {"Always", OWN_POLICY("Never", ""), 1, "Failed"},
+        {"Never", OWN_POLICY("Always", ""), 0, "Running"},
+        {"Never", OWN_POLICY("OnFailure", ""), 1, "Running"},
+        {"Never", OWN_POLICY("Never", RULE("Restart", "In", "41,42")), 42, "Running"},
+        {"Never", OWN_POLICY("Never", RULE("Restart", "In", "41,42")), 1, "Failed"},
+        {"Never", OWN_POLICY("Never", RULE("Restart", "NotIn", "1")), 0, "Running"},
+        {"Never", OWN_POLICY("Never", RULE("Restart", "In", "2") "," RULE("RestartAllContainers", "NotIn", "0")), 2, "Running"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *spec = mem_printf("{\"restartPolicy\":\"%s\",\"containers\":[{\"name\":\"a\"%s}]}", rows[i].of_pod, rows[i].own);
+        struct fixture *f = open_pod("", spec);
+        f->observed.sandbox = POD_SANDBOX_READY;
+        run_through(f, 0);
+        ended(f, 0, rows[i].code);
+        pod_observe_rules(f->pod, &f->observed);
+        assert_string_equal(pod_phase(f->pod, &f->observed), rows[i].phase);
+        expect(f, strcmp(rows[i].phase, "Running") == 0 ? POD_GET_IMAGE : POD_STOP_SANDBOX, 0);
+        close_pod(f);
+        mem_free(spec);
+    }
+}
+
+static void all_containers_restart_in_place(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod("", "{\"restartPolicy\":\"Never\",\"initContainers\":[{\"name\":\"i\"}],\"containers\":[{\"name\":\"a\"},"
+                                     "{\"name\":\"b\"" OWN_POLICY("Never", RULE("RestartAllContainers", "In", "42")) "}]}");
+    struct json_doc *d = json_doc_new();
+    struct pod_status_options o = {.pod = f->pod, .observed = &f->observed, .host_ip = "1.2.3.4", .now_ms = 1, .accepted_ms = 1};
+    f->observed.sandbox = POD_SANDBOX_READY;
+    run_through(f, 0);
+    ended(f, 0, 0);
+    run_through(f, 1);
+    run_through(f, 2);
+    ended(f, 2, 42);
+    pod_observe_rules(f->pod, &f->observed);
+    expect(f, POD_SIGNAL_CONTAINER, 1);
+    assert_int_equal(next(f, false).signal, SIGKILL);
+    ended(f, 1, 137);
+    o.previous = pod_status_build(&o, d);
+    assert_slice_equal(json_string_at(o.previous, "phase"), "Running");
+    assert_slice_equal(json_string_at(condition_find(o.previous, "AllContainersRestarting"), "reason"), "RestartAllContainersStarted");
+    expect(f, POD_RESET_ALL, 0);
+    pod_observe_reset(f->pod, &f->observed);
+    pod_observe_rules(f->pod, &f->observed);
+    const struct json *status = pod_status_build(&o, d), *victim = json_element(json_get(status, "containerStatuses"), 0);
+    assert_slice_equal(json_string_at(condition_find(status, "AllContainersRestarting"), "status"), "False");
+    assert_slice_equal(json_string_at(condition_find(status, "Initialized"), "status"), "True");
+    assert_slice_equal(json_string_at(victim, "state.waiting.reason"), "RestartingAllContainers");
+    assert_slice_equal(json_string_at(victim, "lastState.terminated.reason"), "RestartingAllContainers");
+    run_through(f, 0);
+    ended(f, 0, 0);
+    run_through(f, 1);
+    run_through(f, 2);
+    json_doc_free(d);
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_container_has_its_own_policy_and_rules),
+        cmocka_unit_test(all_containers_restart_in_place),
         cmocka_unit_test(volumes_of_drivers_are_released),
         cmocka_unit_test(an_evicted_pod_says_so_once),
         cmocka_unit_test(init_then_all),

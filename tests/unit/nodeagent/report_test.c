@@ -125,9 +125,21 @@ static void a_new_node_has_labels_and_taints(void **state)
     json_doc_free(d);
 }
 
+static void swap_is_reported_where_there_is_some(void **state)
+{
+    (void)state;
+    struct json_doc *d = json_doc_new();
+    struct report_facts f = {.name = "n", .node_ip = "10.0.0.1", .runtime_version = "r", .agent_version = "v"};
+    assert_int_equal(json_type(json_at(report_status(d, &f, 0, json_new_array(d), NULL), "nodeInfo.swap")), JSON_NULL);
+    f.host.swap_bytes = 4096;
+    assert_int_equal(json_int_at(report_status(d, &f, 0, json_new_array(d), NULL), "nodeInfo.swap.capacity", 0), 4096);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(swap_is_reported_where_there_is_some),
         cmocka_unit_test(several_pods_must_fail),
         cmocka_unit_test(a_lease_belongs_to_its_node),
         cmocka_unit_test(trouble_is_a_condition),

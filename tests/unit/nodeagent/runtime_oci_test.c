@@ -599,7 +599,7 @@ static void the_memory_limit_holds_after_a_resize(void **state)
     pod_use(f, "{\"containers\":[{\"name\":\"a\",\"image\":\"keelson/demo:1\",\"resources\":{\"limits\":{\"memory\":\"16Mi\"}},\"command\":[\"sh\",\"-c\","
                "\"until test -e /tmp/go; do sleep 0.05; done; sleep 0.3; head -c 67108864 /dev/zero | tail >/dev/null; sleep 0.5\"]}]}");
     struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START}, resize = {.verb = RUNTIME_CONTAINER_RESIZE};
-    struct runtime_call lift = {.verb = RUNTIME_POD_LIMITS, .unlimited = true};
+    struct runtime_call lift = {.verb = RUNTIME_POD_LIMITS, .raises_only = true};
     assert_ok(call_it(f, &sandbox));
     start(f, 0, 0, sandbox.address);
     f->pod->containers[0].has.memory_limit_bytes = 32 << 20;

@@ -176,9 +176,27 @@ static void prints_a_summary(void **state)
     usage_report_release(&r);
 }
 
+static void pressure_is_read_and_printed(void **state)
+{
+    (void)state;
+    struct usage_report r = {.node = "n"};
+    struct usage_entry e = {0};
+    struct buf out = {0};
+    e.pressure[USAGE_IO] = usage_read_pressure(
+        SLICE("some avg10=1.05 avg60=0.00 avg300=99.10 total=345\nfull avg10=0.00 avg60=0.01 avg300=0.00 total=7\n"));
+    usage_report_add(&r, &e);
+    usage_print_summary(&r, &out);
+    assert_ok(json_check(buf_slice(&out), NULL));
+    assert_non_null(strstr(out.data, "\"psi\":{\"full\":{\"total\":7,\"avg10\":0.00,\"avg60\":0.01,\"avg300\":0.00},"
+                                     "\"some\":{\"total\":345,\"avg10\":1.05,\"avg60\":0.00,\"avg300\":99.10}}"));
+    buf_release(&out);
+    usage_report_release(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(pressure_is_read_and_printed),
         cmocka_unit_test(reads_both_versions_of_cgroups),
         cmocka_unit_test(rates_are_over_one_to_two_windows),
         cmocka_unit_test(prints_prometheus_text),

@@ -1,0 +1,120 @@
+/* See image_access.h. */
+#include "common/base.h"
+#include "nodeagent/image/image_access.h"
+
+#include "common/crypto/tls.h"
+#include "common/kube/fields.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/image/credentials.h"
+
+#define DIRECTORY "image-access"
+#define RECORD_BYTES_MAX (1024 * 1024)
+
+/* The ID may come from a CRI runtime, so it is hashed instead of being used as a file name. */
+static char *record_path(const char *root, struct slice id)
+{
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(id, hash);
+    return mem_printf("%s/" DIRECTORY "/%s.json", root, hash);
+}
+
+static char *pulls_path(const char *root, const struct image_ref *ref)
+{
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(slice_str(ref->repository), hash);
+    return mem_printf("%s/" DIRECTORY "/pulls/%s", root, hash);
+}
+
+static bool is_being_pulled(const char *root, const struct image_ref *ref)
+{
+    struct host_stat st;
+    char *path = pulls_path(root, ref);
+    const bool is = host_stat(path, &st) != ERR_NOT_FOUND;
+    mem_free(path);
+    return is;
+}
+
+/* An unreadable record admits no pod. The next pull replaces it. */
+bool image_access_allows(const char *root, struct slice id, const struct image_ref *ref, struct slice keyring)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *record = NULL;
+    char *path = record_path(root, id);
+    const int rv = host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL);
+    const struct json *admitted = json_get(record, ref->repository);
+    bool allows =
+        admitted == NULL ? (rv == 0 || rv == ERR_NOT_FOUND) && !is_being_pulled(root, ref) : json_size(admitted) == 0;
+    for (struct json_iterator at = json_iterate(allows ? NULL : credentials_proofs_held(d, keyring, ref));
+         json_next(&at);)
+        allows |= json_has_slice(admitted, json_string(at.value));
+    mem_free(path);
+    json_doc_free(d);
+    return allows;
+}
+
+/* Returns whether the record has changed. */
+static bool record_add(struct json_doc *d, struct json *record, const char *repository, const struct json *proofs)
+{
+    struct json *admitted = json_get(record, repository);
+    if (json_type(admitted) == JSON_ARRAY && json_size(admitted) == 0)
+        return false;
+    if (json_type(admitted) != JSON_ARRAY || json_size(proofs) == 0) {
+        json_set(d, record, repository, json_copy(d, proofs));
+        return true;
+    }
+    bool changed = false;
+    for (struct json_iterator at = json_iterate(proofs); json_next(&at);) {
+        if (json_has_slice(admitted, json_string(at.value)))
+            continue;
+        if (json_size(admitted) >= IMAGE_ACCESS_PROOFS_MAX)
+            json_remove_element(admitted, 0);
+        json_append(admitted, json_copy(d, at.value));
+        changed = true;
+    }
+    return changed;
+}
+
+int image_access_record(const char *root, struct slice id, const struct image_ref *ref, const struct json *proofs,
+                        struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *record = NULL;
+    char *directory = mem_printf("%s/" DIRECTORY, root), *path = record_path(root, id);
+    if (host_json_read(path, RECORD_BYTES_MAX, d, &record, NULL) < 0 || json_type(record) != JSON_OBJECT)
+        record = json_new_object(d);
+    int rv = 0;
+    if (record_add(d, record, ref->repository, proofs) && (rv = host_mkdirs(directory, 0700, reterr)) == 0)
+        rv = host_json_write(path, record, 0600, reterr);
+    mem_free(directory);
+    mem_free(path);
+    json_doc_free(d);
+    return rv;
+}
+
+void image_access_forget(const char *root, struct slice id)
+{
+    char *path = record_path(root, id);
+    (void)host_remove_empty(path, NULL); /* a record that stays is still true */
+    mem_free(path);
+}
+
+int image_access_pull_begin(const char *root, const struct image_ref *ref, const char *owner, struct err *reterr)
+{
+    char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
+    int rv = host_mkdirs(directory, 0700, reterr);
+    if (rv == 0)
+        rv = host_write_file(path, (struct slice){0}, 0600, reterr);
+    mem_free(directory);
+    mem_free(path);
+    return rv;
+}
+
+void image_access_pull_end(const char *root, const struct image_ref *ref, const char *owner)
+{
+    char *directory = pulls_path(root, ref), *path = mem_printf("%s/%s", directory, owner);
+    (void)host_remove_empty(path, NULL);      /* what stays only causes pulls */
+    (void)host_remove_empty(directory, NULL); /* it stays for other pulls */
+    mem_free(directory);
+    mem_free(path);
+}
