@@ -340,7 +340,8 @@ static bool reconcile_tree(struct definitions *s, const struct cached *o, struct
         send_warning(s, o, doc, tree);
         return true;
     }
-    struct json *status = custom_status(doc, tree, &taken, clock_wall_ms(&s->api->env->clock) * 1000);
+    struct json *status = custom_status(doc, tree, &taken, release_serves(&s->api->release, 36),
+                                        clock_wall_ms(&s->api->env->clock) * 1000);
     if (status != NULL) {
         struct json *patch = json_new_object(doc);
         json_set(doc, patch, "status", status);

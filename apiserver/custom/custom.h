@@ -31,4 +31,6 @@ void custom_expect_word(struct check *c, const struct json *schema, const char *
                         const char *cause);
 bool custom_is_keyword(struct slice name); /* CEL reserves it */
 
+bool custom_format_is_known(struct slice type, struct slice format); /* an unknown one validates nothing */
+
 #endif

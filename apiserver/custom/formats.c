@@ -1,9 +1,11 @@
 /* The string formats of a CRD's schema, for validate.c. */
 #include "common/base.h"
 
+#include "apiserver/custom/custom.h"
 #include "apiserver/custom/parts.h"
 #include "common/cel/json_value.h"
 #include "common/env/clock.h"
+#include "common/kube/names.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -57,6 +59,9 @@ static bool card_adds_up(struct slice text)
     return sum % 10 == 0;
 }
 
+static bool is_long_name(struct slice text) { return name_check_subdomain(text, NULL) == 0; }
+static bool is_short_name(struct slice text) { return name_check_label(text, NULL) == 0; }
+
 #define ISBN10 "[ -]*([0-9][ -]*){9}[0-9X][ -]*"
 #define ISBN13 "[ -]*([0-9][ -]*){13}"
 
@@ -82,7 +87,10 @@ static const struct format {
     {"isbn", "^(" ISBN10 "|" ISBN13 ")$", isbn_adds_up},
     {"isbn10", "^" ISBN10 "$", isbn_adds_up},
     {"isbn13", "^" ISBN13 "$", isbn_adds_up},
+    {"k8s-long-name", NULL, is_long_name},
+    {"k8s-short-name", NULL, is_short_name},
     {"mac", "^(" HEX "{2}([:-]" HEX "{2}){5}(([:-]" HEX "{2}){2})?|" HEX "{4}(\\." HEX "{4}){2,3})$", NULL},
+    {"password", NULL, NULL},
     {"rgbcolor", "^rgb\\(\\s*" BYTE "(\\s*,\\s*" BYTE "){2}\\s*\\)$", NULL},
     {"ssn", "^[0-9]{3}[- ][0-9]{2}[- ][0-9]{4}$", NULL},
     {"uri", "^([a-zA-Z][a-zA-Z0-9+.-]*:.*|/.*)$", NULL},
@@ -99,4 +107,16 @@ bool custom_format_fits(struct custom_compiled *compiled, struct slice format, s
             return (f->pattern == NULL || custom_pattern_matches(compiled, slice_str(f->pattern), text)) &&
                    (f->holds == NULL || f->holds(text));
     return true;
+}
+
+bool custom_format_is_known(struct slice type, struct slice format)
+{
+    if (slice_is(type, "integer"))
+        return slice_is(format, "int32") || slice_is(format, "int64");
+    if (slice_is(type, "number"))
+        return slice_is(format, "float") || slice_is(format, "double");
+    for (size_t i = 0; i < ARRAY_LEN(formats) && (type.size == 0 || slice_is(type, "string")); i++)
+        if (slice_is(format, formats[i].name))
+            return true;
+    return false;
 }

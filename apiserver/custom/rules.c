@@ -385,15 +385,15 @@ static void fail_definition(struct check *c, const char *member, const struct js
         const char *field, *name;
     } texts[] = {{"rule", "Rule"}, {"message", "Message"}, {"messageExpression", "MessageExpression"}};
     struct buf shown = {0};
-    buf_append_str(&shown, "apiextensions.ValidationRule{");
+    buf_append_str(&shown, "{");
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        buf_printf(&shown, "%s:", texts[i].name);
+        buf_printf(&shown, "\"%s\":", texts[i].name);
         json_print_string(json_string_at(rule, texts[i].field), &shown);
-        buf_append_str(&shown, ", ");
+        buf_append_char(&shown, ',');
     }
-    buf_append_str(&shown, "Reason:(*apiextensions.FieldValueErrorReason)(nil), FieldPath:");
+    buf_append_str(&shown, "\"Reason\":null,\"FieldPath\":");
     json_print_string(json_string_at(rule, "fieldPath"), &shown);
-    buf_append_str(&shown, ", OptionalOldSelf:(*bool)(nil)}");
+    buf_append_str(&shown, ",\"OptionalOldSelf\":null}");
     check_fail_shown(c, member, CHECK_INVALID, shown.data, "%.*s", SLICE_ARGS(why));
     buf_release(&shown);
 }

@@ -162,9 +162,12 @@ static void validate_text(const struct validator *j, const struct json *schema, 
     else if (pattern.size > 0 && !custom_pattern_matches(j->compiled, pattern, text))
         check_fail(j->c, CHECK_INVALID, v, "%s in body should match '%.*s'", place(j->c), SLICE_ARGS(pattern));
     struct slice format = json_string_at(schema, "format");
+    const size_t first = j->c->count;
     if (format.size > 0 && !custom_format_fits(j->compiled, format, text))
         check_fail(j->c, CHECK_TYPE, v, "%s in body must be of type %.*s: \"%.*s\"", place(j->c), SLICE_ARGS(format),
                    (int)MIN(text.size, (size_t)256), text.data);
+    if (slice_has_prefix(format, SLICE("k8s-"))) /* earlier releases ignored these formats */
+        check_mark_strict(j->c, first);
 }
 
 static void validate_size(struct check *c, const struct json *schema, const struct json *v, const char *max,
@@ -268,13 +271,10 @@ static void key_text(const struct json *schema, const struct json *element, stru
 /* `keys` is NULL for a set. */
 static void fail_duplicate(struct check *c, const struct json *value, const char *keys)
 {
-    struct buf shown = {0};
-    buf_printf(&shown, "map[string]interface {}%s", keys == NULL ? "" : keys);
     if (keys == NULL)
         check_fail(c, CHECK_DUPLICATE, value, "%s", "");
     else
-        check_fail_shown(c, "", CHECK_DUPLICATE, shown.data, "%s", "");
-    buf_release(&shown);
+        check_fail_shown(c, "", CHECK_DUPLICATE, keys, "%s", "");
 }
 
 static void validate_items(const struct validator *j, const struct json *schema, const struct json *v,

@@ -15,8 +15,8 @@ struct status {
     const struct json *definition;
     struct json *conditions, *accepted;
     const struct custom_taken *taken;
-    int64_t wall_us;
-    const char *conflict; /* reason; NULL: there is none */
+    int64_t wall_us, generation; /* generation 0: it is not reported */
+    const char *conflict;        /* reason; NULL: there is none */
     struct buf message;
 };
 
@@ -35,6 +35,8 @@ static void set_condition(struct status *s, const char *type, bool holds, const 
                     same ? json_string_at(was, "lastTransitionTime") : slice_str(now));
     json_set_str(s->d, made, "reason", reason);
     json_set_str(s->d, made, "message", message);
+    if (s->generation > 0)
+        json_set_int(s->d, made, "observedGeneration", s->generation);
     struct json_iterator i = json_iterate(s->conditions);
     while (json_next(&i))
         if (slice_is(json_string_at(i.value, "type"), type)) {
@@ -79,11 +81,15 @@ static struct json *copy_or(struct json_doc *d, const struct json *v, struct jso
 }
 
 struct json *custom_status(struct json_doc *d, const struct json *definition, const struct custom_taken *taken,
-                           int64_t wall_us)
+                           bool with_generation, int64_t wall_us)
 {
     const struct json *old = json_get(definition, "status");
     struct status s = {.d = d, .definition = definition, .taken = taken, .wall_us = wall_us};
     struct json *status = copy_or(d, old, json_new_object(d));
+    if (with_generation || json_get(old, "observedGeneration") != NULL)
+        s.generation = json_int_at(definition, "metadata.generation", 0);
+    if (s.generation > 0)
+        json_set_int(d, status, "observedGeneration", s.generation);
     s.conditions = copy_or(d, json_get(old, "conditions"), json_new_array(d));
     s.accepted = copy_or(d, json_get(old, "acceptedNames"), json_new_object(d));
     if (json_at(definition, "metadata.deletionTimestamp") != NULL) {

@@ -12,9 +12,9 @@ struct custom_taken {
     void *arg;
 };
 
-/* The desired status, in `d`; NULL: it is up to date. */
+/* The desired status, in `d`; NULL: it is up to date. `with_generation`: the cluster serves observedGeneration. */
 struct json *custom_status(struct json_doc *d, const struct json *definition, const struct custom_taken *taken,
-                           int64_t wall_us);
+                           bool with_generation, int64_t wall_us);
 
 bool custom_condition(const struct json *definition, const char *type); /* is it True? */
 

@@ -10,6 +10,7 @@
 #include "common/base.h"
 
 #include "apiserver/write/write_parts.h"
+#include "common/kube/fields.h"
 #include "common/kube/quota.h"
 #include "common/mem.h"
 
@@ -178,8 +179,9 @@ static bool take_turn(struct api_request *r)
 
 /* The usage to charge, and its names. */
 struct charge {
-    struct quota_object object;
+    struct quota_object object, old; /* old.tree is NULL for a create */
     struct arena memory;
+    struct amounts usage;
     struct amounts delta; /* the increase; negative for a decrease */
     struct buf resource;
 };
@@ -251,17 +253,20 @@ static int charge_quota(struct api_request *r, struct charge *c, struct json *qu
     struct amounts over[3] = {{.memory = &c->memory}, {.memory = &c->memory}, {.memory = &c->memory}};
     struct json *canonical;
     struct err why;
+    /* An update that brings the object into the quota's scope pays all of it. */
+    const struct amounts *due =
+        c->old.tree != NULL && quota_takes(json_get(quota, "spec"), &c->old) ? &c->delta : &c->usage;
     bool any = false;
-    for (size_t i = 0; i < c->delta.count; i++) {
-        struct slice name = c->delta.list[i].name;
+    for (size_t i = 0; i < due->count; i++) {
+        struct slice name = due->list[i].name;
         const struct quantity *most = amounts_get(&hard, name), *before = amounts_get(&used, name);
-        if (most == NULL || c->delta.list[i].is.nano == 0)
+        if (most == NULL || due->list[i].is.nano == 0)
             continue;
         struct quantity was = *before;
-        amounts_add(&used, name, c->delta.list[i].is);
+        amounts_add(&used, name, due->list[i].is);
         any = true;
-        if (c->delta.list[i].is.nano > 0 && quantity_compare(*amounts_get(&used, name), *most) > 0) {
-            amounts_set(&over[0], name, c->delta.list[i].is);
+        if (due->list[i].is.nano > 0 && quantity_compare(*amounts_get(&used, name), *most) > 0) {
+            amounts_set(&over[0], name, due->list[i].is);
             amounts_set(&over[1], name, was);
             amounts_set(&over[2], name, *most);
         }
@@ -344,16 +349,38 @@ static enum stage_end load(struct api_request *r)
     return STAGE_WAITS;
 }
 
+static const struct json *view_object(const struct quota_view *view, const char *resource, struct slice name)
+{
+    const struct api_request *r = view->impl;
+    const struct admission_view *cluster = &r->write->view;
+    return strcmp(resource, "pods") == 0 ? cluster->get(cluster, &kind_pod, r->route.namespace, name)
+                                         : cluster->get(cluster, &kind_deviceclass, SLICE(""), name);
+}
+
+static size_t view_claims(const struct quota_view *view, const struct json *const **ret)
+{
+    const struct api_request *r = view->impl;
+    const struct json *owner =
+        json_find(json_at(r->write->result.object, "metadata.ownerReferences"), "kind", SLICE("Pod"));
+    /* Only the claims of the same pod matter, so the others are not parsed. */
+    return r->write->view.list(&r->write->view, &kind_resourceclaim, r->route.namespace,
+                               json_string_at(owner, "uid").data, ret);
+}
+
 static int charge(struct api_request *r)
 {
     const struct write *w = r->write;
-    struct charge c = {.object = {.tree = w->result.object, .now_us = w->facts.now_us}};
+    const struct quota_view view = {view_object, view_claims, r};
+    struct charge c = {.object = {.tree = w->result.object, .now_us = w->facts.now_us, .view = &view}};
     kind_resource_text(kinds_stored(r->route.kind), &c.resource);
     c.object.resource = c.resource.data;
-    c.delta = quota_usage(&c.memory, &c.object);
+    c.old = c.object;
+    c.old.tree = w->tree;
+    c.usage = quota_usage(&c.memory, &c.object);
     if (w->tree != NULL) {
-        struct quota_object before = {c.resource.data, w->tree, w->facts.now_us};
-        struct amounts old = quota_usage(&c.memory, &before);
+        const struct amounts old = quota_usage(&c.memory, &c.old);
+        c.delta = (struct amounts){.memory = &c.memory};
+        amounts_add_all(&c.delta, &c.usage);
         amounts_subtract_all(&c.delta, &old);
     }
     int code = decide(r, &c, w->quota);

@@ -121,7 +121,7 @@ int name_check_qualified(struct slice s, struct err *reterr)
         if (slice_find(name, '/') != name.size)
             return err_set(
                 reterr, ERR_INVALID,
-                "a qualified name must consist of alphanumeric characters, '-', '_' or '.', and must start and end "
+                "a valid label key must consist of alphanumeric characters, '-', '_' or '.', and must start and end "
                 "with an alphanumeric character (e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for "
                 "validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]') with an optional DNS subdomain prefix and "
                 "'/' (e.g. 'example.com/MyName')");
@@ -132,7 +132,7 @@ int name_check_qualified(struct slice s, struct err *reterr)
     if (name.size == 0)
         return err_set(reterr, ERR_INVALID, "name part must be non-empty");
     if (name.size > NAME_LABEL_MAX)
-        return err_set(reterr, ERR_INVALID, "name part must be no more than %d characters", NAME_LABEL_MAX);
+        return err_set(reterr, ERR_INVALID, "name part must be no more than %d bytes", NAME_LABEL_MAX);
     if (!word_shape(name))
         return err_set(
             reterr, ERR_INVALID,
@@ -145,7 +145,7 @@ int name_check_qualified(struct slice s, struct err *reterr)
 int name_check_label_value(struct slice s, struct err *reterr)
 {
     if (s.size > NAME_LABEL_MAX)
-        return err_set(reterr, ERR_INVALID, "must be no more than %d characters", NAME_LABEL_MAX);
+        return err_set(reterr, ERR_INVALID, "must be no more than %d bytes", NAME_LABEL_MAX);
     if (s.size != 0 && !word_shape(s))
         return err_set(
             reterr, ERR_INVALID,

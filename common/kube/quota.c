@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "common/kube/quota.h"
 #include "common/kube/selector.h"
 #include "common/saturate.h"
@@ -10,6 +11,10 @@
 
 #define CLASS_INFIX ".storageclass.storage.k8s.io/"
 #define NAMES_MAX 6
+#define DEVICE_CLAIMS "resourceclaims.resource.k8s.io"
+#define DEVICES_SUFFIX ".deviceclass.resource.k8s.io/devices"
+#define CLASS_RESOURCE_PREFIX "deviceclass.resource.kubernetes.io/" /* the extended resource that every class has */
+#define ALL_DEVICES 32                                              /* the most that one claim can be allocated */
 
 /* What quotas count for a resource, besides "count/…". */
 static const struct {
@@ -36,12 +41,17 @@ static bool is_extended(struct slice name)
            !slice_has_prefix(name, SLICE("requests."));
 }
 
+static bool is_extended_request(struct slice name)
+{
+    return slice_has_prefix(name, SLICE("requests.")) && is_extended(slice_from(name, strlen("requests.")));
+}
+
 static bool pods_have(struct slice name)
 {
     static const struct slice prefixes[] = {SLICE("requests."), SLICE("limits.")};
     if (slice_has_prefix(name, SLICE("hugepages-")) || slice_has_prefix(name, SLICE("requests.hugepages-")))
         return true;
-    if (slice_has_prefix(name, prefixes[0]) && is_extended(slice_from(name, prefixes[0].size)))
+    if (is_extended_request(name))
         return true;
     for (size_t i = 0; i < ARRAY_LEN(compute); i++) {
         if (slice_is(name, compute[i]))
@@ -64,13 +74,15 @@ bool quota_counts(const char *resource, struct slice name)
                 return true;
     if (strcmp(resource, "persistentvolumeclaims") == 0)
         return memmem(name.data, name.size, CLASS_INFIX, strlen(CLASS_INFIX)) != NULL;
+    if (strcmp(resource, DEVICE_CLAIMS) == 0)
+        return slice_has_suffix(name, SLICE(DEVICES_SUFFIX)) || is_extended_request(name);
     return strcmp(resource, "pods") == 0 && pods_have(name);
 }
 
 bool quota_counts_objects_alone(const char *resource)
 {
     return strcmp(resource, "pods") != 0 && strcmp(resource, "services") != 0 &&
-           strcmp(resource, "persistentvolumeclaims") != 0;
+           strcmp(resource, "persistentvolumeclaims") != 0 && strcmp(resource, DEVICE_CLAIMS) != 0;
 }
 
 static struct quantity whole(int64_t n) { return (struct quantity){(__int128)n * 1000000000, QUANTITY_DECIMAL}; }
@@ -162,6 +174,86 @@ static void add_claim(struct amounts *a, const struct json *claim)
                     size);
 }
 
+/* --- devices --- */
+
+/* Raises the count of the request's class. */
+static void note_request(struct amounts *by_class, const struct json *request)
+{
+    const bool all = slice_is(json_string_at(request, "allocationMode"), "All");
+    const struct quantity count = whole(all ? ALL_DEVICES : json_int_at(request, "count", 1));
+    const struct slice class = json_string_at(request, "deviceClassName");
+    const struct quantity *before = amounts_get(by_class, class);
+    if (request != NULL && (before == NULL || before->nano < count.nano))
+        amounts_set(by_class, class, count);
+}
+
+/* The pod whose extended resources this claim provides, or NULL. */
+static const struct json *pod_of_extended_claim(const struct quota_view *view, const struct json *claim)
+{
+    const struct json *mark =
+        json_get(json_at(claim, "metadata.annotations"), "resource.kubernetes.io/extended-resource-claim");
+    const struct json *owner = json_find(json_at(claim, "metadata.ownerReferences"), "kind", SLICE("Pod"));
+    if (!slice_is(json_string(mark), "true") || !json_bool_at(owner, "controller", false))
+        return NULL;
+    const struct json *pod = view->get(view, "pods", json_string_at(owner, "name"));
+    const struct slice uid = json_string_at(owner, "uid"), name = json_string_at(claim, "metadata.name");
+    const struct slice named = json_string_at(pod, "status.extendedResourceClaimStatus.resourceClaimName");
+    if (pod == NULL || !slice_equal(uid, json_string_at(pod, "metadata.uid")))
+        return NULL;
+    if (named.size > 0)
+        return slice_equal(named, name) ? pod : NULL;
+    /* Until the pod names its claim, the oldest counts as that. Otherwise a user could add any number for free. */
+    const struct json *const *claims = NULL;
+    for (size_t i = 0, count = view->claims(view, &claims); i < count; i++) {
+        const int order = slice_compare(json_string_at(claims[i], "metadata.creationTimestamp"),
+                                        json_string_at(claim, "metadata.creationTimestamp"));
+        if (json_find(json_at(claims[i], "metadata.ownerReferences"), "uid", uid) != NULL &&
+            json_get(json_at(claims[i], "metadata.annotations"), "resource.kubernetes.io/extended-resource-claim") &&
+            (order < 0 || (order == 0 && slice_compare(json_string_at(claims[i], "metadata.name"), name) < 0)))
+            return NULL;
+    }
+    return pod;
+}
+
+/* A device counts as its class's extended resources too, unless a pod is already charged for it. */
+static void add_as_extended(struct amounts *a, const struct amounts *by_class, const struct quota_object *o)
+{
+    struct amounts extended = {.memory = a->memory}, paid = {.memory = a->memory};
+    const struct json *pod = pod_of_extended_claim(o->view, o->tree);
+    if (pod != NULL)
+        add_pod(&paid, &(struct quota_object){.resource = "pods", .tree = pod, .now_us = o->now_us});
+    for (size_t i = 0; i < by_class->count; i++) {
+        const struct amount *one = &by_class->list[i];
+        const struct slice name = json_string_at(o->view->get(o->view, "deviceclasses.resource.k8s.io", one->name),
+                                                 "spec.extendedResourceName");
+        amounts_add(&extended, joined(a, "requests." CLASS_RESOURCE_PREFIX, one->name), one->is);
+        if (name.size > 0)
+            amounts_add(&extended, joined(a, "requests.", name), one->is);
+    }
+    amounts_subtract_all(&extended, &paid);
+    for (size_t i = 0; i < extended.count; i++)
+        if (extended.list[i].is.nano > 0)
+            amounts_set(a, extended.list[i].name, extended.list[i].is);
+}
+
+/* Of a request's alternatives, each class counts with its largest. */
+static void add_devices(struct amounts *a, const struct quota_object *o)
+{
+    struct amounts by_class = {.memory = a->memory};
+    for (struct json_iterator i = json_iterate(json_at(o->tree, "spec.devices.requests")); json_next(&i);) {
+        struct amounts one = {.memory = a->memory};
+        note_request(&one, json_get(i.value, "exactly"));
+        for (struct json_iterator k = json_iterate(json_get(i.value, "firstAvailable")); json_next(&k);)
+            note_request(&one, k.value);
+        amounts_add_all(&by_class, &one);
+    }
+    for (size_t i = 0; i < by_class.count; i++)
+        amounts_set(a, slice_str(arena_printf(a->memory, "%.*s" DEVICES_SUFFIX, SLICE_ARGS(by_class.list[i].name))),
+                    by_class.list[i].is);
+    if (o->view != NULL)
+        add_as_extended(a, &by_class, o);
+}
+
 struct amounts quota_usage(struct arena *memory, const struct quota_object *o)
 {
     struct amounts a = {.memory = memory};
@@ -172,6 +264,8 @@ struct amounts quota_usage(struct arena *memory, const struct quota_object *o)
         add_service(&a, json_get(o->tree, "spec"));
     } else if (is(o, "persistentvolumeclaims")) {
         add_claim(&a, o->tree);
+    } else if (is(o, DEVICE_CLAIMS)) {
+        add_devices(&a, o);
     } else {
         for (size_t i = 0; i < ARRAY_LEN(counted); i++)
             if (is(o, counted[i].resource))
@@ -182,21 +276,29 @@ struct amounts quota_usage(struct arena *memory, const struct quota_object *o)
 
 /* --- scopes --- */
 
-/* True if no container has a request or a limit for CPU or memory. */
+static bool names_compute(const struct json *holder)
+{
+    static const char *const paths[] = {"resources.requests.cpu", "resources.requests.memory", "resources.limits.cpu",
+                                        "resources.limits.memory"};
+    struct quantity q;
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        const struct slice text = json_string_at(holder, paths[i]);
+        if (text.size > 0 && quantity_parse(text, &q, NULL) == 0 && q.nano != 0)
+            return true;
+    }
+    return false;
+}
+
+/* True if the pod has no request and no limit for CPU or memory. */
 static bool is_best_effort(const struct json *spec)
 {
-    static const char *const lists[] = {"containers", "initContainers"}, *const members[] = {"requests", "limits"};
-    for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
-        struct json_iterator i = json_iterate(json_get(spec, lists[l]));
-        while (json_next(&i))
-            for (size_t n = 0; n < 2 * ARRAY_LEN(members); n++) {
-                struct quantity q;
-                const struct json *amounts = json_get(json_get(i.value, "resources"), members[n / 2]);
-                struct slice text = json_string(json_get(amounts, compute[n % 2]));
-                if (text.size > 0 && quantity_parse(text, &q, NULL) == 0 && q.nano != 0)
-                    return false;
-            }
-    }
+    static const char *const lists[] = {"containers", "initContainers"};
+    if (pod_has_own_resources(spec))
+        return !names_compute(spec);
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++)
+        for (struct json_iterator i = json_iterate(json_get(spec, lists[l])); json_next(&i);)
+            if (names_compute(i.value))
+                return false;
     return true;
 }
 
@@ -236,8 +338,28 @@ static bool has_class(struct slice class, struct slice how, const struct json *v
     return slice_is(how, "DoesNotExist") ? class.size == 0 : class.size > 0;
 }
 
-static bool in_scope(const struct json *spec, struct slice scope, struct slice how, const struct json *values)
+/* While a volume is being modified, its PVC counts for the old class and for the new one. */
+static bool has_attributes_class(const struct json *claim, struct slice how, const struct json *values)
 {
+    static const char *const paths[] = {"spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName",
+                                        "status.modifyVolumeStatus.targetVolumeAttributesClassName"};
+    bool any = false;
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        const struct slice class = json_string_at(claim, paths[i]);
+        if (class.size > 0 && has_class(class, how, values))
+            return true;
+        any |= class.size > 0;
+    }
+    return !any && has_class(SLICE(""), how, values);
+}
+
+static bool in_scope(const struct quota_object *o, struct slice scope, struct slice how, const struct json *values)
+{
+    const struct json *spec = json_get(o->tree, "spec");
+    if (is(o, "persistentvolumeclaims"))
+        return slice_is(scope, "VolumeAttributesClass") && has_attributes_class(o->tree, how, values);
+    if (!is(o, "pods"))
+        return false;
     bool ends = json_int_at(spec, "activeDeadlineSeconds", -1) >= 0;
     if (slice_is(scope, "Terminating"))
         return ends;
@@ -254,15 +376,12 @@ static bool in_scope(const struct json *spec, struct slice scope, struct slice h
 
 bool quota_takes(const struct json *spec, const struct quota_object *o)
 {
-    const struct json *pod = is(o, "pods") ? json_get(o->tree, "spec") : NULL; /* only pods have scopes */
-    struct json_iterator i = json_iterate(json_get(spec, "scopes"));
-    while (json_next(&i))
-        if (pod == NULL || !in_scope(pod, json_string(i.value), SLICE("Exists"), NULL))
+    for (struct json_iterator i = json_iterate(json_get(spec, "scopes")); json_next(&i);)
+        if (!in_scope(o, json_string(i.value), SLICE("Exists"), NULL))
             return false;
-    i = json_iterate(json_at(spec, "scopeSelector.matchExpressions"));
-    while (json_next(&i))
-        if (pod == NULL || !in_scope(pod, json_string_at(i.value, "scopeName"), json_string_at(i.value, "operator"),
-                                     json_get(i.value, "values")))
+    for (struct json_iterator i = json_iterate(json_at(spec, "scopeSelector.matchExpressions")); json_next(&i);)
+        if (!in_scope(o, json_string_at(i.value, "scopeName"), json_string_at(i.value, "operator"),
+                      json_get(i.value, "values")))
             return false;
     return true;
 }
@@ -304,7 +423,7 @@ bool quota_misses(const struct quota_object *o, const struct json *bounded, stru
                                         "memory", "requests.cpu", "requests.memory"}; /* by name */
     const struct json *spec = json_get(o->tree, "spec");
     bool any = false;
-    if (!is(o, "pods"))
+    if (!is(o, "pods") || pod_has_own_resources(spec))
         return false;
     size_t containers = json_size(json_get(spec, "containers")) + json_size(json_get(spec, "initContainers"));
     struct slice *found = mem_alloc((containers + 1) * sizeof *found);

@@ -6,10 +6,19 @@
 #include "common/base.h"
 #include "common/kube/amounts.h"
 
+/* The other objects that the usage of a ResourceClaim depends on. Their trees outlive the result. */
+struct quota_view {
+    /* `resource` is "deviceclasses.resource.k8s.io", or "pods" of the claim's namespace. NULL: there is none. */
+    const struct json *(*get)(const struct quota_view *view, const char *resource, struct slice name);
+    size_t (*claims)(const struct quota_view *view, const struct json *const **ret); /* of that namespace */
+    void *impl;
+};
+
 struct quota_object {
     const char *resource;    /* "pods", "deployments.apps" */
     const struct json *tree; /* NULL: only its existence is known, which suffices for object counts */
     int64_t now_us;
+    const struct quota_view *view; /* NULL: claims do not count as extended resources */
 };
 
 /* True if objects of the resource count towards the quota entry `name` ("requests.cpu", "count/jobs.batch"). */
@@ -20,7 +29,7 @@ bool quota_counts_objects_alone(const char *resource);
 struct amounts quota_usage(struct arena *memory, const struct quota_object *o);
 /* True if the object matches the scopes in the quota's `spec`. */
 bool quota_takes(const struct json *spec, const struct quota_object *o);
-/* Every container of a pod must specify the resources in `bounded`, a quota's map of names. Reports "must specify
+/* Every container of a pod without resources of its own must specify the resources in `bounded`, a quota's map of names. Reports "must specify
  * limits.cpu for: a,b; memory for: a", or returns false if nothing is missing. */
 bool quota_misses(const struct quota_object *o, const struct json *bounded, struct buf *out);
 

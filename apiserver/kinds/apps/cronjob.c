@@ -149,7 +149,7 @@ static const struct type type_cron_job_status = {
 
 static const struct field fields_cron_job[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_cron_job_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_cron_job_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_cron_job_status, 3),
     {.name = NULL},
 };

@@ -149,6 +149,7 @@ static const struct field fields_deployment_status[] = {
      .proto = 9,
      .flags = FIELD_POINTER,
      .since = 35,
+     .check = check_not_negative,
      .doc = "Number of pods that are being deleted and have not ended yet."},
     {.name = NULL},
 };

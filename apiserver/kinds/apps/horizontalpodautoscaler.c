@@ -231,6 +231,13 @@ static const struct type type_hpa_scaling_policy = {.name = "HPAScalingPolicy",
                                                     .fields = fields_hpa_scaling_policy,
                                                     .check = check_policy};
 
+static void check_tolerance(struct check *c, const struct json *v)
+{
+    struct quantity q;
+    if (quantity_parse(json_string(v), &q, NULL) == 0 && q.nano < 0)
+        check_fail(c, CHECK_INVALID, v, "must be greater than or equal to 0");
+}
+
 static const struct field fields_hpa_scaling_rules[] = {
     {.name = "selectPolicy",
      .type = FIELD_STRING,
@@ -254,6 +261,7 @@ static const struct field fields_hpa_scaling_rules[] = {
      .proto = 4,
      .flags = FIELD_POINTER,
      .since = 35,
+     .check = check_tolerance,
      .doc = "Relative deviation of a metric that causes no scaling in this direction; 0.1 if absent."},
     {.name = NULL},
 };
@@ -674,7 +682,7 @@ static const struct type type_horizontal_pod_autoscaler_status = {.name = "Horiz
 
 static const struct field fields_horizontal_pod_autoscaler[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_horizontal_pod_autoscaler_status, 3),
     {.name = NULL},
 };

@@ -79,7 +79,7 @@ static const struct type type_horizontal_pod_autoscaler_status = {.name = "Horiz
 
 static const struct field fields_horizontal_pod_autoscaler[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_horizontal_pod_autoscaler_spec, FIELD_ALWAYS | FIELD_ZERO),
     STATUS_ROW(type_horizontal_pod_autoscaler_status, 3),
     {.name = NULL},
 };

@@ -2,11 +2,14 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
+#include "apiserver/fields/schema.h"
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 #include "common/env/clock.h"
+#include "common/kube/fields.h"
 #include "common/kube/names.h"
 #include "common/kube/selector.h"
 
@@ -247,21 +250,37 @@ static bool same(const struct json *a, const struct json *b)
     return a == NULL || b == NULL ? a == b : json_equal(a, b);
 }
 
-static void check_kept(struct check *c, const struct json *now, const struct json *was, const char *field,
-                       const char *shown)
+static void check_kept(struct check *c, const struct json *now, const struct json *was, const char *field)
 {
-    const struct json *a = json_get(now, field), *b = json_get(was, field);
-    char path[64];
-    (void)snprintf(path, sizeof path, "spec.%s", field); /* fits */
-    if (same(a, b))
+    const struct type *t = schema_field(&type_job_spec, slice_str(field))->object;
+    const struct json *value = json_get(now, field);
+    if (same(value, json_get(was, field)))
         return;
-    if (shown == NULL)
-        check_fail_at(c, path, CHECK_INVALID, a, "field is immutable");
+    const size_t mark = check_enter(c, "spec");
+    if (t == NULL)
+        check_fail_at(c, field, CHECK_INVALID, value, "field is immutable");
     else
-        check_fail_shown(c, path, CHECK_INVALID, shown, "field is immutable");
+        check_fail_struct(c, field, CHECK_INVALID, t, value, "field is immutable");
+    check_leave(c, mark);
 }
 
-/* While a job that never ran is suspended, where its pods may go can still be said. */
+/* A suspended Job has no pods that would differ from a changed template. */
+static bool is_at_rest(const struct json *job)
+{
+    const struct json *suspended = json_find(json_at(job, "status.conditions"), "type", SLICE("Suspended"));
+    return json_bool_at(job, "spec.suspend", false) && json_int_at(job, "status.active", 0) == 0 &&
+           (json_at(job, "status.startTime") == NULL || slice_is(json_string_at(suspended, "status"), "True"));
+}
+
+static void drop_resources(struct json *template)
+{
+    static const char *const lists[] = {"spec.containers", "spec.initContainers"};
+    for (size_t l = 0; l < ARRAY_LEN(lists); l++)
+        for (struct json_iterator i = json_iterate(json_at(template, lists[l])); json_next(&i);)
+            (void)json_remove(i.value, "resources"); /* absent is as good */
+}
+
+/* The placement and the containers' resources can change while the Job is at rest. */
 static void check_template(struct check *c, const struct json *object, const struct json *old)
 {
     static const char *const placement[] = {"spec.nodeSelector",            "spec.tolerations",
@@ -269,7 +288,7 @@ static void check_template(struct check *c, const struct json *object, const str
     struct json_doc *d = json_doc_new();
     struct json *now = json_copy(d, json_at(object, "spec.template")),
                 *was = json_copy(d, json_at(old, "spec.template"));
-    bool movable = json_bool_at(old, "spec.suspend", false) && json_at(old, "status.startTime") == NULL;
+    bool movable = is_at_rest(old);
     for (size_t i = 0; movable && i < ARRAY_LEN(placement); i++) {
         struct slice rest = slice_str(placement[i]);
         struct slice half = slice_cut(&rest, '.');
@@ -277,11 +296,15 @@ static void check_template(struct check *c, const struct json *object, const str
         (void)json_remove_slice(json_get_slice(was, half), rest);
     }
     if (movable) {
+        drop_resources(now);
+        drop_resources(was);
         (void)json_remove(json_ensure_object(d, now, "spec.affinity"), "nodeAffinity"); /* absent is as good */
         (void)json_remove(json_ensure_object(d, was, "spec.affinity"), "nodeAffinity");
     }
     if (!same(now, was))
-        check_fail_shown(c, "spec.template", CHECK_INVALID, "core.PodTemplateSpec{}", "field is immutable");
+        check_fail_struct(c, movable ? "spec.template.spec" : "spec.template", CHECK_INVALID,
+                          movable ? &type_pod_spec : &type_pod_template_spec,
+                          json_at(object, movable ? "spec.template.spec" : "spec.template"), "field is immutable");
     json_doc_free(d);
 }
 
@@ -290,7 +313,7 @@ static void check_completions(struct check *c, const struct json *now, const str
 {
     const struct json *completions = json_get(now, "completions");
     if (!slice_is(json_string_at(now, "completionMode"), "Indexed"))
-        check_kept(c, now, was, "completions", NULL);
+        check_kept(c, now, was, "completions");
     else if (!same(completions, json_get(was, "completions")) && !same(completions, json_get(now, "parallelism")))
         check_fail_at(c, "spec.completions", CHECK_INVALID, completions, "can only be modified in tandem with spec.parallelism");
 }
@@ -301,11 +324,11 @@ static void check_update(struct check *c, const struct json *object, const struc
     check_completions(c, now, was);
     check_workload_update(c, object, old);
     check_template(c, object, old);
-    check_kept(c, now, was, "completionMode", NULL);
-    check_kept(c, now, was, "podFailurePolicy", "batch.PodFailurePolicy{}");
-    check_kept(c, now, was, "backoffLimitPerIndex", NULL);
-    check_kept(c, now, was, "managedBy", NULL);
-    check_kept(c, now, was, "successPolicy", "batch.SuccessPolicy{}");
+    check_kept(c, now, was, "completionMode");
+    check_kept(c, now, was, "podFailurePolicy");
+    check_kept(c, now, was, "backoffLimitPerIndex");
+    check_kept(c, now, was, "managedBy");
+    check_kept(c, now, was, "successPolicy");
 }
 
 static const struct column columns[] = {

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/types.h"
@@ -17,6 +18,8 @@
 #define MANY_COMPLETIONS 100000 /* above this, the status could not list the failed indexes without a lower limit */
 #define MANY_COMPLETIONS_PODS_MAX 10000
 #define SUCCEEDED_INDEXES_BYTES_MAX (64 * 1024)
+
+static const struct type type_success_policy;
 
 static const char *const completion_modes[] = {"Indexed", "NonIndexed", NULL};
 static const char *const replacement_policies[] = {"Failed", "TerminatingOrFailed", NULL};
@@ -201,7 +204,7 @@ static void check_only_indexed(struct check *c, const struct json *v)
     if (json_get(v, "maxFailedIndexes") != NULL)
         check_fail_at(c, "maxFailedIndexes", CHECK_INVALID, json_get(v, "maxFailedIndexes"), "requires indexed completion mode");
     if (json_get(v, "successPolicy") != NULL)
-        check_fail_shown(c, "successPolicy", CHECK_INVALID, "batch.SuccessPolicy{}",
+        check_fail_struct(c, "successPolicy", CHECK_INVALID, &type_success_policy, json_get(v, "successPolicy"),
                          "requires indexed completion mode");
 }
 
@@ -310,7 +313,7 @@ static const struct field fields_pod_failure_policy_on_pod_conditions_pattern[] 
     {.name = "status",
      .type = FIELD_STRING,
      .proto = 2,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_OPTIONAL | FIELD_REQUIRED,
      .fallback = "\"True\"",
      .one_of = condition_states,
      .doc = "True, False or Unknown."},

@@ -2,11 +2,14 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+
+static const struct type type_pod_disruption_budget_spec;
 
 static const char *const eviction_policies[] = {"AlwaysAllow", "IfHealthyBudget", NULL};
 
@@ -21,7 +24,7 @@ static void check_status(struct check *c, const struct json *object, const struc
 static void check_spec(struct check *c, const struct json *v)
 {
     if (json_get(v, "minAvailable") != NULL && json_get(v, "maxUnavailable") != NULL)
-        check_fail_shown(c, "", CHECK_INVALID, "policy.PodDisruptionBudgetSpec{}",
+        check_fail_struct(c, "", CHECK_INVALID, &type_pod_disruption_budget_spec, v,
                          "minAvailable and maxUnavailable cannot be both set");
 }
 
@@ -68,28 +71,28 @@ static const struct field fields_pod_disruption_budget_status[] = {
     {.name = "disruptionsAllowed",
      .type = FIELD_INT32,
      .proto = 3,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Evictions currently allowed."},
     {.name = "currentHealthy",
      .type = FIELD_INT32,
      .proto = 4,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Healthy pods."},
     {.name = "desiredHealthy",
      .type = FIELD_INT32,
      .proto = 5,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Minimum number of healthy pods."},
     {.name = "expectedPods",
      .type = FIELD_INT32,
      .proto = 6,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "0",
      .check = check_not_negative,
      .doc = "Pods covered by the budget."},

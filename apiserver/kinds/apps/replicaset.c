@@ -75,6 +75,7 @@ static const struct field fields_replica_set_status[] = {
      .proto = 7,
      .flags = FIELD_POINTER,
      .since = 35,
+     .check = check_not_negative,
      .doc = "Number of pods that are being deleted and have not ended yet."},
     {.name = NULL},
 };

@@ -2,11 +2,14 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+
+static const struct type type_rolling_update_stateful_set_strategy;
 
 static const char *const retentions[] = {"Delete", "Retain", NULL};
 
@@ -41,7 +44,7 @@ static void check_strategy(struct check *c, const struct json *v)
     const struct json *type = json_get(v, "type"), *rolling = json_get(v, "rollingUpdate");
     if (slice_is(json_string(type), "OnDelete")) {
         if (rolling != NULL)
-            check_fail_shown(c, "rollingUpdate", CHECK_INVALID, "apps.RollingUpdateStatefulSetStrategy{}",
+            check_fail_struct(c, "rollingUpdate", CHECK_INVALID, &type_rolling_update_stateful_set_strategy, rolling,
                              "only allowed for updateStrategy 'RollingUpdate'");
     } else if (!slice_is(json_string(type), "RollingUpdate")) {
         check_fail(c, CHECK_INVALID, type, "must be 'RollingUpdate' or 'OnDelete'");
@@ -162,7 +165,7 @@ static const struct field fields_stateful_set_spec[] = {
     {.name = "serviceName",
      .type = FIELD_STRING,
      .proto = 5,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "\"\"",
      .check = check_service_name, .doc = "Service that gives the pods their DNS names."},
     {.name = "podManagementPolicy",

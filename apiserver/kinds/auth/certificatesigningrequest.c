@@ -161,24 +161,18 @@ static const struct type type_certificate_signing_request = {
 
 static void check_request(struct check *c, const struct json *v)
 {
-    struct buf pem = {0}, shown = {0};
+    struct buf pem = {0};
     (void)base64_decode(json_string(v), &pem); /* decoding the object has checked it */
     if (!text_has(buf_slice(&pem), "-----BEGIN CERTIFICATE REQUEST-----") ||
-        !text_has(buf_slice(&pem), "-----END CERTIFICATE REQUEST-----")) {
-        buf_append_str(&shown, "[]byte{");
-        for (size_t i = 0; i < pem.size; i++)
-            buf_printf(&shown, "%s0x%x", i == 0 ? "" : ", ", (unsigned)(unsigned char)pem.data[i]);
-        buf_append_char(&shown, '}');
-        check_fail_shown(c, "", CHECK_INVALID, shown.data, "PEM block type must be CERTIFICATE REQUEST");
-    }
+        !text_has(buf_slice(&pem), "-----END CERTIFICATE REQUEST-----"))
+        check_fail(c, CHECK_INVALID, v, "PEM block type must be CERTIFICATE REQUEST");
     buf_release(&pem);
-    buf_release(&shown);
 }
 
 static void check_csr_spec(struct check *c, const struct json *v)
 {
     if (json_string_at(v, "request").size == 0)
-        check_fail_shown(c, "request", CHECK_INVALID, "[]byte(nil)", "PEM block type must be CERTIFICATE REQUEST");
+        check_fail_shown(c, "request", CHECK_INVALID, "null", "PEM block type must be CERTIFICATE REQUEST");
     if (json_size(json_get(v, "usages")) == 0)
         check_fail_at(c, "usages", CHECK_REQUIRED, NULL, "%s", "");
 }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/auth/auth.h"
 #include "apiserver/kinds/shared/object_rows.h"
@@ -44,7 +45,7 @@ static const struct field fields_role_ref[] = {
     {.name = "apiGroup",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .fallback = "\"rbac.authorization.k8s.io\"",
      .doc = "Group of the role."},
     {.name = "kind", .type = FIELD_STRING, .proto = 2, .flags = FIELD_ZERO, .doc = "Role or ClusterRole."},
@@ -157,14 +158,8 @@ void check_role_ref(struct check *c, const struct json *v, bool namespaced)
 void check_role_ref_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *now = json_get(object, "roleRef");
-    if (!json_equal(now, json_get(old, "roleRef"))) {
-        struct buf shown = {0};
-        buf_printf(&shown, "rbac.RoleRef{APIGroup:\"%.*s\", Kind:\"%.*s\", Name:\"%.*s\"}",
-                   SLICE_ARGS(json_string_at(now, "apiGroup")), SLICE_ARGS(json_string_at(now, "kind")),
-                   SLICE_ARGS(json_string_at(now, "name")));
-        check_fail_shown(c, "roleRef", CHECK_INVALID, shown.data, "cannot change roleRef");
-        buf_release(&shown);
-    }
+    if (!json_equal(now, json_get(old, "roleRef")))
+        check_fail_struct(c, "roleRef", CHECK_INVALID, &type_role_ref, now, "cannot change roleRef");
 }
 
 /* "ClusterRole/view", and by priority the subjects of a kind: "a, b". */

@@ -21,7 +21,7 @@ static const struct field fields_token_request_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 1,
-     .flags = FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ZERO,
      .doc = "Intended audiences of the token."},
     {.name = "boundObjectRef",
      .type = FIELD_OBJECT,
@@ -40,11 +40,11 @@ static const struct type type_token_request_spec = {
     .name = "TokenRequestSpec", .doc = "Parameters of the requested token.", .fields = fields_token_request_spec};
 
 static const struct field fields_token_request_status[] = {
-    {.name = "token", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "The token itself."},
+    {.name = "token", .type = FIELD_STRING, .proto = 1, .flags = FIELD_OPTIONAL | FIELD_ZERO, .doc = "The token itself."},
     {.name = "expirationTimestamp",
      .type = FIELD_TIME,
      .proto = 2,
-     .flags = FIELD_ALWAYS | FIELD_ZERO,
+     .flags = FIELD_OPTIONAL | FIELD_ALWAYS | FIELD_ZERO,
      .doc = "When the token expires."},
     {.name = NULL},
 };
@@ -53,7 +53,7 @@ static const struct type type_token_request_status = {
 
 static const struct field fields_token_request[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_token_request_spec, FIELD_ALWAYS | FIELD_ZERO),
+    SPEC_ROW(type_token_request_spec, FIELD_ALWAYS),
     STATUS_ROW(type_token_request_status, 3),
     {.name = NULL},
 };

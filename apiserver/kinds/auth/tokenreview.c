@@ -6,7 +6,7 @@
 #include "apiserver/kinds/shared/types.h"
 
 static const struct field fields_token_review_spec[] = {
-    {.name = "token", .type = FIELD_STRING, .proto = 1, .doc = "The token."},
+    {.name = "token", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO, .doc = "The token."},
     {.name = "audiences", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 2, .doc = "Audiences to validate the token for."},
     {.name = NULL},
 };

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/core/core.h"
@@ -9,6 +10,10 @@
 #include "apiserver/kinds/shared/types.h"
 #include "common/ip.h"
 #include "common/kube/list_limits.h"
+
+#include <ctype.h>
+
+#define FEATURE_NAME_MAX 253
 
 static const struct field fields_taint[] = {
     {.name = "key", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_JUDGED, .check = check_qualified, .doc = "Name of the taint."},
@@ -71,12 +76,9 @@ static void check_taints(struct check *c, const struct json *v)
         size_t mark = check_enter_index(c, i.position - 1);
         buf_reset(&text);
         buf_printf(&text, "%.*s\n%.*s", SLICE_ARGS(key), SLICE_ARGS(effect));
-        if (seen_text_before(&seen, buf_slice(&text))) {
-            buf_reset(&text);
-            buf_printf(&text, "core.Taint{Key:\"%.*s\", Value:\"%.*s\", Effect:\"%.*s\", TimeAdded:<nil>}", SLICE_ARGS(key),
-                       SLICE_ARGS(json_string_at(i.value, "value")), SLICE_ARGS(effect));
-            check_fail_shown(c, "", CHECK_DUPLICATE, text.data, "taints must be unique by key and effect pair");
-        }
+        if (seen_text_before(&seen, buf_slice(&text)))
+            check_fail_struct(c, "", CHECK_DUPLICATE, &type_taint, i.value,
+                              "taints must be unique by key and effect pair");
         check_leave(c, mark);
     }
     seen_release(&seen);
@@ -178,8 +180,14 @@ static const struct type type_node_daemon_endpoints = {
     .fields = fields_node_daemon_endpoints,
 };
 
+static void check_swap(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 1) <= 0)
+        check_fail(c, CHECK_INVALID, v, "must be greater than zero");
+}
+
 static const struct field fields_node_swap_status[] = {
-    {.name = "capacity", .type = FIELD_INT64, .proto = 1, .flags = FIELD_POINTER, .doc = "Its size in bytes."},
+    {.name = "capacity", .type = FIELD_INT64, .proto = 1, .flags = FIELD_POINTER, .check = check_swap, .doc = "Its size in bytes."},
     {.name = NULL},
 };
 static const struct type type_node_swap_status = {
@@ -309,6 +317,39 @@ static const struct field fields_node_features[] = {
 static const struct type type_node_features = {
     .name = "NodeFeatures", .doc = "Features of a node.", .fields = fields_node_features};
 
+static bool is_feature_name(struct slice name)
+{
+    bool good = name.size > 0 && isupper((unsigned char)name.data[0]) && name.data[name.size - 1] != '/';
+    for (size_t i = 1; i < name.size; i++) {
+        const unsigned char one = (unsigned char)name.data[i];
+        good &= name.data[i - 1] == '/' ? isalpha(one) != 0 : isalnum(one) || one == '/';
+    }
+    return good;
+}
+
+static void check_features(struct check *c, const struct json *v)
+{
+    struct slice before = {0};
+    for (struct json_iterator i = json_iterate(v); json_next(&i); before = json_string(i.value)) {
+        const struct slice name = json_string(i.value);
+        const size_t mark = check_enter_index(c, i.position - 1);
+        if (i.position > 1 && slice_equal(before, name))
+            check_fail(c, CHECK_DUPLICATE, i.value, "%s", "");
+        else if (i.position > 1 && slice_compare(before, name) > 0)
+            check_fail(c, CHECK_INVALID, i.value, "list must be sorted alphabetically");
+        if (name.size > FEATURE_NAME_MAX)
+            check_fail(c, CHECK_INVALID, i.value, "invalid feature name \"%.*s\": must be no more than %d characters",
+                       SLICE_ARGS(name), FEATURE_NAME_MAX);
+        else if (!is_feature_name(name))
+            check_fail(c, CHECK_INVALID, i.value,
+                       "invalid feature name \"%.*s\": must start with an UpperCamelCase segment, with subsequent "
+                       "segments separated by '/' (e.g., MyFeature or MyFeature/mySubFeature), and contain only "
+                       "alphanumeric characters and slashes",
+                       SLICE_ARGS(name));
+        check_leave(c, mark);
+    }
+}
+
 static const struct field fields_node_status[] = {
     {.name = "capacity",
      .type = FIELD_QUANTITY,
@@ -377,6 +418,7 @@ static const struct field fields_node_status[] = {
      .shape = FIELD_LIST,
      .proto = 14,
      .since = 36,
+     .check = check_features,
      .doc = "Features of the node that pods may depend on."},
     {.name = NULL},
 };
@@ -478,6 +520,16 @@ static struct slice address(const struct json *o, const char *type)
     return (struct slice){NULL, 0};
 }
 
+static void kernel_cell(const struct json *info, struct cells *out)
+{
+    const struct slice known = json_string_at(info, "kernelVersion"), machine = json_string_at(info, "architecture");
+    const struct slice kernel = known.size > 0 ? known : SLICE("<unknown>");
+    if (machine.size == 0)
+        cells_add(out, kernel);
+    else
+        cells_printf(out, "%.*s (%.*s)", SLICE_ARGS(kernel), SLICE_ARGS(machine));
+}
+
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
     struct buf text = {0};
@@ -493,7 +545,7 @@ static void row(const struct json *o, const struct column_now *now, struct cells
     cells_or(out, address(o, "InternalIP"), "<none>");
     cells_or(out, address(o, "ExternalIP"), "<none>");
     cells_or(out, json_string_at(o, "status.nodeInfo.osImage"), "<unknown>");
-    cells_or(out, json_string_at(o, "status.nodeInfo.kernelVersion"), "<unknown>");
+    kernel_cell(json_at(o, "status.nodeInfo"), out);
     cells_or(out, json_string_at(o, "status.nodeInfo.containerRuntimeVersion"), "<unknown>");
 }
 

@@ -571,6 +571,7 @@ static bool view_init(const struct json *o, const struct elements *containers, s
 static void view_containers(const struct json *o, struct pod_view *v)
 {
     const struct json *statuses = json_at(o, "status.containerStatuses");
+    const struct json *failed = NULL;
     bool running = false;
     v->restarts = v->sidecar_restarts; /* those of init containers count while they run only */
     v->last_restart = v->sidecar_last_restart;
@@ -588,14 +589,21 @@ static void view_containers(const struct json *o, struct pod_view *v)
             set_reason(v, "%.*s", SLICE_ARGS(waiting));
         } else if (terminated != NULL) {
             terminated_reason(v, terminated, "");
+            failed = json_int_at(terminated, "exitCode", 0) != 0 ? terminated : failed;
         } else if (json_bool_at(s, "ready", false) && json_at(s, "state.running") != NULL) {
             running = true;
             v->ready++;
         }
     }
     mem_free(backwards);
-    if (slice_is(buf_slice(&v->reason), "Completed") && running)
-        set_reason(v, "%s", has_condition(o, "Ready", "True") ? "Running" : "NotReady");
+    if (!slice_is(buf_slice(&v->reason), "Completed"))
+        return;
+    if (running && has_condition(o, "Ready", "True"))
+        set_reason(v, "Running");
+    else if (failed != NULL)
+        terminated_reason(v, failed, "");
+    else if (running)
+        set_reason(v, "NotReady");
 }
 
 static void view(const struct json *o, struct pod_view *v)

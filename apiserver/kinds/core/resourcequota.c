@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/names.h"
@@ -11,6 +12,8 @@
 #include "common/kube/quantity.h"
 
 #include <stdio.h>
+
+static const struct type type_scope_selector;
 
 static const char *const scope_operators[] = {"In", "NotIn", "Exists", "DoesNotExist", NULL};
 
@@ -84,7 +87,7 @@ static void check_hard(struct check *c, const struct json *v)
 }
 
 static const char *const scopes[] = {
-    "BestEffort", "CrossNamespacePodAffinity", "NotBestEffort", "NotTerminating", "PriorityClass", "Terminating", NULL};
+    "BestEffort", "CrossNamespacePodAffinity", "NotBestEffort", "NotTerminating", "PriorityClass", "Terminating", "VolumeAttributesClass", NULL};
 
 static bool has(const struct json *list, const char *text)
 {
@@ -113,9 +116,9 @@ static void check_scope_requirement(struct check *c, const struct json *v)
     bool values = json_size(json_get(v, "values")) > 0, lists = slice_is(operator, "In") || slice_is(operator, "NotIn");
     if (!one_of(name, scopes))
         check_fail_at(c, "scopeName", CHECK_INVALID, json_get(v, "scopeName"), "unsupported scope");
-    if (!slice_is(name, "PriorityClass") && !slice_is(operator, "Exists"))
+    if (!slice_is(name, "PriorityClass") && !slice_is(name, "VolumeAttributesClass") && !slice_is(operator, "Exists"))
         check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"),
-                      "must be 'Exist' when scope is any of ResourceQuotaScopeTerminating, "
+                      "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, "
                       "ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, "
                       "ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity");
     if (lists && !values)
@@ -128,12 +131,16 @@ static void check_scope_requirement(struct check *c, const struct json *v)
         check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"), "not a valid selector operator");
 }
 
-/* A scope selects pods, so it can limit only their number and their CPU and memory. BestEffort pods request neither. */
+/* A scope selects pods, so it can limit only their number and their CPU and memory. BestEffort pods request neither.
+ * VolumeAttributesClass selects PVCs instead. */
 static bool scope_fits(struct slice scope, const struct json *hard)
 {
     static const char *const compute[] = {"cpu", "memory", "limits.cpu", "limits.memory", "requests.cpu", "requests.memory", NULL};
     for (struct json_iterator i = json_iterate(hard); json_next(&i);)
-        if (resource_is_standard(i.key) && !slice_is(i.key, "pods") && (slice_is(scope, "BestEffort") || !one_of(i.key, compute)))
+        if (resource_is_standard(i.key) &&
+            (slice_is(scope, "VolumeAttributesClass")
+                 ? !one_of(i.key, WORDS("persistentvolumeclaims", "requests.storage"))
+                 : !slice_is(i.key, "pods") && (slice_is(scope, "BestEffort") || !one_of(i.key, compute))))
             return false;
     return true;
 }
@@ -150,7 +157,7 @@ static void check_scoped_resources(struct check *c, const struct json *v)
         if (listed)
             check_fail_at(c, "scopes", CHECK_INVALID, list, "unsupported scope applied to resource");
         if (named)
-            check_fail_shown(c, "scopeSelector.matchExpressions", CHECK_INVALID, "core.ScopeSelector{}", "unsupported scope applied to resource");
+            check_fail_struct(c, "scopeSelector.matchExpressions", CHECK_INVALID, &type_scope_selector, json_get(v, "scopeSelector"), "unsupported scope applied to resource");
     }
     elements_release(&selected);
 }
@@ -169,8 +176,7 @@ static void check_spec(struct check *c, const struct json *v)
     }
     check_scoped_resources(c, v);
     if ((best && not_best) || (ends && not_ends))
-        check_fail_shown(c, "scopeSelector.matchExpressions", CHECK_INVALID,
-                         "[]core.ScopedResourceSelectorRequirement{}", "conflicting scopes");
+        check_fail_at(c, "scopeSelector.matchExpressions", CHECK_INVALID, json_get(v, "scopes"), "conflicting scopes");
 }
 
 static const struct field fields_scoped_resource_selector_requirement[] = {
@@ -277,9 +283,9 @@ static void check_update(struct check *c, const struct json *object, const struc
 
 static const struct column columns[] = {
     {.name = "Name", .type = "string", .format = "name", .doc = "Name of the object, unique within its namespace."},
-    {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = "Request", .type = "string", .doc = "Usage and quota of requests and object counts."},
     {.name = "Limit", .type = "string", .doc = "Usage and quota of limits."},
+    {.name = "Age", .type = "string", .doc = "Time since the object was created."},
     {.name = NULL},
 };
 
@@ -305,9 +311,9 @@ static void amounts(const struct json *o, bool limits, struct cells *out)
 static void row(const struct json *o, const struct column_now *now, struct cells *out)
 {
     cells_add(out, json_string_at(o, "metadata.name"));
-    cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
     amounts(o, false, out);
     amounts(o, true, out);
+    cells_age(out, json_string_at(o, "metadata.creationTimestamp"), now);
 }
 
 static const char *const short_names[] = {"quota", NULL};

@@ -620,7 +620,7 @@ static void check_definition_version(struct check *c, const struct json *v)
     size_t mark = check_enter(c, "schema.openAPIV3Schema");
     struct slice type = json_string_at(schema, "type");
     if (schema == NULL)
-        check_fail(c, CHECK_REQUIRED, NULL, "schemas are required");
+        check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
     else if (type.size > 0 && !slice_is(type, "object"))
         check_fail_text_at(c, "type", CHECK_INVALID, type, "must be object at the root");
     if (json_at(v, "subresources.status") != NULL)
@@ -634,17 +634,16 @@ static void check_definition_version(struct check *c, const struct json *v)
     check_leave(c, mark);
 }
 
-/* What %#v makes of the list is long and holds addresses; its names are what people look for. */
+/* Kubernetes shows the schemas too. The names are what people look for. */
 static void show_versions(const struct json *v, struct buf *out)
 {
-    struct json_iterator i = json_iterate(v);
-    buf_append_str(out, "[]apiextensions.CustomResourceDefinitionVersion{");
-    while (json_next(&i))
-        buf_printf(out, "%sapiextensions.CustomResourceDefinitionVersion{Name:\"%.*s\", Served:%s, Storage:%s}",
-                   i.position > 1 ? ", " : "", SLICE_ARGS(json_string_at(i.value, "name")),
+    buf_append_char(out, '[');
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        buf_printf(out, "%s{\"Name\":\"%.*s\",\"Served\":%s,\"Storage\":%s}", i.position > 1 ? "," : "",
+                   SLICE_ARGS(json_string_at(i.value, "name")),
                    json_bool_at(i.value, "served", false) ? "true" : "false",
                    json_bool_at(i.value, "storage", false) ? "true" : "false");
-    buf_append_char(out, '}');
+    buf_append_char(out, ']');
 }
 
 static void check_versions(struct check *c, const struct json *v)

@@ -45,6 +45,14 @@ void check_dns_subdomain(struct check *c, const struct json *v) { check_with(c, 
 void check_env_name(struct check *c, const struct json *v) { check_with(c, v, name_check_env); }
 void check_port_name(struct check *c, const struct json *v) { check_with(c, v, name_check_port); }
 
+void check_attributes_class(struct check *c, const struct json *v)
+{
+    const size_t first = c->count;
+    if (json_string(v).size > 0)
+        check_dns_subdomain(c, v);
+    check_mark_strict(c, first);
+}
+
 void check_not_negative(struct check *c, const struct json *v)
 {
     if (json_int_or(v, 0) < 0)
@@ -164,59 +172,35 @@ void check_config_map(struct check *c, const struct json *v)
         check_fail_at(c, "", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", CONFIG_BYTES_MAX);
 }
 
-static void owner_text(const struct json *o, struct buf *out)
-{
-    buf_printf(out, "v1.OwnerReference{APIVersion:\"%.*s\", Kind:\"%.*s\", Name:\"%.*s\", UID:\"%.*s\"}",
-               SLICE_ARGS(json_string_at(o, "apiVersion")), SLICE_ARGS(json_string_at(o, "kind")),
-               SLICE_ARGS(json_string_at(o, "name")), SLICE_ARGS(json_string_at(o, "uid")));
-}
-
 /* The paths of Kubernetes name no index here. */
 static void check_owner(struct check *c, const struct json *owner)
 {
-    static const struct {
-        const char *field, *word;
-    } wanted[] = {{"apiVersion", "version"}, {"kind", "kind"}, {"name", "name"}, {"uid", "uid"}};
-    if (slice_is(json_string_at(owner, "kind"), "Event") && slice_is(json_string_at(owner, "apiVersion"), "v1")) {
-        struct buf shown = {0}; /* it goes by itself, and would take the object along */
-        owner_text(owner, &shown);
-        check_fail_shown(c, "", CHECK_INVALID, shown.data, "/v1, Kind=Event is disallowed from being an owner");
-        buf_release(&shown);
-    }
+    static const char *const wanted[] = {"apiVersion", "kind", "name", "uid"};
+    /* An Event expires, and would take the object along. */
+    if (slice_is(json_string_at(owner, "kind"), "Event") && slice_is(json_string_at(owner, "apiVersion"), "v1"))
+        check_fail(c, CHECK_INVALID, owner, "/v1, Kind=Event is disallowed from being an owner");
     for (size_t i = 0; i < ARRAY_LEN(wanted); i++)
-        if (json_string_at(owner, wanted[i].field).size == 0)
-            check_fail_shown(c, wanted[i].field, CHECK_INVALID, "\"\"", "%s must not be empty", wanted[i].word);
+        if (json_string_at(owner, wanted[i]).size == 0)
+            check_fail_shown(c, wanted[i], CHECK_INVALID, "\"\"", "%smust not be empty", i == 0 ? "version " : "");
 }
 
 void check_object_meta(struct check *c, const struct json *v)
 {
-    const struct json *controller = NULL;
-    struct buf all = {0};
-    struct json_iterator i = json_iterate(json_get(v, "ownerReferences"));
-    size_t mark = check_enter(c, "ownerReferences");
-    while (json_next(&i)) {
+    const struct json *owners = json_get(v, "ownerReferences"), *controller = NULL;
+    const size_t mark = check_enter(c, "ownerReferences");
+    for (struct json_iterator i = json_iterate(owners); json_next(&i);) {
         check_owner(c, i.value);
-        buf_append_str(&all, i.position == 1 ? "" : ", ");
-        owner_text(i.value, &all);
-    }
-    i = json_iterate(json_get(v, "ownerReferences"));
-    while (json_next(&i)) {
         if (!json_bool_at(i.value, "controller", false))
             continue;
-        if (controller != NULL) {
-            struct buf shown = {0};
-            buf_printf(&shown, "[]v1.OwnerReference{%s}", all.data);
-            check_fail_shown(c, "", CHECK_INVALID, shown.data,
-                             "Only one reference can have Controller set to true. Found \"true\" in references for "
-                             "%.*s/%.*s and %.*s/%.*s",
-                             SLICE_ARGS(json_string_at(controller, "kind")), SLICE_ARGS(json_string_at(controller, "name")),
-                             SLICE_ARGS(json_string_at(i.value, "kind")), SLICE_ARGS(json_string_at(i.value, "name")));
-            buf_release(&shown);
-        }
+        if (controller != NULL)
+            check_fail(c, CHECK_INVALID, owners,
+                       "Only one reference can have Controller set to true. Found \"true\" in references for "
+                       "%.*s/%.*s and %.*s/%.*s",
+                       SLICE_ARGS(json_string_at(controller, "kind")), SLICE_ARGS(json_string_at(controller, "name")),
+                       SLICE_ARGS(json_string_at(i.value, "kind")), SLICE_ARGS(json_string_at(i.value, "name")));
         controller = i.value;
     }
     check_leave(c, mark);
-    buf_release(&all);
 }
 
 static void check_requirement(struct check *c, const struct json *v, const char *const *operators)

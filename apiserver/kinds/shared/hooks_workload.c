@@ -23,52 +23,18 @@ void fill_deployment_strategy(struct json_doc *d, struct json *v)
 
 void check_fail_int_or_string(struct check *c, const char *field, const struct json *v, const char *text)
 {
-    struct buf shown = {0};
-    bool string = json_type(v) == JSON_STRING;
-    buf_printf(&shown, "intstr.IntOrString{Type:%d, IntVal:%d, StrVal:", string ? 1 : 0, (int)json_int_or(v, 0));
-    json_print_string(string ? json_string(v) : SLICE(""), &shown);
-    buf_append_char(&shown, '}');
-    check_fail_shown(c, field, CHECK_INVALID, shown.data, "%s", text);
-    buf_release(&shown);
+    if (v == NULL)
+        check_fail_shown(c, field, CHECK_INVALID, "0", "%s", text);
+    else
+        check_fail_at(c, field, CHECK_INVALID, v, "%s", text);
 }
 
-static void strings_text(const struct json *list, struct buf *out)
-{
-    struct json_iterator i = json_iterate(list);
-    buf_append_str(out, list == NULL ? "[]string(nil" : "[]string{");
-    while (json_next(&i)) {
-        buf_append_str(out, i.position > 1 ? ", " : "");
-        json_print_string(json_string(i.value), out);
-    }
-    buf_append_char(out, list == NULL ? ')' : '}');
-}
-
-/* What %#v makes of a metav1.LabelSelector: people search for this text. */
 void label_selector_text(const struct json *v, struct buf *out)
 {
-    const struct json *labels = json_get(v, "matchLabels"), *expressions = json_get(v, "matchExpressions");
-    buf_append_str(out, labels == NULL ? "v1.LabelSelector{MatchLabels:map[string]string(nil)"
-                                       : "v1.LabelSelector{MatchLabels:map[string]string{");
-    struct json_iterator i = json_iterate(labels);
-    while (json_next(&i)) {
-        buf_append_str(out, i.position > 1 ? ", " : "");
-        json_print_string(i.key, out);
-        buf_append_char(out, ':');
-        json_print_string(json_string(i.value), out);
-    }
-    buf_append_str(out, labels == NULL ? ", MatchExpressions:" : "}, MatchExpressions:");
-    buf_append_str(out, expressions == NULL ? "[]v1.LabelSelectorRequirement(nil)" : "[]v1.LabelSelectorRequirement{");
-    i = json_iterate(expressions);
-    while (json_next(&i)) {
-        buf_printf(out, "%sv1.LabelSelectorRequirement{Key:", i.position > 1 ? ", " : "");
-        json_print_string(json_string_at(i.value, "key"), out);
-        buf_append_str(out, ", Operator:");
-        json_print_string(json_string_at(i.value, "operator"), out);
-        buf_append_str(out, ", Values:");
-        strings_text(json_get(i.value, "values"), out);
-        buf_append_char(out, '}');
-    }
-    buf_append_str(out, expressions == NULL ? "}" : "}}");
+    if (v == NULL)
+        buf_append_str(out, "null");
+    else
+        json_print(v, out);
 }
 
 void check_deployment_strategy(struct check *c, const struct json *v)

@@ -29,6 +29,7 @@ void check_pod_dns(struct check *c, const struct json *spec);
 void check_pod_ports(struct check *c, const struct json *spec);
 
 /* rules_security.c: users, groups, privileges, sysctls. */
+extern const struct type type_seccomp_profile, type_security_context;
 void check_id(struct check *c, const struct json *v);
 void check_seccomp(struct check *c, const struct json *v);
 void check_app_armor(struct check *c, const struct json *v);

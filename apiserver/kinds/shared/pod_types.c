@@ -427,7 +427,7 @@ static const struct field fields_seccomp_profile[] = {
      .doc = "File of the profile on the node. Only for Localhost."},
     {.name = NULL},
 };
-static const struct type type_seccomp_profile = {
+const struct type type_seccomp_profile = {
     .name = "SeccompProfile", .doc = "Which system calls are allowed.", .fields = fields_seccomp_profile, .check = check_seccomp};
 
 static const struct field fields_app_armor_profile[] = {
@@ -502,7 +502,7 @@ static const struct field fields_security_context[] = {
      .doc = "Which AppArmor profile applies."},
     {.name = NULL},
 };
-static const struct type type_security_context = {.name = "SecurityContext",
+const struct type type_security_context = {.name = "SecurityContext",
                                                   .doc =
                                                       "Security settings of a container; they override the pod's.",
                                                   .fields = fields_security_context, .check = check_rights};

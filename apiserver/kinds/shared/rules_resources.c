@@ -24,21 +24,6 @@ static bool is_native(struct slice name)
 /* Resources that cannot be overcommitted. */
 bool resource_is_exact(struct slice name) { return !is_native(name) || is_pages(name); }
 
-/* The value is printed as Go prints a resource.Quantity in thousandths. */
-static void check_whole(struct check *c, const struct json *v, struct quantity q)
-{
-    struct buf shown = {0};
-    if (quantity_milli(q) % 1000 == 0)
-        return;
-    buf_printf(
-        &shown,
-        "resource.Quantity{i:resource.int64Amount{value:%lld, scale:-3}, d:resource.infDecAmount{Dec:(*inf.Dec)(nil)}, "
-        "s:\"%.*s\", Format:\"DecimalSI\"}",
-        (long long)quantity_milli(q), SLICE_ARGS(json_string(v)));
-    check_fail_shown(c, "", CHECK_INVALID, shown.data, "must be an integer");
-    buf_release(&shown);
-}
-
 void check_resources(struct check *c, const struct json *v)
 {
     struct json_iterator i = json_iterate(v);
@@ -51,8 +36,8 @@ void check_resources(struct check *c, const struct json *v)
         if (quantity_parse(json_string(i.value), &q, NULL) == 0) {
             if (q.nano < 0)
                 check_fail(c, CHECK_INVALID, i.value, "must be greater than or equal to 0");
-            if (!is_native(i.key))
-                check_whole(c, i.value, q);
+            if (!is_native(i.key) && quantity_milli(q) % 1000 != 0)
+                check_fail(c, CHECK_INVALID, i.value, "must be an integer");
         }
         check_leave(c, mark);
     }

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/shared/types.h"
@@ -25,11 +26,8 @@ void check_seccomp(struct check *c, const struct json *v)
     } else if (slice_is(type, "Localhost")) {
         check_inner_path(c, profile);
     } else if (profile != NULL) {
-        struct buf shown = {0};
-        buf_printf(&shown, "core.SeccompProfile{Type:\"%.*s\", LocalhostProfile:\"%.*s\"}", SLICE_ARGS(type),
-                   SLICE_ARGS(json_string(profile)));
-        check_fail_shown(c, "", CHECK_INVALID, shown.data, "can only be set when seccomp type is Localhost");
-        buf_release(&shown);
+        check_fail_struct(c, "", CHECK_INVALID, &type_seccomp_profile, v,
+                          "can only be set when seccomp type is Localhost");
     }
     check_leave(c, mark);
 }
@@ -60,11 +58,11 @@ void check_rights(struct check *c, const struct json *v)
     if (json_bool_at(v, "allowPrivilegeEscalation", true))
         return;
     if (json_bool_at(v, "privileged", false))
-        check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{Privileged:true, AllowPrivilegeEscalation:false}",
-                         "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
+        check_fail_struct(c, "", CHECK_INVALID, &type_security_context, v,
+                          "cannot set `allowPrivilegeEscalation` to false and `privileged` to true");
     if (json_has(json_at(v, "capabilities.add"), "CAP_SYS_ADMIN"))
-        check_fail_shown(c, "", CHECK_INVALID, "core.SecurityContext{AllowPrivilegeEscalation:false}",
-                         "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
+        check_fail_struct(c, "", CHECK_INVALID, &type_security_context, v,
+                          "cannot set `allowPrivilegeEscalation` to false and `capabilities.Add` CAP_SYS_ADMIN");
 }
 
 /* --- kernel parameters --- */

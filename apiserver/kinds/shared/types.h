@@ -28,6 +28,7 @@ extern const struct type type_host_path_volume_source, type_gce_persistent_disk_
     type_aws_elastic_block_store_volume_source, type_nfs_volume_source, type_fc_volume_source,
     type_flocker_volume_source, type_vsphere_virtual_disk_volume_source, type_quobyte_volume_source,
     type_azure_disk_volume_source, type_photon_persistent_disk_volume_source, type_portworx_volume_source;
+void check_attributes_class(struct check *c, const struct json *v); /* "" is no class */
 void check_access_modes(struct check *c, const struct json *v);
 void check_claim_template(struct check *c, const struct json *v); /* the spec of a claim or of its template */
 struct cells;
@@ -75,7 +76,7 @@ void check_event(struct check *c, const struct json *v);
 void check_event_report(struct check *c, const struct json *v, const char *controller, const char *note);
 void check_handler(struct check *c, const struct json *v);
 void check_liveness(struct check *c, const struct json *v);
-void label_selector_text(const struct json *v, struct buf *out); /* as Go prints a metav1.LabelSelector */
+void label_selector_text(const struct json *v, struct buf *out); /* as an error shows it */
 void check_object_meta(struct check *c, const struct json *v);
 void check_node_requirement(struct check *c, const struct json *v);
 void check_pod_spec(struct check *c, const struct json *v);

@@ -667,6 +667,7 @@ static const struct field fields_persistent_volume_claim_spec[] = {
      .type = FIELD_STRING,
      .proto = 9,
      .flags = FIELD_POINTER,
+     .check = check_attributes_class,
      .doc = "VolumeAttributesClass of the volume."},
     {.name = NULL},
 };

@@ -110,10 +110,26 @@ static const struct field fields_csi_driver_spec[] = {
      .doc = "Whether pods avoid nodes without the driver. The feature is disabled."},
     {.name = NULL},
 };
+
+#define UPDATE_PERIOD_SECONDS_MIN 10
+
+static void check_spec(struct check *c, const struct json *v)
+{
+    const struct json *period = json_get(v, "nodeAllocatableUpdatePeriodSeconds"),
+                      *in_secrets = json_get(v, "serviceAccountTokenInSecrets");
+    if (json_int_or(period, UPDATE_PERIOD_SECONDS_MIN) < UPDATE_PERIOD_SECONDS_MIN)
+        check_fail_at(c, "nodeAllocatableUpdatePeriodSeconds", CHECK_INVALID, period,
+                      "must be greater than or equal to %d seconds", UPDATE_PERIOD_SECONDS_MIN);
+    if (in_secrets != NULL && json_size(json_get(v, "tokenRequests")) == 0)
+        check_fail_at(c, "serviceAccountTokenInSecrets", CHECK_INVALID, in_secrets,
+                      "serviceAccountTokenInSecrets is set but no tokenRequests are specified");
+}
+
 static const struct type type_csi_driver_spec = {
     .name = "CSIDriverSpec",
     .doc = "Capabilities and requirements of a CSI driver.",
     .fields = fields_csi_driver_spec,
+    .check = check_spec,
 };
 
 static const struct field fields_csi_driver[] = {

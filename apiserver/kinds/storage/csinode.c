@@ -1,6 +1,7 @@
 /* CSINode, storage.k8s.io/v1. */
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
@@ -125,9 +126,15 @@ static void check_update(struct check *c, const struct json *object, const struc
     elements_init(&now, json_at(object, "spec.drivers"), "name");
     while (json_next(&i)) {
         const struct json *driver = elements_get(&now, json_string_at(i.value, "name"));
-        if (driver != NULL && !json_equal(i.value, driver))
-            check_fail_text_at(c, "CSINode", CHECK_INVALID, json_string_at(object, "metadata.name"),
-                               "field is immutable");
+        struct json_doc *d = json_doc_new();
+        struct json *before = json_share(d, i.value), *after = json_share(d, driver);
+        if (after != NULL) { /* the limit of volumes may change */
+            (void)json_remove(before, "allocatable");
+            (void)json_remove(after, "allocatable");
+        }
+        if (after != NULL && !json_equal(before, after))
+            check_fail_struct(c, "spec.drivers", CHECK_INVALID, &type_csi_node_driver, after, "field is immutable");
+        json_doc_free(d);
     }
     elements_release(&now);
 }

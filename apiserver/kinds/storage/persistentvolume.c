@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/pod_rules.h"
@@ -476,7 +477,7 @@ static void check_spec(struct check *c, const struct json *v)
 {
     if (json_get(v, "capacity") == NULL) {
         check_fail_at(c, "capacity", CHECK_REQUIRED, NULL, "%s", "");
-        check_fail_shown(c, "capacity", CHECK_NOT_SUPPORTED, "core.ResourceList(nil)", "supported values: \"storage\"");
+        check_fail_shown(c, "capacity", CHECK_NOT_SUPPORTED, "null", "supported values: \"storage\"");
     }
     check_sources(c, v, type_persistent_volume_source.fields);
     if (is_root(json_string_at(v, "hostPath.path")) &&
@@ -523,8 +524,13 @@ static void check_update(struct check *c, const struct json *object, const struc
     struct json *here = json_get(now, "nodeAffinity"), *there = json_get(was, "nodeAffinity");
     follow_labels(d, here, there);
     if (there != NULL && (here == NULL || !json_equal(here, there)))
-        check_fail_shown(c, "nodeAffinity", CHECK_INVALID, "core.VolumeNodeAffinity{}",
+        check_fail_struct(c, "nodeAffinity", CHECK_INVALID, &type_volume_node_affinity, json_at(object, "spec.nodeAffinity"),
                          "field is immutable, except for updating from beta label to GA");
+    const size_t first = c->count;
+    if (json_get(was, "volumeAttributesClassName") != NULL && json_get(now, "volumeAttributesClassName") == NULL)
+        check_fail_at(c, "spec.volumeAttributesClassName", CHECK_FORBIDDEN, NULL,
+                      "update from non-nil value to nil is forbidden");
+    check_mark_strict(c, first);
     json_doc_free(d);
 }
 

@@ -92,7 +92,7 @@ static void check_status(struct check *c, const struct json *object, const struc
     check_member(c, object, "status.capacity", check_amounts);
     check_member(c, object, "status.allocatedResources", check_resource_names);
     check_member(c, object, "status.allocatedResources", check_amounts);
-    const size_t mark = check_enter(c, "status.allocatedResourceStatus"); /* Kubernetes' path */
+    const size_t mark = check_enter(c, "status.allocatedResourceStatuses"); /* Kubernetes' path */
     check_resource_names(c, resizes);
     for (struct json_iterator i = json_iterate(resizes); json_next(&i);)
         if (!is_one_of(json_string(i.value), resize_states))
@@ -109,6 +109,12 @@ static void check_update(struct check *c, const struct json *object, const struc
                       "spec is immutable after creation except resources.requests and volumeAttributesClassName for "
                       "bound claims");
     check_size(c, now, was, old);
+    const struct json *attributes = json_get(now, "volumeAttributesClassName");
+    if (json_at(old, "status.currentVolumeAttributesClassName") != NULL && json_string(attributes).size == 0 &&
+        !same(attributes, json_get(was, "volumeAttributesClassName")))
+        check_fail_at(c, "spec.volumeAttributesClassName", CHECK_FORBIDDEN, NULL,
+                      "update to %s is forbidden when status.currentVolumeAttributesClassName is not nil",
+                      attributes == NULL ? "nil" : "empty string");
 }
 
 static const struct column columns[] = {

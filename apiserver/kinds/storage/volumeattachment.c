@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/fields/check.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/names.h"
 #include "apiserver/kinds/shared/object_rows.h"
@@ -85,6 +86,12 @@ static void check_status(struct check *c, const struct json *object, const struc
     check_member(c, object, "status.detachError.message", check_message_size);
 }
 
+static void check_error_code(struct check *c, const struct json *v)
+{
+    if (json_int_or(v, 0) < 0)
+        check_fail(c, CHECK_INVALID, v, "must be between 0 and %d, inclusive", INT32_MAX);
+}
+
 static const struct field fields_volume_error[] = {
     {.name = "time", .type = FIELD_TIME, .proto = 1, .flags = FIELD_ALWAYS, .doc = "When the error occurred."},
     {.name = "message", .type = FIELD_STRING, .proto = 2, .doc = "Error message, without secrets."},
@@ -93,6 +100,7 @@ static const struct field fields_volume_error[] = {
      .proto = 3,
      .flags = FIELD_POINTER,
      .since = 35,
+     .check = check_error_code,
      .doc = "gRPC code of the error."},
     {.name = NULL},
 };
@@ -168,17 +176,8 @@ static void check_attachment_spec(struct check *c, const struct json *v)
 static void check_update(struct check *c, const struct json *object, const struct json *old)
 {
     const struct json *spec = json_get(object, "spec");
-    if (json_equal(spec, json_get(old, "spec")))
-        return;
-    struct buf shown = {0};
-    buf_printf(&shown,
-               "storage.VolumeAttachmentSpec{Attacher:\"%.*s\", "
-               "Source:storage.VolumeAttachmentSource{PersistentVolumeName:\"%.*s\"}, NodeName:\"%.*s\"}",
-               SLICE_ARGS(json_string_at(spec, "attacher")),
-               SLICE_ARGS(json_string_at(spec, "source.persistentVolumeName")),
-               SLICE_ARGS(json_string_at(spec, "nodeName")));
-    check_fail_shown(c, "spec", CHECK_INVALID, shown.data, "field is immutable");
-    buf_release(&shown);
+    if (!json_equal(spec, json_get(old, "spec")))
+        check_fail_struct(c, "spec", CHECK_INVALID, &type_volume_attachment_spec, spec, "field is immutable");
 }
 
 static const struct column columns[] = {

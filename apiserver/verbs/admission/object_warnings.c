@@ -2,6 +2,8 @@
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/object_warnings.h"
+#include "apiserver/custom/custom.h"
+#include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/kinds/shared/shared.h"
 #include "apiserver/verbs/admission/pod_warnings.h"
@@ -48,21 +50,39 @@ static void note_network(struct slice text, const char *path, struct strict *not
     struct ip_range network;
     struct ip address;
     char meant[IP_NETWORK_TEXT_MAX], single[IP_TEXT_MAX];
-    if (!ip_network_read(text, &network) || !ip_read(slice_of(text.data, slice_find(text, '/')), &address) ||
-        ip_order(&address, &network.first) == 0)
+    if (!ip_network_read(text, &network) || !ip_read(slice_of(text.data, slice_find(text, '/')), &address))
         return;
     ip_network_print(&network, meant);
     ip_print(&address, single);
-    strict_note(notes,
-                mem_printf("%s: CIDR value \"%.*s\" is ambiguous in this context (should be \"%s\" or \"%s/%u\"?)",
-                           path, SLICE_ARGS(text), meant, single, ip_family_bits(ip_family(&address))));
+    if (ip_order(&address, &network.first) != 0)
+        strict_note(notes,
+                    mem_printf("%s: CIDR value \"%.*s\" is ambiguous in this context (should be \"%s\" or \"%s/%u\"?)",
+                               path, SLICE_ARGS(text), meant, single, ip_family_bits(ip_family(&address))));
+    else if (ip_family(&address) == IP_V6 && !slice_is(text, meant))
+        strict_note(notes, mem_printf("%s: IPv6 CIDR value \"%.*s\" should be in RFC 5952 canonical format (\"%s\")",
+                                      path, SLICE_ARGS(text), meant));
 }
 
-/* Visits the networks at `path`, whose lists end with "[]". `at` is the path so far, with its indexes. */
-static void note_networks(const struct json *v, struct slice path, const char *at, struct strict *notes)
+static void note_address(struct slice text, const char *path, struct strict *notes)
+{
+    struct ip address;
+    char canonical[IP_TEXT_MAX];
+    if (slice_find(text, '/') < text.size)
+        note_network(text, path, notes);
+    if (!ip_read(text, &address) || ip_family(&address) != IP_V6)
+        return;
+    ip_print(&address, canonical);
+    if (!slice_is(text, canonical))
+        strict_note(notes, mem_printf("%s: IPv6 address \"%.*s\" should be in RFC 5952 canonical format (\"%s\")", path,
+                                      SLICE_ARGS(text), canonical));
+}
+
+/* Visits the addresses or networks at `path`, whose lists end with "[]". `at` is the path so far, with its indexes. */
+static void note_addresses(const struct json *v, struct slice path, const char *at, struct strict *notes)
 {
     if (v == NULL || path.data == NULL) {
-        note_network(slice_trim(json_string(v)), at, notes);
+        if (json_string(v).size > 0)
+            note_address(slice_trim(json_string(v)), at, notes);
         return;
     }
     struct slice step = slice_cut(&path, '.');
@@ -70,10 +90,10 @@ static void note_networks(const struct json *v, struct slice path, const char *a
     const struct json *member = json_get_slice(v, name);
     char *here = mem_printf("%s%s%.*s", at, *at == '\0' ? "" : ".", SLICE_ARGS(name));
     if (step.data == NULL)
-        note_networks(member, path, here, notes);
+        note_addresses(member, path, here, notes);
     for (struct json_iterator i = json_iterate(step.data == NULL ? NULL : member); json_next(&i);) {
         char *item = mem_printf("%s[%zu]", here, i.position - 1);
-        note_networks(i.value, path, item, notes);
+        note_addresses(i.value, path, item, notes);
         mem_free(item);
     }
     mem_free(here);
@@ -93,10 +113,17 @@ static void note_service(const struct json *o, struct strict *notes)
     say(notes, headless && external, "spec.externalIPs is ignored for headless services");
     say(notes, headless && slice_is(json_string_at(spec, "sessionAffinity"), "ClientIP"),
         "spec.SessionAffinity is ignored for headless services");
-    note_networks(o, SLICE("spec.loadBalancerSourceRanges[]"), "", notes);
+    note_addresses(o, SLICE("spec.clusterIPs[]"), "", notes);
+    note_addresses(o, SLICE("spec.externalIPs[]"), "", notes);
+    say(notes, external && !headless && !alias,
+        "spec.externalIPs is deprecated and may no longer be implemented in some clusters");
+    note_addresses(o, SLICE("spec.loadBalancerIP"), "", notes);
+    note_addresses(o, SLICE("spec.loadBalancerSourceRanges[]"), "", notes);
     say(notes, alias && external, "spec.externalIPs is ignored when spec.type is \"ExternalName\"");
     say(notes, !alias && json_string_at(spec, "externalName").size > 0,
         "spec.externalName is ignored when spec.type is not \"ExternalName\"");
+    say(notes, slice_is(json_string_at(spec, "trafficDistribution"), "PreferClose"),
+        "spec.trafficDistribution: \"PreferClose\" is deprecated; use \"PreferSameZone\"");
 }
 
 static void note_policy(const struct json *o, struct strict *notes)
@@ -104,14 +131,14 @@ static void note_policy(const struct json *o, struct strict *notes)
     static const char *const paths[] = {"spec.ingress[].from[].ipBlock.cidr", "spec.ingress[].from[].ipBlock.except[]",
                                         "spec.egress[].to[].ipBlock.cidr", "spec.egress[].to[].ipBlock.except[]"};
     for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-        note_networks(o, slice_str(paths[i]), "", notes);
+        note_addresses(o, slice_str(paths[i]), "", notes);
 }
 
 static void note_node(const struct json *o, struct strict *notes)
 {
     say(notes, json_string_at(o, "spec.externalID").size > 0,
         "spec.externalID: this field is deprecated, and is unused by Kubernetes");
-    note_networks(o, SLICE("spec.podCIDRs[]"), "", notes);
+    note_addresses(o, SLICE("spec.podCIDRs[]"), "", notes);
 }
 
 static void note_ingress(const struct json *o, struct strict *notes)
@@ -123,6 +150,57 @@ static void note_ingress(const struct json *o, struct strict *notes)
 static void note_slice(const struct json *o, struct strict *notes)
 {
     say(notes, slice_is(json_string_at(o, "addressType"), "FQDN"), "spec.addressType: FQDN endpoints are deprecated");
+    if (slice_is(json_string_at(o, "addressType"), "IPv6"))
+        note_addresses(o, SLICE("endpoints[].addresses[]"), "", notes);
+}
+
+static void note_endpoints(const struct json *o, struct strict *notes)
+{
+    note_addresses(o, SLICE("subsets[].addresses[].ip"), "", notes);
+    note_addresses(o, SLICE("subsets[].notReadyAddresses[].ip"), "", notes);
+}
+
+static void note_csi_driver(const struct json *o, struct strict *notes)
+{
+    say(notes,
+        json_size(json_at(o, "spec.tokenRequests")) > 0 && json_at(o, "spec.serviceAccountTokenInSecrets") == NULL,
+        "spec.serviceAccountTokenInSecrets is unset; if supported by this CSI driver, set to true to prevent possible "
+        "logging of tokens in volume attributes");
+}
+
+static void note_resource_slice(const struct json *o, struct strict *notes)
+{
+    const struct slice driver = json_string_at(o, "spec.driver");
+    if (driver.size > 0 && strpbrk(driver.data, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") != NULL)
+        strict_note(notes,
+                    mem_printf("spec.driver: driver names should be lowercase; \"%.*s\" contains uppercase characters",
+                               SLICE_ARGS(driver)));
+}
+
+static void note_formats(const struct json *schema, struct names *reported, struct strict *notes)
+{
+    static const char *const single[] = {"items", "additionalProperties", "not"}, *const several[] = {"properties",
+                                                                                                      "allOf", "anyOf",
+                                                                                                      "oneOf"};
+    if (json_type(schema) != JSON_OBJECT)
+        return;
+    const struct slice format = json_string(json_get(schema, "format"));
+    if (format.size > 0 && !custom_format_is_known(json_string_at(schema, "type"), format) &&
+        names_add(reported, format))
+        strict_note(notes, mem_printf("unrecognized format \"%.*s\"", SLICE_ARGS(format)));
+    for (size_t i = 0; i < ARRAY_LEN(single); i++)
+        note_formats(json_get(schema, single[i]), reported, notes);
+    for (size_t i = 0; i < ARRAY_LEN(several); i++)
+        for (struct json_iterator k = json_iterate(json_get(schema, several[i])); json_next(&k);)
+            note_formats(k.value, reported, notes);
+}
+
+static void note_definition(const struct json *o, struct strict *notes)
+{
+    struct names reported = {.count = 0};
+    for (struct json_iterator i = json_iterate(json_at(o, "spec.versions")); json_next(&i);)
+        note_formats(json_at(i.value, "schema.openAPIV3Schema"), &reported, notes);
+    names_release(&reported);
 }
 
 static void note_account(const struct json *o, struct strict *notes)
@@ -173,8 +251,11 @@ static const struct {
     void (*note)(const struct json *object, struct strict *notes);
 } warnings[] = {
     {&kind_cronjob, note_owner_name},
+    {&kind_csidriver, note_csi_driver},
+    {&kind_customresourcedefinition, note_definition},
     {&kind_deployment, note_owner_name},
     {&kind_endpoint_slice, note_slice},
+    {&kind_endpoints, note_endpoints},
     {&kind_ingress, note_ingress},
     {&kind_job, note_owner_name},
     {&kind_networkpolicy, note_policy},
@@ -184,6 +265,7 @@ static const struct {
     {&kind_pod, note_pod_name},
     {&kind_replicaset, note_owner_name},
     {&kind_replicationcontroller, note_owner_name},
+    {&kind_resourceslice, note_resource_slice},
     {&kind_secret, note_secret},
     {&kind_service, note_service},
     {&kind_serviceaccount, note_account},
@@ -196,6 +278,12 @@ void object_warnings(const struct kind *kind, const struct json *object, struct 
     for (size_t i = 0; i < ARRAY_LEN(warnings); i++)
         if (warnings[i].kind == kind)
             warnings[i].note(object, notes);
-    if (kind->pod_spec != NULL)
-        pod_spec_warnings(object, kind->pod_spec, notes);
+    if (kind->pod_spec == NULL)
+        return;
+    const struct json *spec = json_at(object, kind->pod_spec);
+    pod_spec_warnings(object, kind->pod_spec, notes);
+    if (json_get(spec, "dnsConfig") != NULL)
+        note_addresses(spec, SLICE("dnsConfig.nameservers[]"), kind->pod_spec, notes);
+    if (json_get(spec, "hostAliases") != NULL)
+        note_addresses(spec, SLICE("hostAliases[].ip"), kind->pod_spec, notes);
 }

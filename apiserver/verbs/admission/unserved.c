@@ -11,12 +11,10 @@ typedef bool condition_fn(const struct json *v);
 
 static bool is_true(const struct json *v) { return json_bool(v, false); }
 static bool is_not_linux(const struct json *v) { return !slice_is(json_string(v), "linux"); }
-static bool is_not_default(const struct json *v) { return !slice_is(json_string(v), "Default"); }
-static bool is_not_memory(const struct json *v) { return !slice_is(json_string(v), "Memory"); }
 
-static bool is_custom_metric(const struct json *v)
+static bool is_unknown_medium(const struct json *v)
 {
-    return !slice_is(json_string(v), "Resource") && !slice_is(json_string(v), "ContainerResource");
+    return !slice_is(json_string(v), "Memory") && !slice_has_prefix(json_string(v), SLICE("HugePages"));
 }
 
 /* If the first separator of a name is '/', then '/' and '.' are swapped (sysctl.d(5)). */
@@ -55,41 +53,19 @@ struct row {
 static const struct row rows[] = {
     {&kind_csidriver, "spec.seLinuxMount", is_true,
      "SELinux mount options are not supported: volumes are mounted without an SELinux context"},
-    {&kind_horizontalpodautoscaler, "spec.metrics[].type", is_custom_metric,
-     "Pods, Object and External metrics are not supported: the autoscaler cannot read this metric"},
     {&kind_persistentvolume, "spec", lacks_supported_source,
      "this volume type is not supported: a pod that uses it does not start (supported: csi, hostPath, local, nfs)"},
-    {&kind_persistentvolume, "spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field has no effect"},
-    {&kind_persistentvolumeclaim, "spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field has no effect"},
-    {&kind_statefulset, "spec.volumeClaimTemplates[].spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field has no effect"},
-    {NULL, "resourceClaims", NULL, "dynamic resource allocation is not supported: the pod does not start"},
-    {NULL, "resources", NULL, "pod-level resources are not supported: the pod does not start"},
     {NULL, "os.name", is_not_linux, "nodes run only Linux: the pod does not start"},
     {NULL, "securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
     {NULL, "securityContext.sysctls[].name", is_unsafe_sysctl,
-     "unsafe sysctls are not supported: the pod does not start"},
-    {NULL, "containers[].resources.claims", NULL,
-     "dynamic resource allocation is not supported: the pod does not start"},
-    {NULL, "containers[].securityContext.procMount", is_not_default,
-     "an unmasked /proc is not supported: the pod does not start"},
+     "this sysctl is unsafe: the pod starts only on a node whose --allowed-unsafe-sysctls names it"},
     {NULL, "containers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
-    {NULL, "initContainers[].resources.claims", NULL,
-     "dynamic resource allocation is not supported: the pod does not start"},
-    {NULL, "initContainers[].securityContext.procMount", is_not_default,
-     "an unmasked /proc is not supported: the pod does not start"},
     {NULL, "initContainers[].securityContext.windowsOptions", NULL, "nodes run only Linux: the pod does not start"},
     {NULL, "volumes[]", lacks_supported_source,
      "this volume type is not supported: the pod does not start (supported: configMap, csi, downwardAPI, emptyDir, "
      "ephemeral, hostPath, image, nfs, persistentVolumeClaim, projected, secret)"},
-    {NULL, "volumes[].emptyDir.medium", is_not_memory,
-     "media other than Memory, such as huge pages, are not supported: the pod does not start"},
-    {NULL, "volumes[].projected.sources[].clusterTrustBundle", NULL,
-     "ClusterTrustBundle is not supported: the pod does not start"},
-    {NULL, "volumes[].ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName", NULL,
-     "VolumeAttributesClass is not supported: the field has no effect"},
+    {NULL, "volumes[].emptyDir.medium", is_unknown_medium,
+     "media other than Memory and HugePages are not supported: the pod does not start"},
 };
 
 static bool is_set(const struct json *v)

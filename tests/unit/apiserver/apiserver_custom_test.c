@@ -364,7 +364,7 @@ static void test_names(void **state)
         struct json_doc *d = json_doc_new();
         struct json *o = definition(d, "{'type':'object'}");
         struct custom_taken taken = {takes, takes, (void *)(uintptr_t)cases[i].taken};
-        struct json *status = custom_status(d, o, &taken, NOW_US);
+        struct json *status = custom_status(d, o, &taken, false, NOW_US);
         struct json *names = json_element(json_get(status, "conditions"), 0),
                     *served = json_element(json_get(status, "conditions"), 1);
         assert_slice_equal(json_string_at(names, "type"), "NamesAccepted");
@@ -373,7 +373,7 @@ static void test_names(void **state)
         assert_slice_equal(json_string_at(served, "type"), "Established");
         assert_slice_equal(json_string_at(served, "status"), cases[i].established);
         json_set(d, o, "status", status);
-        assert_null(custom_status(d, o, &taken, NOW_US + 5000000)); /* it is as it should be */
+        assert_null(custom_status(d, o, &taken, false, NOW_US + 5000000)); /* it is as it should be */
         json_doc_free(d);
     }
 }
