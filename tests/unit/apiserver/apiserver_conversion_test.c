@@ -387,9 +387,8 @@ static void wrong_answers(void **state)
             assert_string_equal(why.message, rows[i].text);
         else /* labels are the webhook's, and nothing else of the metadata */
             assert_string_equal(
-                out.data, "{\"apiVersion\":\"example.com/"
-                          "v2\",\"kind\":\"Tab\",\"metadata\":{\"name\":\"a\",\"creationTimestamp\":null,\"labels\":{"
-                          "\"b\":\"c\"}},\"two\":\"z\"}");
+                out.data, "{\"apiVersion\":\"example.com/v2\",\"kind\":\"Tab\",\"metadata\":{\"name\":\"a\","
+                          "\"labels\":{\"b\":\"c\"}},\"two\":\"z\"}");
         buf_release(&out);
         mem_free(answer);
     }

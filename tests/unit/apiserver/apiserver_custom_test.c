@@ -107,7 +107,7 @@ static const struct sample {
     {SPEC("'a':{'type':'array','x-kubernetes-list-type':'map','x-kubernetes-list-map-keys':['n'],'items':{'type':'"
           "object','required':['n'],"
           "'properties':{'n':{'type':'string'}}}}"),
-     "{'a':[{'n':'x'},{'n':'x'}]}", "spec.a[1]: Duplicate value: map[string]interface {}{'n':'x'}\n"},
+     "{'a':[{'n':'x'},{'n':'x'}]}", "spec.a[1]: Duplicate value: {'n':'x'}\n"},
     {SPEC("'a':{'type':'array','x-kubernetes-list-type':'map','x-kubernetes-list-map-keys':['n','m'],'items':{'type':'"
           "object','required':['n'],"
           "'properties':{'n':{'type':'string'},'m':{'type':'integer','default':2}}}}"),
@@ -301,12 +301,12 @@ static const struct schema_case {
     {SPEC("'a':{'type':'string','default':1}"),
      "properties[spec].properties[a].default: Invalid value: 'integer':  in body must be of type string: 'integer'"},
     {SPEC("'a':{'type':'string','x-kubernetes-validations':[{'rule':'self == 1'}]}"),
-     "properties[spec].properties[a].x-kubernetes-validations[0].rule: Invalid value: "
-     "apiextensions.ValidationRule{Rule:'self == 1', "
-     "Message:'', MessageExpression:'', Reason:(*apiextensions.FieldValueErrorReason)(nil), FieldPath:'', "
-     "OptionalOldSelf:(*bool)(nil)}: compilation failed: "
-     "ERROR: <input>:1:6: "
-     "found no matching overload for '_==_' applied to '(string, int)'\n | self == 1\n | .....^"},
+     "properties[spec].properties[a].x-kubernetes-validations[0].rule: Invalid value: {'Rule':'self "
+     "== 1','Message':'','MessageExpression':'','Reason':null,'FieldPath':'','OptionalOldSelf':null}: "
+     "compilation failed: ERROR: <input>:1:6: found no matching overload for '_==_' applied to "
+     "'(string, int)'\n"
+     " | self == 1\n"
+     " | .....^"},
     {SPEC("'a':{'type':'array','items':{'type':'integer'},'x-kubernetes-validations':[{'rule':"
           "'self.all(x, self.exists(y, x == y))'}]}"),
      "properties[spec].properties[a].x-kubernetes-validations[0].rule: Forbidden: estimated rule cost exceeds budget "

@@ -253,7 +253,7 @@ static void test_metadata(void **state)
         {"{'apiVersion':'v1','kind':'Event','name':'e','uid':'u'}", "Invalid", "metadata.ownerReferences",
          "/v1, Kind=Event is disallowed from being an owner"},
         {"{'apiVersion':'v1','kind':'Pod','name':'e'}", "Invalid", "metadata.ownerReferences.uid",
-         "uid must not be empty"},
+         "must not be empty"},
         {"{'apiVersion':'v1','kind':'Pod','name':'e','uid':'u'}", NULL, NULL, NULL},
         {"{'apiVersion':'events.k8s.io/v1','kind':'Event','name':'e','uid':'u'}", NULL, NULL, NULL},
     };

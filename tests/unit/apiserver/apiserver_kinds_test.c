@@ -539,11 +539,9 @@ static void test_stateful_sets(void **state)
     wants(o, "spec.updateStrategy", "{\"type\":\"RollingUpdate\",\"rollingUpdate\":{\"partition\":0}}");
     wants(o, "spec.persistentVolumeClaimRetentionPolicy", "{\"whenDeleted\":\"Retain\",\"whenScaled\":\"Retain\"}");
     wants(o, "spec.volumeClaimTemplates",
-          "[{\"kind\":\"PersistentVolumeClaim\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"data\","
-          "\"creationTimestamp\":null},\"spec\":{"
-          "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}},\"volumeMode\":"
-          "\"Filesystem\"},"
-          "\"status\":{\"phase\":\"Pending\"}}]");
+          "[{\"kind\":\"PersistentVolumeClaim\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"data\"},"
+          "\"spec\":{\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1Gi\"}},"
+          "\"volumeMode\":\"Filesystem\"},\"status\":{\"phase\":\"Pending\"}}]");
     wants(o, "status", "{\"replicas\":0,\"availableReplicas\":0}");
     refuses(f, "PATCH " SETS "/s", "{\"spec\":{\"serviceName\":\"x\"}}", 422,
             "StatefulSet.apps \"s\" is invalid: spec: Forbidden: updates to statefulset spec for fields other than "
@@ -557,11 +555,9 @@ static void test_stateful_sets(void **state)
             "{\"metadata\":{\"name\":\"t\"},\"spec\":{\"selector\":{},\"podManagementPolicy\":\"x\","
             "\"template\":" WEB_TEMPLATE "}}",
             422,
-            "StatefulSet.apps \"t\" is invalid: [spec.podManagementPolicy: Invalid value: \"x\": must be "
-            "'OrderedReady' or 'Parallel', "
-            "spec.selector: Invalid value: v1.LabelSelector{MatchLabels:map[string]string(nil), "
-            "MatchExpressions:[]v1.LabelSelectorRequirement(nil)}: "
-            "empty selector is invalid for statefulset]");
+            "StatefulSet.apps \"t\" is invalid: [spec.podManagementPolicy: Invalid value: \"x\": "
+            "must be 'OrderedReady' or 'Parallel', spec.selector: Invalid value: {}: empty selector "
+            "is invalid for statefulset]");
     json_doc_free(d);
 }
 
@@ -588,9 +584,8 @@ static void test_daemon_sets(void **state)
             "{\"spec\":{\"selector\":{\"matchLabels\":{\"app\":\"db\"}},\"template\":{\"metadata\":{\"labels\":{"
             "\"app\":\"db\"}}}}}",
             422,
-            "DaemonSet.apps \"d\" is invalid: spec.selector: Invalid value: "
-            "v1.LabelSelector{MatchLabels:map[string]string{\"app\":\"db\"}, "
-            "MatchExpressions:[]v1.LabelSelectorRequirement(nil)}: field is immutable");
+            "DaemonSet.apps \"d\" is invalid: spec.selector: Invalid value: {\"matchLabels\":{\"app\":\"db\"}}: "
+            "field is immutable");
     json_doc_free(d);
 }
 
@@ -618,10 +613,9 @@ static void test_volumes(void **state)
             "PersistentVolume \"v\" is invalid: spec.persistentvolumesource: Forbidden: spec.persistentvolumesource is "
             "immutable after creation");
     refuses(f, "POST " VOLUMES, "{\"metadata\":{\"name\":\"w\"},\"spec\":{}}", 422,
-            "PersistentVolume \"w\" is invalid: [spec.accessModes: Required value, spec.capacity: Required value, "
-            "spec.capacity: "
-            "Unsupported value: core.ResourceList(nil): supported values: \"storage\", spec: Required value: must "
-            "specify a volume type]");
+            "PersistentVolume \"w\" is invalid: [spec.accessModes: Required value, spec.capacity: "
+            "Required value, spec.capacity: Unsupported value: null: supported values: \"storage\","
+            " spec: Required value: must specify a volume type]");
     refuses(f, "POST " VOLUMES,
             "{\"metadata\":{\"name\":\"w\"},\"spec\":{\"capacity\":{\"storage\":\"0\"},\"accessModes\":[\"x\"],"
             "\"hostPath\":{\"path\":\"/\"},\"nfs\":{"
@@ -781,15 +775,14 @@ static void test_limits_and_quotas(void **state)
                          "{\"status\":{\"hard\":{\"pods\":\"10\",\"limits.cpu\":\"4\"},\"used\":{\"pods\":\"1\"}}}", d,
                          &o),
                      200);
-    shows(f, QUOTAS, "[\"q\",\"0s\",\"pods: 1/10\",\"limits.cpu: 0/4\"]");
+    shows(f, QUOTAS, "[\"q\",\"pods: 1/10\",\"limits.cpu: 0/4\",\"0s\"]");
     refuses(
         f, "POST " QUOTAS,
         "{\"metadata\":{\"name\":\"r\"},\"spec\":{\"hard\":{\"pods\":\"100m\",\"bananas\":\"1\"},\"scopes\":[\"x\"]}}",
         422,
-        "ResourceQuota \"r\" is invalid: [spec.hard[bananas]: Invalid value: \"bananas\": must be a standard resource "
-        "for quota, "
-        "spec.hard[pods]: Invalid value: \"100m\": must be an integer, spec.scopes: Invalid value: []string{\"x\"}: "
-        "unsupported scope]");
+        "ResourceQuota \"r\" is invalid: [spec.hard[bananas]: Invalid value: \"bananas\": must "
+        "be a standard resource for quota, spec.hard[pods]: Invalid value: \"100m\": must be an "
+        "integer, spec.scopes: Invalid value: [\"x\"]: unsupported scope]");
     json_doc_free(d);
 }
 
@@ -805,15 +798,14 @@ static void test_budgets(void **state)
             "{\"metadata\":{\"name\":\"c\"},\"spec\":{\"minAvailable\":-1,\"maxUnavailable\":\"x\","
             "\"unhealthyPodEvictionPolicy\":\"y\"}}",
             422,
-            "PodDisruptionBudget.policy \"c\" is invalid: [spec.minAvailable: Invalid value: "
-            "-1: must be "
-            "greater than or equal to 0, spec.maxUnavailable: Invalid value: intstr.IntOrString{Type:1, IntVal:0, "
-            "StrVal:\"x\"}: a valid percent string "
-            "must be a numeric string followed by an ending '%' (e.g. '1%',  or '93%', regex used for validation is "
-            "'[0-9]+%'), "
-            "spec.unhealthyPodEvictionPolicy: Unsupported value: \"y\": supported values: \"AlwaysAllow\", "
-            "\"IfHealthyBudget\", spec: Invalid value: "
-            "policy.PodDisruptionBudgetSpec{}: minAvailable and maxUnavailable cannot be both set]");
+            "PodDisruptionBudget.policy \"c\" is invalid: [spec.minAvailable: Invalid value: -1: "
+            "must be greater than or equal to 0, spec.maxUnavailable: Invalid value: \"x\": a "
+            "valid percent string must be a numeric string followed by an ending '%' (e.g. '1%',"
+            "  or '93%', regex used for validation is '[0-9]+%'), spec.unhealthyPodEvictionPolicy: "
+            "Unsupported value: \"y\": supported values: \"AlwaysAllow\", \"IfHealthyBudget\","
+            " spec: Invalid value: {\"MinAvailable\":-1,\"Selector\":null,\"MaxUnavailable\":\"x\","
+            "\"UnhealthyPodEvictionPolicy\":\"y\"}: minAvailable and maxUnavailable cannot be "
+            "both set]");
     assert_int_equal(
         ask(f, "PUT " BUDGETS "/b", "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"maxUnavailable\":1}}", d, &o), 422);
     assert_non_null(strstr(json_string_at(o, "message").data, "must be specified for an update"));
@@ -861,8 +853,7 @@ static void test_component_statuses(void **state)
     assert_int_equal(ask(f, "GET /api/v1/componentstatuses?fieldSelector=metadata.name%3Detcd-1", "", d, &o), 200);
     wants(o, "kind", "\"ComponentStatusList\"");
     wants(o, "items",
-          "[{\"metadata\":{\"name\":\"etcd-1\",\"creationTimestamp\":null},\"conditions\":[{\"type\":\"Healthy\","
-          "\"status\":\"False\","
+          "[{\"metadata\":{\"name\":\"etcd-1\"},\"conditions\":[{\"type\":\"Healthy\",\"status\":\"False\","
           "\"error\":\"connection refused\"}]}]");
     assert_int_equal(ask(f, "GET /api/v1/componentstatuses/etcd-0", "", d, &o), 200);
     wants(o, "kind", "\"ComponentStatus\"");

@@ -114,9 +114,8 @@ static const struct rule_row probes[] = {
     {"'lifecycle':{'postStart':{'httpGet':{'port':'80'}}}", "Invalid", C "lifecycle.postStart.httpGet.port",
      "at least one letter"},
     {"'lifecycle':{'preStop':{'sleep':{'seconds':31}}}", "Invalid", C "lifecycle.preStop.sleep",
-     "must be greater than 0 and less than terminationGracePeriodSeconds (30)"},
-    {"'lifecycle':{'preStop':{'sleep':{'seconds':0}}}", "Invalid", C "lifecycle.preStop.sleep",
-     "must be greater than 0"},
+     "must be non-negative and less than terminationGracePeriodSeconds (30)"},
+    {"'lifecycle':{'preStop':{'sleep':{'seconds':0}}}", NULL, NULL, NULL},
     {"'lifecycle':{'preStop':{'sleep':{'seconds':30}}}", NULL, NULL, NULL},
     {"'lifecycle':{'preStop':{}}", "Required", C "lifecycle.preStop", "must specify a handler type"},
 };
@@ -299,8 +298,8 @@ static const struct rule_row specs[] = {
      "spec.initContainers[0].lifecycle", "may not be set for init containers without restartPolicy=Always"},
     {"'initContainers':[{'name':'i','image':'i','restartPolicy':'Always','readinessProbe':{'exec':{'command':['a']}}}]",
      NULL, NULL, NULL},
-    {"'initContainers':[{'name':'i','image':'i','restartPolicy':'Never'}]", "NotSupported",
-     "spec.initContainers[0].restartPolicy", "Unsupported value: \"Never\": supported values: \"Always\""},
+    {"'initContainers':[{'name':'i','image':'i','restartPolicy':'Zork'}]", "NotSupported",
+     "spec.initContainers[0].restartPolicy", "Unsupported value: \"Zork\": supported values: \"Always\", \"Never\""},
     {"'containers':[{'name':'a','image':'i '}]", "Invalid", "spec.containers[0].image",
      "must not have leading or trailing whitespace"},
 };

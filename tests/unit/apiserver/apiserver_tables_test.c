@@ -145,12 +145,10 @@ static void test_protobuf_deployment(void **state)
     assert_ok(proto_decode(d, kind_deployment.type, e.raw, &raw, NULL));
     assert_ok(schema_decode(d, kind_deployment.type, raw, &strict, &clean, NULL));
     assert_int_equal(strict.count, 0);
-    assert_json(clean, "{\"metadata\":{\"name\":\"w\",\"creationTimestamp\":null,\"labels\":{\"app\":\"w\"}},"
-                       "\"spec\":{\"replicas\":1,\"selector\":{\"matchLabels\":{\"app\":\"w\"}},\"template\":{"
-                       "\"metadata\":{\"creationTimestamp\":null,"
-                       "\"labels\":{\"app\":\"w\"}},\"spec\":{\"containers\":[{\"name\":\"demo\",\"image\":\"keelson/"
-                       "demo:1\",\"resources\":{}}]}},"
-                       "\"strategy\":{}},\"status\":{}}");
+    assert_json(clean, "{\"metadata\":{\"name\":\"w\",\"labels\":{\"app\":\"w\"}},\"spec\":{\"replicas\":1,"
+                       "\"selector\":{\"matchLabels\":{\"app\":\"w\"}},\"template\":{\"metadata\":{\"labels\":{\"app"
+                       "\":\"w\"}},\"spec\":{\"containers\":[{\"name\":\"demo\",\"image\":\"keelson/demo:1\","
+                       "\"resources\":{}}]}},\"strategy\":{}},\"status\":{}}");
     json_doc_free(d);
 }
 
@@ -267,10 +265,10 @@ static void test_workload_texts(void **state)
     schema_default(d, kind_deployment.type, v);
     schema_check(&c, kind_deployment.type, v);
     check_message(&c, &text);
-    assert_string_equal(text.data, "[spec.replicas: Invalid value: -1: must be greater than or equal to 0, "
-                                   "spec.template.spec.containers[0].name: Required value, "
-                                   "spec.template.spec.containers[0].image: Required value, "
-                                   "spec.template.metadata.labels: Invalid value: map[string]string{\"app\":\"b\"}: "
+    assert_string_equal(text.data, "[spec.replicas: Invalid value: -1: must be greater than or "
+                                   "equal to 0, spec.template.spec.containers[0].name: Required "
+                                   "value, spec.template.spec.containers[0].image: Required value,"
+                                   " spec.template.metadata.labels: Invalid value: {\"app\":\"b\"}: "
                                    "`selector` does not match template `labels`]");
     buf_release(&text);
     check_clear(&c);
@@ -426,6 +424,15 @@ static void test_storage_keys(void **state)
         {&kind_apiservice, "apiregistration.k8s.io/apiservices"},
         {&kind_flowschema, "flowschemas"},
         {&kind_prioritylevelconfiguration, "prioritylevelconfigurations"},
+        {&kind_deviceclass, "deviceclasses"},
+        {&kind_resourceclaim, "resourceclaims"},
+        {&kind_resourceclaimtemplate, "resourceclaimtemplates"},
+        {&kind_resourceslice, "resourceslices"},
+        {&kind_volumeattributesclass, "volumeattributesclasses"},
+        {&kind_ipaddress, "ipaddresses"},
+        {&kind_servicecidr, "servicecidrs"},
+        {&kind_mutatingadmissionpolicy, "mutatingadmissionpolicies"},
+        {&kind_mutatingadmissionpolicybinding, "mutatingadmissionpolicybindings"},
         {&kind_rolebinding, "rolebindings"},
         {&kind_clusterrolebinding, "clusterrolebindings"},
     };

@@ -37,8 +37,8 @@ static void protobuf_becomes_json(void **state UNUSED)
     struct buf value = {0};
     envelope(&value, "v1", "ConfigMap", SLICE(METADATA "\x12\x06\x0a\x01k\x12\x01v"));
     becomes("/registry/configmaps/default/n", buf_slice(&value), KUBERNETES_CHANGED,
-            "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"n\",\"uid\":\"u\","
-            "\"creationTimestamp\":null},\"data\":{\"k\":\"v\"}}");
+            "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"n\",\"uid\":\"u\"},"
+            "\"data\":{\"k\":\"v\"}}");
     buf_release(&value);
 }
 
@@ -87,19 +87,17 @@ static void custom_kinds(void **state UNUSED)
                   "\"},\"conversionReviewVersions\":[\"v1\"]},"
                   "\"preserveUnknownFields\":false}}"),
             KUBERNETES_CHANGED,
-            "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/"
-            "v1\",\"metadata\":{\"name\":\"ws.example.com\",\"creationTimestamp\":null},"
-            "\"spec\":{\"group\":\"example.com\",\"names\":{\"plural\":\"ws\",\"singular\":\"w\",\"kind\":\"W\","
-            "\"listKind\":\"WList\"},\"scope\":\"Namespaced\",\"versions\":["
-            "{\"name\":\"v2\",\"served\":true,\"storage\":true,\"schema\":{\"openAPIV3Schema\":{\"description\":"
-            "\"own\",\"type\":\"object\"}},\"subresources\":{\"status\":{}},"
-            "\"additionalPrinterColumns\":[{\"name\":\"A\",\"type\":\"string\",\"jsonPath\":\".spec.a\"}]},"
-            "{\"name\":\"v1\",\"served\":true,\"storage\":false,\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}},"
-            "\"subresources\":{\"status\":{}},"
-            "\"additionalPrinterColumns\":[{\"name\":\"A\",\"type\":\"string\",\"jsonPath\":\".spec.a\"}]}],"
-            "\"conversion\":{\"strategy\":\"Webhook\",\"webhook\":{\"clientConfig\":{\"url\":\"https://h.example/"
-            "\"},\"conversionReviewVersions\":[\"v1\"]}}},"
-            "\"status\":{\"acceptedNames\":{\"plural\":\"\",\"kind\":\"\"},\"storedVersions\":null}}");
+            "{\"kind\":\"CustomResourceDefinition\",\"apiVersion\":\"apiextensions.k8s.io/v1\","
+            "\"metadata\":{\"name\":\"ws.example.com\"},\"spec\":{\"group\":\"example.com\",\"names\":{\"plural\":\""
+            "ws\",\"singular\":\"w\",\"kind\":\"W\",\"listKind\":\"WList\"},\"scope\":\"Namespaced\","
+            "\"versions\":[{\"name\":\"v2\",\"served\":true,\"storage\":true,\"schema\":{\"openAPIV3Schema\":{\"desc"
+            "ription\":\"own\",\"type\":\"object\"}},\"subresources\":{\"status\":{}},\"additionalPrinterColumns\":["
+            "{\"name\":\"A\",\"type\":\"string\",\"jsonPath\":\".spec.a\"}]},{\"name\":\"v1\","
+            "\"served\":true,\"storage\":false,\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}},"
+            "\"subresources\":{\"status\":{}},\"additionalPrinterColumns\":[{\"name\":\"A\",\"type\":\"string\","
+            "\"jsonPath\":\".spec.a\"}]}],\"conversion\":{\"strategy\":\"Webhook\",\"webhook\":{\"clientConfig\":{\""
+            "url\":\"https://h.example/\"},\"conversionReviewVersions\":[\"v1\"]}}},\"status\":{\"acceptedNames\":{\""
+            "plural\":\"\",\"kind\":\"\"},\"storedVersions\":null}}");
 }
 
 int main(void)

@@ -8,8 +8,8 @@
 #define RUNTIMES "/apis/node.k8s.io/v1/runtimeclasses"
 #define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
 #define DRIVER(name) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"seLinuxMount\":true}}"
-#define LIMITS(cpu) "\"resources\":{\"limits\":{\"cpu\":\"" cpu "\"}}"
-#define NO_LIMITS "resources: pod-level resources are not supported: the pod does not start"
+#define WINDOWS(user) "\"securityContext\":{\"windowsOptions\":{\"runAsUserName\":\"" user "\"}}"
+#define ONLY_LINUX "securityContext.windowsOptions: nodes run only Linux: the pod does not start"
 #define POD(spec)                                                                                                      \
     "{\"metadata\":{\"name\":\"p\"},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}"
 #define TEMPLATE(spec)                                                                                                 \
@@ -62,7 +62,7 @@ static void test_kinds(void **state)
 static void test_pods(void **state)
 {
     struct fixture *f = *state;
-    static const char limited[] = POD(LIMITS("1") ",");
+    static const char unserved[] = POD(WINDOWS("1") ",");
     expect(f, NULL, "POST " NS "/pods?dryRun=All", POD(""), 201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All", POD("\"affinity\":{\"podAffinity\":{}},"), 201, NULL);
     expect(f, NULL, "POST " NS "/pods?dryRun=All",
@@ -104,15 +104,15 @@ static void test_pods(void **state)
     expect(f, NULL, "POST " NS "/services?dryRun=All",
            "{\"metadata\":{\"name\":\"s\"},\"spec\":{\"externalName\":\"a.b\",\"ports\":[{\"port\":80}]}}", 201,
            "spec.externalName is ignored when spec.type is not");
-    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments", TEMPLATE(LIMITS("1") ","), 201,
-           "\"spec.template.spec." NO_LIMITS "\"");
+    expect(f, NULL, "POST /apis/apps/v1/namespaces/default/deployments", TEMPLATE(WINDOWS("1") ","), 201,
+           "\"spec.template.spec." ONLY_LINUX "\"");
     expect(f, NULL, "PATCH /apis/apps/v1/namespaces/default/deployments/d",
-           "{\"spec\":{\"template\":{\"spec\":{" LIMITS("2") "}}}}", 200, NO_LIMITS);
-    expect(f, "system:serviceaccount:a:b", "POST " NS "/pods?dryRun=All", limited, 201, NO_LIMITS);
-    expect(f, NULL, "POST " NS "/pods", limited, 201, "\"spec." NO_LIMITS);
+           "{\"spec\":{\"template\":{\"spec\":{" WINDOWS("2") "}}}}", 200, ONLY_LINUX);
+    expect(f, "system:serviceaccount:a:b", "POST " NS "/pods?dryRun=All", unserved, 201, ONLY_LINUX);
+    expect(f, NULL, "POST " NS "/pods", unserved, 201, "\"spec." ONLY_LINUX);
     expect(f, NULL, "PATCH " NS "/pods/p", "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", 200, NULL);
     expect(f, "system:kube-controller-manager", "DELETE " NS "/pods/p?gracePeriodSeconds=0", "", 200, NULL);
-    expect(f, "system:kube-controller-manager", "POST " NS "/pods", limited, 201, NULL);
+    expect(f, "system:kube-controller-manager", "POST " NS "/pods", unserved, 201, NULL);
 }
 
 #define PODS NS "/pods"
@@ -131,17 +131,17 @@ static const struct {
      "{'scaleTargetRef':{'apiVersion':'apps/"
      "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Pods','pods':{'metric':{'name':'m'},'"
      "target':{'type':'AverageValue','averageValue':'1'}}}]}",
-     "spec.metrics[0].type: "},
+     NULL},
     {SCALERS,
      "{'scaleTargetRef':{'apiVersion':'apps/"
      "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'External','external':{'metric':{'name':'"
      "m'},'target':{'type':'AverageValue','averageValue':'1'}}}]}",
-     "spec.metrics[0].type: "},
+     NULL},
     {SCALERS,
      "{'scaleTargetRef':{'apiVersion':'apps/"
      "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Object','object':{'metric':{'name':'m'},'"
      "target':{'type':'AverageValue','averageValue':'1'},'describedObject':{'kind':'Service','name':'s'}}}]}",
-     "spec.metrics[0].type: "},
+     NULL},
     {SCALERS,
      "{'scaleTargetRef':{'apiVersion':'apps/"
      "v1','kind':'Deployment','name':'d'},'maxReplicas':2,'metrics':[{'type':'Resource','resource':{'name':'cpu','"
@@ -154,19 +154,20 @@ static const struct {
     {VOLUMES,
      "{'accessModes':['ReadWriteOnce'],'capacity':{'storage':'1Gi'},'csi':{'driver':'a.b','volumeHandle':'h'},'"
      "volumeAttributesClassName':'gold'}",
-     "spec.volumeAttributesClassName: "},
+     NULL},
     {CLAIMS,
      "{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'volumeAttributesClassName':'gold'}",
-     "spec.volumeAttributesClassName: "},
+     NULL},
     {SETS,
      "{'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'b'}},'spec':{'containers':[{'name':'"
      "c','image':'i:1'}]}},'volumeClaimTemplates':[{'metadata':{'name':'v'},'spec':{'accessModes':['ReadWriteOnce'],'"
      "resources':{'requests':{'storage':'1Gi'}},'volumeAttributesClassName':'gold'}}]}",
-     "spec.volumeClaimTemplates[0].spec.volumeAttributesClassName: "},
+     NULL},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
-     "spec.resourceClaims: "},
-    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{'limits':{'cpu':'1'}}}", "spec.resources: "},
-    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{}}", NULL},
+     NULL},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{'limits':{'cpu':'1'}}}", NULL},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{'medium':'Tape'}}]}",
+     "spec.volumes[0].emptyDir.medium: "},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'os':{'name':'windows'}}", "spec.os.name: "},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'os':{'name':'linux'}}", NULL},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'securityContext':{'windowsOptions':{'runAsUserName':'u'}}}",
@@ -186,9 +187,9 @@ static const struct {
     {PODS,
      "{'containers':[{'name':'d','image':'i:1','resources':{'claims':[{'name':'g'}]}}],'resourceClaims':[{'name':'g','"
      "resourceClaimName':'g'}]}",
-     "spec.resourceClaims: \nspec.containers[0].resources.claims: "},
+     NULL},
     {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'procMount':'Unmasked'}}],'hostUsers':false}",
-     "spec.containers[0].securityContext.procMount: "},
+     NULL},
     {PODS, "{'containers':[{'name':'d','image':'i:1','securityContext':{'windowsOptions':{'runAsUserName':'u'}}}]}",
      "spec.containers[0].securityContext.windowsOptions: "},
     {PODS,
@@ -198,11 +199,11 @@ static const struct {
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','resources':{'claims':[{'"
      "name':'g'}]}}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
-     "spec.resourceClaims: \nspec.initContainers[0].resources.claims: "},
+     NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','securityContext':{'"
      "procMount':'Unmasked'}}],'hostUsers':false}",
-     "spec.initContainers[0].securityContext.procMount: "},
+     NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'initContainers':[{'name':'d','image':'i:1','securityContext':{'"
      "windowsOptions':{'runAsUserName':'u'}}}]}",
@@ -216,16 +217,16 @@ static const struct {
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','emptyDir':{'medium'"
      ":'HugePages'}}]}",
-     "spec.volumes[1].emptyDir.medium: "},
+     NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','projected':{'"
      "sources':[{'clusterTrustBundle':{'name':'n','path':'p'}}]}}]}",
-     "spec.volumes[1].projected.sources[0].clusterTrustBundle: "},
+     NULL},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','ephemeral':{'"
      "volumeClaimTemplate':{'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'"
      "volumeAttributesClassName':'gold'}}}}]}",
-     "spec.volumes[1].ephemeral.volumeClaimTemplate.spec.volumeAttributesClassName: "},
+     NULL},
 };
 
 static void test_rows(void **state)
@@ -283,8 +284,8 @@ static void test_events(void **state)
     expect_event(
         f, "q",
         "spec.seLinuxMount: SELinux mount options are not supported: volumes are mounted without an SELinux context");
-    assert_int_equal(ask(f, "POST " NS "/pods", POD(LIMITS("1") ","), NULL, NULL), 201);
-    expect_event(f, "p", "spec." NO_LIMITS);
+    assert_int_equal(ask(f, "POST " NS "/pods", POD(WINDOWS("1") ","), NULL, NULL), 201);
+    expect_event(f, "p", "spec." ONLY_LINUX);
     expect(f, "system:kube-controller-manager", "POST " DRIVERS, DRIVER("l"), 201, NULL);
     expect_event(f, "l", NULL);
     expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
@@ -293,8 +294,8 @@ static void test_events(void **state)
     char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{" LIMITS(
                                 "1") ",\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
                             name);
-    expect(f, NULL, "POST " PODS, body, 201, "metadata.name: \n" NO_LIMITS);
-    expect_event(f, name, "spec." NO_LIMITS);
+    expect(f, NULL, "POST " PODS, body, 201, "metadata.name: \n" ONLY_LINUX);
+    expect_event(f, name, "spec." ONLY_LINUX);
     mem_free(name);
     mem_free(body);
 }
