@@ -20,12 +20,13 @@ static const struct kind *find_kind(struct slice api_version, struct slice kind)
     return version.data == NULL ? kinds_find_name(SLICE(""), api_version, kind) : kinds_find_name(group, version, kind);
 }
 
-/* Is the key below the prefix of a served kind? */
+/* Is the key below the prefix of a served kind? The newer kinds do not count: a kube-apiserver that has only their beta
+ * versions cannot rewrite them. */
 static bool is_served(struct slice key)
 {
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
         char prefix[PREFIX_BYTES_MAX];
-        if ((*k)->never_stored)
+        if ((*k)->never_stored || (*k)->since != 0)
             continue;
         (void)snprintf(prefix, sizeof prefix, "/registry/%s/", (*k)->storage_prefix); /* fits */
         if (slice_has_prefix(key, slice_str(prefix)))

@@ -58,8 +58,8 @@ void check_claim_statuses(struct check *c, const struct json *pod);
 /* rules_restart.c: restart policies and rules of containers. */
 void check_restart_rule(struct check *c, const struct json *v);
 void check_container_restart(struct check *c, const struct json *container);
-bool container_restarts(const struct json *spec, const struct json *container, int64_t exit_code);
-bool pod_can_restart_all(const struct json *spec);
+bool exit_causes_restart(const struct json *spec, const struct json *container, int64_t exit_code);
+bool has_restart_all_rule(const struct json *spec);
 
 /* rules_pod_update.c */
 void check_pod_update(struct check *c, const struct json *object, const struct json *old);

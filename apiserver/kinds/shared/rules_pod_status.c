@@ -85,7 +85,7 @@ static void check_transitions(struct check *c, const struct json *pod, const str
     const struct json *spec = json_get(old, "spec");
     struct elements statuses, specs;
     check_items(c, pod, list, check_container_status);
-    if (containers != NULL && pod_can_restart_all(spec))
+    if (containers != NULL && has_restart_all_rule(spec))
         return;
     elements_init(&statuses, json_at(pod, list), "name");
     elements_init(&specs, containers == NULL ? NULL : json_get(spec, containers), "name");
@@ -94,7 +94,7 @@ static void check_transitions(struct check *c, const struct json *pod, const str
         const struct json *ended = json_at(i.value, "state.terminated"), *now = elements_get(&statuses, name);
         if (ended == NULL || now == NULL || json_at(now, "state.terminated") != NULL ||
             (containers != NULL &&
-             container_restarts(spec, elements_get(&specs, name), json_int_at(ended, "exitCode", 0))))
+             exit_causes_restart(spec, elements_get(&specs, name), json_int_at(ended, "exitCode", 0))))
             continue;
         const size_t mark = check_enter_item(c, list, i.position - 1);
         check_fail_at(c, "state", CHECK_FORBIDDEN, NULL, "may not be transitioned to non-terminated state");

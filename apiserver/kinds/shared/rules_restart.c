@@ -47,7 +47,7 @@ static bool rule_matches(const struct json *rule, int64_t exit_code)
     return listed == slice_is(json_string_at(rule, "exitCodes.operator"), "In");
 }
 
-bool container_restarts(const struct json *spec, const struct json *container, int64_t exit_code)
+bool exit_causes_restart(const struct json *spec, const struct json *container, int64_t exit_code)
 {
     const struct slice policy =
         json_string_at(json_get(container, "restartPolicy") != NULL ? container : spec, "restartPolicy");
@@ -57,7 +57,7 @@ bool container_restarts(const struct json *spec, const struct json *container, i
     return slice_is(policy, "Always") || (slice_is(policy, "OnFailure") && exit_code != 0);
 }
 
-bool pod_can_restart_all(const struct json *spec)
+bool has_restart_all_rule(const struct json *spec)
 {
     static const char *const lists[] = {"containers", "initContainers"};
     for (size_t l = 0; l < ARRAY_LEN(lists); l++)

@@ -912,7 +912,8 @@ static const struct {
      "spec.volumeLifecycleModes FieldValueInvalid Invalid value: [\"Ephemeral\"]: field is immutable\n"},
     {&kind_csidriver, "{'spec':{'storageCapacity':true,'podInfoOnMount':true,'fsGroupPolicy':'File'}}", NULL},
     {&kind_csinode, "{'spec':{'drivers':[{'name':'d','nodeID':'other'}]}}",
-     "CSINode FieldValueInvalid Invalid value: \"x\": field is immutable\n"},
+     "spec.drivers FieldValueInvalid Invalid value: {\"Name\":\"d\",\"NodeID\":\"other\","
+     "\"TopologyKeys\":null,\"Allocatable\":null}: field is immutable\n"},
     {&kind_csinode, "{'spec':{'drivers':null}}", NULL},
     {&kind_csistoragecapacity, "{'storageClassName':'d','nodeTopology':{'matchLabels':{'a':'b'}}}",
      "nodeTopology FieldValueInvalid Invalid value: {\"matchLabels\":{\"a\":\"b\"}}: field is "

@@ -386,9 +386,9 @@ static void wrong_answers(void **state)
         if (code != 0)
             assert_string_equal(why.message, rows[i].text);
         else /* labels are the webhook's, and nothing else of the metadata */
-            assert_string_equal(
-                out.data, "{\"apiVersion\":\"example.com/v2\",\"kind\":\"Tab\",\"metadata\":{\"name\":\"a\","
-                          "\"labels\":{\"b\":\"c\"}},\"two\":\"z\"}");
+            assert_string_equal(out.data,
+                                "{\"apiVersion\":\"example.com/v2\",\"kind\":\"Tab\",\"metadata\":{\"name\":\"a\","
+                                "\"labels\":{\"b\":\"c\"}},\"two\":\"z\"}");
         buf_release(&out);
         mem_free(answer);
     }

@@ -252,8 +252,7 @@ static void test_metadata(void **state)
     static const struct rule_row owners[] = {
         {"{'apiVersion':'v1','kind':'Event','name':'e','uid':'u'}", "Invalid", "metadata.ownerReferences",
          "/v1, Kind=Event is disallowed from being an owner"},
-        {"{'apiVersion':'v1','kind':'Pod','name':'e'}", "Invalid", "metadata.ownerReferences.uid",
-         "must not be empty"},
+        {"{'apiVersion':'v1','kind':'Pod','name':'e'}", "Invalid", "metadata.ownerReferences.uid", "must not be empty"},
         {"{'apiVersion':'v1','kind':'Pod','name':'e','uid':'u'}", NULL, NULL, NULL},
         {"{'apiVersion':'events.k8s.io/v1','kind':'Event','name':'e','uid':'u'}", NULL, NULL, NULL},
     };

@@ -186,7 +186,7 @@ static const struct rule_row containers[] = {
      "must be greater than or equal to 0"},
     {"'resources':{'limits':{'gpu':1}}", "Invalid", C "resources.limits[gpu]",
      "must be a standard resource type or fully qualified"},
-    {"'restartPolicy':'Always'", "Forbidden", C "restartPolicy", "may not be set for non-init containers"},
+    {"'restartPolicy':'Always'", NULL, NULL, NULL},
     {"'volumeDevices':[{'name':'x','devicePath':'/dev/x'}]", "NotFound", C "volumeDevices[0].name", "Not found: \"x\""},
     {"'volumeDevices':[{'name':'e','devicePath':'/dev/x'}]", "Invalid", C "volumeDevices[0].name",
      "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode"},

@@ -163,8 +163,7 @@ static const struct {
      "c','image':'i:1'}]}},'volumeClaimTemplates':[{'metadata':{'name':'v'},'spec':{'accessModes':['ReadWriteOnce'],'"
      "resources':{'requests':{'storage':'1Gi'}},'volumeAttributesClassName':'gold'}}]}",
      NULL},
-    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}",
-     NULL},
+    {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'g','resourceClaimName':'g'}]}", NULL},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'resources':{'limits':{'cpu':'1'}}}", NULL},
     {PODS, "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{'medium':'Tape'}}]}",
      "spec.volumes[0].emptyDir.medium: "},
@@ -291,7 +290,7 @@ static void test_events(void **state)
     expect(f, NULL, "POST " NS "/configmaps", "{\"metadata\":{\"name\":\"c\"}}", 201, NULL);
     expect_event(f, "c", NULL);
     char *name = mem_printf("%0250d", 1); /* no room behind it */
-    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{" LIMITS(
+    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"spec\":{" WINDOWS(
                                 "1") ",\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}",
                             name);
     expect(f, NULL, "POST " PODS, body, 201, "metadata.name: \n" ONLY_LINUX);
