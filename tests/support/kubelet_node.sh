@@ -11,28 +11,28 @@ while [ $# -gt 0 ]; do
 done
 folder=${flag[root]}/kubelet
 mkdir -p "$folder"
-jq -n --arg subnet "${flag[pod - cidr]%%,*}" --arg given "$folder/addresses" '{cniVersion: "0.4.0", name: "kubelet", plugins: [
+jq -n --arg subnet "${flag['pod-cidr']%%,*}" --arg given "$folder/addresses" '{cniVersion: "0.4.0", name: "kubelet", plugins: [
     {type: "bridge", bridge: "kubelet0", isGateway: true, ipMasq: false, hairpinMode: true,
      ipam: {type: "host-local", dataDir: $given, ranges: [[{subnet: $subnet}]], routes: [{dst: "0.0.0.0/0"}]}}, {type: "portmap", capabilities: {portMappings: true}}]}' \
     >"${flag[root]}/containerd/cni/10-kubelet.conflist"
 jq -n --arg server "${flag[apiservers]%%,*}" --arg ca "${flag[ca]}" --arg cert "${flag[cert]}" --arg key "${flag[key]}" '{apiVersion: "v1", kind: "Config", "current-context": "c",
     clusters: [{name: "c", cluster: {server: $server, "certificate-authority": $ca}}], users: [{name: "u", user: {"client-certificate": $cert, "client-key": $key}}],
     contexts: [{name: "c", context: {cluster: "c", user: "u"}}]}' >"$folder/kubeconfig"
-jq -n --arg endpoint "${flag[container - runtime - endpoint]}" --arg root "/${flag[cgroup - root]:-keelson}" --arg ca "${flag[ca]}" --arg cert "${flag[server - cert]}" --arg key "${flag[server - key]}" --arg plugins "$folder/plugins" --arg dns "${flag[cluster - dns]%%,*}" --argjson pods "${KEELSON_MAX_PODS:-110}" \
-    --arg resolver "${flag[resolv - conf]:-${KEELSON_RESOLV_CONF:-/etc/resolv.conf}}" --argjson pids "${KEELSON_POD_MAX_PIDS:--1}" --arg logs "${flag[root]}/logs/pods" '{
+jq -n --arg endpoint "${flag['container-runtime-endpoint']}" --arg root "/${flag['cgroup-root']:-keelson}" --arg ca "${flag[ca]}" --arg cert "${flag['server-cert']}" --arg key "${flag['server-key']}" --arg plugins "$folder/plugins" --arg dns "${flag['cluster-dns']%%,*}" --argjson pods "${KEELSON_MAX_PODS:-110}" \
+    --arg resolver "${flag['resolv-conf']:-${KEELSON_RESOLV_CONF:-/etc/resolv.conf}}" --argjson pids "${KEELSON_POD_MAX_PIDS:--1}" --arg logs "${flag[root]}/logs/pods" '{
     apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration", containerRuntimeEndpoint: $endpoint, cgroupDriver: "cgroupfs", cgroupRoot: $root,
     authentication: {x509: {clientCAFile: $ca}}, tlsCertFile: $cert, tlsPrivateKeyFile: $key, failSwapOn: false, maxPods: $pods, volumePluginDir: $plugins, clusterDNS: [$dns], clusterDomain: "cluster.local",
     resolvConf: $resolver, podPidsLimit: $pids, podLogsDir: $logs, enforceNodeAllocatable: [], evictionHard: {"memory.available": "100Mi"}, imageGCHighThresholdPercent: 100}' >"$folder/config"
 hierarchies=(/sys/fs/cgroup/*/)
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then # on cgroup v2 with all controllers
     hierarchies=(/sys/fs/cgroup) above=/sys/fs/cgroup
-    for name in ${flag[cgroup - root]//\// }; do
+    for name in ${flag['cgroup-root']//\// }; do
         sed -E 's/[a-z_]+/+&/g' "$above/cgroup.controllers" >"$above/cgroup.subtree_control"
         above+=/$name
     done
 fi
 for hierarchy in "${hierarchies[@]}"; do # it wants those of pods to be there
-    [ ! -e "$hierarchy/cgroup.procs" ] || mkdir -p "$hierarchy/${flag[cgroup - root]:-keelson}"
+    [ ! -e "$hierarchy/cgroup.procs" ] || mkdir -p "$hierarchy/${flag['cgroup-root']:-keelson}"
 done
 # A kubelet sets these for the whole machine unless it finds its values there, and writes below /var. It gets stand-ins.
 mkdir -p "$folder/sysctls" /var/lib/kubelet
@@ -45,5 +45,5 @@ done
 exec unshare --mount --propagation unchanged bash -ec 'mount --make-rprivate /proc
     for file in "$0"/*; do name=${file##*/} && mount --bind "$file" "/proc/sys/${name//.//}"; done
     exec "$@"' "$folder/sysctls" "$KUBELET" --kubeconfig "$folder/kubeconfig" --config "$folder/config" --root-dir "$folder/root" --cert-dir "$folder/pki" \
-    --hostname-override "${flag[name]}" --node-ip "${flag[node - ip]%%,*}" \
+    --hostname-override "${flag[name]}" --node-ip "${flag['node-ip']%%,*}" \
     --image-credential-provider-config "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG:-}" --image-credential-provider-bin-dir "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR:-}"
