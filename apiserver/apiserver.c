@@ -86,6 +86,9 @@ static void finish_close(struct deferred *d)
     bootstrap_free(a->bootstrap);
     masters_free(a->masters);
     release_free(a->release_record);
+    service_cidrs_free(a->service_cidrs);
+    ip_addresses_free(a->ip_addresses);
+    identity_free(a->identity);
     flow_status_free(a->flow_status);
     policy_status_free(a->policy_status);
     flow_free(a->flow);
@@ -285,6 +288,9 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     bootstrap_stop(a);
     masters_stop(a);
     release_stop(a);
+    service_cidrs_stop(a);
+    ip_addresses_stop(a);
+    identity_stop(a);
     flow_status_stop(a);
     policy_status_stop(a);
     flow_stop(a->flow);

@@ -414,6 +414,9 @@ static void response_ids(const struct api_request *r, struct response_ids *ret)
 
 static void start_background_work(struct apiserver *a)
 {
+    service_cidrs_start(a); /* first, because the repair needs its ranges */
+    ip_addresses_start(a);
+    identity_start(a);
     claims_start(a);
     flow_status_start(a);
     policy_status_start(a);

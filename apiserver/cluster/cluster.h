@@ -16,6 +16,9 @@ struct definitions;
 struct extension;
 struct extensions;
 struct flow_status;
+struct identity;
+struct ip_addresses;
+struct service_cidrs;
 struct policy_status;
 struct masters;
 struct old_events;
@@ -32,6 +35,22 @@ void masters_start(struct apiserver *a);
 void masters_stop(struct apiserver *a);
 void masters_free(struct masters *m);
 void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); /* the cluster IP of that Service */
+
+/* service_cidrs.c and ip_addresses.c: these kinds' objects. They start after the bootstrap. `_wake`: the served release
+ * has changed. */
+void service_cidrs_start(struct apiserver *a);
+void service_cidrs_wake(struct apiserver *a);
+void service_cidrs_stop(struct apiserver *a);
+void service_cidrs_free(struct service_cidrs *s);
+void ip_addresses_start(struct apiserver *a);
+void ip_addresses_wake(struct apiserver *a);
+void ip_addresses_stop(struct apiserver *a);
+void ip_addresses_free(struct ip_addresses *s);
+
+/* identity.c: this API server's Lease. It starts after the bootstrap. */
+void identity_start(struct apiserver *a);
+void identity_stop(struct apiserver *a);
+void identity_free(struct identity *s);
 
 /* flow_status.c: the Dangling condition of FlowSchemas. It starts after the bootstrap. */
 void flow_status_start(struct apiserver *a);

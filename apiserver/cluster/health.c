@@ -194,8 +194,25 @@ static bool report(const struct api_request *r, enum endpoint endpoint, const st
     return good;
 }
 
+static void answer_slis(struct api_request *r)
+{
+    struct buf out = {0};
+    buf_append_str(&out, "# HELP kubernetes_healthcheck 1 if the health check passes, and 0 if it fails.\n"
+                         "# TYPE kubernetes_healthcheck gauge\n");
+    for (const struct health_check *c = checks; c < checks + ARRAY_LEN(checks); c++)
+        for (size_t endpoint = c->from; endpoint < ARRAY_LEN(endpoints); endpoint++)
+            buf_printf(&out, "kubernetes_healthcheck{name=\"%s\",type=\"%s\"} %d\n", c->name, endpoints[endpoint],
+                       passes(r->api, c));
+    request_answer(r, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));
+    buf_release(&out);
+}
+
 bool health_answer(struct api_request *r, struct slice path)
 {
+    if (slice_is(path, "/metrics/slis")) {
+        answer_slis(r);
+        return true;
+    }
     (void)slice_cut(&path, '/'); /* the leading one */
     const struct slice first = slice_cut(&path, '/');
     size_t endpoint = 0;

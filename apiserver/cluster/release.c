@@ -28,6 +28,7 @@ struct release_record {
     bool all_present;
     struct deferred over; /* the library owns the call until `done` has returned */
     struct timer retry;
+    struct metric *served, *is_strict;
 };
 
 bool release_is_known(const struct apiserver *a) { return a->release_record->step != STEP_READING; }
@@ -61,10 +62,14 @@ static bool publish(struct release_record *r)
     const unsigned minor = r->emulated != 0 ? r->emulated : MIN(r->recorded, r->oldest_live);
     const unsigned held_at = minor < KUBE_MINOR_NUMBER ? minor : 0;
     a->release.lenient = r->created == 0 && !r->strict;
+    metric_set(r->served, minor);
+    metric_set(r->is_strict, !a->release.lenient);
     if (held_at == a->release.held_at)
         return false;
     a->release.held_at = held_at;
     registry_serve_up_to(a->registry, minor);
+    service_cidrs_wake(a);
+    ip_addresses_wake(a);
     log_info(a->env->log, "the served Kubernetes version has changed", "version=" KUBE_MAJOR ".%u", minor);
     return true;
 }
@@ -188,6 +193,10 @@ void release_start(struct apiserver *a, unsigned emulated_minor, bool strict)
     struct release_record *r = a->release_record = NEW(struct release_record);
     *r = (struct release_record){
         .api = a, .emulated = emulated_minor, .strict = strict, .oldest_live = KUBE_MINOR_NUMBER};
+    r->served = metrics_gauge(a->metrics, "apiserver_served_minor_version",
+                              "Minor version of the Kubernetes API that all masters support.");
+    r->is_strict = metrics_gauge(a->metrics, "apiserver_strict_rules",
+                                 "0 if the cluster was upgraded and only warns of what newer rules refuse; else 1.");
     deferred_init(&r->over, on_over);
     timer_init(&r->retry, read_first);
     read_first(&r->retry);

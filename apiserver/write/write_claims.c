@@ -6,10 +6,31 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
+bool ip_address_is_managed(const struct cached *o)
+{
+    for (uint32_t i = 0; i < o->label_count; i++)
+        if (slice_is(o->labels[i].key, IP_MANAGED_BY))
+            return slice_is(o->labels[i].value, IP_ALLOCATOR);
+    return false;
+}
+
+/* Empty for a node port. */
+static struct slice address_of(const char *key)
+{
+    return slice_str(strncmp(key, ADDRESS_KEYS, strlen(ADDRESS_KEYS)) == 0 ? key + strlen(ADDRESS_KEYS) : "");
+}
+
+static const struct cached *find_ip_address(const struct api_request *r, const char *key)
+{
+    const struct slice address = address_of(key);
+    return address.size == 0 ? NULL : watch_cache_get(r->api->caches[kinds_index(&kind_ipaddress)], address);
+}
+
 bool claim_is_taken(const struct allocator *a, const char *key)
 {
     const struct write *w = a->data;
-    return map_get(&w->claims->taken, slice_str(key)) != NULL;
+    const struct cached *object = find_ip_address(w->view.impl, key);
+    return map_get(&w->claims->taken, slice_str(key)) != NULL || (object != NULL && !ip_address_is_managed(object));
 }
 
 static bool claims_hold(const struct claims *c, const char *key)
@@ -52,6 +73,11 @@ static struct slice claim_key(struct write_txn *t, const struct claim *claim)
     return slice_str(arena_printf(&t->memory, CLAIM_KEYS "%s", claim->key));
 }
 
+static struct slice ip_address_key(struct write_txn *t, const struct claim *claim)
+{
+    return slice_str(arena_printf(&t->memory, "/registry/%s/%s", kind_ipaddress.storage_prefix, address_of(claim->key).data));
+}
+
 static const struct kv_range all_claims = {.span = {SLICE(CLAIM_KEYS), SLICE(CLAIM_KEYS_END)}, .keys_only = true};
 
 /* A key that is given up goes only if it is ours: after a hand in the store two objects may claim one. */
@@ -59,18 +85,38 @@ static struct kv_op release(struct write_txn *t, const struct claim *claim, stru
 {
     struct slice key = claim_key(t, claim);
     struct kv_compare *ours = arena_alloc(&t->memory, sizeof *ours);
-    struct kv_op *gone = arena_alloc(&t->memory, sizeof *gone);
+    struct kv_op *gone = arena_alloc(&t->memory, 2 * sizeof *gone);
+    const bool is_address = address_of(claim->key).size > 0;
     *ours =
         (struct kv_compare){.span = {key, {NULL, 0}}, .target = KV_COMPARE_VALUE, .result = KV_EQUAL, .value = owner};
     *gone = (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = {key, {NULL, 0}}}};
+    if (is_address)
+        gone[1] = (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = {.key = ip_address_key(t, claim)}}};
     return (struct kv_op){.kind = KV_OP_TXN,
-                          .txn = {.compares = ours, .success = gone, .compare_count = 1, .success_count = 1}};
+                          .txn = {.compares = ours, .success = gone, .compare_count = 1, .success_count = is_address ? 2 : 1}};
+}
+
+/* A stale object of the allocator is replaced. One of a user that the cache lacks fails the attempt. */
+static void put_ip_address(struct api_request *r, struct write_txn *t, const struct claim *claim)
+{
+    const struct service_address a = {address_of(claim->key), r->route.namespace, buf_slice(&r->write->name)};
+    if (a.address.size == 0 || !release_serves(&r->api->release, kind_ipaddress.since))
+        return;
+    const struct slice key = ip_address_key(t, claim);
+    struct buf object = {0};
+    char uid[UUID_TEXT_SIZE];
+    random_uuid(&r->api->env->random, uid);
+    ip_address_print(&a, uid, r->write->facts.now_us, &object);
+    if (find_ip_address(r, claim->key) == NULL)
+        txn_compare(t, (struct kv_compare){.span = {.key = key}, .target = KV_COMPARE_CREATE, .result = KV_EQUAL});
+    txn_do(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = key, .value = arena_slice(&t->memory, buf_slice(&object))}});
+    buf_release(&object);
 }
 
 static size_t claims_size(const struct api_request *r)
 {
     const struct write_claims *c = r->write->claims;
-    return c == NULL ? 0 : c->fresh.count + c->gone.count;
+    return c == NULL ? 0 : c->fresh.count + c->gone.count + IP_FAMILIES;
 }
 
 static void claims_join(struct api_request *r, struct write_txn *t)
@@ -87,6 +133,7 @@ static void claims_join(struct api_request *r, struct write_txn *t)
         txn_compare(t, (struct kv_compare){
                            .span = {key, {NULL, 0}}, .target = KV_COMPARE_CREATE, .result = KV_EQUAL, .number = 0});
         txn_do(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = key, .value = owner}});
+        put_ip_address(r, t, &c->fresh.list[i]);
     }
     for (size_t i = 0; i < c->gone.count; i++)
         txn_do(t, release(t, &c->gone.list[i], owner));
@@ -131,6 +178,8 @@ static bool claims_lost(struct api_request *r, const struct kv_range_result *see
 {
     bool any = false;
     const struct claim *lost = seen == NULL ? NULL : find_lost(r, seen, &any);
+    for (size_t i = 0; seen != NULL && i < r->write->claims->fresh.count; i++)
+        any |= claim_is_taken(&r->write->allocator, r->write->claims->fresh.list[i].key);
     if (lost != NULL)
         fail(r, lost);
     else if (any && write_tries_again(r))

@@ -166,12 +166,12 @@ static bool endpoint_is(const struct json *endpoint, enum readiness which)
     return terminating && json_bool_at(conditions, "serving", ready);
 }
 
-static enum model_hint hint_of(const struct json *endpoint, const char *zone)
+static enum model_hint hint_of(const struct json *hints, const char *here)
 {
-    struct json_iterator at = json_iterate(json_at(endpoint, "hints.forZones"));
+    struct json_iterator at = json_iterate(hints);
     enum model_hint hint = MODEL_NO_HINT;
     while (hint != MODEL_HINTED_HERE && json_next(&at))
-        hint = zone != NULL && slice_is(json_string_at(at.value, "name"), zone) ? MODEL_HINTED_HERE
+        hint = here != NULL && slice_is(json_string_at(at.value, "name"), here) ? MODEL_HINTED_HERE
                                                                                 : MODEL_HINTED_ELSEWHERE;
     return hint;
 }
@@ -188,7 +188,8 @@ static void take_endpoint(struct work *w, const struct json *endpoint, uint16_t 
     memcpy(e->address, address, sizeof address);
     e->local = slice_is(json_string_at(endpoint, "nodeName"), w->in->node_name);
     e->nodeless = json_string_at(endpoint, "nodeName").size == 0;
-    e->hint = hint_of(endpoint, w->in->zone);
+    e->hints[MODEL_FOR_NODE] = hint_of(json_at(endpoint, "hints.forNodes"), w->in->node_name);
+    e->hints[MODEL_FOR_ZONE] = hint_of(json_at(endpoint, "hints.forZones"), w->in->zone);
 }
 
 bool model_may_be_own_pod(const struct rule_endpoint *e, const struct ip_range *pods)
@@ -261,15 +262,17 @@ static void keep_local(struct arena *arena, struct candidates *c)
     *c = local;
 }
 
-/* The endpoints that are meant for this node's zone; all of them where one has no hint, or none is for here. */
+/* The endpoints that are meant for this node, else for its zone, else all. Hints count only if all endpoints have them. */
 static struct candidates nearest(struct arena *arena, const struct candidates *c)
 {
     struct candidates near = {.items = arena_alloc(arena, MAX(c->count, (size_t)1) * sizeof *c->items)};
-    for (size_t i = 0; i < c->count; i++) {
-        if (c->items[i].hint == MODEL_NO_HINT)
-            return *c;
-        if (c->items[i].hint == MODEL_HINTED_HERE)
-            near.items[near.count++] = c->items[i];
+    for (size_t scope = 0; scope < MODEL_HINT_SCOPES && near.count == 0; scope++) {
+        size_t i = 0;
+        for (; i < c->count && c->items[i].hints[scope] != MODEL_NO_HINT; i++)
+            if (c->items[i].hints[scope] == MODEL_HINTED_HERE)
+                near.items[near.count++] = c->items[i];
+        if (i < c->count)
+            near.count = 0;
     }
     return near.count > 0 ? near : *c;
 }
@@ -279,7 +282,7 @@ static struct candidates nearest(struct arena *arena, const struct candidates *c
 /* What all rules of one service port share. */
 struct port_facts {
     struct candidates all;       /* ready; else serving while terminating */
-    struct candidates near;      /* of them those that this node's zone should use */
+    struct candidates near;      /* of them those that this node should use */
     struct candidates for_local; /* the same, decided over this node's endpoints alone */
     uint16_t port;
     enum rule_protocol protocol;

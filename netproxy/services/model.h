@@ -21,12 +21,13 @@ enum rule_verdict {
 };
 
 enum model_hint { MODEL_NO_HINT, MODEL_HINTED_HERE, MODEL_HINTED_ELSEWHERE };
+enum model_hint_scope { MODEL_FOR_NODE, MODEL_FOR_ZONE, MODEL_HINT_SCOPES }; /* in the order of preference */
 
 struct rule_endpoint {
     char address[IP_TEXT_MAX]; /* numeric */
     uint16_t port;
     bool local; /* on this node */
-    enum model_hint hint; /* whose zone it should serve */
+    enum model_hint hints[MODEL_HINT_SCOPES]; /* whether it should serve this node, and this node's zone */
     bool nodeless;        /* it names no node, as Endpoints written by hand usually do not */
 };
 

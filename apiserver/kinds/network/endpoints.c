@@ -153,6 +153,7 @@ const struct kind kind_endpoints = {
     .singular = "endpoints",
     .short_names = short_names,
     .namespaced = true,
+    .deprecated = "v1 Endpoints is deprecated in v1.33+; use discovery.k8s.io/v1 EndpointSlice",
     .storage_prefix = "services/endpoints",
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_endpoints,

@@ -26,12 +26,12 @@ static const struct field fields_for_zone[] = {
 static const struct type type_for_zone = {
     .name = "ForZone", .doc = "A zone that should use an endpoint.", .fields = fields_for_zone};
 
-#define ZONE_HINTS_MAX 8
+#define HINTS_MAX 8
 
-static void check_zones(struct check *c, const struct json *v)
+static void check_hints(struct check *c, const struct json *v)
 {
     struct names seen = {.count = 0};
-    check_at_most(c, v, ZONE_HINTS_MAX);
+    check_at_most(c, v, HINTS_MAX);
     for (struct json_iterator i = json_iterate(v); json_next(&i);) {
         const size_t mark = check_enter_index(c, i.position - 1);
         if (!names_add(&seen, json_string_at(i.value, "name")))
@@ -42,7 +42,7 @@ static void check_zones(struct check *c, const struct json *v)
 }
 
 static const struct field fields_for_node[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Name of the Node."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_ZERO | FIELD_ALWAYS, .check = check_dns_subdomain, .doc = "Name of the Node."},
     {.name = NULL},
 };
 static const struct type type_for_node = {
@@ -56,13 +56,14 @@ static const struct field fields_endpoint_hints[] = {
      .shape = FIELD_LIST,
      .object = &type_for_zone,
      .proto = 1,
-     .check = check_zones, .doc = "Zones whose traffic should go to it."},
+     .check = check_hints, .doc = "Zones whose traffic should go to it."},
     {.name = "forNodes",
      .type = FIELD_OBJECT,
      .shape = FIELD_LIST,
      .object = &type_for_node,
      .proto = 2,
      .since = 34,
+     .check = check_hints,
      .doc = "Nodes that should use this endpoint."},
     {.name = NULL},
 };

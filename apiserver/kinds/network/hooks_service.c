@@ -36,6 +36,8 @@ void check_endpoint_ip(struct check *c, const struct json *v)
         return;
     }
     if (ip_is_mapped(&address))
+        check_ip(c, v);
+    if (ip_is_mapped(&address))
         address = (struct ip){4, {address.bytes[12], address.bytes[13], address.bytes[14], address.bytes[15]}};
     const uint8_t first = address.bytes[0]; /* spares most addresses of a large slice the parsing of the table */
     if (first != 0 && first != 127 && first != 169 && first != 224 && first < 0xfe)
@@ -163,7 +165,9 @@ static void check_address(struct check *c, const struct json *spec, size_t i)
             check_fail(c, CHECK_INVALID, one, "may not be set to 'None' for %.*s services",
                        SLICE_ARGS(json_string_at(spec, "type")));
     } else if (!ip_read(text, &address)) {
-        check_fail(c, CHECK_INVALID, one, "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)");
+        check_fail(c, CHECK_INVALID, one,
+                   ip_read_any(text, &address) ? "must not be an IPv4-mapped IPv6 address"
+                                               : "must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)");
     } else if (family.size > 0 && !slice_is(family, ip_family_name(ip_family(&address)))) {
         check_fail(c, CHECK_INVALID, one, "expected an %.*s value as indicated by `ipFamilies[%zu]`", SLICE_ARGS(family), i);
     }
@@ -281,26 +285,18 @@ void check_service_spec(struct check *c, const struct json *v)
     check_outside(c, v);
 }
 
-/* What both lists have stays; `shown` is the type of the list in messages. */
-static void check_stays(struct check *c, const struct json *spec, const struct json *was, const char *field, const char *type)
+/* What both lists have stays. */
+static void check_stays(struct check *c, const struct json *spec, const struct json *was, const char *field)
 {
     const struct json *now = json_get(spec, field), *then = json_get(was, field);
     for (size_t i = 0; i < MIN(json_size(now), json_size(then)); i++) {
         if (json_equal(json_element(now, i), json_element(then, i)))
             continue;
-        struct buf shown = {0};
-        buf_append_str(&shown, type);
-        for (struct json_iterator k = json_iterate(now); json_next(&k);) {
-            buf_append_str(&shown, k.position == 1 ? "" : ", ");
-            json_print(k.value, &shown);
-        }
-        buf_append_char(&shown, '}');
         const size_t mark = check_enter(c, "spec");
         (void)check_enter(c, field); /* both left with `mark` */
         (void)check_enter_index(c, i);
-        check_fail_shown(c, "", CHECK_INVALID, shown.data, "may not change once set");
+        check_fail(c, CHECK_INVALID, now, "may not change once set");
         check_leave(c, mark);
-        buf_release(&shown);
     }
 }
 
@@ -310,9 +306,9 @@ void check_service_update(struct check *c, const struct json *object, const stru
     const struct json *health = json_get(spec, "healthCheckNodePort");
     if (service_spec_is_type(spec, "ExternalName") || service_spec_is_type(was, "ExternalName"))
         return;
-    check_stays(c, spec, was, "clusterIPs", "[]string{");
+    check_stays(c, spec, was, "clusterIPs");
     if (!service_spec_is_headless(spec) && !service_spec_is_headless(was)) /* without addresses families may change */
-        check_stays(c, spec, was, "ipFamilies", "[]core.IPFamily{");
+        check_stays(c, spec, was, "ipFamilies");
     if (service_needs_health_port(spec) && service_needs_health_port(was) &&
         json_int_at(was, "healthCheckNodePort", 0) != json_int_or(health, 0))
         check_fail_at(c, "spec.healthCheckNodePort", CHECK_INVALID, health, "field is immutable");
@@ -338,14 +334,12 @@ void check_service_annotations(struct check *c, const struct json *v)
     if (ranges == NULL || json_size(json_get(spec, "loadBalancerSourceRanges")) > 0)
         return;
     const size_t mark = check_enter(c, "metadata.annotations[" SOURCE_RANGES "]");
-    struct network network;
+    struct json_doc *d = json_doc_new();
     if (!service_spec_is_type(spec, "LoadBalancer"))
         check_fail(c, CHECK_FORBIDDEN, NULL, "may only be used when `type` is 'LoadBalancer'");
-    for (struct slice rest = is_blank(json_string(ranges)) ? (struct slice){0} : json_string(ranges); rest.data != NULL;) {
-        const struct slice one = slice_trim(slice_cut(&rest, ','));
-        if (!network_parse(one, &network))
-            check_fail_text(c, CHECK_INVALID, one, NO_NETWORK);
-    }
+    for (struct slice rest = is_blank(json_string(ranges)) ? (struct slice){0} : json_string(ranges); rest.data != NULL;)
+        check_cidr(c, json_new_string(d, slice_trim(slice_cut(&rest, ','))));
+    json_doc_free(d);
     check_leave(c, mark);
 }
 

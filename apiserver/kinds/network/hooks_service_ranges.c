@@ -220,9 +220,7 @@ static void claim_address(const struct service_networks *n, const struct json *s
     struct buf value = {0};
     if (list != NULL)
         json_print(list, &value);
-    claim->state = !valid                                   ? CLAIM_NO_VALUE
-                   : service_network_has(network, &address) ? CLAIM_GOOD
-                                                            : CLAIM_OUTSIDE;
+    claim->state = !valid ? CLAIM_NO_VALUE : service_networks_have(n, &address) ? CLAIM_GOOD : CLAIM_OUTSIDE;
     (void)snprintf(claim->field, sizeof claim->field, "spec.clusterIPs");
     (void)snprintf(claim->value, sizeof claim->value, "%s", value.size == 0 ? "" : value.data); /* two addresses fit */
     (void)snprintf(claim->taken, sizeof claim->taken, "failed to allocate IP %s: provided IP is already allocated", shown);
@@ -266,12 +264,21 @@ static bool pick_address(const struct service_network *n, const struct allocator
 }
 
 /* The very first one is the Service `kubernetes`', of the network that has it. */
-static bool free_address(const struct service_network *n, const struct allocator *a, char text[IP_TEXT_MAX])
+static bool free_address_in(const struct service_network *n, const struct allocator *a, char text[IP_TEXT_MAX])
 {
     const uint32_t size = service_network_size(n),
                    share = MIN(MAX((size + 1) / 16, ADDRESSES_ASKED_MIN), ADDRESSES_ASKED_MAX),
                    asked = MIN(share, size);
-    return pick_address(n, a, asked, size, text) || pick_address(n, a, 1, asked, text);
+    return pick_address(n, a, asked, size, text) || pick_address(n, a, MIN(1u, asked), asked, text);
+}
+
+static bool free_address(enum ip_family family, const struct allocator *a, char text[IP_TEXT_MAX])
+{
+    const struct service_network *n;
+    for (size_t i = 0; (n = service_networks_at(a->networks, i)) != NULL; i++)
+        if (!n->closed && ip_family(&n->all.first) == family && free_address_in(n, a, text))
+            return true;
+    return false;
 }
 
 static bool in_use_here(const struct json *spec, int64_t port)
@@ -300,7 +307,7 @@ static int64_t free_port(const struct allocator *a, const struct json *spec)
 }
 
 /* What was there before may be of a network that the cluster had then. */
-static void check_asked(const struct service_network *n, const struct json *spec, const struct json *was,
+static void check_asked(const struct allocator *a, const struct json *spec, const struct json *was,
                         const struct json *asked, struct check *c)
 {
     const struct slice text = json_string(asked);
@@ -309,11 +316,16 @@ static void check_asked(const struct service_network *n, const struct json *spec
     while (json_next(&i))
         if (json_equal(i.value, asked))
             return;
-    if (!ip_read(text, &address) || !service_network_has(n, &address))
-        check_fail_at(c, "spec.clusterIPs", CHECK_INVALID, json_get(spec, "clusterIPs"),
-                      "failed to allocate IP %.*s: the provided IP (%.*s) is not in the valid range. The range of "
-                      "valid IPs is %s",
-                      SLICE_ARGS(text), SLICE_ARGS(text), n->text);
+    const char *why = "the provided network does not match the current range";
+    if (ip_read(text, &address) && service_networks_offer(a->networks, &address)) {
+        char shown[IP_TEXT_MAX], key[CLAIM_KEY_MAX];
+        ip_print(&address, shown);
+        address_key(&a->networks->list[0], shown, key);
+        why = is_taken(a, key) ? "provided IP is already allocated" : NULL;
+    }
+    if (why != NULL)
+        check_fail_at(c, "spec.clusterIPs", CHECK_INVALID, json_get(spec, "clusterIPs"), "failed to allocate IP %.*s: %s",
+                      SLICE_ARGS(text), why);
 }
 
 /* One of each of its families. */
@@ -329,10 +341,10 @@ static int give_addresses(struct json_doc *d, struct json *spec, const struct js
         if (n == NULL)
             continue; /* the cluster had one when the Service was made */
         if (asked != NULL) {
-            check_asked(n, spec, was, asked, c);
+            check_asked(a, spec, was, asked, c);
             continue;
         }
-        if (!free_address(n, a, text))
+        if (!free_address(family, a, text))
             return err_set(reterr, ERR_INTERNAL, "failed to allocate a serviceIP: range is full");
         if (json_get(spec, "clusterIPs") == NULL)
             json_set(d, spec, "clusterIPs", json_new_array(d));

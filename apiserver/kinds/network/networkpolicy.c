@@ -255,6 +255,8 @@ static void check_ip_block(struct check *c, const struct json *v)
     bool known = network_parse(json_string_at(v, "cidr"), &all);
     if (!known)
         check_fail_at(c, "cidr", CHECK_INVALID, json_get(v, "cidr"), NO_NETWORK);
+    else
+        check_member(c, v, "cidr", check_cidr);
     struct json_iterator i = json_iterate(json_get(v, "except"));
     size_t mark = check_enter(c, "except");
     while (json_next(&i)) {
@@ -263,6 +265,8 @@ static void check_ip_block(struct check *c, const struct json *v)
             check_fail(c, CHECK_INVALID, i.value, NO_NETWORK);
         else if (known && !network_holds(&all, &part))
             check_fail(c, CHECK_INVALID, i.value, "must be a strict subset of `cidr`");
+        else
+            check_cidr(c, i.value);
         check_leave(c, at);
     }
     check_leave(c, mark);

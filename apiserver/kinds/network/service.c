@@ -71,7 +71,7 @@ static const struct field fields_service_port[] = {
 static const struct type type_service_port = {
     .name = "ServicePort", .doc = "A port of a Service.", .fields = fields_service_port};
 
-static const char *const distributions[] = {"PreferClose", NULL};
+static const char *const distributions[] = {"PreferClose", "PreferSameZone", "PreferSameNode", NULL};
 
 static const struct field fields_service_spec[] = {
     {.name = "ports",
@@ -179,7 +179,7 @@ static const struct field fields_service_spec[] = {
      .type = FIELD_STRING,
      .proto = 23,
      .flags = FIELD_POINTER,
-     .one_of = distributions, .doc = "Routing preference, such as PreferClose."},
+     .one_of = distributions, .doc = "Routing preference: PreferSameZone, its older name PreferClose, or PreferSameNode."},
     {.name = NULL},
 };
 static const struct type type_service_spec = {.name = "ServiceSpec",
@@ -359,7 +359,7 @@ const struct kind kind_service = {
     .selectable = selectable,
     .columns = columns,
     .row = row,
-    .check_name = name_check_label1035,
+    .check_name = name_check_label,
     .prepare_create = prepare_service_create,
     .prepare_update = prepare_service_update,
     .allocate = allocate_service,

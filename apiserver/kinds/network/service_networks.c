@@ -1,17 +1,20 @@
-/* Parses --service-cluster-ip-range. */
+/* Parses --service-cluster-ip-range, and adds the ranges of ServiceCIDRs. */
 #include "common/base.h"
 
 #include "apiserver/kinds/network/service_networks.h"
+#include "common/kube/condition.h"
+#include "common/mem.h"
 
 #include <stdio.h>
 
 #define INSIDE_BITS_MAX 20 /* as in Kubernetes: a million addresses */
 #define ADDRESSES_MIN 8
+#define CHOSEN_MAX (1u << 24)
 
 static int parse_one(struct slice text, struct service_network *ret, struct err *reterr)
 {
     struct service_network n = {
-        .range = {.prefix = "serviceips/", .word = "ClusterIP", .component = "ipallocator-repair-controller"}};
+        .range = {.prefix = ADDRESS_KEYS, .word = "ClusterIP", .component = "ipallocator-repair-controller"}};
     if (!ip_network_read(text, &n.all))
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--service-cluster-ip-range: '%.*s' is not a CIDR such as 10.96.0.0/16 or fd00:10:96::/112",
@@ -26,8 +29,8 @@ static int parse_one(struct slice text, struct service_network *ret, struct err 
         return err_set(reterr, ERR_BAD_REQUEST, "--service-cluster-ip-range: %.*s has fewer than %d addresses",
                        SLICE_ARGS(text), ADDRESSES_MIN);
     ip_network_print(&n.all, n.text);
-    n.range.shown = family == IP_V6 ? "Cluster IP [IPv6]:" : "Cluster IP [IPv4]:";
-    (void)snprintf(n.range.outside, sizeof n.range.outside, "the configured service CIDR %s", n.text); /* it fits */
+    n.range.shown = family == IP_V6 ? "Cluster IP [IPv6]: " : "Cluster IP [IPv4]: ";
+    (void)snprintf(n.range.outside, sizeof n.range.outside, "any configured Service CIDR"); /* it fits */
     *ret = n;
     return 0;
 }
@@ -61,8 +64,8 @@ const struct service_network *service_network_of(const struct service_networks *
 
 uint32_t service_network_size(const struct service_network *n)
 {
-    const uint32_t behind_first = (uint32_t)ip_distance(&n->all.first, &n->all.last);
-    return ip_family(&n->all.first) == IP_V4 ? behind_first - 1 : behind_first;
+    const uint32_t behind_first = (uint32_t)MIN(ip_distance(&n->all.first, &n->all.last), (uint64_t)CHOSEN_MAX);
+    return ip_family(&n->all.first) == IP_V4 && behind_first > 0 ? behind_first - 1 : behind_first;
 }
 
 void service_network_address(const struct service_network *n, uint32_t at, char text[IP_TEXT_MAX])
@@ -73,6 +76,58 @@ void service_network_address(const struct service_network *n, uint32_t at, char 
 
 bool service_network_has(const struct service_network *n, const struct ip *address)
 {
-    const uint64_t at = ip_range_has(&n->all, address) ? ip_distance(&n->all.first, address) : 0;
-    return at > 0 && at <= service_network_size(n);
+    return ip_range_has(&n->all, address) && ip_order(address, &n->all.first) != 0 &&
+           (ip_family(address) == IP_V6 || ip_order(address, &n->all.last) != 0);
+}
+
+static void add_range(struct service_networks *n, struct slice text, bool closed)
+{
+    struct service_network added = {.closed = closed};
+    if (!ip_network_read(text, &added.all))
+        return;
+    for (size_t i = 0; i < n->count; i++)
+        n->list[i].closed |= closed && slice_is(text, n->list[i].text);
+    ip_network_print(&added.all, added.text);
+    added.range.prefix = ADDRESS_KEYS;
+    n->more[n->more_count++] = added;
+}
+
+void service_networks_extend(struct service_networks *n, const struct json *service_cidrs)
+{
+    mem_free(n->more);
+    n->more = service_cidrs == NULL ? NULL : mem_alloc((IP_FAMILIES * json_size(service_cidrs) + 1) * sizeof *n->more);
+    n->more_count = 0;
+    for (size_t i = 0; i < n->count; i++)
+        n->list[i].closed = false;
+    for (struct json_iterator o = json_iterate(service_cidrs); json_next(&o);) {
+        const bool closed =
+            json_at(o.value, "metadata.deletionTimestamp") != NULL ||
+            slice_is(json_string_at(condition_find(json_get(o.value, "status"), "Ready"), "status"), "False");
+        for (size_t i = 0; i < IP_FAMILIES; i++)
+            add_range(n, json_string(json_element(json_at(o.value, "spec.cidrs"), i)), closed);
+    }
+}
+
+const struct service_network *service_networks_at(const struct service_networks *n, size_t at)
+{
+    return at < n->count ? &n->list[at] : at - n->count < n->more_count ? &n->more[at - n->count] : NULL;
+}
+
+static bool find_address(const struct service_networks *n, const struct ip *address, bool closed_too)
+{
+    const struct service_network *one;
+    for (size_t i = 0; (one = service_networks_at(n, i)) != NULL; i++)
+        if ((closed_too || !one->closed) && service_network_has(one, address))
+            return true;
+    return false;
+}
+
+bool service_networks_have(const struct service_networks *n, const struct ip *address)
+{
+    return find_address(n, address, true);
+}
+
+bool service_networks_offer(const struct service_networks *n, const struct ip *address)
+{
+    return find_address(n, address, false);
 }

@@ -51,7 +51,7 @@ holds kept servicenodeports/30011 || fail "the key of 30011"
 rsctl del "/registry/ranges/serviceips/$ip" >/dev/null && rsctl del /registry/ranges/servicenodeports/30011 >/dev/null
 until_true 10 "the address's key is back" holds kept "serviceips/$ip"
 until_true 10 "the port's key is back" holds kept servicenodeports/30011
-until_true 5 "told" told kept ClusterIPNotAllocated "Cluster IP [IPv4]:$ip is not allocated; repairing"
+until_true 5 "told" told kept ClusterIPNotAllocated "Cluster IP [IPv4]: $ip is not allocated; repairing"
 until_true 5 "told" told kept PortNotAllocated "Port 30011 is not allocated; repairing"
 out=$(post "$(service second "\"clusterIP\":\"$ip\",")")
 expect "the address is taken" "spec.clusterIPs: Invalid value: \[\]string\{.*$ip.*\}: failed to allocate IP $ip: provided IP is already allocated" "$out"
@@ -74,7 +74,7 @@ expect "it is given" '"clusterIP":"10.96.7.7"' "$out"
 step "one value, two Services, by a hand in the store"
 twin=$(rsctl get --print-value-only /registry/services/specs/default/kept | jq -c '.metadata.name = "twin" | .metadata.uid = "11111111-2222-3333-4444-555555555555"')
 rsctl put /registry/services/specs/default/twin "$twin" >/dev/null
-until_true 10 "told of the address" told twin ClusterIPAlreadyAllocated "Cluster IP [IPv4]:$ip was assigned to multiple services; please recreate service"
+until_true 10 "told of the address" told twin ClusterIPAlreadyAllocated "Cluster IP [IPv4]: $ip was assigned to multiple services; please recreate service"
 until_true 10 "told of the port" told twin PortAlreadyAllocated "Port 30011 was assigned to multiple services; please recreate service"
 [ -z "$(event kept ClusterIPAlreadyAllocated)" ] || fail "who holds the key is told, too"
 counted() { [ "$(kubectl get events --field-selector involvedObject.name=twin -o json | jq '[.items[].count] | min')" -ge 2 ]; }
@@ -88,7 +88,7 @@ holds kept servicenodeports/30011 || fail "the twin took the port's key along"
 step "values out of their ranges, by a hand in the store"
 far=$(jq -c '.metadata.name = "far" | .spec.clusterIP = "10.97.0.9" | .spec.clusterIPs = ["10.97.0.9"] | .spec.ports[0].nodePort = 20000' <<<"$twin")
 rsctl put /registry/services/specs/default/far "$far" >/dev/null
-until_true 10 "told" told far ClusterIPOutOfRange "Cluster IP [IPv4]:10.97.0.9 is not within the configured service CIDR 10.96.0.0/16; please recreate service"
+until_true 10 "told" told far ClusterIPOutOfRange "Cluster IP [IPv4]: 10.97.0.9 is not within any configured Service CIDR; please recreate service"
 until_true 10 "told" told far PortOutOfRange "Port 20000 is not within the port range 30000-32767; please recreate service"
 free serviceips/10.97.0.9 || fail "a key out of the range"
 kubectl label service far a=b >/dev/null || fail "who is out of its range can still be changed"
@@ -103,7 +103,7 @@ refused() { # what, spec, ports, wanted
     expect "$1" "$4" "$(post "$(service refused "$2" "$3")")"
     expect "$1, in a dry run" "$4" "$(api 0 "$services?dryRun=All" --data-binary "$(service refused "$2" "$3")")"
 }
-refused "address out of range" '"clusterIP":"10.97.0.1",' '{"port":80}' 'failed to allocate IP 10.97.0.1: the provided IP \(10.97.0.1\) is not in the valid range. The range of valid IPs is 10.96.0.0/16'
+refused "address out of range" '"clusterIP":"10.97.0.1",' '{"port":80}' 'failed to allocate IP 10.97.0.1: the provided network does not match the current range'
 refused "the network's address" '"clusterIP":"10.96.0.0",' '{"port":80}' 'is not in the valid range'
 refused "port out of range" '"type":"NodePort",' '{"port":80,"nodePort":80}' 'spec.ports\[0\].nodePort: Invalid value: 80: provided port is not in the valid range. The range of valid ports is 30000-32767'
 refused "port of ClusterIP" '' '{"port":80,"nodePort":30200}' "spec.ports\[0\].nodePort: Forbidden: may not be used when .type. is 'ClusterIP'"

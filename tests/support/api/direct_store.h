@@ -270,7 +270,7 @@ static void direct_run(struct deferred *x)
         static const char *const addresses[] = {"10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"};
         for (size_t i = 0; i < MIN(c->d->member_count, ARRAY_LEN(addresses)); i++)
             call->members.members[call->members.count++] =
-                (struct store_member){.id = i + 1, .client_address = slice_str(addresses[i]), .voter = true};
+                (struct store_member){.id = i + 1, .client_address = slice_str(addresses[i]), .peer_address = slice_str(addresses[i]), .voter = true};
         if (call->members.count == 0)
             status = err_set(&why, ERR_UNAVAILABLE, "no member answers");
     } else if (c->is_status) {

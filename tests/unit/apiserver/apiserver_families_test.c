@@ -67,8 +67,7 @@ static void test_both(void **state)
         {MAKE("bad", "'ipFamilies':['IPv4'],'clusterIP':'fd00:10:96::30',"), 422,
          "expected an IPv4 value as indicated by `ipFamilies[0]`"},
         {MAKE("bad", "'ipFamilies':['IPv6','IPv6'],"), 422, "spec.ipFamilies[1]: Duplicate value: \\'IPv6\\'"},
-        {MAKE("bad", "'clusterIP':'fd00:10:97::1',"), 422,
-         "the provided IP (fd00:10:97::1) is not in the valid range. The range of valid IPs is fd00:10:96::/112"},
+        {MAKE("bad", "'clusterIP':'fd00:10:97::1',"), 422, "the provided network does not match the current range"},
         {MAKE("bad", "'clusterIP':'fd00:10:96::',"), 422, "is not in the valid range"},
         {MAKE("bad", "'clusterIP':'::ffff:10.96.0.9',"), 422, "must be a valid IP address"},
     };
@@ -85,9 +84,8 @@ static void test_changes(void **state)
         {PATCH("s", "'ipFamilies':['IPv4']"), 422, "to release the secondary IP family"},
         {PATCH("s", "'clusterIPs':['10.96.0.40']"), 422, "to release the secondary cluster IP"},
         {PATCH("s", "'ipFamilies':['IPv6','IPv4']"), 422,
-         "spec.ipFamilies[0]: Invalid value: []core.IPFamily{\\'IPv6\\', \\'IPv4\\'}: may not change once set"},
-        {PATCH("s", "'clusterIPs':['10.96.0.40','fd00:10:96::41']"), 422,
-         "spec.clusterIPs[1]: Invalid value: []string{"},
+         "spec.ipFamilies[0]: Invalid value: [\\'IPv6\\',\\'IPv4\\']: may not change once set"},
+        {PATCH("s", "'clusterIPs':['10.96.0.40','fd00:10:96::41']"), 422, "spec.clusterIPs[1]: Invalid value: ["},
         {PATCH("s", "'ipFamilyPolicy':'SingleStack'"), 200, "'clusterIPs':['10.96.0.40']"},
         {PATCH("s", "'ipFamilyPolicy':'PreferDualStack','ipFamilies':['IPv4','IPv6'],'clusterIPs':['10.96.0.40','fd00:"
                     "10:96::42']"),

@@ -312,6 +312,8 @@ static void both_families(void **state)
 
 #define IN_ZONE(address, node, zone)                                                                                   \
     "{\"addresses\":[\"" address "\"],\"nodeName\":\"" node "\",\"hints\":{\"forZones\":[{\"name\":\"" zone "\"}]}}"
+#define FOR_NODE(address, node, zone)                                                                                  \
+    "{\"addresses\":[\"" address "\"],\"nodeName\":\"n1\",\"hints\":{\"forZones\":[{\"name\":\"" zone "\"}],\"forNodes\":[{\"name\":\"" node "\"}]}}"
 
 /* By address; a node port with the policy Local keeps this node's endpoints, whoever they are meant for. */
 static void endpoints_of_the_zone(void **state)
@@ -326,6 +328,9 @@ static void endpoints_of_the_zone(void **state)
         {"c", IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 2},
         {NULL, IN_ZONE("10.244.1.2", "n1", "b") "," IN_ZONE("10.244.2.2", "n2", "a"), 2},
         {"a", TWO "," IN_ZONE("10.244.3.2", "n2", "a"), 3},
+        {"a", FOR_NODE("10.244.1.2", "n1", "a") "," FOR_NODE("10.244.2.2", "n2", "a"), 1},
+        {"a", FOR_NODE("10.244.1.2", "n1", "a") "," IN_ZONE("10.244.2.2", "n2", "a"), 2},
+        {"a", FOR_NODE("10.244.1.2", "n3", "b") "," FOR_NODE("10.244.2.2", "n2", "a"), 1},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct input in;

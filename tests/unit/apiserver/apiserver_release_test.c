@@ -1,0 +1,179 @@
+/* An upgraded cluster, from mixed masters to strict rules; ServiceCIDRs and IPAddresses; the API server's Lease. */
+#include "tests/support/api/api_expect.h"
+
+#define SERVICES "/api/v1/namespaces/default/services"
+#define PODS "/api/v1/namespaces/default/pods"
+#define DEPLOYMENTS "/apis/apps/v1/namespaces/default/deployments"
+#define POLICIES "/apis/networking.k8s.io/v1/namespaces/default/networkpolicies"
+#define RANGES "/apis/networking.k8s.io/v1/servicecidrs"
+#define ADDRESSES "/apis/networking.k8s.io/v1/ipaddresses"
+#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
+
+#define SERVICE(name, address)                                                                                         \
+    "{'metadata':{'name':'" name "'},'spec':{'clusterIP':'" address "','ports':[{'port':80}]}}"
+#define RANGE(name, cidrs) "{'metadata':{'name':'" name "'},'spec':{'cidrs':[" cidrs "]}}"
+#define ADDRESS(name) "{'metadata':{'name':'" name "'},'spec':{'parentRef':{'resource':'gateways','name':'g'}}}"
+#define CONTAINERS "'containers':[{'name':'c','image':'i:1'}]"
+#define NEW_POD "{'metadata':{'name':'p'},'spec':{'hostnameOverride':'h'," CONTAINERS "}}"
+#define DEPLOYMENT(name)                                                                                               \
+    "{'metadata':{'name':'" name "'},'spec':{'selector':{'matchLabels':{'a':'b'}},"                                    \
+    "'template':{'metadata':{'labels':{'a':'b'}},'spec':{" CONTAINERS "}}}}"
+#define AMBIGUOUS(name)                                                                                                \
+    "{'metadata':{'name':'" name "'},'spec':{'ingress':[{'from':[{'ipBlock':{'cidr':'10.0.0.1/8'}}]}]}}"
+#define EXPECT(f, ...)                                                                                                 \
+    do {                                                                                                               \
+        static const struct expectation rows[] = {__VA_ARGS__};                                                        \
+        expect_all(f, rows, ARRAY_LEN(rows));                                                                          \
+    } while (0)
+
+static void put(struct fixture *f, const char *key, const char *value)
+{
+    char *json = quoted(value);
+    direct_put(&f->d, slice_str(key), slice_str(json));
+    mem_free(json);
+}
+
+static void start(struct fixture *f, bool strict)
+{
+    const struct apiserver_options o = {
+        .store = (struct store_client *)&f->d, .advertise = "10.0.0.1:6443", .strict_rules = strict};
+    assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
+    direct_run_ms(&f->d, 1000);
+    assert_true(apiserver_ready(f->api));
+}
+
+static int setup_store(void **state)
+{
+    struct fixture *f = *state = NEW(struct fixture);
+    direct_init(&f->d);
+    f->d.member_count = 2;
+    return 0;
+}
+
+/* The second master renews its lease for a while. Released API servers state no version there. */
+static void other_master_runs(struct fixture *f, const char *lease)
+{
+    for (int i = 0; i < 4; i++) {
+        put(f, "/registry/masterleases/10.0.0.2", lease);
+        direct_run_ms(&f->d, 3000);
+    }
+}
+
+static void test_upgrade(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "/registry/namespaces/default",
+        "{'kind':'Namespace','apiVersion':'v1','metadata':{'name':'default','uid':'u'},'status':{'phase':'Active'}}");
+    put(f, "/registry/clusterroles/system:aggregate-to-view",
+        "{'kind':'ClusterRole','apiVersion':'rbac.authorization.k8s.io/"
+        "v1','metadata':{'name':'system:aggregate-to-view',"
+        "'uid':'v'},'rules':[{'verbs':['get'],'apiGroups':['mine'],'resources':['things']}]}");
+    start(f, false);
+    other_master_runs(f, "{}");
+    EXPECT(f, {"GET " RANGES, "", 404, ""},
+           {"POST " PODS, NEW_POD, 422, "needs Kubernetes 1.35, but the cluster serves 1.32"},
+           {"POST " DEPLOYMENTS, DEPLOYMENT("old"), 201, "'creationTimestamp':null"},
+           {"POST " SERVICES, SERVICE("old", "10.96.0.7"), 201, ""},
+           {"GET /apis/rbac.authorization.k8s.io/v1/clusterroles/system:aggregate-to-view", "", 200, "'things'"},
+           {"GET /apis/rbac.authorization.k8s.io/v1/clusterroles/system:aggregate-to-view", "", 200, "'configmaps'"});
+
+    direct_run_ms(&f->d, 60000); /* the old master is down, but still a member of the store */
+    EXPECT(f, {"GET " RANGES, "", 404, ""}, {"GET /metrics", "", 200, "apiserver_served_minor_version 32"});
+
+    other_master_runs(f, "{'minor':36}");
+    EXPECT(f, {"GET " RANGES "/kubernetes", "", 200, "'cidrs':['10.96.0.0/16']"},
+           {"GET " ADDRESSES "/10.96.0.7", "", 200, "'resource':'services','namespace':'default','name':'old'"},
+           {"POST " PODS, NEW_POD, 201, "'hostnameOverride':'h'"},
+           {"POST " DEPLOYMENTS, DEPLOYMENT("new"), 201, "'template':{'metadata':{'labels'"},
+           {"PUT " DEPLOYMENTS "/old", DEPLOYMENT("old"), 200, "'creationTimestamp':null"},
+           {"GET " DEPLOYMENTS "/old", "", 200, "'generation':1,"}, {"POST " POLICIES, AMBIGUOUS("a"), 201, ""},
+           {"GET /metrics", "", 200, "apiserver_strict_rules 0"});
+
+    direct_run_ms(&f->d, 60000); /* an upgraded master that is down holds nothing back */
+    EXPECT(f, {"GET " RANGES, "", 200, ""});
+    other_master_runs(f, "{}"); /* it was rolled back */
+    EXPECT(f, {"GET " RANGES, "", 404, ""}, {"DELETE " SERVICES "/old", "", 200, ""});
+    other_master_runs(f, "{'minor':36}");
+    EXPECT(f, {"GET " ADDRESSES "/10.96.0.7", "", 404, "NotFound"});
+
+    apiserver_close(f->api, on_closed, &f->closed);
+    direct_run_ms(&f->d, 100);
+    f->closed = false;
+    start(f, true);
+    EXPECT(f, {"POST " POLICIES, AMBIGUOUS("b"), 422, "must not have bits set beyond the prefix length"},
+           {"PATCH " POLICIES "/a", "{'metadata':{'labels':{'a':'b'}}}", 200, "10.0.0.1/8"});
+}
+
+static void test_new_cluster(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "/registry/leases/kube-system/apiserver-gone",
+        "{'kind':'Lease','apiVersion':'coordination.k8s.io/"
+        "v1','metadata':{'name':'apiserver-gone','namespace':'kube-system',"
+        "'uid':'u','labels':{'apiserver.kubernetes.io/identity':'kube-apiserver'}},"
+        "'spec':{'leaseDurationSeconds':3600,'renewTime':'2025-01-01T00:00:00.000000Z'}}");
+    start(f, false);
+    EXPECT(f, {"POST " POLICIES, AMBIGUOUS("a"), 422, "must not have bits set beyond the prefix length"},
+           {"POST " PODS, NEW_POD, 201, ""}, {"POST " SERVICES, SERVICE("1st", ""), 201, ""},
+           {"GET /api/v1/endpoints", "", 200, ""},
+           {"GET " LEASES "?labelSelector=apiserver.kubernetes.io/identity", "", 200, "'leaseDurationSeconds':3600"},
+           {"GET " LEASES "/apiserver-gone", "", 404, "NotFound"},
+           {"GET /metrics/slis", "", 200, "kubernetes_healthcheck{name='etcd',type='readyz'} 1"});
+}
+
+static void test_addresses(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, {"GET " ADDRESSES "/10.96.0.1", "", 200, "'name':'kubernetes'"},
+           {"POST " SERVICES, SERVICE("a", "10.96.0.7"), 201, ""},
+           {"GET " ADDRESSES "/10.96.0.7", "", 200,
+            "'labels':{'ipaddress.kubernetes.io/ip-family':'IPv4','ipaddress.kubernetes.io/"
+            "managed-by':'ipallocator.k8s.io'}"},
+           {"PATCH " ADDRESSES "/10.96.0.7", "{'spec':{'parentRef':{'name':'b'}}}", 422, "field is immutable"},
+           {"DELETE " SERVICES "/a", "", 200, ""}, {"GET " ADDRESSES "/10.96.0.7", "", 404, ""},
+           {"POST " ADDRESSES, ADDRESS("10.96.0.7"), 201, ""},
+           {"POST " SERVICES, SERVICE("a", "10.96.0.7"), 422, "provided IP is already allocated"},
+           {"POST " ADDRESSES, ADDRESS("FE80::1"), 422, "must be in canonical form"},
+           {"DELETE " ADDRESSES "/10.96.0.1", "", 200, ""},
+           {"POST " ADDRESSES,
+            "{'metadata':{'name':'10.96.0.9','labels':{'ipaddress.kubernetes.io/managed-by':'ipallocator.k8s.io'}},"
+            "'spec':{'parentRef':{'resource':'services','namespace':'default','name':'gone'}}}",
+            201, ""},
+           {"POST " SERVICES, SERVICE("b", ""), 201, ""});
+    direct_run_ms(&f->d, 200000);
+    EXPECT(f, {"GET " ADDRESSES "/10.96.0.1", "", 200, ""}, {"GET " ADDRESSES "/10.96.0.7", "", 200, "gateways"},
+           {"GET " ADDRESSES "/10.96.0.9", "", 404, ""});
+}
+
+static void test_ranges(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, {"POST " RANGES, RANGE("x", ""), 422, "at least one CIDR required"},
+           {"POST " RANGES, RANGE("x", "'192.0.2.1/30'"), 422, "must not have bits set beyond the prefix length"},
+           {"POST " RANGES, RANGE("x", "'192.0.2.0/30','192.0.2.8/30'"), 422, "no more than one IP for each IP family"},
+           {"POST " SERVICES, SERVICE("a", "192.0.2.1"), 422, "the provided network does not match the current range"},
+           {"POST " RANGES, RANGE("x", "'192.0.2.0/30'"), 201, ""},
+           {"GET " RANGES "/x", "", 200, "'type':'Ready','status':'True'"},
+           {"PATCH " RANGES "/x", "{'spec':{'cidrs':['192.0.2.0/29']}}", 422, "spec.cidrs[0]"},
+           {"POST " SERVICES, SERVICE("a", "192.0.2.3"), 422, "does not match"},
+           {"POST " SERVICES, SERVICE("a", "192.0.2.1"), 201, ""}, {"DELETE " RANGES "/kubernetes", "", 200, ""},
+           {"POST " SERVICES, SERVICE("b", ""), 201, "'clusterIP':'192.0.2.2'"}, {"DELETE " RANGES "/x", "", 200, ""},
+           {"DELETE " SERVICES "/b", "", 200, ""}, {"POST " SERVICES, SERVICE("b", ""), 500, "range is full"});
+    direct_run_ms(&f->d, 30000);
+    EXPECT(f, {"GET " RANGES "/x", "", 200, "'reason':'Terminating'"}, {"DELETE " SERVICES "/a", "", 200, ""},
+           {"POST " RANGES, RANGE("wide", "'10.96.0.0/12'"), 201, ""});
+    direct_run_ms(&f->d, 30000);
+    EXPECT(f, {"GET " RANGES "/x", "", 404, ""},
+           {"GET " RANGES "/kubernetes", "", 200, "'type':'Ready','status':'True'"});
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_upgrade, setup_store, teardown),
+        cmocka_unit_test_setup_teardown(test_new_cluster, setup_store, teardown),
+        cmocka_unit_test_setup_teardown(test_addresses, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_ranges, setup, teardown),
+    };
+    return RUN_TESTS(tests);
+}
