@@ -7,7 +7,7 @@
 
 #include "common/mem.h"
 
-#define HEARTBEAT_MS 100
+#define HEARTBEAT_MS 125
 #define ELECTION_TIMEOUT_MS 300
 #define INFLIGHT_BYTES (8ull * 1024 * 1024)
 #define APPEND_BYTES (1024ull * 1024)

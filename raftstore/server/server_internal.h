@@ -12,7 +12,7 @@
 #include "raftstore/server/frames.h"
 #include "raftstore/server/server.h"
 
-#define SERVER_TICK_MS 100
+#define SERVER_TICK_MS 125 /* the interval of heartbeats, so that both share a wakeup */
 
 /* A read under way: waiting for its round, or being answered in parts. */
 struct read {
