@@ -417,6 +417,7 @@ static const struct {
     {pod_networks, DOCTOR_ALL},
     {server_certificates, DOCTOR_ALL},
     {pods, DOCTOR_ALL},
+    {doctor_release, DOCTOR_ALL},
 };
 
 int keelson_doctor(struct keelson_args a)

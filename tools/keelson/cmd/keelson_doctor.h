@@ -27,4 +27,7 @@ void doctor_firewalls(struct doctor *d);
 void doctor_mtu(struct doctor *d);
 void doctor_ranges(struct doctor *d);
 
+/* keelson_doctor_release.c */
+void doctor_release(struct doctor *d);
+
 #endif

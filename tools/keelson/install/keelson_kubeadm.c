@@ -4,6 +4,7 @@
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_rbac.h"
 
+#include "common/kube/version.h"
 #include "common/mem.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
@@ -54,7 +55,7 @@ int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
     if (rv == 0)
         rv = make_map(a, "kubeadm-config", "ClusterConfiguration",
                       mem_printf("apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"
-                                 "kubernetesVersion: v1.32.5\nproxy: {disabled: true}\n"),
+                                 "kubernetesVersion: " KUBE_PLAIN_VERSION "\nproxy: {disabled: true}\n"),
                       reterr);
     if (rv == 0) /* kubeadm's own defaults, but API servers verify a kubelet's certificate, so the CA must sign it */
         rv = make_map(a, "kubelet-config", "kubelet",
