@@ -1,6 +1,7 @@
 /* The shell script of `netproxy --cleanup`, which removes netproxy's rules, routes and addresses. main.c runs it. */
 #include "common/base.h"
 
+#include "netproxy/services/announcer.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/netproxy.h"
 #include "netproxy/routes/route_table.h"
@@ -30,6 +31,9 @@ void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, 
                "ip link del " ROUTE_VXLAN_DEVICE "\n"
                "ip link del " ROUTE_WIREGUARD_DEVICE "\n"
                "while ip rule del table " ROUTE_POD_TABLE "; do :; done\n"
+               "while ip -6 rule del table " ROUTE_POD_TABLE "; do :; done\n"
+               "ip -o -6 addr show | awk '/ metric " ANNOUNCER_METRIC
+               " / { print \"addr del\", $4, \"dev\", $2 }' | ip -force -batch -\n"
                "ip route flush proto " ROUTE_PROTOCOL "\n"
                "ip -6 route flush proto " ROUTE_PROTOCOL "\n"
                "ip addr flush dev lo label lo:balanced\n"

@@ -17,7 +17,6 @@
 #include "common/kube/client/share.h"
 #include "common/mem.h"
 #include "netproxy/services/announcer.h"
-#include "common/uv/uv_arp.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
 #include "netproxy/digest.h"
@@ -500,7 +499,7 @@ static void watch_api(struct netproxy *n)
     if (n->by_iptables && n->stack_count > 1)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
     n->guard = guard_new(n->env, n->client, backends, n->stack_count, n->node_name);
-    n->announcer = announcer_new(n->env, n->node_name, arp_announce);
+    n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device});
     if (n->opens_firewall)
         open_firewall(n);
     loop_timer_start(&n->env->loop, &n->inspect, 0);
@@ -656,7 +655,7 @@ static void next_step(struct netproxy *n)
         [STEP_ADDRESS] = {"ip", "addr", "replace", NULL, "dev", "lo"},
     };
     struct err why;
-    if (n->step == STEP_CLOSED && n->route_mode != ROUTE_MODE_WIREGUARD)
+    if (n->step == STEP_CLOSED && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr == NULL))
         n->step++;
     if (n->step == STEP_CLOSED6 && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr6 == NULL))
         n->step++;
@@ -793,9 +792,6 @@ static int check_families(const struct netproxy_options *o, struct err *reterr)
     else if (!has[IP_V4] && strcmp(o->mode, "nftables") != 0)
         rv = err_set(reterr, ERR_BAD_REQUEST, "--proxy-mode %s requires IPv4, but pods are IPv6-only (--cluster-cidr %s): use nftables",
                      o->mode, o->cluster_cidr);
-    else if (!has[IP_V4] && o->pod_network[0] != '\0' && strcmp(o->pod_network, "routes") != 0)
-        rv = err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s requires IPv4 for its tunnels, but pods are IPv6-only (--cluster-cidr %s): use routes",
-                     o->pod_network, o->cluster_cidr);
     return rv;
 }
 
@@ -813,8 +809,6 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip '%s' is not an IP address", o->master_ip);
     if (route_mode == ROUTE_MODE_NONE)
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip requires --pod-network");
-    if (ip_family(&address) == IP_V6 && route_mode != ROUTE_MODE_ROUTES)
-        return err_set(reterr, ERR_BAD_REQUEST, "--pod-network %s requires an IPv4 --master-ip: use routes", o->pod_network);
     struct slice rest = slice_str(o->cluster_cidr);
     do {
         if (!ip_network_read(slice_trim(slice_cut(&rest, ',')), &network))

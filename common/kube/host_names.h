@@ -2,6 +2,8 @@
 #ifndef COMMON_KUBE_HOST_NAMES_H
 #define COMMON_KUBE_HOST_NAMES_H
 
+#include "common/base.h"
+
 /* Groups. The user of one host is the group, a colon and the host's name. */
 #define HOST_NETPROXY "keelson:netproxy"
 #define HOST_INGRESS "keelson:ingress"
@@ -38,5 +40,14 @@
 /* A binding with this annotation grants nothing. Older apiservers do not know the annotation, so the binding takes
  * effect on them after a rollback. */
 #define HOST_OLDER_RELEASES_ANNOTATION "keelson.io/only-for-older-releases"
+
+/* A key of a ConfigMap cannot have colons, so an IPv6 address has '-' in their place. Converts in either direction. */
+static inline void host_key_convert(struct slice text, char from, char to, char *ret, size_t size)
+{
+    const size_t length = MIN(text.size, size - 1);
+    for (size_t i = 0; i < length; i++)
+        ret[i] = text.data[i] == from ? to : text.data[i];
+    ret[length] = '\0';
+}
 
 #endif

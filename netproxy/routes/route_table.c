@@ -2,11 +2,11 @@
 #include "common/base.h"
 
 #include "common/mem.h"
-#include "netproxy/services/model.h"
 #include "netproxy/routes/route_table.h"
 
 #include <stdio.h>
 
+#define IPV6_MORE_BYTES 20 /* of the outer header */
 #define NETWORK_ID "77"
 #define PORT "8472" /* Linux's default; Docker may use 4789 */
 
@@ -60,19 +60,28 @@ static struct pod_route *put(struct route_table *w, struct slice pods, struct sl
     return route;
 }
 
-/* The next hop in the tunnel for pods of the node `to`. For IPv6 it is derived from that address, so that nodes need
- * no IPv6 address: fe80::4b:a09:d for 10.9.0.13. */
-static void hop_of(struct slice pods, struct slice to, char ret[IP_TEXT_MAX])
+/* Writes the last `size` bytes that identify a host: its IPv4 address, or a hash of its IPv6 address. */
+static void put_identity(struct slice address, uint8_t *end, size_t size)
 {
-    struct ip node, hop = {16, {0xfe, 0x80, [11] = 0x4b}};
+    struct ip host = {.size = 4};
+    (void)ip_read(address, &host); /* the caller has validated it */
+    uint64_t number = host.size == 4 ? ip_to_v4(&host) : hash_bytes(slice_of((const char *)host.bytes, host.size));
+    for (; size > 0; size--, number >>= 8)
+        *--end = (uint8_t)number;
+}
+
+/* For IPv6 it is derived from the node's address, so that nodes need no IPv6 address: fe80::4b:a09:d for 10.9.0.13. */
+void route_hop(struct slice pods, struct slice to, char ret[IP_TEXT_MAX])
+{
+    struct ip hop = {16, {0xfe, 0x80, [11] = 0x4b}};
     (void)snprintf(ret, IP_TEXT_MAX, "%.*s", SLICE_ARGS(to));
-    if (!route_is_ipv6(pods) || !ip_read(to, &node))
+    if (!route_is_ipv6(pods))
         return;
-    memcpy(hop.bytes + 12, node.bytes, 4);
+    put_identity(to, hop.bytes + 16, 4);
     ip_print(&hop, ret);
 }
 
-/* The inverse of hop_of. */
+/* The inverse of route_hop, for an IPv4 node. */
 static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
 {
     struct ip address;
@@ -87,8 +96,8 @@ static struct slice node_of(struct slice hop, char text[IP_TEXT_MAX])
 void route_master_address(struct slice address, enum ip_family family, char ret[IP_TEXT_MAX])
 {
     struct ip four = {.size = 4}, six = {16, {0xfd, 0, 0, 0x4b}};
-    (void)ip_read(address, &four); /* the caller has validated it */
-    memcpy(six.bytes + 12, four.bytes, 4);
+    put_identity(address, four.bytes + 4, 4);
+    put_identity(address, six.bytes + 16, 8);
     four.bytes[0] |= 0xf0;
     ip_print(family == IP_V4 ? &four : &six, ret);
 }
@@ -188,8 +197,10 @@ static bool is_wireguard_key(struct slice text)
 
 /* "KEY" is this node's key. "KEY<tab>10.244.3.0/24 fd00:10:244:3::/64 10.9.0.13/32" is a peer, with its addresses in
  * any order. A route gets its key only if the peer's addresses match it. */
-static void read_key(struct slice line, struct route_table *ret)
+static void read_key(const struct route_self *self, struct slice line, struct route_table *ret)
 {
+    const bool six = route_is_ipv6(slice_str(self->address));
+    char hop[IP_TEXT_MAX] = "";
     struct slice rest = line, key = slice_cut(&rest, '\t'), all = rest, address = {0}, one;
     if (slice_trim(rest).size == 0) {
         (void)snprintf(ret->key, sizeof ret->key, "%.*s", SLICE_ARGS(key));
@@ -198,13 +209,18 @@ static void read_key(struct slice line, struct route_table *ret)
     map_put(&ret->peers, key, ret);
     while ((one = next_word(&rest)).size > 0) {
         const struct slice number = slice_cut(&one, '/');
-        if (slice_is(one, "32") && map_get(&ret->routes, number) == NULL) /* not a master's tunnel address */
+        if (slice_is(one, six ? "128" : "32") &&
+            map_get(&ret->routes, number) == NULL) /* not a master's tunnel address */
             address = number;
     }
+    if (six && address.size > 0)
+        route_hop(address, address, hop);
     while ((one = next_word(&all)).size > 0) {
         if (slice_has_suffix(one, SLICE("/32")) || slice_has_suffix(one, SLICE("/128")))
             one.size = slice_find(one, '/');
         struct pod_route *route = map_get(&ret->routes, one);
+        if (route != NULL && strcmp(route->node, hop) == 0) /* the route itself shows only a hash of its node */
+            (void)snprintf(route->node, sizeof route->node, "%.*s", SLICE_ARGS(address));
         if (route != NULL && route->tunnel == TUNNEL_WIREGUARD && slice_is(address, route->node))
             (void)snprintf(route->key, sizeof route->key, "%.*s", SLICE_ARGS(key));
     }
@@ -213,6 +229,7 @@ static void read_key(struct slice line, struct route_table *ret)
 void route_table_read(const struct route_self *self, struct slice text, struct route_table *ret)
 {
     struct device d = {.tunnel = TUNNEL_NONE};
+    const bool six = route_is_ipv6(slice_str(self->address));
     *ret = (struct route_table){.mtu = 0};
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), rest = line, first = next_word(&rest),
@@ -223,13 +240,14 @@ void route_table_read(const struct route_self *self, struct slice text, struct r
             d = read_device(rest, ret);
         } else if (slice_is(first, "link/ether")) {
             d.hardware = next_word(&rest);
-        } else if (slice_is(first, "inet") || (slice_is(first, "inet6") && d.tunnel == TUNNEL_NONE)) {
+        } else if (slice_is(first, "inet") || (slice_is(first, "inet6") && (six || d.tunnel == TUNNEL_NONE))) {
             read_address(self, &d, next_word(&rest), ret);
         } else if (via.size > 0) {
             char node[IP_TEXT_MAX];
-            put(ret, first, node_of(via, node), tunnel_by(word_after(rest, "dev")));
+            const enum route_tunnel t = tunnel_by(word_after(rest, "dev"));
+            put(ret, first, !six ? node_of(via, node) : t == TUNNEL_VXLAN ? word_after(rest, "dst") : via, t);
         } else if (line.size >= WIREGUARD_KEY_SIZE && is_wireguard_key(slice_of(line.data, WIREGUARD_KEY_SIZE))) {
-            read_key(line, ret);
+            read_key(self, line, ret);
         }
     }
     if (ret->key[0] == '\0') /* a device without a key must be created again */
@@ -247,20 +265,24 @@ static bool shares_link(const struct route_table *has, struct slice address)
 
 static void mac_of(struct slice address, char ret[ROUTE_MAC_TEXT_MAX])
 {
-    uint32_t a = 0;
-    (void)model_address(address, &a); /* the caller has validated it */
-    (void)snprintf(ret, ROUTE_MAC_TEXT_MAX, "02:4b:%02x:%02x:%02x:%02x", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255);
+    uint8_t a[4];
+    put_identity(address, a + sizeof a, sizeof a);
+    (void)snprintf(ret, ROUTE_MAC_TEXT_MAX, "02:4b:%02x:%02x:%02x:%02x", a[0], a[1], a[2], a[3]);
 }
 
 static void want_device(const struct route_self *self, const struct route_table *has, enum route_tunnel t,
                         struct route_table *wanted)
 {
     struct tunnel_device *device = &wanted->devices[t];
-    struct slice rest = slice_str(self->pods), own = slice_cut(&rest, '/');
-    *device = (struct tunnel_device){.exists = true, .mtu = has->mtu - tunnels[t].bytes};
+    struct ip_range pods = {0};
+    char own[IP_TEXT_MAX];
+    (void)ip_network_read(slice_str(self->pods), &pods); /* the caller has validated it */
+    const bool six = ip_family(&pods.first) == IP_V6;    /* its first address is the anycast address of the bridge */
+    ip_print(six ? &pods.last : &pods.first, own);
+    *device = (struct tunnel_device){.exists = true, .mtu = has->mtu - tunnels[t].bytes - (six ? IPV6_MORE_BYTES : 0)};
     if (t == TUNNEL_VXLAN)
         mac_of(slice_str(self->address), device->mac);
-    (void)snprintf(device->address, sizeof device->address, "%.*s/32", SLICE_ARGS(own));
+    (void)snprintf(device->address, sizeof device->address, "%s/%d", own, six ? 128 : 32);
 }
 
 void route_table_begin(const struct route_self *self, const struct route_table *has, struct route_table *wanted)
@@ -297,7 +319,7 @@ void route_table_want_master(const struct route_self *self, const struct route_t
     if (self->mode == ROUTE_MODE_ROUTES)
         return;
     if (self->mode != ROUTE_MODE_AUTO || !shares_link(has, address)) { /* a neighbor uses its host address */
-        route_master_address(address, IP_V4, tunnel_address);
+        route_master_address(address, route_is_ipv6(address) ? IP_V6 : IP_V4, tunnel_address);
         route_table_want(self, has, &(struct route_node){slice_str(tunnel_address), address, key}, wanted);
     }
     if (self->dual_stack) {
@@ -310,26 +332,28 @@ void route_table_want_master(const struct route_self *self, const struct route_t
 
 static void create_vxlan(const struct route_self *self, const struct tunnel_device *device, struct buf *out)
 {
+    const bool six = route_is_ipv6(slice_str(self->address));
     buf_printf(out,
                "link add " ROUTE_VXLAN_DEVICE " address %s mtu %u group " ROUTE_GROUP
-               " type vxlan external dstport " PORT "\n"
+               " type vxlan external dstport " PORT "%s\n"
                "link set " ROUTE_VXLAN_DEVICE " addrgenmode none\n"
-               "addr add %s dev " ROUTE_VXLAN_DEVICE "\n"
+               "addr add %s dev " ROUTE_VXLAN_DEVICE "%s\n"
                "link set " ROUTE_VXLAN_DEVICE " up\n",
-               device->mac, device->mtu, device->address);
+               device->mac, device->mtu, six ? " udp6zerocsumrx" : "", device->address, six ? " nodad" : "");
     route_add_master_address6(self, ROUTE_VXLAN_DEVICE, out);
 }
 
-/* Whether pods also reach the node's own address through WireGuard. The node's IPv4 route carries that entry. */
+/* Whether pods also reach the node's own address through WireGuard. Its route of that family carries the entry. */
 static bool has_node_route(struct slice pods, const struct pod_route *route)
 {
-    return route->tunnel == TUNNEL_WIREGUARD && !route_is_ipv6(pods) && !is_master(pods);
+    return route->tunnel == TUNNEL_WIREGUARD && route_is_ipv6(pods) == route_is_ipv6(slice_str(route->node)) &&
+           !is_master(pods);
 }
 
 static void add_route(const struct route_self *self, struct slice pods, const struct pod_route *route, struct buf *out)
 {
     char mac[ROUTE_MAC_TEXT_MAX], hop[IP_TEXT_MAX];
-    hop_of(pods, slice_str(route->node), hop);
+    route_hop(pods, slice_str(route->node), hop);
     if (has_node_route(pods, route))
         buf_printf(
             out, "route replace %s dev " ROUTE_WIREGUARD_DEVICE " table " ROUTE_POD_TABLE " proto " ROUTE_PROTOCOL "\n",
@@ -343,9 +367,10 @@ static void add_route(const struct route_self *self, struct slice pods, const st
         mac_of(slice_str(route->node), mac);
         buf_printf(out,
                    "neigh replace %s lladdr %s dev " ROUTE_VXLAN_DEVICE " nud permanent\n"
-                   "route replace %.*s encap ip id " NETWORK_ID " src %s dst %s via %s dev " ROUTE_VXLAN_DEVICE
+                   "route replace %.*s encap %s id " NETWORK_ID " src %s dst %s via %s dev " ROUTE_VXLAN_DEVICE
                    " onlink proto " ROUTE_PROTOCOL "\n",
-                   hop, mac, SLICE_ARGS(pods), self->address, route->node, hop);
+                   hop, mac, SLICE_ARGS(pods), route_is_ipv6(slice_str(route->node)) ? "ip6" : "ip", self->address,
+                   route->node, hop);
     }
 }
 
@@ -358,7 +383,7 @@ static void delete_route(struct slice pods, const struct pod_route *route, const
         buf_printf(out, "route del %.*s proto " ROUTE_PROTOCOL "\n", SLICE_ARGS(pods));
     else if (wanted->tunnel == route->tunnel && strcmp(wanted->node, route->node) == 0)
         return;
-    hop_of(pods, slice_str(route->node), hop);
+    route_hop(pods, slice_str(route->node), hop);
     if (route->tunnel == TUNNEL_VXLAN)
         buf_printf(out, "neigh del %s dev " ROUTE_VXLAN_DEVICE "\n", hop);
     if (has_node_route(pods, route))
@@ -392,7 +417,9 @@ void route_table_difference(const struct route_self *self, const struct route_ta
         if (replaced[route->tunnel] || !route_equal(map_get(&has->routes, map_key(e)), route))
             add_route(self, map_key(e), route, &lines);
     }
-    if (lines.size > 0)
+    if (lines.size > 0 && route_is_ipv6(slice_str(self->address)))
+        commands_add(out, (struct command){{"ip", "-6", "-force", "-batch", "-"}, .input = buf_slice(&lines)});
+    else if (lines.size > 0)
         commands_add(out, (struct command){{"ip", "-force", "-batch", "-"}, .input = buf_slice(&lines)});
     buf_release(&lines);
 }

@@ -7,11 +7,11 @@
  *     10.244.2.0/24 via 10.0.0.12 dev eth0
  *     10.244.3.0/24 encap ip id 77 src 10.0.0.11 dst 10.9.0.13 … via 10.9.0.13 dev keelson-vxlan onlink
  *
- * On IPv4 hosts, IPv6 pod traffic always uses the tunnel, so the hosts need no IPv6 addresses. IPv6-only hosts use
- * plain routes, and the network's routers must know the routes to other links.
+ * On IPv4 hosts, IPv6 pod traffic always uses the tunnel, so the hosts need no IPv6 addresses. IPv6-only hosts
+ * tunnel over IPv6, and use a hash of their address wherever the following derives something from it.
  *
  * The device's MAC address is derived from its node's IP address, so there is nothing to learn. Its IP address is the
- * first of this node's pod CIDR, which no pod gets. So replies to the node's own traffic also return through it.
+ * first of this node's pod CIDR, or for IPv6 the last, which no pod gets. So replies to the node's own traffic also return through it.
  *
  * With WireGuard, all nodes are reached through another device (wireguard.h). A separate routing table also sends
  * pods' traffic to other nodes' own addresses through it.
@@ -85,6 +85,9 @@ void route_table_read(const struct route_self *self, struct slice text, struct r
 
 static inline bool route_is_ipv6(struct slice network) { return slice_find(network, ':') < network.size; }
 
+/* The next hop in a tunnel for the network `pods` of the node `to`. */
+void route_hop(struct slice pods, struct slice to, char ret[IP_TEXT_MAX]);
+
 /* Starts the desired state. In all these functions, `has` is the result of route_table_read. */
 void route_table_begin(const struct route_self *self, const struct route_table *has, struct route_table *wanted);
 
@@ -95,7 +98,7 @@ struct route_node {
 void route_table_want(const struct route_self *self, const struct route_table *has, const struct route_node *node,
                       struct route_table *wanted);
 
-/* Adds the return route to a master without pods. `address` is its IPv4 host address. */
+/* Adds the return route to a master without pods. `address` is its host address. */
 void route_table_want_master(const struct route_self *self, const struct route_table *has, struct slice address,
                              struct slice key, struct route_table *wanted);
 /* The tunnel address of such a master, without a prefix length. */

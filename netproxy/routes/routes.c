@@ -10,6 +10,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/digest.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -46,6 +47,7 @@ struct routes {
     bool settled;         /* the routes have matched at least once */
     struct err last;      /* of the last command that failed */
     struct route_self self;
+    char master_key[IP_TEXT_MAX]; /* of its entry */
     struct route_table has;
     struct route_changes *kernel;
     struct kube_client *client;
@@ -170,8 +172,11 @@ static void collect_masters(struct routes *r, const struct map *nodes, struct ro
     for (struct json_iterator i = json_iterate(masters_data(r, d)); json_next(&i);) {
         struct slice key = json_string(i.value);
         (void)slice_cut(&key, ' '); /* the mode */
-        if (model_ipv4(i.key) && map_get(nodes, i.key) == NULL)
-            route_table_want_master(&r->self, &r->has, i.key, key, ret);
+        char text[IP_TEXT_MAX], address[IP_TEXT_MAX];
+        host_key_convert(i.key, '-', ':', text, sizeof text);
+        if (model_is_of(slice_str(text), route_is_ipv6(slice_str(r->self.address)) ? IP_V6 : IP_V4, address) &&
+            map_get(nodes, slice_str(address)) == NULL)
+            route_table_want_master(&r->self, &r->has, slice_str(address), key, ret);
     }
     json_doc_free(d);
 }
@@ -374,10 +379,10 @@ static void publish_master(struct routes *r)
     else if (r->self.mode != ROUTE_MODE_ROUTES)
         (void)snprintf(entry, sizeof entry, "%s", route_mode_name(r->self.mode));
     struct json_doc *d = json_doc_new();
-    if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->self.address)), entry)) {
+    if (!r->publishes && !r->removed && !slice_is(json_string(json_get(masters_data(r, d), r->master_key)), entry)) {
         struct buf body = {0};
         buf_append_str(&body, "{\"metadata\":{\"name\":\"" MASTERS_NAME "\"},\"data\":{");
-        put_annotation(r->self.address, entry, &body);
+        put_annotation(r->master_key, entry, &body);
         buf_append_str(&body, "}}");
         r->publish = (struct kube_call){.done = published, .data = r};
         r->publishes = true;
@@ -452,7 +457,7 @@ static void changed(void *arg, struct object *old, struct object *new)
 static bool has_own_entry(const struct routes *r, const struct object *masters)
 {
     struct json_doc *d = json_doc_new();
-    const bool has = json_get(json_get(object_tree(masters, d), "data"), r->self.address) != NULL;
+    const bool has = json_get(json_get(object_tree(masters, d), "data"), r->master_key) != NULL;
     json_doc_free(d);
     return has;
 }
@@ -495,12 +500,13 @@ struct routes *routes_new(const struct routes_options *o)
                                   .all_pods = r->all_pods,
                                   .master = o->master_address != NULL,
                                   .dual_stack = strchr(o->cluster_cidr, ',') != NULL};
-    if (r->self.master)
-        (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
-    if (r->self.master && model_ipv4(slice_str(o->master_address))) {
+    if (r->self.master) {
+        const enum ip_family family = route_is_ipv6(slice_str(o->master_address)) ? IP_V6 : IP_V4;
         char tunnel_address[IP_TEXT_MAX];
-        route_master_address(slice_str(o->master_address), IP_V4, tunnel_address);
-        (void)snprintf(r->self.pods, sizeof r->self.pods, "%.15s/32", tunnel_address);
+        (void)snprintf(r->self.address, sizeof r->self.address, "%s", o->master_address);
+        host_key_convert(slice_str(o->master_address), ':', '-', r->master_key, sizeof r->master_key);
+        route_master_address(slice_str(o->master_address), family, tunnel_address);
+        (void)snprintf(r->self.pods, sizeof r->self.pods, "%s/%d", tunnel_address, family == IP_V6 ? 128 : 32);
     }
     r->kernel = route_changes_new();
     r->client = o->client;

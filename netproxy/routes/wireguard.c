@@ -25,21 +25,31 @@ static void create_device(const struct route_self *self, const struct tunnel_dev
          .failure = "the kernel has no WireGuard, and wireguard-go is not installed or failed"},
         {{"wg", "genkey"}, .captures = true},
         {{"wg", "set", DEVICE, "private-key", "/dev/stdin", "listen-port", PORT}, .reads_output = true},
-        {{"ip", "rule", "del", "table", ROUTE_POD_TABLE}, .kind = COMMAND_REPEATED},
     };
+    /* `ip` does not infer the family of a rule from its address. */
+    static const struct command family[IP_FAMILIES][2] = {
+        [IP_V4] = {{{"ip", "rule", "del", "table", ROUTE_POD_TABLE}, .kind = COMMAND_REPEATED},
+                   {.argv = {"ip", "-batch", "-"}}},
+        [IP_V6] = {{{"ip", "-6", "rule", "del", "table", ROUTE_POD_TABLE}, .kind = COMMAND_REPEATED},
+                   {.argv = {"ip", "-6", "-batch", "-"}}},
+    };
+    const bool six = route_is_ipv6(slice_str(self->address));
+    struct command batch = family[six ? IP_V6 : IP_V4][1];
     struct buf lines = {0};
     for (size_t i = 0; i < ARRAY_LEN(create); i++)
         commands_add(out, create[i]);
+    commands_add(out, family[six ? IP_V6 : IP_V4][0]);
     buf_printf(&lines,
                "link set " DEVICE " mtu %u group " ROUTE_GROUP "\n"
                "link set " DEVICE " addrgenmode none\n"
-               "addr add %s dev " DEVICE "\n"
+               "addr add %s dev " DEVICE "%s\n"
                "link set " DEVICE " up\n"
                "rule add from %s lookup " ROUTE_POD_TABLE "\n"
                "route replace unreachable %s proto " ROUTE_PROTOCOL "\n",
-               device->mtu, device->address, self->pods, self->all_pods);
+               device->mtu, device->address, six ? " nodad" : "", self->pods, self->all_pods);
     route_add_master_address6(self, DEVICE, &lines);
-    commands_add(out, (struct command){{"ip", "-batch", "-"}, .input = buf_slice(&lines)});
+    batch.input = buf_slice(&lines);
+    commands_add(out, batch);
     buf_release(&lines);
 }
 
@@ -63,6 +73,12 @@ static bool is_missing(const struct route_table *has, const struct map_entry *ro
     return route != NULL && !route_equal(map_get(&has->routes, map_key(route)), route->value);
 }
 
+/* The IPv6 route to an IPv4 node. */
+static bool is_second(const struct map_entry *route)
+{
+    return route_is_ipv6(map_key(route)) && !route_is_ipv6(slice_str(((struct pod_route *)route->value)->node));
+}
+
 /* A peer's section must list the addresses of both families, because it replaces the previous list. */
 static void put_peers(const struct route_table *has, const struct route_table *wanted, bool all, struct commands *out)
 {
@@ -70,15 +86,17 @@ static void put_peers(const struct route_table *has, const struct route_table *w
     struct map_entry *e;
     struct buf config = {0};
     for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;)
-        if (route_is_ipv6(map_key(e)))
+        if (is_second(e))
             map_put(&ipv6, key_of(e), e);
     for (size_t at = 0; (e = map_next(&wanted->routes, &at)) != NULL;) {
         const struct pod_route *route = e->value;
         const struct map_entry *six = map_get(&ipv6, key_of(e));
-        if (route_is_ipv6(map_key(e)) || !(all || is_missing(has, e) || is_missing(has, six)))
+        if (is_second(e) || !(all || is_missing(has, e) || is_missing(has, six)))
             continue;
-        buf_printf(&config, "[Peer]\nPublicKey = %s\nEndpoint = %s:" PORT "\nAllowedIPs = %s, %s%s%s/32\n", route->key,
-                   route->node, e->key, six == NULL ? "" : six->key, six == NULL ? "" : ", ", route->node);
+        const bool over_ipv6 = route_is_ipv6(slice_str(route->node));
+        buf_printf(&config, "[Peer]\nPublicKey = %s\nEndpoint = %s%s%s:" PORT "\nAllowedIPs = %s, %s%s%s/%d\n",
+                   route->key, over_ipv6 ? "[" : "", route->node, over_ipv6 ? "]" : "", e->key,
+                   six == NULL ? "" : six->key, six == NULL ? "" : ", ", route->node, over_ipv6 ? 128 : 32);
     }
     if (config.size > 0)
         commands_add(out, (struct command){{"wg", "addconf", DEVICE, "/dev/stdin"}, .input = buf_slice(&config)});

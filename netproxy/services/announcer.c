@@ -11,23 +11,26 @@
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/model.h"
 
+#include <stdio.h>
+
 #define LABEL "lo:balanced"
 #define NODE_ANNOTATION "keelson.io/load-balancer-node"
 #define COMMAND_WAIT_MS 10000
 #define ANNOUNCE_MS 1000 /* between two announcements; neighbors ignore earlier ones */
 #define ANNOUNCE_TIMES 3 /* for each new address, because one may be lost */
-#define WORDS_MAX 10
+#define WORDS_MAX 12
 
 enum announcer_state { ANNOUNCER_NEW, ANNOUNCER_LISTING, ANNOUNCER_IDLE, ANNOUNCER_CHANGING };
 
 struct held {
     unsigned left; /* remaining announcements */
+    char device[NEIGHBOR_DEVICE_MAX];
 };
 
 struct announcer {
     struct env *env;
     char *node_name;
-    int (*announce)(const char *address, struct err *reterr);
+    struct announcer_link link;
     struct map services; /* "namespace/name" → its address, a char * */
     struct map wanted;   /* address → number of Services with it; two can overlap in a handover */
     struct map held;     /* address → struct held *: those on the host */
@@ -35,11 +38,19 @@ struct announcer {
     struct proc_run command;
     const char *words[WORDS_MAX];
     char *address, *with_bits; /* of the running command */
-    bool adds;                 /* otherwise it deletes */
+    char device[NEIGHBOR_DEVICE_MAX];
+    bool adds; /* otherwise it deletes */
     struct timer again, announce_next;
     struct deferred end;
     struct closing close;
 };
+
+/* Only the canonical form, which `ip` prints. */
+static bool is_address(struct slice text)
+{
+    char canonical[IP_TEXT_MAX];
+    return model_ipv4(text) || (model_is_of(text, IP_V6, canonical) && slice_is(text, canonical));
+}
 
 struct slice announced_address(const struct json *service, struct slice node_name)
 {
@@ -47,7 +58,7 @@ struct slice announced_address(const struct json *service, struct slice node_nam
                  ip = json_string_at(json_element(json_at(service, "status.loadBalancer.ingress"), 0), "ip");
     bool here =
         node.size > 0 && slice_equal(node, node_name) && slice_is(json_string_at(service, "spec.type"), "LoadBalancer");
-    return here && model_ipv4(ip) ? ip : (struct slice){NULL, 0};
+    return here && is_address(ip) ? ip : (struct slice){NULL, 0};
 }
 
 /* --- what is wanted --- */
@@ -80,7 +91,7 @@ void announcer_put(struct announcer *a, struct slice key, const struct json *ser
 
 /* --- the host's addresses --- */
 
-static void hold(struct announcer *a, struct slice address, unsigned announce_next)
+static void hold(struct announcer *a, struct slice address, struct slice device, unsigned announce_next)
 {
     struct held *h = map_get(&a->held, address);
     if (h == NULL) {
@@ -88,6 +99,7 @@ static void hold(struct announcer *a, struct slice address, unsigned announce_ne
         (void)map_put(&a->held, address, h); /* there was none */
     }
     h->left = announce_next;
+    (void)snprintf(h->device, sizeof h->device, "%.*s", SLICE_ARGS(device));
     if (announce_next > 0 && !timer_armed(&a->announce_next))
         loop_timer_start(&a->env->loop, &a->announce_next, 0);
 }
@@ -102,7 +114,7 @@ static void announce_next(struct timer *t)
         struct held *h = e->value;
         if (h->left == 0)
             continue;
-        if (a->announce(e->key, &why) != 0)
+        if (a->link.announce(e->key, &why) != 0)
             log_warn(a->env->log, "cannot announce a load balancer address", "reason=\"%s\"", why.message);
         more = --h->left > 0 || more;
     }
@@ -110,16 +122,19 @@ static void announce_next(struct timer *t)
         loop_timer_start(&a->env->loop, &a->announce_next, ANNOUNCE_MS);
 }
 
-/* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…", a line for each. */
+/* "1: lo    inet 10.9.0.1/32 scope global lo:balanced…" or "2: eth0    inet6 fd00::9/128 metric 7777 …". */
 static void read_list(struct announcer *a, struct slice text)
 {
     while (text.size > 0) {
         struct slice line = slice_cut(&text, '\n'), word = {NULL, 0};
-        while (line.size > 0 && !slice_is(word, "inet"))
+        (void)slice_cut(&line, ' '); /* the index */
+        const struct slice device = slice_cut(&line, ' ');
+        while (line.size > 0 && !slice_has_prefix(word, SLICE("inet")))
             word = slice_cut(&line, ' ');
-        struct slice address = slice_cut(&line, '/');
-        if (model_ipv4(address))
-            hold(a, address, 0);
+        const struct slice address = slice_cut(&line, '/'),
+                           mark = model_ipv4(address) ? SLICE(" " LABEL) : SLICE(" metric " ANNOUNCER_METRIC " ");
+        if (is_address(address) && line.size > 0 && memmem(line.data, line.size, mark.data, mark.size) != NULL)
+            hold(a, address, device, 0);
     }
 }
 
@@ -151,7 +166,7 @@ static void changed(struct announcer *a)
     log_info(a->env->log, a->adds ? "acquired a load balancer address" : "released a load balancer address",
              "address=%s", a->address);
     if (a->adds)
-        hold(a, slice_str(a->address), ANNOUNCE_TIMES);
+        hold(a, slice_str(a->address), slice_str(a->device), ANNOUNCE_TIMES);
     else
         mem_free(map_remove(&a->held, slice_str(a->address)));
 }
@@ -221,15 +236,26 @@ static void next(struct announcer *a)
     if (!a->adds && !find_missing(&a->held, &a->wanted, &address))
         return;
     a->address = mem_slice_dup(address);
-    a->with_bits = mem_printf("%s/32", a->address);
-    command(a, ANNOUNCER_CHANGING,
-            a->adds ? (const char *const[WORDS_MAX]){"ip", "addr", "replace", a->with_bits, "dev", "lo", "label", LABEL}
-                    : (const char *const[WORDS_MAX]){"ip", "addr", "del", a->with_bits, "dev", "lo"});
+    a->with_bits = mem_printf("%s/%d", a->address, model_ipv4(address) ? 32 : 128);
+    const struct held *held = map_get(&a->held, address);
+    (void)snprintf(a->device, sizeof a->device, "%s", held == NULL ? "lo" : held->device);
+    if (!a->adds) {
+        command(a, ANNOUNCER_CHANGING,
+                (const char *const[WORDS_MAX]){"ip", "addr", "del", a->with_bits, "dev", a->device});
+    } else if (model_ipv4(address)) {
+        command(a, ANNOUNCER_CHANGING,
+                (const char *const[WORDS_MAX]){"ip", "addr", "replace", a->with_bits, "dev", "lo", "label", LABEL});
+    } else { /* only the interface that has it responds to solicitations; a deprecated address is never a source */
+        (void)a->link.device(a->address, a->device, NULL);
+        command(a, ANNOUNCER_CHANGING,
+                (const char *const[WORDS_MAX]){"ip", "addr", "replace", a->with_bits, "dev", a->device, "metric",
+                                               ANNOUNCER_METRIC, "nodad", "preferred_lft", "0"});
+    }
 }
 
 void announcer_sync(struct announcer *a)
 {
-    static const char *const list[WORDS_MAX] = {"ip", "-o", "-4", "addr", "show", "dev", "lo", "label", LABEL};
+    static const char *const list[WORDS_MAX] = {"ip", "-o", "addr", "show", "scope", "global"};
     if (a->state == ANNOUNCER_NEW)
         command(a, ANNOUNCER_LISTING, list);
     else
@@ -240,13 +266,12 @@ static void try_again(struct timer *t) { announcer_sync(container_of(t, struct a
 
 /* --- the component --- */
 
-struct announcer *announcer_new(struct env *env, const char *node_name,
-                                int (*announce)(const char *address, struct err *reterr))
+struct announcer *announcer_new(struct env *env, const char *node_name, struct announcer_link link)
 {
     struct announcer *a = NEW(struct announcer);
     a->env = env;
     a->node_name = mem_strdup(node_name);
-    a->announce = announce;
+    a->link = link;
     timer_init(&a->again, try_again);
     timer_init(&a->announce_next, announce_next);
     deferred_init(&a->end, end);

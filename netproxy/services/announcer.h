@@ -1,6 +1,6 @@
 /* Announces this node's load balancer addresses; netproxy.c owns it. The controllers elect a node for each address
- * and name it on the Service. That node adds the address to its host, which then responds to ARP, and notifies its
- * neighbors. */
+ * and name it on the Service. That node adds the address to its host, which then responds to ARP or neighbor
+ * solicitations, and notifies its neighbors. */
 #ifndef NETPROXY_SERVICES_ANNOUNCER_H
 #define NETPROXY_SERVICES_ANNOUNCER_H
 
@@ -8,12 +8,20 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/encoding/json.h"
+#include "common/uv/uv_neighbor.h"
 
 struct announcer;
 
-/* `announce` notifies the neighbors (common/uv/uv_arp.h). The name is copied. */
+#define ANNOUNCER_METRIC "7777" /* marks our IPv6 addresses, which cannot have a label */
+
+/* The functions of common/uv/uv_neighbor.h. */
+struct announcer_link {
+    int (*announce)(const char *address, struct err *reterr);
+    bool (*device)(const char *address, char ret[NEIGHBOR_DEVICE_MAX], struct buf *subnets);
+};
+
 struct announcer *announcer_new(struct env *env, const char *node_name,
-                                int (*announce)(const char *address, struct err *reterr));
+                                struct announcer_link link); /* copies the name */
 /* Updates the Service `key`; NULL: it was deleted. Nothing is applied before announcer_sync. */
 void announcer_put(struct announcer *a, struct slice key, const struct json *service);
 /* Call it once all Services are known. From then on the host's addresses are reconciled, including those of an

@@ -4,7 +4,7 @@
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 
 step "up, and reached by IPv6"
-expect "not with what needs IPv4" '--ipv6 cannot be combined with --load-balancer' "$(keelson up --ipv6 --load-balancer 2>&1)"
+expect "not with IPv4" '--ipv6 cannot be combined with --dual-stack' "$(keelson up --ipv6 --dual-stack 2>&1)"
 out=$(keelson up --masters 1 --nodes 2 --ipv6 --ingress 2>&1) || fail "keelson up: $out"
 expect "the kubeconfig" '^https://\[fd00:172:30:[0-9]+::254\]:6443$' "$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')"
 until_true 20 "the default account" kubectl get serviceaccount default

@@ -18,7 +18,7 @@ wrong() { # host, expected, arguments
     [ ! -e "$work/$1/cluster.json" ] || fail "${*:3} has left a cluster"
 }
 wrong 1 'a link-local address cannot be used' init --address fe80::1
-wrong 1 'an IPv6-only host .* supports only routes' init --pod-network vxlan
+wrong 1 'must be an IPv6 address' init --virtual-address 192.0.2.7
 wrong 1 'dual-stack needs a host with an IPv4 address' init --dual-stack
 out=$(host 1 init --host alpha --pods 2>&1) || fail "init: $out"
 expect "init" "ready: https://\[$six:1\]:6443" "$out"

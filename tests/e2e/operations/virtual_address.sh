@@ -15,7 +15,7 @@ wrong() { # what, wanted, address
     [ "$(grep -c . <<<"$said")" = 1 ] || fail "$1: more than a line: $said"
     [ ! -e "$work/1/cluster.json" ] || fail "$1 has left a cluster"
 }
-wrong "a word" 'virtual-address: "ten" must be an IPv4 address' ten
+wrong "a word" 'virtual-address: "ten" must be an IP address' ten
 wrong "another network" "192.0.2.7 is not in any subnet of this host \($network.0/24 of eth0\)" 192.0.2.7
 wrong "another host's" "the virtual address $network.2 is in use by the machine with the MAC address [0-9a-f:]{17}" "$network.2"
 wrong "its own" "is already assigned to this host" "$network.1"

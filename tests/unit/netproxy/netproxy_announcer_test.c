@@ -72,7 +72,7 @@ static int setup(void **state)
     buf_append(&told, "", 0);
     deferred_init(&f->answer, answer);
     timer_init(&f->limit, stop);
-    f->announcer = announcer_new(&f->env, "n1", announce);
+    f->announcer = announcer_new(&f->env, "n1", (struct announcer_link){announce, neighbor_device});
     *state = f;
     return 0;
 }
@@ -113,7 +113,8 @@ static void who_answers(void **state)
                  {"ClusterIP", "n1", "10.9.0.1", ""},
                  {"LoadBalancer", "n1", "", ""},
                  {"LoadBalancer", "n1", "10.9.0.1 dev eth0", ""},
-                 {"LoadBalancer", "n1", "fd00::1", ""}};
+                 {"LoadBalancer", "n1", "fd00::1", "fd00::1"},
+                 {"LoadBalancer", "n1", "FD00::1", ""}};
     struct json_doc *d = json_doc_new();
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++)
@@ -135,7 +136,11 @@ static void the_machine_follows(void **state)
 {
     struct fixture *f = *state;
     f->left = "1: lo    inet 10.9.0.1/32 scope global lo:balanced\\       valid_lft forever\n"
-              "1: lo    inet 10.9.0.2/32 scope global lo:balanced\\       valid_lft forever\n";
+              "1: lo    inet 10.9.0.2/32 scope global lo:balanced\\       valid_lft forever\n"
+              "2: eth0    inet 10.0.0.11/24 scope global eth0\\       valid_lft forever\n"
+              "2: eth0    inet6 fd00::11/64 scope global \\       valid_lft forever\n"
+              "2: eth0    inet6 fd00::9/128 metric 7777 scope global nodad deprecated \\       valid_lft forever\n";
+    put(f, "ns/six", "fd00::9");
     put(f, "ns/a", "10.9.0.1");
     put(f, "ns/b", "10.9.0.3");
     assert_string_equal(f->log.data, ""); /* not before all Services are known */
@@ -143,7 +148,12 @@ static void the_machine_follows(void **state)
     run_ms(f, 50);
     assert_string_equal(f->log.data, "list, replace, 10.9.0.3/32, del, 10.9.0.2/32, ");
     assert_string_equal(told.data, "10.9.0.3 ");
-    assert_int_equal(announcer_held(f->announcer), 2);
+    assert_int_equal(announcer_held(f->announcer), 3);
+    buf_reset(&f->log);
+    put(f, "ns/six", NULL);
+    announcer_sync(f->announcer);
+    run_ms(f, 50);
+    assert_string_equal(f->log.data, "del, fd00::9/128, ");
     buf_reset(&f->log);
     put(f, "ns/c", "10.9.0.1"); /* before the one that had it is seen to go */
     put(f, "ns/a", NULL);

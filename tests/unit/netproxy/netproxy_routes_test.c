@@ -45,6 +45,9 @@
     "fd00:10:244:2::/64  encap ip id 77 src 10.0.0.11 dst 10.0.0.12 ttl 0 tos 0 via fe80::4b:a00:c dev keelson-vxlan " \
     "metric 1024 onlink pref medium\n"
 
+#define BATCH6 "ip -6 -force -batch -\n"
+#define OWN_MAC6 "02:4b:b8:bf:76:bb" /* from the FNV-1a hash of fd00::11; all releases must agree on it */
+
 struct expected {
     const char *mode, *machine, *nodes, *changes; /* nodes: "10.244.2.0/24 10.0.0.12[ KEY],…" */
 };
@@ -103,11 +106,24 @@ static void without_ipv4(void **state)
     const struct route_self self = {
         .address = "fd00::11", .pods = "fd00:10:244:1::/64", .all_pods = "fd00:10:244::/48"};
     char machine[1024];
-    check_on(self,
-             &(struct expected){"routes", link, both, "route replace fd00:10:244:2::/64 via fd00::12 proto 77\n"});
+    check_on(self, &(struct expected){"routes", link, both,
+                                      BATCH6 "route replace fd00:10:244:2::/64 via fd00::12 proto 77\n"});
     (void)snprintf(machine, sizeof machine, "%s%s", link, to_2);
     check_on(self, &(struct expected){"routes", machine, both, ""});
-    check_on(self, &(struct expected){"routes", machine, "", "route del fd00:10:244:2::/64 proto 77\n"});
+    check_on(self, &(struct expected){"routes", machine, "", BATCH6 "route del fd00:10:244:2::/64 proto 77\n"});
+
+    char hop[IP_TEXT_MAX];
+    route_hop(SLICE("fd00:10:244:3::/64"), SLICE("fd00:9::13"), hop);
+    (void)snprintf(machine, sizeof machine,
+                   "%s%s4: keelson-vxlan: <UP> mtu 1430\n    link/ether " OWN_MAC6 " brd ff:ff:ff:ff:ff:ff\n"
+                   "    inet6 fd00:10:244:1:ffff:ffff:ffff:ffff/128 scope global nodad \n"
+                   "fd00:10:244:3::/64  encap ip6 id 77 src fd00::11 dst fd00:9::13 hoplimit 0 tc 0 via %s dev "
+                   "keelson-vxlan onlink\n",
+                   link, to_2, hop);
+    check_on(self, &(struct expected){"auto", machine, both, ""});
+    check_on(self, &(struct expected){
+                       "auto", machine, "fd00:10:244:2::/64 fd00::12,fd00:10:244:3::/64 fd00::13",
+                       BATCH6 "link del keelson-vxlan\nroute replace fd00:10:244:3::/64 via fd00::13 proto 77\n"});
 }
 
 static void who_gets_what(void **state)

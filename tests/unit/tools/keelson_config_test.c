@@ -20,6 +20,7 @@ static const char everything[] =
     "virtualAddress: 10.0.0.10\n"
     "certificatesValid: 90d\n"
     "encryptSecrets: true\n"
+    "strictRules: true\n"
     "audit: Request\n"
     "backup:\n"
     "  every: 1d\n"
@@ -324,7 +325,7 @@ static void mistakes_in_cluster_json(void **state)
         {"\"backupSeconds\": \"1h\"", false, "line 4: installed.backupSeconds has no effect: it must be a number of"},
         {"\"apiserverArguments\": \"--a\"", false,
          "line 4: installed.apiserverArguments has no effect here: it belongs at"},
-        {"\"virtualAddress\": \"ten\"", false, "line 4: installed.virtualAddress must be an IPv4 address"},
+        {"\"virtualAddress\": \"ten\"", false, "line 4: installed.virtualAddress must be an IP address"},
         {"\"host\": \"b\"", false, "line 4: installed.host is there twice"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

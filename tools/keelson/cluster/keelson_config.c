@@ -281,13 +281,13 @@ static int check_ranges(const struct config *g, const struct cluster *c, struct 
 
 static int check_ipv6(const struct config *g, const struct cluster *c, struct err *reterr)
 {
-    if (c->ipv6 && (c->dual_stack || c->virtual_address[0] != '\0'))
-        return refuse(g, c->dual_stack ? "dualStack" : "virtualAddress", reterr,
-                      "%s needs a host with an IPv4 address, but this host's address is %s",
-                      c->dual_stack ? "dual-stack" : "a virtual address", c->members[0].address);
-    if (c->ipv6 && strcmp(c->pod_network, POD_NETWORK_IPV6) != 0)
-        return refuse(g, "podNetwork", reterr, "an IPv6-only host (%s) supports only " POD_NETWORK_IPV6,
+    if (c->ipv6 && c->dual_stack)
+        return refuse(g, "dualStack", reterr,
+                      "dual-stack needs a host with an IPv4 address, but this host's address is %s",
                       c->members[0].address);
+    if (c->virtual_address[0] != '\0' && (strchr(c->virtual_address, ':') != NULL) != c->ipv6)
+        return refuse(g, "virtualAddress", reterr, "must be an IPv%c address, like those of the masters",
+                      c->ipv6 ? '6' : '4');
     return 0;
 }
 

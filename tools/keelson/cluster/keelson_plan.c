@@ -482,6 +482,10 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     buf_release(&generated);
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
+    if (c->strict_rules) { /* no flag, because an older release would not start with it after a rollback */
+        ASSERT(p->variable_count < KEELSON_VARIABLES_MAX);
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
+    }
 }
 
 static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,
@@ -546,7 +550,7 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "/etc/cni/net.d");
     } else if (c->installed && strcmp(c->pod_network, "routes") != 0) {
         arg(p, "--tunnel-bytes"); /* reserved now, because a host in another subnet may join later */
-        arg(p, strcmp(c->pod_network, "wireguard") == 0 ? "60" : "50");
+        arg(p, "%d", (strcmp(c->pod_network, "wireguard") == 0 ? 60 : 50) + (c->ipv6 ? 20 : 0));
     }
     flag_joined(p, "node-labels", c->labels); /* for a Node that was deleted */
     flag_joined(p, "register-with-taints", c->taints);
@@ -634,12 +638,13 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
 {
     const bool borrows =
         c->installed && c->masters == 0 && !c->own_identities; /* until the masters issue its own certificate */
-    char own[80];
+    char own[80], shared[80];
+    host_port(c->virtual_address, port_of(m, PORT_API), shared, sizeof shared);
     arg(p, "balance");
     arg(p, "--listen");
     plan_api_address(m, own, sizeof own);
     if (c->masters > 0 && c->virtual_address[0] != '\0')
-        arg(p, "%s,%s:%u", own, c->virtual_address, port_of(m, PORT_API));
+        arg(p, "%s,%s", own, shared);
     else
         arg(p, "%s", own);
     if (c->installed) {
@@ -688,7 +693,8 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
     flag_file(&ret[n - 1], "cluster-signing-key-file", c, "ca.key");
     if (c->balances && c->networked) { /* above the last node's address */
         arg(&ret[n - 1], "--load-balancer-addresses");
-        arg(&ret[n - 1], "172.30.%u.180-172.30.%u.250", c->subnet, c->subnet);
+        arg(&ret[n - 1], c->ipv6 ? "fd00:172:30:%u::1:0-fd00:172:30:%u::1:ff" : "172.30.%u.180-172.30.%u.250",
+            c->subnet, c->subnet);
     }
     if (c->installed) {
         arg(&ret[n - 1], "--cluster-signing-duration"); /* nodes request certificates without a duration */

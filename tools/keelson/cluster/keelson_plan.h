@@ -14,7 +14,7 @@
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
-#define KEELSON_VARIABLES_MAX 6
+#define KEELSON_VARIABLES_MAX 7
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
@@ -79,7 +79,7 @@ struct cluster {
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
-    bool encrypt_secrets;
+    bool strict_rules, encrypt_secrets;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
     unsigned generation;     /* of the published settings that this master has (keelson_shared.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (keelson_inherit.h) */

@@ -122,7 +122,7 @@ static bool is_address(struct slice text)
 static bool is_virtual_address(struct slice text)
 {
     struct ip address;
-    return text.size == 0 || (ip_read(text, &address) && ip_family(&address) == IP_V4);
+    return text.size == 0 || ip_read(text, &address);
 }
 
 static bool is_host_name(struct slice text) { return text.size > 0 && is_dns_name(text); }
@@ -337,8 +337,8 @@ const struct setting settings[] = {
      .restarts = "balance",
      FIELD(virtual_address),
      .is_valid = is_virtual_address,
-     .rule = "must be an IPv4 address",
-     .help = "unused IPv4 address in the masters' subnet, which one healthy master holds at a time"},
+     .rule = "must be an IP address",
+     .help = "unused IP address in the masters' subnet, which one healthy master holds at a time"},
     {.key = "certificatesValid",
      .flag = "certificates-valid",
      .stored = "installed.certificateSeconds",
@@ -369,6 +369,14 @@ const struct setting settings[] = {
      .effective = audit_level,
      .rule = "must be None, Metadata, Request or RequestResponse",
      .help = "level of the audit log: None, Metadata, Request or RequestResponse; default: None"},
+    {.key = "strictRules",
+     .stored = "installed.strictRules",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     .restarts = "apiserver",
+     FIELD(strict_rules),
+     .is_valid = is_bool,
+     .rule = "must be true or false"},
     {.key = "backup.every",
      .flag = "backup-every",
      .stored = "installed.backupSeconds",

@@ -18,7 +18,7 @@
 #define BACKUP_S_DEFAULT (6 * 3600)
 
 #define POD_NETWORK_DEFAULT "auto"
-#define POD_NETWORK_IPV6 "routes" /* tunnels need IPv4 addresses */
+#define POD_NETWORK_IPV6 "routes" /* the only mode that earlier releases have there */
 
 #define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
 

@@ -73,17 +73,11 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
                : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
 }
 
-/* Features that lack IPv6 support are refused, not silently dropped. */
 static int ipv6_possible(const struct cluster *c, struct err *reterr)
 {
-    const struct {
-        bool wanted;
-        const char *flag, *why;
-    } rows[] = {{c->dual_stack, "--dual-stack", "a cluster is either IPv6-only or dual-stack"},
-                {c->balances, "--load-balancer", "its addresses are IPv4"}};
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
-        if (rows[i].wanted)
-            return err_set(reterr, ERR_BAD_REQUEST, "--ipv6 cannot be combined with %s: %s", rows[i].flag, rows[i].why);
+    if (c->dual_stack)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--ipv6 cannot be combined with --dual-stack: a cluster is either IPv6-only or dual-stack");
     return c->networked
                ? 0
                : err_set(reterr, ERR_BAD_REQUEST,

@@ -2,9 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/install/keelson_address.h"
 
-#include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <netinet/in.h>
+#include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -14,8 +12,8 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/process/tls_watch.h"
-#include "common/uv/uv_arp.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_neighbor.h"
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -26,7 +24,7 @@
 #define LOOK_MS 1000
 #define PROBE_MS 900
 #define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
-#define ANNOUNCEMENTS 3 /* gratuitous ARP announcements, because one may be lost */
+#define ANNOUNCEMENTS 3 /* because one may be lost */
 /* A master that cannot renew the Lease for RENEW_MS releases the address. One that dies just before keeps it for
  * LIFE_S more. */
 #define LEASE_MS 6000
@@ -37,79 +35,59 @@ _Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could hold the 
 
 /* --- validation --- */
 
-static uint32_t ipv4_of(const struct sockaddr *a)
-{
-    return ntohl(((const struct sockaddr_in *)(const void *)a)->sin_addr.s_addr);
-}
-
 int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr)
 {
-    struct in_addr in;
-    struct ifaddrs *all = NULL;
+    struct ip parsed;
     struct buf networks = {0};
-    bool found = false;
-    if (inet_pton(AF_INET, address, &in) != 1)
-        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is not an IPv4 address", address);
-    (void)getifaddrs(&all); /* on failure the list is empty */
-    for (const struct ifaddrs *i = all; i != NULL && !found; i = i->ifa_next) {
-        if (i->ifa_addr == NULL || i->ifa_addr->sa_family != AF_INET || (i->ifa_flags & IFF_LOOPBACK) != 0 ||
-            (i->ifa_flags & IFF_UP) == 0 || ipv4_of(i->ifa_netmask) == UINT32_MAX)
-            continue;
-        const uint32_t mask = ipv4_of(i->ifa_netmask), network = ipv4_of(i->ifa_addr) & mask;
-        const uint32_t here = ntohl(in.s_addr);
-        found = (here & mask) == network && here != network && here != (network | ~mask);
-        if (found && ret_device != NULL)
-            (void)snprintf(ret_device, IF_NAMESIZE, "%s", i->ifa_name);
-        buf_printf(&networks, "%s%u.%u.%u.%u/%d of %s", networks.size > 0 ? ", " : "", network >> 24,
-                   network >> 16 & 255, network >> 8 & 255, network & 255, __builtin_popcount(mask), i->ifa_name);
-    }
-    freeifaddrs(all);
+    char unused[IF_NAMESIZE];
+    if (!ip_read(slice_str(address), &parsed))
+        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is not an IP address", address);
     int rv =
-        found ? 0
-              : err_set(reterr, ERR_BAD_REQUEST,
-                        "the virtual address %s is not in any subnet of this host (%.300s), so it would be unreachable",
-                        address, networks.size == 0 ? "it has none" : networks.data);
+        neighbor_device(address, ret_device == NULL ? unused : ret_device, &networks)
+            ? 0
+            : err_set(reterr, ERR_BAD_REQUEST,
+                      "the virtual address %s is not in any subnet of this host (%.300s), so it would be unreachable",
+                      address, networks.size == 0 ? "it has none" : networks.data);
     buf_release(&networks);
     return rv;
 }
 
-static bool is_own(const char *address)
+/* Binds a datagram socket to the address, or else sends an empty datagram there, which makes the kernel resolve it.
+ * Returns true if this host has the address. */
+static bool is_own_or_probe(const char *address)
 {
-    struct sockaddr_in in = {.sin_family = AF_INET};
-    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    (void)inet_pton(AF_INET, address, &in.sin_addr); /* checked before */
-    const bool own = fd >= 0 && bind(fd, (struct sockaddr *)&in, sizeof in) == 0;
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_DGRAM};
+    struct addrinfo *any_port = NULL, *discard = NULL;
+    bool own = false;
+    if (getaddrinfo(address, "0", &hints, &any_port) != 0)
+        return false;
+    const int fd = socket(any_port->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && getaddrinfo(address, "9", &hints, &discard) == 0) {
+        own = bind(fd, any_port->ai_addr, any_port->ai_addrlen) == 0;
+        if (!own)
+            (void)sendto(fd, "", 0, 0, discard->ai_addr, discard->ai_addrlen); /* only the resolution matters */
+        freeaddrinfo(discard);
+    }
     if (fd >= 0)
         (void)close(fd);
+    freeaddrinfo(any_port);
     return own;
-}
-
-/* Sends an empty datagram, which makes the kernel resolve the address by ARP. */
-static void provoke_arp(const char *address)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET, .sin_port = htons(9)}; /* discard */
-    const int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    (void)inet_pton(AF_INET, address, &to.sin_addr);
-    (void)sendto(fd, "", 0, 0, (struct sockaddr *)&to, sizeof to); /* only the ARP request matters */
-    if (fd >= 0)
-        (void)close(fd);
 }
 
 int virtual_address_is_free(const char *address, struct err *reterr)
 {
     char device[IF_NAMESIZE];
     int rv = virtual_address_check(address, device, reterr);
-    if (rv == 0 && is_own(address))
-        rv = err_set(reterr, ERR_ADDRESS_IN_USE,
-                     "the virtual address %s is already assigned to this host: choose an unused address", address);
     if (rv != 0)
         return rv;
     (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* the cached entry may be stale */
-    provoke_arp(address);
+    if (is_own_or_probe(address))
+        rv = err_set(reterr, ERR_ADDRESS_IN_USE,
+                     "the virtual address %s is already assigned to this host: choose an unused address", address);
     for (int i = 0; rv == 0 && i < 12; i++) {
         struct buf text = {0};
         sleep_ms(100);
-        (void)host_output(&text, NULL, "ip", "-4", "neigh", "show", "to", address, "dev", device, NULL);
+        (void)host_output(&text, NULL, "ip", "neigh", "show", "to", address, "dev", device, NULL);
         const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
         if (who != NULL)
             rv =
@@ -138,17 +116,18 @@ struct holder {
     bool has, ends;
 };
 
+/* An IPv6 address is deprecated at once, so that the host's own connections do not come from it. */
 static void renew(struct holder *h)
 {
     char address[80], lifetime[16];
     struct err why;
-    (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
+    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
     (void)snprintf(lifetime, sizeof lifetime, "%d", LIFE_S);
     if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", lifetime, "preferred_lft",
-                 lifetime, NULL) != 0)
+                 h->c->ipv6 ? "0" : lifetime, h->c->ipv6 ? "nodad" : NULL, NULL) != 0)
         log_error(h->env->log, "cannot assign the virtual address", "reason=\"%s\"", why.message);
-    else if (h->announcements > 0 && arp_announce(h->c->virtual_address, &why) != 0)
-        log_warn(h->env->log, "cannot announce the virtual address by ARP", "reason=\"%s\"", why.message);
+    else if (h->announcements > 0 && neighbor_announce(h->c->virtual_address, &why) != 0)
+        log_warn(h->env->log, "cannot announce the virtual address", "reason=\"%s\"", why.message);
     h->announcements -= h->announcements > 0;
 }
 
@@ -167,7 +146,7 @@ static void give_up(void *session, void (*closed)(void *arg), void *arg)
 {
     struct holder *h = session;
     char address[80];
-    (void)snprintf(address, sizeof address, "%s/32", h->c->virtual_address);
+    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
     (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* otherwise it expires soon */
     h->has = false;
     log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);

@@ -16,7 +16,7 @@
 /* Checks that this machine could hold the address. ERR_BAD_REQUEST: it is invalid, or in none of its subnets.
  * `ret_device` may be NULL. */
 int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr);
-/* Probes the address by ARP, which takes about a second. ERR_ADDRESS_IN_USE: another machine or this one already has
+/* Probes the address by ARP or neighbor discovery, which takes about a second. ERR_ADDRESS_IN_USE: another machine or this one already has
  * it. */
 int virtual_address_is_free(const char *address, struct err *reterr);
 

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/crypto/tls.h"
+#include "common/kube/host_names.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -175,7 +176,9 @@ static int remove_key(struct api *a, const char *map, struct slice key, struct e
 
 int membership_forget_tunnel(struct api *a, struct slice host, struct err *reterr)
 {
-    return slice_find(host, ':') < host.size ? 0 : remove_key(a, TUNNELS_PATH, host, reterr); /* tunnels need IPv4 */
+    char key[IP_TEXT_MAX];
+    host_key_convert(host, ':', '-', key, sizeof key);
+    return remove_key(a, TUNNELS_PATH, slice_str(key), reterr);
 }
 
 /* A witness has no credentials to publish its new address. */
