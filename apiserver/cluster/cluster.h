@@ -10,6 +10,7 @@
 struct api_request;
 struct apiserver;
 struct bootstrap;
+struct cached;
 struct compaction;
 struct components;
 struct definitions;
@@ -46,6 +47,8 @@ void ip_addresses_start(struct apiserver *a);
 void ip_addresses_wake(struct apiserver *a);
 void ip_addresses_stop(struct apiserver *a);
 void ip_addresses_free(struct ip_addresses *s);
+/* True if an IPAddress stands for a cluster IP. Any other reserves its address. */
+bool ip_address_is_managed(const struct cached *o);
 
 /* identity.c: this API server's Lease. It starts after the bootstrap. */
 void identity_start(struct apiserver *a);

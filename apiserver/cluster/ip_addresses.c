@@ -8,7 +8,6 @@
 #include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
-#include "apiserver/write/claims.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
 
@@ -28,6 +27,14 @@ struct ip_addresses {
 static struct watch_cache *cache_of(const struct ip_addresses *s, const struct kind *k)
 {
     return s->api->caches[kinds_index(k)];
+}
+
+bool ip_address_is_managed(const struct cached *o)
+{
+    for (uint32_t i = 0; i < o->label_count; i++)
+        if (slice_is(o->labels[i].key, IP_MANAGED_BY))
+            return slice_is(o->labels[i].value, IP_ALLOCATOR);
+    return false;
 }
 
 /* Returns false if the Service has no valid address at that index. */

@@ -6,7 +6,6 @@
 #include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
-#include "apiserver/write/claims.h"
 #include "common/kube/condition.h"
 #include "common/mem.h"
 

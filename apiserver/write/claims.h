@@ -15,10 +15,6 @@
 /* The value of a claim's key: whose it is, by the object's key in its cache ("default/web"). Appended to `out`. */
 void claim_owner(struct slice object, struct buf *out);
 
-struct cached;
-/* True if an IPAddress stands for a cluster IP. Any other reserves its address. */
-bool ip_address_is_managed(const struct cached *o);
-
 struct claim_key {
     struct slice key; /* below CLAIM_KEYS */
     struct slice value;

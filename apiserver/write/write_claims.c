@@ -2,17 +2,10 @@
  * exist and is put, one that is given up is deleted. No two objects hold one, whichever replica writes them. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/write/claims.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
-
-bool ip_address_is_managed(const struct cached *o)
-{
-    for (uint32_t i = 0; i < o->label_count; i++)
-        if (slice_is(o->labels[i].key, IP_MANAGED_BY))
-            return slice_is(o->labels[i].value, IP_ALLOCATOR);
-    return false;
-}
 
 /* Empty for a node port. */
 static struct slice address_of(const char *key)

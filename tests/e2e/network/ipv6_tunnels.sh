@@ -29,7 +29,7 @@ check_tunnel() { # device, the MTU of pods
     expect "the MTU" "^$2\$" "$(kubectl exec on-bravo -- cat /sys/class/net/eth0/mtu)"
     expect "the largest packet" "1 packets received" "$(kubectl exec on-bravo -- ping -c 1 -W 2 -s $(($2 - 48)) "$(address_of charlie)")"
     until_output 10 "a node reaches a pod" on-bravo on 3 curl -gsf -m 1 "http://[$(address_of bravo)]:8080/"
-    until_output 20 "the API server reaches a pod" on-bravo timeout 3 "$kubectl_program" get --raw /api/v1/namespaces/default/pods/on-bravo:8080/proxy/
+    until_output 20 "the API server reaches a pod" on-bravo kubectl get --raw /api/v1/namespaces/default/pods/on-bravo:8080/proxy/
     for i in 1 2 3; do
         until_true 10 "the routes of host $i match what it wants" on "$i" curl -gsf "http://[$six:$i]:10256/readyz"
         has_settled "$i" >/dev/null || fail "host $i misreads its routes"
