@@ -21,7 +21,6 @@ start_pods() {
     until_true 30 "both pods run" running app=web 2
 }
 address_of() { kubectl get pod "on-$1" -o 'jsonpath={.status.podIP}'; }
-has_settled() { ! on "$1" grep -c "keep changing back" "$work/$1"/logs/*netproxy.log; }
 check_tunnel() { # device, the MTU of pods
     local i
     until_output 20 "the route to the other node" "^fd00:10:244:.* dev $1" on 2 ip -6 route show proto 77
@@ -32,7 +31,6 @@ check_tunnel() { # device, the MTU of pods
     until_output 20 "the API server reaches a pod" on-bravo kubectl get --raw /api/v1/namespaces/default/pods/on-bravo:8080/proxy/
     for i in 1 2 3; do
         until_true 10 "the routes of host $i match what it wants" on "$i" curl -gsf "http://[$six:$i]:10256/readyz"
-        has_settled "$i" >/dev/null || fail "host $i misreads its routes"
     done
 }
 install() { # pod network

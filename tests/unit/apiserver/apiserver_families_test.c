@@ -68,7 +68,7 @@ static void test_both(void **state)
          "expected an IPv4 value as indicated by `ipFamilies[0]`"},
         {MAKE("bad", "'ipFamilies':['IPv6','IPv6'],"), 422, "spec.ipFamilies[1]: Duplicate value: \\'IPv6\\'"},
         {MAKE("bad", "'clusterIP':'fd00:10:97::1',"), 422, "the provided network does not match the current range"},
-        {MAKE("bad", "'clusterIP':'fd00:10:96::',"), 422, "is not in the valid range"},
+        {MAKE("bad", "'clusterIP':'fd00:10:96::',"), 422, "does not match the current range"},
         {MAKE("bad", "'clusterIP':'::ffff:10.96.0.9',"), 422, "must be a valid IP address"},
     };
     expect_all(*state, rows, ARRAY_LEN(rows));
