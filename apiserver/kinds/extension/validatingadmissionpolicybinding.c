@@ -51,6 +51,7 @@ static const struct field fields_validating_admission_policy_binding_spec[] = {
     {.name = "policyName",
      .type = FIELD_STRING,
      .proto = 1,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .check = check_dns_subdomain,
      .doc = "Name of the policy."},
     {.name = "paramRef",
@@ -67,6 +68,7 @@ static const struct field fields_validating_admission_policy_binding_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 4,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .list = LIST_SET,
      .check = check_actions,
      .published = actions,
@@ -82,7 +84,7 @@ static const struct type type_validating_admission_policy_binding_spec = {
 
 static const struct field fields_validating_admission_policy_binding[] = {
     OBJECT_ROWS,
-    SPEC_ROW(type_validating_admission_policy_binding_spec, FIELD_ALWAYS),
+    SPEC_ROW(type_validating_admission_policy_binding_spec, FIELD_REQUIRED | FIELD_TOLD | FIELD_ALWAYS),
     {.name = NULL},
 };
 static const struct type type_validating_admission_policy_binding = {
