@@ -95,6 +95,12 @@ function sample(resource, namespace) {
     samples.get(`${resource.root}/${resource.name}`) || JSON.stringify({ apiVersion: resource.apiVersion, kind: resource.kind, metadata: { name: 'x' } });
   const o = JSON.parse(text.replaceAll('"namespace":"default"', `"namespace":"${namespace}"`));
   delete o.webhooks;
+  if (o.kind === 'IPAddress') Object.assign(o, { metadata: { name: '192.0.2.7' }, spec: { parentRef: { resource: 'services', name: 'x' } } });
+  if (o.kind === 'ServiceCIDR') o.spec = { cidrs: ['198.51.100.0/24'] };
+  if (o.kind === 'VolumeAttributesClass') Object.assign(o, { driverName: 'x', parameters: { a: 'b' } });
+  if (o.kind === 'ResourceSlice') o.spec = { driver: 'x', nodeName: 'x', pool: { name: 'x', generation: 1, resourceSliceCount: 1 } };
+  if (o.kind === 'ResourceClaim') o.spec = { devices: {} };
+  if (o.kind === 'ResourceClaimTemplate') o.spec = { spec: { devices: {} } };
   if (o.kind === 'APIService') delete o.spec.service;
   if (o.kind === 'ResourceQuota') o.spec = {};
   if (o.kind === 'VolumeAttachment') o.spec.nodeName = 'x';

@@ -476,73 +476,25 @@ static void mutating_policies_are_validated(void **state)
          "spec.matchConstraints.resourceRules.operations: Unsupported value: \\'DELETE\\'"});
 }
 
+#define COUNT_ONCE MERGE("Object{data: {~b~: variables.n}}")
+#define COUNT_AGAIN MERGE("Object{data: {~c~: variables.n}, ?immutable: optional.none()}")
+#define LABEL                                                                                                          \
+    PATCH("[JSONPatch{op: ~add~, path: ~/metadata/labels~, value: {}},"                                                \
+          " JSONPatch{op: ~add~, path: ~/metadata/labels/~ + jsonpatch.escapeKey(~a.b/c~), value: ~d~}]")
+#define FAILED_TEST                                                                                                    \
+    PATCH("[JSONPatch{op: ~remove~, path: ~/data/a~}, JSONPatch{op: ~test~, path: ~/data/b~, value: ~no~}]")
+#define ADD_SIDECAR MERGE("Object{spec: Object.spec{containers: [Object.spec.containers{name: ~s~, image: ~s:1~}]}}")
+#define SHOW_DEFAULTS                                                                                                  \
+    MERGE("Object{spec: Object.spec{hostname:"                                                                         \
+          " object.spec.containers.map(c, c.name + c.imagePullPolicy).join().lowerAscii()}}")
+
 static void policies_mutate(void **state)
 {
     RUN(*state,
         /* each mutation sees the result of the one before, and so do the variables */
-        MUTATE(
-            "configmaps",
-            MERGE("Object{data: {~b~: variables.n}}") "," MERGE("Object{data: {~c~: variables.n}, ?immutable: "
-                                                                "optional.none()}") "," PATCH("[JSONPatch{op: "
-                                                                                              "~add~, path: "
-                                                                                              "~/metadata/labels~, "
-                                                                                              "value: {}},"
-                                                                                              " JSONPatch{op: "
-                                                                                              "~add~, path: "
-                                                                                              "~/metadata/labels/~ "
-                                                                                              "+ "
-                                                                                              "jsonpatch.escapeKey(~"
-                                                                                              "a.b/c~), value: "
-                                                                                              "~d~}]") "," PATCH("[J"
-                                                                                                                 "SO"
-                                                                                                                 "NP"
-                                                                                                                 "at"
-                                                                                                                 "ch"
-                                                                                                                 "{o"
-                                                                                                                 "p:"
-                                                                                                                 " ~"
-                                                                                                                 "re"
-                                                                                                                 "mo"
-                                                                                                                 "ve"
-                                                                                                                 "~,"
-                                                                                                                 " p"
-                                                                                                                 "at"
-                                                                                                                 "h:"
-                                                                                                                 " ~"
-                                                                                                                 "/d"
-                                                                                                                 "at"
-                                                                                                                 "a/"
-                                                                                                                 "a~"
-                                                                                                                 "},"
-                                                                                                                 " J"
-                                                                                                                 "SO"
-                                                                                                                 "NP"
-                                                                                                                 "at"
-                                                                                                                 "ch"
-                                                                                                                 "{o"
-                                                                                                                 "p:"
-                                                                                                                 " ~"
-                                                                                                                 "te"
-                                                                                                                 "st"
-                                                                                                                 "~,"
-                                                                                                                 " p"
-                                                                                                                 "at"
-                                                                                                                 "h:"
-                                                                                                                 " ~"
-                                                                                                                 "/d"
-                                                                                                                 "at"
-                                                                                                                 "a/"
-                                                                                                                 "b~"
-                                                                                                                 ", "
-                                                                                                                 "va"
-                                                                                                                 "lu"
-                                                                                                                 "e:"
-                                                                                                                 " ~"
-                                                                                                                 "no"
-                                                                                                                 "~}"
-                                                                                                                 "]"),
-            ",'variables':[{'name':'n','expression':'string(size(object.data))'}],"
-            "'matchConditions':[{'name':'c','expression':'request.name != ~free~'}]"),
+        MUTATE("configmaps", COUNT_ONCE "," COUNT_AGAIN "," LABEL "," FAILED_TEST,
+               ",'variables':[{'name':'n','expression':'string(size(object.data))'}],"
+               "'matchConditions':[{'name':'c','expression':'request.name != ~free~'}]"),
         {DRY, MAP("m", "'a':'1'"), 201, "'data':{'a':'1','b':'1','c':'2'}"},
         {DRY, MAP("free", "'a':'1'"), 201, "'data':{'a':'1'}"},
         {"POST " MAPS, MAP("m", "'a':'1'"), 201, "'labels':{'a.b/c':'d'}"},
@@ -551,12 +503,7 @@ static void policies_mutate(void **state)
 
         /* a keyed list is merged, and what is added gets its defaults */
         {"POST " NS "/serviceaccounts", "{'metadata':{'name':'default'}}", 201, ""},
-        MUTATE(
-            "pods",
-            MERGE("Object{spec: Object.spec{containers: [Object.spec.containers{name: ~s~, image: ~s:1~}]}}") "," MERGE(
-                "Object{spec: Object.spec{hostname: object.spec.containers.map(c, c.name + "
-                "c.imagePullPolicy).join().lowerAscii()}}"),
-            ""),
+        MUTATE("pods", ADD_SIDECAR "," SHOW_DEFAULTS, ""),
         {DRY_POD, POD_WITH(""), 201, "'hostname':'calwayssifnotpresent'"}, DROP_MUTATORS,
         MUTATE("pods", MERGE("Object{spec: Object.spec{containers: [Object.spec.containers{name: ~c~, args: [~a~]}]}}"),
                ""),

@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# The mutating policy of docs/security.md changes a pod that then runs. A WebSocket exec with only `get` is refused in a new cluster, and
+# works with a warning in an upgraded one. Needs root.
+# check-all: security
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/decisions.bash
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+its_server
+. "$CLUSTER_DIR/rsctl.env"
+
+step "the documented policy"
+awk '/^```$/ {shown = 0} /^apiVersion: admissionregistration/ {shown = 1} shown' docs/security.md >"$work/policy.yaml"
+out=$(kubectl apply -f "$work/policy.yaml" 2>&1) || fail "$out"
+expect "its table" "^team +1 +<unset>" "$(kubectl get mutatingadmissionpolicies)"
+until_true 20 "a pod is created" kubectl run p --image=keelson/demo:1 --command -- sleep 100000
+until_true 20 "it runs with the label" running team=default 1
+
+step "exec over WebSocket"
+kubectl create role reader --verb=get --resource=pods,pods/exec >/dev/null || fail "role"
+kubectl create rolebinding reader --role=reader --user=ann >/dev/null || fail "binding"
+exec_as_ann() { # prints the response with its head
+    curl -si --http1.1 --max-time 10 --cacert "$ca" --cert "$cert" --key "$key" -H 'Impersonate-User: ann' -H 'Connection: Upgrade' \
+        -H 'Upgrade: websocket' -H 'Sec-WebSocket-Version: 13' -H 'Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==' \
+        -H 'Sec-WebSocket-Protocol: v4.channel.k8s.io' "$SERVER/api/v1/namespaces/default/pods/p/exec?command=true&stdout=true" | tr -cd '[:print:]\n'
+}
+expect "a new cluster" 'cannot create resource ."pods/exec' "$(exec_as_ann)"
+rsctl put /registry/release "$(rsctl get --print-value-only /registry/release | jq -c '.created = 0')" >/dev/null || fail "rsctl put"
+until_output 60 "the cluster counts as upgraded" '^HTTP/1.1 101' exec_as_ann
+expect "the warning" '^Warning: 299 - "pods/exec needs the verb create \(accepted only because' "$(exec_as_ann)"
