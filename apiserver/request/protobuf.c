@@ -10,11 +10,18 @@
 #define LIST_ITEMS 2
 #define FRAME_LENGTH_BYTES 4
 
+static const struct field fields_shard_info[] = {
+    {.name = "selector", .type = FIELD_STRING, .proto = 1},
+    {.name = NULL},
+};
+static const struct type type_shard_info = {.fields = fields_shard_info};
+
 static const struct field fields_list_meta[] = {
     {.name = "selfLink", .type = FIELD_STRING, .proto = 1},
     {.name = "resourceVersion", .type = FIELD_STRING, .proto = 2},
     {.name = "continue", .type = FIELD_STRING, .proto = 3},
     {.name = "remainingItemCount", .type = FIELD_INT64, .proto = 4},
+    {.name = "shardInfo", .type = FIELD_OBJECT, .object = &type_shard_info, .proto = 5},
     {.name = NULL},
 };
 static const struct type type_list_meta = {.fields = fields_list_meta};
