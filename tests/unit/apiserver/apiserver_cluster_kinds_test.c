@@ -700,8 +700,8 @@ static const struct {
      ":{'plural':'ws','kind':'W'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'ope"
      "nAPIV3Schema':{'type':'object','properties':{'a':{'type':'array','items':{'type':'string','maxLe"
      "ngth':'x'}}}}}}]}}",
-     "spec.validation.openAPIV3Schema.properties[a].items FieldValueInvalid Invalid value: \"n"
-     "ull\": json: cannot unmarshal string into Go struct field JSONSchemaProps.maxLength of type int6"
+     "spec.validation.openAPIV3Schema.properties[a].items FieldValueInvalid Invalid value: "
+     "null: json: cannot unmarshal string into Go struct field JSONSchemaProps.maxLength of type int6"
      "4\n"},
     {&kind_customresourcedefinition,
      "{'metadata':{'name':'ws.example.com'},'spec':{'group':'example.com','scope':'Namespaced','names'"

@@ -112,8 +112,8 @@ static const struct sample {
           "object','required':['n'],"
           "'properties':{'n':{'type':'string'},'m':{'type':'integer','default':2}}}}"),
      "{'a':[{},{}]}",
-     "spec.a[0].n: Required value\nspec.a[1].n: Required value\nspec.a[1]: Duplicate value: map[string]interface "
-     "{}{'m':2}\n"},
+     "spec.a[0].n: Required value\nspec.a[1].n: Required value\nspec.a[1]: Duplicate value: "
+     "{'m':2}\n"},
     {SPEC("'a':{'type':'integer','maximum':5,'x-kubernetes-validations':[{'rule':'self < 4'}]}"), "{'a':7}",
      "spec.a: Invalid value: 7: spec.a in body should be less than or equal to 5\nspec.a: Invalid value: 'integer': "
      "failed rule: self < 4\n"},
