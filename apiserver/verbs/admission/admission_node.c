@@ -5,7 +5,6 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
-#include "apiserver/verbs/release.h"
 #include "common/kube/amounts.h"
 
 static void copy_topology(const struct admission_view *view, struct json_doc *d, struct json *o, struct slice node)

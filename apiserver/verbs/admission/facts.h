@@ -20,6 +20,8 @@ struct cluster_release {
     bool lenient;     /* rules that came after 1.32 only warn */
 };
 
+#define RELEASE_LENIENT_NOTE "(accepted only because this cluster was upgraded; see the setting strictRules)"
+
 static inline bool release_serves(const struct cluster_release *r, unsigned since)
 {
     return r->held_at == 0 || since <= r->held_at;
