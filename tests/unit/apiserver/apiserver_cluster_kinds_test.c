@@ -242,14 +242,13 @@ static const struct {
     {&kind_ingress,
      "{'metadata':{'name':'x'},'spec':{'defaultBackend':{'service':{'name':'S','port':{'name':'a','num"
      "ber':1}},'resource':{'kind':'K','name':'n'}}}}",
-     "spec.defaultBackend.service.name FieldValueInvalid Invalid value: \"S\": a DNS-1035 label must c"
-     "onsist of lower case alphanumeric characters or '-', start with an alphabetic character, and end"
-     " with an alphanumeric character (e.g. 'my-name',  or 'abc-123', regex used for validation is '[a"
-     "-z]([-a-z0-9]*[a-z0-9])?')\n"
+     "spec.defaultBackend.service.name FieldValueInvalid Invalid value: \"S\": a lowercase RFC 1123 "
+     "label must consist of lower case alphanumeric characters or '-', and must start and end with "
+     "an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')\n"
      "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both resource and service "
      "backends\n"
-     "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both port name & port numb"
-     "er\n"},
+     "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both port name & port "
+     "number\n"},
     {&kind_ingress,
      "{'metadata':{'name':'x'},'spec':{'defaultBackend':{'service':{'name':'s'}},'ingressClassName':'A"
      "'}}",

@@ -118,7 +118,7 @@ static const struct sample {
      "spec.a: Invalid value: 7: spec.a in body should be less than or equal to 5\nspec.a: Invalid value: 'integer': "
      "failed rule: self < 4\n"},
     {SPEC("'a':{'type':'integer','x-kubernetes-validations':[{'rule':'self < 4'}]}"), "{'a':'x'}",
-     "spec.a: Invalid value: 'string': spec.a in body must be of type integer: 'string'\n<nil>: Invalid value: 'null': "
+     "spec.a: Invalid value: 'string': spec.a in body must be of type integer: 'string'\n<nil>: Invalid value: null: "
      "some validation "
      "rules were not checked because the object was invalid; correct the existing errors to complete validation\n"},
     {SPEC("'a':{'type':'object','required':['b'],'properties':{'b':{'type':'string'}}}"), "{'a':{}}",

@@ -24,7 +24,9 @@ static const struct {
      "{'spec':{'template':{'spec':{'securityContext':{'fsGroup':-1}}}}}",
      "{'spec':{'template':{'spec':{'containers':[{'name':'c','image':'i:2'}]}}}}"},
     {"pods/default/x", "/api/v1/namespaces/default/pods",
-     "'kind':'Pod','apiVersion':'v1','metadata':{'name':'x','namespace':'default','uid':'u'},'spec':{'volumes':[{'name'"
+     "'kind':'Pod','apiVersion':'v1','metadata':{'name':'x','namespace':'default','uid':'u'},'spec':{"
+     "'resources':{'limits':{'cpu':'1'}}," /* without its default request */
+     "'volumes':[{'name'"
      ":'v','hostPath':{"
      "'path':'/a/../b','type':'dir'}}]," CONTAINER(",'terminationMessagePath':'/dev/"
                                                    "termination-log','terminationMessagePolicy':'File','"
