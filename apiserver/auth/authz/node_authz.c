@@ -220,6 +220,7 @@ static const struct row {
     {"", "services", "", READ, NULL},
     {"", "endpoints", "", "get", NULL},
     {"", "events", "", "create,update,patch", NULL},
+    {"events.k8s.io", "events", "", "create,update,patch", NULL},
     {"coordination.k8s.io", "leases", "", "get,create,update,patch,delete", own_lease},
     {"storage.k8s.io", "csinodes", "", "get,create,update,patch,delete", own_csi_node},
     {"storage.k8s.io", "csidrivers", "", READ, NULL},
