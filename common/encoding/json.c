@@ -870,8 +870,9 @@ struct json *json_ensure_object(struct json_doc *d, struct json *object, const c
         struct slice key = slice_cut(&rest, '.');
         struct json *next = json_get_slice(at, key);
         if (json_type(next) != JSON_OBJECT) {
-            next = json_new_object(d);
-            json_set_slice(d, at, key, next);
+            struct json *made = json_new_object(d);
+            json_set_slice(d, at, key, made);
+            next = next == NULL ? made : next; /* an existing member is overwritten in place */
         }
         at = next;
     }

@@ -33,11 +33,12 @@ workloads() {
 YAML
 }
 ambiguous() { # name
-    kubectl create -f - 2>&1 <<<"{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: $1}, spec: {podSelector: {matchLabels: {a: b}}, ingress: [{from: [{ipBlock: {cidr: 10.0.0.1/8}}]}]}}" || true
+    kubectl create -f - 2>&1 <<<"---"$'\n'"{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: $1}, spec: {podSelector: {matchLabels: {a: b}}, ingress: [{from: [{ipBlock: {cidr: 10.0.0.1/8}}]}]}}" || true
 }
 new_field() { # master
     kubectl --server "https://$(jq -r --arg name "$1" '.members[] | select(.name == $name) | .address' "$CLUSTER_DIR/cluster.json"):6443" \
-        run new --image keelson/demo:1 --dry-run=server -o yaml --overrides '{"spec": {"hostnameOverride": "other"}}' 2>&1 || true
+        create --dry-run=server -o yaml -f - 2>&1 <<<'{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "new"},
+            "spec": {"hostnameOverride": "other", "containers": [{"name": "c", "image": "i"}]}}' || true
 }
 state() {
     kubectl get pods -o 'jsonpath={range .items[*]}{.metadata.name} {.metadata.uid} {.metadata.deletionTimestamp} {.status.containerStatuses[*].containerID} {.status.containerStatuses[*].restartCount}{"\n"}{end}'
@@ -46,10 +47,10 @@ state() {
 # Each controller reports the generation that it has acted on, so a change of an unimportant field proves a full pass.
 unchanged() { # when
     local one
-    passes=$((${passes:-10} + 1))
+    seconds=$((1 - ${seconds:-0}))
     workloads | kubectl apply -f - >/dev/null || fail "applying the workloads again $1"
     for one in deployment/{deployment,ephemeral} statefulset/stateful daemonset/daemon; do
-        kubectl patch "$one" --type merge -p "{\"spec\": {\"revisionHistoryLimit\": $passes}}" >/dev/null &&
+        kubectl patch "$one" --type merge -p "{\"spec\": {\"minReadySeconds\": $seconds}}" >/dev/null &&
             kubectl rollout status "$one" --timeout 60s >/dev/null || fail "$one $1"
     done
     [ "$(state)" = "$before" ] || fail "workloads changed $1: $(diff <(echo "$before") <(state))"
@@ -101,6 +102,13 @@ out=$(keelson doctor 2>&1)
 expect "the count" "strict rules would affect 3 objects" "$out"
 expect "the address" "NetworkPolicy default/before: the address 10.0.0.1/8 is ambiguous" "$out"
 expect "the user" "RoleBinding default/reader: the User rita would need the verb create on pods/exec" "$out"
+
+for i in 1 2 3; do
+    KEELSON_STRICT_RULES=true start_as "master-$i" "$(readlink -f "$bin")"
+    until_output 30 "master-$i is back" "hostnameOverride: other" new_field "master-$i"
+done
+until_output 30 "strict rules refuse it" "is invalid: .* must not have bits set beyond the prefix length" ambiguous strict
+refuse "the doctor's note" "strict rules" "$(keelson doctor 2>&1)"
 
 step "the rollback"
 out=$(keelson upgrade --to "$old" 2>&1) || fail "keelson upgrade --to: $out"

@@ -165,6 +165,8 @@ static void changes_in_place(void **state)
     json_replace_element(l, 0, json_new_str(d, "z"));
     json_set_str(d, json_ensure_object(d, v, "m.n"), "k", "v");
     assert_prints(v, "{\"a\":\"x\",\"l\":[\"z\",1,3],\"c\":5,\"m\":{\"n\":{\"k\":\"v\"}}}");
+    json_set_int(d, json_ensure_object(d, v, "c.d"), "e", 1);
+    assert_prints(json_get(v, "c"), "{\"d\":{\"e\":1}}");
     json_doc_free(d);
 }
 
