@@ -183,6 +183,7 @@ static void authorizer_make(struct apiserver *a)
         .claims = a->caches[kinds_index(&kind_persistentvolumeclaim)],
         .volumes = a->caches[kinds_index(&kind_persistentvolume)],
         .attachments = a->caches[kinds_index(&kind_volumeattachment)],
+        .slices = a->caches[kinds_index(&kind_resourceslice)],
     };
     a->authorizer = NEW(struct authorizer);
     *a->authorizer = (struct authorizer){.rbac = rbac_new(&rbac), .nodes = nodes};

@@ -86,6 +86,8 @@ static void put_map(size_t at, const struct bootstrap_facts *facts, struct buf *
         put_text(d, data, "requestheader-client-ca-file", facts->proxy_ca);
         put_list(d, data, "requestheader-extra-headers-prefix", facts->proxy.extra_prefixes);
         put_list(d, data, "requestheader-group-headers", facts->proxy.group_headers);
+        if (facts->proxy.uid_headers != NULL)
+            put_list(d, data, "requestheader-uid-headers", facts->proxy.uid_headers);
         put_list(d, data, "requestheader-username-headers", facts->proxy.user_headers);
     }
     if (json_size(data) > 0)

@@ -141,12 +141,22 @@ static enum node_response used_volume(const struct question *q, struct buf *why)
     return related(q, found, why);
 }
 
-static enum node_response own_attachment(const struct question *q, struct buf *why)
+static enum node_response names_node(const struct question *q, const struct watch_cache *c, struct buf *why)
 {
     struct json_doc *d = json_doc_new();
-    bool own = slice_equal(json_string_at(tree_of(d, q->z->attachments, q->a->name), "spec.nodeName"), q->node);
+    bool own = slice_equal(json_string_at(tree_of(d, c, q->a->name), "spec.nodeName"), q->node);
     json_doc_free(d);
     return related(q, own, why);
+}
+
+static enum node_response own_attachment(const struct question *q, struct buf *why)
+{
+    return names_node(q, q->z->attachments, why);
+}
+
+static enum node_response own_slice(const struct question *q, struct buf *why)
+{
+    return names_node(q, q->z->slices, why);
 }
 
 static enum node_response selects_own_slices(const struct question *q, struct buf *why)
@@ -227,6 +237,7 @@ static const struct row {
     {"storage.k8s.io", "volumeattachments", "", "get", own_attachment},
     {"resource.k8s.io", "resourceclaims", "", "get", used_resource_claim},
     {"resource.k8s.io", "resourceslices", "", "create", NULL},
+    {"resource.k8s.io", "resourceslices", "", "get,update,patch,delete", own_slice},
     {"resource.k8s.io", "resourceslices", "", "list,watch,deletecollection", selects_own_slices},
     {"node.k8s.io", "runtimeclasses", "", READ, NULL},
     {"certificates.k8s.io", "certificatesigningrequests", "", "create," READ, NULL},

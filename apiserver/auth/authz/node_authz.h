@@ -11,7 +11,7 @@
 
 struct node_authz {
     struct node_graph *graph;
-    const struct watch_cache *pods, *claims, *volumes, *attachments; /* borrowed */
+    const struct watch_cache *pods, *claims, *volumes, *attachments, *slices; /* borrowed */
 };
 
 /* The node of the user system:node:NAME in the group system:nodes. False: the user is not a node. */

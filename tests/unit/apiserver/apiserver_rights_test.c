@@ -302,7 +302,8 @@ static void a_node_has_its_own_slices_and_claims(void **state)
     expect_as(f, n1, "POST " SLICES, SLICE_OF("n3"), 403, "can only create ResourceSlice with the same NodeName");
     expect_as(f, n1, "GET " SLICES, "", 403, "with nodeName field selector");
     expect_as(f, n1, "DELETE " SLICES "?fieldSelector=spec.nodeName%3Dn2", "", 403, "with nodeName field selector");
-    expect_as(f, n1, "DELETE " SLICES "/n2", "", 403, "");
+    expect_as(f, n1, "DELETE " SLICES "/n2", "", 403, "no relationship found");
+    expect_as(f, n1, "PATCH " SLICES "/n1", "{'spec':{'pool':{'generation':2}}}", 200, "");
     expect_as(f, n1, "GET " SLICES "?fieldSelector=spec.nodeName%3Dn1", "", 200, "'name':'n1'");
     expect_as(f, n1, "DELETE " SLICES "?fieldSelector=spec.nodeName%3Dn1", "", 200, "");
     EXPECT(f, {"GET " SLICES "/n1", "", 404, ""}, {"GET " SLICES "/n2", "", 200, ""});

@@ -85,6 +85,7 @@ static const struct flag_mapping api_flags[] = {
      "common names allowed in the certificates of front proxies", true},
     {"requestheader-username-headers", "requestheader-username-headers", "request headers that hold the user name",
      true},
+    {"requestheader-uid-headers", "requestheader-uid-headers", "request headers that hold the user's UID", true},
     {"requestheader-group-headers", "requestheader-group-headers", "request headers that hold the user's groups", true},
     {"requestheader-extra-headers-prefix", "requestheader-extra-headers-prefix",
      "prefixes of request headers that hold extra user information", true},
