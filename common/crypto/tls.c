@@ -653,12 +653,26 @@ static void copy_entry(X509_NAME *subject, int at, char text[NET_PEER_NAME_MAX])
     OPENSSL_free(utf8);
 }
 
+/* As in Kubernetes, a certificate with an empty UID, or with several, names no user. */
+static void copy_uid(X509_NAME *subject, struct net_peer *ret)
+{
+    ASN1_OBJECT *attribute = OBJ_txt2obj("1.3.6.1.4.1.57683.2", 1);
+    const int at = attribute == NULL ? -1 : X509_NAME_get_index_by_OBJ(subject, attribute, -1);
+    ret->uid[0] = '\0';
+    if (at >= 0)
+        copy_entry(subject, at, ret->uid);
+    if (at >= 0 && (ret->uid[0] == '\0' || X509_NAME_get_index_by_OBJ(subject, attribute, at) >= 0))
+        ret->common_name[0] = ret->uid[0] = '\0';
+    ASN1_OBJECT_free(attribute);
+}
+
 static void names_of(X509 *certificate, struct net_peer *ret)
 {
     X509_NAME *subject = X509_get_subject_name(certificate);
     int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
     if (at >= 0)
         copy_entry(subject, at, ret->common_name);
+    copy_uid(subject, ret);
     struct tm end;
     ret->expires_s = ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) == 1 ? timegm(&end) : 0;
     ret->organization_count = 0;
@@ -698,6 +712,7 @@ size_t tls_session_shown(struct tls_session *s, struct buf *text, struct slice *
 static void copy_names(const struct net_peer *from, struct net_peer *to)
 {
     memcpy(to->common_name, from->common_name, sizeof to->common_name);
+    memcpy(to->uid, from->uid, sizeof to->uid);
     memcpy(to->organizations, from->organizations, sizeof to->organizations);
     to->organization_count = from->organization_count;
     to->expires_s = from->expires_s;

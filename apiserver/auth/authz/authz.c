@@ -104,6 +104,8 @@ void user_from_peer(const struct net_peer *peer, struct json_doc *d, struct user
 {
     bool named = peer != NULL && peer->common_name[0] != '\0';
     *ret = (struct user){.name = named ? slice_str(peer->common_name) : SLICE("system:anonymous")};
+    if (named && peer->uid[0] != '\0')
+        ret->uid = slice_str(peer->uid);
     for (size_t i = 0; named && i < peer->organization_count; i++)
         user_add_group(ret, d, slice_str(peer->organizations[i]));
     user_add_group(ret, d, named ? SLICE("system:authenticated") : SLICE("system:unauthenticated"));

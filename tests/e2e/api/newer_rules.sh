@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The mutating policy of docs/security.md changes a pod that then runs. A WebSocket exec with only `get` is refused in a new cluster, and
-# works with a warning in an upgraded one. Needs root.
+# works with a warning in an upgraded one. A client certificate gives its user a UID. Needs root.
 # check-all: security
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/decisions.bash
@@ -29,3 +29,14 @@ expect "a new cluster" 'cannot create resource ."pods/exec' "$(exec_as_ann)"
 rsctl put /registry/release "$(rsctl get --print-value-only /registry/release | jq -c '.created = 0')" >/dev/null || fail "rsctl put"
 until_output 60 "the cluster counts as upgraded" '^HTTP/1.1 101' exec_as_ann
 expect "the warning" '^Warning: 299 - "pods/exec needs the verb create \(accepted only because' "$(exec_as_ann)"
+
+step "the UID in a client certificate"
+printf 'oid_section = oids\n[oids]\nkubernetesUid = 1.3.6.1.4.1.57683.2\n[req]\ndistinguished_name = none\n[none]\n' >"$work/openssl.cnf"
+review_as() { # subject
+    openssl req -x509 -config "$work/openssl.cnf" -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/user.key" -subj "$1" \
+        -CA "$ca" -CAkey "$CLUSTER_DIR/pki/ca.key" -out "$work/user.crt" 2>&1 || fail "openssl"
+    curl -s --cacert "$ca" --cert "$work/user.crt" --key "$work/user.key" -H 'Content-Type: application/json' -d '{}' \
+        "$SERVER/apis/authentication.k8s.io/v1/selfsubjectreviews" | jq -c '.status.userInfo? // .message'
+}
+expect "one UID" '"username":"ann","uid":"7"' "$(review_as /CN=ann/kubernetesUid=7)"
+expect "two UIDs" 'system:anonymous' "$(review_as /CN=ann/kubernetesUid=7/kubernetesUid=8)"
