@@ -110,6 +110,7 @@ static void settings_reach_the_command_lines(void **state)
         {"apiserver", "|--audit-log-path=/var/lib/keelson/logs/audit.log|"},
         {"apiserver", "|--oidc-groups-prefix|our team: |"},
         {"apiserver", "|HTTPS_PROXY=http://ann:pw@b:3128|"},
+        {"apiserver", "|KEELSON_STRICT_RULES=true|"},
         {"controllers", "|--cluster-cidr|172.20.0.0/14,fd01::/56|--log-level=debug|"},
         {"scheduler", "|--config=/etc/my scheduler.yaml|"},
         {"raftstore", "|--segment-bytes=8m|"},
