@@ -17,6 +17,7 @@ static const struct finalizer known[] = {
     {"batch.kubernetes.io/job-tracking", "the job controller", "it has counted the finished pod", WAITS_A_MOMENT},
     {"service.kubernetes.io/load-balancer-cleanup", "the Service's load balancer controller",
      "the load balancer is deleted", WAITS_A_MOMENT},
+    {"resource.kubernetes.io/delete-protection", "the resource-claim controller", "the claim is reserved for no pod", WAITS_A_MOMENT},
     {"external-attacher/", "the CSI driver's external-attacher", "the volume is detached", WAITS_A_MOMENT},
     {"external-provisioner.volume.kubernetes.io/finalizer", "the CSI driver's external-provisioner",
      "it has deleted the backing storage", WAITS_A_MOMENT},

@@ -1,8 +1,12 @@
 /* Conditions in an object's status; see condition.h. */
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
 #include "common/kube/condition.h"
 #include "common/kube/fields.h"
+#include "common/kube/object.h"
+
+#include <stdlib.h>
 
 struct json *condition_find(const struct json *status, const char *type)
 {
@@ -30,4 +34,14 @@ struct json *condition_set(struct json_doc *d, struct json *status, const char *
     json_set_str(d, condition, "reason", reason);
     json_set_str(d, condition, "message", message);
     return condition;
+}
+
+void condition_observe(struct json_doc *d, struct json *condition, const struct object *o)
+{
+    static const char *const path[] = {"metadata.generation"};
+    struct slice text;
+    const bool found = json_pick(bytes_slice(o->json), path, 1, &text, NULL) == 0 && text.size > 0;
+    const int64_t generation = found ? strtoll(text.data, NULL, 10) : 0;
+    if (generation > 0)
+        json_set_int(d, condition, "observedGeneration", generation);
 }

@@ -35,7 +35,7 @@ static void stale_disruption_reconcile(const struct view *v, struct slice key, s
         return;
     }
     struct json *status = json_new_object(plan->doc);
-    condition_set(plan->doc, status, POD_DISRUPTION, "False", "", "", v->wall_us);
+    condition_observe(plan->doc, condition_set(plan->doc, status, POD_DISRUPTION, "False", "", "", v->wall_us), pod);
     plan_patch_status(plan, "pods", pod, status);
     plan_exact(plan, pod);
 }

@@ -12,6 +12,7 @@
 #include "controllers/autoscaling/autoscaler.h"
 #include "controllers/autoscaling/autoscaling.h"
 #include "controllers/batch/batch.h"
+#include "controllers/devices/devices.h"
 #include "controllers/engine/executor.h"
 #include "controllers/engine/metadata_stream.h"
 #include "controllers/engine/discovery.h"
@@ -43,6 +44,7 @@
 static const struct controller *const controllers_table[] = {
     &controller_attach_detach,
     &controller_bootstrap_signer,
+    &controller_claim_template,
     &controller_clusterrole_aggregation,
     &controller_cronjob,
     &controller_csr_approving,
@@ -50,6 +52,7 @@ static const struct controller *const controllers_table[] = {
     &controller_csr_signing,
     &controller_daemonset,
     &controller_deployment,
+    &controller_device_taint_eviction,
     &controller_disruption,
     &controller_endpoints,
     &controller_endpointslice,
@@ -68,6 +71,7 @@ static const struct controller *const controllers_table[] = {
     &controller_pod_gc,
     &controller_replicaset,
     &controller_replication_controller,
+    &controller_resource_claim,
     &controller_resourcequota,
     &controller_root_ca,
     &controller_service_account,
@@ -340,9 +344,25 @@ static void start_runner(struct runner *runner)
         log_info(r->env->log, "caches are synced, all controllers are running", "controllers=%zu", started);
 }
 
+/* All masters have been upgraded, so other resources are new as well. */
+static void appeared(const struct watched *w)
+{
+    resource_discovery_refresh(w->runtime->discovery);
+    for (size_t n = 0; n < w->count; n++)
+        if (w->interests[n].runner->started)
+            begin_look(w->interests[n].runner);
+    executor_caches_moved(w->runtime->executor);
+}
+
+/* Also when the resource is not served: no controller waits for it then. */
 static void synced(void *arg)
 {
     const struct watched *w = arg;
+    const struct informer *cache = w->runtime->informers[w->index];
+    if (informer_is_absent(cache) && informer_synced(cache)) {
+        appeared(w);
+        return;
+    }
     for (size_t n = 0; n < w->count; n++) {
         struct runner *runner = w->interests[n].runner;
         if (!w->interests[n].watch->spare && --runner->missing == 0)
@@ -490,6 +510,8 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .digest = resource->seen->digest,
         .changed = changed,
         .synced = synced,
+        .absent = resource->seen->late ? synced : NULL,
+        .references = resource->seen->references,
         .arg = &r->watched[index],
     };
     r->informers_open++;

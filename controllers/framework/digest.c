@@ -153,7 +153,7 @@ static void put_counted(struct buf *out, const struct slice more[4])
     digest_put(out, "\"activeDeadlineSeconds\"", more[3]);
 }
 
-static void put_spec(struct buf *out, const struct slice v[18])
+static void put_spec(struct buf *out, const struct slice v[20])
 {
     digest_open(out, "\"spec\"", '{');
     digest_put(out, "\"nodeName\"", v[0]);
@@ -166,11 +166,13 @@ static void put_spec(struct buf *out, const struct slice v[18])
     put_containers(out, v[5]);
     put_volumes(out, v[6]);
     put_counted(out, v + 14);
+    digest_put(out, "\"resources\"", v[18]);
+    digest_put(out, "\"resourceClaims\"", v[19]);
     buf_append_char(out, '}');
 }
 
 /* For a failed pod, keeps all that podFailurePolicy needs. */
-static void put_status(struct buf *out, const struct slice v[7])
+static void put_status(struct buf *out, const struct slice v[15])
 {
     digest_open(out, "\"status\"", '{');
     digest_put(out, "\"phase\"", v[0]);
@@ -178,6 +180,8 @@ static void put_status(struct buf *out, const struct slice v[7])
     if (memchr(v[6].data == NULL ? "" : v[6].data, ',', v[6].size) != NULL) /* there are two */
         digest_put(out, "\"podIPs\"", v[6]);
     digest_put(out, "\"startTime\"", v[5]);
+    digest_put(out, "\"resourceClaimStatuses\"", v[13]);
+    digest_put(out, "\"extendedResourceClaimStatus\"", v[14]);
     if (slice_is(v[0], "\"Failed\"")) {
         digest_put(out, "\"conditions\"", v[2]);
         digest_put(out, "\"containerStatuses\"", v[3]);
@@ -213,6 +217,10 @@ void digest_pod(struct slice json, struct buf *out)
         "spec.overhead",
         "spec.priorityClassName",
         "spec.activeDeadlineSeconds",
+        "spec.resources",
+        "spec.resourceClaims",
+        "status.resourceClaimStatuses",
+        "status.extendedResourceClaimStatus",
     };
     struct slice v[ARRAY_LEN(paths)];
     if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {

@@ -109,7 +109,7 @@ void pod_plan_disruption(const struct view *v, struct plan *p, const struct obje
                          const char *message)
 {
     if (reason != NULL)
-        condition_set(p->doc, status, POD_DISRUPTION, "True", reason, message, v->wall_us);
+        condition_observe(p->doc, condition_set(p->doc, status, POD_DISRUPTION, "True", reason, message, v->wall_us), pod);
     plan_patch_status(p, "pods", pod, status);
     plan_exact(p, pod);
 }

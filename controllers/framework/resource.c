@@ -2,12 +2,14 @@
 
 #include "common/buf.h"
 #include "common/kube/path.h"
+#include "common/kube/resource_claim.h"
 #include "controllers/framework/digest.h"
+#include "controllers/framework/references.h"
 #include "controllers/framework/resource.h"
 
 #include <stdlib.h>
 
-static const struct resource_seen metadata = {.metadata_only = true}, whole = {0}, pods = {.digest = digest_pod},
+static const struct resource_seen metadata = {.metadata_only = true}, whole = {0}, pods = {.digest = digest_pod, .references = references_of_pod},
                                   config_maps = {.digest = digest_config_map},
                                   selecting = {.selects = CACHE_SELECTS_BY_SELECTOR},
                                   selecting_by_map = {.selects = CACHE_SELECTS_BY_MAP},
@@ -15,6 +17,9 @@ static const struct resource_seen metadata = {.metadata_only = true}, whole = {0
                                   scales = {.every_ms = 15000,
                                             .needed_for = "horizontalpodautoscalers.autoscaling",
                                             .one_by_one = true};
+
+static const struct resource_seen late = {.late = true}, claims = {.late = true, .references = references_of_claim},
+                                  slices = {.late = true, .references = references_of_slice};
 
 /* By name: it is looked up by halves. */
 static const struct resource resources[] = {
@@ -69,7 +74,10 @@ static const struct resource resources[] = {
      "prioritylevelconfigurations", "flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration", false, &metadata},
     {"replicasets.apps", "/apis/apps/v1", "replicasets", "apps/v1", "ReplicaSet", true, &selecting},
     {"replicationcontrollers", "/api/v1", "replicationcontrollers", "v1", "ReplicationController", true, &selecting_by_map},
+    {RESOURCE_CLAIMS, RESOURCE_API, "resourceclaims", "resource.k8s.io/v1", "ResourceClaim", true, &claims},
+    {CLAIM_TEMPLATES, RESOURCE_API, "resourceclaimtemplates", "resource.k8s.io/v1", "ResourceClaimTemplate", true, &late},
     {"resourcequotas", "/api/v1", "resourcequotas", "v1", "ResourceQuota", true, &whole},
+    {RESOURCE_SLICES, RESOURCE_API, "resourceslices", "resource.k8s.io/v1", "ResourceSlice", false, &slices},
     {"rolebindings.rbac.authorization.k8s.io", "/apis/rbac.authorization.k8s.io/v1", "rolebindings",
      "rbac.authorization.k8s.io/v1", "RoleBinding", true, &metadata},
     {"roles.rbac.authorization.k8s.io", "/apis/rbac.authorization.k8s.io/v1", "roles", "rbac.authorization.k8s.io/v1",

@@ -14,6 +14,8 @@ struct resource_seen {
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
     const char *needed_for; /* and only while there is one of this resource */
     bool one_by_one;        /* it cannot be listed: the engine reads the objects that autoscalers and budgets need */
+    bool late;              /* older API servers do not have it: its cache is empty until all masters do */
+    cache_references_fn *references;
     const char *fields;                                 /* a field selector: no others are asked for; NULL: all */
 };
 

@@ -25,6 +25,12 @@ struct view {
     void *impl;
 };
 
+/* False until the resource's first list is complete, as while the API servers do not have it. */
+static inline bool view_is_filled(const struct view *v, const char *resource)
+{
+    return v->version == NULL || v->version(v, resource) > 0;
+}
+
 /* As in cache.h. A resource that is not cached appears empty. Objects are borrowed for the reconcile. */
 struct object *view_get(const struct view *v, const char *resource, struct slice key);
 void view_each(const struct view *v, const char *resource, cache_each_fn *each, void *arg);

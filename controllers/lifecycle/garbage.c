@@ -43,7 +43,7 @@ static enum standing standing_of(const struct view *v, const struct object *depe
 {
     const struct resource *r = *ret_resource = resources_of_kind(v->resources, owner->api_version, owner->kind);
     *ret = NULL;
-    if (r == NULL)
+    if (r == NULL || (r->seen != NULL && r->seen->late && !view_is_filled(v, r->name)))
         return OWNER_UNKNOWN;
     if (r->namespaced && dependent->namespace.size == 0)
         return OWNER_BEYOND;

@@ -39,10 +39,18 @@ static bool has_deadline(const struct object *pod)
     return json_pick(bytes_slice(pod->json), paths, 1, &seconds, NULL) == 0 && seconds.size > 0;
 }
 
+static struct slice own_resources(const struct object *pod)
+{
+    static const char *const paths[] = {"spec.resources"};
+    struct slice text = {0};
+    (void)json_pick(bytes_slice(pod->json), paths, 1, &text, NULL); /* the cache has checked it */
+    return text;
+}
+
 static bool counts_differently(const struct object *old, const struct object *new)
 {
     return old->ended != new->ended || old->deleting != new->deleting ||
-           !slice_equal(old->containers, new->containers) || (has_deadline(new) && !has_deadline(old));
+           !slice_equal(old->containers, new->containers) || !slice_equal(own_resources(old), own_resources(new)) || (has_deadline(new) && !has_deadline(old));
 }
 
 static const struct controller_watch quota_watches[] = {

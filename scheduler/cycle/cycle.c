@@ -137,6 +137,8 @@ bool cycle_filter(struct cycle *c, struct snapshot *s, struct pod_info *pod)
             p->filter(c, c->state[i], (struct span){0, used}, (uint8_t)(i + 1));
         else if (p->fits != NULL)
             filter_one_by_one(c, i);
+        if (c->obstacle != NULL)
+            return false;
     }
     return memchr(c->verdicts, 0, used) != NULL;
 }
@@ -247,7 +249,8 @@ const int32_t *cycle_scores(struct cycle *c)
         add_kept(c, total);
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
-        if (p->of_node || plugin_weight(c->pod, i) == 0 || (p->rate_all == NULL && p->rate == NULL))
+        if (p->of_node || plugin_weight(c->pod, i) == 0 || (p->rate_all == NULL && p->rate == NULL) ||
+            (p->has_rates != NULL && !p->has_rates(c->state[i])))
             continue;
         int32_t *own = arena_alloc(&c->memory, used * sizeof own[0]);
         if (p->rate_all != NULL)

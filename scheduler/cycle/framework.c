@@ -91,6 +91,7 @@ void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, s
         pod->choice = choice_of(&c, best);
     } else if (c.obstacle != NULL) {
         ret->obstacle = c.obstacle;
+        ret->failed = pod->devices != NULL && pod->devices->failed;
         ret->storage_helps = c.obstacle_of->storage_helps;
         while (scheduler_plugins()[place] != c.obstacle_of)
             place++;
@@ -98,6 +99,7 @@ void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, s
     } else {
         count_reasons(&c, ret);
         look_for_victims(&c, ret);
+        ret->unfinished = pod->unfinished && ret->nominated == NULL;
     }
     cycle_release(&c);
 }
@@ -118,8 +120,8 @@ static void append_sorted(struct buf *out, char **texts, size_t n)
 
 void decision_text(const struct decision *d, struct buf *out)
 {
-    if (d->nodes == 0) {
-        buf_append_str(out, "no nodes available to schedule pods");
+    if (d->nodes == 0 || d->failed) {
+        buf_append_str(out, d->failed ? d->obstacle : "no nodes available to schedule pods");
         return;
     }
     char *texts[REASONS_MAX];
@@ -148,10 +150,15 @@ void decision_text(const struct decision *d, struct buf *out)
 
 void api_writes_add(struct api_writes *w, char *path, const struct json *patch)
 {
+    api_writes_add_as(w, WRITE_MERGE, path, patch);
+}
+
+void api_writes_add_as(struct api_writes *w, enum write_verb verb, char *path, const struct json *body)
+{
     struct buf text = {0};
-    json_print(patch, &text);
+    json_print(body, &text);
     w->all = mem_realloc(w->all, (w->count + 1) * sizeof w->all[0]);
-    w->all[w->count++] = (struct write){.path = path, .patch = text.data};
+    w->all[w->count++] = (struct write){.verb = verb, .path = path, .patch = text.data};
 }
 
 void api_writes_release(struct api_writes *w)
@@ -162,6 +169,13 @@ void api_writes_release(struct api_writes *w)
     }
     mem_free(w->all);
     *w = (struct api_writes){0};
+}
+
+void framework_post_filter(struct snapshot *s, struct pod_info *pod, struct api_writes *writes)
+{
+    for (const struct plugin *const *p = scheduler_plugins(); *p != NULL; p++)
+        if ((*p)->post_filter != NULL)
+            (*p)->post_filter(s, pod, writes);
 }
 
 void framework_unreserve(struct snapshot *s, struct pod_info *pod)

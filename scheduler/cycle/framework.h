@@ -14,6 +14,8 @@ struct decision {
     const char *node;     /* borrowed from the snapshot, as all texts are; NULL: no node fits */
     size_t nodes;         /* that there are */
     const char *obstacle; /* it fits nowhere, whatever the nodes are like; NULL: it depends on them */
+    bool failed;          /* the obstacle is an error, such as that of a selector */
+    bool unfinished;      /* the cycle ran out of time before it had examined all nodes; another one continues */
     struct {
         const char *text; /* "Insufficient cpu" */
         size_t nodes;
@@ -36,19 +38,27 @@ void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, s
 /* "0/3 nodes are available: 1 Insufficient cpu, 2 node(s) were unschedulable. preemption: …" */
 void decision_text(const struct decision *d, struct buf *out);
 
-/* Changes of API objects that PreBind asks for. */
+/* Changes of API objects that PreBind and PostFilter ask for. An update is conditional on a cached version, so a conflict
+ * only means that the cache is about to change. */
+enum write_verb { WRITE_MERGE, WRITE_STRATEGIC, WRITE_UPDATE, WRITE_CREATE, WRITE_DELETE };
+
 struct write {
+    enum write_verb verb;
     char *path;  /* "/api/v1/persistentvolumes/pv-1" */
-    char *patch; /* a JSON merge patch */
+    char *patch; /* the body */
 };
 
 struct api_writes {
     struct write *all;
     size_t count;
+    uint64_t conditions_ms; /* PreBind waits for the binding conditions of devices, which time out then; 0: it does not */
 };
 
-void api_writes_add(struct api_writes *w, char *path, const struct json *patch); /* takes `path` */
+void api_writes_add(struct api_writes *w, char *path, const struct json *patch); /* a merge patch; takes `path` */
+void api_writes_add_as(struct api_writes *w, enum write_verb verb, char *path, const struct json *body);
 void api_writes_release(struct api_writes *w);
+
+void framework_post_filter(struct snapshot *s, struct pod_info *pod, struct api_writes *writes);
 
 /* All plugins' part of each point after the cycle. Whoever reserved ends with unreserve or post_bind. */
 const char *framework_reserve(struct snapshot *s, struct pod_info *pod,

@@ -2,7 +2,8 @@
  * those of the Kubernetes scheduling framework (KEP-624), in this order:
  *
  *   PreFilter → Filter → Score → Reserve ─▶ PreBind → the binding → PostBind
- *                                  └─ Unreserve, when anything after it fails
+ *                  │               └─ Unreserve, when anything after it fails
+ *                  └─ PostFilter, when no node is left
  *
  * Filter and Score are asked about all nodes in one call, or about one at a time. */
 #ifndef SCHEDULER_PLUGIN_H
@@ -28,6 +29,7 @@ enum pre_filter {
 /* Of several answers the last one here counts. */
 enum pre_bind {
     PRE_BIND_DONE,  /* from here the pod may be bound */
+    PRE_BIND_WRITES, /* like the next, but it waits only until the caches show its own writes */
     PRE_BIND_WAITS, /* asked again after changes of claims and volumes, and when its writes have ended */
     PRE_BIND_FAILED /* the pod has to go somewhere else, or there another time */
 };
@@ -71,6 +73,9 @@ struct plugin {
      * MISS_UNKNOWN, and the reasons are what is said. Who says nothing knows that another plugin does. */
     int64_t (*miss)(struct cycle *c, void *state, const struct node_info *node, uint64_t *same);
     void (*explain)(struct cycle *c, void *state, const struct node_info *node, struct refusal *ret);
+    /* The pod fits nowhere. It may ask for writes that free what the pod holds or what is in its way. */
+    void (*post_filter)(struct snapshot *s, struct pod_info *pod, struct api_writes *writes);
+    bool (*has_rates)(const void *state); /* false: all nodes are equally good for this pod. NULL: always true */
     /* How good is the node? Again one at a time, or all that stand, into ret[slot]. */
     int32_t (*rate)(struct cycle *c, void *state, const struct node_info *node);
     void (*rate_all)(struct cycle *c, void *state, int32_t *ret);

@@ -56,8 +56,9 @@ static bool could_fit(const struct cycle *c, uint32_t slot)
     size_t lower = 0;
     for (size_t i = 0; i < wanted->count; i++) {
         const struct need *n = &wanted->all[i];
-        missing[i] = n->value == 0 ? 0 : n->value - table_free(c->table, slot, n->kind);
-        if (n->value > 0 && (c->table->room[n->kind] == NULL || n->value > c->table->room[n->kind][slot]))
+        const bool counts = n->value > 0 && !pod_gets_devices(c->pod, i, c->table, slot);
+        missing[i] = counts ? n->value - table_free(c->table, slot, n->kind) : 0;
+        if (counts && n->value > table_room(c->table, slot, n->kind))
             return false; /* not even on an empty node */
     }
     LIST_FOR_EACH(at, &c->snapshot->by_slot[slot]->pods)

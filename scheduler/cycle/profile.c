@@ -1,6 +1,7 @@
 /* Reads KubeSchedulerConfiguration; see profile.h. */
 #include "common/base.h"
 
+#include "common/duration.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
@@ -17,7 +18,7 @@ static size_t place_of(struct slice name)
 
 static void set_defaults(struct profile *p, const char *name)
 {
-    *p = (struct profile){.name = mem_strdup(name), .hard_affinity_weight = 1};
+    *p = (struct profile){.name = mem_strdup(name), .hard_affinity_weight = 1, .device_timeout_ms = DEVICE_TIMEOUT_MS};
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
         p->weights[i] = scheduler_plugins()[i]->weight;
 }
@@ -148,6 +149,15 @@ static int read_strategy(struct profile *p, struct slice plugin, const struct js
                : 0;
 }
 
+static int read_device_timeout(struct profile *p, const struct json *value, struct err *reterr)
+{
+    int64_t ns;
+    if (!duration_parse_ns(json_string(value), &ns) || ns < 1000000000)
+        return err_set(reterr, ERR_INVALID, "profile %s: pluginConfig: bindingTimeout must be a duration of at least 1s", p->name);
+    p->device_timeout_ms = ns / 1000000;
+    return 0;
+}
+
 static int read_arguments(struct profile *p, const struct json *one, struct err *reterr)
 {
     struct slice plugin = json_string_at(one, "name");
@@ -160,10 +170,13 @@ static int read_arguments(struct profile *p, const struct json *one, struct err 
         return 0;
     }
     struct json_iterator i = json_iterate(args);
-    while (json_next(&i))
-        if (!slice_is(i.key, "apiVersion") && !slice_is(i.key, "kind"))
-            return unknown_argument(p, plugin, "an argument", reterr);
-    return 0;
+    int code = 0;
+    while (code == 0 && json_next(&i))
+        if (slice_is(plugin, "DynamicResources") && slice_is(i.key, "bindingTimeout"))
+            code = read_device_timeout(p, i.value, reterr);
+        else if (!slice_is(i.key, "apiVersion") && !slice_is(i.key, "kind"))
+            code = unknown_argument(p, plugin, i.key.data, reterr);
+    return code;
 }
 
 static int read_profile(struct scheduler_config *c, const struct json *json, struct err *reterr)

@@ -9,6 +9,7 @@
 
 #define PROFILES_MAX 16
 #define PLUGINS_MAX 24
+#define DEVICE_TIMEOUT_MS 600000 /* the default bindingTimeout of DynamicResources */
 
 struct plugin;
 
@@ -19,6 +20,7 @@ struct profile {
     bool without_preemption;
     bool packs;                   /* prefers fuller nodes (MostAllocated) */
     int32_t hard_affinity_weight; /* the score weight of an existing pod's required affinity */
+    int64_t device_timeout_ms;    /* for the binding conditions of devices, from the allocation on */
 };
 
 struct scheduler_config {

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
 #include "common/mem.h"
 #include "common/table_hash.h"
 #include "scheduler/cycle/extender.h"
@@ -21,15 +22,22 @@ static void read_requests(struct snapshot *s, struct pod_info *ret)
     struct amounts all = pod_takes(&memory, ret->tree);
     amounts_set(&all, SLICE("pods"), (struct quantity){.nano = 1000000000});
     needs_read(&s->table, &all, false, &ret->requests);
-    arena_clear(&memory);
     for (size_t i = 0; s->extender_count > 0 && i < ret->requests.count; i++) {
         struct need *need = &ret->requests.all[i];
         if (extenders_count_alone(s->extenders, s->extender_count, table_name(&s->table, need->kind)))
             need->value = 0;
     }
+    for (size_t i = 0; s->devices.served && i < ret->requests.count; i++)
+        if (ret->requests.all[i].kind >= RESOURCE_OTHERS && ret->requests.all[i].value > 0 &&
+            devices_class_of_resource(&s->devices, all.list[i].name) != NULL)
+            ret->device_backed |= UINT32_C(1) << i;
+    arena_clear(&memory);
+    const bool of_pod = json_size(json_at(ret->tree, "spec.resources.requests")) > 0;
     for (uint32_t k = 0; k < 2; k++) {
         struct json_iterator i = json_iterate(json_at(ret->tree, "spec.containers"));
         ret->felt[k] = needs_of(&ret->requests, k);
+        if (of_pod && ret->felt[k] > 0) /* its containers share what the pod requests */
+            continue;
         while (json_next(&i))
             if (json_get(json_at(i.value, "resources.requests"), little[k].name) == NULL)
                 ret->felt[k] += little[k].value;
@@ -124,7 +132,7 @@ size_t host_ports_read(const struct json *pod, struct host_port ports[HOST_PORTS
 /* Heartbeats, images and the like help nobody. */
 static bool takes_more(const struct node_info *now, const struct node_info *before)
 {
-    return !before->known || (before->unschedulable && !now->unschedulable) ||
+    return !before->known || (before->unschedulable && !now->unschedulable) || now->restarts_all > before->restarts_all ||
            !json_equal(now->labels, before->labels) || !json_equal(now->taints, before->taints);
 }
 
@@ -148,7 +156,7 @@ static uint64_t content_at(const struct object *o, const char *const *paths, siz
 }
 
 static const char *const node_paths[] = {"metadata.labels", "spec.taints", "spec.unschedulable", "status.allocatable",
-                                         "status.images"};
+                                         "status.images", "status.declaredFeatures"};
 
 /* A tree of these values alone, by the last part of their paths: nodes tell much that nobody asks for here. */
 static struct json *node_tree(const struct object *node, struct json_doc *d)
@@ -183,6 +191,8 @@ bool snapshot_set_node(struct snapshot *s, struct object *node)
     n->taints = json_get(tree, "taints");
     n->images = json_get(tree, "images");
     n->known = true;
+    n->restarts_all = json_has(json_get(tree, "declaredFeatures"), FEATURE_RESTART_ALL);
+    n->changed_at = ++s->devices.clock;
     s->known += !before.known;
     n->cordon = cordon_taint(n->doc);
     n->taint_reasons = taint_reasons(n->doc, n->taints);
@@ -246,7 +256,8 @@ static uint64_t content_of(const struct object *pod)
 {
     static const char *const paths[] = {
         "metadata.labels",     "metadata.ownerReferences", "spec.affinity", "spec.containers",
-        "spec.initContainers", "spec.overhead",            "spec.volumes",
+        "spec.initContainers", "spec.overhead",            "spec.volumes", "spec.resources", "metadata.generation",
+        "status.resize",
     };
     return content_at(pod, paths, ARRAY_LEN(paths)) * 2 + pod->deleting;
 }
@@ -324,6 +335,7 @@ static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, 
     p->node = n;
     p->load = loads_take(&s->loads, &pod->requests, pod->felt, pod->ports, pod->port_count);
     p->version = pod->version;
+    p->generation = pod->generation;
     p->owner = pod->owner;
     p->priority = pod->priority;
     p->created_us = pod->created_us;
@@ -404,6 +416,7 @@ static uint64_t shape_of(const struct pod_info *pod, const struct object *o)
         sum = mix(sum, table_hash(json_string_at(i.value, "image")));
     for (size_t r = 0; r < pod->requests.count; r++)
         sum = mix(mix(sum, pod->requests.all[r].kind), (uint64_t)pod->requests.all[r].value);
+    sum = mix(sum, (uint64_t)pod->device_backed * 2 + pod->restarts_all);
     return mix(mix(sum, (uint64_t)pod->felt[0]), (uint64_t)pod->felt[1]);
 }
 
@@ -416,8 +429,17 @@ static char *group_of(const struct object *pod)
                       SLICE_ARGS(v[2]));
 }
 
+static bool restarts_all(const struct json *containers)
+{
+    for (struct json_iterator i = json_iterate(containers); json_next(&i);)
+        if (json_find(json_get(i.value, "restartPolicyRules"), "action", SLICE("RestartAllContainers")) != NULL)
+            return true;
+    return false;
+}
+
 void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object *pod, const struct json *tree)
 {
+    const struct json *metadata = json_get(tree, "metadata"), *spec = json_get(tree, "spec");
     *ret = (struct pod_info){
         .tree = tree,
         .key = pod->key,
@@ -425,17 +447,20 @@ void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object
         .version = strtoull(pod->resource_version, NULL, 10),
         .owner = pod->controller_uid == NULL ? 0 : hash_bytes(slice_str(pod->controller_uid)),
         .namespace = pod->namespace,
-        .labels = json_at(tree, "metadata.labels"),
+        .labels = json_get(metadata, "labels"),
+        .generation = json_int_or(json_get(metadata, "generation"), 0),
         .group = group_of(pod),
         .deleting = pod->deleting,
         .created_us = pod->created_us,
-        .priority = json_int_at(tree, "spec.priority", 0),
-        .tolerations = json_at(tree, "spec.tolerations"),
-        .node_selector = json_at(tree, "spec.nodeSelector"),
-        .node_name = json_string_at(tree, "spec.nodeName"),
+        .priority = json_int_or(json_get(spec, "priority"), 0),
+        .tolerations = json_get(spec, "tolerations"),
+        .node_selector = json_get(spec, "nodeSelector"),
+        .node_name = json_string(json_get(spec, "nodeName")),
+        .resource_claims = json_get(spec, "resourceClaims"),
+        .restarts_all = restarts_all(json_get(spec, "containers")) || restarts_all(json_get(spec, "initContainers")),
     };
     read_requests(s, ret);
-    const struct json *affinity = json_at(tree, "spec.affinity.nodeAffinity");
+    const struct json *affinity = json_at(spec, "affinity.nodeAffinity");
     ret->required_affinity = json_get(affinity, "requiredDuringSchedulingIgnoredDuringExecution");
     ret->preferred_affinity = json_get(affinity, "preferredDuringSchedulingIgnoredDuringExecution");
     ret->only_node = only_node(ret->required_affinity);
@@ -444,8 +469,18 @@ void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object
     ret->shape = shape_of(ret, pod);
 }
 
+void pod_devices_free(struct pod_devices *p)
+{
+    if (p == NULL)
+        return;
+    json_doc_free(p->doc);
+    arena_clear(&p->memory);
+    mem_free(p);
+}
+
 void pod_info_release(struct pod_info *pod)
 {
+    pod_devices_free(pod->devices);
     for (size_t i = 0; i < pod->claim_count; i++) {
         mem_free(pod->claims[i].key);
         mem_free(pod->claims[i].fits);
@@ -516,6 +551,7 @@ void snapshot_release(struct snapshot *s)
     budgets_release(&s->budgets);
     map_release(&s->claim_users);
     storage_release(&s->storage);
+    devices_release(&s->devices);
     shapes_release(&s->shapes);
     table_release(&s->table);
     mem_free(s->by_slot);

@@ -9,6 +9,7 @@
 #include "common/list.h"
 #include "common/map.h"
 #include "scheduler/state/budgets.h"
+#include "scheduler/state/devices.h"
 #include "scheduler/cycle/domains.h"
 #include "scheduler/cycle/groups.h"
 #include "scheduler/state/loads.h"
@@ -40,6 +41,37 @@ struct pod_claim {
     struct promise *promise; /* from reserve on */
 };
 
+/* A ResourceClaim of a pod, with what DynamicResources finds out about it. */
+struct device_claim {
+    const char *key, *name;
+    const char *uid;                      /* NULL: it does not exist */
+    const struct json *tree, *allocation; /* as the cycle saw them; NULL: none */
+    bool owned;                           /* the pod is its controller */
+    bool extended;                        /* the scheduler creates it for the pod's extended resources */
+    bool failed;                          /* its binding conditions have failed or timed out */
+    bool blocks;                          /* its allocation keeps the pod from a node */
+
+    /* From Reserve on. */
+    uint64_t promise;        /* devices.h; 0: it was allocated before */
+    uint64_t based_on;       /* the version that the last update was conditional on; 0: none */
+    bool created, reserving; /* that write was asked for */
+};
+
+struct pod_devices {
+    struct arena memory; /* of everything below */
+    struct json_doc *doc;
+    struct device_claim *claims; /* the extended one is the last */
+    size_t count;
+    const char *obstacle; /* NULL: none */
+    bool failed;          /* the obstacle is an error */
+    struct device_state *state;
+    struct json *spec, *mappings; /* of the extended claim for the chosen node; NULL: it needs none */
+    bool named;                   /* the write of the pod's status was asked for */
+};
+void pod_devices_free(struct pod_devices *p);
+
+#define FEATURE_RESTART_ALL "RestartAllContainersOnContainerExits"
+
 /* The pod a cycle is about. What plugins ask for on every node is looked up once. */
 struct pod_info {
     const struct advice *advice;   /* of extenders (extender.h); NULL: none is asked */
@@ -47,6 +79,7 @@ struct pod_info {
     const struct json *tree;
     const char *key, *uid;
     uint64_t version; /* its resourceVersion */
+    int64_t generation;
     uint64_t owner; /* hash of its controller's uid; 0: none */
     struct slice namespace;
     const struct json *labels; /* NULL: none */
@@ -55,7 +88,12 @@ struct pod_info {
     struct slice only_node; /* by affinity to a name, as a DaemonSet's pods have it; empty: any */
     int64_t priority, created_us;
     bool deleting;
+    bool restarts_all; /* it needs FEATURE_RESTART_ALL */
+    bool unfinished;   /* a plugin ran out of time in its cycle */
     struct needs requests;
+    uint32_t device_backed; /* the set of requests that a DeviceClass provides on the nodes that have none */
+    const struct json *resource_claims; /* NULL: none */
+    struct pod_devices *devices;        /* NULL: it needs none, or no cycle has looked */
     int64_t felt[2]; /* of CPU and memory, as scores count them */
     const struct json *tolerations, *node_selector, *required_affinity, *preferred_affinity; /* NULL: none */
     struct slice node_name;                                                                 /* empty: any */
@@ -78,7 +116,7 @@ struct placed_pod {
     uint64_t owner;   /* as in pod_info */
     uint64_t content; /* hash of what its room was counted from */
     uint64_t version; /* its resourceVersion */
-    int64_t priority, created_us;
+    int64_t priority, created_us, generation;
     char **claims; /* keys */
     uint32_t claim_count;
     bool assumed, deleting;
@@ -94,6 +132,8 @@ struct node_info {
     uint32_t slot; /* in the table */
     bool known; /* the Node object exists; else only pods that name it were seen */
     bool unschedulable;
+    bool restarts_all; /* it declares FEATURE_RESTART_ALL */
+    uint64_t changed_at; /* by the clock of `devices` */
     struct object *object; /* the Node as it was told last */
     uint64_t content;      /* hash of what scheduling reads of it */
     struct json_doc *doc;  /* with that alone */
@@ -118,6 +158,8 @@ struct snapshot {
     const struct map *namespaces; /* name → struct object *; the owner's cache; NULL: none is known */
     struct map claim_users; /* claim key → how many placed pods have it, as a pointer */
     struct storage storage;
+    struct devices devices;
+    int64_t wall_us; /* the owner sets it before a cycle and before PreBind */
     const struct extender *extenders; /* of whom some count resources alone; the owner's */
     size_t extender_count;
 };
@@ -146,6 +188,12 @@ void snapshot_put_back(struct snapshot *s, struct placed_pod *p);
 
 /* Pods of one owner that have a node; NULL: none has. */
 const struct crowd *snapshot_owned(const struct snapshot *s, uint64_t owner);
+
+/* True if the pod's request at that position comes from devices on this node, and not from its allocatable. */
+static inline bool pod_gets_devices(const struct pod_info *pod, size_t request, const struct table *t, uint32_t slot)
+{
+    return (pod->device_backed >> request & 1) != 0 && table_room(t, slot, pod->requests.all[request].kind) == 0;
+}
 
 /* The host ports that a pod's containers ask for; their number. */
 size_t host_ports_read(const struct json *pod, struct host_port ports[HOST_PORTS_MAX]);

@@ -44,6 +44,7 @@ _Static_assert(PLUGINS_MAX <= 32, "a set of plugins is 32 bits");
 
 struct choice *choice_of(struct cycle *c, const struct node_info *best)
 {
+    const struct plugin *const *plugins = scheduler_plugins();
     const struct node_info *nodes[LEADERS_MAX] = {best};
     size_t count = 1, size = strlen(best->name) + 1;
     for (size_t i = 0; i < c->leader_count && count < LEADERS_MAX; i++) {
@@ -58,8 +59,9 @@ struct choice *choice_of(struct cycle *c, const struct node_info *best)
     ret->nodes = c->snapshot->known;
     ret->count = count;
     for (size_t i = 0; i < count; i++) {
-        for (size_t place = 0; scheduler_plugins()[place] != NULL; place++)
-            ret->by[i][place] = cycle_score_by(c, place, nodes[i]);
+        for (size_t place = 0; plugins[place] != NULL; place++)
+            if (plugins[place]->rate != NULL || plugins[place]->rate_all != NULL)
+                ret->by[i][place] = cycle_score_by(c, place, nodes[i]);
         name = stpcpy(name, nodes[i]->name) + 1;
     }
     return ret;
@@ -395,7 +397,7 @@ const char *why_tell(struct why_teller *t, const struct object *pod, const struc
                      const struct decision *d, uint64_t now_ms)
 {
     const uint64_t like = (hash_bytes(slice_str(info->group)) * 31 + info->shape) * 31 + d->refused_by;
-    const bool own = info->claim_count + info->port_count > 0 || d->nominated != NULL; /* not in the hash */
+    const bool own = info->claim_count + info->port_count > 0 || info->devices != NULL || d->nominated != NULL; /* not in the hash */
     if (!own && t->last.size > 0 && t->like == like && now_ms - t->at_ms < WHY_SAME_MS)
         return t->last.data;
     buf_reset(&t->last);

@@ -7,20 +7,21 @@
 
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 10000
+#define CONTINUATIONS_MAX 500 /* of one pod; each takes some milliseconds */
 
 struct waiting {
     char *reason; /* as last reported */
     uint64_t not_before_ms;
-    unsigned tries;
+    unsigned tries, continuations;
     bool woken; /* it is in the queue, or will be after its backoff */
     struct told told;
-    int64_t priority;
-    bool room, nodes, newcomers; /* may help */
+    int64_t priority, generation;
+    bool room, nodes, newcomers, devices; /* may help */
     uint64_t *storage;           /* hashes of the storage objects that may help it */
     size_t storage_count;
 };
 
-enum sort { CLAIM = 1, CLASS, VOLUME };
+enum sort { CLAIM = 1, CLASS, VOLUME, RESOURCE_CLAIM };
 
 static uint64_t hash_of(enum sort sort, struct slice name) { return hash_bytes(name) * 31 + sort; }
 
@@ -55,16 +56,26 @@ static void note_storage(struct waiting *w, const struct pod_info *pod)
     }
 }
 
+static void note_resource_claims(struct waiting *w, const struct pod_devices *p)
+{
+    w->storage = mem_realloc(w->storage, (w->storage_count + p->count + 1) * sizeof w->storage[0]);
+    for (size_t i = 0; i < p->count; i++)
+        w->storage[w->storage_count++] = hash_of(RESOURCE_CLAIM, slice_str(p->claims[i].key));
+}
+
 static void note_help(struct waiting *w, const struct decision *d, const struct pod_info *pod)
 {
     w->storage_count = 0;
     w->nodes = d != NULL && d->obstacle == NULL;
     w->room = d != NULL && d->eviction_helps > 0;
     w->newcomers = d != NULL && d->newcomers_help;
+    w->devices = d != NULL && pod != NULL && pod->devices != NULL;
     if (d == NULL)
         return;
     if (d->storage_helps)
         note_storage(w, pod);
+    if (w->devices)
+        note_resource_claims(w, pod->devices);
 }
 
 static uint64_t backoff_ms(const struct backlog *b, unsigned tries)
@@ -74,20 +85,36 @@ static uint64_t backoff_ms(const struct backlog *b, unsigned tries)
     return MIN(least << MIN(tries - 1, 16u), most);
 }
 
-bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
-                 const struct pod_info *pod, uint64_t now_ms)
+static struct waiting *waiting_of(struct backlog *b, const char *key)
 {
     struct waiting *w = map_get(&b->pods, slice_str(key));
     if (w == NULL) {
         w = NEW(struct waiting);
         map_put(&b->pods, slice_str(key), w);
     }
+    return w;
+}
+
+bool backlog_continue(struct backlog *b, const char *key)
+{
+    struct waiting *w = waiting_of(b, key);
+    w->woken = true;
+    w->continuations += w->continuations < CONTINUATIONS_MAX;
+    return w->continuations < CONTINUATIONS_MAX;
+}
+
+bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
+                 const struct pod_info *pod, uint64_t now_ms)
+{
+    struct waiting *w = waiting_of(b, key);
+    const bool same_spec = pod == NULL || pod->generation == w->generation;
+    w->generation = pod == NULL ? w->generation : pod->generation;
     w->tries++;
     w->woken = d == NULL;
     w->priority = pod == NULL ? w->priority : pod->priority;
     w->not_before_ms = now_ms + backoff_ms(b, w->tries);
     note_help(w, d, pod);
-    if (w->reason != NULL && strcmp(w->reason, text) == 0)
+    if (same_spec && w->reason != NULL && strcmp(w->reason, text) == 0)
         return false;
     mem_free(w->reason);
     w->reason = mem_strdup(text);
@@ -124,6 +151,12 @@ static void changed(struct backlog *b, enum sort sort, struct slice name)
 }
 
 void backlog_claim_changed(struct backlog *b, const struct object *claim) { changed(b, CLAIM, slice_str(claim->key)); }
+
+void backlog_resource_claim_changed(struct backlog *b, const struct object *claim)
+{
+    changed(b, RESOURCE_CLAIM, slice_str(claim->key));
+}
+
 void backlog_class_changed(struct backlog *b, const struct object *class) { changed(b, CLASS, class->name); }
 
 void backlog_capacity_changed(struct backlog *b, const struct object *capacity)
@@ -154,13 +187,14 @@ void backlog_volume_changed(struct backlog *b, const struct object *old, const s
 void backlog_given_back(struct backlog *b, const struct pod_info *pod)
 {
     b->room = true;
+    b->devices |= pod->devices != NULL;
     for (size_t i = 0; i < pod->claim_count; i++)
         changed(b, CLASS, pod->claims[i].facts.class);
 }
 
 static bool is_helped(const struct backlog *b, const struct waiting *w)
 {
-    if ((b->room && w->room) || (b->nodes && w->nodes) || (b->pods_came && w->newcomers))
+    if ((b->room && w->room) || (b->nodes && w->nodes) || (b->pods_came && w->newcomers) || (b->devices && w->devices))
         return true;
     for (size_t i = 0; b->storage.size > 0 && i < w->storage_count; i++)
         if (map_get(&b->storage, slice_of(&w->storage[i], sizeof w->storage[i])) != NULL)
@@ -181,7 +215,7 @@ size_t backlog_wake(struct backlog *b, bool all, struct workqueue *q, uint64_t n
         workqueue_rank(q, map_key(e), w->priority);
         workqueue_add_after(q, map_key(e), backlog_delay_ms(b, e->key, now_ms));
     }
-    b->room = b->nodes = b->pods_came = false;
+    b->room = b->nodes = b->pods_came = b->devices = false;
     map_release(&b->storage);
     return woken;
 }

@@ -1,5 +1,5 @@
 /* Tracks unschedulable pods and what may help them: free capacity, a node that accepts more, or a change of their
- * claims, classes and volumes. A pod is retried only for its own causes, with a growing backoff. session.c calls it. */
+ * claims, classes, volumes and devices. A pod is retried only for its own causes, with a growing backoff. session.c calls it. */
 #ifndef SCHEDULER_LOOP_BACKLOG_H
 #define SCHEDULER_LOOP_BACKLOG_H
 
@@ -23,23 +23,27 @@ struct backlog {
     struct map pods;                         /* key → struct waiting * */
     struct map storage;                      /* hashes of the storage objects that changed since the last wake-up */
     bool room, nodes, pods_came; /* since then: a pod left its node; a node accepts more; a pod got a node */
+    bool devices;                /* since then: devices were published or freed, or a DeviceClass changed */
 };
 
 void backlog_release(struct backlog *b);
-/* Records that the pod is unschedulable because of `text`. If `d` is NULL, only time helps. True if the reason is
- * new. */
+/* Records that the pod is unschedulable because of `text`. If `d` is NULL, only time helps. True if the reason or
+ * the pod's generation is new. */
 bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
                  const struct pod_info *pod, uint64_t now_ms);
+/* Records that the pod's cycle ran out of time. False if that has happened too often to continue at once. */
+bool backlog_continue(struct backlog *b, const char *key);
 struct told *backlog_told(struct backlog *b, const char *key); /* for a pod in the backlog */
 void backlog_remove(struct backlog *b, struct slice key);
 uint64_t backlog_delay_ms(const struct backlog *b, const char *key, uint64_t now_ms); /* until it may be tried again */
 
 /* `old` or `new` may be NULL, as in an informer's callback. */
 void backlog_claim_changed(struct backlog *b, const struct object *claim);
+void backlog_resource_claim_changed(struct backlog *b, const struct object *claim);
 void backlog_class_changed(struct backlog *b, const struct object *class);
 void backlog_capacity_changed(struct backlog *b, const struct object *capacity);
 void backlog_volume_changed(struct backlog *b, const struct object *old, const struct object *new);
-/* A binding has failed, so its capacity and volumes are free again. */
+/* A binding has failed, so its capacity, volumes and devices are free again. */
 void backlog_given_back(struct backlog *b, const struct pod_info *pod);
 
 /* Counts the pods that wait for an event, and those that only wait for their backoff. */

@@ -7,6 +7,7 @@
 #include "scheduler/cycle/extender.h"
 #include "scheduler/cycle/extender_call.h"
 #include "scheduler/cycle/framework.h"
+#include "scheduler/loop/write.h"
 
 /* kube-scheduler's bindTimeoutSeconds. */
 #define PRE_BIND_MAX_MS 600000
@@ -35,6 +36,7 @@ struct flight {
     struct err why;     /* the failure to report when `limit` fires; code 0: a timeout */
     struct timer limit; /* of PreBind; in UNSURE: until the next try */
     unsigned tries;     /* attempts without a response */
+    bool conditional;   /* `limit` is the timeout of binding conditions, which PreBind then reports */
     struct list writes; /* of struct writing */
     struct kube_call call;
     struct extender_call delegate;
@@ -45,6 +47,7 @@ struct flight {
 struct writing {
     struct flight *flight;
     struct kube_call call;
+    bool may_conflict, may_fail;
     struct list link;
 };
 
@@ -188,25 +191,52 @@ static void written(struct kube_call *call, int status, struct slice body, const
     struct writing *w = container_of(call, struct writing, call);
     struct flight *f = w->flight;
     (void)body;
+    if (w->may_fail || (w->may_conflict && status == ERR_CONFLICT))
+        status = 0;
     list_remove(&w->link);
     mem_free(w);
     if (f->state == PRE_BINDING && status != 0)
         fail(f, status, why);
-    else if (f->state == PRE_BINDING && list_empty(&f->writes))
+    else if (f->state == PRE_BINDING && list_empty(&f->writes) && f->why.code == 0)
         look(f);
     else if (f->state == FAILED && list_empty(&f->writes))
         flight_free(f);
 }
 
-static void begin_writes(struct flight *f, const struct api_writes *writes)
+static void begin_writes(struct flight *f, const struct api_writes *writes, bool may_fail)
 {
     for (size_t i = 0; i < writes->count; i++) {
         struct writing *w = NEW(struct writing);
         w->flight = f;
         w->call.done = written;
+        w->may_conflict = writes->all[i].verb == WRITE_UPDATE;
+        w->may_fail = may_fail;
         list_push_back(&f->writes, &w->link);
-        kube_patch(f->all->client, &w->call, writes->all[i].path, KUBE_PATCH_MERGE, slice_str(writes->all[i].patch));
+        write_send(f->all->client, &w->call, &writes->all[i]);
     }
+}
+
+/* Tells others, such as a cluster autoscaler, where the pod is going. The binding waits for this write and clears it. */
+static void nominate(struct flight *f)
+{
+    const struct object *pod = f->binding.pod;
+    struct api_writes writes = {0};
+    struct json *patch = json_new_object(f->doc);
+    f->binding.nominated = true;
+    json_set_str(f->doc, json_ensure_object(f->doc, patch, "metadata"), "uid", pod->uid);
+    json_set_str(f->doc, json_ensure_object(f->doc, patch, "status"), "nominatedNodeName", f->binding.node);
+    api_writes_add(&writes, kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name)),
+                   patch);
+    begin_writes(f, &writes, true);
+    api_writes_release(&writes);
+}
+
+static void await_conditions(struct flight *f, uint64_t timeout_ms)
+{
+    if (!f->conditional)
+        f->all->awaits_devices(f->all->arg, &f->binding);
+    f->conditional = true;
+    loop_timer_start(&f->all->env->loop, &f->limit, timeout_ms);
 }
 
 static void wait(struct flight *f)
@@ -223,6 +253,7 @@ static void look(struct flight *f)
 {
     struct bindings *s = f->all;
     struct api_writes writes = {0};
+    s->snapshot->wall_us = clock_wall_ms(&s->env->clock) * 1000;
     enum pre_bind now = framework_pre_bind(s->snapshot, &f->pod, f->binding.node, &writes, &f->why);
     if (now == PRE_BIND_DONE && list_empty(&f->writes)) {
         leave_waiting(f);
@@ -230,7 +261,11 @@ static void look(struct flight *f)
             bind(f);
     } else {
         wait(f);
-        begin_writes(f, &writes);
+        begin_writes(f, &writes, false);
+        if (now == PRE_BIND_WAITS && !f->binding.nominated)
+            nominate(f);
+        if (now == PRE_BIND_WAITS && writes.conditions_ms > 0)
+            await_conditions(f, writes.conditions_ms);
         if (now == PRE_BIND_FAILED) /* deferred, because the caller may not have returned yet */
             loop_timer_start(&s->env->loop, &f->limit, 0);
     }
@@ -244,8 +279,15 @@ static void limit(struct timer *t)
         bind(f);
         return;
     }
+    if (f->why.code == 0 && f->conditional) {
+        f->conditional = false;
+        loop_timer_start(&f->all->env->loop, &f->limit, PRE_BIND_MAX_MS);
+        look(f);
+        return;
+    }
     if (f->why.code == 0)
-        (void)err_set(&f->why, ERR_TIMEOUT, "binding volumes: they were not bound within ten minutes");
+        (void)err_set(&f->why, ERR_TIMEOUT, f->pod.claim_count > 0 ? "binding volumes: they were not bound within ten minutes"
+                                                                   : "binding devices: they were not reserved within ten minutes");
     const struct err why = f->why;
     fail(f, why.code, &why);
 }

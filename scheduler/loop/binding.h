@@ -14,6 +14,7 @@ struct binding {
     char *node;
     const struct pod_info *info;
     bool waited;   /* binding_start returned true: it waited for PreBind or an extender */
+    bool nominated; /* the pod's status.nominatedNodeName was set, because PreBind waited for others */
     bool prepared; /* PreBind succeeded, so a failure is of the binding itself */
 };
 
@@ -28,6 +29,7 @@ struct bindings {
     /* Called once for each binding, never inside binding_start. After a failure the pod's reservations are already
      * released. `status` is as for kube_call. ERR_CANCELED: the pod is being deleted, or the scheduler is closing. */
     void (*ended)(void *arg, const struct binding *b, int status, const struct err *why);
+    void (*awaits_devices)(void *arg, const struct binding *b); /* once, when it begins to wait for binding conditions */
     void (*idle)(void *arg); /* after the last binding is freed */
     void *arg;
 };

@@ -119,6 +119,10 @@ void scheduler_digest(struct slice json, struct buf *out)
         RESIZE,
         GIVEN,
         GIVEN_INIT,
+        GENERATION,
+        REQUESTS,
+        GIVEN_POD,
+        IN_FORCE,
         PATHS
     };
     static const char *const paths[PATHS] = {
@@ -141,6 +145,10 @@ void scheduler_digest(struct slice json, struct buf *out)
         "status.resize",
         "status.containerStatuses",
         "status.initContainerStatuses",
+        "metadata.generation",
+        "spec.resources",
+        "status.allocatedResources",
+        "status.resources",
     };
     struct slice v[PATHS];
     if (json_pick(json, paths, PATHS, v, NULL) != 0 || v[NODE].size <= strlen("\"\"")) {
@@ -154,6 +162,7 @@ void scheduler_digest(struct slice json, struct buf *out)
     digest_put(out, "\"namespace\"", v[NAMESPACE]);
     digest_put(out, "\"uid\"", v[UID]);
     digest_put(out, "\"resourceVersion\"", v[VERSION]);
+    digest_put(out, "\"generation\"", v[GENERATION]);
     put_owner(out, v[OWNERS]);
     digest_put(out, "\"labels\"", v[LABELS]);
     digest_put(out, "\"creationTimestamp\"", v[CREATED]);
@@ -166,12 +175,15 @@ void scheduler_digest(struct slice json, struct buf *out)
     put_containers(out, "\"containers\"", v[CONTAINERS], resizing);
     put_containers(out, "\"initContainers\"", v[INIT_CONTAINERS], resizing);
     digest_put(out, "\"overhead\"", v[OVERHEAD]);
+    digest_put(out, "\"resources\"", v[REQUESTS]);
     put_claims(out, v[VOLUMES]);
     buf_append_char(out, '}');
     digest_open(out, "\"status\"", '{');
     digest_put(out, "\"phase\"", v[PHASE]);
     if (resizing) {
         digest_put(out, "\"resize\"", v[RESIZE]);
+        digest_put(out, "\"allocatedResources\"", v[GIVEN_POD]);
+        digest_put(out, "\"resources\"", v[IN_FORCE]);
         put_given(out, "\"containerStatuses\"", v[GIVEN]);
         put_given(out, "\"initContainerStatuses\"", v[GIVEN_INIT]);
     }

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "scheduler/cycle/snapshot.h"
 #include "scheduler/loop/report.h"
+#include "scheduler/loop/write.h"
 
 #include <inttypes.h>
 
@@ -16,6 +17,7 @@ struct report {
     struct kube_call call;
     struct list link, turn; /* turn: in the reporter's `patient`, or unlinked */
     bool patient;           /* it was started from that queue */
+    bool of_claim;          /* a write of PostFilter */
     char *deletes;          /* the path of a victim to delete afterwards; NULL: none */
     char *uid;              /* the victim's */
     char *creates, *event;  /* path and text to re-create an expired event; NULL: none */
@@ -94,8 +96,8 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
         create_event(report);
         return;
     }
-    if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND)
-        log_warn(r->env->log, "cannot write an event or pod status", "reason=\"%s\"", why->message);
+    if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND && !(report->of_claim && status == ERR_CONFLICT))
+        log_warn(r->env->log, report->of_claim ? "cannot release a resource claim" : "cannot write an event or pod status", "reason=\"%s\"", why->message);
     if (report->deletes != NULL && status == 0) {
         delete_victim(report);
         return;
@@ -120,12 +122,14 @@ static struct report *begin_report(struct reporter *r)
 static struct kube_call *begin(struct reporter *r) { return &begin_report(r)->call; }
 
 /* A condition of a pod, as a patch of its status. */
-static struct json *condition_patch(struct reporter *r, struct json_doc *d, const char *type, const char *status,
-                                    const char *reason, const char *message)
+static struct json *condition_patch(struct reporter *r, struct json_doc *d, const struct object *pod, const char *type,
+                                    const char *status, const char *reason, const char *message)
 {
     struct json *patch = json_new_object(d);
-    (void)condition_set(d, json_ensure_object(d, patch, "status"), type, status, reason, message,
-                        clock_wall_ms(&r->env->clock) * 1000);
+    condition_observe(d,
+                      condition_set(d, json_ensure_object(d, patch, "status"), type, status, reason, message,
+                                    clock_wall_ms(&r->env->clock) * 1000),
+                      pod);
     return patch;
 }
 
@@ -147,12 +151,21 @@ static struct object *named(const struct placed_pod *p)
     struct object *ret = NULL;
     char *text =
         mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"namespace\":\"%.*s\",\"name\":\"%.*s\","
-                   "\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\"}}",
-                   SLICE_ARGS(namespace), SLICE_ARGS(name), p->uid, p->version);
+                   "\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\",\"generation\":%" PRId64 "}}",
+                   SLICE_ARGS(namespace), SLICE_ARGS(name), p->uid, p->version, p->generation);
     const int rv = object_new(slice_str(text), &ret, NULL);
     ASSERT(rv == 0); /* none of them has a character that JSON escapes */
     mem_free(text);
     return ret;
+}
+
+void report_writes(struct reporter *r, const struct api_writes *writes)
+{
+    for (size_t i = 0; i < writes->count; i++) {
+        struct report *report = begin_report(r);
+        report->of_claim = true;
+        write_send(r->client, &report->call, &writes->all[i]);
+    }
 }
 
 void report_preempted(struct reporter *r, const struct placed_pod *placed, const struct object *by, const char *node)
@@ -166,7 +179,7 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
     report->uid = mem_strdup(victim->uid);
     report_event(r, victim, "Normal", "Preempted", text, NULL);
     send_patch(r, &report->call, victim,
-               condition_patch(r, d, "DisruptionTarget", "True", "PreemptionByScheduler",
+               condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
                                "default-scheduler: preempting to accommodate a higher priority pod"));
     mem_free(text);
     object_unref(victim);
@@ -291,9 +304,9 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
                           const char *nominated)
 {
     struct json_doc *d = json_doc_new();
-    struct json *patch = condition_patch(r, d, "PodScheduled", "False", reason, message);
+    struct json *patch = condition_patch(r, d, pod, "PodScheduled", "False", reason, message);
     if (nominated != NULL)
-        json_set_str(d, json_get(patch, "status"), "nominatedNodeName", nominated);
+        json_set(d, json_get(patch, "status"), "nominatedNodeName", nominated[0] != '\0' ? json_new_str(d, nominated) : json_new_null(d));
     send_patch(r, begin(r), pod, patch);
     json_doc_free(d);
 }

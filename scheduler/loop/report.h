@@ -48,9 +48,11 @@ void report_waiting(struct reporter *r, const struct object *pod, const char *me
 bool report_may_be_old(const struct reporter *r, const struct told *told);
 void report_waiting_still(struct reporter *r, const struct object *pod, const char *message, const char *decision,
                           struct told *told);
-/* Sets the condition with a reason such as "Unschedulable", and the nominated node, which may be NULL. */
+/* Sets the condition with a reason such as "Unschedulable", and the nominated node, which NULL keeps and "" removes. */
 void report_unschedulable(struct reporter *r, const struct object *pod, const char *reason, const char *message,
                           const char *nominated);
+/* Sends the writes of PostFilter. */
+void report_writes(struct reporter *r, const struct api_writes *writes);
 /* Preempts a pod: sets its condition DisruptionTarget, and then deletes it. */
 void report_preempted(struct reporter *r, const struct placed_pod *victim, const struct object *by, const char *node);
 

@@ -4,6 +4,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/workqueue.h"
+#include "common/kube/resource_claim.h"
 #include "common/mem.h"
 #include "scheduler/loop/backlog.h"
 #include "scheduler/loop/binding.h"
@@ -22,7 +23,9 @@
 #define SCHEDULER_WAKE_MS 200
 #define SCHEDULER_FLUSH_MS 300000
 
-enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, INFORMERS };
+#define CONTINUATION_REST 4 /* a cycle that ran out of time continues after so many times its duration */
+
+enum { PODS, NODES, NAMESPACES, BUDGETS, CLAIMS, VOLUMES, CLASSES, DRIVERS, DRIVER_NODES, CAPACITIES, DEVICE_CLAIMS, DEVICE_CLASSES, DEVICE_SLICES, INFORMERS };
 
 struct scheduler_session {
     struct env *env;
@@ -39,7 +42,7 @@ struct scheduler_session {
     struct why_teller teller;
     struct scheduler_metrics metrics;
     struct timer wake, flush;
-    size_t unsynced, informers_open;
+    size_t informers_open;
     struct deferred closed_turn;
     struct closing close;
 };
@@ -79,7 +82,7 @@ static void tell_why(struct scheduler_session *s, const struct object *pod, cons
     const char *why = why_tell(&s->teller, pod, info, d, now_ms(s));
     if (news) {
         report_waiting(&s->reporter, pod, text, why, told);
-        report_unschedulable(&s->reporter, pod, "Unschedulable", text, d->nominated);
+        report_unschedulable(&s->reporter, pod, d->failed ? "SchedulerError" : "Unschedulable", text, d->nominated);
     } else {
         report_waiting_still(&s->reporter, pod, text, why, told);
     }
@@ -99,28 +102,42 @@ static void preempt(struct scheduler_session *s, const struct object *pod, const
     snapshot_nominate(&s->snapshot, info, d->nominated);
 }
 
+/* The writes may get lost, so the pod is tried again even if nothing changes. */
+static void post_filter(struct scheduler_session *s, struct pod_info *info)
+{
+    struct api_writes writes = {0};
+    framework_post_filter(&s->snapshot, info, &writes);
+    report_writes(&s->reporter, &writes);
+    if (writes.count > 0)
+        workqueue_add_after(s->queue, slice_str(info->key), backlog_delay_ms(&s->backlog, info->key, now_ms(s)));
+    api_writes_release(&writes);
+}
+
 /* The pod waits for something that may help. */
-static void give_up_for_now(struct scheduler_session *s, const struct object *pod, const struct pod_info *info,
+static void give_up_for_now(struct scheduler_session *s, const struct object *pod, struct pod_info *info,
                             const struct decision *d)
 {
     struct buf text = {0};
-    scheduler_metrics_ended(&s->metrics, slice_str(pod->key), ATTEMPT_UNSCHEDULABLE, now_ns(s));
+    scheduler_metrics_ended(&s->metrics, slice_str(pod->key), d->failed ? ATTEMPT_ERROR : ATTEMPT_UNSCHEDULABLE, now_ns(s));
     decision_text(d, &text);
     const bool news = backlog_put(&s->backlog, pod->key, text.data, d, info, now_ms(s));
     tell_why(s, pod, info, text.data, d, news);
     if (d->nominated != NULL)
         preempt(s, pod, info, d);
+    else
+        post_filter(s, info);
     buf_release(&text);
 }
 
 /* It had a node, and lost it before it was bound: another cycle decides anew. */
-static void try_again(struct scheduler_session *s, const struct object *pod, const char *reason)
+static void try_again(struct scheduler_session *s, const struct object *pod, const char *reason, bool nominated)
 {
     scheduler_metrics_ended(&s->metrics, slice_str(pod->key), ATTEMPT_ERROR, now_ns(s));
-    if (backlog_put(&s->backlog, pod->key, reason, NULL, NULL, now_ms(s))) {
+    const bool news = backlog_put(&s->backlog, pod->key, reason, NULL, NULL, now_ms(s));
+    if (news)
         report_event(&s->reporter, pod, "Warning", "FailedScheduling", reason, NULL);
-        report_unschedulable(&s->reporter, pod, "SchedulerError", reason, NULL);
-    }
+    if (news || nominated)
+        report_unschedulable(&s->reporter, pod, "SchedulerError", reason, nominated ? "" : NULL);
     workqueue_add_after(s->queue, slice_str(pod->key), backlog_delay_ms(&s->backlog, pod->key, now_ms(s)));
 }
 
@@ -137,6 +154,14 @@ static void tell_bound(struct scheduler_session *s, const struct binding *b)
     buf_release(&why);
 }
 
+static void awaits_devices(void *arg, const struct binding *b)
+{
+    struct scheduler_session *s = arg;
+    char *message = mem_printf("waiting for binding conditions for device on node %s", b->node);
+    report_event(&s->reporter, b->pod, "Normal", "BindingConditionsPending", message, NULL);
+    mem_free(message);
+}
+
 static void binding_ended(void *arg, const struct binding *b, int status, const struct err *why)
 {
     struct scheduler_session *s = arg;
@@ -146,7 +171,7 @@ static void binding_ended(void *arg, const struct binding *b, int status, const 
     if (status == 0) {
         tell_bound(s, b);
     } else if (failed && b->waited) {
-        try_again(s, b->pod, why->message);
+        try_again(s, b->pod, why->message, b->nominated);
     } else if (failed) {
         scheduler_metrics_ended(&s->metrics, slice_str(b->pod->key), ATTEMPT_ERROR, now_ns(s));
         log_warn(s->env->log, "binding failed", "pod=%s node=%s reason=\"%s\"", b->pod->key, b->node, why->message);
@@ -176,6 +201,7 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     struct pod_info info;
     struct decision decision;
     const uint64_t begun_ns = now_ns(s);
+    s->snapshot.wall_us = clock_wall_ms(&s->env->clock) * 1000;
     pod_info_read(&s->snapshot, &info, pod, tree);
     info.profile = scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName"));
     info.shape = info.shape * 31 + (uint64_t)(info.profile - s->config->profiles);
@@ -201,10 +227,12 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
         advice_free(advice);
         return !binding_start(&s->bindings, pod, &info, d, decision.node);
     }
-    if (decision.node == NULL)
+    if (decision.unfinished && backlog_continue(&s->backlog, pod->key))
+        workqueue_add_after(s->queue, slice_str(pod->key), (now_ns(s) - begun_ns) * CONTINUATION_REST / 1000000 + 1);
+    else if (decision.node == NULL)
         give_up_for_now(s, pod, &info, &decision);
     else
-        try_again(s, pod, reason);
+        try_again(s, pod, reason, false);
     decision_release(&decision); /* its texts may be the advice's */
     advice_free(advice);
     pod_info_release(&info);
@@ -259,7 +287,7 @@ static void advised(void *arg, const char *pod, struct advice *advice, const str
         return;
     }
     if (o != NULL)
-        try_again(s, o, why->message);
+        try_again(s, o, why->message, false);
     workqueue_done(s->queue, slice_str(pod), true);
 }
 
@@ -270,15 +298,16 @@ static void flush(struct timer *t)
     loop_timer_start(&s->env->loop, &s->flush, SCHEDULER_FLUSH_MS);
 }
 
-/* Has a pod that waits changed in what it asks for? Its status is ours, and tells nothing new. */
+/* Has a pod that waits changed in what it asks for? Of its status only the names of its claims matter. */
 static bool asks_anew(const struct object *old, const struct object *new)
 {
-    static const char *const paths[] = {"spec"};
-    struct slice before = {NULL, 0}, now = {NULL, 0};
+    static const char *const paths[] = {"spec", "status.resourceClaimStatuses"};
+    struct slice before[ARRAY_LEN(paths)], now[ARRAY_LEN(paths)];
     if (old == NULL || old->labels_hash != new->labels_hash || old->deleting != new->deleting)
         return true;
-    return json_pick(bytes_slice(old->json), paths, 1, &before, NULL) != 0 ||
-           json_pick(bytes_slice(new->json), paths, 1, &now, NULL) != 0 || !slice_equal(before, now);
+    return json_pick(bytes_slice(old->json), paths, ARRAY_LEN(paths), before, NULL) != 0 ||
+           json_pick(bytes_slice(new->json), paths, ARRAY_LEN(paths), now, NULL) != 0 || !slice_equal(before[0], now[0]) ||
+           !slice_equal(before[1], now[1]);
 }
 
 static int64_t priority_of(const struct object *pod)
@@ -417,11 +446,47 @@ static void capacity_changed(void *arg, struct object *old, struct object *new)
     }
 }
 
+static void device_claim_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    s->backlog.devices |= devices_claim_changed(&s->snapshot.devices, old, new);
+    backlog_resource_claim_changed(&s->backlog, new != NULL ? new : old);
+    bindings_look(&s->bindings);
+    wake_soon(s);
+}
+
+static void device_class_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    devices_class_changed(&s->snapshot.devices, old, new);
+    s->backlog.devices = s->backlog.nodes = true; /* it may provide an extended resource */
+    wake_soon(s);
+}
+
+static void device_slice_changed(void *arg, struct object *old, struct object *new)
+{
+    struct scheduler_session *s = arg;
+    devices_slice_changed(&s->snapshot.devices, old, new);
+    s->backlog.devices = true;
+    wake_soon(s);
+}
+
+/* A cache is filled, or its resource is not served. Devices are allocated only when all allocations are known. */
 static void synced(void *arg)
 {
     struct scheduler_session *s = arg;
-    if (--s->unsynced == 0)
-        workqueue_pause(s->queue, false);
+    bool ready = true, served = true;
+    for (size_t i = 0; i < INFORMERS; i++) {
+        ready &= informer_synced(s->informers[i]) || informer_is_absent(s->informers[i]);
+        served &= informer_synced(s->informers[i]);
+    }
+    s->snapshot.devices.served = served;
+    if (!ready)
+        return;
+    s->backlog.devices |= served;
+    s->backlog.nodes |= served;
+    wake_soon(s);
+    workqueue_pause(s->queue, false);
 }
 
 static void session_free(struct deferred *d)
@@ -461,8 +526,11 @@ static void start_informers(struct scheduler_session *s)
         [DRIVERS] = {.path = "/apis/storage.k8s.io/v1/csidrivers", .changed = driver_changed},
         [DRIVER_NODES] = {.path = "/apis/storage.k8s.io/v1/csinodes", .changed = driver_node_changed},
         [CAPACITIES] = {.path = "/apis/storage.k8s.io/v1/csistoragecapacities", .changed = capacity_changed},
+        [DEVICE_CLAIMS] = {.path = RESOURCE_API "/resourceclaims", .changed = device_claim_changed, .absent = synced},
+        [DEVICE_CLASSES] = {.path = RESOURCE_API "/deviceclasses", .changed = device_class_changed, .absent = synced},
+        [DEVICE_SLICES] = {.path = RESOURCE_API "/resourceslices", .changed = device_slice_changed, .absent = synced},
     };
-    s->unsynced = s->informers_open = INFORMERS;
+    s->informers_open = INFORMERS;
     for (size_t i = 0; i < INFORMERS; i++) {
         struct informer_options o = all[i];
         o.newest = true;
@@ -477,6 +545,7 @@ static void start_informers(struct scheduler_session *s)
     s->snapshot.storage.claims = informer_objects(s->informers[CLAIMS]);
     s->snapshot.storage.volumes = informer_objects(s->informers[VOLUMES]);
     s->snapshot.storage.classes = informer_objects(s->informers[CLASSES]);
+    s->snapshot.devices.claims = informer_objects(s->informers[DEVICE_CLAIMS]);
 }
 
 struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
@@ -493,6 +562,7 @@ struct scheduler_session *scheduler_session_new(struct env *env, struct kube_cli
                                     .client = client,
                                     .snapshot = &s->snapshot,
                                     .ended = binding_ended,
+                                    .awaits_devices = awaits_devices,
                                     .idle = end_if_closed,
                                     .arg = s};
     bindings_init(&s->bindings);

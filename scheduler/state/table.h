@@ -49,10 +49,14 @@ int64_t needs_of(const struct needs *n, uint32_t kind); /* 0: none */
 /* True if any resource has grown. */
 bool table_set_room(struct table *t, uint32_t slot, const struct needs *room);
 void table_take(struct table *t, uint32_t slot, const struct need *all, size_t count, int sign);
+static inline int64_t table_room(const struct table *t, uint32_t slot, uint32_t kind)
+{
+    return t->room[kind] == NULL ? 0 : t->room[kind][slot];
+}
 static inline int64_t table_free(const struct table *t, uint32_t slot, uint32_t kind)
 {
     const __int128 taken = t->taken[kind] == NULL ? 0 : t->taken[kind][slot];
-    return (t->room[kind] == NULL ? 0 : t->room[kind][slot]) - (int64_t)MIN(taken, (__int128)2 * AMOUNT_MAX);
+    return table_room(t, slot, kind) - (int64_t)MIN(taken, (__int128)2 * AMOUNT_MAX);
 }
 const char *table_name(const struct table *t, uint32_t kind);
 const char *table_lacks(const struct table *t, uint32_t kind); /* the reason for a node that lacks this resource */

@@ -118,6 +118,8 @@ static bool decide(struct snapshot *s, struct object *o, uint64_t random)
     const char *node = d.node != NULL ? d.node : d.nominated;
     for (size_t i = 0; i < d.victim_count; i++)
         snapshot_remove_pod(s, slice_str(d.victims[i]->key));
+    if (node != NULL && info.devices != NULL)
+        assert_null(framework_reserve(s, &info, node));
     if (node != NULL)
         snapshot_assume(s, &info, node);
     decision_release(&d);
@@ -147,6 +149,53 @@ static void run(const struct sort *sort, int nodes, int pods)
     snapshot_release(&s);
 }
 
+static struct object *parsed(char *text)
+{
+    struct object *o;
+    assert_ok(object_new(slice_str(text), &o, NULL));
+    mem_free(text);
+    return o;
+}
+
+/* Eight devices on each node. The time includes the reservation of the chosen one. */
+static void with_claims(int nodes, int pods)
+{
+    struct map claims = {0};
+    struct snapshot s = {.devices = {.served = true, .claims = &claims}};
+    struct object *o = parsed(mem_strdup("{\"metadata\":{\"name\":\"gpu\"},\"spec\":{\"selectors\":[{\"cel\":{\"expression\":"
+                                         "\"device.driver == 'example.com'\"}}]}}"));
+    int done = 0;
+    add_nodes(&s, nodes);
+    devices_class_changed(&s.devices, NULL, o);
+    for (int i = 0; i < nodes; i++) {
+        struct buf text = {0};
+        buf_printf(&text, "{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"driver\":\"example.com\",\"nodeName\":\"node-%05d\","
+                          "\"pool\":{\"name\":\"p%d\",\"resourceSliceCount\":1},\"devices\":[", i, i, i);
+        for (int n = 0; n < 8; n++)
+            buf_printf(&text, "{\"name\":\"gpu-%d\"}%s", n, n < 7 ? "," : "]}}");
+        object_unref(o);
+        o = parsed(text.data);
+        devices_slice_changed(&s.devices, NULL, o);
+    }
+    pods = MIN(pods, nodes * 8);
+    const double before = now_s();
+    for (int i = 0; i < pods; i++) {
+        struct object *claim = parsed(mem_printf("{\"metadata\":{\"name\":\"c%d\",\"namespace\":\"default\"},\"spec\":{\"devices\":{"
+                                                 "\"requests\":[{\"name\":\"r\",\"exactly\":{\"deviceClassName\":\"gpu\"}}]}}}", i));
+        char *spec = mem_printf("\"resourceClaims\":[{\"name\":\"a\",\"resourceClaimName\":\"c%d\"}],", i);
+        (void)map_put(&claims, slice_str(claim->key), claim);
+        object_unref(o);
+        o = pod(spec, "100m", "", i);
+        done += decide(&s, o, (uint64_t)i * 7919 + 1);
+        mem_free(spec);
+    }
+    const double took = now_s() - before;
+    printf("%-14s %6d nodes %7d pods %7d placed %9.0f/s %8.1f us\n", "one claim", nodes, pods, done, pods / took, took * 1e6 / pods);
+    object_unref(o);
+    snapshot_release(&s);
+    MAP_RELEASE_WITH(&claims, object_unref);
+}
+
 /* As the scheduler takes pods in: it keeps what they take, and its cache that it saw them. */
 static void memory(int nodes, int pods)
 {
@@ -173,6 +222,8 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < ARRAY_LEN(sorts); i++)
         if (argc <= 3 || strcmp(argv[3], sorts[i].name) == 0)
             run(&sorts[i], nodes, pods);
+    if (argc <= 3 || strcmp(argv[3], "one claim") == 0)
+        with_claims(nodes, pods);
     if (argc > 3 && strcmp(argv[3], "memory") == 0)
         memory(nodes, pods);
     return 0;

@@ -20,7 +20,7 @@ void fake_view_init(struct fake_view *v)
     v->caches = mem_zalloc(resource_cache_count() * sizeof v->caches[0]);
     for (size_t i = 0; i < resource_cache_count(); i++)
         if (resource_at(i)->seen != NULL)
-            v->caches[i] = (struct cache){.indexed = true, .selects = resource_at(i)->seen->selects};
+            v->caches[i] = (struct cache){.indexed = true, .selects = resource_at(i)->seen->selects, .references = resource_at(i)->seen->references};
 }
 
 void fake_view_release(struct fake_view *v)

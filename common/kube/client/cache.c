@@ -23,7 +23,7 @@ struct place {
     struct selector selector;
     bool selects;
     size_t term; /* the selector term that indexes it; the number of terms if none does */
-    size_t count;
+    size_t count, plain; /* the sets from `plain` on are those of references */
     struct membership in[];
 };
 
@@ -45,6 +45,7 @@ static const struct slice none = {0};
 #define SORT_NAMESPACE 'n'
 #define SORT_NODE 'h'
 #define SORT_CLAIM 'c'
+#define SORT_REFERENCE 'r'
 #define SORT_LABEL 'l'
 #define SORT_SELECTOR 's' /* indexed by a label that it requires */
 #define SORT_VAGUE 'v'    /* a selector that requires no label value */
@@ -156,9 +157,21 @@ static void choose_term(struct cache *c, struct place *p)
     p->term = best;
 }
 
+static struct buf references_of(const struct cache *c, const struct object *o)
+{
+    struct buf all = {0};
+    if (c->references != NULL)
+        c->references(o, &all);
+    return all;
+}
+
 static void enter(struct cache *c, struct object *o)
 {
-    size_t count = (size_t)o->owner_count + o->label_count + o->claim_count + 3;
+    const size_t plain = (size_t)o->owner_count + o->label_count + o->claim_count + 3;
+    struct buf references = references_of(c, o);
+    size_t count = plain;
+    for (struct slice rest = buf_slice(&references); rest.size > 0; count++)
+        (void)slice_cut(&rest, '\n');
     struct place *p = mem_zalloc(sizeof *p + count * sizeof p->in[0]);
     struct slice key;
     p->object = o;
@@ -169,23 +182,35 @@ static void enter(struct cache *c, struct object *o)
     for (size_t n = 0; nth_key(c, p, n, &key); n++)
         if (key.size > 0)
             join(c, p, n, key);
+    struct slice rest = buf_slice(&references);
+    for (size_t n = p->plain = plain; n < count; n++)
+        join(c, p, n, key_of(&c->scratch, SORT_REFERENCE, slice_cut(&rest, '\n'), none, none));
+    buf_release(&references);
     o->place = p;
+}
+
+static void leave_set(struct cache *c, struct membership *m, struct slice key)
+{
+    if (m->set == NULL)
+        return;
+    list_remove(&m->link);
+    if (--m->set->count == 0) {
+        map_remove(&c->sets, key);
+        mem_free(m->set);
+    }
 }
 
 static void leave(struct cache *c, struct object *o)
 {
     struct place *p = o->place;
     struct slice key;
-    for (size_t n = 0; nth_key(c, p, n, &key); n++) {
-        struct cache_set *set = p->in[n].set;
-        if (set == NULL)
-            continue;
-        list_remove(&p->in[n].link);
-        if (--set->count == 0) {
-            map_remove(&c->sets, key);
-            mem_free(set);
-        }
-    }
+    struct buf references = p->count > p->plain ? references_of(c, o) : (struct buf){0};
+    struct slice rest = buf_slice(&references);
+    for (size_t n = 0; nth_key(c, p, n, &key); n++)
+        leave_set(c, &p->in[n], key);
+    for (size_t n = p->plain; n < p->count; n++)
+        leave_set(c, &p->in[n], key_of(&c->scratch, SORT_REFERENCE, slice_cut(&rest, '\n'), none, none));
+    buf_release(&references);
     selector_release(&p->selector);
     mem_free(p);
     o->place = NULL;
@@ -209,6 +234,16 @@ static bool same_sets(const struct object *a, const struct object *b)
     return true;
 }
 
+static bool same_references(const struct cache *c, const struct object *old, const struct object *new)
+{
+    const struct place *p = old->place;
+    struct buf before = p->count > p->plain ? references_of(c, old) : (struct buf){0}, now = references_of(c, new);
+    const bool same = slice_equal(buf_slice(&before), buf_slice(&now));
+    buf_release(&before);
+    buf_release(&now);
+    return same;
+}
+
 struct object *cache_get(const struct cache *c, struct slice key) { return map_get(&c->objects, key); }
 
 struct object *cache_put(struct cache *c, struct object *o)
@@ -217,7 +252,7 @@ struct object *cache_put(struct cache *c, struct object *o)
     struct object *old = map_put(&c->objects, slice_str(o->key), o);
     if (!c->indexed)
         return old;
-    if (old != NULL && same_sets(old, o)) {
+    if (old != NULL && same_sets(old, o) && same_references(c, old, o)) {
         struct place *p = old->place;
         p->object = o;
         o->place = p;
@@ -293,6 +328,11 @@ void cache_in(const struct cache *c, struct slice namespace, cache_each_fn *each
 void cache_on_node(const struct cache *c, struct slice node, cache_each_fn *each, void *arg)
 {
     each_of(c, SORT_NODE, node, each, arg);
+}
+
+void cache_referring(const struct cache *c, struct slice reference, cache_each_fn *each, void *arg)
+{
+    each_of(c, SORT_REFERENCE, reference, each, arg);
 }
 
 void cache_claiming(const struct cache *c, struct slice namespace, struct slice claim, cache_each_fn *each, void *arg)

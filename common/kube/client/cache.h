@@ -1,5 +1,5 @@
-/* The objects of one resource, by key and with indexes by owner, namespace, node, PersistentVolumeClaim, label and
- * selector. Informers fill it. Every change updates the indexes, at no cost if the indexed fields are unchanged. */
+/* The objects of one resource, by key and with indexes by owner, namespace, node, PersistentVolumeClaim, label,
+ * selector and reference. Informers fill it. Every change updates the indexes, at no cost if the indexed fields are unchanged. */
 #ifndef COMMON_KUBE_CLIENT_CACHE_H
 #define COMMON_KUBE_CLIENT_CACHE_H
 
@@ -12,6 +12,9 @@ struct selector;
 /* The form of the resource's spec.selector, if it has one. */
 enum cache_selects { CACHE_SELECTS_NOTHING, CACHE_SELECTS_BY_MAP, CACHE_SELECTS_BY_SELECTOR };
 
+/* Appends the names under which cache_referring finds the object, each followed by a line break. */
+typedef void cache_references_fn(const struct object *o, struct buf *out);
+
 /* A zeroed cache is empty and has no indexes. It supports only cache_get, cache_put, cache_remove and cache_each. */
 struct cache {
     struct map objects; /* key → struct object * */
@@ -19,6 +22,7 @@ struct cache {
     struct buf scratch;
     bool indexed;
     enum cache_selects selects;
+    cache_references_fn *references; /* NULL: objects have none */
 };
 
 typedef void cache_each_fn(void *arg, struct object *o);
@@ -40,6 +44,7 @@ size_t cache_count_in(const struct cache *c, struct slice namespace);
 void cache_on_node(const struct cache *c, struct slice node, cache_each_fn *each, void *arg);
 /* Pods that use a PersistentVolumeClaim, or PersistentVolumes that are for it. */
 void cache_claiming(const struct cache *c, struct slice namespace, struct slice claim, cache_each_fn *each, void *arg);
+void cache_referring(const struct cache *c, struct slice reference, cache_each_fn *each, void *arg);
 /* The objects in a namespace whose labels match. */
 void cache_matching(const struct cache *c, struct slice namespace, const struct selector *s, cache_each_fn *each,
                     void *arg);

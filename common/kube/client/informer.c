@@ -42,7 +42,7 @@ struct informer {
     struct cache cache;
     struct sightings seen; /* of objects that have passed */
     enum informer_state state;
-    bool synced, relist;
+    bool synced, relist, absent;
     char *version;                     /* all up to it was seen */
     char *list_version, *continuation; /* of the list under way; the next page's, NULL: there is none */
     unsigned retry_ms;
@@ -296,6 +296,22 @@ static void judge_size(struct informer *i, size_t bytes)
     i->limit = (unsigned)MAX(MIN(MIN(fits, (uint64_t)i->limit * 4), (uint64_t)INFORMER_PAGE_MAX), (uint64_t)1);
 }
 
+static bool is_unserved(const struct informer *i, int status)
+{
+    return i->options.absent != NULL && (status == ERR_NOT_FOUND || status == ERR_FORBIDDEN);
+}
+
+static void await_resource(struct informer *i, const struct err *why)
+{
+    i->retry_ms = INFORMER_RETRY_MAX_MS;
+    pause_then(i, true);
+    if (i->absent || i->synced)
+        return;
+    i->absent = true;
+    log_info(i->env->log, "resource is not served yet", "path=%s reason=\"%s\"", i->path, why->message);
+    i->options.absent(i->options.arg);
+}
+
 static void listed(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct informer *i = call->data;
@@ -306,6 +322,8 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
         i->limit = MAX(i->limit / 8, 1u);
         log_info(i->env->log, "list page is too large, retrying with a smaller limit", "path=%s next_limit=%u", i->path, i->limit);
         list_next(i);
+    } else if (is_unserved(i, status)) {
+        await_resource(i, why);
     } else if (status != 0 || body.size == 0) {
         list_is_bad(i, status != 0 ? why->message : "nothing came");
     } else {
@@ -383,7 +401,7 @@ static void watch_closed(struct kube_stream *s, int status, const struct err *wh
     if (i->state != INFORMER_WATCHING)
         end_if_closing(i);
     else
-        pause_then(i, i->relist || status == ERR_EXPIRED);
+        pause_then(i, i->relist || status == ERR_EXPIRED || is_unserved(i, status));
 }
 
 static void watch(struct informer *i)
@@ -451,6 +469,7 @@ struct informer *informer_new(struct kube_client *c, const struct informer_optio
     i->options = *o;
     i->cache.indexed = o->indexed;
     i->cache.selects = o->selects;
+    i->cache.references = o->references;
     i->path = mem_strdup(o->path);
     i->selectors = encode_selectors(o);
     i->retry_ms = INFORMER_RETRY_MIN_MS;
@@ -466,6 +485,7 @@ struct informer *informer_new(struct kube_client *c, const struct informer_optio
 }
 
 bool informer_synced(const struct informer *i) { return i->synced; }
+bool informer_is_absent(const struct informer *i) { return i->absent; }
 struct object *informer_get(const struct informer *i, struct slice key) { return cache_get(&i->cache, key); }
 
 uint64_t informer_version(const struct informer *i)

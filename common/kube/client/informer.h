@@ -31,11 +31,16 @@ struct informer_options {
     /* After each change of the cache; `old` or `new` is NULL for an addition or a removal. Borrowed. */
     void (*changed)(void *arg, struct object *old, struct object *new);
     void (*synced)(void *arg); /* once, after the first complete list */
+    /* For a resource that older API servers do not have, or forbid: once, if that is the response before the first list.
+     * The informer keeps asking without warnings. NULL: every API server has it. */
+    void (*absent)(void *arg);
+    cache_references_fn *references;
     void *arg;
 };
 
 struct informer *informer_new(struct kube_client *c, const struct informer_options *o);
 bool informer_synced(const struct informer *i);
+bool informer_is_absent(const struct informer *i); /* `absent` was called, also if it is synced by now */
 struct object *informer_get(const struct informer *i,
                             struct slice key); /* "namespace/name"; borrowed, NULL when absent */
 /* Every change up to this resourceVersion has been seen; 0 before the first list. */

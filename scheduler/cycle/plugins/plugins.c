@@ -17,6 +17,8 @@ static const struct plugin *const plugins[] = {
     &plugin_volume_zone,
     &plugin_spread,
     &plugin_pod_affinity,
+    &plugin_declared_features,
+    &plugin_dynamic_resources,
     &plugin_resources_balance,
     &plugin_image_locality,
     &plugin_extender, /* after all filters of ours */

@@ -8,7 +8,8 @@
 /* Who requests nothing fits where too much is taken already. */
 static bool lacks(const struct cycle *c, const struct node_info *node, const struct need *want)
 {
-    return want->value > 0 && want->value > table_free(c->table, node->slot, want->kind);
+    return want->value > 0 && want->value > table_free(c->table, node->slot, want->kind) &&
+           !pod_gets_devices(c->pod, (size_t)(want - c->pod->requests.all), c->table, node->slot);
 }
 
 static bool fits(struct cycle *c, void *state, const struct node_info *node)

@@ -1,0 +1,112 @@
+/* References of dynamic resource allocation; see references.h. */
+#include "common/base.h"
+
+#include "controllers/framework/references.h"
+
+#include "common/encoding/json_scan.h"
+#include "common/kube/fields.h"
+#include "common/kube/resource_claim.h"
+
+#include <stdlib.h>
+
+static bool mentions(const struct object *o, const char *text) { return strstr(o->json->data, text) != NULL; }
+
+bool pod_has_resource_claims(const struct object *pod) { return mentions(pod, "esourceClaim"); }
+
+struct listing {
+    const struct object *pod;
+    struct buf *out;
+};
+
+static void put(struct listing *l, enum reference sort, struct slice name)
+{
+    if (name.size > 0)
+        buf_printf(l->out, "%c%.*s/%.*s\n", sort, SLICE_ARGS(l->pod->namespace), SLICE_ARGS(name));
+}
+
+static void put_reference(void *arg, const struct claim_reference *r)
+{
+    put(arg, TO_CLAIM, r->name);
+    put(arg, TO_TEMPLATE, r->template);
+}
+
+void references_of_pod(const struct object *o, struct buf *out)
+{
+    if (!pod_has_resource_claims(o))
+        return;
+    struct json_doc *d = json_doc_new();
+    const struct json *pod = object_tree(o, d);
+    struct listing l = {o, out};
+    resource_claim_references(pod, put_reference, &l);
+    put(&l, TO_CLAIM, resource_claim_extended(pod));
+    json_doc_free(d);
+}
+
+void references_of_claim(const struct object *o, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *status = json_get(object_tree(o, d), "status");
+    for (struct json_iterator i = json_iterate(json_get(status, "reservedFor")); json_next(&i);)
+        buf_printf(out, "%c%.*s\n", TO_CONSUMER, SLICE_ARGS(json_string_at(i.value, "uid")));
+    for (struct json_iterator i = json_iterate(json_at(status, "allocation.devices.results")); json_next(&i);)
+        buf_printf(out, "%c%.*s/%.*s\n", TO_POOL, SLICE_ARGS(json_string_at(i.value, "driver")), SLICE_ARGS(json_string_at(i.value, "pool")));
+    json_doc_free(d);
+}
+
+static struct slice text_at(const struct object *o, const char *path)
+{
+    struct slice text = {0};
+    (void)json_pick(bytes_slice(o->json), &path, 1, &text, NULL); /* the cache has checked it */
+    return text;
+}
+
+char *slice_pool(const struct object *slice)
+{
+    return mem_printf("%.*s/%.*s", SLICE_ARGS(json_unquoted(text_at(slice, "spec.driver"))), SLICE_ARGS(json_unquoted(text_at(slice, "spec.pool.name"))));
+}
+
+int64_t slice_generation(const struct object *slice)
+{
+    const struct slice text = text_at(slice, "spec.pool.generation");
+    return text.size == 0 ? 0 : strtoll(text.data, NULL, 10);
+}
+
+void references_of_slice(const struct object *o, struct buf *out)
+{
+    char *pool = slice_pool(o);
+    buf_printf(out, "%c%s\n", TO_POOL, pool);
+    if (mentions(o, "\"NoExecute\""))
+        buf_printf(out, "%c%s\n", TO_TAINTED_POOL, pool);
+    mem_free(pool);
+}
+
+void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name, cache_each_fn *each, void *arg)
+{
+    const struct cache *c = v->cache(v, resource);
+    if (c == NULL || c->objects.size == 0)
+        return;
+    char *reference = mem_printf("%c%s", sort, name);
+    cache_referring(c, slice_str(reference), each, arg);
+    mem_free(reference);
+}
+
+void pod_each_resource_claim(const struct view *v, const struct object *pod, cache_each_fn *each, void *arg)
+{
+    struct buf all = {0};
+    references_of_pod(pod, &all);
+    for (struct slice rest = buf_slice(&all); rest.size > 0;) {
+        const struct slice one = slice_cut(&rest, '\n');
+        struct object *claim = one.size > 0 && one.data[0] == TO_CLAIM ? view_get(v, RESOURCE_CLAIMS, slice_from(one, 1)) : NULL;
+        if (claim != NULL)
+            each(arg, claim);
+    }
+    buf_release(&all);
+}
+
+bool pod_may_use_claim(const struct object *pod, const struct object *claim)
+{
+    struct json_doc *d = json_doc_new();
+    const bool named = json_find(json_at(object_tree(pod, d), "spec.resourceClaims"), "resourceClaimName", claim->name) != NULL;
+    json_doc_free(d);
+    return named || (claim->controller_uid != NULL && strcmp(claim->controller_uid, pod->uid) == 0);
+}

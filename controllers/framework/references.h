@@ -1,0 +1,31 @@
+/* The references between pods, ResourceClaims, their templates and ResourceSlices. resource.c has the caches index them,
+ * and the controllers of devices follow them. Pure. */
+#ifndef CONTROLLERS_FRAMEWORK_REFERENCES_H
+#define CONTROLLERS_FRAMEWORK_REFERENCES_H
+
+#include "common/base.h"
+#include "controllers/framework/view.h"
+
+#define RESOURCE_CLAIMS "resourceclaims.resource.k8s.io"
+#define CLAIM_TEMPLATES "resourceclaimtemplates.resource.k8s.io"
+#define RESOURCE_SLICES "resourceslices.resource.k8s.io"
+
+enum reference {
+    TO_CLAIM = 'c',       /* from a pod, by key */
+    TO_TEMPLATE = 't',    /* from a pod, by key */
+    TO_CONSUMER = 'u',    /* from a claim, by uid */
+    TO_POOL = 'p',        /* from a claim or a slice, by "driver/pool" */
+    TO_TAINTED_POOL = 'x' /* the same, from a slice that may have a NoExecute taint */
+};
+
+cache_references_fn references_of_pod, references_of_claim, references_of_slice;
+void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name, cache_each_fn *each, void *arg);
+
+bool pod_has_resource_claims(const struct object *pod); /* a quick test, which a label can make true */
+void pod_each_resource_claim(const struct view *v, const struct object *pod, cache_each_fn *each, void *arg);
+/* True if the pod's spec names the claim, or the claim was generated for the pod. */
+bool pod_may_use_claim(const struct object *pod, const struct object *claim);
+char *slice_pool(const struct object *slice); /* "driver/pool"; the caller frees it */
+int64_t slice_generation(const struct object *slice);
+
+#endif
