@@ -76,10 +76,12 @@ static void create(struct making *m, const struct claim_reference *r)
     const char *key = arena_printf(&p->arena, "%.*s/%.*s", SLICE_ARGS(m->pod->namespace), SLICE_ARGS(r->template));
     const struct object *template = view_get(m->view, CLAIM_TEMPLATES, slice_str(key));
     if (template == NULL) {
-        plan_event_once(p, about, COMPONENT, "Warning", FAILED,
-                        arena_printf(&p->arena, "%sresource claim template \"%.*s\": resourceclaimtemplate.resource.k8s.io \"%.*s\" not found",
-                                     what, SLICE_ARGS(r->template), SLICE_ARGS(r->template)),
-                        m->view->wall_us);
+        plan_event_once(
+            p, about, COMPONENT, "Warning", FAILED,
+            arena_printf(&p->arena,
+                         "%sresource claim template \"%.*s\": resourceclaimtemplate.resource.k8s.io \"%.*s\" not found",
+                         what, SLICE_ARGS(r->template), SLICE_ARGS(r->template)),
+            m->view->wall_us);
         return;
     }
     /* The template's spec has the claim's metadata and spec. */

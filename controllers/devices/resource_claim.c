@@ -42,7 +42,9 @@ struct tending {
 
 static const struct object *pod_named(const struct tending *t, struct slice name)
 {
-    return view_get(t->view, "pods", slice_str(arena_printf(&t->plan->arena, "%.*s/%.*s", SLICE_ARGS(t->claim->namespace), SLICE_ARGS(name))));
+    return view_get(
+        t->view, "pods",
+        slice_str(arena_printf(&t->plan->arena, "%.*s/%.*s", SLICE_ARGS(t->claim->namespace), SLICE_ARGS(name))));
 }
 
 static void write_status(struct tending *t)
@@ -67,7 +69,8 @@ static bool release(struct tending *t, bool missing)
         const bool cached = pod != NULL && slice_is(uid, pod->uid);
         if (missing ? cached : !cached || !is_done(pod))
             continue;
-        gone[count++] = (struct plan_owner){resource_path(&t->plan->arena, resource_find("pods"), t->claim->namespace, name, NULL), uid.data};
+        gone[count++] = (struct plan_owner){
+            resource_path(&t->plan->arena, resource_find("pods"), t->claim->namespace, name, NULL), uid.data};
         json_iterator_remove(&i);
     }
     if (count > 0)
@@ -84,8 +87,10 @@ static void see_user(void *arg, struct object *pod)
     if (pod->deleting || pod->ended)
         return;
     t->awaited |= pod->node.size == 0;
-    if (pod->node.size == 0 || json_get(t->status, "allocation") == NULL || resource_claim_is_reserved_for(t->tree, pod->uid) ||
-        json_size(json_get(t->status, "reservedFor")) >= RESOURCE_CLAIM_CONSUMERS_MAX || !pod_may_use_claim(pod, t->claim))
+    if (pod->node.size == 0 || json_get(t->status, "allocation") == NULL ||
+        resource_claim_is_reserved_for(t->tree, pod->uid) ||
+        json_size(json_get(t->status, "reservedFor")) >= RESOURCE_CLAIM_CONSUMERS_MAX ||
+        !pod_may_use_claim(pod, t->claim))
         return;
     resource_claim_reserve(t->plan->doc, t->status, pod->name, pod->uid);
     t->reserved = true;

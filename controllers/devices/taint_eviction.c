@@ -97,7 +97,8 @@ static void see_tainted(void *arg, struct object *slice)
     struct judging *j = arg;
     if (slice_generation(slice) != j->generation)
         return;
-    const struct json *device = json_find(json_at(object_tree(slice, j->doc), "spec.devices"), "name", json_string_at(j->result, "device"));
+    const struct json *device =
+        json_find(json_at(object_tree(slice, j->doc), "spec.devices"), "name", json_string_at(j->result, "device"));
     for (struct json_iterator i = json_iterate(json_get(device, "taints")); json_next(&i);)
         if (taint_has_effect(i.value, "NoExecute"))
             j->when_us = MIN(j->when_us, deadline(j, i.value, slice->seen_us));
@@ -110,7 +111,8 @@ static void see_claim(void *arg, struct object *o)
     if (!resource_claim_is_reserved_for(claim, j->pod->uid))
         return;
     for (struct json_iterator i = json_iterate(json_at(claim, "status.allocation.devices.results")); json_next(&i);) {
-        char *pool = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(i.value, "driver")), SLICE_ARGS(json_string_at(i.value, "pool")));
+        char *pool = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(i.value, "driver")),
+                                SLICE_ARGS(json_string_at(i.value, "pool")));
         size_t tainted = 0;
         j->result = i.value;
         j->generation = INT64_MIN;
@@ -137,8 +139,8 @@ static void eviction_reconcile(const struct view *v, struct slice key, struct pl
                         "Device Taint manager: deleting due to NoExecute taint");
     plan_delete(plan, "pods", pod->namespace, pod->name, pod->uid);
     plan_waits(plan);
-    plan_event(plan, plan_about(plan, "pods", pod), "device-taint-eviction-controller", "Normal", "DeviceTaintManagerEviction",
-               "Marking for deletion", v->wall_us);
+    plan_event(plan, plan_about(plan, "pods", pod), "device-taint-eviction-controller", "Normal",
+               "DeviceTaintManagerEviction", "Marking for deletion", v->wall_us);
 }
 
 const struct controller controller_device_taint_eviction = {

@@ -49,7 +49,8 @@ void references_of_claim(const struct object *o, struct buf *out)
     for (struct json_iterator i = json_iterate(json_get(status, "reservedFor")); json_next(&i);)
         buf_printf(out, "%c%.*s\n", TO_CONSUMER, SLICE_ARGS(json_string_at(i.value, "uid")));
     for (struct json_iterator i = json_iterate(json_at(status, "allocation.devices.results")); json_next(&i);)
-        buf_printf(out, "%c%.*s/%.*s\n", TO_POOL, SLICE_ARGS(json_string_at(i.value, "driver")), SLICE_ARGS(json_string_at(i.value, "pool")));
+        buf_printf(out, "%c%.*s/%.*s\n", TO_POOL, SLICE_ARGS(json_string_at(i.value, "driver")),
+                   SLICE_ARGS(json_string_at(i.value, "pool")));
     json_doc_free(d);
 }
 
@@ -62,7 +63,8 @@ static struct slice text_at(const struct object *o, const char *path)
 
 char *slice_pool(const struct object *slice)
 {
-    return mem_printf("%.*s/%.*s", SLICE_ARGS(json_unquoted(text_at(slice, "spec.driver"))), SLICE_ARGS(json_unquoted(text_at(slice, "spec.pool.name"))));
+    return mem_printf("%.*s/%.*s", SLICE_ARGS(json_unquoted(text_at(slice, "spec.driver"))),
+                      SLICE_ARGS(json_unquoted(text_at(slice, "spec.pool.name"))));
 }
 
 int64_t slice_generation(const struct object *slice)
@@ -80,7 +82,8 @@ void references_of_slice(const struct object *o, struct buf *out)
     mem_free(pool);
 }
 
-void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name, cache_each_fn *each, void *arg)
+void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,
+                    cache_each_fn *each, void *arg)
 {
     const struct cache *c = v->cache(v, resource);
     if (c == NULL || c->objects.size == 0)
@@ -96,7 +99,8 @@ void pod_each_resource_claim(const struct view *v, const struct object *pod, cac
     references_of_pod(pod, &all);
     for (struct slice rest = buf_slice(&all); rest.size > 0;) {
         const struct slice one = slice_cut(&rest, '\n');
-        struct object *claim = one.size > 0 && one.data[0] == TO_CLAIM ? view_get(v, RESOURCE_CLAIMS, slice_from(one, 1)) : NULL;
+        struct object *claim =
+            one.size > 0 && one.data[0] == TO_CLAIM ? view_get(v, RESOURCE_CLAIMS, slice_from(one, 1)) : NULL;
         if (claim != NULL)
             each(arg, claim);
     }
@@ -106,7 +110,8 @@ void pod_each_resource_claim(const struct view *v, const struct object *pod, cac
 bool pod_may_use_claim(const struct object *pod, const struct object *claim)
 {
     struct json_doc *d = json_doc_new();
-    const bool named = json_find(json_at(object_tree(pod, d), "spec.resourceClaims"), "resourceClaimName", claim->name) != NULL;
+    const bool named =
+        json_find(json_at(object_tree(pod, d), "spec.resourceClaims"), "resourceClaimName", claim->name) != NULL;
     json_doc_free(d);
     return named || (claim->controller_uid != NULL && strcmp(claim->controller_uid, pod->uid) == 0);
 }

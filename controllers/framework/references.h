@@ -8,6 +8,7 @@
 
 #define RESOURCE_CLAIMS "resourceclaims.resource.k8s.io"
 #define CLAIM_TEMPLATES "resourceclaimtemplates.resource.k8s.io"
+#define DEVICE_CLASSES "deviceclasses.resource.k8s.io"
 #define RESOURCE_SLICES "resourceslices.resource.k8s.io"
 
 enum reference {
@@ -19,7 +20,8 @@ enum reference {
 };
 
 cache_references_fn references_of_pod, references_of_claim, references_of_slice;
-void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name, cache_each_fn *each, void *arg);
+void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,
+                    cache_each_fn *each, void *arg);
 
 bool pod_has_resource_claims(const struct object *pod); /* a quick test, which a label can make true */
 void pod_each_resource_claim(const struct view *v, const struct object *pod, cache_each_fn *each, void *arg);

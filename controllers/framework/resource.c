@@ -42,6 +42,7 @@ static const struct resource resources[] = {
      "apiextensions.k8s.io/v1", "CustomResourceDefinition", false, &metadata},
     {"daemonsets.apps", "/apis/apps/v1", "daemonsets", "apps/v1", "DaemonSet", true, &selecting},
     {"deployments.apps", "/apis/apps/v1", "deployments", "apps/v1", "Deployment", true, &selecting},
+    {DEVICE_CLASSES, RESOURCE_API, "deviceclasses", "resource.k8s.io/v1", "DeviceClass", false, &late},
     {"endpoints", "/api/v1", "endpoints", "v1", "Endpoints", true, &whole},
     {"endpointslices.discovery.k8s.io", "/apis/discovery.k8s.io/v1", "endpointslices", "discovery.k8s.io/v1",
      "EndpointSlice", true, &whole},

@@ -6,6 +6,7 @@
 #include "common/env/clock.h"
 #include "common/kube/quota.h"
 #include "common/saturate.h"
+#include "controllers/framework/references.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
@@ -50,10 +51,19 @@ static struct slice own_resources(const struct object *pod)
 static bool counts_differently(const struct object *old, const struct object *new)
 {
     return old->ended != new->ended || old->deleting != new->deleting ||
-           !slice_equal(old->containers, new->containers) || !slice_equal(own_resources(old), own_resources(new)) || (has_deadline(new) && !has_deadline(old));
+           !slice_equal(old->containers, new->containers) || !slice_equal(own_resources(old), own_resources(new)) ||
+           (has_deadline(new) && !has_deadline(old));
+}
+
+/* A class's extendedResourceName decides what its claims count as. */
+static void all_quotas(const struct view *v, struct object *class, controller_add_fn *add, void *arg)
+{
+    (void)class;
+    view_each(v, QUOTAS, add_quota, &(struct controller_adder){add, arg});
 }
 
 static const struct controller_watch quota_watches[] = {
+    {.resource = DEVICE_CLASSES, .keys = all_quotas},
     {.resource = QUOTAS},
     {.resource = "pods", .keys = quotas_of, .matters = counts_differently},
     {.resource = "services", .keys = quotas_of},
@@ -68,7 +78,35 @@ struct counting {
     const char *resource;
     const struct json *spec;
     struct amounts *used; /* has an entry for each limit that is counted */
+    struct slice namespace;
+    const struct json **claims; /* of the namespace; read on demand */
+    size_t claim_count, claim_capacity;
 };
+
+static const struct json *get_related(const struct quota_view *view, const char *resource, struct slice name)
+{
+    const struct counting *c = view->impl;
+    if (strcmp(resource, "pods") == 0)
+        name = slice_str(arena_printf(&c->plan->arena, "%.*s/%.*s", SLICE_ARGS(c->namespace), SLICE_ARGS(name)));
+    const struct object *o = view_get(c->view, resource, name);
+    return o == NULL ? NULL : object_tree(o, c->plan->doc);
+}
+
+static void add_claim(void *arg, struct object *claim)
+{
+    struct counting *c = arg;
+    ARENA_GROW(&c->plan->arena, c->claims, c->claim_count, c->claim_capacity, (size_t)8);
+    c->claims[c->claim_count++] = object_tree(claim, c->plan->doc);
+}
+
+static size_t list_claims(const struct quota_view *view, const struct json *const **ret)
+{
+    struct counting *c = view->impl;
+    if (c->claims == NULL)
+        view_in(c->view, RESOURCE_CLAIMS, c->namespace, add_claim, c);
+    *ret = c->claims;
+    return c->claim_count;
+}
 
 /* A pod that is stuck in its termination stops counting a grace period after its deadline, and nothing reports that. */
 static void await_expiry(struct counting *c, const struct json *pod)
@@ -87,7 +125,8 @@ static void count(void *arg, struct object *o)
 {
     struct counting *c = arg;
     struct json_doc *d = json_doc_new();
-    struct quota_object one = {.resource = c->resource, .now_us = c->view->wall_us};
+    const struct quota_view related = {get_related, list_claims, c};
+    struct quota_object one = {.view = &related, .resource = c->resource, .now_us = c->view->wall_us};
     if (!quota_counts_objects_alone(c->resource))
         one.tree = object_tree(o, d);
     if (o->deleting && !o->ended && strcmp(c->resource, "pods") == 0)
@@ -160,7 +199,8 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
         return;
     const struct json *quota = object_tree(o, plan->doc), *hard = json_at(quota, "spec.hard");
     struct amounts used = {.memory = &plan->arena};
-    struct counting c = {v, plan, NULL, json_get(quota, "spec"), &used};
+    struct counting c = {
+        .view = v, .plan = plan, .spec = json_get(quota, "spec"), .used = &used, .namespace = o->namespace};
     for (size_t i = 0; i < resources_count(v->resources); i++) {
         const struct resource *r = resources_at(v->resources, i);
         if (!r->namespaced || r->seen == NULL || r->seen->every_ms > 0 || !is_bounded(hard, r->name) ||

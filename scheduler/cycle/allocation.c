@@ -31,7 +31,8 @@ static void add_share(struct json_doc *d, struct json *result, const struct devi
             continue; /* the search has checked it */
         buf_reset(&text);
         quantity_print(amount, &text);
-        json_set_slice(d, json_ensure_object(d, result, "consumedCapacity"), i.key, json_new_string(d, buf_slice(&text)));
+        json_set_slice(d, json_ensure_object(d, result, "consumedCapacity"), i.key,
+                       json_new_string(d, buf_slice(&text)));
     }
     buf_release(&text);
 }
@@ -71,7 +72,8 @@ static void add_configs(struct json_doc *d, struct json *devices, const struct d
         size_t first = 0;
         while (chosen[first]->class != chosen[n]->class)
             first++;
-        for (struct json_iterator i = json_iterate(json_get(chosen[n]->class->spec, "config")); first == n && json_next(&i);) {
+        for (struct json_iterator i = json_iterate(json_get(chosen[n]->class->spec, "config"));
+             first == n && json_next(&i);) {
             struct json *requests = json_ensure_array(d, add_config(d, devices, "FromClass", i.value), "requests");
             for (size_t k = n; k < count; k++)
                 if (chosen[k]->class == chosen[n]->class)
@@ -101,7 +103,8 @@ static struct json *term_of_node(struct json_doc *d, const char *node)
 static void narrow(struct json_doc *d, struct json *term, const struct json *selector, struct map *seen)
 {
     struct buf text = {0};
-    for (struct json_iterator list = json_iterate(json_element(json_get(selector, "nodeSelectorTerms"), 0)); json_next(&list);)
+    for (struct json_iterator list = json_iterate(json_element(json_get(selector, "nodeSelectorTerms"), 0));
+         json_next(&list);)
         for (struct json_iterator i = json_iterate(list.value); json_next(&i);) {
             buf_reset(&text);
             buf_append_slice(&text, list.key);
@@ -300,7 +303,8 @@ static int by_request(const void *a, const void *b)
 struct json *extended_claim_spec(struct json_doc *d, const struct json *pod, const struct extended_resource *all,
                                  size_t count, struct json **ret_mappings)
 {
-    struct json *spec = json_new_object(d), *list = json_ensure_array(d, json_ensure_object(d, spec, "devices"), "requests");
+    struct json *spec = json_new_object(d),
+                *list = json_ensure_array(d, json_ensure_object(d, spec, "devices"), "requests");
     struct portions requests = {0};
     *ret_mappings = json_new_array(d);
     for (size_t i = 0; i < count; i++)

@@ -79,7 +79,8 @@ static void begin(struct allocator *a, const struct node_info *node)
     device_host_sort(own);
     device_host_sort(roaming);
     for (size_t i = 0, k = 0; i < own->count || k < roaming->count;) {
-        const bool first = k == roaming->count || (i < own->count && device_slice_order(own->slices[i], roaming->slices[k]) < 0);
+        const bool first =
+            k == roaming->count || (i < own->count && device_slice_order(own->slices[i], roaming->slices[k]) < 0);
         gather_slice(a, first ? own->slices[i++] : roaming->slices[k++]);
     }
     spend(a, 2 * STEPS_LOOKUP);
@@ -156,7 +157,8 @@ static bool selects(struct allocator *a, const struct device_option *o, const st
     const char *error = o->selectors[*ret_last].filter->error;
     a->stop = SEARCH_ERROR;
     if (*ret_last < o->class_selector_count)
-        (void)err_set(&a->error, ERR_INVALID, "class %.*s: selector #%zu: %s", SLICE_ARGS(o->class->name), *ret_last, error);
+        (void)err_set(&a->error, ERR_INVALID, "class %.*s: selector #%zu: %s", SLICE_ARGS(o->class->name), *ret_last,
+                      error);
     else
         (void)err_set(&a->error, ERR_INVALID, "claim %s: selector #%zu: %s", o->claim->key,
                       *ret_last - o->class_selector_count, error);
@@ -284,14 +286,16 @@ static bool may_serve_later(struct allocator *a, size_t first, struct device *d)
 }
 
 /* True if the rest of this request or a later one lacks devices, alone or all together. */
-static bool is_hopeless(struct allocator *a, size_t request, const struct device_option *o, size_t left, struct cursor at)
+static bool is_hopeless(struct allocator *a, size_t request, const struct device_option *o, size_t left,
+                        struct cursor at)
 {
     if (a->retreats < RETREATS_BEFORE_LOOKAHEAD)
         return false;
     if (!has_enough(a, o, left, at))
         return true;
     size_t total = o->admin ? 0 : left;
-    for (const struct device_request *r = a->demand->requests + request + 1; r < a->demand->requests + a->demand->count; r++) {
+    for (const struct device_request *r = a->demand->requests + request + 1; r < a->demand->requests + a->demand->count;
+         r++) {
         size_t least = SIZE_MAX;
         for (const struct device_option *later = r->options; later < r->options + r->count; later++) {
             const size_t count = MAX(later->count, (size_t)1), exclusive = later->admin ? 0 : count;
@@ -406,7 +410,8 @@ static bool satisfy_from(struct allocator *a, size_t request)
     return false;
 }
 
-enum search_outcome allocator_search(struct allocator *a, const struct device_demand *demand, const struct node_info *node)
+enum search_outcome allocator_search(struct allocator *a, const struct device_demand *demand,
+                                     const struct node_info *node)
 {
     a->demand = demand;
     a->score = 0;
@@ -419,14 +424,19 @@ enum search_outcome allocator_search(struct allocator *a, const struct device_de
     return goes_on(a) && a->flawed != NULL && a->flawed->state == POOL_INVALID ? SEARCH_INVALID_POOL : a->stop;
 }
 
-bool allocator_census(struct allocator *a, const struct device_option *o, const struct node_info *node, struct device_census *ret)
+bool allocator_census(struct allocator *a, const struct device_option *o, const struct node_info *node,
+                      struct device_census *ret)
 {
     size_t refused[64] = {0}, last = 0; /* by selector: a class and a request have 32 each */
     struct cursor at = {0};
     begin(a, node);
     *ret = (struct device_census){.flawed = a->flawed};
-    size_t *const counts[] = {[NONE] = &ret->free,   [IN_USE] = &ret->in_use,                [TAINTED] = &ret->tainted,
-                              [SMALL] = &ret->small, [NO_COUNTERS] = &ret->without_counters, [CONSTRAINED] = &ret->without_attribute};
+    size_t *const counts[] = {[NONE] = &ret->free,
+                              [IN_USE] = &ret->in_use,
+                              [TAINTED] = &ret->tainted,
+                              [SMALL] = &ret->small,
+                              [NO_COUNTERS] = &ret->without_counters,
+                              [CONSTRAINED] = &ret->without_attribute};
     for (struct device *d; (d = next_device(a, &at)) != NULL;) {
         const bool matches = selects(a, o, d, &last);
         ret->devices++;

@@ -48,7 +48,8 @@ struct allocator {
     enum search_outcome stop; /* SEARCH_NOTHING while it goes on */
 };
 
-enum search_outcome allocator_search(struct allocator *a, const struct device_demand *demand, const struct node_info *node);
+enum search_outcome allocator_search(struct allocator *a, const struct device_demand *demand,
+                                     const struct node_info *node);
 
 /* Why the devices of a node do not satisfy one option, even without the other requests. Each device is counted for the
  * first test that it fails. */

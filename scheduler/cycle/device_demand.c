@@ -27,7 +27,8 @@ static int read_option(struct device_demand *d, const struct devices *devices, c
     const struct slice class = json_string_at(json, "deviceClassName");
     o->class = map_get(&devices->classes, class);
     if (o->class == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "request %s: device class %.*s does not exist", o->name, SLICE_ARGS(class));
+        return err_set(reterr, ERR_NOT_FOUND, "request %s: device class %.*s does not exist", o->name,
+                       SLICE_ARGS(class));
     if (++d->option_count > DEMAND_DEVICES_MAX)
         return err_set(reterr, ERR_INVALID, "the pod's claims have more than %d requests and subrequests",
                        DEMAND_DEVICES_MAX);
@@ -65,8 +66,9 @@ static int read_request(struct device_demand *d, const struct devices *devices, 
         r->options[n] = (struct device_option){
             .claim = claim,
             .request = name,
-            .name = ranked ? arena_printf(d->memory, "%.*s/%.*s", SLICE_ARGS(name), SLICE_ARGS(json_string_at(one, "name")))
-                           : arena_strdup(d->memory, name),
+            .name =
+                ranked ? arena_printf(d->memory, "%.*s/%.*s", SLICE_ARGS(name), SLICE_ARGS(json_string_at(one, "name")))
+                       : arena_strdup(d->memory, name),
             .score = ranked ? SUBREQUESTS_MAX - (int32_t)n : 0,
         };
         code = read_option(d, devices, one, &r->options[n], reterr);
@@ -110,8 +112,8 @@ int device_demand_add(struct device_demand *d, const struct devices *devices, co
         total += least;
     }
     if (total > RESOURCE_CLAIM_DEVICES_MAX)
-        return err_set(reterr, ERR_INVALID, "claim %s: number of requested devices %zu exceeds the claim limit of %d", key,
-                       total, RESOURCE_CLAIM_DEVICES_MAX);
+        return err_set(reterr, ERR_INVALID, "claim %s: number of requested devices %zu exceeds the claim limit of %d",
+                       key, total, RESOURCE_CLAIM_DEVICES_MAX);
     *ret = c;
     return 0;
 }
@@ -129,7 +131,8 @@ static bool round_into_range(const struct json *range, struct quantity *q)
     if (quantity_of(json_get(range, "min"), &least) && q->nano < least.nano)
         *q = least;
     else if (quantity_of(json_get(range, "step"), &step) && step.nano > 0)
-        *q = (struct quantity){least.nano + (q->nano - least.nano + step.nano - 1) / step.nano * step.nano, QUANTITY_BINARY};
+        *q = (struct quantity){least.nano + (q->nano - least.nano + step.nano - 1) / step.nano * step.nano,
+                               QUANTITY_BINARY};
     return !quantity_of(json_get(range, "max"), &most) || q->nano <= most.nano;
 }
 
@@ -154,7 +157,8 @@ bool device_option_consumes(const struct device_option *o, struct slice name, co
     if (!quantity_of(json_get_slice(o->capacity, name), &wanted)) {
         if (!quantity_of(json_get(policy, "default"), &wanted))
             wanted = total;
-    } else if (range != NULL ? !round_into_range(range, &wanted) : !round_to_value(json_get(policy, "validValues"), &wanted)) {
+    } else if (range != NULL ? !round_into_range(range, &wanted)
+                             : !round_to_value(json_get(policy, "validValues"), &wanted)) {
         return false;
     }
     if (wanted.nano < 0 || wanted.nano > total.nano) /* a negative share would add to the capacity */

@@ -153,7 +153,8 @@ static int read_device_timeout(struct profile *p, const struct json *value, stru
 {
     int64_t ns;
     if (!duration_parse_ns(json_string(value), &ns) || ns < 1000000000)
-        return err_set(reterr, ERR_INVALID, "profile %s: pluginConfig: bindingTimeout must be a duration of at least 1s", p->name);
+        return err_set(reterr, ERR_INVALID,
+                       "profile %s: pluginConfig: bindingTimeout must be a duration of at least 1s", p->name);
     p->device_timeout_ms = ns / 1000000;
     return 0;
 }

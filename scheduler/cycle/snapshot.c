@@ -257,7 +257,8 @@ static uint64_t content_of(const struct object *pod)
     static const char *const paths[] = {
         "metadata.labels",     "metadata.ownerReferences", "spec.affinity", "spec.containers",
         "spec.initContainers", "spec.overhead",            "spec.volumes", "spec.resources", "metadata.generation",
-        "status.resize",
+        "status.resize", "status.conditions", "status.containerStatuses", "status.initContainerStatuses", "status.resources",
+        "status.allocatedResources",
     };
     return content_at(pod, paths, ARRAY_LEN(paths)) * 2 + pod->deleting;
 }

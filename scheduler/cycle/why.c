@@ -397,7 +397,8 @@ const char *why_tell(struct why_teller *t, const struct object *pod, const struc
                      const struct decision *d, uint64_t now_ms)
 {
     const uint64_t like = (hash_bytes(slice_str(info->group)) * 31 + info->shape) * 31 + d->refused_by;
-    const bool own = info->claim_count + info->port_count > 0 || info->devices != NULL || d->nominated != NULL; /* not in the hash */
+    const bool own =
+        info->claim_count + info->port_count > 0 || info->devices != NULL || d->nominated != NULL; /* not in the hash */
     if (!own && t->last.size > 0 && t->like == like && now_ms - t->at_ms < WHY_SAME_MS)
         return t->last.data;
     buf_reset(&t->last);

@@ -17,7 +17,7 @@ struct waiting {
     struct told told;
     int64_t priority, generation;
     bool room, nodes, newcomers, devices; /* may help */
-    uint64_t *storage;           /* hashes of the storage objects that may help it */
+    uint64_t *storage;                    /* hashes of the storage objects that may help it */
     size_t storage_count;
 };
 

@@ -225,8 +225,10 @@ static void nominate(struct flight *f)
     f->binding.nominated = true;
     json_set_str(f->doc, json_ensure_object(f->doc, patch, "metadata"), "uid", pod->uid);
     json_set_str(f->doc, json_ensure_object(f->doc, patch, "status"), "nominatedNodeName", f->binding.node);
-    api_writes_add(&writes, kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name)),
-                   patch);
+    api_writes_add(
+        &writes,
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name)),
+        patch);
     begin_writes(f, &writes, true);
     api_writes_release(&writes);
 }
@@ -286,8 +288,9 @@ static void limit(struct timer *t)
         return;
     }
     if (f->why.code == 0)
-        (void)err_set(&f->why, ERR_TIMEOUT, f->pod.claim_count > 0 ? "binding volumes: they were not bound within ten minutes"
-                                                                   : "binding devices: they were not reserved within ten minutes");
+        (void)err_set(&f->why, ERR_TIMEOUT,
+                      f->pod.claim_count > 0 ? "binding volumes: they were not bound within ten minutes"
+                                             : "binding devices: they were not reserved within ten minutes");
     const struct err why = f->why;
     fail(f, why.code, &why);
 }

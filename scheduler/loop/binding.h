@@ -13,9 +13,9 @@ struct binding {
     struct object *pod;
     char *node;
     const struct pod_info *info;
-    bool waited;   /* binding_start returned true: it waited for PreBind or an extender */
+    bool waited;    /* binding_start returned true: it waited for PreBind or an extender */
     bool nominated; /* the pod's status.nominatedNodeName was set, because PreBind waited for others */
-    bool prepared; /* PreBind succeeded, so a failure is of the binding itself */
+    bool prepared;  /* PreBind succeeded, so a failure is of the binding itself */
 };
 
 /* The owner sets all but `all`, `waiting` and `again` before bindings_init. */
@@ -29,8 +29,9 @@ struct bindings {
     /* Called once for each binding, never inside binding_start. After a failure the pod's reservations are already
      * released. `status` is as for kube_call. ERR_CANCELED: the pod is being deleted, or the scheduler is closing. */
     void (*ended)(void *arg, const struct binding *b, int status, const struct err *why);
-    void (*awaits_devices)(void *arg, const struct binding *b); /* once, when it begins to wait for binding conditions */
-    void (*idle)(void *arg); /* after the last binding is freed */
+    void (*awaits_devices)(void *arg,
+                           const struct binding *b); /* once, when it begins to wait for binding conditions */
+    void (*idle)(void *arg);                         /* after the last binding is freed */
     void *arg;
 };
 

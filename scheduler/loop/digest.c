@@ -39,21 +39,34 @@ static void put_containers(struct buf *out, const char *name, struct slice list,
 /* For a pod that is being resized: the resources allocated to its containers. */
 static void put_given(struct buf *out, const char *name, struct slice list)
 {
-    static const char *const paths[] = {"name", "allocatedResources"};
+    static const char *const paths[] = {"name", "allocatedResources", "resources.requests"};
     struct slice one, v[ARRAY_LEN(paths)];
     if (list.size == 0)
         return;
     digest_open(out, name, '[');
     for (size_t at = 0; json_pick_element(list, &at, &one);) {
-        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[1].size == 0)
+        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[1].size + v[2].size == 0)
             continue;
         digest_separate(out);
         buf_append_char(out, '{');
         digest_put(out, "\"name\"", v[0]);
         digest_put(out, "\"allocatedResources\"", v[1]);
+        if (v[2].size > 0)
+            buf_printf(out, ",\"resources\":{\"requests\":%.*s}", SLICE_ARGS(v[2]));
         buf_append_char(out, '}');
     }
     buf_append_char(out, ']');
+}
+
+/* The condition of a resize that the node has not granted; empty: none. */
+static struct slice pending_resize(struct slice conditions)
+{
+    static const char *const path[] = {"type"};
+    struct slice one, type;
+    for (size_t at = 0; json_pick_element(conditions, &at, &one);)
+        if (json_pick(one, path, 1, &type, NULL) == 0 && slice_is(type, "\"PodResizePending\""))
+            return one;
+    return (struct slice){0};
 }
 
 /* The claim names of the pod's volumes. Most pods have none. */
@@ -123,6 +136,7 @@ void scheduler_digest(struct slice json, struct buf *out)
         REQUESTS,
         GIVEN_POD,
         IN_FORCE,
+        CONDITIONS,
         PATHS
     };
     static const char *const paths[PATHS] = {
@@ -149,13 +163,16 @@ void scheduler_digest(struct slice json, struct buf *out)
         "spec.resources",
         "status.allocatedResources",
         "status.resources",
+        "status.conditions",
     };
     struct slice v[PATHS];
     if (json_pick(json, paths, PATHS, v, NULL) != 0 || v[NODE].size <= strlen("\"\"")) {
         object_without_managers(json, out);
         return;
     }
-    const bool resizing = v[RESIZE].size > strlen("\"\"");
+    const struct slice pending = pending_resize(v[CONDITIONS]);
+    const bool resizing = v[RESIZE].size > strlen("\"\"") || pending.size > 0 ||
+                          (v[GENERATION].size > 0 && !slice_is(v[GENERATION], "1"));
     buf_append_char(out, '{');
     digest_open(out, "\"metadata\"", '{');
     digest_put(out, "\"name\"", v[NAME]);
@@ -180,6 +197,8 @@ void scheduler_digest(struct slice json, struct buf *out)
     buf_append_char(out, '}');
     digest_open(out, "\"status\"", '{');
     digest_put(out, "\"phase\"", v[PHASE]);
+    if (pending.size > 0)
+        buf_printf(out, "%s\"conditions\":[%.*s]", v[PHASE].size > 0 ? "," : "", SLICE_ARGS(pending));
     if (resizing) {
         digest_put(out, "\"resize\"", v[RESIZE]);
         digest_put(out, "\"allocatedResources\"", v[GIVEN_POD]);

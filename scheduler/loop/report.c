@@ -96,8 +96,11 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
         create_event(report);
         return;
     }
-    if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND && !(report->of_claim && status == ERR_CONFLICT))
-        log_warn(r->env->log, report->of_claim ? "cannot release a resource claim" : "cannot write an event or pod status", "reason=\"%s\"", why->message);
+    if (status != 0 && status != ERR_CANCELED && status != ERR_NOT_FOUND &&
+        !(report->of_claim && status == ERR_CONFLICT))
+        log_warn(r->env->log,
+                 report->of_claim ? "cannot release a resource claim" : "cannot write an event or pod status",
+                 "reason=\"%s\"", why->message);
     if (report->deletes != NULL && status == 0) {
         delete_victim(report);
         return;
@@ -306,7 +309,8 @@ void report_unschedulable(struct reporter *r, const struct object *pod, const ch
     struct json_doc *d = json_doc_new();
     struct json *patch = condition_patch(r, d, pod, "PodScheduled", "False", reason, message);
     if (nominated != NULL)
-        json_set(d, json_get(patch, "status"), "nominatedNodeName", nominated[0] != '\0' ? json_new_str(d, nominated) : json_new_null(d));
+        json_set(d, json_get(patch, "status"), "nominatedNodeName",
+                 nominated[0] != '\0' ? json_new_str(d, nominated) : json_new_null(d));
     send_patch(r, begin(r), pod, patch);
     json_doc_free(d);
 }

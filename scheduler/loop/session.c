@@ -352,7 +352,11 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
     const size_t taken = s->snapshot.placed.size;
     const struct placed_pod *there = map_get(&s->snapshot.placed, slice_str(new->key));
     s->backlog.pods_came |= has_node(new) && !new->ended && (there == NULL || there->assumed);
+    const bool was_there = there != NULL && !there->assumed;
+    const uint64_t content = was_there ? there->content : 0;
     snapshot_set_pod(&s->snapshot, new);
+    there = was_there ? map_get(&s->snapshot.placed, slice_str(new->key)) : NULL;
+    s->backlog.room |= there != NULL && there->generation > 1 && there->content != content && !new->deleting; /* a resize */
     if (new->deleting)
         bindings_forget(&s->bindings, slice_str(new->key));
     s->backlog.room |= s->snapshot.placed.size < taken || (is_resized(old) && !is_resized(new));

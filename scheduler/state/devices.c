@@ -463,7 +463,8 @@ bool devices_claim_changed(struct devices *d, const struct object *old, const st
     if (new != NULL)
         (void)json_pick(bytes_slice(new->json), path, 1, &text, NULL); /* the cache has checked it */
     if (text.size == 0 || text.data[0] != '{') {
-        if (before == NULL || (new != NULL && before->promise != 0 && (!before->abandoned || may_be_written(before, new))))
+        if (before == NULL ||
+            (new != NULL && before->promise != 0 && (!before->abandoned || may_be_written(before, new))))
             return false;
         holding_free(d, map_remove(&d->holdings, slice_str(key)));
         return true;

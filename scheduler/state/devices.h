@@ -132,11 +132,12 @@ void devices_release(struct devices *d);
 /* `old` or `new` may be NULL, as in an informer's callback. */
 void devices_slice_changed(struct devices *d, const struct object *old, const struct object *new);
 void devices_class_changed(struct devices *d, const struct object *old, const struct object *new);
-bool devices_claim_changed(struct devices *d, const struct object *old, const struct object *new); /* true: some are free again */
+bool devices_claim_changed(struct devices *d, const struct object *old,
+                           const struct object *new); /* true: some are free again */
 /* Brings the pools up to date. Call it before reading them. */
 void devices_settle(struct devices *d);
 
-const struct object *devices_claim(const struct devices *d, const char *key); /* NULL: none */
+const struct object *devices_claim(const struct devices *d, const char *key);                   /* NULL: none */
 const struct device_class *devices_class_of_resource(struct devices *d, struct slice resource); /* NULL: none */
 /* The order in which devices are tried: pools without binding conditions first, then by driver, pool and slice. */
 int device_slice_order(const struct device_slice *a, const struct device_slice *b);
@@ -150,7 +151,8 @@ __int128 *device_use_consumed(struct device_use *u, struct slice capacity);
 
 /* Takes `doc`, which holds the allocation. The claim must have no holding. Returns the promise's number. */
 uint64_t devices_promise(struct devices *d, const char *key, struct json_doc *doc, const struct json *allocation);
-struct device_holding *devices_promised(const struct devices *d, const char *key, uint64_t promise); /* NULL: it has ended */
+struct device_holding *devices_promised(const struct devices *d, const char *key,
+                                        uint64_t promise); /* NULL: it has ended */
 void devices_abandon(struct devices *d, const char *key, uint64_t promise);
 
 #endif

@@ -162,15 +162,18 @@ static void with_claims(int nodes, int pods)
 {
     struct map claims = {0};
     struct snapshot s = {.devices = {.served = true, .claims = &claims}};
-    struct object *o = parsed(mem_strdup("{\"metadata\":{\"name\":\"gpu\"},\"spec\":{\"selectors\":[{\"cel\":{\"expression\":"
-                                         "\"device.driver == 'example.com'\"}}]}}"));
+    struct object *o =
+        parsed(mem_strdup("{\"metadata\":{\"name\":\"gpu\"},\"spec\":{\"selectors\":[{\"cel\":{\"expression\":"
+                          "\"device.driver == 'example.com'\"}}]}}"));
     int done = 0;
     add_nodes(&s, nodes);
     devices_class_changed(&s.devices, NULL, o);
     for (int i = 0; i < nodes; i++) {
         struct buf text = {0};
-        buf_printf(&text, "{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"driver\":\"example.com\",\"nodeName\":\"node-%05d\","
-                          "\"pool\":{\"name\":\"p%d\",\"resourceSliceCount\":1},\"devices\":[", i, i, i);
+        buf_printf(&text,
+                   "{\"metadata\":{\"name\":\"s%d\"},\"spec\":{\"driver\":\"example.com\",\"nodeName\":\"node-%05d\","
+                   "\"pool\":{\"name\":\"p%d\",\"resourceSliceCount\":1},\"devices\":[",
+                   i, i, i);
         for (int n = 0; n < 8; n++)
             buf_printf(&text, "{\"name\":\"gpu-%d\"}%s", n, n < 7 ? "," : "]}}");
         object_unref(o);
@@ -180,8 +183,10 @@ static void with_claims(int nodes, int pods)
     pods = MIN(pods, nodes * 8);
     const double before = now_s();
     for (int i = 0; i < pods; i++) {
-        struct object *claim = parsed(mem_printf("{\"metadata\":{\"name\":\"c%d\",\"namespace\":\"default\"},\"spec\":{\"devices\":{"
-                                                 "\"requests\":[{\"name\":\"r\",\"exactly\":{\"deviceClassName\":\"gpu\"}}]}}}", i));
+        struct object *claim =
+            parsed(mem_printf("{\"metadata\":{\"name\":\"c%d\",\"namespace\":\"default\"},\"spec\":{\"devices\":{"
+                              "\"requests\":[{\"name\":\"r\",\"exactly\":{\"deviceClassName\":\"gpu\"}}]}}}",
+                              i));
         char *spec = mem_printf("\"resourceClaims\":[{\"name\":\"a\",\"resourceClaimName\":\"c%d\"}],", i);
         (void)map_put(&claims, slice_str(claim->key), claim);
         object_unref(o);
@@ -190,7 +195,8 @@ static void with_claims(int nodes, int pods)
         mem_free(spec);
     }
     const double took = now_s() - before;
-    printf("%-14s %6d nodes %7d pods %7d placed %9.0f/s %8.1f us\n", "one claim", nodes, pods, done, pods / took, took * 1e6 / pods);
+    printf("%-14s %6d nodes %7d pods %7d placed %9.0f/s %8.1f us\n", "one claim", nodes, pods, done, pods / took,
+           took * 1e6 / pods);
     object_unref(o);
     snapshot_release(&s);
     MAP_RELEASE_WITH(&claims, object_unref);

@@ -22,7 +22,7 @@ struct place {
     struct object *object;
     struct selector selector;
     bool selects;
-    size_t term; /* the selector term that indexes it; the number of terms if none does */
+    size_t term;         /* the selector term that indexes it; the number of terms if none does */
     size_t count, plain; /* the sets from `plain` on are those of references */
     struct membership in[];
 };

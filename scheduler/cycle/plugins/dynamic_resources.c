@@ -84,7 +84,8 @@ static void read_reference(void *arg, const struct claim_reference *r)
     else if (json_size(json_at(c->tree, "status.reservedFor")) >= RESOURCE_CLAIM_CONSUMERS_MAX &&
              !resource_claim_is_reserved_for(c->tree, s->pod->uid))
         object_to(p, "resourceclaim in use");
-    const int code = allocation_check(c->tree, s->snapshot->wall_us, dynamic_resources_timeout_us(s->pod), &left_us, NULL);
+    const int code =
+        allocation_check(c->tree, s->snapshot->wall_us, dynamic_resources_timeout_us(s->pod), &left_us, NULL);
     c->blocks = c->failed = code != 0 && code != ERR_BUSY;
 }
 
@@ -101,7 +102,8 @@ static void read_resources(struct device_state *s)
     for (size_t i = 0; i < MIN(all.count, s->pod->requests.count); i++)
         if (s->pod->device_backed >> i & 1)
             s->resources[s->resource_count++] = (struct extended_resource){
-                all.list[i].name, devices_class_of_resource(&s->snapshot->devices, all.list[i].name), s->pod->requests.all[i].kind};
+                all.list[i].name, devices_class_of_resource(&s->snapshot->devices, all.list[i].name),
+                s->pod->requests.all[i].kind};
     qsort(s->resources, s->resource_count, sizeof s->resources[0], by_name);
 }
 
@@ -233,8 +235,8 @@ struct device_claim *dynamic_resources_unavailable(const struct device_state *s,
 {
     const struct pod_devices *p = s->pod->devices;
     for (struct device_claim *c = p->claims; c < p->claims + p->count; c++)
-        if (c->allocation != NULL &&
-            (c->failed || !node_selector_matches(json_get(c->allocation, "nodeSelector"), node->labels, slice_str(node->name))))
+        if (c->allocation != NULL && (c->failed || !node_selector_matches(json_get(c->allocation, "nodeSelector"),
+                                                                          node->labels, slice_str(node->name))))
             return c;
     return NULL;
 }
@@ -266,7 +268,8 @@ static bool fits(struct cycle *c, void *state, const struct node_info *node)
 {
     int32_t score;
     (void)c;
-    return dynamic_resources_unavailable(state, node) == NULL && dynamic_resources_search(state, node, &score) == SEARCH_FOUND;
+    return dynamic_resources_unavailable(state, node) == NULL &&
+           dynamic_resources_search(state, node, &score) == SEARCH_FOUND;
 }
 
 static void fail_all(struct cycle *c, struct device_state *s)
@@ -291,7 +294,8 @@ static void filter(struct cycle *c, void *state, struct span span, uint8_t mark)
         const struct node_info *node = c->snapshot->by_slot[slot];
         struct device_claim *unavailable = dynamic_resources_unavailable(s, node);
         const bool in_time = !s->pod->unfinished;
-        const enum search_outcome outcome = unavailable != NULL ? SEARCH_NOTHING : dynamic_resources_search(s, node, &score);
+        const enum search_outcome outcome =
+            unavailable != NULL ? SEARCH_NOTHING : dynamic_resources_search(s, node, &score);
         if (unavailable != NULL)
             unavailable->blocks = true;
         if (outcome == SEARCH_ERROR) {
@@ -314,7 +318,7 @@ static size_t why(struct cycle *c, void *state, const struct node_info *node, co
         return 1;
     }
     const enum search_outcome outcome = dynamic_resources_search(state, node, &score);
-    ret[0] = outcome == SEARCH_INVALID_POOL                              ? "invalid resource pools were encountered"
+    ret[0] = outcome == SEARCH_INVALID_POOL                               ? "invalid resource pools were encountered"
              : outcome == SEARCH_TOO_HARD || outcome == SEARCH_UNFINISHED ? "timed out trying to allocate devices"
                                                                           : "cannot allocate all claims";
     return 1;
@@ -357,8 +361,8 @@ static const char *reserve(struct snapshot *snapshot, struct pod_info *pod, cons
         if (v->claims[i] == NULL)
             continue;
         struct json_doc *d = json_doc_new();
-        p->claims[i].promise =
-            devices_promise(&snapshot->devices, p->claims[i].key, d, allocation_build(d, &s->allocator, v->claims[i], &random));
+        p->claims[i].promise = devices_promise(&snapshot->devices, p->claims[i].key, d,
+                                               allocation_build(d, &s->allocator, v->claims[i], &random));
     }
     return NULL;
 }

@@ -34,7 +34,8 @@ struct device_state {
 
 /* The first allocated claim that the node cannot use; NULL: none. */
 struct device_claim *dynamic_resources_unavailable(const struct device_state *s, const struct node_info *node);
-struct demand_variant *dynamic_resources_variant(struct device_state *s, const struct node_info *node); /* NULL: too many */
+struct demand_variant *dynamic_resources_variant(struct device_state *s,
+                                                 const struct node_info *node); /* NULL: too many */
 enum search_outcome dynamic_resources_search(struct device_state *s, const struct node_info *node, int32_t *ret_score);
 int64_t dynamic_resources_timeout_us(const struct pod_info *pod);
 

@@ -33,7 +33,8 @@ static struct slice pod_name(const struct pod_info *pod) { return json_string_at
 static char *path_of(const struct step *t, bool status)
 {
     const struct slice namespace = t->pod->namespace;
-    return status ? kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%s/status", SLICE_ARGS(namespace), t->claim->name)
+    return status ? kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%s/status", SLICE_ARGS(namespace),
+                              t->claim->name)
                   : kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%s", SLICE_ARGS(namespace), t->claim->name);
 }
 
@@ -71,7 +72,8 @@ static enum pre_bind create(struct step *t)
     struct json_doc *d = t->doc;
     struct json *claim = typed(d, json_new_object(d)), *metadata = json_ensure_object(d, claim, "metadata");
     json_set_str(d, metadata, "name", t->claim->name);
-    json_set_str(d, json_ensure_object(d, metadata, "annotations"), "resource.kubernetes.io/extended-resource-claim", "true");
+    json_set_str(d, json_ensure_object(d, metadata, "annotations"), "resource.kubernetes.io/extended-resource-claim",
+                 "true");
     json_set(d, metadata, "ownerReferences", resource_claim_owners(d, pod_name(t->pod), t->pod->uid));
     json_append(finalizers_of(t, claim), json_new_str(d, RESOURCE_CLAIM_FINALIZER));
     json_set(d, claim, "spec", json_copy(d, t->pod->devices->spec));
@@ -91,7 +93,8 @@ static enum pre_bind allocate(struct step *t, struct json *tree)
         update(t, tree, false);
         return PRE_BIND_WRITES;
     }
-    struct json *status = json_ensure_object(t->doc, tree, "status"), *allocation = json_copy(t->doc, promised->allocation);
+    struct json *status = json_ensure_object(t->doc, tree, "status"),
+                *allocation = json_copy(t->doc, promised->allocation);
     json_set_time(t->doc, allocation, "allocationTimestamp", t->snapshot->wall_us);
     json_set(t->doc, status, "allocation", allocation);
     resource_claim_reserve(t->doc, status, pod_name(t->pod), t->pod->uid);
@@ -117,7 +120,8 @@ static enum pre_bind reserve(struct step *t)
 static enum pre_bind await_conditions(struct step *t, const struct json *tree)
 {
     int64_t left_us = 0;
-    const int code = allocation_check(tree, t->snapshot->wall_us, dynamic_resources_timeout_us(t->pod), &left_us, t->reterr);
+    const int code =
+        allocation_check(tree, t->snapshot->wall_us, dynamic_resources_timeout_us(t->pod), &left_us, t->reterr);
     if (code != ERR_BUSY)
         return code == 0 ? PRE_BIND_DONE : PRE_BIND_FAILED;
     const uint64_t left_ms = (uint64_t)left_us / 1000 + 1;
@@ -157,15 +161,18 @@ static void name_extended_claim(struct pod_info *pod, struct api_writes *writes)
     struct pod_devices *p = pod->devices;
     if (p->named || (p->spec == NULL && resource_claim_extended(pod->tree).size == 0))
         return;
-    struct json *patch = json_new_object(p->doc), *value = p->spec == NULL ? json_new_null(p->doc) : json_new_object(p->doc);
+    struct json *patch = json_new_object(p->doc),
+                *value = p->spec == NULL ? json_new_null(p->doc) : json_new_object(p->doc);
     json_set_str(p->doc, json_ensure_object(p->doc, patch, "metadata"), "uid", pod->uid);
     if (p->spec != NULL) {
         json_set(p->doc, value, "requestMappings", p->mappings);
         json_set_str(p->doc, value, "resourceClaimName", p->claims[p->count - 1].name);
     }
     json_set(p->doc, json_ensure_object(p->doc, patch, "status"), "extendedResourceClaimStatus", value);
-    api_writes_add(writes, kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod_name(pod))),
-                   patch);
+    api_writes_add(
+        writes,
+        kube_path("/api/v1/namespaces/%.*s/pods/%.*s/status", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod_name(pod))),
+        patch);
     p->named = true;
 }
 

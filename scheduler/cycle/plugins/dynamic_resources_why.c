@@ -111,7 +111,8 @@ static void print_shortage(const struct shortage *found, struct refusal *ret)
     if (found->alternatives > 0)
         buf_append_str(out, "; the other subrequests lack devices, too");
     if (o->count > 0)
-        buf_printf(&ret->change, "%zu more free device%s for request %s", found->missing, found->missing == 1 ? "" : "s", o->name);
+        buf_printf(&ret->change, "%zu more free device%s for request %s", found->missing,
+                   found->missing == 1 ? "" : "s", o->name);
 }
 
 static void print_conflict(const struct device_demand *demand, struct buf *out)
@@ -121,7 +122,8 @@ static void print_conflict(const struct device_demand *demand, struct buf *out)
     for (const struct device_request *r = demand->requests; r < demand->requests + demand->count; r++) {
         const struct demand_claim *claim = r->options[0].claim;
         for (size_t n = 0; claim != last && n < CONSTRAINTS_MAX && claim->constraints[n].attribute.size > 0; n++)
-            buf_printf(out, "; claim %s has %s %.*s", name_of(claim), claim->constraints[n].distinct ? "distinctAttribute" : "matchAttribute",
+            buf_printf(out, "; claim %s has %s %.*s", name_of(claim),
+                       claim->constraints[n].distinct ? "distinctAttribute" : "matchAttribute",
                        SLICE_ARGS(claim->constraints[n].attribute));
         last = claim;
     }
@@ -135,8 +137,9 @@ void dynamic_resources_explain(struct cycle *c, void *state, const struct node_i
     int32_t score;
     (void)c;
     if (unavailable != NULL) {
-        buf_printf(&ret->says, unavailable->failed ? "the devices of claim %s failed their binding conditions"
-                                                   : "cannot reach the devices that claim %s already has",
+        buf_printf(&ret->says,
+                   unavailable->failed ? "the devices of claim %s failed their binding conditions"
+                                       : "cannot reach the devices that claim %s already has",
                    unavailable->name);
         return;
     }
@@ -146,7 +149,8 @@ void dynamic_resources_explain(struct cycle *c, void *state, const struct node_i
     const enum search_outcome outcome = dynamic_resources_search(s, node, &score);
     const struct demand_variant *v = dynamic_resources_variant(s, node);
     if (outcome == SEARCH_TOO_HARD)
-        buf_append_str(&ret->says, "has too many combinations of devices to try; use fewer constraints or narrower selectors");
+        buf_append_str(&ret->says,
+                       "has too many combinations of devices to try; use fewer constraints or narrower selectors");
     else if (v->memo == NULL)
         buf_append_str(&ret->says, v->error.message);
     else if (outcome > SEARCH_INVALID_POOL || outcome == SEARCH_FOUND || !find_shortage(s, &v->demand, node, &found))

@@ -48,7 +48,7 @@ int keelson_doctor(struct keelson_args a);
 int keelson_logs(struct keelson_args a);
 #define KEELSON_IMAGE_USAGE "image import FILE | list | remove IMAGE"
 int keelson_image(struct keelson_args a);
-#define KEELSON_WHY_USAGE "why pod/NAME [-n NAMESPACE] [--dir DIR]"
+#define KEELSON_WHY_USAGE "why pod/NAME|resourceclaim/NAME [-n NAMESPACE] [--dir DIR]"
 int keelson_why(struct keelson_args a);
 #define KEELSON_CHAOS_USAGE                                                                                            \
     "chaos partition [--isolate leader] [--for 30s] | run [--faults partition,kill] [--time 5m] | heal | inventory"

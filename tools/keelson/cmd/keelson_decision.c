@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "common/env/clock.h"
 #include "common/encoding/json.h"
+#include "common/kube/fields.h"
 #include "common/mem.h"
 #include "tools/keelson/cmd/keelson_decision.h"
 
@@ -170,6 +171,29 @@ static void disarm(struct buf *text)
 const struct json *decision_event(const struct json *pod, const struct json *events)
 {
     return newest(events, json_string_at(pod, "spec.nodeName").size > 0 ? "Scheduled" : "FailedScheduling");
+}
+
+bool decision_print_claim(const struct json *claim, struct buf *out)
+{
+    const struct json *allocation = json_at(claim, "status.allocation");
+    buf_printf(out, "%.*s/%.*s is %s.\n", SLICE_ARGS(json_string_at(claim, "metadata.namespace")),
+               SLICE_ARGS(json_string_at(claim, "metadata.name")), allocation != NULL ? "allocated" : "not allocated");
+    for (struct json_iterator i = json_iterate(json_at(allocation, "devices.results")); json_next(&i);)
+        buf_printf(out, "  request %.*s has %.*s/%.*s/%.*s\n", SLICE_ARGS(json_string_at(i.value, "request")),
+                   SLICE_ARGS(json_string_at(i.value, "driver")), SLICE_ARGS(json_string_at(i.value, "pool")),
+                   SLICE_ARGS(json_string_at(i.value, "device")));
+    for (struct json_iterator i = json_iterate(json_at(claim, "status.reservedFor")); json_next(&i);)
+        buf_printf(out, "  reserved for %.*s/%.*s\n", SLICE_ARGS(json_string_at(i.value, "resource")),
+                   SLICE_ARGS(json_string_at(i.value, "name")));
+    disarm(out);
+    return allocation != NULL;
+}
+
+bool decision_pod_uses(const struct json *pod, const struct json *claim)
+{
+    return json_find(json_at(pod, "spec.resourceClaims"), "resourceClaimName",
+                     json_string_at(claim, "metadata.name")) != NULL ||
+           json_find(json_at(claim, "metadata.ownerReferences"), "uid", json_string_at(pod, "metadata.uid")) != NULL;
 }
 
 void decision_print(const struct json *pod, const struct json *event, const struct json *decision, int64_t now_us,

@@ -11,5 +11,8 @@ const struct json *decision_event(const struct json *pod, const struct json *eve
 /* `event` and `decision` may be NULL. */
 void decision_print(const struct json *pod, const struct json *event, const struct json *decision, int64_t now_us,
                     struct buf *out);
+/* Prints the devices and consumers of a ResourceClaim. False if it is not allocated. */
+bool decision_print_claim(const struct json *claim, struct buf *out);
+bool decision_pod_uses(const struct json *pod, const struct json *claim);
 
 #endif

@@ -1,4 +1,5 @@
-/* keelson why: reads a pod and its events, and prints the scheduler's recorded decision. */
+/* keelson why: reads a pod and its events, and prints the scheduler's recorded decision. For a ResourceClaim
+ * without devices, it explains a pod that waits for the claim. */
 #include "common/base.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 
@@ -11,6 +12,7 @@
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "common/kube/path.h"
+#include "common/kube/resource_claim.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
@@ -95,6 +97,52 @@ static int look(struct uv_env *uv, struct kube_client *client, struct slice name
     return rv == 0 ? 0 : complain(&err);
 }
 
+/* Leaves *ret NULL if no unscheduled pod uses the claim. */
+static int find_waiting(struct uv_env *uv, struct kube_client *client, const struct json *claim, struct json_doc *d,
+                        const struct json **ret, struct err *reterr)
+{
+    struct json *page = NULL;
+    int rv;
+    do {
+        char *path = kube_path("/api/v1/namespaces/%.*s/pods?fieldSelector=spec.nodeName%%3D&limit=200&continue=%.*s",
+                               SLICE_ARGS(json_string_at(claim, "metadata.namespace")),
+                               SLICE_ARGS(json_string_at(page, "metadata.continue")));
+        rv = ask(uv, client, path, d, &page, reterr);
+        mem_free(path);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); *ret == NULL && json_next(&i);)
+            *ret = decision_pod_uses(i.value, claim) ? i.value : NULL;
+    } while (*ret == NULL && json_string_at(page, "metadata.continue").size > 0);
+    return rv;
+}
+
+static int look_at_claim(struct uv_env *uv, struct kube_client *client, struct slice namespace, struct slice name)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *claim = NULL;
+    const struct json *pod = NULL;
+    struct buf text = {0};
+    struct err err;
+    char *path =
+        kube_path(RESOURCE_API "/namespaces/%.*s/resourceclaims/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    int rv = ask(uv, client, path, d, &claim, &err);
+    if (rv == 0 && !decision_print_claim(claim, &text)) {
+        rv = find_waiting(uv, client, claim, d, &pod, &err);
+        buf_append_str(&text,
+                       pod != NULL ? "This pod waits for it:\n\n"
+                       : rv == 0 ? "No pending pod uses it. A claim gets its devices when its first pod is scheduled.\n"
+                                 : "");
+    }
+    if (text.size > 0)
+        (void)fputs(text.data, stdout);
+    const int status = rv != 0       ? complain(&err)
+                       : pod != NULL ? look(uv, client, namespace, json_string_at(pod, "metadata.name"))
+                                     : 0;
+    mem_free(path);
+    buf_release(&text);
+    json_doc_free(d);
+    return status;
+}
+
 /* Accepts "pod/web-0", as kubectl does, or the name alone. Returns an empty name for any other kind. */
 static struct slice pod_name(const char *argument)
 {
@@ -114,7 +162,11 @@ int keelson_why(struct keelson_args a)
     const char *directory = cluster_directory(), *namespace = "default", *endpoint;
     const struct flag flags[] = {
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
-        {.name = "namespace", .letter = 'n', .type = FLAG_TEXT, .target = &namespace, .help = "namespace of the pod"},
+        {.name = "namespace",
+         .letter = 'n',
+         .type = FLAG_TEXT,
+         .target = &namespace,
+         .help = "namespace of the pod or claim"},
         {0}};
     struct cluster c = {0};
     const char *wanted = NULL;
@@ -122,7 +174,10 @@ int keelson_why(struct keelson_args a)
     int rv = cluster_open(a, flags, KEELSON_WHY_USAGE, &directory, &c, &wanted);
     if (rv >= 0)
         return rv;
-    const struct slice name = pod_name(wanted);
+    struct slice rest = slice_str(wanted);
+    const struct slice kind = slice_cut(&rest, '/');
+    const bool of_claim = rest.size > 0 && (slice_is(kind, "resourceclaim") || slice_is(kind, "resourceclaims"));
+    const struct slice name = of_claim ? rest : pod_name(wanted);
     if (name.size == 0)
         return complain_usage(KEELSON_WHY_USAGE);
     struct tls *admin = cluster_identity(&c, "ca", "admin", NULL);
@@ -138,7 +193,7 @@ int keelson_why(struct keelson_args a)
     struct kube_client *client = kube_client_new(
         uv_env_env(uv), &(struct kube_client_options){
                             .endpoints = &endpoint, .endpoint_count = 1, .tls = admin, .user_agent = "keelson"});
-    const int status = look(uv, client, slice_str(namespace), name);
+    const int status = (of_claim ? look_at_claim : look)(uv, client, slice_str(namespace), name);
     kube_client_close(client, closed, uv);
     uv_env_run(uv, NULL, NULL);
     uv_env_free(uv);
