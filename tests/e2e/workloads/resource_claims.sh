@@ -4,7 +4,7 @@
 # check-all: devices
 peer=$(tests/support/kube_apiserver.sh 1.34.3) || { echo "$peer" && exit 1; } # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
-apply() { kubectl apply -f - >/dev/null <<<"$1" || fail "apply: $1"; }
+apply() { kubectl apply -f - >/dev/null <<<"# YAML, although it begins like JSON"$'\n'"$1" || fail "apply: $1"; }
 object() { printf '{apiVersion: resource.k8s.io/v1, kind: %s, metadata: {name: %s}, spec: {%s}}\n---\n' "$@"; }
 slice() { object ResourceSlice "$1" "driver: example.com, pool: {name: $1, generation: ${3:-1}, resourceSliceCount: 1}, $2"; }
 claim() { object ResourceClaim "$1" "devices: {requests: [$2], constraints: [${3:-}]}"; }
@@ -108,6 +108,7 @@ apply "$(slice n1 "nodeName: n1, devices: [$(gpu a0 0 small), $(gpu a1 1 small),
 scheduler=real
 kubectl config view --raw -o json | sed 's/"user": {/"user": {"as": "system:kube-scheduler",/' >"$work/real.kubeconfig"
 cat >"$work/real.yaml" <<END
+# YAML
 {apiVersion: kubescheduler.config.k8s.io/v1, kind: KubeSchedulerConfiguration, profiles: [{schedulerName: real}],
  leaderElection: {leaderElect: false}, clientConnection: {kubeconfig: $work/real.kubeconfig}}
 END

@@ -139,10 +139,47 @@ static void name_is_taken(void **state)
     mem_free(taken);
 }
 
+/* The names are those that the programs of 15142c97 gave to these templates, which they printed with the nulls. */
+static void names_stay_as_released(void **state)
+{
+    static const struct {
+        const struct controller *controller;
+        const char *resource, *kind, *name;
+    } rows[] = {{&controller_deployment, "deployments.apps", "Deployment", "x-mb9ptthx9p"},
+                {&controller_daemonset, "daemonsets.apps", "DaemonSet", "x-4m87h2tgnd"},
+                {&controller_statefulset, "statefulsets.apps", "StatefulSet", "x-ncj6llkq9v"}};
+    struct fixture *f = *state;
+    for (size_t i = 0; i < 2 * ARRAY_LEN(rows); i++) {
+        const char *kind = rows[i / 2].kind, *null = i % 2 == 0 ? "\"creationTimestamp\":null" : "";
+        fake_view_add(
+            &f->v, rows[i / 2].resource,
+            "{\"apiVersion\":\"apps/"
+            "v1\",\"kind\":\"%s\",\"metadata\":{\"name\":\"x\",\"namespace\":\"ns\",\"uid\":\"u\"},"
+            "\"spec\":{\"selector\":{\"matchLabels\":{\"a\":\"%s\"}},\"template\":{\"metadata\":{%s%s\"labels\":{\"a\":"
+            "\"%s\"}},"
+            "\"spec\":{\"volumes\":[{\"name\":\"v\",\"ephemeral\":{\"volumeClaimTemplate\":{\"metadata\":{%s},\"spec\":"
+            "{"
+            "\"accessModes\":[\"ReadWriteOnce\"],\"resources\":{\"requests\":{\"storage\":\"1\"}},\"volumeMode\":"
+            "\"Filesystem\"}}}}],"
+            "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\",\"resources\":{},\"terminationMessagePath\":\"/dev/"
+            "termination-log\","
+            "\"imagePullPolicy\":\"IfNotPresent\",\"terminationMessagePolicy\":\"File\"}],\"restartPolicy\":\"Always\","
+            "\"terminationGracePeriodSeconds\":30,\"dnsPolicy\":\"ClusterFirst\",\"securityContext\":{},"
+            "\"schedulerName\":\"default-scheduler\"}}}}",
+            kind, kind, null, i % 2 == 0 ? "," : "", kind, null);
+        struct plan *p = fake_view_reconcile(&f->v, rows[i / 2].controller, "ns/x");
+        const struct plan_action *a = fake_plan_find(p, PLAN_CREATE, 0);
+        assert_non_null(a);
+        assert_slice_equal(json_string_at(a->body, "metadata.name"), rows[i / 2].name);
+        plan_free(p);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(one_for_each_template, setup, teardown),
+        cmocka_unit_test_setup_teardown(names_stay_as_released, setup, teardown),
         cmocka_unit_test_setup_teardown(old_one_comes_back, setup, teardown),
         cmocka_unit_test_setup_teardown(history_ends, setup, teardown),
         cmocka_unit_test_setup_teardown(name_is_taken, setup, teardown),

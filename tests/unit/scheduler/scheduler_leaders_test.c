@@ -1,12 +1,14 @@
 /* Two schedulers beside an apiserver in virtual time: one takes the Lease over, the other does not know it yet and goes
  * on. Requests and answers are lost, watches are cut, others write to the same pods. At no time may a node have more
- * pods than it has room for, or two that must be apart. SEEDS=n: so many histories; SEED=n: that one alone. */
+ * pods than it has room for, or two that must be apart,
+ * and no device may have two claims. SEEDS=n: so many histories; SEED=n: that one alone. */
 #include "tests/support/api/direct_http.h"
 
 #include "common/kube/client/client.h"
 #include "scheduler/loop/session.h"
 
 #define PODS "/api/v1/namespaces/default/pods"
+#define CLAIMS "/apis/resource.k8s.io/v1/namespaces/default/resourceclaims"
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define NODES 4
 #define CPUS 4
@@ -114,6 +116,32 @@ static unsigned look(struct world *w, char names[ALIVE * 2][16], size_t *ret_cou
     return placed;
 }
 
+/* Plays the controller, which frees the devices of a deleted pod. */
+static void look_at_claims(struct world *w)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    bool taken[NODES] = {false};
+    char line[160];
+    assert_int_equal(ask(w->f, "GET " CLAIMS, "", d, &list), 200);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); json_next(&i);) {
+        const char *name = json_string_at(i.value, "metadata.name").data;
+        const struct slice pool =
+            json_string_at(json_element(json_at(i.value, "status.allocation.devices.results"), 0), "pool");
+        if (pool.size == 0)
+            continue;
+        if (taken[pool.data[1] - '0'])
+            fail_msg("SEED=%llu: the device of %s has two claims", (unsigned long long)w->seed, pool.data);
+        taken[pool.data[1] - '0'] = true;
+        (void)snprintf(line, sizeof line, "GET " PODS "/%s", name);
+        if (tell(w, line, "") != 404)
+            continue;
+        (void)snprintf(line, sizeof line, "PATCH " CLAIMS "/%s/status", name);
+        assert_int_equal(tell(w, line, "{'status':{'allocation':null,'reservedFor':null}}"), 200);
+    }
+    json_doc_free(d);
+}
+
 static void add_pod(struct world *w)
 {
     const unsigned template = (unsigned)below(w, 6);
@@ -124,6 +152,14 @@ static void add_pod(struct world *w)
                        "'affinity':{'podAntiAffinity':{'requiredDuringSchedulingIgnoredDuringExecution':[{"
                        "'labelSelector':{'matchLabels':{%s}},'topologyKey':'kubernetes.io/hostname'}]}},",
                        label);
+    }
+    if (template == 5) {
+        (void)snprintf(apart, sizeof apart, "'resourceClaims':[{'name':'a','resourceClaimName':'p%u'}],", w->made);
+        assert_int_equal(tell(w, "POST " CLAIMS,
+                              "{'metadata':{'name':'p%u'},'spec':{'devices':{'requests':[{'name':'r','exactly':{'"
+                              "deviceClassName':'gpu'}}]}}}",
+                              w->made),
+                         201);
     }
     assert_int_equal(tell(w, "POST " PODS,
                           "{'metadata':{'name':'p%u','labels':{%s}},'spec':{%s'containers':[{'name':'c','image':'i:1',"
@@ -146,6 +182,7 @@ static void run(struct world *w, uint64_t ms)
         }
         direct_run_ms(&w->f->d, 5 + below(w, 20));
         const unsigned after = look(w, names, &count);
+        look_at_claims(w);
         w->bound += after > before ? after - before : 0;
         w->rivals += after > before && w->reigns[0].session != NULL && w->reigns[1].session != NULL;
         const char *name = names[below(w, count)];
@@ -161,8 +198,14 @@ static void one_history(struct world *w)
     prng_seed(&w->f->d.prng, w->seed);
     direct_http_init(&w->http, w->f);
     scheduler_config_default(&w->scheduling, "default-scheduler");
+    assert_int_equal(tell(w, "POST /apis/resource.k8s.io/v1/deviceclasses", "{'metadata':{'name':'gpu'}}"), 201);
     for (int i = 0; i < NODES; i++) {
         char line[64];
+        assert_int_equal(tell(w, "POST /apis/resource.k8s.io/v1/resourceslices",
+                              "{'metadata':{'name':'n%d'},'spec':{'driver':'example.com','nodeName':'n%d',"
+                              "'pool':{'name':'n%d','resourceSliceCount':1},'devices':[{'name':'d'}]}}",
+                              i, i, i),
+                         201);
         assert_int_equal(tell(w, "POST /api/v1/nodes",
                               "{'metadata':{'name':'n%d','labels':{'kubernetes.io/hostname':'n%d'}},'status':{"
                               "'allocatable':{'cpu':'%d','memory':'9Gi','pods':'99'}}}",
