@@ -3,7 +3,7 @@
 
 #include "scheduler/cycle/allocator.h"
 
-#include "common/kube/device_selector.h"
+#include "common/cel/device_selector.h"
 #include "common/kube/node_selector.h"
 #include "common/kube/resource_claim.h"
 #include "common/kube/taint.h"

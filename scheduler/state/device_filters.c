@@ -3,7 +3,7 @@
 
 #include "scheduler/state/device_filters.h"
 
-#include "common/kube/device_selector.h"
+#include "common/cel/device_selector.h"
 #include "common/mem.h"
 
 #define FILTERS_KEPT 256

@@ -4,7 +4,7 @@
 
 #include "apiserver/fields/check.h"
 #include "apiserver/kinds/resource/resource_parts.h"
-#include "common/kube/device_selector.h"
+#include "common/cel/device_selector.h"
 
 #define SELECTORS_MAX 32
 #define ALTERNATIVES_MAX 8

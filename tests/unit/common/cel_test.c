@@ -4,7 +4,7 @@
 
 #include "common/cel/authorizer.h"
 #include "common/cel/cel.h"
-#include "common/kube/device_selector.h"
+#include "common/cel/device_selector.h"
 
 #include <stdio.h>
 

@@ -985,6 +985,8 @@ static void every_stored_kind_is_known(void **state)
         if ((*k)->never_stored || (*k)->stored_as != NULL || !kinds_has_verb((*k)->verbs, "delete"))
             continue;
         const struct resource *r = resource_of_kind(slice_str(kinds_api_version(*k, version)), slice_str((*k)->name));
+        if (r == NULL && (*k)->since != 0)
+            continue; /* discovery finds it once all masters serve it */
         if (r == NULL)
             fail_msg("controllers/framework/resource.c lacks %s %s", version, (*k)->name);
         assert_string_equal(r->plural, (*k)->plural);

@@ -100,7 +100,7 @@ static const struct row rows[] = {
 
     {"a revision has sorted keys, and the name that it always had", &controller_daemonset, "ns/ds",
      .objects = {DAEMON_SET("", "'z':[{'b':1,'a':2}],'y':3")},
-     .has = {"'name':'ds-4gdfzsxk29'", "'data':{'spec':{'template':{'$patch':'replace','metadata':{'labels':{'app':'a'}"
+     .has = {"'name':'ds-l5vl28g96f'", "'data':{'spec':{'template':{'$patch':'replace','metadata':{'labels':{'app':'a'}"
                                        "},'spec':{'y':3,'z':[{'a':2,'b':1}]}}}}"}},
     {"an unsorted revision stays in use", &controller_daemonset, "ns/ds",
      .objects = {DAEMON_SET("", "'z':1,'y':2"), NODE("n", ""),

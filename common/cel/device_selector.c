@@ -1,7 +1,7 @@
 /* The CEL environment of device selectors: the variable `device`, and cel.bind. See device_selector.h. */
 #include "common/base.h"
 
-#include "common/kube/device_selector.h"
+#include "common/cel/device_selector.h"
 #include "common/cel/cel.h"
 
 #define ENTRIES_MAX 32 /* attributes or capacities of one device */

@@ -1,7 +1,7 @@
 /* CEL expressions that select the devices of ResourceSlices. Pure. The API server compiles them when a DeviceClass or
  * a claim is written, and the scheduler evaluates them. */
-#ifndef COMMON_KUBE_DEVICE_SELECTOR_H
-#define COMMON_KUBE_DEVICE_SELECTOR_H
+#ifndef COMMON_CEL_DEVICE_SELECTOR_H
+#define COMMON_CEL_DEVICE_SELECTOR_H
 
 #include "common/base.h"
 #include "common/encoding/json.h"
