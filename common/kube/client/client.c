@@ -136,6 +136,11 @@ static int status_of(struct request *r, struct slice body, struct err *ret)
     if (json_parse(d, body, &status, NULL) != 0)
         status = NULL;
     int code = code_of_reason(json_string_at(status, "reason"), r->http.http_status);
+    /* A group that is not served has no Status. It has nothing to list or delete, but a get proves nothing: an owner may
+     * exist in another version. */
+    if (code == ERR_UNEXPLAINED && r->http.http_status == 404 &&
+        (r->stream != NULL || strcmp(r->method, "DELETE") == 0 || strstr(r->path, "?limit=") != NULL))
+        code = ERR_NOT_FOUND;
     struct slice message = json_string_at(status, "message");
     if (message.size == 0)
         message = body;

@@ -1,6 +1,8 @@
 /* The scheduler beside an apiserver, in virtual time. The test plays the controllers of volumes. */
 #include "tests/support/api/direct_http.h"
 
+#include "apiserver/cache/registry.h"
+#include "apiserver/request/request.h"
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"
 #include "scheduler/loop/report.h"
@@ -598,10 +600,94 @@ static void what_dashboards_ask_for(void **state)
     stop(&w);
 }
 
+#define DRA "/apis/resource.k8s.io/v1"
+
+static void add_user(struct fixture *f, const char *name, const char *devices)
+{
+    make(f, "POST " DRA "/namespaces/default/resourceclaims", "{'metadata':{'name':'%s'},'spec':{'devices':{%s}}}",
+         name, devices);
+    make(f, "POST " PODS,
+         "{'metadata':{'name':'%s'},'spec':{'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'a','"
+         "resourceClaimName':'%s'}]}}",
+         name, name);
+}
+
+static void assert_refused(struct fixture *f, const char *line, const char *words)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *pod = NULL;
+    assert_int_equal(ask(f, line, "", d, &pod), 200);
+    const struct slice message = json_string_at(json_element(json_at(pod, "status.conditions"), 0), "message");
+    if (message.size == 0 || strstr(message.data, words) == NULL)
+        fail_msg("%s: %.*s", line, SLICE_ARGS(message));
+    json_doc_free(d);
+}
+
+static void devices_come_late_and_a_hard_claim_stops_no_other(void **state)
+{
+    struct world w;
+    struct buf devices = {0};
+    begin(&w, state, "none");
+    registry_serve_up_to(w.f->api->registry, 32);
+    assert_int_equal(ask(w.f, "GET " DRA "/resourceslices", "", NULL, NULL), 404);
+    start(&w);
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'plain'},'spec':{'nodeSelector':{'host':'n2'},'containers':[{'name':'c','image':'i:1'}]}"
+         "}");
+    direct_run_ms(&w.f->d, 100);
+    assert_at(w.f, PODS "/plain", "spec.nodeName", "n2");
+    registry_serve_up_to(w.f->api->registry, 36);
+    for (int i = 0; i < 36; i++)
+        buf_printf(&devices, "%s{'name':'d%d','attributes':{'g':{'int':%d}}}", i == 0 ? "" : ",", i, i / 3);
+    make(w.f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'}}");
+    make(w.f, "POST " DRA "/resourceslices",
+         "{'metadata':{'name':'s'},'spec':{'driver':'a.com','nodeName':'n1','pool':{'name':'p','resourceSliceCount':1},"
+         "'devices':[%s]}}",
+         devices.data);
+    add_user(w.f, "hard",
+             "'requests':[{'name':'r','exactly':{'deviceClassName':'gpu','count':13}}],'constraints':[{'"
+             "distinctAttribute':'a.com/g'}]");
+    /* Without looking ahead, the first request would try all combinations that include d0. */
+    add_user(w.f, "easy",
+             "'requests':[{'name':'r','exactly':{'deviceClassName':'gpu','count':15}},{'name':'s','exactly':{'"
+             "deviceClassName':'gpu','count':3,"
+             "'selectors':[{'cel':{'expression':'device.attributes[device.driver].g == 0'}}]}}]");
+    direct_run_ms(&w.f->d, 8000);
+    assert_at(w.f, PODS "/easy", "spec.nodeName", "n1");
+    assert_refused(w.f, "GET " PODS "/hard", "1 timed out trying to allocate devices");
+    buf_release(&devices);
+    stop(&w);
+}
+
+static void nodes_must_have_the_pods_features_and_resources(void **state)
+{
+    struct world w;
+    begin(&w, state, "none");
+    start(&w);
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'a'},'spec':{'resources':{'requests':{'cpu':'3'}},'containers':[{'name':'c','image':'i:1'"
+         ",'restartPolicy':'Never',"
+         "'restartPolicyRules':[{'action':'RestartAllContainers','exitCodes':{'operator':'In','values':[1]}}]}]}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_refused(w.f, "GET " PODS "/a", "2 node(s) didn't match Pod's required features");
+    make(w.f, "PATCH /api/v1/nodes/n2/status",
+         "{'status':{'declaredFeatures':['RestartAllContainersOnContainerExits']}}");
+    direct_run_ms(&w.f->d, 2000);
+    assert_at(w.f, PODS "/a", "spec.nodeName", "n2");
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'b'},'spec':{'nodeSelector':{'host':'n2'},'resources':{'requests':{'cpu':'2'}},'"
+         "containers':[{'name':'c','image':'i:1'}]}}");
+    direct_run_ms(&w.f->d, 100);
+    assert_refused(w.f, "GET " PODS "/b", "1 Insufficient cpu");
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(two_pods_want_one_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(devices_come_late_and_a_hard_claim_stops_no_other, setup, teardown),
+        cmocka_unit_test_setup_teardown(nodes_must_have_the_pods_features_and_resources, setup, teardown),
         cmocka_unit_test_setup_teardown(a_scheduler_ends_between_its_write_and_the_binding, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_chooses, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_that_is_not_needed_is_down, setup, teardown),
