@@ -5,6 +5,7 @@
 #include "apiserver/request/request.h"
 #include "common/kube/client/client.h"
 #include "common/kube/decision.h"
+#include "controllers/engine/runtime.h"
 #include "scheduler/loop/report.h"
 #include "scheduler/scheduler.h"
 #include "scheduler/loop/session.h"
@@ -659,6 +660,34 @@ static void devices_come_late_and_a_hard_claim_stops_no_other(void **state)
     stop(&w);
 }
 
+static void controllers_work_before_and_after_claims_are_served(void **state)
+{
+    const char *endpoint = "https://system:kube-controller-manager";
+    struct world w;
+    begin(&w, state, "none");
+    registry_serve_up_to(w.f->api->registry, 32);
+    start(&w);
+    struct kube_client *client = kube_client_new(
+        &w.f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+    struct controller_runtime *controllers =
+        controller_runtime_new(&w.f->d.env, &(struct controller_runtime_options){.client = client});
+    make(w.f, "POST /api/v1/namespaces", "{'metadata':{'name':'old'}}");
+    make(w.f, "DELETE /api/v1/namespaces/old", "%s", "");
+    direct_run_ms(&w.f->d, 5000);
+    assert_int_equal(ask(w.f, "GET /api/v1/namespaces/old", "", NULL, NULL), 404);
+    registry_serve_up_to(w.f->api->registry, 36);
+    make(w.f, "POST " DRA "/namespaces/default/resourceclaims",
+         "{'metadata':{'name':'c','ownerReferences':[{'apiVersion':'v1','kind':'Pod','name':'gone','uid':'u'}]},'spec':"
+         "{}}");
+    direct_run_ms(&w.f->d, 7000);
+    assert_int_equal(ask(w.f, "GET " DRA "/namespaces/default/resourceclaims/c", "", NULL, NULL), 404);
+    controller_runtime_close(controllers, closed, &w);
+    direct_run_ms(&w.f->d, 200);
+    kube_client_close(client, closed, &w);
+    direct_run_ms(&w.f->d, 200);
+    stop(&w);
+}
+
 static void nodes_must_have_the_pods_features_and_resources(void **state)
 {
     struct world w;
@@ -686,6 +715,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(two_pods_want_one_volume, setup, teardown),
+        cmocka_unit_test_setup_teardown(controllers_work_before_and_after_claims_are_served, setup, teardown),
         cmocka_unit_test_setup_teardown(devices_come_late_and_a_hard_claim_stops_no_other, setup, teardown),
         cmocka_unit_test_setup_teardown(nodes_must_have_the_pods_features_and_resources, setup, teardown),
         cmocka_unit_test_setup_teardown(a_scheduler_ends_between_its_write_and_the_binding, setup, teardown),
