@@ -4,7 +4,7 @@
 #   tests/support/kube_apiserver.sh [VERSION]
 set -uo pipefail
 cd "$(dirname "$0")/../.." || exit
-version=${1:-1.32.3}
+version=${1:-1.34.3}
 cache=$(tools/deps_clients.sh folder)/kubernetes-server-$version
 if [ ! -x "$cache/bin/kube-apiserver" ]; then
     command -v micromamba >/dev/null || {
