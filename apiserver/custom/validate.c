@@ -178,7 +178,8 @@ static void validate_size(struct check *c, const struct json *schema, const stru
     char shown[24];
     (void)snprintf(shown, sizeof shown, "%lld", (long long)size); /* fits */
     if (size > most)
-        check_fail_shown(c, "", CHECK_TOO_MANY, shown, "must have at most %lld items", (long long)most);
+        check_fail_shown(c, "", CHECK_TOO_MANY, shown, "must have at most %lld item%s", (long long)most,
+                         most == 1 ? "" : "s");
     if (size < least)
         check_fail_shown(c, "", CHECK_INVALID, shown, "%s in body should have at least %lld %s", place(c),
                          (long long)least, what);

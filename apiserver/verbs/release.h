@@ -16,6 +16,4 @@ void release_keep_nulls(const struct verb_facts *v, struct json_doc *d, struct j
 /* In a lenient cluster, turns the errors of check_mark_strict into warnings. */
 void release_relax(const struct verb_facts *v, struct check *c);
 
-#define RELEASE_LENIENT_NOTE "(accepted only because this cluster was upgraded; see the setting strictRules)"
-
 #endif

@@ -114,10 +114,7 @@ int meta_no_new_deletion(const struct verb_facts *v, const struct json *o, const
     struct slice now = json_string_at(o, "metadata.deletionTimestamp"), was = json_string_at(old, "metadata.deletionTimestamp");
     if (now.size <= 10 || slice_equal(now, was))
         return 0;
-    struct buf shown = {0};
-    buf_printf(&shown, "%.10s %.*s +0000 UTC", now.data, (int)MIN(now.size - 11, (size_t)8), now.data + 11);
-    check_fail_shown(&f->check, "metadata.deletionTimestamp", CHECK_INVALID, shown.data, "field is immutable");
-    buf_release(&shown);
+    check_fail_text_at(&f->check, "metadata.deletionTimestamp", CHECK_INVALID, now, "field is immutable");
     return failure_invalid(f, v->kind, v->name);
 }
 

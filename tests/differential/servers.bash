@@ -29,6 +29,11 @@ server() { # name, command…
     servers+=($!)
 }
 
+# Features that kube-apiserver 1.34 has, and that later releases enable by default.
+later_gates=$(printf '%s=true,' ContainerRestartRules DeploymentReplicaSetTerminatingReplicas DRAConsumableCapacity DRADeviceBindingConditions \
+    DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride HPAConfigurableTolerance ImageVolume \
+    MutableCSINodeAllocatableCount PodTopologyLabelsAdmission RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation)
+
 port=${PORT:-$((21000 + RANDOM % 900 * 10))}
 at() { echo "127.0.0.1:$((port + $1))"; }
 
@@ -45,7 +50,7 @@ start_servers() { # further flags of kube-apiserver…
         --cert-dir "$work/certificates" --token-auth-file "$work/tokens" --authorization-mode Node,RBAC --allow-privileged \
         --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
         --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --endpoint-reconciler-type none \
-        --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false "$@"
+        --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false --feature-gates "$later_gates" "$@"
     server apiserver "$bin/apiserver" --listen "$(at 5)" --store "$(at 4)" --token-auth-file "$work/tokens" --service-account-key-file "$work/accounts.key" --log-level warn \
         "${keelson_tls[@]}"
 

@@ -75,6 +75,7 @@ static const struct field fields_file_key_selector[] = {
      .type = FIELD_BOOL,
      .proto = 4,
      .flags = FIELD_POINTER,
+     .fallback = "false",
      .doc = "Whether the file or the key may be missing."},
     {.name = NULL},
 };
@@ -313,7 +314,7 @@ static const struct field fields_probe[] = {
 static const struct type type_probe = {.name = "Probe", .doc = "A health check of a container.", .fields = fields_probe};
 
 static const struct field fields_sleep_action[] = {
-    {.name = "seconds", .type = FIELD_INT64, .proto = 1, .flags = FIELD_ZERO, .doc = "Seconds to wait."},
+    {.name = "seconds", .type = FIELD_INT64, .proto = 1, .flags = FIELD_ZERO | FIELD_ALWAYS, .doc = "Seconds to wait."},
     {.name = NULL},
 };
 static const struct type type_sleep_action = {.name = "SleepAction", .doc = "Waits.", .fields = fields_sleep_action};

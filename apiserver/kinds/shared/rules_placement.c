@@ -33,23 +33,6 @@ void check_node_fields(struct check *c, const struct json *v)
     }
 }
 
-/* The keys that a selector uses. The creation of a pod adds one expression for each of its matchLabelKeys, so the first
- * expression of that form does not count for a pod. */
-static void selector_keys(const struct check *c, const struct json *selector, struct names *ret)
-{
-    struct names added = {.count = 0};
-    for (struct json_iterator i = json_iterate(json_get(selector, "matchLabels")); json_next(&i);)
-        (void)names_add(ret, i.key); /* keys are unique */
-    for (struct json_iterator i = json_iterate(json_get(selector, "matchExpressions")); json_next(&i);) {
-        const struct slice key = json_string_at(i.value, "key");
-        const bool like_added =
-            slice_is(json_string_at(i.value, "operator"), "In") && json_size(json_get(i.value, "values")) == 1;
-        if (!c->pod || !like_added || !names_add(&added, key))
-            (void)names_add(ret, key); /* it may be there */
-    }
-    names_release(&added);
-}
-
 /* In a pod, such a key has become a second requirement. */
 static void check_keys_once(struct check *c, const struct json *term)
 {
@@ -106,23 +89,13 @@ void check_spread(struct check *c, const struct json *v)
 {
     const struct json *domains = json_get(v, "minDomains"), *selector = json_get(v, "labelSelector");
     struct slice action = json_string_at(v, "whenUnsatisfiable");
-    struct json_iterator i = json_iterate(json_get(v, "matchLabelKeys"));
-    struct names used = {.count = 0};
-    selector_keys(c, selector, &used);
     if (domains != NULL && !slice_is(action, "DoNotSchedule"))
         check_fail_at(c, "minDomains", CHECK_INVALID, domains,
                       "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not %.*s", SLICE_ARGS(action));
     if (json_size(json_get(v, "matchLabelKeys")) > 0 && selector == NULL)
         check_fail_at(c, "matchLabelKeys", CHECK_FORBIDDEN, NULL,
                       "must not be specified when labelSelector is not set");
-    while (json_next(&i)) {
-        size_t mark = check_enter(c, "matchLabelKeys");
-        (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
-        if (names_have(&used, json_string(i.value)))
-            check_fail(c, CHECK_INVALID, i.value, "exists in both matchLabelKeys and labelSelector");
-        check_leave(c, mark);
-    }
-    names_release(&used);
+    check_keys_once(c, v);
 }
 
 /* Reports the first of two constraints with the same key and action. */

@@ -4,7 +4,6 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/admission/pod_security.h"
-#include "apiserver/verbs/release.h"
 #include "common/mem.h"
 
 #define PREFIX "pod-security.kubernetes.io/"

@@ -377,8 +377,9 @@ static const struct rule_row placement[] = {
     {SPREAD(ZONE ",'nodeAffinityPolicy':'x'"), "NotSupported", "spec.topologySpreadConstraints[0].nodeAffinityPolicy",
      ""},
     {SPREAD(ZONE ",'matchLabelKeys':['a']"), "Forbidden", "spec.topologySpreadConstraints[0].matchLabelKeys", ""},
-    {SPREAD(ZONE ",'labelSelector':{'matchLabels':{'a':'b'}},'matchLabelKeys':['a']"), "Invalid",
-     "spec.topologySpreadConstraints[0].matchLabelKeys[0]", "exists in both matchLabelKeys and labelSelector"},
+    {SPREAD(ZONE ",'labelSelector':{'matchLabels':{'a':'b'},'matchExpressions':[{'key':'a','operator':'Exists'}]},'"
+                 "matchLabelKeys':['a']"),
+     "Invalid", "spec.topologySpreadConstraints[0][0]", "exists in both matchLabelKeys and labelSelector"},
     {SPREAD(ZONE ",'labelSelector':{'matchLabels':{'a':'b'}},'matchLabelKeys':['pod-template-hash'],'minDomains':1"),
      NULL, NULL, NULL},
 };
