@@ -204,8 +204,10 @@ static int negotiate(struct api_request *r)
     const struct slice header = http_header_get(q->headers, q->header_count, "Accept");
     const bool built_in = r->route.kind != NULL && r->route.kind->type->rules == NULL;
     int code = 0;
-    if (!any && r->route.is_resource && !accept_only_protobuf(header, built_in, &r->accept))
+    if (!any && r->route.is_resource && !accept_protobuf(header, built_in, &r->accept))
         code = accept_parse(header, buf_slice(&include), has_rows(&r->route), &r->accept, &r->failure);
+    if (!r->route.is_resource)
+        (void)accept_protobuf(header, true, &r->accept); /* a document without a message stays JSON */
     if (r->pod_network) /* a Table or metadata would show more */
         r->accept = (struct accepted){.format = EVENT_POD_NETWORK};
     buf_release(&include);

@@ -23,5 +23,7 @@ int proto_decode(struct json_doc *d, const struct type *t, struct slice message,
 void proto_encode(const struct type *t, const struct json *v, struct buf *out);
 /* Appends the envelope around a message. */
 void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out);
+/* The envelope up to the message, which the caller sends behind it. */
+void proto_seal_head(struct slice api_version, struct slice kind, size_t message_size, struct buf *out);
 
 #endif

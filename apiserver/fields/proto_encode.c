@@ -146,14 +146,21 @@ void proto_encode(const struct type *t, const struct json *v, struct buf *out)
         put_field(t, sorted[i].row, sorted[i].value, out);
 }
 
-void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out)
+void proto_seal_head(struct slice api_version, struct slice kind, size_t message_size, struct buf *out)
 {
     buf_append(out, "k8s", sizeof "k8s");
     const size_t mark = proto_begin(out, 1);
     proto_add_bytes(out, 1, api_version);
     proto_add_bytes(out, 2, kind);
     proto_end(out, mark);
-    proto_add_bytes(out, 2, message);
+    proto_varint(out, 2 << 3 | 2); /* the field `raw`, with a length */
+    proto_varint(out, message_size);
+}
+
+void proto_seal(struct slice api_version, struct slice kind, struct slice message, struct buf *out)
+{
+    proto_seal_head(api_version, kind, message.size, out);
+    buf_append_slice(out, message);
     proto_add_bytes(out, 3, SLICE("")); /* contentEncoding */
     proto_add_bytes(out, 4, SLICE("")); /* contentType */
 }

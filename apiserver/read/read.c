@@ -124,7 +124,8 @@ struct list_stream {
     struct selection selection;
     int64_t limit, wanted;
     bool has_revision, exact;
-    struct buf encoded;  /* the items so far, in protobuf */
+    struct buf *pieces;  /* the items so far, in protobuf; those before `sent` are released */
+    size_t piece_count, piece_capacity, sent, encoded_bytes;
     struct buf start;    /* key to begin at, from the token */
     struct buf position; /* key to go on from, once a page of the history is there */
 };
@@ -139,7 +140,9 @@ void list_free(struct list_stream *l)
     buf_release(&l->continue_token);
     buf_release(&l->start);
     buf_release(&l->position);
-    buf_release(&l->encoded);
+    for (size_t i = l->sent; i < l->piece_count; i++)
+        buf_release(&l->pieces[i]);
+    mem_free(l->pieces);
     selection_release(&l->selection);
     mem_free(l);
 }
@@ -259,32 +262,69 @@ static bool write_plain(struct api_request *r)
     return l->next == l->count;
 }
 
+static void list_send_encoded(struct api_request *r)
+{
+    struct list_stream *l = r->list;
+    while (r->x != NULL && l->sent < l->piece_count && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
+        struct buf piece = l->pieces[l->sent++];
+        const bool last = l->sent == l->piece_count;
+        request_write(r, buf_slice(&piece), last);
+        buf_release(&piece);
+        if (last) {
+            request_end_stream(r, true);
+        } else if (flow_cuts(r) && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
+            flow_work(r, list_send_encoded);
+            return;
+        }
+    }
+}
+
+static void list_finish_encoded(struct api_request *r)
+{
+    struct list_stream *l = r->list;
+    struct buf empty = {0}, head = {0};
+    list_head(r, &empty);
+    buf_append_str(&empty, "]}");
+    protobuf_list_head(buf_slice(&empty), l->encoded_bytes, &head);
+    if (l->piece_count == 1)
+        buf_append_slice(&head, buf_slice(&l->pieces[0]));
+    if (l->piece_count <= 1) {
+        request_answer(r, 200, PROTOBUF_TYPE, buf_slice(&head));
+    } else {
+        l->begun = true;
+        request_begin_long(r, PROTOBUF_TYPE);
+        request_write(r, buf_slice(&head), false);
+        list_send_encoded(r);
+    }
+    buf_release(&empty);
+    buf_release(&head);
+}
+
 /* A protobuf message begins with its length, so the list is encoded piece by piece and sent when it is complete. */
 static void list_encode(struct api_request *r)
 {
     struct list_stream *l = r->list;
-    struct buf head = {0}, out = {0};
-    const size_t before = l->encoded.size;
-    while (l->next < l->count && (!flow_cuts(r) || l->encoded.size - before < RESPONSE_CHUNK_BYTES)) {
-        struct cached *o = l->objects[l->next++];
-        struct bytes *json = cached_json(o);
-        protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, bytes_slice(json), &l->encoded);
-        bytes_unref(json);
-        cached_unref(o);
+    while (l->next < l->count) {
+        struct buf piece = {0};
+        while (l->next < l->count && piece.size < RESPONSE_CHUNK_BYTES) {
+            struct cached *o = l->objects[l->next++];
+            struct bytes *json = cached_json(o);
+            protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, bytes_slice(json), &piece);
+            bytes_unref(json);
+            cached_unref(o);
+        }
+        ARRAY_GROW(l->pieces, l->piece_count, l->piece_capacity, 4);
+        l->pieces[l->piece_count++] = piece;
+        l->encoded_bytes += piece.size;
+        if (flow_cuts(r))
+            break;
     }
-    if (l->next < l->count) {
+    if (l->next < l->count)
         flow_work(r, list_encode);
-    } else if (l->more) {
+    else if (l->more)
         list_exact_more(r);
-    } else {
-        list_head(r, &head);
-        buf_append_str(&head, "]}");
-        protobuf_list(buf_slice(&head), buf_slice(&l->encoded), &out);
-        buf_release(&l->encoded);
-        request_answer(r, 200, PROTOBUF_TYPE, buf_slice(&out));
-    }
-    buf_release(&head);
-    buf_release(&out);
+    else
+        list_finish_encoded(r);
 }
 
 /* As much as the client's window takes; where others want the loop, too, one piece, and the next when it is our turn again. */
@@ -294,7 +334,7 @@ static void list_pump(struct api_request *r)
     struct list_stream *l = r->list;
     bool last = false;
     if (r->accept.protobuf) {
-        list_encode(r);
+        (l->begun ? list_send_encoded : list_encode)(r);
         return;
     }
     if (!l->begun && list_is_long(l))

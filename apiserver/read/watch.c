@@ -85,18 +85,24 @@ static struct bytes *frame_new(struct watch_stream *w, enum event_type type, str
     return frame;
 }
 
+static struct bytes *encode_frame(const struct watch_stream *w, const struct bytes *frame)
+{
+    struct buf out = {0};
+    protobuf_event(bytes_slice(frame), !w->over_socket, &out);
+    struct bytes *encoded = bytes_new(buf_slice(&out));
+    buf_release(&out);
+    return encoded;
+}
+
 static void write_frame(struct watch_stream *w, struct bytes *frame)
 {
     if (!w->request->accept.protobuf) {
         http_write(w->request->x, frame);
         return;
     }
-    struct buf out = {0};
-    protobuf_event(bytes_slice(frame), !w->over_socket, &out);
-    struct bytes *encoded = bytes_new(buf_slice(&out));
+    struct bytes *encoded = encode_frame(w, frame);
     http_write(w->request->x, encoded);
     bytes_unref(encoded);
-    buf_release(&out);
 }
 
 static void send(struct watch_stream *w, struct bytes *frame)
@@ -146,6 +152,21 @@ static struct bytes *event_frame(struct watch_stream *w, const struct cache_even
     return frame;
 }
 
+static void send_encoded(struct watch_stream *w, struct cache_event *e, enum event_type type)
+{
+    if (e->frames == NULL)
+        e->frames = NEW(struct event_frames);
+    struct bytes **shared =
+        &e->frames->of[type][w->request->accept.format == EVENT_PARTIAL ? EVENT_PROTOBUF_PARTIAL : EVENT_PROTOBUF];
+    if (*shared == NULL) {
+        struct bytes *frame = event_frame(w, e, type, false);
+        *shared = encode_frame(w, frame);
+        bytes_unref(frame);
+    }
+    http_write(w->request->x, *shared);
+    metric_add(w->request->api->count.watch_events, 1);
+}
+
 /* JSON goes out as the cache holds it. Other forms are framed once per type and format for all watchers; a Table's
  * first event carries the columns and is one's own. */
 static void send_event(struct watch_stream *w, struct cache_event *e, enum event_type type)
@@ -156,6 +177,10 @@ static void send_event(struct watch_stream *w, struct cache_event *e, enum event
         send(w, frame);
         bytes_unref(frame);
         w->described = true;
+        return;
+    }
+    if (w->request->accept.protobuf && !w->over_socket) {
+        send_encoded(w, e, type);
         return;
     }
     if (format == EVENT_JSON && (type != EVENT_DELETED || e->is_delete)) {

@@ -8,13 +8,13 @@
 
 #define PROTOBUF_TYPE "application/vnd.kubernetes.protobuf"
 
-/* An object, a list or a Status in its envelope. False, with `out` unchanged, if its kind has no message. */
+/* An object, a list, a Status or a discovery document in its envelope. False, with `out` unchanged, if its kind has no message. */
 bool protobuf_response(struct slice json, struct buf *out);
 
-/* A list in pieces: `items` collects the items, and protobuf_list puts them into the envelope, with the kind and the
- * metadata of `empty_list`. */
+/* A list in pieces: `items` collects the items, and protobuf_list_head prints what precedes them, with the kind and
+ * the metadata of `empty_list`. */
 void protobuf_list_item(const struct kind *k, bool partial, struct slice json, struct buf *items);
-void protobuf_list(struct slice empty_list, struct slice items, struct buf *out);
+void protobuf_list_head(struct slice empty_list, size_t item_bytes, struct buf *out);
 
 /* A watch event. `framed`: its length precedes it, as a stream without frames of its own needs. */
 void protobuf_event(struct slice json, bool framed, struct buf *out);

@@ -202,20 +202,19 @@ int accept_parse(struct slice header, struct slice include, bool tables, struct 
                        "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io");
 }
 
-bool accept_only_protobuf(struct slice header, bool built_in, struct accepted *ret)
+bool accept_protobuf(struct slice header, bool built_in, struct accepted *ret)
 {
-    struct accepted found = {.protobuf = false};
     for (struct slice rest = header; rest.size > 0;) {
         const struct media m = next_media(&rest);
         const bool partial = slice_has_prefix(m.as, SLICE("PartialObjectMetadata")) && slice_is(m.group, "meta.k8s.io");
         if (is_json(m.type) || slice_is(m.type, "application/yaml"))
             return false;
-        if (!found.protobuf && slice_is(m.type, PROTOBUF_TYPE) && (partial || (built_in && m.as.size == 0)))
-            found = (struct accepted){.format = partial ? EVENT_PARTIAL : EVENT_JSON, .protobuf = true};
+        if (slice_is(m.type, PROTOBUF_TYPE) && (partial || (built_in && m.as.size == 0))) {
+            *ret = (struct accepted){.format = partial ? EVENT_PARTIAL : EVENT_JSON, .protobuf = true};
+            return true;
+        }
     }
-    if (found.protobuf)
-        *ret = found;
-    return found.protobuf;
+    return false;
 }
 
 bool accept_names(struct slice header, const char *type)

@@ -70,9 +70,8 @@ struct accepted {
 /* ERR_NOT_ACCEPTABLE. `include` is the query's includeObject. `tables` is false if the resource has no Table form. */
 int accept_parse(struct slice header, struct slice include, bool tables, struct accepted *ret, struct failure *f);
 
-/* True if the client accepts protobuf and no JSON, which is cheaper to serve. Without `built_in`, only metadata has
- * that form. */
-bool accept_only_protobuf(struct slice header, bool built_in, struct accepted *ret);
+/* True if the header names protobuf before JSON. Without `built_in`, only metadata has that form. */
+bool accept_protobuf(struct slice header, bool built_in, struct accepted *ret);
 
 /* Does an Accept header name this media type, whatever its parameters? */
 bool accept_names(struct slice header, const char *type);

@@ -12,6 +12,8 @@ enum event_format {
     EVENT_TABLE_NONE,
     EVENT_PARTIAL,
     EVENT_POD_NETWORK,
+    EVENT_PROTOBUF, /* this and the next are only places for the frames that watchers share */
+    EVENT_PROTOBUF_PARTIAL,
     EVENT_FORMATS
 };
 

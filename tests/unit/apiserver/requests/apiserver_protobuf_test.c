@@ -59,7 +59,13 @@ static void test_objects_and_lists(void **state)
     assert_int_equal(expect(f, "GET " MAPS, METADATA, 200, "PartialObjectMetadataList"), 4);
     assert_int_equal(expect(f, "GET " MAPS "/none", PROTOBUF_TYPE, 404, "Status"), 1);
     assert_int_equal(expect(f, "DELETE " MAPS "/m0", PROTOBUF_TYPE, 200, "Status"), 1);
-    assert_int_equal(expect(f, "GET " MAPS "/m1", PROTOBUF_TYPE ", */*", 200, NULL), 0);
+    assert_int_equal(expect(f, "GET " MAPS "/m1", PROTOBUF_TYPE ", */*", 200, "ConfigMap"), 1);
+    assert_int_equal(expect(f, "GET " MAPS "/m1", "application/json," PROTOBUF_TYPE, 200, NULL), 0);
+    assert_int_equal(expect(f, "GET /apis/batch/v1", PROTOBUF_TYPE, 200, "APIResourceList"), 4);
+    assert_int_equal(expect(f, "GET /apis/autoscaling", PROTOBUF_TYPE, 200, "APIGroup"), 2);
+    assert_int_equal(expect(f, "GET /apis", PROTOBUF_TYPE, 200, "APIGroupList"), 0);
+    assert_int_equal(expect(f, "GET /api", PROTOBUF_TYPE, 200, "APIVersions"), 0);
+    assert_int_equal(expect(f, "GET /version", PROTOBUF_TYPE ",application/json", 200, NULL), 0);
     assert_int_equal(expect(f, "GET " MAPS, PROTOBUF_TYPE ";as=Table;g=meta.k8s.io;v=v1", 406, NULL), 0);
 }
 
