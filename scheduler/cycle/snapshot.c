@@ -79,19 +79,6 @@ static void drop_if_unused(struct snapshot *s, struct node_info *n)
     node_free(n);
 }
 
-static const struct json *taint_reasons(struct json_doc *d, const struct json *taints)
-{
-    struct json *reasons = json_new_array(d);
-    struct json_iterator i = json_iterate(taints);
-    while (json_next(&i)) {
-        char *text = mem_printf("node(s) had untolerated taint {%.*s: %.*s}", SLICE_ARGS(json_string_at(i.value, "key")),
-                                SLICE_ARGS(json_string_at(i.value, "value")));
-        json_append(reasons, json_new_str(d, text));
-        mem_free(text);
-    }
-    return reasons;
-}
-
 static const struct json *cordon_taint(struct json_doc *d)
 {
     struct json *taint = json_new_object(d);
@@ -195,7 +182,6 @@ bool snapshot_set_node(struct snapshot *s, struct object *node)
     n->changed_at = ++s->devices.clock;
     s->known += !before.known;
     n->cordon = cordon_taint(n->doc);
-    n->taint_reasons = taint_reasons(n->doc, n->taints);
     n->unschedulable = json_bool(json_get(tree, "unschedulable"), false);
     struct arena memory = {0};
     const struct amounts allocatable = amounts_from_json(&memory, json_get(tree, "allocatable"));
@@ -430,6 +416,18 @@ static char *group_of(const struct object *pod)
                       SLICE_ARGS(v[2]));
 }
 
+/* Pods without a controller belong together if they have the same labels, apart from those that their binding adds. */
+static uint64_t owner_of(const struct object *pod)
+{
+    uint64_t sum = 0;
+    if (pod->controller_uid != NULL)
+        return hash_bytes(slice_str(pod->controller_uid));
+    for (const struct object_label *l = pod->labels; pod->label_count > 0 && l < pod->labels + pod->label_count; l++)
+        if (!slice_is(l->key, "topology.kubernetes.io/zone") && !slice_is(l->key, "topology.kubernetes.io/region"))
+            sum += mix(mix(hash_bytes(pod->namespace), hash_bytes(l->key)), hash_bytes(l->value));
+    return sum;
+}
+
 static bool restarts_all(const struct json *containers)
 {
     for (struct json_iterator i = json_iterate(containers); json_next(&i);)
@@ -446,7 +444,7 @@ void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object
         .key = pod->key,
         .uid = pod->uid,
         .version = strtoull(pod->resource_version, NULL, 10),
-        .owner = pod->controller_uid == NULL ? 0 : hash_bytes(slice_str(pod->controller_uid)),
+        .owner = owner_of(pod),
         .namespace = pod->namespace,
         .labels = json_get(metadata, "labels"),
         .generation = json_int_or(json_get(metadata, "generation"), 0),

@@ -80,7 +80,7 @@ struct pod_info {
     const char *key, *uid;
     uint64_t version; /* its resourceVersion */
     int64_t generation;
-    uint64_t owner; /* hash of its controller's uid; 0: none */
+    uint64_t owner; /* hash of its controller's uid, or else of its namespace and labels; 0: it has neither */
     struct slice namespace;
     const struct json *labels; /* NULL: none */
     char *group;               /* key of its group (groups.h) */
@@ -138,7 +138,6 @@ struct node_info {
     uint64_t content;      /* hash of what scheduling reads of it */
     struct json_doc *doc;  /* with that alone */
     const struct json *labels, *taints, *images; /* in it; NULL: none */
-    const struct json *taint_reasons; /* in doc: per taint, why a pod that does not tolerate it is not taken */
     const struct json *cordon; /* in doc: the taint that being unschedulable amounts to */
     struct list pods;
 };

@@ -58,9 +58,17 @@ void scheduler_digest_storage(struct slice json, struct buf *out)
 {
     static const char *const paths[] = {"metadata", "spec", "status"}, *const source[] = {"csi.driver"};
     /* For claims and volumes. Of a volume's source the scheduler needs only the driver. */
-    static const char *const spec[] = {
-        "\"accessModes\"", "\"capacity\"",   "\"claimRef\"",         "\"nodeAffinity\"", "\"resources\"",
-        "\"selector\"",    "\"volumeMode\"", "\"storageClassName\"", "\"volumeName\"",   NULL};
+    static const char *const spec[] = {"\"accessModes\"",
+                                       "\"capacity\"",
+                                       "\"claimRef\"",
+                                       "\"nodeAffinity\"",
+                                       "\"resources\"",
+                                       "\"selector\"",
+                                       "\"volumeMode\"",
+                                       "\"storageClassName\"",
+                                       "\"volumeName\"",
+                                       "\"volumeAttributesClassName\"",
+                                       NULL};
     static const char *const status[] = {"\"phase\"", NULL};
     static const char *const class[] = {"\"provisioner\"", "\"volumeBindingMode\"", "\"allowedTopologies\"", NULL};
     struct slice v[ARRAY_LEN(paths)], driver = {0};

@@ -42,6 +42,7 @@ static void read_facts(const struct json *object, const char *size_path, struct 
 {
     *ret = (struct storage_facts){
         .class = storage_class_name(object),
+        .attributes = json_string_at(object, "spec.volumeAttributesClassName"),
         .bytes = bytes_of(object, size_path),
         .modes = modes_of(object),
         .block = slice_is(json_string_at(object, "spec.volumeMode"), "Block"),
@@ -60,7 +61,8 @@ void storage_facts_of_volume(const struct json *volume, struct storage_facts *re
 
 bool storage_satisfies(const struct storage_facts *volume, const struct storage_facts *claim)
 {
-    return volume->bytes >= claim->bytes && volume->block == claim->block && (claim->modes & ~volume->modes) == 0;
+    return volume->bytes >= claim->bytes && volume->block == claim->block && (claim->modes & ~volume->modes) == 0 &&
+           slice_equal(volume->attributes, claim->attributes);
 }
 
 /* --- volumes --- */

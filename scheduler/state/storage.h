@@ -11,7 +11,7 @@
 
 /* The properties of a claim and a volume that must match. */
 struct storage_facts {
-    struct slice class; /* empty: none */
+    struct slice class, attributes; /* the StorageClass and the VolumeAttributesClass; empty: none */
     int64_t bytes;
     unsigned modes; /* access modes, as a set of bits */
     bool block;     /* a device, not a file system */
@@ -63,7 +63,8 @@ char *storage_claim_of(const struct object *volume);
 struct slice storage_class_name(const struct json *object); /* of a claim or a volume */
 void storage_facts_of_claim(const struct json *claim, struct storage_facts *ret);
 void storage_facts_of_volume(const struct json *volume, struct storage_facts *ret);
-bool storage_satisfies(const struct storage_facts *volume, const struct storage_facts *claim); /* ignores the class */
+bool storage_satisfies(const struct storage_facts *volume,
+                       const struct storage_facts *claim); /* ignores the StorageClass */
 
 struct promise *storage_promise(const struct storage *s, const char *claim_uid); /* NULL: none */
 bool storage_is_given(const struct storage *s, const struct object *volume);

@@ -338,13 +338,8 @@ bool placement_fits(const struct placement *p, const struct json *pod, const str
         return refuse(ret, true, "node(s) didn't match Pod's node affinity/selector");
     if (json_bool_at(node, "spec.unschedulable", false) && !tolerates_cordon(pod))
         return refuse(ret, true, "node(s) were unschedulable");
-    const struct json *taint = untolerated(pod, node);
-    if (taint != NULL) {
-        char text[PLACEMENT_REASON_SIZE];
-        (void)snprintf(text, sizeof text, "node(s) had untolerated taint {%s: %s}", json_string_at(taint, "key").data,
-                       json_string_at(taint, "value").size > 0 ? json_string_at(taint, "value").data : "");
-        return refuse(ret, true, text);
-    }
+    if (untolerated(pod, node) != NULL)
+        return refuse(ret, true, "node(s) had untolerated taint(s)");
     if (!selects_node(pod, node))
         return refuse(ret, true, "node(s) didn't match Pod's node affinity/selector");
     if (!has_ports(p, pod, node))

@@ -117,9 +117,7 @@ static void read_defaults(struct cycle *c, struct spread *state)
         struct slice key;
         int32_t skew;
     } defaults[] = {{{"kubernetes.io/hostname", 22}, 3}, {{"topology.kubernetes.io/zone", 27}, 5}};
-    const struct crowd *owned = snapshot_owned(c->snapshot, c->pod->owner);
-    const struct pod_group *alike = map_get(&c->snapshot->groups.all, slice_str(c->pod->group));
-    const struct crowd *crowd = c->pod->owner != 0 ? owned : alike != NULL && alike->labels != NULL ? &alike->crowd : NULL;
+    const struct crowd *crowd = snapshot_owned(c->snapshot, c->pod->owner);
     if (crowd == NULL)
         return;
     state->all = arena_alloc(&c->memory, ARRAY_LEN(defaults) * sizeof state->all[0]);

@@ -10,30 +10,25 @@ static bool keeps_away(const struct json *taint, const struct tolerations *toler
     return hard && tolerations_find(tolerations, taint) == NULL;
 }
 
-/* The first taint that keeps the pod away; 0: none, else its number. */
-static size_t obstacle(const struct pod_info *pod, const struct node_info *node)
+static bool fits(struct cycle *c, void *state, const struct node_info *node)
 {
     struct json_iterator i = json_iterate(node->taints);
     struct tolerations tolerations;
-    size_t number = 0;
-    tolerations_init(&tolerations, pod->tolerations, node->taints);
-    while (number == 0 && json_next(&i))
-        if (keeps_away(i.value, &tolerations))
-            number = i.position;
-    tolerations_release(&tolerations);
-    return number;
-}
-
-static bool fits(struct cycle *c, void *state, const struct node_info *node)
-{
+    bool tolerated = true;
     (void)state;
-    return obstacle(c->pod, node) == 0;
+    tolerations_init(&tolerations, c->pod->tolerations, node->taints);
+    while (tolerated && json_next(&i))
+        tolerated = !keeps_away(i.value, &tolerations);
+    tolerations_release(&tolerations);
+    return tolerated;
 }
 
 static size_t why(struct cycle *c, void *state, const struct node_info *node, const char *ret[WHY_MAX])
 {
+    (void)c;
     (void)state;
-    ret[0] = json_string(json_element(node->taint_reasons, obstacle(c->pod, node) - 1)).data;
+    (void)node;
+    ret[0] = "node(s) had untolerated taint(s)";
     return 1;
 }
 

@@ -81,7 +81,7 @@ static void fills_up_and_says_why_not(void **state)
     assert_null(d.node);
     buf_reset(&text);
     decision_text(&d, &text);
-    assert_string_equal(text.data, "0/4 nodes are available: 1 node(s) had untolerated taint {a: b}, 1 node(s) were unschedulable, 2 Insufficient cpu. "
+    assert_string_equal(text.data, "0/4 nodes are available: 1 node(s) had untolerated taint(s), 1 node(s) were unschedulable, 2 Insufficient cpu. "
                                    "preemption: 0/4 nodes are available: 2 No preemption victims found for incoming pod, "
                                    "2 Preemption is not helpful for scheduling.");
     decide(&s, "900m", &d, true);
@@ -184,7 +184,7 @@ static void taints_keep_away_who_does_not_tolerate_them(void **state)
     struct snapshot s = {0};
     struct decision d;
     add_node(&s, "n1", "8", "\"taints\":[{\"key\":\"k\",\"value\":\"v\",\"effect\":\"NoSchedule\"}]", "True");
-    assert_string_equal(why_not(&s, "", &d), "node(s) had untolerated taint {k: v}");
+    assert_string_equal(why_not(&s, "", &d), "node(s) had untolerated taint(s)");
     assert_null(why_not(&s, "\"tolerations\":[{\"key\":\"k\",\"value\":\"v\"}]", &d));
     assert_null(why_not(&s, "\"tolerations\":[{\"key\":\"k\",\"operator\":\"Exists\",\"effect\":\"NoSchedule\"}]", &d));
     assert_null(why_not(&s, "\"tolerations\":[{\"operator\":\"Exists\"}]", &d));
