@@ -73,7 +73,7 @@ int main(int argc, char **argv)
         {"cluster-signing-cert-file", FLAG_TEXT, &c.signing_certificate, "PEM file of the CA that signs approved certificate signing requests", 0, NULL},
         {"cluster-signing-key-file", FLAG_TEXT, &c.signing_key, "PEM file of the signing CA's private key", 0, NULL},
         {"cluster-signing-duration", FLAG_TEXT, &c.signing_duration, "maximum validity of a signed certificate", 0, NULL},
-        {"load-balancer-addresses", FLAG_TEXT, &c.balancer_addresses, "address pool for LoadBalancer Services: ranges (FIRST-LAST) or CIDRs, separated by commas", 0, NULL},
+        {"load-balancer-addresses", FLAG_TEXT, &c.balancer_addresses, "address pool for LoadBalancer Services: IPv4 or IPv6 ranges (FIRST-LAST) or CIDRs, separated by commas", 0, NULL},
         {"allocate-node-cidrs", FLAG_BOOL, &c.allocates, "allocate a pod CIDR from --cluster-cidr to each Node", 0, NULL},
         {"cluster-cidr", FLAG_TEXT, &c.cluster_cidr, "CIDR of the pod network; for dual-stack, two separated by a comma", 0, NULL},
         {"node-cidr-mask-size", FLAG_INT, &c.node_parts.bits, "prefix length of a Node's pod CIDR in a single-stack cluster (default 24 for IPv4, 64 for IPv6)", 0, NULL},

@@ -1,8 +1,10 @@
 /* deployment: a ReplicaSet per template, and the pace at which pods move from the old ones to the new one. */
 #include "common/base.h"
 
+#include "common/saturate.h"
 #include "controllers/framework/claim.h"
 #include "controllers/apps/deployment.h"
+#include "controllers/apps/replicas.h"
 
 static void set_keys(const struct view *v, struct object *set, void (*add)(void *arg, struct slice key), void *arg)
 {
@@ -40,8 +42,25 @@ static const struct controller_watch deployment_watches[] = {
     {.resource = "deployments.apps"},
     {.resource = "replicasets.apps", .keys = set_keys},
     {.resource = "pods", .keys = pod_keys, .matters = has_ended},
+    {.resource = UPGRADE_MARK, .keys = controller_no_keys},
     {0},
 };
+
+/* The sum is unknown while a set has a status without the field. */
+static void set_terminating(struct rollout *r)
+{
+    int64_t sum = 0;
+    bool known = status_takes(r->view, r->status, TERMINATING_REPLICAS);
+    for (size_t i = 0; i < r->count; i++) {
+        const struct json *status = json_get(r->sets[i].tree, "status"), *count = json_get(status, TERMINATING_REPLICAS);
+        known = known && (count != NULL || json_int_at(status, "observedGeneration", 0) == 0);
+        sum += json_int_or(count, 0);
+    }
+    if (known)
+        json_set_int(r->plan->doc, r->status, TERMINATING_REPLICAS, saturate_int32(sum));
+    else
+        json_remove(r->status, TERMINATING_REPLICAS);
+}
 
 static void set_counts(struct rollout *r)
 {
@@ -53,6 +72,7 @@ static void set_counts(struct rollout *r)
     set_count(d, r->status, "readyReplicas", rollout_sum(r, set_ready));
     set_count(d, r->status, "availableReplicas", available);
     set_count(d, r->status, "unavailableReplicas", MAX(rollout_sum(r, set_wanted) - available, (int64_t)0));
+    set_terminating(r);
 }
 
 /* The deployment shows the revision of its current set. False when it does already. */

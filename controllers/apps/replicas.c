@@ -89,9 +89,21 @@ static void report_failure(const struct view *v, struct plan *plan, struct json 
         condition_set(plan->doc, status, REPLICA_FAILURE, "True", reason, arena_strdup(&plan->arena, why), v->wall_us);
 }
 
+struct terminating {
+    const struct object *set;
+    int64_t count;
+};
+
+static void count_terminating(void *arg, struct object *pod)
+{
+    struct terminating *t = arg;
+    t->count += pod->deleting && !pod->ended && pod->controller_uid != NULL && strcmp(pod->controller_uid, t->set->uid) == 0 &&
+                object_matches(pod, cache_selector(t->set));
+}
+
 /* Counts over the active pods, as the status shows them. */
-static void write_status(const struct replicas_kind *k, const struct view *v, struct plan *plan, const struct json *set,
-                         const struct pod_list *pods, int64_t missing)
+static void write_status(const struct replicas_kind *k, const struct view *v, struct plan *plan, const struct object *o,
+                         const struct json *set, const struct pod_list *pods, int64_t missing)
 {
     struct json_doc *d = plan->doc;
     int64_t min_ready_s = json_int_at(set, "spec.minReadySeconds", 0), ready = 0, available = 0, labeled = 0;
@@ -108,6 +120,11 @@ static void write_status(const struct replicas_kind *k, const struct view *v, st
     set_count(d, status, "readyReplicas", ready);
     set_count(d, status, "availableReplicas", available);
     json_set_int(d, status, "observedGeneration", json_int_at(set, "metadata.generation", 0));
+    if (k->counts_terminating && status_takes(v, status, TERMINATING_REPLICAS)) {
+        struct terminating t = {.set = o};
+        view_owned(v, "pods", slice_str(o->uid), count_terminating, &t);
+        json_set_int(d, status, TERMINATING_REPLICAS, t.count);
+    }
     report_failure(v, plan, status, missing);
     plan_status(plan, k->resource, set, status);
 }
@@ -128,7 +145,7 @@ void replicas_reconcile(const struct replicas_kind *k, const struct view *v, str
         return;
     }
     const int64_t missing = o->deleting ? 0 : json_int_at(set, "spec.replicas", 1) - (int64_t)pods.count;
-    write_status(k, v, plan, set, &pods, missing);
+    write_status(k, v, plan, o, set, &pods, missing);
     if (missing > 0) {
         create_pods(k, plan, set, (size_t)missing);
     } else if (missing < 0) {

@@ -7,9 +7,11 @@
 #include "controllers/framework/plan.h"
 
 #define REPLICA_FAILURE "ReplicaFailure" /* the condition while pods cannot be created or deleted */
+#define TERMINATING_REPLICAS "terminatingReplicas"
 
 struct replicas_kind {
     const char *resource, *kind, *component;
+    bool counts_terminating; /* its status has TERMINATING_REPLICAS */
 };
 
 void replicas_pod_keys(const struct replicas_kind *k, const struct view *v, struct object *pod,

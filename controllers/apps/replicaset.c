@@ -5,7 +5,7 @@
 #include "controllers/apps/replicas.h"
 #include "controllers/framework/shared.h"
 
-static const struct replicas_kind kind = {"replicasets.apps", "ReplicaSet", "replicaset-controller"};
+static const struct replicas_kind kind = {"replicasets.apps", "ReplicaSet", "replicaset-controller", true};
 
 static void pod_keys(const struct view *v, struct object *pod, void (*add)(void *arg, struct slice key), void *arg)
 {
@@ -15,6 +15,7 @@ static void pod_keys(const struct view *v, struct object *pod, void (*add)(void 
 static const struct controller_watch replicaset_watches[] = {
     {.resource = "replicasets.apps"},
     {.resource = "pods", .keys = pod_keys, .matters = pod_counts_differently},
+    {.resource = UPGRADE_MARK, .keys = controller_no_keys},
     {0},
 };
 

@@ -5,7 +5,7 @@
 #include "controllers/apps/replicas.h"
 #include "controllers/framework/shared.h"
 
-static const struct replicas_kind kind = {"replicationcontrollers", "ReplicationController", "replication-controller"};
+static const struct replicas_kind kind = {"replicationcontrollers", "ReplicationController", "replication-controller", false};
 
 static void pod_keys(const struct view *v, struct object *pod, void (*add)(void *arg, struct slice key), void *arg)
 {

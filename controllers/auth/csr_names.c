@@ -49,7 +49,7 @@ static bool is_cluster_address(const struct view *v, const struct ip *a)
     for (size_t i = 0; v->pod_networks != NULL && i < v->pod_networks->count; i++)
         if (ip_range_has(&v->pod_networks->list[i].all, a))
             return true;
-    return v->pool != NULL && ip_family(a) == IP_V4 && address_pool_has(v->pool, ip_to_v4(a));
+    return v->pool != NULL && address_pool_has(v->pool, a);
 }
 
 static bool is_within(struct slice name, const char *domain)

@@ -66,7 +66,14 @@ static bool pod_matters(const struct object *old, const struct object *new)
             (job_pod_is_tracked(old) != job_pod_is_tracked(new) || job_pod_restarts(old) != job_pod_restarts(new)));
 }
 
+static void namespace_keys(const struct view *v, struct object *namespace, controller_add_fn *add, void *arg)
+{
+    if (namespace->deleting)
+        view_in(v, "jobs.batch", namespace->name, controller_add_key, &(struct controller_adder){add, arg});
+}
+
 static const struct controller_watch job_watches[] = {
+    {.resource = "namespaces", .keys = namespace_keys, .matters = controller_on_deletion},
     {.resource = "jobs.batch", .keys = job_keys},
     {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
     {0},

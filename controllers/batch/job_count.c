@@ -41,7 +41,9 @@ static bool is_succeeded_by_another(const struct job *j, const struct job_pod *p
     for (size_t i = 0; i < j->count; i++)
         if (j->pods[i].index == p->index && j->pods[i].failures + j->pods[i].ignored > p->failures + p->ignored)
             return true;
-    return j->end_type != NULL || j->object->deleting;
+    /* A terminating namespace takes no successor, and deletes the Job only after its pods. */
+    const struct object *namespace = view_get(j->view, "namespaces", j->object->namespace);
+    return j->end_type != NULL || j->object->deleting || (namespace != NULL && namespace->deleting);
 }
 
 static void count_success(struct job *j, const struct job_pod *p, const struct json *named,

@@ -170,6 +170,8 @@ static bool is_gone(const struct plan_action *a, int status)
 static void fail(struct execution *x, const struct plan_action *a, int status, const struct err *why)
 {
     x->failed = true;
+    if (status == ERR_FORBIDDEN && strstr(why->message, "because it is being terminated") != NULL)
+        return; /* workloads outlive their pods in a terminating namespace */
     if (a->told != NULL && status != ERR_CANCELED)
         plan_tell(x->plan, a->told, (struct slice){0}, why->message, wall_us(x->executor));
     if (status == ERR_CONFLICT || status == ERR_CANCELED)
@@ -375,7 +377,7 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
     look_further(c);
 }
 
-/* A namespace is finalized only when the server shows no object in it. */
+/* The action is skipped if the server shows an object in the collection. */
 static void collection_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     static const char *const paths[] = {"items"};

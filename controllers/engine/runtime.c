@@ -43,6 +43,7 @@
 /* The table: one row each. */
 static const struct controller *const controllers_table[] = {
     &controller_attach_detach,
+    &controller_attributes_class_protection,
     &controller_bootstrap_signer,
     &controller_claim_template,
     &controller_clusterrole_aggregation,
@@ -66,6 +67,7 @@ static const struct controller *const controllers_table[] = {
     &controller_namespace,
     &controller_node_ipam,
     &controller_node_lifecycle,
+    &controller_node_ttl,
     &controller_persistentvolume_binder,
     &controller_persistentvolume_expander,
     &controller_pod_gc,

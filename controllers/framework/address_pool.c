@@ -2,42 +2,19 @@
 #include "common/base.h"
 
 #include "controllers/framework/address_pool.h"
-#include "common/decimal.h"
-#include "common/ip.h"
-
-#include <stdio.h>
-
-bool address_parse(struct slice text, uint32_t *ret)
-{
-    struct ip a;
-    if (!ip_read(text, &a) || ip_family(&a) != IP_V4)
-        return false;
-    *ret = ip_to_v4(&a);
-    return true;
-}
-
-void address_print(uint32_t a, char text[ADDRESS_TEXT_MAX])
-{
-    (void)snprintf(text, ADDRESS_TEXT_MAX, "%u.%u.%u.%u", a >> 24, a >> 16 & 255, a >> 8 & 255, a & 255); /* fits */
-}
 
 /* "FIRST-LAST", "NETWORK/BITS" or one address. */
-static bool parse_range(struct slice text, struct address_range *ret)
+static bool parse_range(struct slice text, struct ip_range *ret)
 {
-    size_t dash = slice_find(text, '-'), slash = slice_find(text, '/');
-    unsigned bits;
-    if (!address_parse(slice_of(text.data, MIN(dash, slash)), &ret->first))
+    const size_t dash = slice_find(text, '-'), slash = slice_find(text, '/');
+    struct ip first;
+    if (!ip_read(slice_of(text.data, MIN(dash, slash)), &first))
         return false;
+    *ret = (struct ip_range){first, first};
     if (dash < text.size)
-        return address_parse(slice_from(text, dash + 1), &ret->last) && ret->first <= ret->last;
-    ret->last = ret->first;
-    if (slash == text.size)
-        return true;
-    if (!decimal_parse_strict(slice_from(text, slash + 1), 32, &bits) || bits == 0)
-        return false;
-    uint32_t rest = bits == 32 ? 0 : UINT32_MAX >> bits;
-    ret->last = ret->first | rest;
-    return (ret->first & rest) == 0;
+        return ip_read(slice_from(text, dash + 1), &ret->last) && first.size == ret->last.size &&
+               ip_order(&first, &ret->last) <= 0;
+    return slash == text.size || (ip_network_read(text, ret) && ip_order(&first, &ret->first) == 0);
 }
 
 int address_pool_parse(struct slice text, struct address_pool *ret, struct err *reterr)
@@ -51,9 +28,9 @@ int address_pool_parse(struct slice text, struct address_pool *ret, struct err *
                            ADDRESS_RANGES_MAX);
         if (!parse_range(one, &p.ranges[p.count]))
             return err_set(reterr, ERR_BAD_REQUEST,
-                           "--load-balancer-addresses: '%.*s' is not FIRST-LAST, a CIDR or an IPv4 address",
+                           "--load-balancer-addresses: '%.*s' is not FIRST-LAST, a CIDR or an IP address",
                            SLICE_ARGS(one));
-        addresses += (uint64_t)p.ranges[p.count].last - p.ranges[p.count].first + 1;
+        addresses += MIN(ip_distance(&p.ranges[p.count].first, &p.ranges[p.count].last), (uint64_t)ADDRESSES_MAX) + 1;
         p.count++;
     }
     if (addresses == 0 || addresses > ADDRESSES_MAX)
@@ -63,10 +40,18 @@ int address_pool_parse(struct slice text, struct address_pool *ret, struct err *
     return 0;
 }
 
-bool address_pool_has(const struct address_pool *p, uint32_t address)
+bool address_pool_has(const struct address_pool *p, const struct ip *address)
 {
     for (size_t i = 0; i < p->count; i++)
-        if (address >= p->ranges[i].first && address <= p->ranges[i].last)
+        if (ip_range_has(&p->ranges[i], address))
+            return true;
+    return false;
+}
+
+bool address_pool_has_family(const struct address_pool *p, enum ip_family family)
+{
+    for (size_t i = 0; i < p->count; i++)
+        if (ip_family(&p->ranges[i].first) == family)
             return true;
     return false;
 }

@@ -266,6 +266,12 @@ void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_
     p->actions[p->count - 1].owner_count = owner_count;
 }
 
+void plan_if_empty(struct plan *p, const char *const *collections)
+{
+    if (!p->cut && p->count > 0)
+        p->actions[p->count - 1].empty = collections;
+}
+
 void plan_if_allowed(struct plan *p, const struct plan_review *reviews, size_t review_count)
 {
     if (p->cut || p->count == 0)

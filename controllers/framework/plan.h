@@ -56,7 +56,7 @@ struct plan_action {
     const struct pki_signing *signing; /* its certificate is made first, and put into the body's status */
     struct json *body;
     const struct plan_told *told; /* NULL: nothing is said */
-    const char *const *empty;     /* of PLAN_FINALIZE: paths of collections; ends with NULL */
+    const char *const *empty;     /* paths of collections that must be empty; ends with NULL */
     bool generates_name;          /* of creates: the body has a generateName and no name */
     bool waits;                   /* not begun before all earlier ones have ended */
     bool always;                  /* carried out even after another action failed */
@@ -118,6 +118,8 @@ void plan_finalize(struct plan *p, struct slice name, struct json *body, const c
 /* The action planned last is carried out only if a look at the server shows that each of these is gone; else nothing is done
  * and nothing has failed. */
 void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_count);
+/* The same if the server shows that these collections are empty. The list ends with NULL, and outlives the plan. */
+void plan_if_empty(struct plan *p, const char *const *collections);
 /* The action planned last is carried out with the body of the first review that allows it, or not at all. */
 void plan_if_allowed(struct plan *p, const struct plan_review *reviews, size_t review_count);
 /* The action planned last brings a certificate, made when its turn has come. What `signing` points to outlives the plan or is of

@@ -1,4 +1,4 @@
-/* References of dynamic resource allocation; see references.h. */
+/* References between objects; see references.h. */
 #include "common/base.h"
 
 #include "controllers/framework/references.h"
@@ -80,6 +80,19 @@ void references_of_slice(const struct object *o, struct buf *out)
     if (mentions(o, "\"NoExecute\""))
         buf_printf(out, "%c%s\n", TO_TAINTED_POOL, pool);
     mem_free(pool);
+}
+
+bool storage_has_attributes_class(const struct object *o) { return mentions(o, "AttributesClassName\":"); }
+
+void references_of_storage(const struct object *o, struct buf *out)
+{
+    static const char *const paths[] = {"spec.volumeAttributesClassName", "status.currentVolumeAttributesClassName",
+                                        "status.modifyVolumeStatus.targetVolumeAttributesClassName"};
+    for (size_t i = 0; i < ARRAY_LEN(paths) && storage_has_attributes_class(o); i++) {
+        const struct slice name = json_unquoted(text_at(o, paths[i]));
+        if (name.size > 0)
+            buf_printf(out, "%c%.*s\n", TO_ATTRIBUTES, SLICE_ARGS(name));
+    }
 }
 
 void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,

@@ -1,5 +1,5 @@
-/* The references between pods, ResourceClaims, their templates and ResourceSlices. resource.c has the caches index them,
- * and the controllers of devices follow them. Pure. */
+/* The references between pods, ResourceClaims, their templates and ResourceSlices, and those to VolumeAttributesClasses.
+ * resource.c has the caches index them, and the controllers of devices and storage follow them. Pure. */
 #ifndef CONTROLLERS_FRAMEWORK_REFERENCES_H
 #define CONTROLLERS_FRAMEWORK_REFERENCES_H
 
@@ -10,8 +10,10 @@
 #define CLAIM_TEMPLATES "resourceclaimtemplates.resource.k8s.io"
 #define DEVICE_CLASSES "deviceclasses.resource.k8s.io"
 #define RESOURCE_SLICES "resourceslices.resource.k8s.io"
+#define ATTRIBUTES_CLASSES "volumeattributesclasses.storage.k8s.io"
 
 enum reference {
+    TO_ATTRIBUTES = 'a',  /* from a PersistentVolume or its claim, by name */
     TO_CLAIM = 'c',       /* from a pod, by key */
     TO_TEMPLATE = 't',    /* from a pod, by key */
     TO_CONSUMER = 'u',    /* from a claim, by uid */
@@ -19,7 +21,8 @@ enum reference {
     TO_TAINTED_POOL = 'x' /* the same, from a slice that may have a NoExecute taint */
 };
 
-cache_references_fn references_of_pod, references_of_claim, references_of_slice;
+cache_references_fn references_of_pod, references_of_claim, references_of_slice, references_of_storage;
+bool storage_has_attributes_class(const struct object *o); /* a quick test, which a label can make true */
 void view_referring(const struct view *v, const char *resource, enum reference sort, const char *name,
                     cache_each_fn *each, void *arg);
 

@@ -21,6 +21,8 @@ static const struct resource_seen metadata = {.metadata_only = true}, whole = {0
 static const struct resource_seen late = {.late = true}, claims = {.late = true, .references = references_of_claim},
                                   slices = {.late = true, .references = references_of_slice};
 
+static const struct resource_seen storage = {.references = references_of_storage}, late_metadata = {.late = true, .metadata_only = true};
+
 /* By name: it is looked up by halves. */
 static const struct resource resources[] = {
     {"apiservices.apiregistration.k8s.io", "/apis/apiregistration.k8s.io/v1", "apiservices",
@@ -63,8 +65,8 @@ static const struct resource resources[] = {
     {"networkpolicies.networking.k8s.io", "/apis/networking.k8s.io/v1", "networkpolicies", "networking.k8s.io/v1",
      "NetworkPolicy", true, &metadata},
     {"nodes", "/api/v1", "nodes", "v1", "Node", false, &whole},
-    {"persistentvolumeclaims", "/api/v1", "persistentvolumeclaims", "v1", "PersistentVolumeClaim", true, &whole},
-    {"persistentvolumes", "/api/v1", "persistentvolumes", "v1", "PersistentVolume", false, &whole},
+    {"persistentvolumeclaims", "/api/v1", "persistentvolumeclaims", "v1", "PersistentVolumeClaim", true, &storage},
+    {"persistentvolumes", "/api/v1", "persistentvolumes", "v1", "PersistentVolume", false, &storage},
     {"poddisruptionbudgets.policy", "/apis/policy/v1", "poddisruptionbudgets", "policy/v1", "PodDisruptionBudget", true, &selecting},
     {"pods", "/api/v1", "pods", "v1", "Pod", true, &pods},
     {"pods.metrics.k8s.io", "/apis/metrics.k8s.io/v1beta1", "pods", "metrics.k8s.io/v1beta1", "PodMetrics", true, &measured},
@@ -99,6 +101,8 @@ static const struct resource resources[] = {
      "validatingwebhookconfigurations", "admissionregistration.k8s.io/v1", "ValidatingWebhookConfiguration", false, &metadata},
     {"volumeattachments.storage.k8s.io", "/apis/storage.k8s.io/v1", "volumeattachments", "storage.k8s.io/v1",
      "VolumeAttachment", false, &whole},
+    {ATTRIBUTES_CLASSES, "/apis/storage.k8s.io/v1", "volumeattributesclasses", "storage.k8s.io/v1", "VolumeAttributesClass", false,
+     &late_metadata},
 };
 
 static const struct resource_seen account_tokens = {.digest = digest_account_token,

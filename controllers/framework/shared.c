@@ -31,6 +31,11 @@ bool controller_never(const struct object *old, const struct object *new)
     return false;
 }
 
+bool controller_on_deletion(const struct object *old, const struct object *new)
+{
+    return old->deleting != new->deleting;
+}
+
 void controller_add_key(void *adder, struct object *o)
 {
     const struct controller_adder *a = adder;
@@ -82,6 +87,11 @@ void remove_condition(struct json *status, const char *type)
     struct json *list = json_get(status, "conditions");
     if (json_remove_all(list, "type", slice_str(type)) && json_size(list) == 0)
         json_remove(status, "conditions");
+}
+
+bool status_takes(const struct view *v, const struct json *status, const char *name)
+{
+    return json_get(status, name) != NULL || view_is_filled(v, UPGRADE_MARK);
 }
 
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status)

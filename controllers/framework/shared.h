@@ -6,6 +6,7 @@
 #include "common/kube/condition.h"
 #include "controllers/framework/controller.h"
 #include "controllers/framework/plan.h"
+#include "controllers/framework/references.h"
 
 /* Adds "namespace/name" of the controller owner of `o` when it is of that kind. */
 void controller_owner_key(struct object *o, const char *kind, controller_add_fn *add, void *arg);
@@ -24,6 +25,12 @@ struct slice last_failure(const struct view *v, const char *method);
 
 /* Removes a condition, and the list with its last one. */
 void remove_condition(struct json *status, const char *type);
+
+/* While masters are mixed, the API servers drop the status fields that came after 1.32, and do not serve this resource.
+ * A controller that watches it reconciles everything when it appears. */
+#define UPGRADE_MARK DEVICE_CLASSES
+/* True if the API servers would store such a field. One that an object already has stays writable. */
+bool status_takes(const struct view *v, const struct json *status, const char *name);
 
 /* Plans a status write of `object` unless it has that status already. */
 void plan_status(struct plan *p, const char *resource, const struct json *object, struct json *status);

@@ -1,4 +1,4 @@
-/* namespace: a namespace that is being deleted loses its content, and then its hold. */
+/* namespace: a namespace that is being deleted loses its pods, then its other content, and then its hold. */
 #include "common/base.h"
 
 #include "common/env/clock.h"
@@ -24,11 +24,8 @@ static void last_keys(const struct view *v, const char *resource, struct object 
         add(arg, o->namespace);
 }
 
-/* Its status is ours: what was written there needs no other look. */
-static bool begins_to_go(const struct object *old, const struct object *new) { return old->deleting != new->deleting; }
-
 static const struct controller_watch namespace_watches[] = {
-    {.resource = "namespaces", .matters = begins_to_go},
+    {.resource = "namespaces", .matters = controller_on_deletion}, /* its status is ours */
     {.resource = "*", .keys_of = last_keys, .matters = controller_never, .spare = true},
     {0},
 };
@@ -115,7 +112,15 @@ static char *join(struct arena *arena, const char *intro, struct parts *p)
     return joined;
 }
 
-/* What still stands in it by our caches, and what holds that. */
+static bool is_pods(const struct resource *r) { return strcmp(r->name, "pods") == 0; }
+
+static bool has_pods(const struct view *v, struct slice namespace)
+{
+    const struct cache *pods = v->cache(v, "pods"); /* NULL: this controller may start before it */
+    return pods != NULL && cache_count_in(pods, namespace) > 0;
+}
+
+/* What still stands in it by our caches, and what holds that. While there are pods, nothing else is in the way. */
 static void tell_content(const struct view *v, struct arena *arena, struct slice namespace, char **ret)
 {
     struct parts content = {0}, holds = {0};
@@ -125,7 +130,7 @@ static void tell_content(const struct view *v, struct arena *arena, struct slice
     for (size_t i = 0; i < resources_count(v->resources); i++) {
         const struct resource *r = resources_at(v->resources, i);
         struct counting c = {.finalizers = &finalizers, .looked = &looked};
-        if (r->namespaced && resource_is_stored(r))
+        if (r->namespaced && resource_is_stored(r) && (is_pods(r) || !has_pods(v, namespace)))
             view_in(v, r->name, namespace, count, &c);
         if (c.n > 0) /* a resource of no group ends with the point */
             add_part(&content, arena_printf(arena, "%s%s has %zu resource instances", r->name, strchr(r->name, '.') == NULL ? "." : "", c.n));
@@ -210,8 +215,19 @@ static bool has_content(const struct view *v, const struct resource *r, struct s
     return v->cache(v, r->name) == NULL || c.staying > 0;
 }
 
-/* Nothing new comes in any more (NamespaceLifecycle), so what is deleted here is all there is; pods and what has
- * finalizers take their time, and the look before the last step waits for them. */
+static void delete_content(const struct view *v, struct plan *plan, const struct resource *r, struct slice namespace,
+                           const char *const *pods)
+{
+    if (!has_content(v, r, namespace) || (!is_pods(r) && has_pods(v, namespace)))
+        return;
+    plan_delete_collection(plan, r->name, namespace);
+    plan_always(plan); /* what cannot be deleted holds up nothing else */
+    if (!is_pods(r))
+        plan_if_empty(plan, pods); /* the cache may lack the newest pod */
+}
+
+/* Nothing new comes in any more (NamespaceLifecycle), so what is deleted here is all there is. Pods go first, so that none
+ * outlives its NetworkPolicies and Secrets. What has finalizers takes its time, and the look before the last step waits for it. */
 static void namespace_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     struct object *o = view_get(v, "namespaces", key);
@@ -221,20 +237,19 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     if (!json_has(json_at(namespace, "spec.finalizers"), HOLD))
         return;
     const char **empty = arena_alloc(&plan->arena, (resources_count(v->resources) + 1) * sizeof(const char *));
+    const char **pods = arena_alloc(&plan->arena, 2 * sizeof(const char *));
     size_t n = 0;
+    pods[0] = resource_path(&plan->arena, resource_find("pods"), o->name, (struct slice){0}, NULL);
     for (size_t i = 0; i < resources_count(v->resources); i++) {
         const struct resource *r = resources_at(v->resources, i);
         if (!r->namespaced || !resource_is_stored(r) || resources_is_silent(v->resources, r))
             continue;
-        if (has_content(v, r, o->name)) {
-            plan_delete_collection(plan, r->name, o->name);
-            plan_always(plan); /* what cannot be deleted holds up nothing else */
-        }
+        delete_content(v, plan, r, o->name, pods);
         empty[n++] = resource_path(&plan->arena, r, o->name, (struct slice){0}, NULL);
     }
     empty[n] = NULL;
     plan->again_ms = next_look_ms(v, namespace);
-    if (tell_remaining(v, plan, o, namespace) || (v->resources != NULL && v->resources->silent != NULL))
+    if (tell_remaining(v, plan, o, namespace) || has_pods(v, o->name) || (v->resources != NULL && v->resources->silent != NULL))
         return;
     plan_finalize(plan, o->name, without_hold(plan->doc, namespace), empty);
 }

@@ -8,7 +8,6 @@
 
 #define ENDPOINTS_MAX 1000 /* addresses in one object; EndpointSlices have them all */
 #define HEADLESS_LABEL "service.kubernetes.io/headless"
-#define MANAGER_LABEL "endpoints.kubernetes.io/managed-by"
 #define OVER_CAPACITY "endpoints.kubernetes.io/over-capacity"
 
 #define DELETED "services|" /* begins the key of a Service that has just been deleted */
@@ -147,7 +146,7 @@ static void write_endpoints(const struct view *v, struct plan *plan, struct obje
     labels = labels == NULL ? json_new_object(d) : labels;
     if (service_is_headless(service))
         json_set_str(d, labels, HEADLESS_LABEL, "");
-    json_set_str(d, labels, MANAGER_LABEL, "endpoint-controller");
+    json_set_str(d, labels, ENDPOINTS_MANAGER_LABEL, "endpoint-controller");
     json_set(d, metadata, "labels", labels);
     bool truncated;
     struct json *subsets = subsets_of(d, o, service, l, &truncated);

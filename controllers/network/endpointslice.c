@@ -74,6 +74,7 @@ struct slicing {
     bool publish; /* pods that are not ready, as if they were */
     bool near;    /* each zone is to be served by its own endpoints */
     bool shares;  /* or by its share of all */
+    bool local;   /* each node is to be served by its own endpoints, too */
     const char *no_hints; /* why it is not; NULL: it is */
     size_t ready;         /* endpoints that zones share */
     bool had_endpoints, had_hints;
@@ -139,12 +140,17 @@ static void set_hints(struct slicing *s)
             s->pods.pods[i].hint = zone_of(s, s->pods.pods[i].object);
 }
 
-static void set_hint(struct json_doc *d, struct json *endpoint, struct slice zone)
+static struct slice node_hint(const struct slicing *s, const struct object *pod)
 {
-    struct json *zones = json_new_array(d), *one = json_new_object(d);
-    json_set_string(d, one, "name", zone);
-    json_append(zones, one);
-    json_set(d, json_ensure_object(d, endpoint, "hints"), "forZones", zones);
+    return s->local && !s->shares && shows_ready(s, pod) ? pod->node : (struct slice){0};
+}
+
+static void set_hint(struct json_doc *d, struct json *endpoint, const char *member, struct slice name)
+{
+    struct json *list = json_new_array(d), *one = json_new_object(d);
+    json_set_string(d, one, "name", name);
+    json_append(list, one);
+    json_set(d, json_ensure_object(d, endpoint, "hints"), member, list);
 }
 
 static struct json *endpoint_of(struct slicing *s, const struct service_pod *p, enum ip_family family)
@@ -166,7 +172,9 @@ static struct json *endpoint_of(struct slicing *s, const struct service_pod *p, 
     if (zone_of(s, pod).size > 0)
         json_set_string(d, endpoint, "zone", zone_of(s, pod));
     if (p->hint.size > 0)
-        set_hint(d, endpoint, p->hint);
+        set_hint(d, endpoint, "forZones", p->hint);
+    if (node_hint(s, pod).size > 0)
+        set_hint(d, endpoint, "forNodes", node_hint(s, pod));
     json_set(d, endpoint, "targetRef", service_pod_reference(d, pod));
     return endpoint;
 }
@@ -192,6 +200,7 @@ enum shown {
     SHOWN_NODE,
     SHOWN_ZONE,
     SHOWN_HINT,
+    SHOWN_NODE_HINT,
     SHOWN_COUNT
 };
 
@@ -208,6 +217,7 @@ static const struct {
     [SHOWN_NODE] = {{0}, SLICE("\"nodeName\"")},
     [SHOWN_ZONE] = {{0}, SLICE("\"zone\"")},
     [SHOWN_HINT] = {SLICE("\"hints\""), SLICE("\"forZones\"")},
+    [SHOWN_NODE_HINT] = {SLICE("\"hints\""), SLICE("\"forNodes\"")},
 };
 
 /* Walks the members by hand: there are ten thousand endpoints behind some Services. */
@@ -254,7 +264,7 @@ static bool is_as_shown(const struct slicing *s, const struct service_pod *p, en
            is_bool(shown[SHOWN_TERMINATING], pod->deleting) &&
            is_text(shown[SHOWN_HOSTNAME], service_pod_hostname(s->object, pod)) &&
            is_text(shown[SHOWN_NODE], pod->node) && is_text(shown[SHOWN_ZONE], zone_of(s, pod)) &&
-           is_hint(shown[SHOWN_HINT], p->hint);
+           is_hint(shown[SHOWN_HINT], p->hint) && is_hint(shown[SHOWN_NODE_HINT], node_hint(s, pod));
 }
 
 static struct service_pod *pod_named(struct slicing *s, struct slice quoted)
@@ -465,7 +475,9 @@ static void endpointslice_reconcile(const struct view *v, struct slice key, stru
     if (!service_selects(s.service))
         return;
     s.publish = json_bool_at(s.service, "spec.publishNotReadyAddresses", false);
-    s.near = slice_is(json_string_at(s.service, "spec.trafficDistribution"), "PreferClose");
+    const struct slice distribution = json_string_at(s.service, "spec.trafficDistribution");
+    s.local = slice_is(distribution, "PreferSameNode");
+    s.near = s.local || slice_is(distribution, "PreferSameZone") || slice_is(distribution, "PreferClose");
     s.families = service_families(s.service);
     service_pods_collect(&s.pods, v, plan, o, s.service, true);
     s.shares = zone_hints_wanted(s.service);

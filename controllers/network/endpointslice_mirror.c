@@ -210,6 +210,7 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
     m.labels = json_copy(plan->doc, json_at(m.tree, "metadata.labels"));
     if (m.labels == NULL)
         m.labels = json_new_object(plan->doc);
+    json_remove(m.labels, ENDPOINTS_MANAGER_LABEL); /* it stays on Endpoints whose Service has lost its selector */
     json_set_string(plan->doc, m.labels, SERVICE_LABEL, o->name);
     json_set_str(plan->doc, m.labels, MANAGER_LABEL, MANAGER);
     m.annotations = json_copy(plan->doc, json_at(m.tree, "metadata.annotations"));

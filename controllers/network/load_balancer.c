@@ -82,17 +82,19 @@ struct objects {
 struct balanced {
     struct object *object;
     const struct json *service;
-    uint32_t address; /* 0: none */
-    const char *why;  /* why it has no address */
+    struct ip address; /* size 0: none */
+    const char *why;   /* why it has no address */
 };
 
 struct balancing {
     const struct view *view;
     struct plan *plan;
     struct objects services, nodes;
-    struct map taken; /* addresses, as four bytes */
-    size_t range;     /* with `next`: where the search for a free address continues */
-    uint64_t next;
+    struct map taken; /* addresses, as bytes */
+    struct search {
+        size_t range;
+        uint64_t offset;
+    } searches[IP_FAMILIES]; /* where the search for a free address continues */
 };
 
 static void append(struct objects *o, struct object *one)
@@ -142,64 +144,79 @@ static bool is_ours(const struct json *service)
 
 /* --- addresses --- */
 
-static bool take(struct balancing *b, uint32_t address)
+static bool take(struct balancing *b, const struct ip *address)
 {
-    struct slice key = slice_of((const char *)&address, sizeof address);
+    struct slice key = slice_of((const char *)address->bytes, address->size);
     return address_pool_has(b->view->pool, address) && map_get(&b->taken, key) == NULL &&
            map_put(&b->taken, key, b) == NULL;
 }
 
-/* A Service keeps its address unless it requests another. */
+static bool shown_address(const struct balanced *s, struct ip *ret)
+{
+    return ip_read(json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip"), ret);
+}
+
+/* A Service keeps its address unless it requests another, or gives up that family. */
 static void keep_address(struct balancing *b, struct balanced *s)
 {
-    struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP"),
-                 has = json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip");
-    uint32_t address;
-    if ((wanted.size == 0 || slice_equal(wanted, has)) && address_parse(has, &address) && take(b, address))
-        s->address = address;
+    const struct slice text = json_string_at(s->service, "spec.loadBalancerIP");
+    struct ip has, wanted;
+    if (shown_address(s, &has) && (text.size == 0 || (ip_read(text, &wanted) && ip_order(&wanted, &has) == 0)) &&
+        service_families(s->service).has[ip_family(&has)] && take(b, &has))
+        s->address = has;
 }
 
 /* An address stays reserved while a status shows it, because a node may still announce it. A deleted Service that
  * only other finalizers hold has released its address. */
 static void keep_from_others(struct balancing *b, const struct balanced *s)
 {
-    struct slice has = json_string_at(json_element(json_at(s->service, "status.loadBalancer.ingress"), 0), "ip");
-    uint32_t address;
-    if (s->address == 0 && (!s->object->deleting || node_of(s->service).data != NULL) && address_parse(has, &address))
-        (void)take(b, address);
+    struct ip has;
+    if (s->address.size == 0 && (!s->object->deleting || node_of(s->service).data != NULL) && shown_address(s, &has))
+        (void)take(b, &has);
 }
 
 /* Takes the lowest free address. All skipped addresses are taken, so they are not checked again. */
-static bool take_next(struct balancing *b, uint32_t *ret)
+static bool take_next(struct balancing *b, enum ip_family family, struct ip *ret)
 {
-    const struct address_pool *pool = b->view->pool;
-    for (; b->range < pool->count; b->range++, b->next = 0)
-        for (b->next = MAX(b->next, (uint64_t)pool->ranges[b->range].first); b->next <= pool->ranges[b->range].last;
-             b->next++)
-            if (take(b, (uint32_t)b->next)) {
-                *ret = (uint32_t)b->next;
+    for (struct search *at = &b->searches[family]; at->range < b->view->pool->count; at->range++, at->offset = 0) {
+        const struct ip_range *r = &b->view->pool->ranges[at->range];
+        for (; ip_family(&r->first) == family && at->offset <= ip_distance(&r->first, &r->last); at->offset++) {
+            const struct ip address = ip_plus(r->first, at->offset);
+            if (take(b, &address)) {
+                *ret = address;
                 return true;
             }
+        }
+    }
     return false;
 }
 
+static void take_requested(struct balancing *b, struct balanced *s, struct slice text)
+{
+    struct ip address;
+    const bool valid = ip_read(text, &address);
+    if (valid && !service_families(s->service).has[ip_family(&address)])
+        s->why = arena_printf(&b->plan->arena, "the address %.*s is %s, which is not in the Service's ipFamilies",
+                              SLICE_ARGS(text), ip_family_name(ip_family(&address)));
+    else if (valid && take(b, &address))
+        s->address = address;
+    else
+        s->why = arena_printf(&b->plan->arena, "the address %.*s is in use or outside the pool", SLICE_ARGS(text));
+}
+
+/* The address is of the first of the Service's families that the pool has. */
 static void choose_address(struct balancing *b, struct balanced *s)
 {
-    struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP");
-    uint32_t address;
-    if (!service_families(s->service).has[IP_V4]) {
-        s->why = "the address pool is IPv4, and the Service is IPv6-only";
-        return;
-    }
-    if (wanted.size > 0) {
-        if (address_parse(wanted, &address) && take(b, address))
-            s->address = address;
-        else
-            s->why =
-                arena_printf(&b->plan->arena, "the address %.*s is in use or outside the pool", SLICE_ARGS(wanted));
-        return;
-    }
-    if (!take_next(b, &s->address))
+    const struct slice wanted = json_string_at(s->service, "spec.loadBalancerIP");
+    const struct service_families families = service_families(s->service);
+    const enum ip_family second = families.first == IP_V4 ? IP_V6 : IP_V4;
+    const enum ip_family family = address_pool_has_family(b->view->pool, families.first) ? families.first : second;
+    if (!families.has[family])
+        s->why = arena_printf(&b->plan->arena, "the address pool is %s, and the Service is %s-only",
+                              ip_family_name(second), ip_family_name(families.first));
+    else if (wanted.size > 0)
+        take_requested(b, s, wanted);
+    else if (!take_next(b, family, &s->address))
         s->why = "the address pool is exhausted";
 }
 
@@ -239,7 +256,7 @@ static struct slice elect(const struct balancing *b, const struct balanced *s)
         if (!local || map_get(&serving.nodes, b->nodes.list[i]->name) != NULL)
             can[n++] = b->nodes.list[i];
     if (n > 0)
-        elected = can[s->address % n]->name;
+        elected = can[(s->address.bytes[s->address.size - 2] * 256u + s->address.bytes[s->address.size - 1]) % n]->name;
     for (size_t i = 0; i < n; i++)
         if (slice_equal(can[i]->name, now))
             elected = now;
@@ -279,16 +296,16 @@ static bool write_address(struct plan *p, const struct balanced *s)
     struct json_doc *d = p->doc;
     const struct json *before = json_at(s->service, "status.loadBalancer.ingress");
     struct slice has = json_string_at(json_element(before, 0), "ip");
-    char text[ADDRESS_TEXT_MAX] = "";
-    if (s->address != 0)
-        address_print(s->address, text);
-    if (s->address == 0 ? json_size(before) == 0 : json_size(before) == 1 && slice_is(has, text))
+    char text[IP_TEXT_MAX] = "";
+    if (s->address.size != 0)
+        ip_print(&s->address, text);
+    if (s->address.size == 0 ? json_size(before) == 0 : json_size(before) == 1 && slice_is(has, text))
         return false;
     struct json *status = json_new_object(d), *balancer = json_ensure_object(d, status, "loadBalancer");
     struct json *ingress = json_new_array(d), *one = json_new_object(d);
     json_set_str(d, one, "ip", text);
     json_append(ingress, one);
-    json_set(d, balancer, "ingress", s->address == 0 ? json_new_null(d) : ingress);
+    json_set(d, balancer, "ingress", s->address.size == 0 ? json_new_null(d) : ingress);
     plan_patch_status(p, "services", s->object, status);
     plan_exact(p, s->object); /* its type may have changed */
     plan_always(p);
@@ -298,13 +315,13 @@ static bool write_address(struct plan *p, const struct balanced *s)
 static void balance(struct balancing *b, struct balanced *s)
 {
     const struct json *about = plan_about(b->plan, "services", s->object);
-    if (s->address == 0)
+    if (s->address.size == 0)
         choose_address(b, s);
     /* The address is written after the finalizer is seen. Without the finalizer, the address would never be
      * released. */
-    if (write_metadata(b->plan, s, true, s->address == 0 ? SLICE("") : elect(b, s)))
+    if (write_metadata(b->plan, s, true, s->address.size == 0 ? SLICE("") : elect(b, s)))
         return;
-    if (write_address(b->plan, s) && s->address != 0)
+    if (write_address(b->plan, s) && s->address.size != 0)
         plan_event(b->plan, about, COMPONENT, "Normal", "EnsuredLoadBalancer", "Ensured load balancer",
                    b->view->wall_us);
     if (s->why != NULL)
@@ -317,7 +334,7 @@ static void balance(struct balancing *b, struct balanced *s)
 static void let_go(const struct view *v, struct plan *p, struct balanced *s)
 {
     bool mine = node_of(s->service).data != NULL || (v->pool != NULL && is_ours(s->service));
-    s->address = 0;
+    s->address.size = 0;
     if (mine && (s->object->deleting || !write_address(p, s)))
         (void)write_metadata(p, s, false, SLICE(""));
 }

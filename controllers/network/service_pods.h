@@ -10,6 +10,7 @@
 #define SERVICE_PODS_MAX 10000 /* behind one Service; more are left out */
 
 #define SERVICE_TRIGGER_TIME "endpoints.kubernetes.io/last-change-trigger-time"
+#define ENDPOINTS_MANAGER_LABEL "endpoints.kubernetes.io/managed-by"
 
 struct service_pod {
     const struct object *object;

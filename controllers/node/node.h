@@ -4,7 +4,7 @@
 
 #include "controllers/framework/controller.h"
 
-extern const struct controller controller_node_ipam, controller_node_lifecycle, controller_pod_gc,
+extern const struct controller controller_node_ipam, controller_node_lifecycle, controller_node_ttl, controller_pod_gc,
     controller_taint_eviction, controller_terminated_pod_gc;
 
 #endif

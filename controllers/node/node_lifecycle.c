@@ -9,7 +9,7 @@
 #include "controllers/framework/shared.h"
 #include "controllers/node/node_zone.h"
 
-#define NODE_GRACE_MS 40000         /* Kubernetes' node-monitor-grace-period */
+#define NODE_GRACE_MS 50000         /* Kubernetes' node-monitor-grace-period */
 #define NODE_STARTUP_GRACE_MS 60000 /* of a node that never had a Lease */
 #define LEASES "kube-node-lease"
 #define COMPONENT "node-controller"

@@ -14,6 +14,7 @@
 
 #define COMPONENT LOCAL_PATH_PROVISIONER
 #define DIRECTORY_ANNOTATION "keelson.io/volumes-folder" /* on a Node: its volume directory */
+#define NO_ATTRIBUTES "volumeAttributesClassName is not supported: a directory has no attributes"
 #define HOSTNAME "kubernetes.io/hostname"
 #define DIRECTORY_RETRY_MS 2000 /* the retry interval for a node without that annotation */
 
@@ -76,6 +77,8 @@ static const char *impossible(const struct provisioning *p)
         return "claim.spec.selector is not supported";
     if (json_get(spec, "dataSource") != NULL || json_get(spec, "dataSourceRef") != NULL)
         return "data sources are not supported";
+    if (volume_attributes_class(p->claim).size > 0)
+        return NO_ATTRIBUTES;
     return NULL;
 }
 
@@ -179,8 +182,18 @@ static void give_node_back(const struct provisioning *p, struct slice name)
     p->plan->again_ms = DIRECTORY_RETRY_MS; /* the cache may not have the node yet */
 }
 
+/* A bound claim can be given a class, and no resizer serves these volumes. */
+static void refuse_modification(const struct provisioning *p)
+{
+    const struct object *o = view_get(p->view, VOLUMES, json_string_at(p->claim, "spec.volumeName"));
+    if (o != NULL && slice_is(volume_annotation(object_tree(o, p->plan->doc), PROVISIONED_BY), LOCAL_PATH_PROVISIONER))
+        plan_event_once(p->plan, p->claim, COMPONENT, "Warning", "VolumeModifyFailed", NO_ATTRIBUTES, p->view->wall_us);
+}
+
 static void claim_reconcile(const struct provisioning *p)
 {
+    if (volume_attributes_class(p->claim).size > 0)
+        refuse_modification(p);
     struct slice name = volume_annotation(p->claim, SELECTED_NODE);
     if (!slice_is(json_string_at(p->class, "provisioner"), LOCAL_PATH_PROVISIONER) ||
         json_string_at(p->claim, "spec.volumeName").size > 0 || volume_annotation(p->claim, BIND_COMPLETED).size > 0 ||

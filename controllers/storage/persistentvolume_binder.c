@@ -102,10 +102,13 @@ static void set_status(struct binding *b, const char *phase, const struct json *
     if (volume == NULL) {
         (void)json_remove(status, "accessModes");
         (void)json_remove(status, "capacity");
+        (void)json_remove(status, "currentVolumeAttributesClassName");
     } else {
         json_set(d, status, "accessModes", json_copy(d, json_at(volume, "spec.accessModes")));
         if (!is_in(b, "Bound") || json_get(status, "capacity") == NULL)
             json_set(d, status, "capacity", json_copy(d, json_at(volume, "spec.capacity")));
+        if (is_in(b, "Pending") && volume_attributes_class(volume).size > 0) /* later it is the resizer's field */
+            json_set_string(d, status, "currentVolumeAttributesClassName", volume_attributes_class(volume));
     }
     plan_status(b->plan, CLAIMS, b->claim, status);
 }

@@ -4,7 +4,8 @@
 
 #include "controllers/framework/controller.h"
 
-extern const struct controller controller_attach_detach, controller_ephemeral_volume, controller_local_path,
-    controller_persistentvolume_binder, controller_persistentvolume_expander, controller_storage_protection;
+extern const struct controller controller_attach_detach, controller_attributes_class_protection,
+    controller_ephemeral_volume, controller_local_path, controller_persistentvolume_binder,
+    controller_persistentvolume_expander, controller_storage_protection;
 
 #endif

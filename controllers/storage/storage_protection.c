@@ -1,13 +1,16 @@
 /* The storage-protection controller keeps a deleted claim while a scheduled pod uses it, and a deleted volume while
  * it is bound. The API server adds the finalizers at creation. This controller adds missing ones, and removes them
- * at the end. Keys are those of claims ("namespace/name") and of volumes ("name"). */
+ * at the end. Keys are those of claims ("namespace/name") and of volumes ("name").
+ *
+ * The attributes-class-protection controller does the same for a VolumeAttributesClass that a claim or a volume names. */
 #include "common/base.h"
 
 #include "controllers/framework/pods.h"
+#include "controllers/framework/references.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
-#define SETTLE_US 1000000 /* by then the cache has every pod that was scheduled before the deletion */
+#define SETTLE_US 1000000 /* by then the cache has every user from before the deletion */
 
 static bool pod_matters(const struct object *old, const struct object *new)
 {
@@ -44,26 +47,34 @@ static void count_running(void *arg, struct object *pod)
         count_placed(arg, pod);
 }
 
-static bool claim_in_use(const struct view *v, const struct object *claim)
+static bool claim_in_use(const struct view *v, const struct object *claim, const struct json *tree)
 {
     size_t users = 0;
+    (void)tree;
     view_claiming(v, "pods", claim->namespace, claim->name, count_placed, &users);
     claim_each_user(v, claim, count_running, &users);
     return users > 0;
 }
 
 /* Also true while its claim is being bound to it. */
-static bool volume_in_use(const struct json *volume)
+static bool volume_in_use(const struct view *v, const struct object *o, const struct json *volume)
 {
+    (void)v;
+    (void)o;
     struct slice phase = json_string_at(volume, "status.phase");
     return slice_is(phase, "Bound") || (json_string_at(volume, "spec.claimRef.uid").size > 0 &&
                                         !slice_is(phase, "Released") && !slice_is(phase, "Failed"));
 }
 
-static void protection_reconcile(const struct view *v, struct slice key, struct plan *plan)
+struct protection {
+    const char *resource, *finalizer;
+    bool (*in_use)(const struct view *v, const struct object *o, const struct json *tree);
+    bool settles; /* its users are in other caches, which may lag */
+};
+
+static void protect(const struct protection *p, const struct view *v, struct slice key, struct plan *plan)
 {
-    bool of_claim = slice_find(key, '/') < key.size;
-    const char *resource = of_claim ? CLAIMS : VOLUMES, *name = of_claim ? CLAIM_PROTECTION : VOLUME_PROTECTION;
+    const char *resource = p->resource, *name = p->finalizer;
     const struct object *o = view_get(v, resource, key);
     if (o == NULL)
         return;
@@ -76,17 +87,79 @@ static void protection_reconcile(const struct view *v, struct slice key, struct 
         plan_patch_metadata(plan, resource, o, "finalizers", all);
         return;
     }
-    if (!o->deleting || rest == NULL || (of_claim ? claim_in_use(v, o) : volume_in_use(tree)))
+    if (!o->deleting || rest == NULL || p->in_use(v, o, tree))
         return;
-    int64_t left_us = of_claim ? o->seen_us + SETTLE_US - v->wall_us : 0;
+    int64_t left_us = p->settles ? o->seen_us + SETTLE_US - v->wall_us : 0;
     if (left_us > 0 && left_us <= SETTLE_US) /* more: the clock was set back */
         plan->again_ms = (uint64_t)left_us / 1000 + 1;
     else
         plan_patch_metadata(plan, resource, o, "finalizers", json_size(rest) > 0 ? rest : NULL);
 }
 
+static void protection_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    static const struct protection claims = {CLAIMS, CLAIM_PROTECTION, claim_in_use, true},
+                                   volumes = {VOLUMES, VOLUME_PROTECTION, volume_in_use, false};
+    protect(slice_find(key, '/') < key.size ? &claims : &volumes, v, key, plan);
+}
+
 const struct controller controller_storage_protection = {
     .name = "storage-protection",
     .watches = protection_watches,
     .reconcile = protection_reconcile,
+};
+
+/* --- VolumeAttributesClasses --- */
+
+static void add_if_deleting(void *adder, struct object *class)
+{
+    if (class->deleting)
+        controller_add_key(adder, class);
+}
+
+/* A changed object no longer names the class that it has left. */
+static void class_user_keys(const struct view *v, struct object *user, controller_add_fn *add, void *arg)
+{
+    (void)user;
+    view_each(v, ATTRIBUTES_CLASSES, add_if_deleting, &(struct controller_adder){add, arg});
+}
+
+static bool had_class(const struct object *old, const struct object *new)
+{
+    (void)new;
+    return storage_has_attributes_class(old);
+}
+
+static const struct controller_watch class_watches[] = {
+    {.resource = ATTRIBUTES_CLASSES},
+    {.resource = CLAIMS, .keys = class_user_keys, .matters = had_class},
+    {.resource = VOLUMES, .keys = class_user_keys, .matters = had_class},
+    {0},
+};
+
+static void note_user(void *found, struct object *user)
+{
+    (void)user;
+    *(bool *)found = true;
+}
+
+static bool class_in_use(const struct view *v, const struct object *class, const struct json *tree)
+{
+    bool found = false;
+    (void)tree;
+    view_referring(v, CLAIMS, TO_ATTRIBUTES, class->key, note_user, &found);
+    view_referring(v, VOLUMES, TO_ATTRIBUTES, class->key, note_user, &found);
+    return found;
+}
+
+static void class_reconcile(const struct view *v, struct slice key, struct plan *plan)
+{
+    static const struct protection classes = {ATTRIBUTES_CLASSES, "kubernetes.io/vac-protection", class_in_use, true};
+    protect(&classes, v, key, plan);
+}
+
+const struct controller controller_attributes_class_protection = {
+    .name = "attributes-class-protection",
+    .watches = class_watches,
+    .reconcile = class_reconcile,
 };

@@ -95,12 +95,24 @@ static bool is_large_enough(const struct json *volume, const struct json *claim)
                             quantity_at(claim, "spec.resources.requests.storage")) >= 0;
 }
 
+struct slice volume_attributes_class(const struct json *object)
+{
+    return json_string_at(object, "spec.volumeAttributesClassName");
+}
+
+static bool has_attributes(const struct json *volume, const struct json *claim)
+{
+    return slice_equal(volume_attributes_class(volume), volume_attributes_class(claim));
+}
+
 const char *volume_mismatch(const struct json *volume, const struct json *claim)
 {
     if (!is_large_enough(volume, claim))
         return "requested PV is too small";
     if (!slice_equal(volume_class_name(volume), volume_class_name(claim)))
         return "storageClassName does not match";
+    if (!has_attributes(volume, claim))
+        return "volumeAttributesClassName does not match";
     if (is_block(volume) != is_block(claim))
         return "incompatible volumeMode";
     return has_modes(volume, claim) ? NULL : "incompatible accessMode";
@@ -117,14 +129,14 @@ struct choice {
     uint64_t order;
 };
 
-/* A volume that is reserved for the claim by name needs no further checks, not even of its class. */
+/* A volume that is reserved for the claim by name need not match its StorageClass or selector. */
 static void try_kept(void *arg, struct object *o)
 {
     struct choice *c = arg;
     struct json_doc *d = json_doc_new();
     const struct json *volume = object_tree(o, d);
     if (c->best == NULL && !o->deleting && volume_is_for(volume, c->claim) && is_large_enough(volume, c->claim) &&
-        is_block(volume) == is_block(c->claim) && has_modes(volume, c->claim))
+        is_block(volume) == is_block(c->claim) && has_modes(volume, c->claim) && has_attributes(volume, c->claim))
         c->best = o;
     json_doc_free(d);
 }

@@ -90,6 +90,7 @@ void fake_view_remove(struct fake_view *v, const char *resource, const char *key
 struct plan *fake_view_reconcile(struct fake_view *v, const struct controller *c, const char *key)
 {
     struct plan *p = plan_new();
+    p->resources = v->view.resources;
     c->reconcile(&v->view, slice_str(key), p);
     return p;
 }

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A Service of type LoadBalancer gets an address that answers on the network of the nodes; when its node dies, another one answers
-# for it. Waits out the node's real grace period of 40 s. Needs root.
+# for it. Waits out the node's real grace period of 50 s. Needs root.
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
@@ -50,7 +50,7 @@ until_true 10 "it answers" answers
 step "the machine of its node dies"
 keelson kill "$node" >/dev/null && ip link set "$(tag)n${node#node-}" down || fail "kill $node"
 moved() { [ "$(balancer)" != "$node" ]; }
-until_true 60 "another node is elected" moved
+until_true 70 "another node is elected" moved
 until_true 10 "it answers" answers
 on_lo "$(balancer)" >/dev/null || fail "the address is not on $(balancer)"
 

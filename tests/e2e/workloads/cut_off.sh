@@ -36,7 +36,7 @@ agent=$(keelson status | awk -v node="$node" '$1 == node && $3 == "nodeagent" {p
 kill -STOP "$agent" || fail "no agent on $node"
 helpers+=("$agent") # ends it should the story end here
 is_leaving() { [ -n "$(kubectl get pod db-1 -o 'jsonpath={.metadata.deletionTimestamp}')" ]; }
-until_true 90 "its pod is to go" is_leaving
+until_true 100 "its pod is to go" is_leaving
 # By then the controllers have seen that it is going. They must leave its name alone for as long as nobody knows its end.
 kubectl scale sts/db --replicas=3 >/dev/null || fail "scale"
 until_true 30 "others come meanwhile" kubectl wait --for=condition=ready pod/db-2 --timeout=1s

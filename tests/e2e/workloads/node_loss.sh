@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # A node dies with all its processes: it is told NotReady, its pods are evicted when their toleration is over and replaced on
-# the other node, services let go of them; it comes back clean. Waits out the node's real grace period of 40 s. Needs root.
+# the other node, services let go of them; it comes back clean. Waits out the node's real grace period of 50 s. Needs root.
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
@@ -32,7 +32,7 @@ until_true 10 "the service answers from both nodes" asks "$node_2"
 step "the node dies"
 begin=$EPOCHREALTIME
 keelson kill node-2 >/dev/null || fail "kill node-2"
-until_true 60 "NotReady" node_is node-2 NotReady
+until_true 70 "NotReady" node_is node-2 NotReady
 [ "$(awk "BEGIN{print ($EPOCHREALTIME - $begin >= 30)}")" = 1 ] || fail "told NotReady before its grace period was over"
 until_true 5 "an event of the node" told_event 'Normal +NodeNotReady +node/node-2 +Node node-2 status is now: NodeNotReady'
 until_true 5 "an event of its pod" told_event "Warning +NodeNotReady +pod/${lost[0]% *} +Node is not ready"

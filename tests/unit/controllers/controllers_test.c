@@ -73,7 +73,7 @@ static void replicaset_at_rest_does_nothing(void **state)
 {
     struct fake_view *v = *state;
     fake_view_add(v, "replicasets.apps", "{\"apiVersion\":\"apps/v1\",\"kind\":\"ReplicaSet\"," SET_META "," SET_SPEC("1")
-                  ",\"status\":{\"replicas\":1,\"fullyLabeledReplicas\":1,\"readyReplicas\":1,\"availableReplicas\":1,\"observedGeneration\":2}}");
+                  ",\"status\":{\"replicas\":1,\"fullyLabeledReplicas\":1,\"readyReplicas\":1,\"availableReplicas\":1,\"terminatingReplicas\":0,\"observedGeneration\":2}}");
     add_pod(v, "ready", "rs1", "n1", true, "Running");
     struct plan *p = fake_view_reconcile(v, &controller_replicaset, "ns/web-x");
     assert_int_equal(p->count, 0);
@@ -700,7 +700,7 @@ static void a_silent_node_is_unknown(void **state)
 {
     struct fake_view *v = *state;
     add_node(v, "True", "");
-    add_lease(v, 41);
+    add_lease(v, 51);
     add_pod(v, "a", "rs1", "n1", true, "Running");
     struct plan *p = fake_view_reconcile(v, &controller_node_lifecycle, "n1");
     const struct plan_action *a = update_of(p, "/api/v1/nodes/n1/status");
@@ -717,7 +717,7 @@ static void a_node_that_speaks_is_left_alone(void **state)
     add_lease(v, 10);
     struct plan *p = fake_view_reconcile(v, &controller_node_lifecycle, "n1");
     assert_int_equal(p->count, 0);
-    assert_in_range(p->again_ms, 29000, 30100);
+    assert_in_range(p->again_ms, 39000, 40100);
     plan_free(p);
 }
 

@@ -43,35 +43,46 @@ static void pools(void **state)
 {
     static const struct {
         const char *text;
-        uint32_t has, lacks; /* both 0: it is no pool */
+        const char *has, *lacks; /* NULL: it is no pool */
     } cases[] = {
-        {"10.9.0.10-10.9.0.50", 0x0a090032, 0x0a090033},
-        {"10.9.0.7", 0x0a090007, 0x0a090008},
-        {"10.9.0.7,10.9.1.0/28", 0x0a09010f, 0x0a090110},
-        {"10.9.0.0/16", 0x0a090000, 0x0a0a0000},
-        {"10.9.0.7/32", 0x0a090007, 0x0a090006},
-        {"", 0, 0},
-        {"10.9.0.50-10.9.0.10", 0, 0},
-        {"10.9.0.1/28", 0, 0},
-        {"10.9.0.0/0", 0, 0},
-        {"10.0.0.0/8", 0, 0},
-        {"10.9.0", 0, 0},
-        {"10.9.0.1.2", 0, 0},
-        {"10.9.0.256", 0, 0},
-        {"10.9.0.01", 0, 0},
-        {" 10.9.0.1", 0, 0},
-        {"10.9.0.1,", 0x0a090001, 0x0a090002},
-        {",10.9.0.1", 0, 0},
-        {"10.9.0.1-", 0, 0},
-        {"::1", 0, 0},
+        {"10.9.0.10-10.9.0.50", "10.9.0.50", "10.9.0.51"},
+        {"10.9.0.7", "10.9.0.7", "10.9.0.8"},
+        {"10.9.0.7,10.9.1.0/28", "10.9.1.15", "10.9.1.16"},
+        {"10.9.0.0/16", "10.9.0.0", "10.10.0.0"},
+        {"10.9.0.7/32", "10.9.0.7", "10.9.0.6"},
+        {"10.9.0.1,", "10.9.0.1", "10.9.0.2"},
+        {"fd00::7", "fd00::7", "fd00::8"},
+        {"fd00::/112", "fd00::ffff", "fd00::1:0"},
+        {"10.9.0.7,fd00::1-fd00::9", "fd00::9", "a09:7::"},
+        {.text = ""},
+        {.text = "10.9.0.50-10.9.0.10"},
+        {.text = "10.9.0.1/28"},
+        {.text = "10.9.0.0/0"},
+        {.text = "10.0.0.0/8"},
+        {.text = "10.9.0"},
+        {.text = "10.9.0.1.2"},
+        {.text = "10.9.0.256"},
+        {.text = "10.9.0.01"},
+        {.text = " 10.9.0.1"},
+        {.text = ",10.9.0.1"},
+        {.text = "10.9.0.1-"},
+        {.text = "fd00::/64"},
+        {.text = "::/0"},
+        {.text = "fd00::1/120"},
+        {.text = "10.9.0.1-fd00::1"},
+        {.text = "fd00::/112,10.9.0.1"},
+        {.text = "::ffff:10.9.0.1"},
     };
     struct address_pool p;
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
         int code = address_pool_parse(slice_str(cases[i].text), &p, NULL);
-        if (code != (cases[i].has == 0 ? ERR_BAD_REQUEST : 0))
+        if (code != (cases[i].has == NULL ? ERR_BAD_REQUEST : 0))
             fail_msg("'%s': %d", cases[i].text, code);
-        assert_true(code != 0 || (address_pool_has(&p, cases[i].has) && !address_pool_has(&p, cases[i].lacks)));
+        struct ip has, lacks;
+        assert_true(code != 0 ||
+                    (ip_read(slice_str(cases[i].has), &has) && ip_read(slice_str(cases[i].lacks), &lacks) &&
+                     address_pool_has(&p, &has) && !address_pool_has(&p, &lacks)));
     }
 }
 
@@ -168,6 +179,24 @@ static void who_has_no_ipv4_gets_none(void **state)
     assert_true(run(f) > 1); /* it is told why */
     expect(f, "six", "", "", true);
     expect(f, "both", "10.9.0.1", "n1", true);
+}
+
+static void the_first_family_that_the_pool_has(void **state)
+{
+    struct fixture *f = *state;
+    set_pool(f, "10.9.0.1,fd00::/126,10.9.0.2");
+    put_node(f, "n1", "True");
+    put_service(f, "six", 5, ",\"ipFamilies\":[\"IPv6\",\"IPv4\"]");
+    put_service(f, "four", 4, ",\"ipFamilies\":[\"IPv4\",\"IPv6\"]");
+    put_service(f, "next", 3, ",\"ipFamilies\":[\"IPv6\"]");
+    put_service(f, "named", 2, ",\"ipFamilies\":[\"IPv4\",\"IPv6\"],\"loadBalancerIP\":\"FD00:0::3\"");
+    put_service(f, "wrong", 1, ",\"ipFamilies\":[\"IPv4\"],\"loadBalancerIP\":\"fd00::2\"");
+    (void)run(f);
+    expect(f, "six", "fd00::", "n1", true);
+    expect(f, "four", "10.9.0.1", "n1", true);
+    expect(f, "next", "fd00::1", "n1", true);
+    expect(f, "named", "fd00::3", "n1", true);
+    expect(f, "wrong", "", "", true);
 }
 
 /* Nobody knows yet whether the write by which the first one lets go will arrive. */
@@ -298,6 +327,7 @@ int main(void)
         cmocka_unit_test(pools),
         cmocka_unit_test_setup_teardown(services_get_addresses_by_age, setup, teardown),
         cmocka_unit_test_setup_teardown(who_has_no_ipv4_gets_none, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_first_family_that_the_pool_has, setup, teardown),
         cmocka_unit_test_setup_teardown(an_address_is_free_when_it_is_let_go, setup, teardown),
         cmocka_unit_test_setup_teardown(the_finalizer_comes_before_the_address, setup, teardown),
         cmocka_unit_test_setup_teardown(an_address_can_be_asked_for, setup, teardown),

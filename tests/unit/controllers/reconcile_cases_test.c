@@ -67,6 +67,20 @@
 #define RELEASED "'finalizers':null"
 #define SURGE "'updateStrategy':{'rollingUpdate':{'maxSurge':1,'maxUnavailable':0}},"
 #define MARKED(time) "'conditions':[{'type':'DisruptionTarget','status':'True','lastTransitionTime':'" time "'}]"
+#define ENDING "namespaces {'metadata':{'name':'ns'" GOING "},'spec':{'finalizers':['kubernetes']},'status':{}}"
+#define MAP OBJECT("configmaps", "v1", "ConfigMap", "m", "", "'data':{}")
+#define GOLD(more) ATTRIBUTES_CLASSES " {'metadata':{'name':'gold'" more "}}"
+#define HELD ",'finalizers':['kubernetes.io/vac-protection']"
+#define WANTS_GOLD "'volumeAttributesClassName':'gold'"
+#define PVC(more, spec, status)                                                                                        \
+    OBJECT("persistentvolumeclaims", "v1", "PersistentVolumeClaim", "c", more,                                         \
+           "'spec':{" spec "},'status':{" status "}")
+#define PV(more, spec)                                                                                                 \
+    "persistentvolumes {'metadata':{'name':'v'" more "},'spec':{" spec "},'status':{'phase':'Available'}}"
+#define PENDING "'phase':'Pending'"
+#define ZONED "nodes {'metadata':{'name':'n','labels':{'topology.kubernetes.io/zone':'z'}}}"
+#define NEAR(more, how) SERVICE(more, "'selector':{'app':'a'},'ports':[{'port':80}],'trafficDistribution':'" how "'")
+#define BACKEND POD("a", LABELED, "'nodeName':'n'", "'podIP':'10.1.0.1'," READY)
 
 struct row {
     const char *name;
@@ -75,6 +89,9 @@ struct row {
     bool removed;    /* that change is its removal */
     const char *objects[6];
     const char *failures;
+    bool mixed;                 /* the API servers do not serve the kinds after 1.32 */
+    int64_t later_s;            /* the time between the objects' arrival and the reconcile */
+    size_t nodes;               /* more of them, which have the TTL 15 */
     const char *has[4], *lacks; /* parts of the plan's text, `has` in this order */
 };
 
@@ -297,6 +314,106 @@ static const struct row rows[] = {
      .objects = {SERVICE("", "'ports':[]"),
                  ENDPOINTS(",'annotations':{'a':'b'}", "'subsets':[{'addresses':[{'ip':'10.1.0.1'}]}]")},
      .has = {"'annotations':{'a':'b'}"}},
+    {"older Endpoints get their label", &controller_endpoints, "ns/s",
+     .objects = {SERVICE("", "'selector':{'app':'a'}"), ENDPOINTS("", "'x':0")},
+     .has = {"update ns/s", "'endpoints.kubernetes.io/managed-by':'endpoint-controller'"}},
+    {"and then rest", &controller_endpoints, "ns/s",
+     .objects = {SERVICE("", "'selector':{'app':'a'}"),
+                 ENDPOINTS(",'labels':{'endpoints.kubernetes.io/managed-by':'endpoint-controller'}", "'x':0")},
+     .lacks = "update"},
+    {"that label is not mirrored", &controller_endpointslice_mirror, "ns/s",
+     .objects = {SERVICE("", "'ports':[]"),
+                 ENDPOINTS(",'labels':{'endpoints.kubernetes.io/managed-by':'endpoint-controller'}",
+                           "'subsets':[{'addresses':[{'ip':'10.1.0.1'}]}]")},
+     .has = {"create"}, .lacks = "endpoint-controller"},
+    {"the same zone", &controller_endpointslice, "ns/s", .objects = {NEAR("", "PreferSameZone"), ZONED, BACKEND},
+     .has = {"'hints':{'forZones':[{'name':'z'}]}"}},
+    {"the same node", &controller_endpointslice, "ns/s", .objects = {NEAR("", "PreferSameNode"), ZONED, BACKEND},
+     .has = {"'hints':{'forZones':[{'name':'z'}],'forNodes':[{'name':'n'}]}"}},
+    {"the same node without zones", &controller_endpointslice, "ns/s", .objects = {NEAR("", "PreferSameNode"), BACKEND},
+     .has = {"'hints':{'forNodes':[{'name':'n'}]}"}},
+    {"the topology mode comes first", &controller_endpointslice, "ns/s",
+     .objects = {NEAR(",'annotations':{'service.kubernetes.io/topology-mode':'Auto'}", "PreferSameNode"), BACKEND},
+     .has = {"create"}, .lacks = "forNodes"},
+
+    {"pods go first", &controller_namespace, "ns", .objects = {ENDING, MAP, POD("a", "", "", READY)},
+     .has = {"clear /api/v1/namespaces/ns/pods"}, .lacks = "configmaps"},
+    {"a held pod holds everything", &controller_namespace, "ns",
+     .objects = {ENDING, MAP, POD("a", GOING TRACKED, "", READY)},
+     .has = {"NamespaceDeletionContentFailure", "remaining: pods. has 1 resource instances'"}, .lacks = "clear"},
+    {"the server confirms that they are gone", &controller_namespace, "ns", .objects = {ENDING, MAP},
+     .has = {"if-empty clear /api/v1/namespaces/ns/configmaps"}},
+    {"an index awaits no successor in a terminating namespace", &controller_job,
+     .objects = {ENDING, JOB(INDEXED "'backoffLimitPerIndex':1,", ""),
+                 POD("a", INDEX("0") GOING, "", "'phase':'Failed'")},
+     .has = {"'uncountedTerminatedPods':{'failed':['u-a']}"}},
+    {"a suspended Job loses its start time", &controller_job, "ns/j",
+     .objects = {JOB("'suspend':true,", "'startTime':'2023-11-14T22:00:00Z'")}, .has = {"update ns/j", "JobSuspended"},
+     .lacks = "startTime"},
+
+    {"terminating pods are counted until they have ended", &controller_replicaset, "ns/r",
+     .objects = {REPLICA_SET("", "0", ""), POD("a", OF_SET GOING, "", READY),
+                 POD("b", OF_SET GOING, "", "'phase':'Failed'"),
+                 POD("c", OWNER("apps/v1", "ReplicaSet", "r") GOING, "", READY)},
+     .has = {"'terminatingReplicas':1"}},
+    {"but not among older masters", &controller_replicaset, "ns/r", .mixed = true,
+     .objects = {REPLICA_SET("", "0", "'replicas':0,'observedGeneration':0")}, .lacks = "update"},
+    {"a count that exists stays true", &controller_replicaset, "ns/r", .mixed = true,
+     .objects = {REPLICA_SET("", "0", "'terminatingReplicas':1")}, .has = {"'terminatingReplicas':0"}},
+    {"a Deployment sums them", &controller_deployment, "ns/d",
+     .objects = {DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT, "1", "'observedGeneration':1,'terminatingReplicas':2")},
+     .has = {"update ns/d", "'terminatingReplicas':2"}},
+    {"unless a set has not counted", &controller_deployment, "ns/d",
+     .objects = {DEPLOYMENT, REPLICA_SET(OF_DEPLOYMENT, "1", "'observedGeneration':1")}, .has = {"update ns/d"},
+     .lacks = "terminatingReplicas"},
+    {"or masters are mixed", &controller_deployment, "ns/d", .mixed = true, .objects = {DEPLOYMENT},
+     .has = {"update ns/d"}, .lacks = "terminatingReplicas"},
+
+    {"a class gets its finalizer", &controller_attributes_class_protection, .objects = {GOLD("")},
+     .has = {"['kubernetes.io/vac-protection']"}},
+    {"a class goes after its last claim", &controller_attributes_class_protection, .removed = true, .later_s = 2,
+     .objects = {PVC("", WANTS_GOLD, ""), GOLD(HELD GOING)}, .has = {"patch gold", RELEASED}},
+    {"a claim holds it", &controller_attributes_class_protection, "gold", .later_s = 2,
+     .objects = {GOLD(HELD GOING), PVC("", WANTS_GOLD, "")}, .lacks = RELEASED},
+    {"so does a claim that is leaving it", &controller_attributes_class_protection, "gold", .later_s = 2,
+     .objects = {GOLD(HELD GOING), PVC("", "", "'currentVolumeAttributesClassName':'gold'")}, .lacks = RELEASED},
+    {"and a volume", &controller_attributes_class_protection, "gold", .later_s = 2,
+     .objects = {GOLD(HELD GOING), PV("", WANTS_GOLD)}, .lacks = RELEASED},
+    {"a claim takes a volume of its attributes", &controller_persistentvolume_binder, "ns/c",
+     .objects = {PVC("", WANTS_GOLD, PENDING), PV("", WANTS_GOLD)}, .has = {"update v"}},
+    {"and no other", &controller_persistentvolume_binder, "ns/c", .objects = {PVC("", "", PENDING), PV("", WANTS_GOLD)},
+     .lacks = "update v"},
+    {"not even a reserved one", &controller_persistentvolume_binder, "ns/c",
+     .objects = {PVC("", WANTS_GOLD, PENDING), PV("", "'claimRef':{'namespace':'ns','name':'c'}")},
+     .lacks = "update v"},
+    {"or a named one", &controller_persistentvolume_binder, "ns/c",
+     .objects = {PVC("", WANTS_GOLD ",'volumeName':'v'", PENDING), PV("", "")},
+     .has = {"volumeAttributesClassName does not match"}},
+    {"the binding sets the current class", &controller_persistentvolume_binder, "ns/c",
+     .objects = {PVC(",'annotations':{'pv.kubernetes.io/bind-completed':'yes'}", WANTS_GOLD ",'volumeName':'v'",
+                     PENDING),
+                 PV("",
+                    WANTS_GOLD ",'accessModes':[],'capacity':{},'claimRef':{'namespace':'ns','name':'c','uid':'u-c'}")},
+     .has = {"'currentVolumeAttributesClassName':'gold'"}},
+    {"a directory has no attributes", &controller_local_path, "ns/c",
+     .objects =
+         {PVC("", WANTS_GOLD ",'storageClassName':'s','accessModes':['ReadWriteOnce']", PENDING),
+          "storageclasses.storage.k8s.io "
+          "{'metadata':{'name':'s'},'provisioner':'keelson.io/local-path','volumeBindingMode':'WaitForFirstConsumer'}"},
+     .has = {"ProvisioningFailed", "volumeAttributesClassName is not supported"}},
+    {"nor can it get any", &controller_local_path, "ns/c",
+     .objects = {PVC("", WANTS_GOLD ",'volumeName':'v'", ""),
+                 PV(",'annotations':{'pv.kubernetes.io/provisioned-by':'keelson.io/local-path'}", "")},
+     .has = {"VolumeModifyFailed"}},
+
+    {"a node gets its TTL", &controller_node_ttl, .objects = {NODE("n", "")},
+     .has = {"patch n", "'node.alpha.kubernetes.io/ttl':'0'"}},
+    {"a longer one in a larger cluster", &controller_node_ttl, .nodes = 100, .objects = {NODE("n", "")},
+     .has = {"ttl':'15'"}, .lacks = "patch more"},
+    {"it stays while the cluster shrinks a little", &controller_node_ttl, "*", .nodes = 89, .objects = {NODE("n", "")},
+     .lacks = "patch more"},
+    {"and then changes on all nodes", &controller_node_ttl, .removed = true, .nodes = 89, .objects = {NODE("n", "")},
+     .has = {"patch more-88", "ttl':'0'"}},
 };
 
 /* --- the runner --- */
@@ -310,6 +427,12 @@ static struct cache *(*built_in_cache)(const struct view *v, const char *resourc
 static struct cache *any_cache(const struct view *v, const char *resource)
 {
     return resource_find(resource) == NULL ? NULL : built_in_cache(v, resource);
+}
+
+static uint64_t version_among_older_masters(const struct view *v, const char *resource)
+{
+    (void)v;
+    return !resource_find(resource)->seen->late;
 }
 
 static void swap_quotes(char *text, char from, char to)
@@ -335,8 +458,14 @@ static void print_plan(const struct plan *p, struct buf *out)
         [PLAN_FINALIZE] = "finalize",   [PLAN_EVENT] = "event",
     };
     for (const struct plan_action *a = p->actions; p->count > 0 && a < p->actions + p->count; a++) {
-        buf_printf(out, "%s%s%s %s ", a->waits ? "waits " : "", a->owner_count > 0 ? "if-gone " : "", verbs[a->kind],
-                   a->key == NULL ? "" : a->key);
+        buf_printf(out, "%s%s%s %s ", a->waits ? "waits " : "",
+                   a->owner_count > 0 ? "if-gone "
+                   : a->empty != NULL ? "if-empty "
+                                      : "",
+                   verbs[a->kind],
+                   a->kind == PLAN_DELETE_COLLECTION ? a->path
+                   : a->key == NULL                  ? ""
+                                                     : a->key);
         json_print(a->body, out);
         buf_append_char(out, '\n');
     }
@@ -375,6 +504,12 @@ static void play(const struct row *row, struct buf *out)
     struct object *first = object_ref(add_object(&v, resource));
     for (size_t i = 1; i < ARRAY_LEN(row->objects) && row->objects[i] != NULL; i++)
         add_object(&v, arena_strdup(&arena, slice_str(row->objects[i])));
+    for (size_t i = 0; i < row->nodes; i++)
+        fake_view_add(
+            &v, "nodes",
+            "{\"metadata\":{\"name\":\"more-%zu\",\"annotations\":{\"node.alpha.kubernetes.io/ttl\":\"15\"}}}", i);
+    v.view.version = row->mixed ? version_among_older_masters : NULL;
+    v.view.wall_us += row->later_s * 1000000;
     if (row->removed)
         fake_view_remove(&v, resource, first->key);
     if (row->key == NULL)
