@@ -24,7 +24,7 @@ struct apiserver_options {
     struct tls *kubelet_tls;         /* how to reach node agents; NULL: plain HTTP (tests) */
     const struct jwt_key *token_key; /* signs and proves tokens of service accounts; NULL: none; borrowed */
     const struct auth_settings *auth; /* apiserver/auth/settings.h; NULL: all as it is by default; borrowed */
-    const struct vault *vault;       /* apiserver/encryption/vault.h, of the store's client; NULL: nothing is encrypted; borrowed */
+    struct vault *vault;             /* apiserver/encryption/vault.h, of the store's client; NULL: nothing is encrypted; borrowed */
     struct audit *audit;             /* apiserver/audit/audit.h; NULL: nothing is logged; borrowed */
     const char *issuer;              /* of tokens; NULL: https://kubernetes.default.svc.cluster.local; borrowed */
     const char *advertise;           /* "host:port" that others reach this replica by; NULL: unknown; borrowed */

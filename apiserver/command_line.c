@@ -17,6 +17,10 @@
 static void authorization_table(struct auth_flags *o, struct flag **at)
 {
     const struct flag flags[] = {
+        {.name = "authorization-config",
+         .type = FLAG_TEXT,
+         .target = &o->authorization_config,
+         .help = "AuthorizationConfiguration file that lists the authorizers; an alternative to --authorization-mode; reloaded when it changes"},
         {.name = "authorization-mode",
          .type = FLAG_TEXT,
          .target = &o->authorization_mode,
@@ -72,6 +76,7 @@ static void authentication_table(struct auth_flags *o, struct flag **at)
         {.name = "requestheader-uid-headers",
          .type = FLAG_TEXT,
          .target = &o->front_proxy.uid_headers,
+         .environment = "KEELSON_REQUESTHEADER_UID_HEADERS",
          .help = "request headers in which a front proxy passes the user's UID; they must include X-Remote-Uid"},
         {.name = "requestheader-group-headers",
          .type = FLAG_TEXT,
@@ -104,7 +109,7 @@ static void issuer_table(struct auth_flags *o, struct flag **at)
         {.name = "authentication-config",
          .type = FLAG_TEXT,
          .target = &o->authentication_config,
-         .help = "AuthenticationConfiguration file that lists OpenID Connect (OIDC) issuers"},
+         .help = "AuthenticationConfiguration file that lists OpenID Connect (OIDC) issuers; reloaded when it changes"},
         {.name = "oidc-issuer-url",
          .type = FLAG_TEXT,
          .target = &o->oidc_issuer,
@@ -163,6 +168,71 @@ static void keeping_table(struct command_line *o, struct flag **at)
          .type = FLAG_INT,
          .target = &o->audit.megabytes_max,
          .help = "size in megabytes at which the audit log is rotated; 0 means 100"},
+    };
+    memcpy(*at, flags, sizeof flags);
+    *at += ARRAY_LEN(flags);
+}
+
+static void audit_webhook_table(struct audit_sender_flags *o, struct flag **at)
+{
+    audit_sender_flags_default(o);
+    const struct flag flags[] = {
+        {.name = "audit-webhook-config-file",
+         .type = FLAG_TEXT,
+         .target = &o->config_file,
+         .help = "kubeconfig file of the webhook that receives audit events"},
+        {.name = "audit-webhook-mode",
+         .type = FLAG_TEXT,
+         .target = &o->mode,
+         .help = "how audit events are sent; only batch is supported"},
+        {.name = "audit-webhook-version",
+         .type = FLAG_TEXT,
+         .target = &o->version,
+         .help = "API version of the audit events; only audit.k8s.io/v1 exists"},
+        {.name = "audit-webhook-initial-backoff",
+         .type = FLAG_MS,
+         .target = &o->backoff_ms,
+         .help = "pause before a failed batch is first sent again; later pauses are longer"},
+        {.name = "audit-webhook-batch-initial-backoff",
+         .type = FLAG_MS,
+         .target = &o->backoff_ms,
+         .help = "older name of --audit-webhook-initial-backoff"},
+        {.name = "audit-webhook-batch-buffer-size",
+         .type = FLAG_INT,
+         .target = &o->buffer_events,
+         .help = "number of audit events that may wait; further ones are dropped"},
+        {.name = "audit-webhook-batch-max-size",
+         .type = FLAG_INT,
+         .target = &o->batch_events,
+         .help = "maximum number of audit events in a batch"},
+        {.name = "audit-webhook-batch-max-wait",
+         .type = FLAG_MS,
+         .target = &o->wait_ms,
+         .help = "how long to wait for a batch to fill"},
+        {.name = "audit-webhook-batch-throttle-enable",
+         .type = FLAG_BOOL,
+         .target = &o->throttles,
+         .help = "limit the rate of batches"},
+        {.name = "audit-webhook-batch-throttle-qps",
+         .type = FLAG_TEXT,
+         .target = &o->batches_per_second,
+         .help = "average number of batches per second, which may be a fraction"},
+        {.name = "audit-webhook-batch-throttle-burst",
+         .type = FLAG_INT,
+         .target = &o->burst,
+         .help = "number of batches that may be sent above that rate after a pause"},
+        {.name = "audit-webhook-truncate-enabled",
+         .type = FLAG_BOOL,
+         .target = &o->truncates,
+         .help = "limit the size of audit events and batches by the next two flags"},
+        {.name = "audit-webhook-truncate-max-event-size",
+         .type = FLAG_INT,
+         .target = &o->event_bytes,
+         .help = "size in bytes above which an event loses its objects, or else is dropped"},
+        {.name = "audit-webhook-truncate-max-batch-size",
+         .type = FLAG_INT,
+         .target = &o->batch_bytes,
+         .help = "maximum size in bytes of the events in a batch"},
     };
     memcpy(*at, flags, sizeof flags);
     *at += ARRAY_LEN(flags);
@@ -284,6 +354,10 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_INT,
          .target = &o->mutations_max,
          .help = "maximum number of writes in flight; 0 means no limit; with priority and fairness, the levels share the sum of this and --max-requests-inflight"},
+        {.name = "tracing-config-file",
+         .type = FLAG_TEXT,
+         .target = &o->tracing_config,
+         .help = "refused: tracing is not supported"},
         {.name = "log-level", .type = FLAG_TEXT, .target = &o->log_level, .help = "log level: debug, info, warn or error"},
     };
     struct flag *at = out + ARRAY_LEN(flags);
@@ -293,6 +367,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     authentication_table(&o->auth, &at);
     issuer_table(&o->auth, &at);
     keeping_table(o, &at);
+    audit_webhook_table(&o->audit.webhook, &at);
     *at++ = (struct flag){.name = NULL};
     ASSERT(at <= out + FLAGS_MAX);
 }
@@ -331,6 +406,9 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
     *ret = (struct command_line){.listen = NULL};
     table(ret, flags);
     int code = flags_parse(flags, argc, argv, getenv, &given, reterr);
+    /* This comes before the help, with which `keelson config` checks each argument. */
+    if (code == 0 && ret->tracing_config != NULL)
+        code = err_set(reterr, ERR_BAD_REQUEST, "--tracing-config-file: tracing is not supported; remove the flag");
     *ret_help = code == 0 && given.help;
     if (code == 0 && given.argument_count > 0)
         code = err_set(reterr, ERR_BAD_REQUEST, "unexpected argument \"%s\"; see --help", given.arguments[0]);
@@ -351,7 +429,8 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--proxy-client-cert-file and --proxy-client-key-file must be given together");
     if (log_level_parse(ret->log_level, &ret->level) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error");
-    return split_endpoints(ret, reterr);
+    code = audit_sender_flags_check(&ret->audit.webhook, reterr);
+    return code != 0 ? code : split_endpoints(ret, reterr);
 }
 
 void command_line_help(void)

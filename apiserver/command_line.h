@@ -28,6 +28,7 @@ struct command_line {
     struct auth_flags auth;
     const char *encryption_config;
     bool encryption_reload;
+    const char *tracing_config; /* refused */
     struct audit_flags audit;
     const char *endpoints[STORE_ENDPOINTS_MAX]; /* of `store`, into `endpoint_text` */
     size_t endpoint_count;

@@ -147,7 +147,9 @@ static int start_keeping(struct process *p, const struct command_line *o, struct
     bool audits;
     struct env *env = uv_env_env(p->uv);
     int code = audit_directory(&o->audit, folder, &audits, why);
-    if (code == 0 && audits && (code = uv_env_add_files(p->uv, folder, why)) == 0)
+    if (code == 0 && audits)
+        code = uv_env_add_files(p->uv, folder, why);
+    if (code == 0 && o->audit.policy_file != NULL)
         code = audit_new(env, &o->audit, &p->audit, why);
     if (code == 0 && o->encryption_config != NULL)
         code = vault_new(env, o->encryption_config, o->encryption_reload, &p->vault, why);
@@ -174,6 +176,9 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     if ((code = auth_settings_read(&o->auth, &p->auth, why)) != 0 || (code = start_keeping(p, o, why)) != 0)
         return code;
     struct env *env = uv_env_env(p->uv);
+    if (!o->auth.anonymous && p->auth.authentication.anonymous)
+        log_warn(env->log, "--anonymous-auth=false has no effect, because the file enables anonymous requests", "file=%s",
+                 o->auth.authentication_config);
     struct tls *const all[] = {p->store_tls, p->server_tls, p->kubelet_tls, p->auth.proxies};
     tls_watch_start(&p->credentials, env);
     for (size_t i = 0; i < ARRAY_LEN(all); i++)

@@ -1,4 +1,4 @@
-/* Builds the audit event of a request, stage by stage, and writes it to the log. */
+/* Builds the audit event of a request, stage by stage, and passes it to the log and the webhook. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -16,7 +16,8 @@
 struct audit {
     struct env *env;
     struct audit_policy *policy;
-    struct audit_log *log;
+    struct audit_log *log;       /* may be NULL */
+    struct audit_sender *sender; /* may be NULL */
     struct metric *events, *dropped;
     struct closing close;
 };
@@ -33,9 +34,11 @@ int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], 
 {
     const char *slash = f->path == NULL ? NULL : strrchr(f->path, '/');
     size_t size = slash == NULL ? 0 : (size_t)(slash - f->path);
-    *ret_wanted = f->path != NULL && f->policy_file != NULL;
-    if ((f->path == NULL) != (f->policy_file == NULL))
-        return err_set(reterr, ERR_BAD_REQUEST, "--audit-log-path and --audit-policy-file must be given together");
+    *ret_wanted = f->path != NULL;
+    if ((f->path == NULL && f->webhook.config_file == NULL) != (f->policy_file == NULL))
+        return err_set(
+            reterr, ERR_BAD_REQUEST,
+            "--audit-policy-file must be given together with --audit-log-path or --audit-webhook-config-file");
     if (f->days_max < 0 || f->files_max < 0 || f->megabytes_max < 0 || f->days_max > 100000 || f->files_max > 1000000 ||
         f->megabytes_max > 1000000)
         return err_set(reterr, ERR_BAD_REQUEST,
@@ -48,24 +51,33 @@ int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], 
     return 0;
 }
 
-int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr)
+static int log_open(struct env *env, const struct audit_flags *f, struct audit_log **ret, struct err *reterr)
 {
     const char *slash = strrchr(f->path, '/');
     struct audit_log_options o = {.name = slash == NULL ? f->path : slash + 1,
                                   .bytes_max = (uint64_t)(f->megabytes_max == 0 ? 100 : f->megabytes_max) * 1024 * 1024,
                                   .files_max = (unsigned)f->files_max,
                                   .age_max_ms = (uint64_t)f->days_max * 86400000};
+    return audit_log_new(env, &o, ret, reterr);
+}
+
+int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr)
+{
     struct audit *a = NEW(struct audit);
     struct buf text = {0};
     a->env = env;
     int code = text_file_read(f->policy_file, &text, reterr);
     if (code == 0 && (code = audit_policy_parse(buf_slice(&text), &a->policy, reterr)) != 0)
         (void)err_wrap(reterr, code, "%s", f->policy_file); /* returns the same code */
-    code = code != 0 ? code : audit_log_new(env, &o, &a->log, reterr);
+    if (code == 0 && f->webhook.config_file != NULL)
+        code = audit_sender_new(env, &f->webhook, &a->sender, reterr);
+    if (code == 0 && f->path != NULL)
+        code = log_open(env, f, &a->log, reterr);
     buf_release(&text);
     if (code == 0) {
         *ret = a;
     } else {
+        audit_sender_free(a->sender);
         audit_policy_free(a->policy);
         mem_free(a);
     }
@@ -76,6 +88,8 @@ void audit_metrics(struct audit *a, struct metrics *m)
 {
     if (a == NULL)
         return;
+    if (a->sender != NULL)
+        audit_sender_metrics(a->sender, m);
     a->events = m == NULL ? NULL : metrics_counter(m, "apiserver_audit_event_total", "Audit events that were logged.");
     a->dropped = m == NULL ? NULL
                            : metrics_counter(m, "apiserver_audit_dropped_total",
@@ -89,6 +103,15 @@ static void log_closed(void *arg)
     closing_free(a->close, a);
 }
 
+static void sender_closed(void *arg)
+{
+    struct audit *a = arg;
+    if (a->log != NULL)
+        audit_log_close(a->log, log_closed, a);
+    else
+        log_closed(a);
+}
+
 void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
 {
     if (a == NULL) {
@@ -96,7 +119,10 @@ void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
         return;
     }
     closing_begin(&a->close, closed, arg);
-    audit_log_close(a->log, log_closed, a);
+    if (a->sender != NULL)
+        audit_sender_close(a->sender, sender_closed, a);
+    else
+        sender_closed(a);
 }
 
 static void log_stage(struct api_request *r, enum audit_stage stage)
@@ -111,7 +137,9 @@ static void log_stage(struct api_request *r, enum audit_stage stage)
     json_set_str(e->doc, e->event, "stage", audit_stage_names[stage]);
     json_set_str(e->doc, e->event, "stageTimestamp", when);
     json_print(e->event, &line);
-    metric_add(audit_log_write(a->log, buf_slice(&line)) ? a->events : a->dropped, 1);
+    metric_add(a->log == NULL || audit_log_write(a->log, buf_slice(&line)) ? a->events : a->dropped, 1);
+    if (a->sender != NULL)
+        audit_sender_add(a->sender, e->event, buf_slice(&line));
     buf_release(&line);
 }
 

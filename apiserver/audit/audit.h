@@ -1,8 +1,9 @@
-/* The audit log: one audit.k8s.io/v1 Event per line. The policy selects the level of each request. Writing never
- * blocks a request. core.c calls these functions. */
+/* Auditing: audit.k8s.io/v1 Events for a log file and for a webhook. The policy selects the level of each request.
+ * Neither destination ever blocks a request. core.c calls these functions. */
 #ifndef APISERVER_AUDIT_H
 #define APISERVER_AUDIT_H
 
+#include "apiserver/audit/sender.h"
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/metrics.h"
@@ -16,18 +17,19 @@ struct audit;
 struct audit_flags {
     const char *policy_file, *path; /* NULL: not given */
     int64_t days_max, files_max, megabytes_max;
+    struct audit_sender_flags webhook;
 };
 
 #define AUDIT_DIRECTORY_MAX 4096
-/* Returns the directory of the log, which must be the root of env's disk. *ret_wanted is true if both the policy and
- * the path are given. ERR_BAD_REQUEST: only one of them is given, or a number is out of range. */
+/* Returns the directory of the log, which must be the root of env's disk. *ret_wanted is true if there is a log file.
+ * ERR_BAD_REQUEST: a policy without a destination or the reverse, or a number is out of range. */
 int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], bool *ret_wanted, struct err *reterr);
 /* ERR_BAD_REQUEST for an invalid policy, or the error of a file. */
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr);
 void audit_metrics(struct audit *a, struct metrics *m);                  /* NULL `m` unregisters; `a` may be NULL */
 void audit_close(struct audit *a, void (*closed)(void *arg), void *arg); /* after the last event; `a` may be NULL */
 
-/* Called for each request in this order. Without a log they do nothing. */
+/* Called for each request in this order. Without a policy they do nothing. */
 void audit_received(struct api_request *r); /* authenticated, or r->failure has the reason */
 void audit_acts_as(struct api_request *r);  /* impersonation may have changed r->user */
 void audit_decided(struct api_request *r, bool allowed, struct slice reason); /* the latest decision counts */

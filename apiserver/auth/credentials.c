@@ -6,6 +6,8 @@
 #include "apiserver/auth/auth.h"
 #include "apiserver/auth/authn/authn.h"
 #include "apiserver/auth/authn/bootstrap_token.h"
+#include "apiserver/auth/authz/modes.h"
+#include "apiserver/auth/servers.h"
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/authn/token_file.h"
 #include "apiserver/auth/authn/token_webhook.h"
@@ -49,8 +51,9 @@ static int of_bootstrap(const struct token_question *q, struct user *ret, struct
 static int of_issuers(const struct token_question *q, struct user *ret, struct err *why)
 {
     int code = ERR_NOT_FOUND;
-    for (size_t i = 0; i < q->r->api->issuer_count && q->is_ours && code == ERR_NOT_FOUND; i++)
-        code = oidc_token(q->r->api->issuers[i], q->token, &q->r->asked, q->r->doc, ret, why);
+    const size_t count = auth_authentication(q->r->api)->issuer_count;
+    for (size_t i = 0; i < count && q->is_ours && code == ERR_NOT_FOUND; i++)
+        code = oidc_token(auth_issuer(q->r->api, i), q->token, &q->r->asked, q->r->doc, ret, why);
     return code;
 }
 
@@ -106,12 +109,15 @@ static struct slice bearer(const struct http_request *q)
     return is_bearer ? slice_cut(&rest, ' ') : (struct slice){NULL, 0};
 }
 
-static bool may_be_anonymous(const struct auth_settings *s, struct slice path)
+static bool may_be_anonymous(const struct apiserver *a, struct slice path)
 {
-    bool allowed = s == NULL || (s->anonymous && s->anonymous_path_count == 0);
-    for (size_t i = 0; s != NULL && s->anonymous && i < s->anonymous_path_count; i++)
-        allowed |= slice_equal(s->anonymous_paths[i], path);
-    return allowed;
+    const struct authentication *file = auth_authentication(a);
+    if (modes_have(&a->authorizer->modes, "AlwaysAllow")) /* any client could do everything */
+        return false;
+    if (!file->has_anonymous)
+        return a->auth == NULL || a->auth->anonymous;
+    return file->anonymous &&
+           (json_size(file->anonymous_conditions) == 0 || json_find(file->anonymous_conditions, "path", path) != NULL);
 }
 
 /* A token is valid while its ServiceAccount and bound object exist, so these caches must be synced. */
@@ -150,5 +156,5 @@ int authn_request(struct api_request *r)
                            "this apiserver is starting and has not loaded the ServiceAccounts yet; try again");
     /* A proxy's certificate is not a credential by itself. */
     bool bad = token.size > 0 || r->browser_token.bad || (q->peer != NULL && q->peer->proxy != NULL);
-    return !bad && may_be_anonymous(s, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");
+    return !bad && may_be_anonymous(r->api, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");
 }

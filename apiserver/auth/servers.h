@@ -1,5 +1,5 @@
-/* The runtime state of authentication and authorization: the modes and the clients of remote servers. apiserver.c
- * calls these. */
+/* The runtime state of authentication and authorization: the modes and the clients of remote servers. It follows the
+ * two configuration files. apiserver.c creates and closes it. */
 #ifndef APISERVER_SERVERS_H
 #define APISERVER_SERVERS_H
 
@@ -7,10 +7,16 @@
 
 struct apiserver;
 struct auth_settings;
+struct authentication;
+struct oidc;
 
 void auth_make(struct apiserver *a, const struct auth_settings *s); /* `s` NULL: the defaults */
 void auth_close(struct apiserver *a);                               /* a->finish runs when no call is in flight */
 bool auth_open(const struct apiserver *a);
 void auth_free(struct apiserver *a);
+
+/* What is in use now, until the next event-loop iteration. There is a client for each of its issuers. */
+const struct authentication *auth_authentication(const struct apiserver *a);
+struct oidc *auth_issuer(const struct apiserver *a, size_t index);
 
 #endif

@@ -2,6 +2,8 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authentication_config.h"
+#include "apiserver/auth/authorization_config.h"
+#include "apiserver/auth/authz/access_webhook.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
 #include "apiserver/auth/authn/token_file.h"
@@ -11,8 +13,8 @@
 void auth_flags_default(struct auth_flags *f)
 {
     *f = (struct auth_flags){.authorization_webhook_version = "v1beta1",
-                             .authorized_ttl = 5 * 60 * 1000,
-                             .unauthorized_ttl = 30 * 1000,
+                             .authorized_ttl = ACCESS_AUTHORIZED_MS,
+                             .unauthorized_ttl = ACCESS_UNAUTHORIZED_MS,
                              .token_webhook_version = "v1beta1",
                              .token_ttl = 2 * 60 * 1000,
                              .oidc_username_claim = "sub",
@@ -27,6 +29,20 @@ static int review_version(const char *flag, const char *version, struct err *ret
                : err_set(reterr, ERR_BAD_REQUEST, "--%s: v1 or v1beta1", flag);
 }
 
+static int read_authorization_config(const struct auth_flags *f, struct auth_settings *s, struct err *reterr)
+{
+    struct auth_flags defaults;
+    auth_flags_default(&defaults);
+    if (f->authorization_mode != NULL || f->authorization_webhook_file != NULL ||
+        strcmp(f->authorization_webhook_version, defaults.authorization_webhook_version) != 0 ||
+        f->authorized_ttl != defaults.authorized_ttl || f->unauthorized_ttl != defaults.unauthorized_ttl)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--authorization-config can not be specified when --authorization-mode or "
+                       "--authorization-webhook-* flags are defined");
+    s->authorization_file = (struct auth_file){f->authorization_config, file_stamp(f->authorization_config)};
+    return authorization_config_read(f->authorization_config, &s->modes, reterr);
+}
+
 static int read_authorization(const struct auth_flags *f, struct auth_settings *s, struct err *reterr)
 {
     const char *file = f->authorization_webhook_file;
@@ -39,11 +55,19 @@ static int read_authorization(const struct auth_flags *f, struct auth_settings *
     if (!asks && file != NULL)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "cannot specify --authorization-webhook-config-file without mode Webhook");
-    s->access_webhook_version = f->authorization_webhook_version;
-    s->authorized_ms = f->authorized_ttl;
-    s->unauthorized_ms = f->unauthorized_ttl;
     code = review_version("authorization-webhook-version", f->authorization_webhook_version, reterr);
-    return code != 0 || !asks ? code : endpoint_read(file, &s->access_webhook, reterr);
+    for (size_t i = 0; code == 0 && i < s->modes.count; i++) {
+        struct access_webhook *w = s->modes.of[i].webhook;
+        if (w == NULL)
+            continue;
+        *w = (struct access_webhook){.name = "authorization",
+                                     .version = f->authorization_webhook_version,
+                                     .timeout_ms = WEBHOOK_CALL_MS,
+                                     .authorized_ms = f->authorized_ttl,
+                                     .unauthorized_ms = f->unauthorized_ttl};
+        code = endpoint_read(file, &w->endpoint, reterr);
+    }
+    return code;
 }
 
 static int read_tokens(const struct auth_flags *f, struct auth_settings *s, struct err *reterr)
@@ -122,13 +146,15 @@ static int read_issuer(const struct auth_flags *f, struct auth_settings *s, stru
         if (!slice_is(name, "RS256") && !slice_is(name, "ES256"))
             return err_set(reterr, ERR_BAD_REQUEST, "--oidc-signing-algs supports only RS256 and ES256");
     }
-    struct oidc_issuer *to = &s->issuers[s->issuer_count++];
-    *to = (struct oidc_issuer){.url = f->oidc_issuer,
-                               .algorithms = f->oidc_algorithms,
-                               .audiences = {slice_str(f->oidc_client)},
-                               .audience_count = 1,
-                               .username = {slice_str(f->oidc_username_claim), username_prefix(f, s)},
-                               .groups = {slice_str(f->oidc_groups_claim), slice_str(f->oidc_groups_prefix)}};
+    struct oidc_issuer *to = s->authentication.issuers = NEW(struct oidc_issuer);
+    s->authentication.issuer_count = 1;
+    *to = (struct oidc_issuer){
+        .url = f->oidc_issuer,
+        .algorithms = f->oidc_algorithms,
+        .audiences = {slice_str(f->oidc_client)},
+        .audience_count = 1,
+        .username = {.name = slice_str(f->oidc_username_claim), .prefix = username_prefix(f, s)},
+        .groups = {.name = slice_str(f->oidc_groups_claim), .prefix = slice_str(f->oidc_groups_prefix)}};
     int code = read_required(f->oidc_required, to, reterr);
     if (code != 0 || f->oidc_ca == NULL)
         return code;
@@ -148,15 +174,16 @@ int auth_settings_read(const struct auth_flags *f, struct auth_settings *ret, st
 {
     struct auth_settings *s = ret;
     *s = (struct auth_settings){.anonymous = f->anonymous};
-    int code = read_authorization(f, s, reterr);
+    int code =
+        f->authorization_config != NULL ? read_authorization_config(f, s, reterr) : read_authorization(f, s, reterr);
     code = code != 0 ? code : read_tokens(f, s, reterr);
     code = code != 0 ? code : read_proxies(f, s, reterr);
     code = code != 0 ? code : read_issuer(f, s, reterr);
     code = code != 0 ? code : read_token_webhook(f, s, reterr);
-    if (code == 0 && f->authentication_config != NULL)
-        code = authentication_config_read(f->authentication_config, s, reterr);
-    if (code == 0 && modes_have(&s->modes, "AlwaysAllow"))
-        s->anonymous = false; /* as in Kubernetes; otherwise any client could do everything */
+    if (code == 0 && f->authentication_config != NULL) {
+        s->authentication_file = (struct auth_file){f->authentication_config, file_stamp(f->authentication_config)};
+        code = authentication_config_read(f->authentication_config, &s->authentication, reterr);
+    }
     if (code != 0)
         auth_settings_release(s);
     return code;
@@ -164,12 +191,11 @@ int auth_settings_read(const struct auth_flags *f, struct auth_settings *ret, st
 
 void auth_settings_release(struct auth_settings *s)
 {
-    endpoint_release(&s->access_webhook);
+    modes_release(&s->modes);
+    authentication_release(&s->authentication);
     endpoint_release(&s->token_webhook);
     token_file_free(s->tokens);
     tls_unref(s->proxies);
-    for (size_t i = 0; i < s->issuer_count; i++)
-        tls_unref(s->issuers[i].tls);
     arena_clear(&s->memory);
     *s = (struct auth_settings){.anonymous = false};
 }

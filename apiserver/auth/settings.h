@@ -2,6 +2,7 @@
 #ifndef APISERVER_SETTINGS_H
 #define APISERVER_SETTINGS_H
 
+#include "apiserver/auth/authentication_config.h"
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/auth/remote/endpoint.h"
 #include "apiserver/auth/authn/front_proxy.h"
@@ -9,9 +10,11 @@
 #include "common/base.h"
 #include "common/err.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 
 /* The flags as given; NULL: not given. Borrowed. */
 struct auth_flags {
+    const char *authorization_config;
     const char *authorization_mode, *authorization_webhook_file, *authorization_webhook_version;
     unsigned authorized_ttl, unauthorized_ttl; /* ms */
     const char *token_file, *proxy_ca;
@@ -23,28 +26,26 @@ struct auth_flags {
     bool anonymous, bootstrap_tokens;
 };
 
-#define ANONYMOUS_PATHS_MAX 32
-#define OIDC_ISSUERS_MAX 16
+/* A file that is reloaded when it changes. */
+struct auth_file {
+    const char *path;        /* NULL: none */
+    struct file_stamp stamp; /* from before it was read */
+};
 
 struct auth_settings {
-    struct modes modes;
-    struct endpoint access_webhook; /* without a URL: none */
-    const char *access_webhook_version;
-    unsigned authorized_ms, unauthorized_ms; /* cache TTLs of its responses */
+    struct modes modes; /* at the start, like the next */
+    struct authentication authentication;
+    struct auth_file authorization_file, authentication_file;
 
     struct arena memory;       /* of the strings below */
     struct token_file *tokens; /* NULL: none */
     bool bootstrap_tokens;
     struct tls *proxies; /* the CA of front proxies; NULL: there are none */
     struct front_proxy front_proxy;
-    struct oidc_issuer issuers[OIDC_ISSUERS_MAX];
-    size_t issuer_count;
     struct endpoint token_webhook; /* without an URL: none */
     const char *token_webhook_version;
     unsigned token_ms;
-    bool anonymous; /* requests without credentials are system:anonymous on these paths; if there are none, on all */
-    struct slice anonymous_paths[ANONYMOUS_PATHS_MAX];
-    size_t anonymous_path_count;
+    bool anonymous; /* requests without credentials are system:anonymous, unless `authentication` decides that */
 };
 
 /* Kubernetes' defaults. */

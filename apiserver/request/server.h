@@ -56,12 +56,11 @@ struct apiserver {
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
-    const struct jwt_key *token_key;  /* NULL: no tokens */
-    const struct auth_settings *auth; /* NULL: the defaults */
-    struct oidc **issuers;            /* external token issuers */
-    size_t issuer_count;
-    struct webhook *token_webhook; /* NULL: none */
-    uint64_t plugins;              /* the enabled admission plugins */
+    const struct jwt_key *token_key;   /* NULL: no tokens */
+    const struct auth_settings *auth;  /* NULL: the defaults */
+    struct auth_servers *auth_servers; /* external token issuers and authorization webhooks */
+    struct webhook *token_webhook;     /* NULL: none */
+    uint64_t plugins;                  /* the enabled admission plugins */
     unsigned bookmark_ms, repair_ms;
     struct fair_pool request_shares, node_stream_shares;
     size_t delete_collection_max;
@@ -104,8 +103,8 @@ struct apiserver {
     struct flow *flow;   /* priority and fairness */
     struct openapi_cache *openapi;
     bool bootstrapped;
-    const struct vault *vault; /* NULL: nothing is encrypted */
-    struct timer probe;        /* checks that the store responds */
+    struct vault *vault; /* NULL: nothing is encrypted */
+    struct timer probe;  /* checks that the store responds */
     uint64_t store_seen_ms;
     int64_t store_revision;   /* at the last probe */
     struct probe *probe_call; /* in flight, or NULL */

@@ -22,12 +22,43 @@ struct cel_program {
     bool exact_paths;
 };
 
+/* Kubernetes' escapes for characters that an identifier cannot have, and __word__ for a reserved word. */
+static struct slice unescaped(struct arena *arena, struct slice name)
+{
+    static const char *const marks[][2] = {
+        {"__dot__", "."}, {"__dash__", "-"}, {"__slash__", "/"}, {"__underscores__", "__"}};
+    struct buf out = {0};
+    for (struct slice rest = name; rest.size > 0;) {
+        size_t m = 0;
+        while (m < ARRAY_LEN(marks) && !slice_has_prefix(rest, slice_str(marks[m][0])))
+            m++;
+        buf_append_slice(&out, m < ARRAY_LEN(marks) ? slice_str(marks[m][1]) : slice_of(rest.data, 1));
+        rest = slice_from(rest, m < ARRAY_LEN(marks) ? strlen(marks[m][0]) : 1);
+    }
+    const bool is_word = out.size == name.size && name.size > 4 && slice_has_prefix(name, SLICE("__")) &&
+                         slice_has_suffix(name, SLICE("__"));
+    const struct slice plain = arena_slice(arena, is_word ? slice_of(name.data + 2, name.size - 4) : buf_slice(&out));
+    buf_release(&out);
+    return plain;
+}
+
+static void unescape_selections(struct arena *arena, struct node *n)
+{
+    if (n->kind == NODE_SELECT || n->kind == NODE_HAS)
+        n->name = unescaped(arena, n->name);
+    for (size_t i = 0; i < n->count; i++)
+        if (n->children[i] != NULL)
+            unescape_selections(arena, n->children[i]);
+}
+
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors)
 {
     struct cel_program *p = NEW(struct cel_program);
     struct complaints complaints = {.arena = &p->arena};
     struct slice kept = arena_slice(&p->arena, text); /* names in the tree point into it */
     struct node *root = cel_parse(&p->arena, kept, options->bindings, &complaints);
+    if (root != NULL && options->escapes)
+        unescape_selections(&p->arena, root);
     if (root != NULL)
         cel_check(&p->arena, root, options, &complaints, &p->checked);
     if (complaints.count > 0) {
@@ -53,6 +84,20 @@ void cel_program_free(struct cel_program *p)
 }
 
 const struct cel_type *cel_program_type(const struct cel_program *p) { return p->checked.type; }
+
+static bool selects(const struct node *n, const char *variable, const char *field)
+{
+    bool found = (n->kind == NODE_SELECT || n->kind == NODE_HAS) && slice_is(n->name, field) &&
+                 n->children[0]->kind == NODE_NAME && slice_is(n->children[0]->name, variable);
+    for (size_t i = 0; i < n->count && !found; i++)
+        found = n->children[i] != NULL && selects(n->children[i], variable, field);
+    return found;
+}
+
+bool cel_selects(const struct cel_program *p, const char *variable, const char *field)
+{
+    return selects(p->root, variable, field);
+}
 
 unsigned cel_expression_since(struct slice text)
 {

@@ -38,12 +38,16 @@ struct cel_options {
     bool exact_paths;                     /* the estimate takes sizes only from paths that begin at the variable */
     bool bindings;                        /* enables cel.bind */
     bool patches;                         /* enables Object{…}, JSONPatch{…} and jsonpatch.escapeKey */
+    bool escapes;                         /* x.a__dot__b selects the key "a.b", also where the type is dyn */
 };
 
 /* ERR_INVALID: `errors` has the errors and their positions, as cel-go prints them. */
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors);
 void cel_program_free(struct cel_program *p);                         /* NULL is fine */
 const struct cel_type *cel_program_type(const struct cel_program *p); /* of its results */
+
+/* True if the expression has variable.field, variable.?field or has(variable.field). */
+bool cel_selects(const struct cel_program *p, const char *variable, const char *field);
 
 /* The Kubernetes minor version from which all functions of the expression exist. 0: they are all in 1.32, or the
  * expression does not parse. */

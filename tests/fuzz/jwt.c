@@ -115,9 +115,9 @@ static void as_oidc_claims(struct json_doc *d, const struct json *claims)
     const struct oidc_issuer issuer = {.url = "i",
                                        .audiences = {SLICE("i")},
                                        .audience_count = 1,
-                                       .username = {SLICE("email"), SLICE("oidc:")},
-                                       .groups = {SLICE("groups"), SLICE("oidc:")},
-                                       .uid = {SLICE("sub"), SLICE("")}};
+                                       .username = {SLICE("email"), SLICE("oidc:"), {0}},
+                                       .groups = {SLICE("groups"), SLICE("oidc:"), {0}},
+                                       .uid = {SLICE("sub"), SLICE(""), {0}}};
     struct user u = {.group_count = 0};
     if (oidc_user(&issuer, claims, 1000, d, &u, NULL) != 0)
         return;

@@ -7,6 +7,7 @@
 
 #include "apiserver/auth/authn/oidc.h"
 #include "common/crypto/jwt.h"
+#include "common/crypto/tls.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -57,6 +58,23 @@ static void keys_drop(struct oidc *o)
         mem_free(o->ids[i]);
     }
     o->key_count = 0;
+}
+
+static struct slice ca_of(const struct oidc *o)
+{
+    return o->issuer->tls == NULL ? SLICE("") : tls_files(o->issuer->tls)->authorities;
+}
+
+void oidc_inherit(struct oidc *o, struct oidc *old)
+{
+    if (strcmp(o->issuer->url, old->issuer->url) != 0 || strcmp(o->configuration_url, old->configuration_url) != 0 ||
+        !slice_equal(ca_of(o), ca_of(old)))
+        return;
+    ASSERT(o->key_count == 0);
+    memcpy((void *)o->keys, (const void *)old->keys, sizeof o->keys);
+    memcpy((void *)o->ids, (const void *)old->ids, sizeof o->ids);
+    o->key_count = old->key_count;
+    old->key_count = 0;
 }
 
 bool oidc_open(const struct oidc *o) { return o->fetch != NULL; }

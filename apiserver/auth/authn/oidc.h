@@ -18,6 +18,8 @@ struct oidc;
 
 /* Borrows the issuer until oidc_free. After oidc_close, `idle` is called when no fetch is in flight. */
 struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*idle)(void *arg), void *arg);
+/* If `old` is for the same server, its keys move to the new `o`. Tokens then stay valid although that server is down. */
+void oidc_inherit(struct oidc *o, struct oidc *old);
 void oidc_close(struct oidc *o);
 bool oidc_open(const struct oidc *o); /* a fetch is in flight */
 void oidc_free(struct oidc *o);

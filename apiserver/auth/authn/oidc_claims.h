@@ -4,15 +4,17 @@
 
 #include "apiserver/auth/authz/authz.h"
 #include "common/base.h"
+#include "common/cel/configured.h"
 #include "common/err.h"
 #include "common/encoding/json.h"
 
 struct tls;
 
-#define OIDC_LIST_MAX 16 /* audiences, required claims */
+#define OIDC_LIST_MAX 64 /* audiences, required claims */
 
 struct oidc_claim {
     struct slice name, prefix;
+    struct cel_configured_list expression; /* at most one, instead of the name */
 };
 
 /* Strings are borrowed. */
@@ -28,7 +30,11 @@ struct oidc_issuer {
         struct slice name, value;
     } required[OIDC_LIST_MAX];
     size_t required_count;
+    struct cel_configured_list extra;                   /* the notes are the keys */
+    struct cel_configured_list claim_rules, user_rules; /* the notes are the messages */
 };
+
+void oidc_issuer_release(struct oidc_issuer *issuer); /* its CA and its expressions */
 
 /* The token's signature must be verified already. `ret` borrows from `claims` and `d`. ERR_UNAUTHORIZED with the
  * reason. */

@@ -1,11 +1,39 @@
-/* Builds SubjectAccessReviews and reads their status. */
+/* Builds SubjectAccessReviews, evaluates match conditions over them, and reads their status. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/access_webhook.h"
-#include "apiserver/auth/remote/webhook.h"
 #include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
 #include "common/kube/selector.h"
+
+#define OBJECT_TYPE(type_name, members)                                                                                \
+    {.kind = CEL_OBJECT, .name = (type_name), .fields = (members), .fields_count = ARRAY_LEN(members)}
+#define TEXT(member) {(member), NULL, &cel_configured_string}
+
+static const struct cel_field requirement_members[] = {
+    TEXT("key"), TEXT("operator"), {"values", NULL, &cel_configured_strings}};
+static const struct cel_type requirement_type = OBJECT_TYPE("kubernetes.SelectorRequirement", requirement_members);
+static const struct cel_type requirements_type = {.kind = CEL_LIST, .parameters = {&requirement_type}};
+static const struct cel_field selector_members[] = {TEXT("rawSelector"), {"requirements", NULL, &requirements_type}};
+static const struct cel_type fields_type = OBJECT_TYPE("kubernetes.FieldSelectorAttributes", selector_members);
+static const struct cel_type labels_type = OBJECT_TYPE("kubernetes.LabelSelectorAttributes", selector_members);
+static const struct cel_field resource_members[] = {TEXT("namespace"),
+                                                    TEXT("verb"),
+                                                    TEXT("group"),
+                                                    TEXT("version"),
+                                                    TEXT("resource"),
+                                                    TEXT("subresource"),
+                                                    TEXT("name"),
+                                                    {"fieldSelector", NULL, &fields_type},
+                                                    {"labelSelector", NULL, &labels_type}};
+static const struct cel_type resource_type = OBJECT_TYPE("kubernetes.ResourceAttributes", resource_members);
+static const struct cel_field path_members[] = {TEXT("path"), TEXT("verb")};
+static const struct cel_type path_type = OBJECT_TYPE("kubernetes.NonResourceAttributes", path_members);
+static const struct cel_field request_members[] = {
+    {"resourceAttributes", NULL, &resource_type}, {"nonResourceAttributes", NULL, &path_type}, TEXT("user"),
+    {"groups", NULL, &cel_configured_strings},    {"extra", NULL, &cel_configured_extra},      TEXT("uid")};
+static const struct cel_type request_type = OBJECT_TYPE("kubernetes.SubjectAccessReviewSpec", request_members);
+const struct cel_configured_options access_condition = {{"request", &request_type}, true};
 
 /* NULL: a review has no such operator. Omitting the term only widens the selection. */
 static const char *operator_name(enum selector_operator o)
@@ -42,9 +70,9 @@ static void set_selector(struct json_doc *d, struct json *about, const char *nam
         json_set(d, json_ensure_object(d, about, name), "requirements", terms);
 }
 
-void access_review_make(const char *version, const struct user *u, const struct attributes *a, struct buf *out)
+static struct json *review_make(struct json_doc *d, const char *version, const struct user *u,
+                                const struct attributes *a)
 {
-    struct json_doc *d = json_doc_new();
     struct json *review = json_new_object(d), *spec = json_new_object(d), *about = json_new_object(d);
     bool is_v1 = strcmp(version, "v1") == 0;
     json_set_str(d, review, "kind", "SubjectAccessReview");
@@ -71,39 +99,87 @@ void access_review_make(const char *version, const struct user *u, const struct 
         json_set(d, spec, "extra", json_copy(d, u->extra));
     member_set_nonempty(d, spec, "uid", u->uid);
     json_set(d, review, "spec", spec);
-    json_print(review, out);
-    json_doc_free(d);
+    return review;
 }
 
-enum decision access_review_read(struct slice answer, struct ruling *r)
+/* A condition sees every string, list and map of its type, also the empty ones that a review omits. */
+static void fill_empty(struct json_doc *d, struct json *v, const struct cel_type *type)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *review = NULL;
-    enum decision decision = DECISION_NONE;
-    if (json_parse(d, answer, &review, NULL) == 0) { /* validated on arrival */
-        bool allowed = json_bool_at(review, "status.allowed", false),
-             denied = json_bool_at(review, "status.denied", false);
-        if (allowed && denied)
-            buf_append_str(&r->error, "webhook subject access review returned both allow and deny response");
-        else
-            decision = allowed ? DECISION_YES : denied ? DECISION_NO : DECISION_NONE;
-        ruling_reason(r, json_string_at(review, "status.reason"));
+    for (struct json_iterator i = json_iterate(v); type->kind == CEL_LIST && json_next(&i);)
+        fill_empty(d, i.value, type->parameters[0]);
+    for (size_t i = 0; i < type->fields_count; i++) {
+        const struct cel_field *f = &type->fields[i];
+        struct json *member = json_get(v, f->name);
+        if (member != NULL)
+            fill_empty(d, member, f->type);
+        else if (f->type->kind == CEL_STRING && type->fields != selector_members) /* rawSelector is never set */
+            json_set_str(d, v, f->name, "");
+        else if (f->type->kind == CEL_LIST || f->type->kind == CEL_MAP)
+            json_set(d, v, f->name, f->type->kind == CEL_LIST ? json_new_array(d) : json_new_object(d));
     }
-    json_doc_free(d);
-    return decision;
 }
 
-enum decision access_webhook(struct webhook *w, const char *version, const struct user *u, const struct attributes *a,
-                             struct ruling *r)
+/* One false condition excludes the request, also if another has an error. Otherwise `error` gets the first error. */
+static bool matches(const struct access_webhook *w, struct json_doc *d, const struct user *u,
+                    const struct attributes *a, struct buf *error)
+{
+    struct json *spec = json_get(review_make(d, "v1", u, a), "spec");
+    struct arena arena = {0};
+    struct cel_run run;
+    bool excluded = false;
+    fill_empty(d, spec, &request_type);
+    cel_run_begin(&run, &arena, CEL_COST_MAX);
+    const struct cel_value request = cel_from_json(&run, spec, cel_type_plain(CEL_DYN));
+    for (size_t i = 0; i < w->conditions.count && !excluded; i++) {
+        const struct cel_configured *c = &w->conditions.of[i];
+        const struct cel_value v = cel_eval(&run, c->program, &request);
+        const struct slice why = v.kind == CEL_ERROR ? v.text : SLICE("the result is not a bool");
+        excluded = v.kind == CEL_BOOL && !v.boolean;
+        if (v.kind != CEL_BOOL && error->size == 0)
+            buf_printf(error, "cel evaluation error: expression '%.*s' resulted in error: %.*s", SLICE_ARGS(c->text),
+                       SLICE_ARGS(why));
+    }
+    cel_run_end(&run);
+    arena_clear(&arena);
+    if (excluded)
+        buf_reset(error);
+    return !excluded && error->size == 0;
+}
+
+static enum decision review_read(struct json_doc *d, struct slice answer, struct ruling *r)
+{
+    struct json *review = NULL;
+    if (json_parse(d, answer, &review, NULL) != 0) /* validated on arrival */
+        return DECISION_NONE;
+    const bool allowed = json_bool_at(review, "status.allowed", false),
+               denied = json_bool_at(review, "status.denied", false);
+    if (allowed && denied)
+        buf_append_str(&r->error, "webhook subject access review returned both allow and deny response");
+    ruling_reason(r, json_string_at(review, "status.reason"));
+    return denied ? DECISION_NO : allowed ? DECISION_YES : DECISION_NONE;
+}
+
+static enum decision ask(const struct access_webhook *w, struct json_doc *d, const struct user *u,
+                         const struct attributes *a, struct ruling *r)
 {
     struct buf review = {0};
-    access_review_make(version, u, a, &review);
-    const struct answer *answer = webhook_ask(w, buf_slice(&review), u->asked);
+    json_print(review_make(d, w->version, u, a), &review);
+    const struct answer *answer = webhook_ask(w->client, buf_slice(&review), u->asked);
     buf_release(&review);
     if (answer == NULL)
         return DECISION_LATER;
     if (answer->text.size > 0)
-        return access_review_read(buf_slice(&answer->text), r);
+        return review_read(d, buf_slice(&answer->text), r);
     buf_append_slice(&r->error, buf_slice(&answer->why));
     return DECISION_NONE;
+}
+
+enum decision access_webhook_decide(const struct access_webhook *w, const struct user *u, const struct attributes *a,
+                                    struct ruling *r)
+{
+    struct json_doc *d = json_doc_new();
+    const bool is_asked = w->conditions.count == 0 || matches(w, d, u, a, &r->error);
+    const enum decision decision = is_asked ? ask(w, d, u, a, r) : DECISION_NONE;
+    json_doc_free(d);
+    return r->error.size > 0 && w->denies_on_error ? DECISION_NO : decision;
 }

@@ -232,8 +232,8 @@ static int authorize_attributes(const struct authorizer *z, const struct user *u
     buf_append(&why, "", 0);
     if (ruling->reason.size > 0)
         buf_printf(&why, ": %s", ruling->reason.data);
-    /* No mode denied the request, but a mode that might allow it failed. */
-    if (decision == DECISION_NONE && ruling->error.size > 0)
+    /* A mode that might have allowed the request failed. */
+    if (decision != DECISION_YES && ruling->error.size > 0)
         code = failure_set(f, ERR_INTERNAL, "Internal Server Error: \"%.*s\": %s", SLICE_ARGS(a->path),
                            ruling->error.data);
     else if (decision == DECISION_NONE && may_read_pod_network(z, u, r, a))
@@ -281,7 +281,7 @@ int authorize_verb(const struct authorizer *z, const struct user *u, const struc
         a.selected_node = required(&fields, "spec.nodeName");
     }
     buf_reset(&scratch);
-    if (many && z->webhook != NULL && http_query_get(q->query, "labelSelector", &scratch, &text) &&
+    if (many && modes_have(&z->modes, "Webhook") && http_query_get(q->query, "labelSelector", &scratch, &text) &&
         text.size <= SELECTOR_BYTES_MAX && selector_parse_labels(text, &labels, NULL) == 0)
         a.labels = &labels;
     int code = authorize_attributes(z, u, r, &a, ruling, f);

@@ -33,22 +33,24 @@ void attributes_resource(const struct attributes *a, struct buf *out);
 /* Checks only the fixed table. */
 bool authz_system(const struct user *u, const struct attributes *a);
 
-#define AUTHZ_MODES 5
-struct mode;
+#define AUTHZ_MODES_MAX 32
+struct mode {
+    const struct mode_type *type;
+    struct access_webhook *webhook; /* of the type Webhook; otherwise NULL */
+};
+
 struct modes {
-    const struct mode *of[AUTHZ_MODES];
+    struct mode of[AUTHZ_MODES_MAX];
     size_t count;
+    struct json_doc *doc; /* holds the strings of the webhooks; may be NULL */
 };
 
 struct rbac;
 struct node_authz;
-struct webhook;
 struct authorizer {
     struct rbac *rbac;
     struct node_authz *nodes;
-    struct webhook *webhook;     /* of the mode Webhook; NULL: it is not among the modes */
-    const char *webhook_version; /* of the reviews that it gets */
-    struct modes modes;
+    struct modes modes; /* borrowed */
 };
 
 enum decision {
@@ -76,7 +78,7 @@ bool authorizer_allows(const struct authorizer *z, const struct user *u, const s
  * empty namespace or name: all. */
 bool authorizer_may_read(const struct authorizer *z, const struct user *u, const char *verb, const struct kind *k,
                          struct slice namespace, struct slice name);
-/* 0, ERR_FORBIDDEN with Kubernetes' message, or ERR_INTERNAL if no mode allows the request and one failed. A list or
+/* 0, ERR_FORBIDDEN with Kubernetes' message, or ERR_INTERNAL if a mode failed and no later one decided. A list or
  * watch whose field selector requires a name is authorized for that name. */
 int authorize(const struct authorizer *z, const struct user *u, const struct route *r, const struct http_request *q,
               struct ruling *ruling, struct failure *f);

@@ -43,14 +43,8 @@ static enum decision by_rbac(const struct authorizer *z, const struct user *u, c
     return allowed ? DECISION_YES : DECISION_NONE;
 }
 
-static enum decision by_webhook(const struct authorizer *z, const struct user *u, const struct attributes *a,
-                                struct ruling *r)
-{
-    return access_webhook(z->webhook, z->webhook_version, u, a, r);
-}
-
-static enum decision deny_all(const struct authorizer *z, const struct user *u, const struct attributes *a,
-                              struct ruling *r)
+static enum decision always(const struct authorizer *z, const struct user *u, const struct attributes *a,
+                            struct ruling *r)
 {
     (void)z, (void)u, (void)a, (void)r;
     return DECISION_YES;
@@ -64,40 +58,69 @@ static enum decision never(const struct authorizer *z, const struct user *u, con
     return DECISION_NONE;
 }
 
-static const struct mode {
+static const struct mode_type {
     const char *name;
+    /* NULL: the mode's webhook decides. */
     enum decision (*decide)(const struct authorizer *z, const struct user *u, const struct attributes *a,
                             struct ruling *r);
-} modes[] = {
-    {"Node", by_node}, {"RBAC", by_rbac}, {"Webhook", by_webhook}, {"AlwaysAllow", deny_all}, {"AlwaysDeny", never}};
-_Static_assert(ARRAY_LEN(modes) == AUTHZ_MODES, "each may be named once");
+} types[] = {{"Node", by_node}, {"RBAC", by_rbac}, {"Webhook", NULL}, {"AlwaysAllow", always}, {"AlwaysDeny", never}};
+
+struct mode *modes_add(struct modes *m, struct slice type)
+{
+    for (size_t i = 0; i < ARRAY_LEN(types) && m->count < AUTHZ_MODES_MAX; i++) {
+        if (slice_is(type, types[i].name)) {
+            m->of[m->count] = (struct mode){&types[i], types[i].decide == NULL ? NEW(struct access_webhook) : NULL};
+            return &m->of[m->count++];
+        }
+    }
+    return NULL;
+}
+
+void modes_release(struct modes *m)
+{
+    for (size_t i = 0; i < m->count; i++) {
+        struct access_webhook *w = m->of[i].webhook;
+        if (w == NULL)
+            continue;
+        endpoint_release(&w->endpoint);
+        cel_configured_release(&w->conditions);
+        mem_free(w);
+    }
+    json_doc_free(m->doc);
+    *m = (struct modes){.count = 0};
+}
 
 int modes_parse(const char *text, struct modes *ret, struct err *reterr)
 {
     struct slice rest = slice_str(text == NULL ? "Node,RBAC" : text);
+    int code = rest.size > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "at least one authorization-mode must be passed");
     *ret = (struct modes){.count = 0};
-    if (rest.size == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "at least one authorization-mode must be passed");
-    while (rest.data != NULL) {
-        struct slice name = slice_cut(&rest, ',');
-        const struct mode *found = NULL;
-        for (size_t i = 0; i < AUTHZ_MODES && found == NULL; i++)
-            found = slice_is(name, modes[i].name) ? &modes[i] : NULL;
-        if (found == NULL)
-            return err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%.*s\" is not a valid mode",
-                           SLICE_ARGS(name));
-        if (modes_have(ret, found->name))
-            return err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%s\" has mode specified more than once",
-                           found->name);
-        ret->of[ret->count++] = found;
+    while (code == 0 && rest.data != NULL) {
+        char *name = mem_slice_dup(slice_cut(&rest, ','));
+        if (modes_have(ret, name))
+            code =
+                err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%s\" has mode specified more than once", name);
+        else if (modes_add(ret, slice_str(name)) == NULL)
+            code = err_set(reterr, ERR_BAD_REQUEST, "authorization-mode \"%s\" is not a valid mode", name);
+        mem_free(name);
     }
-    return 0;
+    if (code != 0)
+        modes_release(ret);
+    return code;
+}
+
+const char *modes_difference(const struct modes *a, const struct modes *b)
+{
+    for (size_t i = 0; i < ARRAY_LEN(types); i++)
+        if (types[i].decide != NULL && modes_have(a, types[i].name) != modes_have(b, types[i].name))
+            return types[i].name;
+    return NULL;
 }
 
 bool modes_have(const struct modes *m, const char *name)
 {
     for (size_t i = 0; i < m->count; i++) {
-        if (strcmp(m->of[i]->name, name) == 0)
+        if (strcmp(m->of[i].type->name, name) == 0)
             return true;
     }
     return false;
@@ -111,9 +134,13 @@ enum decision modes_decide(const struct authorizer *z, const struct user *u, con
         return DECISION_YES;
     for (size_t i = 0; i < z->modes.count; i++) {
         struct ruling one = {.brief = r->brief};
-        enum decision decision = z->modes.of[i]->decide(z, u, a, &one);
-        if (decision != DECISION_NONE)
-            buf_reset(&r->reason); /* only the deciding mode gives the reason */
+        const struct mode *m = &z->modes.of[i];
+        const enum decision decision =
+            m->webhook != NULL ? access_webhook_decide(m->webhook, u, a, &one) : m->type->decide(z, u, a, &one);
+        if (decision != DECISION_NONE) { /* only the deciding mode gives the reason and the error */
+            buf_reset(&r->reason);
+            buf_reset(&r->error);
+        }
         ruling_reason(r, buf_slice(&one.reason));
         if (one.error.size > 0)
             buf_printf(&r->error, "%s%s", r->error.size > 0 ? ", " : "", one.error.data);

@@ -1,23 +1,43 @@
 /* The address and credentials of a webhook, in Kubernetes' kubeconfig format: the cluster is the remote service, and
- * the user is this apiserver. settings.c reads them. */
+ * the user is this apiserver. They are read with the configuration that names the file. */
 #ifndef APISERVER_ENDPOINT_H
 #define APISERVER_ENDPOINT_H
 
 #include "common/base.h"
+#include "common/env/http_client.h"
 #include "common/err.h"
 
+struct json;
 struct tls;
+
+/* One of a kubeconfig's users. Zero-initialised is none. */
+struct endpoint_user {
+    char *authorization; /* a header's value; NULL: none */
+    struct endpoint_pem {
+        char *path;     /* NULL: none */
+        bool in_memory; /* the kubeconfig has the content itself */
+    } certificate, key;
+};
 
 struct endpoint {
     char *url;
-    struct tls *tls;     /* NULL: plain HTTP, or https with the system's CAs */
-    bool unverified;     /* the server's certificate is not verified */
-    char *authorization; /* a header's value; NULL: none */
+    struct tls *tls; /* NULL: plain HTTP, or https with the system's CAs */
+    bool unverified; /* the server's certificate is not verified */
+    struct endpoint_user user;
 };
 
 /* Reads the current context of the file. ERR_BAD_REQUEST names a missing or unsupported setting; also the errors of
  * text_file_read and tls_new. */
 int endpoint_read(const char *file, struct endpoint *ret, struct err *reterr);
 void endpoint_release(struct endpoint *e);
+
+#define ENDPOINT_HEADERS_MAX 3
+/* A POST of JSON. It borrows all arguments. */
+struct http_call endpoint_post(const struct endpoint *e, struct http_header headers[ENDPOINT_HEADERS_MAX],
+                               struct slice body);
+
+/* `user` is from the kubeconfig `file`, and may be NULL. The caller releases `u`, also after an error. */
+int endpoint_user_take(struct endpoint_user *u, struct json *user, const char *file, struct err *reterr);
+void endpoint_user_release(struct endpoint_user *u);
 
 #endif

@@ -29,7 +29,7 @@ struct question {
     struct list link;
     struct timer again;
     struct buf body;
-    struct http_header headers[3];
+    struct http_header headers[ENDPOINT_HEADERS_MAX];
     unsigned tries, pause_ms;
 };
 
@@ -44,8 +44,9 @@ struct webhook {
 
 static struct metric *counter(const struct webhook_options *o, const char *what, const char *help)
 {
-    char name[128];
-    (void)snprintf(name, sizeof name, "apiserver_webhook_%s_total{webhook=\"%s\"}", what, o->name); /* bounded words */
+    char name[384];
+    (void)snprintf(name, sizeof name, "apiserver_webhook_%s_total{webhook=\"%s\"}", what,
+                   o->name); /* a name has at most 253 bytes */
     return metrics_counter(o->metrics, name, help);
 }
 
@@ -94,7 +95,7 @@ static void question_over(struct question *q)
     buf_release(&q->http.content_type);
     buf_release(&q->body);
     mem_free(q);
-    if (a->text.size == 0)
+    if (k->until_ms <= clock_monotonic_ms(&w->env->clock)) /* it failed, or is not cached */
         forget(w, k); /* current waiters get the result; later requests call again */
     answer_come(a);
     answer_unref(a);
@@ -163,27 +164,15 @@ static void responded(struct http_call *c, int status, const struct err *why)
 static void ask(struct webhook *w, struct kept *k, struct slice review)
 {
     struct question *q = NEW(struct question);
-    const struct endpoint *e = w->options.endpoint;
     q->webhook = w;
     q->kept = k;
     q->pause_ms = WEBHOOK_AGAIN_MS;
     timer_init(&q->again, send_again);
     buf_append_slice(&q->body, review);
-    q->headers[0] = (struct http_header){SLICE("Content-Type"), SLICE("application/json")};
-    q->headers[1] = (struct http_header){SLICE("Accept"), SLICE("application/json")};
-    if (e->authorization != NULL)
-        q->headers[2] = (struct http_header){SLICE("Authorization"), slice_str(e->authorization)};
-    q->http = (struct http_call){.method = "POST",
-                                 .url = e->url,
-                                 .headers = q->headers,
-                                 .header_count = e->authorization == NULL ? 2 : 3,
-                                 .body = buf_slice(&q->body),
-                                 .tls = e->tls,
-                                 .unverified = e->unverified,
-                                 .external = true,
-                                 .timeout_ms = WEBHOOK_CALL_MS,
-                                 .body_bytes_max = WEBHOOK_RESPONSE_BYTES_MAX,
-                                 .done = responded};
+    q->http = endpoint_post(w->options.endpoint, q->headers, buf_slice(&q->body));
+    q->http.timeout_ms = w->options.timeout_ms;
+    q->http.body_bytes_max = WEBHOOK_RESPONSE_BYTES_MAX;
+    q->http.done = responded;
     list_push_back(&w->questions, &q->link);
     send(q);
 }
@@ -231,7 +220,11 @@ const struct answer *webhook_ask(struct webhook *w, struct slice review, struct 
     char key[TLS_SHA256_TEXT];
     if (asked == NULL || w->closing)
         return NULL;
-    tls_sha256_text(review, key);
+    struct buf question = {0};
+    buf_append_be32(&question, w->options.serial);
+    buf_append_slice(&question, review);
+    tls_sha256_text(buf_slice(&question), key);
+    buf_release(&question);
     /* A response that the request waited for stays valid for it, even with a short TTL. */
     const struct answer *own = asked_find(asked, key);
     if (own != NULL)

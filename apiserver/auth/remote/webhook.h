@@ -13,15 +13,17 @@ struct webhook;
 
 #define WEBHOOK_RESPONSES_MAX 8192
 #define WEBHOOK_RESPONSE_BYTES_MAX (1024 * 1024)
-#define WEBHOOK_CALL_MS 30000
-#define WEBHOOK_TRIES 5      /* if the server returns 429 or 5xx, or closes the connection */
-#define WEBHOOK_AGAIN_MS 500 /* before the second attempt; each later pause is 1.5 times as long */
+#define WEBHOOK_CALL_MS 30000 /* the default and the largest timeout */
+#define WEBHOOK_TRIES 5       /* if the server returns 429 or 5xx, or closes the connection */
+#define WEBHOOK_AGAIN_MS 500  /* before the second attempt; each later pause is 1.5 times as long */
 
 struct webhook_options {
     const char *name;                /* "authorization", for log lines and metrics */
     const struct endpoint *endpoint; /* borrowed until closed */
     const char *says_yes;            /* a path in the response: "status.allowed" */
-    unsigned yes_ms, no_ms;          /* cache TTLs of approvals and denials */
+    unsigned yes_ms, no_ms;          /* cache TTLs of approvals and denials; 0: not cached */
+    unsigned timeout_ms;             /* of one attempt */
+    unsigned serial;                 /* distinguishes its responses from those of other webhooks to the same review */
     struct metrics *metrics;
     void (*idle)(void *arg); /* after webhook_close, when no call is in flight */
     void *arg;

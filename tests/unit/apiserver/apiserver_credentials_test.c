@@ -255,8 +255,8 @@ static void test_claims(void **state)
         struct oidc_issuer issuer = {.url = ISSUER,
                                      .audiences = {SLICE("us")},
                                      .audience_count = 1,
-                                     .username = {slice_str(cases[i].username), SLICE("o:")},
-                                     .groups = {SLICE("groups"), SLICE("g:")},
+                                     .username = {.name = slice_str(cases[i].username), .prefix = SLICE("o:")},
+                                     .groups = {.name = SLICE("groups"), .prefix = SLICE("g:")},
                                      .required = {{SLICE("team"), SLICE("blue")}},
                                      .required_count = 1};
         struct json_doc *d = json_doc_new();
@@ -343,39 +343,65 @@ static void test_many_groups(void **state)
 
 #define CONFIG "apiVersion: apiserver.config.k8s.io/v1beta1\nkind: AuthenticationConfiguration\n"
 #define JWT "jwt:\n- issuer: {url: 'https://a.example', audiences: [us]}\n"
+#define MAPS(members) "  claimMappings: {" members "}"
 
 static void test_configuration(void **state)
 {
     static const struct {
-        const char *text, *why; /* NULL: it is taken */
+        const char *text, *why; /* how the message begins; NULL: it is taken */
     } cases[] = {
         {CONFIG, NULL},
         {CONFIG JWT "  claimMappings: {username: {claim: sub, prefix: ''}}", NULL},
         {CONFIG "anonymous: {enabled: true, conditions: [{path: /livez}]}", NULL},
-        {"kind: AuthenticationConfiguration",
-         "the file must be an AuthenticationConfiguration of apiserver.config.k8s.io/v1beta1"},
-        {CONFIG "jwts: []", "AuthenticationConfiguration.jwts is not supported"},
-        {CONFIG JWT, "claimMappings.username: claim or expression is required"},
-        {CONFIG JWT "  claimMappings: {username: {claim: sub}}",
-         "claimMappings: prefix is required when claim is set. It can be set to an empty string to disable prefixing"},
-        {CONFIG JWT "  claimMappings: {username: {expression: claims.sub}}",
-         "claimMappings.username.expression is not supported"},
-        {CONFIG JWT "  userValidationRules: [{expression: 'true'}]", "jwt.userValidationRules is not supported"},
-        {CONFIG "jwt:\n- issuer: {url: 'http://a.example', audiences: [us]}", "issuer.url: URL scheme must be https"},
-        {CONFIG "jwt:\n- issuer: {url: 'https://a.example'}", "issuer.audiences must have 1 to 16 entries"},
+        {"\xef\xbb\xbf{\n\t\"apiVersion\": \"apiserver.config.k8s.io\\/v1\", \"kind\": "
+         "\"AuthenticationConfiguration\",\r\n"
+         "\t\"jwt\": null}",
+         NULL},
+        {CONFIG JWT MAPS("username: {expression: 'claims.email_verified ? claims.email : \"\"'}"), NULL},
+        {CONFIG JWT MAPS(
+             "username: {expression: claims.email}, extra: [{key: a.b/c, valueExpression: claims.?email_verified}]"),
+         NULL},
+        {"kind: Config", "kind: must be AuthenticationConfiguration"},
+        {"kind: AuthenticationConfiguration", "apiVersion: must be one of apiserver.config.k8s.io/v1, "},
+        {CONFIG "jwts: []", "jwts: unknown field"},
+        {CONFIG "jwt: []\njwt: []", "jwt: duplicate field"},
+        {CONFIG "jwt: {}", "jwt: must be a list of objects"},
+        {CONFIG JWT, "jwt[0].claimMappings.username: claim or expression is required"},
+        {CONFIG JWT MAPS("username: {claim: sub}"),
+         "jwt[0].claimMappings.username.prefix: is required when claim is set"},
+        {CONFIG JWT MAPS("username: {expression: claims.sub, prefix: ''}"),
+         "jwt[0].claimMappings.username.prefix: may not be"},
+        {CONFIG JWT MAPS("uid: {claim: sub, expression: claims.sub}"),
+         "jwt[0].claimMappings.uid.claim: claim and expression can't"},
+        {CONFIG JWT MAPS("username: {expression: claims.email}"),
+         "jwt[0].claimMappings.username.expression: claims.email_verified must be used"},
+        {CONFIG JWT MAPS("extra: [{key: tenant, valueExpression: claims.a}]"),
+         "jwt[0].claimMappings.extra[0].key: must be a domain-prefixed"},
+        {CONFIG JWT MAPS("extra: [{key: a.k8s.io/b, valueExpression: claims.a}]"),
+         "jwt[0].claimMappings.extra[0].key: k8s.io, "},
+        {CONFIG JWT "  userValidationRules: [{expression: user.username}]",
+         "jwt[0].userValidationRules[0].expression: must evaluate to bool"},
+        {CONFIG JWT "  userValidationRules: [{expression: user.name == ''}]",
+         "jwt[0].userValidationRules[0].expression: compilation failed"},
+        {CONFIG JWT "  claimValidationRules: [{claim: a, requiredValue: true}]",
+         "jwt[0].claimValidationRules[0].requiredValue: must be a string"},
+        {CONFIG "jwt:\n- issuer: {url: 'http://a.example', audiences: [us]}",
+         "jwt[0].issuer.url: URL scheme must be https"},
+        {CONFIG "jwt:\n- issuer: {url: 'https://a.example'}", "jwt[0].issuer.audiences: Required value"},
+        {CONFIG "jwt:\n- issuer: {egressSelectorType: cluster}", "jwt[0].issuer.egressSelectorType: is not supported"},
         {CONFIG "jwt:\n- issuer: {url: 'https://a.example', audiences: [a, b]}",
-         "issuer.audienceMatchPolicy: must be MatchAny when multiple audiences are specified"},
+         "jwt[0].issuer.audienceMatchPolicy: must be MatchAny"},
         {CONFIG "anonymous: {enabled: false, conditions: [{path: /livez}]}",
-         "anonymous.conditions must have at most 32 entries, and none if enabled is false"},
+         "anonymous.conditions: enabled should be set to true"},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
-        struct auth_settings s = {.anonymous = true};
+        struct authentication s = {.doc = NULL};
         struct err why = {.message = "taken"};
         (void)authentication_config_parse(slice_str(cases[i].text), &s, &why);
-        if (strcmp(why.message, cases[i].why == NULL ? "taken" : cases[i].why) != 0)
+        if (!slice_has_prefix(slice_str(why.message), slice_str(cases[i].why == NULL ? "taken" : cases[i].why)))
             fail_msg("%s: \"%s\"", cases[i].text, why.message);
-        auth_settings_release(&s);
+        authentication_release(&s);
     }
 }
 
@@ -409,21 +435,23 @@ static int serve(void *arg, const struct http_call *c, struct buf *out)
     return 200;
 }
 
-static void world_begin(struct world *w)
+#define ISSUER_CONFIG(prefix)                                                                                          \
+    CONFIG "jwt:\n- issuer: {url: '" ISSUER                                                                            \
+           "', audiences: [us]}\n" MAPS("username: {claim: sub, prefix: '" prefix "'}") "\n"
+
+/* `file` (may be NULL) is the one that is reloaded. */
+static void world_begin_with(struct world *w, const char *config, const char *file)
 {
     void *state;
     auth = (struct auth_settings){.anonymous = true,
                                   .bootstrap_tokens = true,
                                   .front_proxy = {NULL, "X-Remote-User", "X-Remote-Group", "X-Remote-Extra-", NULL},
-                                  .issuers = {{.url = ISSUER,
-                                               .audiences = {SLICE("us")},
-                                               .audience_count = 1,
-                                               .username = {SLICE("sub"), SLICE("o:")}}},
-                                  .issuer_count = 1,
+                                  .authentication_file = {.path = file},
                                   .token_webhook = {.url = mem_strdup("https://tokens.example/")},
                                   .token_webhook_version = "v1",
                                   .token_ms = 120000};
     assert_ok(modes_parse(NULL, &auth.modes, NULL));
+    assert_ok(authentication_config_parse(slice_str(config), &auth.authentication, NULL));
     assert_ok(token_file_parse(SLICE("static,jane,7,\"devs,ops\""), &auth.tokens, NULL));
     struct world *made = w;
     *w = (struct world){.old = token_key_make(), .new = token_key_make()};
@@ -439,6 +467,8 @@ static void world_begin(struct world *w)
     state = f;
     w->f = state;
 }
+
+static void world_begin(struct world *w) { world_begin_with(w, ISSUER_CONFIG("o:"), NULL); }
 
 static void world_end(struct world *w)
 {
@@ -572,6 +602,25 @@ static void test_keys_change(void **state)
     buf_release(&token);
 }
 
+/* The new version of the file keeps the keys of an issuer that cannot be reached. */
+static void test_reload(void **state)
+{
+    struct world w;
+    struct buf text = {0}, token = {0};
+    char file[TEXT_FILE_PATH_MAX];
+    (void)state;
+    assert_ok(text_file_of(SLICE(ISSUER_CONFIG("new:")), file, NULL));
+    world_begin_with(&w, ISSUER_CONFIG("o:"), file);
+    w.is_down = true;
+    direct_run_ms(&w.f->d, 2000);
+    issue(w.old, "us", &token);
+    whoami(&w, &(struct http_header){SLICE("Authorization"), buf_slice(&token)}, NULL, NULL, &text);
+    expect_text("the new prefix", &text, "new:olga system:authenticated");
+    world_end(&w);
+    buf_release(&text);
+    buf_release(&token);
+}
+
 static void test_anonymous(void **state)
 {
     struct world w;
@@ -580,13 +629,13 @@ static void test_anonymous(void **state)
     world_begin(&w);
     whoami(&w, NULL, NULL, NULL, &text);
     expect_text("nobody", &text, "403");
-    auth.anonymous_paths[0] = SLICE("/livez");
-    auth.anonymous_path_count = 1;
-    whoami(&w, NULL, NULL, NULL, &text);
-    expect_text("nobody, elsewhere", &text, "401");
     auth.anonymous = false;
     whoami(&w, NULL, NULL, NULL, &text);
     expect_text("nobody is let in", &text, "401");
+    world_end(&w);
+    world_begin_with(&w, CONFIG "anonymous: {enabled: true, conditions: [{path: /livez}]}", NULL);
+    whoami(&w, NULL, NULL, NULL, &text);
+    expect_text("nobody, elsewhere", &text, "401");
     world_end(&w);
     buf_release(&text);
 }
@@ -599,7 +648,7 @@ int main(void)
         cmocka_unit_test(test_claims),        cmocka_unit_test(test_token_reviews),
         cmocka_unit_test(test_configuration), cmocka_unit_test(test_requests),
         cmocka_unit_test(test_many_groups),   cmocka_unit_test(test_keys_change),
-        cmocka_unit_test(test_anonymous),
+        cmocka_unit_test(test_anonymous),     cmocka_unit_test(test_reload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,6 +3,7 @@
  * first module with an opinion"), and its webhook mode. */
 #include "tests/test.h"
 
+#include "apiserver/auth/authz/access_webhook.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/settings.h"
 
@@ -10,8 +11,6 @@ static struct auth_settings auth;
 #define FIXTURE_AUTH (&auth)
 #include "tests/support/api/api_fixture.h"
 #include "tests/support/api/fake_http.h"
-
-static char webhook_url[] = "https://access.example/authorize";
 
 /* Who is asked about decides what the server does. */
 static int webhook(void *arg, const struct http_call *c, struct buf *out)
@@ -44,10 +43,16 @@ struct server {
 
 static void server_begin(struct server *s, const char *modes)
 {
-    auth = (struct auth_settings){.access_webhook_version = "v1", .authorized_ms = 300000, .unauthorized_ms = 30000};
+    auth = (struct auth_settings){.anonymous = false};
     assert_ok(modes_parse(modes, &auth.modes, NULL));
-    if (modes_have(&auth.modes, "Webhook"))
-        auth.access_webhook.url = webhook_url;
+    for (size_t i = 0; i < auth.modes.count; i++)
+        if (auth.modes.of[i].webhook != NULL)
+            *auth.modes.of[i].webhook =
+                (struct access_webhook){.name = "authorization",
+                                        .version = "v1",
+                                        .endpoint = {.url = mem_strdup("https://access.example/authorize")},
+                                        .authorized_ms = 300000,
+                                        .unauthorized_ms = 30000};
     *s = (struct server){.f = NULL};
     void *state;
     setup(&state);
@@ -66,6 +71,7 @@ static void server_end(struct server *s)
 {
     void *state = s->f;
     teardown(&state);
+    auth_settings_release(&auth);
     buf_release(&s->asked);
 }
 
@@ -144,6 +150,7 @@ static const struct {
     {"RBAC,Webhook", "no", PODS, 403},
     {"Node,RBAC,Webhook", "yes", PODS, 200},
     {"Webhook,AlwaysAllow", "no", PODS, 403},
+    {"Webhook,AlwaysAllow", "both", PODS, 500},
     {"Webhook,AlwaysAllow", "anybody", PODS, 200},
     {"Webhook,AlwaysDeny", "yes", PODS, 200},
 };

@@ -1,0 +1,86 @@
+#!/usr/bin/env bash
+# An AuthenticationConfiguration maps tokens to users with CEL, limits anonymous requests, and is reloaded.
+# check-all: security
+. tests/e2e/lib/lib.sh
+. tests/e2e/lib/configured.bash
+file=$work/authentication.yaml
+write() { # the expression of the user name
+    put_file "$file" <<YAML
+apiVersion: apiserver.config.k8s.io/v1
+kind: AuthenticationConfiguration
+anonymous: {enabled: true, conditions: [{path: /livez}]}
+jwt:
+- issuer:
+    url: $mock
+    audiences: [cluster, other]
+    audienceMatchPolicy: MatchAny
+    certificateAuthority: $(jq -Rs . "$work/server.crt")
+  claimValidationRules:
+  - {claim: hd, requiredValue: example.com}
+  - {expression: "claims.?email_verified.orValue(true) == true"}
+  - {expression: "claims.exp - claims.nbf <= 86400", message: too long}
+  - {expression: "claims.?level.orValue(1.0) / 2.0 < 2.0"}
+  claimMappings:
+    username: {expression: "$1"}
+    groups: {expression: "claims.?roles.orValue('').split(',').map(r, r)"}
+    uid: {claim: sub}
+    extra:
+    - {key: example.com/tenant, valueExpression: "claims.?org__dot__io.?tenant.orValue([])"}
+  userValidationRules:
+  - {expression: "!user.username.startsWith('system:')"}
+  - {expression: "user.groups.all(g, !g.startsWith('system:')) && user.uid != '0'"}
+  - {expression: "!('closed' in user.extra[?'example.com/tenant'].orValue([]))"}
+YAML
+}
+who() { # claims beside the usual ones; prints the user or the status
+    local claims response
+    claims=$(jq -c "{hd: \"example.com\", sub: \"7\", email: \"ann@example.com\"} + {$1} | del(..|nulls)" <<<null)
+    response=$(as "$(https -d "$claims" "$mock/token")" /apis/authentication.k8s.io/v1/selfsubjectreviews '{"kind":"SelfSubjectReview"}')
+    if [ "${response##* }" = 201 ]; then jq -cS .status.userInfo <<<"${response% *}"; else echo "${response##* }"; fi
+}
+write claims.email
+start_mock
+start_api --authentication-config "$file" --authorization-mode RBAC
+
+step "tokens"
+until_output 30 "the plain token" '^\{"groups":\["system:authenticated"\],"uid":"7","username":"ann@example.com"\}$' who ''
+while IFS='|' read -r claims wanted; do
+    expect "$claims" "$wanted" "$(who "$claims")"
+done <<'ROWS'
+roles: "a,,b"|"groups":\["a","b","system:authenticated"\]
+"org.io": {tenant: "shop"}|"extra":\{"example.com/tenant":\["shop"\]\}
+"org.io": {tenant: ["a", "", "b"]}|"example.com/tenant":\["a","b"\]
+jti: "x1"|"authentication.kubernetes.io/credential-id":\["JTI=x1"\]
+aud: ["other"], email_verified: true, level: 3|"username":"ann@example.com"
+level: 4|^401$
+"org.io": {tenant: 5}|^401$
+"org.io": {tenant: "closed"}|^401$
+email_verified: false|^401$
+email: null|^401$
+email: ""|^401$
+email: 5|^401$
+email: "system:admin"|^401$
+roles: "a,system:masters"|^401$
+sub: null|^401$
+sub: "0"|^401$
+hd: "other.com"|^401$
+aud: "third"|^401$
+exp: 4000000000|^401$
+ROWS
+
+step "anonymous requests"
+expect "a listed path" '^ok$' "$(https "$api/livez")"
+expect "another path" 'Unauthorized' "$(https "$api/version")"
+
+step "reloads"
+write 'claims.email +'
+until_reload authentication failure
+expect "the previous file stays" '"username":"ann@example.com"' "$(who '')"
+write "'new:' + claims.sub"
+until_reload authentication success
+expect "the new file" '"username":"new:7"' "$(who '')"
+
+step "a mistake at the start"
+write 'claim.sub'
+refuses_to_start "an unknown variable" "$file: jwt\[0\].claimMappings.username.expression: compilation failed: .*'claim'" --authentication-config "$file"
+refuses_to_start "tracing" 'tracing-config-file: tracing is not supported' --tracing-config-file "$file"
