@@ -711,6 +711,279 @@ static void nodes_must_have_the_pods_features_and_resources(void **state)
     stop(&w);
 }
 
+/* --- what allocations contain --- */
+
+#define CLAIM(name) DRA "/namespaces/default/resourceclaims/" name
+#define WANTS(more) "'requests':[{'name':'r','exactly':{'deviceClassName':'gpu'" more "}}]"
+#define ON_HOST(name)                                                                                                  \
+    "'nodeSelector':{'nodeSelectorTerms':[{'matchExpressions':[{'key':'host','operator':'In','values':['" name "']}]}" \
+    "]}"
+#define ON_NODE(name)                                                                                                  \
+    "'nodeSelector':{'nodeSelectorTerms':[{'matchFields':[{'key':'metadata.name','operator':'In','values':['" name     \
+    "']}]}]}"
+
+static void assert_text(struct fixture *f, const char *object, const char *words, bool has)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v = NULL;
+    struct buf text = {0};
+    char *line = mem_printf("GET %s", object);
+    direct_run_ms(&f->d, 11000); /* the longest back-off */
+    assert_int_equal(ask(f, line, "", d, &v), 200);
+    json_remove(json_get(v, "metadata"), "managedFields");
+    json_print(v, &text);
+    for (char *c = strchr(text.data, '"'); c != NULL; c = strchr(c, '"'))
+        *c = '\'';
+    if ((strstr(text.data, words) != NULL) != has)
+        fail_msg("%s %s: %s", has ? "no" : "still", words, text.data);
+    mem_free(line);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+static void assert_has(struct fixture *f, const char *object, const char *words)
+{
+    assert_text(f, object, words, true);
+}
+
+static void add_slice(struct fixture *f, const char *name, const char *pool, int slices, const char *rest)
+{
+    make(f, "POST " DRA "/resourceslices",
+         "{'metadata':{'name':'%s'},'spec':{'driver':'a.com','pool':{'name':'%s','resourceSliceCount':%d},%s}}", name,
+         pool, slices, rest);
+}
+
+static void begin_devices(struct world *w, void **state, const char *class)
+{
+    begin(w, state, "none");
+    make(w->f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'},'spec':{%s}}", class);
+    start(w);
+}
+
+static void admin_access_neither_takes_nor_needs_a_free_device(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    make(w.f, "PATCH /api/v1/namespaces/default",
+         "{'metadata':{'labels':{'resource.kubernetes.io/admin-access':'true'}}}");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "before", WANTS(",'adminAccess':true"));
+    assert_has(w.f, CLAIM("before"), "'device':'d','adminAccess':true");
+    add_user(w.f, "user", WANTS(""));
+    assert_has(w.f, CLAIM("user"), "'device':'d'}");
+    add_user(w.f, "after", WANTS(",'adminAccess':true,'allocationMode':'All'"));
+    assert_has(w.f, CLAIM("after"), "'device':'d','adminAccess':true");
+    add_user(w.f, "second", WANTS(""));
+    assert_has(w.f, PODS "/second", "2 cannot allocate all claims");
+    stop(&w);
+}
+
+#define OPAQUE(n) "'opaque':{'driver':'a.com','parameters':{'n':" n "}}"
+
+static void the_configuration_of_chosen_requests_is_copied(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "'config':[{" OPAQUE("1") "}]");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "a",
+             "'requests':[{'name':'r','firstAvailable':[{'name':'two','deviceClassName':'gpu','count':2},{'name':'one',"
+             "'deviceClassName':'gpu'}]}],"
+             "'config':[{'requests':['r/two']," OPAQUE("2") "},{'requests':['r']," OPAQUE("3") "},{" OPAQUE("4") "}]");
+    assert_has(
+        w.f, CLAIM("a"),
+        "'config':[{'source':'FromClass','requests':['r/one']," OPAQUE(
+            "1") "},{'source':'FromClaim','requests':['r']," OPAQUE("3") "},{'source':'FromClaim'," OPAQUE("4") "}]");
+    stop(&w);
+}
+
+static void an_allocation_reaches_as_far_as_its_devices(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "selected", "p", 1, ON_HOST("n2") ",'devices':[{'name':'d'}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, CLAIM("a"), ON_HOST("n2"));
+    assert_at(w.f, PODS "/a", "spec.nodeName", "n2");
+    add_slice(w.f, "each", "q", 1,
+              "'perDeviceNodeSelection':true,'devices':[{'name':'far','nodeName':'n9'},{'name':'near','nodeName':'n1'},"
+              "{'name':'any','allNodes':true}]");
+    add_user(w.f, "b", WANTS(",'count':2"));
+    assert_has(w.f, CLAIM("b"), "'device':'any'}]}," ON_NODE("n1"));
+    assert_at(w.f, PODS "/b", "spec.nodeName", "n1");
+    add_slice(w.f, "all", "r", 1, "'allNodes':true,'devices':[{'name':'e'}]");
+    add_user(w.f, "c", WANTS(""));
+    assert_has(w.f, CLAIM("c"), "'device':'e'}]},'allocationTimestamp'");
+    stop(&w);
+}
+
+static void incomplete_and_invalid_pools_give_no_devices(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "first", "p", 2, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, PODS "/a", "2 cannot allocate all claims");
+    add_slice(w.f, "second", "p", 2, "'nodeName':'n1','devices':[{'name':'d'}]");
+    assert_has(w.f, PODS "/a", "1 invalid resource pools were encountered");
+    add_slice(w.f, "sound", "q", 1, "'nodeName':'n1','devices':[{'name':'x'},{'name':'y'}]");
+    assert_has(w.f, CLAIM("a"), "'pool':'q','device':'x'");
+    make(w.f, "PATCH " DRA "/resourceslices/second", "{'spec':{'devices':[{'name':'e'}]}}");
+    add_user(w.f, "b", WANTS(",'count':3"));
+    assert_has(w.f, CLAIM("b"), "'pool':'p','device':'e'");
+    stop(&w);
+}
+
+static void a_tainted_device_needs_a_toleration(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "s", "p", 1,
+              "'nodeName':'n1','devices':[{'name':'d','taints':[{'key':'k','value':'v','effect':'NoSchedule'}]}]");
+    add_user(w.f, "other", WANTS(",'tolerations':[{'key':'k','value':'w'}]"));
+    assert_has(w.f, PODS "/other", "2 cannot allocate all claims");
+    add_user(w.f, "a", WANTS(",'tolerations':[{'key':'k','value':'v'}]"));
+    assert_has(w.f, CLAIM("a"), "'device':'d','tolerations':[{'key':'k'");
+    add_slice(w.f, "noted", "q", 1, "'nodeName':'n1','devices':[{'name':'e','taints':[{'key':'k','effect':'None'}]}]");
+    assert_has(w.f, CLAIM("other"), "'device':'e'");
+    stop(&w);
+}
+
+static void a_device_that_does_not_become_ready_is_given_back(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "slow", "p", 1,
+              "'nodeName':'n1','devices':[{'name':'d','bindingConditions':['Attached'],'bindingFailureConditions':['"
+              "Failed']}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, CLAIM("a"), "'device':'d'");
+    add_slice(w.f, "quick", "q", 1, "'nodeName':'n1','devices':[{'name':'e'}]");
+    direct_run_ms(&w.f->d, 570000);
+    assert_text(w.f, PODS "/a", "'nodeName'", false);
+    direct_run_ms(&w.f->d, 30000);
+    assert_has(w.f, CLAIM("a"), "'device':'e'");
+    assert_at(w.f, PODS "/a", "spec.nodeName", "n1");
+    stop(&w);
+}
+
+static void add_sharer(struct fixture *f, const char *name, const char *more)
+{
+    make(f, "POST " PODS,
+         "{'metadata':{'name':'%s'},'spec':{%s'containers':[{'name':'c','image':'i:1'}],'resourceClaims':[{'name':'a','"
+         "resourceClaimName':'a'}]}}",
+         name, more);
+}
+
+/* Replaces the claim's consumers by so many that are not pods. */
+static void reserve_for_others(struct fixture *f, int count)
+{
+    struct buf text = {0};
+    buf_append_str(&text, "{\"status\":{\"reservedFor\":[");
+    for (int i = 0; i < count; i++)
+        buf_printf(&text, "%s{\"resource\":\"things\",\"name\":\"t%d\",\"uid\":\"u%d\"}", i == 0 ? "" : ",", i, i);
+    buf_append_str(&text, "]}}");
+    assert_int_equal(ask(f, "PATCH " CLAIM("a") "/status", text.data, NULL, NULL), 200);
+    buf_release(&text);
+}
+
+static void a_claim_has_at_most_256_consumers(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "a", WANTS(""));
+    assert_has(w.f, PODS "/a", "'nodeName':'n1'");
+    reserve_for_others(w.f, 255);
+    add_sharer(w.f, "last", "");
+    add_sharer(w.f, "surplus", "");
+    assert_has(w.f, PODS "/last", "'nodeName':'n1'");
+    assert_has(w.f, PODS "/surplus", "resourceclaim in use");
+    reserve_for_others(w.f, 255);
+    assert_has(w.f, PODS "/surplus", "'nodeName':'n1'");
+    stop(&w);
+}
+
+static void a_pod_that_names_its_node_gets_its_reservation(void **state)
+{
+    const char *endpoint = "https://system:kube-controller-manager";
+    struct world w;
+    begin_devices(&w, state, "");
+    struct kube_client *client = kube_client_new(
+        &w.f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "a", WANTS(""));
+    add_sharer(w.f, "bound", "'nodeName':'n1',");
+    assert_text(w.f, CLAIM("a"), "'name':'bound'", false);
+    struct controller_runtime *controllers =
+        controller_runtime_new(&w.f->d.env, &(struct controller_runtime_options){.client = client});
+    assert_has(w.f, CLAIM("a"), "'resource':'pods','name':'bound'");
+    controller_runtime_close(controllers, closed, &w);
+    direct_run_ms(&w.f->d, 200);
+    kube_client_close(client, closed, &w);
+    direct_run_ms(&w.f->d, 200);
+    stop(&w);
+}
+
+#define USING(name, count) "{'name':'" name "','image':'i:1','resources':{'limits':{'a.com/gpu':'" count "'}}"
+#define MAPS(name, n)                                                                                                  \
+    "{'containerName':'" name "','resourceName':'a.com/gpu','requestName':'container-" n "-request-0'}"
+
+/* The sidecar and the container need one each. The init container between them borrows one, and needs two more. */
+static void init_containers_borrow_extended_resources(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "'extendedResourceName':'a.com/gpu'");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'a'},{'name':'b'},{'name':'c'},{'name':'d'}]");
+    make(w.f, "POST " PODS,
+         "{'metadata':{'name':'p'},'spec':{'initContainers':[" USING("side", "1") ",'restartPolicy':'Always'}," USING(
+             "init", "3") "}],"
+                          "'containers':[" USING("main", "1") "}]}}");
+    assert_has(w.f, PODS "/p", MAPS("side", "0") "," MAPS("main", "2") "," MAPS("init", "2") "," MAPS("init", "1"));
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n1");
+    assert_has(
+        w.f, DRA "/resourceclaims",
+        "'name':'container-1-request-0','exactly':{'deviceClassName':'gpu','allocationMode':'ExactCount','count':2}");
+    stop(&w);
+}
+
+static void huge_pages_are_counted_by_size(void **state)
+{
+    static const char *const specs[][2] = {
+        {"own",
+         "'resources':{'limits':{'memory':'1Mi','hugepages-2Mi':'6Mi'}},'containers':[{'name':'c','image':'i:1'}]"},
+        {"more",
+         "'containers':[{'name':'c','image':'i:1','resources':{'limits':{'memory':'1Mi','hugepages-2Mi':'4Mi'}}}]"},
+        {"large",
+         "'containers':[{'name':'c','image':'i:1','resources':{'limits':{'memory':'1Mi','hugepages-1Gi':'1Gi'}}}]"},
+    };
+    struct world w;
+    begin_devices(&w, state, "");
+    make(w.f, "PATCH /api/v1/nodes/n2/status", "{'status':{'allocatable':{'hugepages-2Mi':'8Mi'}}}");
+    for (size_t i = 0; i < ARRAY_LEN(specs); i++) {
+        direct_run_ms(&w.f->d, 100);
+        make(w.f, "POST " PODS, "{'metadata':{'name':'%s'},'spec':{%s}}", specs[i][0], specs[i][1]);
+    }
+    assert_has(w.f, PODS "/own", "'nodeName':'n2'");
+    assert_has(w.f, PODS "/more", "2 Insufficient hugepages-2Mi");
+    assert_has(w.f, PODS "/large", "2 Insufficient hugepages-1Gi");
+    stop(&w);
+}
+
+static void a_volume_must_have_the_claims_attributes(void **state)
+{
+    struct world w;
+    begin(&w, state, "kubernetes.io/no-provisioner");
+    add_volume(w.f, "plain", "n1");
+    start(&w);
+    make(w.f, "POST " CLAIMS,
+         "{'metadata':{'name':'c'},'spec':{'storageClassName':'local','volumeAttributesClassName':'gold','accessModes':"
+         "['ReadWriteOnce'],"
+         "'resources':{'requests':{'storage':'1Gi'}}}}");
+    add_pod(w.f, "p", "c");
+    assert_has(w.f, PODS "/p", "2 node(s) didn't find available persistent volumes");
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -733,6 +1006,17 @@ int main(void)
         cmocka_unit_test_setup_teardown(each_of_many_pods_is_told_its_node, setup, teardown),
         cmocka_unit_test_setup_teardown(a_decision_is_kept_up_to_date, setup, teardown),
         cmocka_unit_test_setup_teardown(what_dashboards_ask_for, setup, teardown),
+        cmocka_unit_test_setup_teardown(admin_access_neither_takes_nor_needs_a_free_device, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_configuration_of_chosen_requests_is_copied, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_allocation_reaches_as_far_as_its_devices, setup, teardown),
+        cmocka_unit_test_setup_teardown(incomplete_and_invalid_pools_give_no_devices, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_tainted_device_needs_a_toleration, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_device_that_does_not_become_ready_is_given_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_claim_has_at_most_256_consumers, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_pod_that_names_its_node_gets_its_reservation, setup, teardown),
+        cmocka_unit_test_setup_teardown(init_containers_borrow_extended_resources, setup, teardown),
+        cmocka_unit_test_setup_teardown(huge_pages_are_counted_by_size, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_volume_must_have_the_claims_attributes, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
