@@ -1,4 +1,5 @@
-/* The autoscaler's calculations: the replicas that a metric requires (autoscaler_metric.c), and the allowed rate of
+/* The autoscaler's calculations: the replicas that a metric requires (autoscaler_metric.c, which has
+ * custom and external metrics from autoscaler_reading.c), and the allowed rate of
  * change (autoscaler_pace.c). horizontalpodautoscaler.c calls them. Pure. */
 #ifndef CONTROLLERS_AUTOSCALING_AUTOSCALER_H
 #define CONTROLLERS_AUTOSCALING_AUTOSCALER_H
@@ -17,7 +18,10 @@ struct autoscaler_target {
     struct plan *plan; /* texts live in its arena */
     struct slice namespace;
     const struct selector *selector;
-    int64_t replicas; /* the current number */
+    int64_t replicas;            /* the current number */
+    int64_t existing;            /* the target's status.replicas */
+    const char *autoscaler;      /* its key */
+    const struct json *behavior; /* spec.behavior; NULL: the default */
 };
 
 struct autoscaler_recommendation {
@@ -32,6 +36,18 @@ struct autoscaler_recommendation {
 /* `metric` is one of spec.metrics. */
 void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric,
                     struct autoscaler_recommendation *ret);
+
+/* The path at which a Pods, Object or External metric is read. NULL for other types, and with *ret_why if it has none. */
+const char *autoscaler_path(const struct autoscaler_target *t, const struct json *metric, const char **ret_why);
+/* The response to that path in this period; NULL: it has not arrived. */
+const struct object *autoscaler_response(const struct autoscaler_target *t, const char *path);
+/* Visits the values of such a metric, in thousandths, each with the name of the object that it describes. Returns why there
+ * are none, or NULL. */
+typedef void autoscaler_value_fn(void *arg, struct slice object, int64_t value);
+const char *autoscaler_values(const struct autoscaler_target *t, const struct json *metric, autoscaler_value_fn *each,
+                              void *arg);
+/* A LabelSelector, which may be NULL, as Kubernetes' messages show it. */
+const char *autoscaler_selector_text(struct arena *arena, const struct json *selector);
 
 /* --- pace --- */
 
@@ -69,5 +85,8 @@ void autoscaler_moved(struct autoscaler_pace *p, int64_t replicas);
 /* Adds the paths of the Scales of custom resources that autoscalers target to `paths`, a set. They cannot be watched, so the engine polls
  * them. Each is cached as "NAMESPACE/RESOURCE:NAME". */
 void autoscaler_scales(const struct view *v, struct map *paths);
+/* Visits the paths of all autoscalers' custom and external metrics, which the engine polls, too. */
+typedef void autoscaler_path_fn(void *arg, const char *path, const char *autoscaler);
+void autoscaler_readings(const struct view *v, autoscaler_path_fn *each, void *arg);
 
 #endif

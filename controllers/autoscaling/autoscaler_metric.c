@@ -1,10 +1,12 @@
-/* Computes the replicas that a resource metric requires, as Kubernetes does: the usage of ready pods, relative to
- * their requests or to a target value. Pods without metrics count against a change: as idle for a scale-up, and as
- * fully used for a scale-down. */
+/* Computes the replicas that a metric requires, as Kubernetes does. A metric of pods is the usage of ready pods, relative
+ * to their requests or to a target value. Pods without metrics count against a change: as idle for a scale-up, and as
+ * fully used for a scale-down. An Object or External metric is one value for all pods. */
 #include "common/base.h"
 
 #include "common/duration.h"
 #include "common/env/clock.h"
+#include "common/kube/amounts.h"
+#include "common/kube/fields.h"
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "common/saturate.h"
@@ -14,6 +16,8 @@
 #define STARTS_US 300000000          /* the CPU usage of an unready pod is ignored for this long */
 #define AMOUNT_MAX 10000000000000000 /* thousandths per pod (ten terabytes), so that sums cannot overflow */
 #define REPLICAS_MAX INT32_MAX
+#define NO_PODS "no pods returned by selector while calculating replica count"
+#define NO_READY_PODS "did not receive metrics for targeted pods (pods might be unready)"
 #define FIRST_READY_US 30000000 /* a pod that became unready this soon after its start was never ready */
 
 enum standing {
@@ -30,6 +34,7 @@ struct use {
 
 struct counting {
     const struct autoscaler_target *target;
+    struct map values;                /* of a Pods metric, which has no `resource`: pod name → int64_t * */
     struct slice resource, container; /* container empty: the whole pod */
     bool share;                       /* a utilization of requests; else a value per pod */
     int64_t aim;                      /* percent, or thousandths */
@@ -71,15 +76,32 @@ static int64_t requested_in(struct counting *c, const struct json *containers, b
     return sum;
 }
 
+static int64_t requested_by_pod(struct counting *c, const struct json *pod, const struct object *o)
+{
+    const struct amounts all = pod_amounts(&c->target->plan->arena, json_get(pod, "spec"), "requests", true);
+    const struct quantity *q = amounts_get(&all, c->resource);
+    if (q == NULL && c->wrong == NULL)
+        c->wrong = arena_printf(&c->target->plan->arena, "missing pod-level request for %.*s in Pod %.*s",
+                                SLICE_ARGS(c->resource), SLICE_ARGS(o->name));
+    return q == NULL ? 0 : MIN(quantity_milli(*q), (int64_t)AMOUNT_MAX);
+}
+
 /* Sidecars count, because their usage is measured. Other init containers have exited. */
 static int64_t requested_by(struct counting *c, const struct json *pod, const struct object *o)
 {
+    if (c->container.size == 0 && json_size(json_at(pod, "spec.resources.requests")) > 0)
+        return requested_by_pod(c, pod, o);
+    if (c->container.size > 0 && c->wrong == NULL &&
+        json_find(json_at(pod, "spec.containers"), "name", c->container) == NULL &&
+        json_find(json_at(pod, "spec.initContainers"), "name", c->container) == NULL)
+        c->wrong = arena_printf(&c->target->plan->arena, "container %.*s not found in Pod %.*s",
+                                SLICE_ARGS(c->container), SLICE_ARGS(o->name));
     const int64_t own = requested_in(c, json_at(pod, "spec.containers"), false, o);
     return MIN(own + requested_in(c, json_at(pod, "spec.initContainers"), true, o), (int64_t)AMOUNT_MAX);
 }
 
 /* -1: it is not measured. */
-static int64_t used_by(struct counting *c, const struct json *metrics, const struct object *o)
+static int64_t used_by(struct counting *c, const struct json *metrics)
 {
     struct json_iterator i = json_iterate(json_get(metrics, "containers"));
     int64_t sum = 0;
@@ -93,9 +115,6 @@ static int64_t used_by(struct counting *c, const struct json *metrics, const str
         found = true;
         sum = MIN(sum + one, (int64_t)AMOUNT_MAX);
     }
-    if (!found && i.position > 0 && c->wrong == NULL)
-        c->wrong = arena_printf(&c->target->plan->arena, "container %.*s not present in metrics for pod %s",
-                                SLICE_ARGS(c->container), o->key);
     return found ? sum : -1;
 }
 
@@ -120,13 +139,23 @@ static bool begins(const struct counting *c, const struct object *o, const struc
 }
 
 static enum standing standing_of(const struct counting *c, const struct object *o, const struct json *pod,
-                                 const struct json *metrics, int64_t used)
+                                 const struct json *metrics, bool measured)
 {
     if (!o->running && !o->ended)
         return UNREADY;
-    if (used < 0)
+    if (!measured)
         return MISSING;
     return slice_is(c->resource, "cpu") && begins(c, o, pod, metrics) ? UNREADY : COUNTS;
+}
+
+static bool is_ignored(const struct object *pod) { return pod->deleting || (pod->ended && !pod->succeeded); }
+
+static void add_use(struct counting *c, struct use u)
+{
+    u.in = u.standing == COUNTS;
+    c->of[u.standing]++;
+    ARRAY_GROW(c->uses, c->count, c->capacity, 16);
+    c->uses[c->count++] = u;
 }
 
 static void add_pod(void *arg, struct object *o)
@@ -134,17 +163,23 @@ static void add_pod(void *arg, struct object *o)
     struct counting *c = arg;
     struct json_doc *d = c->target->plan->doc;
     struct object *measured = view_get(c->target->view, "pods.metrics.k8s.io", slice_str(o->key));
-    if (o->deleting || (o->ended && !o->succeeded))
+    if (is_ignored(o))
         return;
     const struct json *pod = object_tree(o, d), *metrics = measured == NULL ? NULL : object_tree(measured, d);
     struct use u = {.requested = c->share ? requested_by(c, pod, o) : 0};
-    u.used = metrics == NULL ? -1 : used_by(c, metrics, o);
-    u.standing = standing_of(c, o, pod, metrics, u.used);
+    u.used = metrics == NULL ? -1 : used_by(c, metrics);
+    u.standing = standing_of(c, o, pod, metrics, u.used >= 0);
     c->measured += u.used >= 0;
-    u.in = u.standing == COUNTS;
-    c->of[u.standing]++;
-    ARRAY_GROW(c->uses, c->count, c->capacity, 16);
-    c->uses[c->count++] = u;
+    add_use(c, u);
+}
+
+static void add_pod_with_value(void *arg, struct object *o)
+{
+    struct counting *c = arg;
+    const int64_t *value = map_get(&c->values, o->name);
+    if (!is_ignored(o))
+        add_use(c, (struct use){.standing = standing_of(c, o, NULL, NULL, value != NULL),
+                                .used = value == NULL ? 0 : *value});
 }
 
 /* --- all of them --- */
@@ -172,11 +207,20 @@ static struct level level_of(const struct counting *c)
     return l;
 }
 
-static bool is_near(double ratio) { return ratio >= 1 - TOLERANCE && ratio <= 1 + TOLERANCE; }
+static double tolerance_of(const struct autoscaler_target *t, const char *path)
+{
+    struct quantity q;
+    return quantity_parse(json_string_at(t->behavior, path), &q, NULL) == 0 ? (double)q.nano / 1e9 : TOLERANCE;
+}
+
+static bool is_near(const struct autoscaler_target *t, double ratio)
+{
+    return ratio >= 1 - tolerance_of(t, "scaleDown.tolerance") && ratio <= 1 + tolerance_of(t, "scaleUp.tolerance");
+}
 
 static int64_t round_up(double x)
 {
-    int64_t whole = x < REPLICAS_MAX ? (int64_t)x : REPLICAS_MAX;
+    int64_t whole = x <= 0 ? 0 : x < REPLICAS_MAX ? (int64_t)x : REPLICAS_MAX;
     return whole + ((double)whole < x && whole < REPLICAS_MAX);
 }
 
@@ -200,10 +244,10 @@ static int64_t replicas_for(struct counting *c, double ratio)
 {
     int64_t now = c->target->replicas;
     if (c->of[MISSING] == 0 && (c->of[UNREADY] == 0 || ratio <= 1))
-        return is_near(ratio) ? now : round_up(ratio * (double)c->of[COUNTS]);
+        return is_near(c->target, ratio) ? now : round_up(ratio * (double)c->of[COUNTS]);
     assume(c, ratio);
     struct level all = level_of(c);
-    if (is_near(all.ratio) || (ratio < 1) != (all.ratio < 1))
+    if (is_near(c->target, all.ratio) || (ratio < 1) != (all.ratio < 1))
         return now;
     int64_t wanted = round_up(all.ratio * (double)all.pods);
     /* The number of counted pods may differ from the replicas. That must not reverse the direction. */
@@ -260,7 +304,7 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
                     : quantity_of(json_get(source, "target"), SLICE("averageValue"));
     view_matching(t->view, "pods", t->namespace, t->selector, add_pod, &c);
     if (c.count == 0)
-        fail(&c, reason, "no pods returned by selector while calculating replica count", ret);
+        fail(&c, reason, NO_PODS, ret);
     else if (c.wrong != NULL)
         fail(&c, reason, c.wrong, ret);
     else if (c.measured == 0)
@@ -270,7 +314,7 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
                           SLICE_ARGS(c.resource)),
              ret);
     else if (c.of[COUNTS] == 0)
-        fail(&c, reason, "did not receive metrics for targeted pods (pods might be unready)", ret);
+        fail(&c, reason, NO_READY_PODS, ret);
     if (ret->reason == NULL) {
         struct level l = level_of(&c);
         ret->name =
@@ -282,30 +326,153 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
     mem_free(c.uses);
 }
 
+/* --- custom and external metrics --- */
+
+/* Thousandths; at least one. */
+static int64_t aim_of(const struct json *source, const char *path)
+{
+    struct quantity q;
+    return quantity_parse(json_string_at(source, path), &q, NULL) == 0 ? MAX(quantity_milli(q), (int64_t)1) : 1;
+}
+
+static struct json *custom_status(struct json_doc *d, const struct json *metric, const char *member, const char *figure,
+                                  int64_t milli)
+{
+    struct json *status = json_new_object(d), *source = json_copy(d, json_get(metric, member));
+    json_set_string(d, status, "type", json_string_at(metric, "type"));
+    json_remove(source, "target");
+    json_set(d, json_ensure_object(d, source, "current"), figure, quantity_json(d, milli));
+    json_set(d, status, member, source);
+    return status;
+}
+
+static void note_value(void *arg, struct slice pod, int64_t value)
+{
+    struct counting *c = arg;
+    if (pod.size > 0)
+        (void)map_put(&c->values, pod,
+                      arena_dup(&c->target->plan->arena, &value, sizeof value)); /* the last one counts */
+}
+
+static void ask_pods(const struct autoscaler_target *t, const struct json *metric,
+                     struct autoscaler_recommendation *ret)
+{
+    const struct slice name = json_string_at(metric, "pods.metric.name");
+    struct counting c = {.target = t, .aim = aim_of(metric, "pods.target.averageValue")};
+    const char *why = autoscaler_values(t, metric, note_value, &c);
+    view_matching(t->view, "pods", t->namespace, t->selector, add_pod_with_value, &c);
+    ret->what = "pods metric";
+    ret->message = why != NULL ? arena_printf(&t->plan->arena, "unable to get metric %.*s: %s", SLICE_ARGS(name), why)
+                   : c.count == 0      ? NO_PODS
+                   : c.of[COUNTS] == 0 ? NO_READY_PODS
+                                       : NULL;
+    if (ret->message != NULL) {
+        ret->reason = "FailedGetPodsMetric";
+    } else {
+        const struct level l = level_of(&c);
+        ret->name = arena_printf(&t->plan->arena, "pods metric %.*s", SLICE_ARGS(name));
+        ret->status = custom_status(t->plan->doc, metric, "pods", "averageValue", l.average);
+        ret->replicas = replicas_for(&c, l.ratio);
+    }
+    map_release(&c.values);
+    mem_free(c.uses);
+}
+
+/* An Object or External metric. */
+struct total {
+    const struct autoscaler_target *target;
+    const struct json *source;
+    bool external, per_pod; /* per_pod: the target is an AverageValue */
+    int64_t value, aim;     /* thousandths */
+    size_t pods, ready;
+};
+
+static void add_to_total(void *arg, struct slice object, int64_t value)
+{
+    struct total *m = arg;
+    (void)object;
+    m->value = saturate_add(m->value, value);
+}
+
+static void count_ready(void *arg, struct object *pod)
+{
+    struct total *m = arg;
+    m->pods++;
+    m->ready += pod->running && pod->ready == OBJECT_READY;
+}
+
+/* -1: the target has no pods. */
+static int64_t replicas_for_total(struct total *m)
+{
+    const struct autoscaler_target *t = m->target;
+    const double ratio = (double)m->value / (double)m->aim;
+    if (m->per_pod)
+        return t->existing > 0 && is_near(t, ratio / (double)t->existing) ? t->existing : round_up(ratio);
+    if (is_near(t, ratio))
+        return t->replicas;
+    view_matching(t->view, "pods", t->namespace, t->selector, count_ready, m);
+    return m->pods == 0 ? -1 : round_up(ratio * (double)m->ready);
+}
+
+/* `why` is NULL if the metric was read, but there are no pods. */
+static void fail_total(const struct total *m, const char *why, struct autoscaler_recommendation *ret)
+{
+    struct arena *arena = &m->target->plan->arena;
+    const char *name = arena_strdup(arena, json_string_at(m->source, "metric.name"));
+    const char *namespace = arena_strdup(arena, m->target->namespace);
+    ret->reason = m->external ? "FailedGetExternalMetric" : "FailedGetObjectMetric";
+    if (why == NULL)
+        ret->message = "unable to calculate ready pods: " NO_PODS;
+    else if (m->external)
+        ret->message = arena_printf(arena, "unable to get external metric %s/%s/%s: %s", namespace, name,
+                                    autoscaler_selector_text(arena, json_at(m->source, "metric.selector")), why);
+    else
+        ret->message = arena_printf(arena, "unable to get metric %s: %.*s on %s %.*s/%s", name,
+                                    SLICE_ARGS(json_string_at(m->source, "describedObject.kind")), namespace,
+                                    SLICE_ARGS(json_string_at(m->source, "describedObject.name")), why);
+}
+
+static void ask_total(const struct autoscaler_target *t, const struct json *metric, bool external,
+                      struct autoscaler_recommendation *ret)
+{
+    struct arena *arena = &t->plan->arena;
+    const char *member = external ? "external" : "object";
+    struct total m = {.target = t, .source = json_get(metric, member), .external = external};
+    const struct slice name = json_string_at(m.source, "metric.name");
+    m.per_pod = json_at(m.source, "target.averageValue") != NULL &&
+                (external || json_at(m.source, "target.value") == NULL ||
+                 slice_is(json_string_at(m.source, "target.type"), "AverageValue"));
+    m.aim = aim_of(m.source, m.per_pod ? "target.averageValue" : "target.value");
+    const char *why = autoscaler_values(t, metric, add_to_total, &m);
+    const int64_t replicas = why == NULL ? replicas_for_total(&m) : -1,
+                  pods = m.per_pod ? MAX(t->existing, (int64_t)1) : 1;
+    ret->what = external ? "external metric" : "object metric";
+    if (replicas < 0) {
+        fail_total(&m, why, ret);
+        return;
+    }
+    ret->replicas = replicas;
+    ret->status = custom_status(t->plan->doc, metric, member, m.per_pod ? "averageValue" : "value",
+                                m.value / pods + (m.value % pods > 0));
+    ret->name = external || m.per_pod /* Kubernetes calls both external */
+                    ? arena_printf(arena, "external metric %.*s(%s)", SLICE_ARGS(name),
+                                   autoscaler_selector_text(arena, json_at(m.source, "metric.selector")))
+                    : arena_printf(arena, "%.*s metric %.*s",
+                                   SLICE_ARGS(json_string_at(m.source, "describedObject.kind")), SLICE_ARGS(name));
+}
+
 void autoscaler_ask(const struct autoscaler_target *t, const struct json *metric, struct autoscaler_recommendation *ret)
 {
-    static const struct {
-        const char *type, *name, *what, *reason, *api;
-    } others[] = {
-        {"Pods", "pods.metric.name", "pods metric", "FailedGetPodsMetric", "custom"},
-        {"Object", "object.metric.name", "object metric", "FailedGetObjectMetric", "custom"},
-        {"External", "external.metric.name", "external metric", "FailedGetExternalMetric", "external"},
-    };
     struct slice type = json_string_at(metric, "type");
     *ret = (struct autoscaler_recommendation){0};
-    if (slice_is(type, "Resource") || slice_is(type, "ContainerResource"))
+    if (slice_is(type, "Resource") || slice_is(type, "ContainerResource")) {
         ask_resource(t, metric, slice_is(type, "ContainerResource"), ret);
-    for (size_t i = 0; i < ARRAY_LEN(others); i++)
-        if (slice_is(type, others[i].type)) {
-            ret->reason = others[i].reason;
-            ret->what = others[i].what;
-            ret->message = arena_printf(&t->plan->arena,
-                                        "unable to get metric %.*s: unable to fetch metrics from %s metrics API: no %s "
-                                        "metrics API (%s.metrics.k8s.io) registered",
-                                        SLICE_ARGS(json_string_at(metric, others[i].name)), others[i].api,
-                                        others[i].api, others[i].api);
-        }
-    if (ret->reason == NULL && ret->name == NULL) {
+    } else if (slice_is(type, "Pods") && json_get(metric, "pods") != NULL) {
+        ask_pods(t, metric, ret);
+    } else if ((slice_is(type, "Object") && json_get(metric, "object") != NULL) ||
+               (slice_is(type, "External") && json_get(metric, "external") != NULL)) {
+        ask_total(t, metric, slice_is(type, "External"), ret);
+    } else {
         ret->reason = "InvalidMetricSourceType";
         ret->what = "metric";
         ret->message = arena_printf(&t->plan->arena, "unknown metric source type %.*s", SLICE_ARGS(type));

@@ -1,5 +1,5 @@
-/* The horizontalpodautoscaler controller scales workloads by their metrics. It decides after each list of metrics,
- * every 15 s. It keeps no state: recent recommendations and changes are in the object's annotations, so that a new
+/* The horizontalpodautoscaler controller scales workloads by their metrics. It decides every 15 s, when the
+ * last of its metrics has been read. It keeps no state: recent recommendations and changes are in the object's annotations, so that a new
  * leader continues from them. They are written together with the status. */
 #include "common/base.h"
 
@@ -18,6 +18,7 @@
 struct autoscaler {
     const struct view *view;
     struct plan *plan;
+    const char *key;
     const struct json *tree, *spec;
     struct json *status, *annotations; /* the new ones, copies */
     const char *resource;              /* what is scaled */
@@ -26,26 +27,6 @@ struct autoscaler {
     struct selector own_selector; /* of such a Scale */
     const struct selector *selector;
     struct autoscaler_pace pace;
-};
-
-/* --- keys --- */
-
-static void all_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
-{
-    (void)o; /* always NULL: a list has arrived */
-    view_each(v, RESOURCE, controller_add_key, &(struct controller_adder){add, arg});
-}
-
-static const struct controller_watch autoscaler_watches[] = {
-    {.resource = "pods.metrics.k8s.io", .keys = all_keys, .spare = true},
-    {.resource = AUTOSCALER_SCALES, .keys = controller_no_keys, .spare = true},
-    {.resource = RESOURCE, .keys = controller_no_keys},
-    {.resource = "pods", .keys = controller_no_keys},
-    {.resource = "deployments.apps", .keys = controller_no_keys},
-    {.resource = "replicasets.apps", .keys = controller_no_keys},
-    {.resource = "replicationcontrollers", .keys = controller_no_keys},
-    {.resource = "statefulsets.apps", .keys = controller_no_keys},
-    {0},
 };
 
 /* --- what it says --- */
@@ -122,17 +103,16 @@ void autoscaler_scales(const struct view *v, struct map *paths)
     view_each(v, RESOURCE, add_scale, &(struct scales){v, paths});
 }
 
+/* The built-in workload of this kind; NULL if it is none. */
 static const char *resource_of(const struct json *reference)
 {
-    struct slice version = json_string_at(reference, "apiVersion"), kind = json_string_at(reference, "kind");
-    struct slice group = slice_find(version, '/') < version.size ? slice_cut(&version, '/') : SLICE("");
-    for (const struct controller_watch *w = autoscaler_watches + 4; w->resource != NULL; w++) {
-        const struct resource *r = resource_find(w->resource);
-        struct slice own = slice_str(r->api_version);
-        own = slice_find(own, '/') < own.size ? slice_cut(&own, '/') : SLICE("");
-        if (slice_is(kind, r->kind) && slice_equal(group, own)) /* in any version of the group */
+    static const char *const workloads[] = {"deployments.apps", "replicasets.apps", "replicationcontrollers",
+                                            "statefulsets.apps"};
+    const struct resource *r =
+        resources_of_group_kind(NULL, json_string_at(reference, "apiVersion"), json_string_at(reference, "kind"));
+    for (size_t i = 0; r != NULL && i < ARRAY_LEN(workloads); i++)
+        if (strcmp(r->name, workloads[i]) == 0)
             return r->name;
-    }
     return NULL;
 }
 
@@ -172,15 +152,25 @@ static const char *why_no_scale(const struct autoscaler *a, const struct json *r
                         a->resource, SLICE_ARGS(json_string_at(reference, "name")));
 }
 
-static bool find_target(struct autoscaler *a)
+/* The caller releases own_selector. */
+static void read_autoscaler(struct autoscaler *a, const struct view *v, struct plan *plan, const struct object *o)
 {
+    *a = (struct autoscaler){.view = v, .plan = plan, .key = o->key, .tree = object_tree(o, plan->doc)};
+    a->spec = json_get(a->tree, "spec");
     const struct json *reference = json_get(a->spec, "scaleTargetRef");
-    const struct resource *custom = custom_of(a->view, reference);
+    const struct resource *custom = custom_of(v, reference);
     a->resource = resource_of(reference);
     a->resource = a->resource == NULL && custom != NULL ? custom->name : a->resource;
     a->target = target_of(a, a->tree, a->resource);
     if (a->target != NULL)
         read_scale(a);
+    if (a->scale != NULL)
+        a->pace.replicas = json_int_at(a->scale, "spec.replicas", resource_find(a->resource) != NULL ? 1 : 0);
+}
+
+static bool report_target(struct autoscaler *a)
+{
+    const struct json *reference = json_get(a->spec, "scaleTargetRef");
     if (a->scale != NULL) {
         set(a, "AbleToScale", true, "SucceededGetScale",
             "the HPA controller was able to get the target's current scale");
@@ -193,6 +183,119 @@ static bool find_target(struct autoscaler *a)
     return false;
 }
 
+/* --- custom and external metrics, and when it decides --- */
+
+static struct autoscaler_target metric_target(const struct autoscaler *a)
+{
+    return (struct autoscaler_target){.view = a->view,
+                                      .plan = a->plan,
+                                      .namespace = a->target->namespace,
+                                      .selector = a->selector,
+                                      .replicas = a->pace.replicas,
+                                      .existing = json_int_at(a->scale, "status.replicas", 0),
+                                      .autoscaler = a->key,
+                                      .behavior = json_get(a->spec, "behavior")};
+}
+
+/* An autoscaler whose target has no replicas is disabled, and reads nothing. */
+static void each_path(const struct autoscaler *a, autoscaler_path_fn *each, void *arg)
+{
+    if (a->selector == NULL || a->pace.replicas == 0)
+        return;
+    const struct autoscaler_target target = metric_target(a);
+    for (struct json_iterator i = json_iterate(json_get(a->spec, "metrics")); json_next(&i);) {
+        const char *why, *path = autoscaler_path(&target, i.value, &why); /* the decision reports why */
+        if (path != NULL)
+            each(arg, path, a->key);
+    }
+}
+
+struct path_visitor {
+    const struct view *view;
+    autoscaler_path_fn *each;
+    void *arg;
+};
+
+static void visit_paths(void *arg, struct object *o)
+{
+    const struct path_visitor *v = arg;
+    if (strstr(o->json->data, "\"metric\":") == NULL) /* resource metrics have no such member */
+        return;
+    struct plan *scratch = plan_new();
+    struct autoscaler a;
+    read_autoscaler(&a, v->view, scratch, o);
+    each_path(&a, v->each, v->arg);
+    selector_release(&a.own_selector);
+    plan_free(scratch);
+}
+
+void autoscaler_readings(const struct view *v, autoscaler_path_fn *each, void *arg)
+{
+    view_each(v, RESOURCE, visit_paths, &(struct path_visitor){v, each, arg});
+}
+
+static void note_path(void *found, const char *path, const char *autoscaler)
+{
+    (void)path;
+    (void)autoscaler;
+    *(bool *)found = true;
+}
+
+struct waking {
+    const struct view *view;
+    struct controller_adder adder;
+};
+
+static void add_unless_it_reads(void *arg, struct object *o)
+{
+    struct waking *w = arg;
+    bool reads = false;
+    visit_paths(&(struct path_visitor){w->view, note_path, &reads}, o);
+    if (!reads)
+        controller_add_key(&w->adder, o);
+}
+
+/* The pods' resource metrics have arrived. Autoscalers with other metrics decide when those have. */
+static void measured_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)
+{
+    (void)o; /* always NULL */
+    view_each(v, RESOURCE, add_unless_it_reads, &(struct waking){v, {add, arg}});
+}
+
+static const struct controller_watch autoscaler_watches[] = {
+    {.resource = "pods.metrics.k8s.io", .keys = measured_keys, .spare = true},
+    {.resource = AUTOSCALER_READINGS, .spare = true},
+    {.resource = AUTOSCALER_SCALES, .keys = controller_no_keys, .spare = true},
+    {.resource = RESOURCE, .keys = controller_no_keys},
+    {.resource = "pods", .keys = controller_no_keys},
+    {.resource = "deployments.apps", .keys = controller_no_keys},
+    {.resource = "replicasets.apps", .keys = controller_no_keys},
+    {.resource = "replicationcontrollers", .keys = controller_no_keys},
+    {.resource = "statefulsets.apps", .keys = controller_no_keys},
+    {0},
+};
+
+struct awaiting {
+    const struct autoscaler *of;
+    bool lacks;
+};
+
+static void note_if_lacking(void *arg, const char *path, const char *autoscaler)
+{
+    struct awaiting *w = arg;
+    const struct autoscaler_target target = metric_target(w->of);
+    (void)autoscaler;
+    w->lacks |= autoscaler_response(&target, path) == NULL;
+}
+
+/* As after a change of its metrics or its target. The next period has the responses. */
+static bool awaits_response(const struct autoscaler *a)
+{
+    struct awaiting w = {.of = a};
+    each_path(a, note_if_lacking, &w);
+    return w.lacks;
+}
+
 /* --- how many pods the metrics want --- */
 
 struct recommendations {
@@ -201,13 +304,9 @@ struct recommendations {
     struct json *statuses;
 };
 
-static void ask_all(struct autoscaler *a, const struct selector *selector, struct recommendations *w)
+static void ask_all(struct autoscaler *a, struct recommendations *w)
 {
-    const struct autoscaler_target target = {.view = a->view,
-                                             .plan = a->plan,
-                                             .namespace = a->target->namespace,
-                                             .selector = selector,
-                                             .replicas = a->pace.replicas};
+    const struct autoscaler_target target = metric_target(a);
     struct json_iterator i = json_iterate(json_get(a->spec, "metrics"));
     while (json_next(&i)) {
         struct autoscaler_recommendation one;
@@ -216,6 +315,9 @@ static void ask_all(struct autoscaler *a, const struct selector *selector, struc
         if (one.reason != NULL) {
             w->wrong = w->failed++ == 0 ? one : w->wrong;
             warn(a, one.reason, one.message);
+            struct json *empty = json_new_object(a->plan->doc); /* clients pair spec and status by position */
+            json_set_str(a->plan->doc, empty, "type", "");
+            json_append(w->statuses, empty);
             continue;
         }
         json_append(w->statuses, one.status);
@@ -279,7 +381,7 @@ static bool want(struct autoscaler *a, struct recommendations *w)
     }
     if (!is_alone(a, selector))
         return false;
-    ask_all(a, selector, w);
+    ask_all(a, w);
     if (w->failed == w->count || (w->failed > 0 && w->most.replicas < a->pace.replicas)) {
         set(a, "ScalingActive", false, w->wrong.reason != NULL ? w->wrong.reason : "FailedGetResourceMetric",
             arena_printf(arena, "the HPA was unable to compute the replica count: %s",
@@ -346,7 +448,6 @@ static int64_t decide(struct autoscaler *a, struct recommendations *w)
 static void read_pace(struct autoscaler *a)
 {
     struct autoscaler_pace *p = &a->pace;
-    p->replicas = json_int_at(a->scale, "spec.replicas", resource_find(a->resource) != NULL ? 1 : 0);
     p->least = json_int_at(a->spec, "minReplicas", 1);
     p->most = json_int_at(a->spec, "maxReplicas", 1);
     p->now_s = a->view->wall_us / 1000000;
@@ -355,31 +456,37 @@ static void read_pace(struct autoscaler *a)
     autoscaler_notes_read(json_string(json_get(a->annotations, CHANGED)), &p->changed);
 }
 
+static void evaluate(struct autoscaler *a)
+{
+    struct json_doc *d = a->plan->doc;
+    a->status = json_copy(d, json_get(a->tree, "status"));
+    a->status = a->status != NULL ? a->status : json_new_object(d);
+    a->annotations = json_copy(d, json_at(a->tree, "metadata.annotations"));
+    a->annotations = a->annotations != NULL ? a->annotations : json_new_object(d);
+    if (report_target(a)) {
+        struct recommendations w = {.statuses = json_new_array(d)};
+        read_pace(a);
+        int64_t before = a->pace.replicas, replicas = decide(a, &w);
+        set_count(d, a->status, "currentReplicas", before);
+        if (replicas >= 0)
+            json_set_int(d, a->status, "desiredReplicas", replicas);
+        json_set(d, a->status, "currentMetrics", json_size(w.statuses) > 0 ? w.statuses : json_new_null(d));
+        note(a, WANTED, &a->pace.wanted);
+        note(a, CHANGED, &a->pace.changed);
+    }
+    write_status(a);
+}
+
 static void autoscaler_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
-    struct object *o = view_get(v, RESOURCE, key);
-    struct json_doc *d = plan->doc;
+    const struct object *o = view_get(v, RESOURCE, key);
+    struct autoscaler a;
     if (o == NULL || o->deleting)
         return;
-    struct autoscaler a = {.view = v, .plan = plan, .tree = object_tree(o, d)};
-    a.spec = json_get(a.tree, "spec");
-    a.status = json_copy(d, json_get(a.tree, "status"));
-    a.status = a.status != NULL ? a.status : json_new_object(d);
-    a.annotations = json_copy(d, json_at(a.tree, "metadata.annotations"));
-    a.annotations = a.annotations != NULL ? a.annotations : json_new_object(d);
-    if (find_target(&a)) {
-        struct recommendations w = {.statuses = json_new_array(d)};
-        read_pace(&a);
-        int64_t before = a.pace.replicas, replicas = decide(&a, &w);
-        set_count(d, a.status, "currentReplicas", before);
-        if (replicas >= 0)
-            json_set_int(d, a.status, "desiredReplicas", replicas);
-        json_set(d, a.status, "currentMetrics", json_size(w.statuses) > 0 ? w.statuses : json_new_null(d));
-        note(&a, WANTED, &a.pace.wanted);
-        note(&a, CHANGED, &a.pace.changed);
-    }
+    read_autoscaler(&a, v, plan, o);
+    if (!awaits_response(&a))
+        evaluate(&a);
     selector_release(&a.own_selector);
-    write_status(&a);
 }
 
 const struct controller controller_horizontalpodautoscaler = {

@@ -135,6 +135,23 @@ static void read_version(struct discovered_rows *rows, struct slice group, const
             read_resource(rows, group, name, resource.value, hooks);
 }
 
+/* The most preferred version that responds. If none does, requests to the first report why. */
+static const char *custom_metrics_version(const struct json *groups)
+{
+    static const char *const known[] = {"v1beta2", "v1beta1"};
+    const char *stale = NULL;
+    const struct json *group = json_find(groups, "metadata.name", SLICE("custom.metrics.k8s.io"));
+    for (struct json_iterator i = json_iterate(json_get(group, "versions")); json_next(&i);)
+        for (size_t k = 0; k < ARRAY_LEN(known); k++) {
+            if (!slice_is(json_string_at(i.value, "version"), known[k]))
+                continue;
+            if (!slice_is(json_string_at(i.value, "freshness"), "Stale"))
+                return known[k];
+            stale = stale != NULL ? stale : known[k];
+        }
+    return stale;
+}
+
 static void drop_unserved(struct discovered_rows *rows, const struct resource_discovery_hooks *hooks)
 {
     size_t n = 0;
@@ -168,6 +185,7 @@ int discovered_read(struct discovered_rows *rows, struct slice document, const s
     }
     if (code == 0) {
         drop_unserved(rows, hooks);
+        rows->resources.custom_metrics = custom_metrics_version(json_get(tree, "items"));
         rows->resources.silent = rows->silent.size > 0 ? rows->silent.data : NULL;
     }
     json_doc_free(d);

@@ -9,19 +9,28 @@
 #include "common/kube/client/cache.h"
 #include "common/kube/client/client.h"
 
-#define POLL_LISTS_MAX 64   /* read concurrently */
-#define POLL_PATHS_MAX 1024 /* read in one round */
+#define POLL_LISTS_MAX 64           /* read concurrently */
+#define POLL_RESPONSE_MAX (4 << 20) /* of a request with an owner */
 
 struct poll;
 
 struct poll_options {
-    unsigned every_ms;
-    /* Returns at most POLL_PATHS_MAX paths to list now, such as "/api/v1/namespaces/a/pods". They live in the arena.
-     * Without paths, this round is skipped. */
-    size_t (*lists)(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX]);
-    void (*read)(void *arg); /* when all lists have completed or failed */
+    unsigned every_ms;                        /* 0: the caller begins each round */
+    unsigned timeout_ms;                      /* of one request */
+    void (*lists)(void *arg, struct poll *p); /* calls poll_add for what this round needs */
+    /* Once for each owner whose requests have all ended. Then with NULL, if the round had requests without one. */
+    void (*read)(void *arg, const char *owner);
+    void (*ended)(void *arg); /* after each round, also an empty one; may be NULL */
     void *arg;
 };
+
+/* Without an `owner`, the response is a list such as "/api/v1/namespaces/a/pods", or a Scale. Its objects are cached when
+ * the round ends.
+ *
+ * With an `owner`, the response is cached at once, so that a slow one delays no other owner. Its key is "OWNER PATH", and
+ * it has either "items" or "error". It is dropped when the next round begins. One poll has only one sort of requests. */
+void poll_add(struct poll *p, const char *path, const char *owner);
+void poll_begin(struct poll *p); /* does nothing while a round is in progress */
 
 struct poll *poll_new(struct env *env, struct kube_client *client, const struct poll_options *o);
 struct cache *poll_cache(struct poll *p); /* read-only */

@@ -36,6 +36,7 @@
 #define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
+#define SCALES_MAX 1024 /* read in one round */
 #define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
 #define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
 #define INTERESTS_MAX 64 /* watches of one resource */
@@ -247,47 +248,65 @@ static void changed(void *arg, struct object *old, struct object *new)
     executor_caches_moved(r->executor);
 }
 
-static size_t scales_needed(const struct view *v, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
+static void scales_needed(const struct view *v, struct poll *p)
 {
     struct map paths = {0};
     struct map_entry *e;
-    size_t n = 0;
     autoscaler_scales(v, &paths);
     disruption_scales(v, &paths);
-    for (size_t at = 0; n < POLL_PATHS_MAX && (e = map_next(&paths, &at)) != NULL;)
-        ret_paths[n++] = arena_strdup(arena, map_key(e));
+    for (size_t at = 0, n = 0; n < SCALES_MAX && (e = map_next(&paths, &at)) != NULL; n++)
+        poll_add(p, e->key, NULL);
     map_release(&paths);
-    return n;
 }
 
 /* Where there is an object that needs them; everywhere when that is more than a few namespaces. */
-static size_t lists_needed(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
+static void namespaces_needed(const struct watched *w, struct poll *p)
 {
-    const struct watched *w = arg;
-    const struct resource *polled = resource_at(w->index);
-    const struct informer *i = w->runtime->informers[resource_index(polled->seen->needed_for)];
+    const struct informer *i = w->runtime->informers[resource_index(w->resource->seen->needed_for)];
     struct map namespaces = {0};
+    struct arena arena = {0};
     struct map_entry *e;
-    size_t n = 0;
-    if (polled->seen->one_by_one)
-        return scales_needed(&w->runtime->view, arena, ret_paths);
     for (size_t at = 0; i != NULL && (e = map_next(informer_objects(i), &at)) != NULL;)
-        (void)map_put(&namespaces, ((const struct object *)e->value)->namespace, arg); /* several may be in one */
+        (void)map_put(&namespaces, ((const struct object *)e->value)->namespace, p); /* several may be in one */
     if (namespaces.size > POLL_LISTS_MAX)
-        ret_paths[n++] = resource_path(arena, polled, (struct slice){0}, (struct slice){0}, NULL);
+        poll_add(p, resource_path(&arena, w->resource, (struct slice){0}, (struct slice){0}, NULL), NULL);
     else
         for (size_t at = 0; (e = map_next(&namespaces, &at)) != NULL;)
-            ret_paths[n++] = resource_path(arena, polled, map_key(e), (struct slice){0}, NULL);
+            poll_add(p, resource_path(&arena, w->resource, map_key(e), (struct slice){0}, NULL), NULL);
     map_release(&namespaces);
-    return n;
+    arena_clear(&arena);
 }
 
-static void polled(void *arg)
+static void add_reading(void *poll, const char *path, const char *autoscaler) { poll_add(poll, path, autoscaler); }
+
+static void lists_needed(void *arg, struct poll *p)
 {
     const struct watched *w = arg;
-    for (size_t n = 0; n < w->count; n++)
+    if (strcmp(w->resource->name, AUTOSCALER_SCALES) == 0)
+        scales_needed(&w->runtime->view, p);
+    else if (strcmp(w->resource->name, AUTOSCALER_READINGS) == 0)
+        autoscaler_readings(&w->runtime->view, add_reading, p);
+    else
+        namespaces_needed(w, p);
+}
+
+static void polled(void *arg, const char *owner)
+{
+    const struct watched *w = arg;
+    struct object *o = owner == NULL ? NULL : view_get(&w->runtime->view, w->resource->seen->needed_for, slice_str(owner));
+    for (size_t n = 0; n < w->count && (owner == NULL || o != NULL); n++)
         if (w->interests[n].runner->started)
-            tell(w->runtime, &w->interests[n], w->resource, NULL);
+            tell(w->runtime, &w->interests[n], w->resource, o);
+}
+
+static void begin_following(void *arg)
+{
+    const struct watched *w = arg;
+    for (size_t i = 0; i < resource_count(); i++) {
+        const char *after = w->runtime->polls[i] == NULL ? NULL : resource_at(i)->seen->after;
+        if (after != NULL && strcmp(after, w->resource->name) == 0)
+            poll_begin(w->runtime->polls[i]);
+    }
 }
 
 /* --- a look at every object --- */
@@ -628,8 +647,11 @@ static void part_closed(void *arg)
 
 static void start_poll(struct controller_runtime *r, size_t index)
 {
+    const struct resource_seen *seen = resource_at(index)->seen;
     struct poll_options o = {
-        .every_ms = resource_at(index)->seen->every_ms,
+        .every_ms = seen->after == NULL ? seen->every_ms : 0,
+        .timeout_ms = seen->timeout_ms,
+        .ended = begin_following,
         .lists = lists_needed,
         .read = polled,
         .arg = &r->watched[index],

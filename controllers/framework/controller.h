@@ -16,7 +16,7 @@ struct controller_watch {
     const char *resource; /* "pods", "replicasets.apps"; "*": every one that is cached */
     /* Appends the keys to reconcile when `o` changed; NULL: the object's own key. An object that is gone, or was
      * another one, is told of as it was: look into the view. Of a resource that is not watched (resource.h) it is called
-     * once after each list, with NULL. */
+     * once after each list, with NULL, or with the object for which something was read. */
     void (*keys)(const struct view *v, struct object *o, controller_add_fn *add, void *arg);
     /* The same for a row that watches every cached resource: it needs to be told which. */
     void (*keys_of)(const struct view *v, const char *resource, struct object *o, controller_add_fn *add, void *arg);

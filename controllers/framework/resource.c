@@ -12,11 +12,13 @@
 static const struct resource_seen metadata = {.metadata_only = true}, whole = {0}, pods = {.digest = digest_pod, .references = references_of_pod},
                                   config_maps = {.digest = digest_config_map},
                                   selecting = {.selects = CACHE_SELECTS_BY_SELECTOR},
-                                  selecting_by_map = {.selects = CACHE_SELECTS_BY_MAP},
-                                  measured = {.every_ms = 15000, .needed_for = "horizontalpodautoscalers.autoscaling"},
-                                  scales = {.every_ms = 15000,
-                                            .needed_for = "horizontalpodautoscalers.autoscaling",
-                                            .one_by_one = true};
+                                  selecting_by_map = {.selects = CACHE_SELECTS_BY_MAP};
+
+/* One after the other: an autoscaler decides on the last one that it needs, and the Scales have the selectors for the readings. */
+#define POLLED .every_ms = 15000, .needed_for = "horizontalpodautoscalers.autoscaling"
+static const struct resource_seen scales = {POLLED, .timeout_ms = 5000},
+                                  measured = {POLLED, .timeout_ms = 15000, .after = AUTOSCALER_SCALES},
+                                  readings = {POLLED, .timeout_ms = 10000, .after = "pods.metrics.k8s.io"};
 
 static const struct resource_seen late = {.late = true}, claims = {.late = true, .references = references_of_claim},
                                   slices = {.late = true, .references = references_of_slice};
@@ -75,6 +77,7 @@ static const struct resource resources[] = {
      "PriorityClass", false, &metadata},
     {"prioritylevelconfigurations.flowcontrol.apiserver.k8s.io", "/apis/flowcontrol.apiserver.k8s.io/v1",
      "prioritylevelconfigurations", "flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration", false, &metadata},
+    {AUTOSCALER_READINGS, "/apis/custom.metrics.k8s.io/v1beta2", "metrics", "custom.metrics.k8s.io/v1beta2", "MetricValueList", true, &readings},
     {"replicasets.apps", "/apis/apps/v1", "replicasets", "apps/v1", "ReplicaSet", true, &selecting},
     {"replicationcontrollers", "/api/v1", "replicationcontrollers", "v1", "ReplicationController", true, &selecting_by_map},
     {RESOURCE_CLAIMS, RESOURCE_API, "resourceclaims", "resource.k8s.io/v1", "ResourceClaim", true, &claims},
@@ -189,6 +192,21 @@ const struct resource *resources_of_kind(const struct resources *r, struct slice
             return r->discovered[i];
     }
     return row;
+}
+
+static struct slice group_of(struct slice api_version)
+{
+    return slice_find(api_version, '/') < api_version.size ? slice_cut(&api_version, '/') : SLICE("");
+}
+
+const struct resource *resources_of_group_kind(const struct resources *r, struct slice api_version, struct slice kind)
+{
+    for (size_t i = 0; i < resources_count(r); i++) {
+        const struct resource *one = resources_at(r, i);
+        if (slice_is(kind, one->kind) && slice_equal(group_of(api_version), group_of(slice_str(one->api_version))))
+            return one;
+    }
+    return NULL;
 }
 
 char *resource_path(struct arena *arena, const struct resource *r, struct slice namespace, struct slice name,

@@ -12,8 +12,9 @@ struct resource_seen {
     void (*digest)(struct slice json, struct buf *out); /* the parts that are kept (digest.h); NULL: all of it */
     enum cache_selects selects;                         /* by its spec.selector */
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
+    unsigned timeout_ms;    /* of such a list */
+    const char *after;      /* it begins when the list of this resource has ended; NULL: by the clock */
     const char *needed_for; /* and only while there is one of this resource */
-    bool one_by_one;        /* it cannot be listed: the engine reads the objects that autoscalers and budgets need */
     bool late;              /* older API servers do not have it: its cache is empty until all masters do */
     cache_references_fn *references;
     const char *fields;                                 /* a field selector: no others are asked for; NULL: all */
@@ -29,6 +30,7 @@ struct resource {
 };
 
 #define AUTOSCALER_SCALES "scales.autoscaling" /* the scale subresources of custom resources */
+#define AUTOSCALER_READINGS "readings.autoscaling" /* responses of the custom and external metrics APIs (engine/poll.h) */
 #define ACCOUNT_TOKENS "secrets of accounts" /* the Secrets that are for tokens, with more of them than metadata */
 #define BOOTSTRAP_TOKENS "secrets of new nodes" /* those with which these ask for their certificates; their end, too */
 
@@ -46,6 +48,7 @@ struct resources {
     size_t count;
     /* Versions of groups whose servers do not answer, so that nobody knows what they have: "\nexample.com/v1\n…"; NULL: none. */
     const char *silent;
+    const char *custom_metrics; /* the version of custom.metrics.k8s.io to use; NULL: none is registered */
 };
 bool resources_is_silent(const struct resources *r, const struct resource *one);
 size_t resources_count(const struct resources *r);
@@ -53,6 +56,9 @@ const struct resource *resources_at(const struct resources *r, size_t index);
 const struct resource *resources_find(const struct resources *r, const char *name); /* NULL: unknown */
 /* Of a discovered one whatever version it is named in. NULL: unknown. */
 const struct resource *resources_of_kind(const struct resources *r, struct slice api_version, struct slice kind);
+
+/* The same, but built-in kinds may be named in any version of their group, too. */
+const struct resource *resources_of_group_kind(const struct resources *r, struct slice api_version, struct slice kind);
 
 /* Are its objects stored, so that they can be watched and deleted? */
 static inline bool resource_is_stored(const struct resource *r) { return r->seen == NULL || r->seen->every_ms == 0; }

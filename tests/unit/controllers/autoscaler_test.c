@@ -4,6 +4,7 @@
 #include "common/env/clock.h"
 #include "common/mem.h"
 #include "controllers/autoscaling/autoscaler.h"
+#include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
 #include <stdio.h>
@@ -72,8 +73,8 @@ static void add_deployment(struct fake_view *v, int replicas)
     fake_view_add(
         v, "deployments.apps",
         "{\"metadata\":{\"name\":\"web\",\"namespace\":\"ns\",\"uid\":\"d\",\"resourceVersion\":\"7\"},\"spec\":{"
-        "\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":\"web\"}}}}",
-        replicas);
+        "\"replicas\":%d,\"selector\":{\"matchLabels\":{\"app\":\"web\"}}},\"status\":{\"replicas\":%d}}",
+        replicas, replicas);
 }
 
 #define CPU_HALF                                                                                                       \
@@ -98,7 +99,7 @@ static int64_t wanted(struct fake_view *v, const char *metric, int64_t replicas,
     struct plan *p = plan_new();
     struct json *m;
     struct object *target = view_get(&v->view, "deployments.apps", SLICE("ns/web"));
-    struct autoscaler_target t = {&v->view, p, SLICE("ns"), cache_selector(target), replicas};
+    struct autoscaler_target t = {&v->view, p, SLICE("ns"), cache_selector(target), replicas, replicas, "ns/h", NULL};
     struct autoscaler_recommendation w;
     assert_ok(json_parse(p->doc, slice_str(metric), &m, NULL));
     autoscaler_ask(&t, m, &w);
@@ -453,6 +454,137 @@ static void rests(void **state)
     buf_release(&text);
 }
 
+/* --- custom and external metrics. JSON is written with ' for ". --- */
+
+#define PODS_METRIC                                                                                                    \
+    "{'type':'Pods','pods':{'metric':{'name':'q','selector':{'matchLabels':{'a':'b'}}},'target':{'averageValue':'10'}" \
+    "}}"
+#define OBJECT_METRIC(kind, target)                                                                                    \
+    "{'type':'Object','object':{'metric':{'name':'q'},'describedObject':{" kind ",'name':'x'},'target':{" target "}}}"
+#define EXTERNAL(target)                                                                                               \
+    "{'type':'External','external':{'metric':{'name':'q/r','selector':{'matchLabels':{'a':'b'}}},'target':{" target    \
+    "}}}"
+#define INGRESS "'apiVersion':'networking.k8s.io/v1beta1','kind':'Ingress'"
+#define PER_POD "'type':'AverageValue','averageValue':'10'"
+#define IN_ALL "'type':'Value','value':'10'"
+#define OF(pod, value) "{'describedObject':{'name':'" pod "'},'value':'" value "'}"
+#define ITEMS(list) "'items':[" list "]"
+#define TOLERATES(direction, amount) "'behavior':{'" direction "':{'tolerance':'" amount "'}},"
+
+static const struct custom_case {
+    const char *pods, *metrics, *response;
+    const char *has[3]; /* parts of the requests and the plan; a recommendation is "N@" */
+    const char *more;   /* of the spec */
+} custom_cases[] = {
+    {"rr", PODS_METRIC, ITEMS(OF("p0", "15") "," OF("p1", "25000m")),
+     .has = {"/apis/custom.metrics.k8s.io/v1beta2/namespaces/ns/pods/*/"
+             "q?labelSelector=app%3Dweb&metricLabelSelector=a%3Db\n",
+             " 4@",
+             "'pods':{'metric':{'name':'q','selector':{'matchLabels':{'a':'b'}}},'current':{'averageValue':'20'}}"}},
+    {"ru", PODS_METRIC, ITEMS(OF("p0", "20") "," OF("p1", "20")),
+     .has = {" 4@", "from pods metric q"}}, /* readiness matters only for CPU */
+    {"rr", PODS_METRIC, ITEMS(OF("p0", "30")), .has = {" 3@"}},
+    {"rrrr", PODS_METRIC, ITEMS(OF("p0", "1") "," OF("p1", "1") "," OF("p2", "1")), .has = {" 2@"}},
+    {"rp", PODS_METRIC, ITEMS(OF("p0", "20") "," OF("p1", "90")), .has = {"'desiredReplicas':2"}},
+    {"rr", PODS_METRIC, ITEMS(OF("p0", "-9E") "," OF("p1", "-9E")), .has = {" 0@"}},
+    {"rr", PODS_METRIC, ITEMS(OF("other", "1")), .has = {"FailedGetPodsMetric", "pods might be unready"}},
+    {"rr", PODS_METRIC, ITEMS(""), .has = {"unable to get metric q: no metrics returned from custom metrics API"}},
+    {"rr", PODS_METRIC, ITEMS("7," OF("p0", "much")), .has = {"has no valid value"}},
+    {"rru", OBJECT_METRIC(INGRESS, IN_ALL), ITEMS(OF("x", "25")),
+     .has = {"/v1beta2/namespaces/ns/ingresses.networking.k8s.io/x/q\n", " 5@", "from Ingress metric q"}},
+    {"rr", OBJECT_METRIC("'kind':'Namespace'", PER_POD), ITEMS(OF("ns", "31")),
+     .has = {"/v1beta2/namespaces/ns/metrics/q\n", " 4@", "'current':{'averageValue':'15500m'}"}},
+    {"rr", OBJECT_METRIC(INGRESS, IN_ALL), ITEMS(OF("x", "1") "," OF("y", "1")),
+     .has = {"FailedGetObjectMetric", "returned 2 results"}},
+    {"rr", OBJECT_METRIC("'kind':'Odd'", IN_ALL), "", .has = {"FailedGetObjectMetric", "unable to map kind Odd"}},
+    {"rr", EXTERNAL(PER_POD), ITEMS("{'value':'20'},{'value':15}"),
+     .has = {"/apis/external.metrics.k8s.io/v1beta1/namespaces/ns/q%252Fr?labelSelector=a%3Db\n", " 4@",
+             "external metric q/r(&LabelSelector{MatchLabels:map[string]string{a: "
+             "b,},MatchExpressions:[]LabelSelectorRequirement{},})"}},
+    {"rr", EXTERNAL(IN_ALL), ITEMS("{'value':'9E'},{'value':'9E'}"), .has = {" 2147483647@"}},
+    {"rr", EXTERNAL(PER_POD), ITEMS("{'value':'21'}"), .has = {"'desiredReplicas':2"}},
+    {"rr", EXTERNAL(PER_POD), ITEMS("{'value':'21'}"), .has = {" 3@"}, .more = TOLERATES("scaleUp", "10m")},
+    {"rrrr", EXTERNAL(PER_POD), ITEMS("{'value':'21'}"), .has = {" 3@"}, .more = TOLERATES("scaleUp", "0.5")},
+    {"rrrr", EXTERNAL(PER_POD), ITEMS("{'value':'21'}"), .has = {"ReadyForNewScale"},
+     .more = TOLERATES("scaleDown", "0.5")},
+    {"rr", EXTERNAL(PER_POD) "," CPU_HALF, "'error':'it is down'",
+     .has = {"unable to fetch metrics from external metrics API: it is down", " 4@",
+             "'currentMetrics':[{'type':''},{'type':'Resource'"}},
+};
+
+static char *with_quotes(struct arena *arena, const char *text, char from, char to)
+{
+    char *copy = arena_strdup(arena, slice_str(text));
+    for (char *c = strchr(copy, from); c != NULL; c = strchr(c + 1, from))
+        *c = to;
+    return copy;
+}
+
+struct serving {
+    struct fake_view *view;
+    const char *response;
+    struct buf told;
+};
+
+static void respond(void *arg, const char *path, const char *autoscaler)
+{
+    struct serving *s = arg;
+    struct buf keys = {0};
+    struct plan *early = fake_view_reconcile(s->view, &controller_horizontalpodautoscaler, autoscaler);
+    fake_view_keys(s->view, &controller_horizontalpodautoscaler, "pods.metrics.k8s.io", NULL, &keys);
+    assert_int_equal(early->count + keys.size, 0); /* it waits for the response */
+    buf_printf(&s->told, "%s\n", path);
+    fake_view_add(s->view, AUTOSCALER_READINGS, "{\"metadata\":{\"name\":\"%s %s\"},%s}", autoscaler, path,
+                  s->response);
+    plan_free(early);
+    buf_release(&keys);
+}
+
+static void custom_metrics(void **state)
+{
+    for (const struct custom_case *c = custom_cases; c < custom_cases + ARRAY_LEN(custom_cases); c++) {
+        struct arena arena = {0};
+        (void)teardown(state);
+        (void)setup(state);
+        struct serving s = {.view = *state, .response = with_quotes(&arena, c->response, '\'', '"')};
+        s.view->view.resources = &(struct resources){.custom_metrics = "v1beta2"};
+        add_deployment(s.view, (int)strlen(c->pods));
+        add_pods(s.view, c->pods, 100);
+        add_autoscaler(s.view, with_quotes(&arena, c->metrics, '\'', '"'),
+                       with_quotes(&arena, c->more == NULL ? "" : c->more, '\'', '"'));
+        autoscaler_readings(&s.view->view, respond, &s);
+        struct plan *p = fake_view_reconcile(s.view, &controller_horizontalpodautoscaler, "ns/h");
+        for (size_t i = 0; i < p->count; i++)
+            json_print(p->actions[i].body, &s.told);
+        const char *told = with_quotes(&arena, s.told.data, '"', '\'');
+        for (size_t i = 0; i < ARRAY_LEN(c->has) && c->has[i] != NULL; i++)
+            if (strstr(told, c->has[i]) == NULL)
+                fail_msg("case %td lacks %s in %s", c - custom_cases, c->has[i], told);
+        plan_free(p);
+        buf_release(&s.told);
+        arena_clear(&arena);
+    }
+}
+
+/* 100m are used of the pod's 50m. Its container has no request. */
+static void the_pods_own_request_counts(void **state)
+{
+    struct fake_view *v = *state;
+    struct arena arena = {0};
+    add_deployment(v, 1);
+    add_pods(v, "r", 100);
+    fake_view_add(
+        v, "pods", "%s",
+        with_quotes(
+            &arena,
+            "{'metadata':{'name':'p0','namespace':'ns','labels':{'app':'web'}},'spec':{'containers':[{'name':'c'}],"
+            "'resources':{'requests':{'cpu':'50m'}}},'status':{'phase':'Running','startTime':'2020-01-01T00:00:00Z',"
+            "'conditions':[{'type':'Ready','status':'True'}]}}",
+            '\'', '"'));
+    assert_int_equal(wanted(v, CPU_HALF, 1, NULL), 4);
+    arena_clear(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +600,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(takes_any_numbers, setup, teardown),
         cmocka_unit_test_setup_teardown(goes_down_only_when_all_metrics_are_there, setup, teardown),
         cmocka_unit_test_setup_teardown(rests, setup, teardown),
+        cmocka_unit_test_setup_teardown(custom_metrics, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_pods_own_request_counts, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

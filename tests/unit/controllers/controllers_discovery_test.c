@@ -100,11 +100,33 @@ static void test_a_silent_server(void **state)
     buf_release(&rows.silent);
 }
 
+static void test_the_version_of_custom_metrics(void **state)
+{
+#define METRICS(versions) DOCUMENT(GROUP("custom.metrics.k8s.io", versions))
+#define STALE(version) "{\"version\":\"" version "\",\"freshness\":\"Stale\"}"
+    static const char *const cases[][2] = {
+        {METRICS(VERSION("v1beta2", "") "," VERSION("v1beta1", "")), "v1beta2"},
+        {METRICS(VERSION("v9", "") "," VERSION("v1beta1", "") "," VERSION("v1beta2", "")), "v1beta1"},
+        {METRICS(STALE("v1beta2") "," VERSION("v1beta1", "")), "v1beta1"},
+        {METRICS(STALE("v1beta2")), "v1beta2"},
+        {DOCUMENT(""), "none"},
+    };
+    struct discovered_rows rows = {.count = 0};
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        assert_ok(discovered_read(&rows, slice_str(cases[i][0]), NULL));
+        assert_string_equal(rows.resources.custom_metrics == NULL ? "none" : rows.resources.custom_metrics,
+                            cases[i][1]);
+    }
+    buf_release(&rows.silent);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_discovered),
         cmocka_unit_test(test_a_silent_server),
+        cmocka_unit_test(test_the_version_of_custom_metrics),
     };
     return RUN_TESTS(tests);
 }

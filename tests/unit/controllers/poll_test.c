@@ -20,8 +20,8 @@ struct fixture {
     struct answer answers[POLL_LISTS_MAX];
     unsigned asked, read, closed;
     size_t needed; /* lists: /ns0/pods, /ns1/pods, … */
-    const char *failing;
-    bool silent;
+    const char *failing, *slow;
+    bool silent, owned;
 };
 
 /* Each list holds one pod, which is called as its path. */
@@ -57,7 +57,7 @@ static void start(void *impl, struct http_call *c)
     *a = (struct answer){.call = c, .f = f};
     timer_init(&a->timer, on_response);
     if (!f->silent)
-        loop_timer_start(&f->d.env.loop, &a->timer, 5);
+        loop_timer_start(&f->d.env.loop, &a->timer, f->slow != NULL && strstr(c->url, f->slow) != NULL ? 5000 : 5);
 }
 
 static void cancel(void *impl, struct http_call *c)
@@ -72,15 +72,22 @@ static void cancel(void *impl, struct http_call *c)
 
 static const struct http_client_ops ops = {start, cancel};
 
-static size_t lists(void *arg, struct arena *arena, const char *ret_paths[POLL_PATHS_MAX])
+static void lists(void *arg, struct poll *p)
 {
     const struct fixture *f = arg;
-    for (size_t i = 0; i < f->needed; i++)
-        ret_paths[i] = arena_printf(arena, "/ns%zu/pods", i);
-    return f->needed;
+    char path[32];
+    for (size_t i = 0; i < f->needed; i++) {
+        (void)snprintf(path, sizeof path, "/ns%zu/pods", i);
+        poll_add(p, path, !f->owned ? NULL : i < 2 ? "first" : "second");
+    }
 }
 
-static void on_read(void *arg) { ((struct fixture *)arg)->read++; }
+static void on_read(void *arg, const char *owner)
+{
+    (void)owner;
+    ((struct fixture *)arg)->read++;
+}
+
 static void on_closed(void *arg) { ((struct fixture *)arg)->closed++; }
 
 static int setup(void **state)
@@ -91,8 +98,9 @@ static int setup(void **state)
     f->d.env.http = (struct http_client){&ops, f};
     f->client = kube_client_new(
         &f->d.env, &(struct kube_client_options){.endpoints = endpoints, .endpoint_count = 1, .user_agent = "test"});
-    f->poll = poll_new(&f->d.env, f->client,
-                       &(struct poll_options){.every_ms = 15000, .lists = lists, .read = on_read, .arg = f});
+    f->poll = poll_new(
+        &f->d.env, f->client,
+        &(struct poll_options){.every_ms = 15000, .timeout_ms = 15000, .lists = lists, .read = on_read, .arg = f});
     *state = f;
     return 0;
 }
@@ -159,12 +167,33 @@ static void keeps_nothing_of_a_list_that_fails(void **state)
     assert_null(cache_get(c, SLICE("ns1/p")));
 }
 
+static void a_slow_response_delays_only_its_owner(void **state)
+{
+    struct fixture *f = *state;
+    const struct cache *c = poll_cache(f->poll);
+    f->needed = 3;
+    f->owned = true;
+    f->slow = "/ns0/";
+    f->failing = "/ns1/";
+    for (unsigned round = 0; round < 2; round++) {
+        direct_run_ms(&f->d, round == 0 ? 16000 : 10000);
+        assert_int_equal(f->read, 2 * round + 1);
+        assert_null(cache_get(c, SLICE("first /ns0/pods")));
+        assert_non_null(strstr(cache_get(c, SLICE("first /ns1/pods"))->json->data, "\"error\":"));
+        assert_non_null(strstr(cache_get(c, SLICE("second /ns2/pods"))->json->data, "\"items\":[{"));
+        direct_run_ms(&f->d, 5000);
+        assert_int_equal(f->read, 2 * round + 2);
+        assert_int_equal(c->objects.size, 3);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(lists_more_than_it_reads_at_once, setup, teardown),
         cmocka_unit_test_setup_teardown(lists_what_is_needed, setup, teardown),
         cmocka_unit_test_setup_teardown(keeps_nothing_of_a_list_that_fails, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_slow_response_delays_only_its_owner, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
