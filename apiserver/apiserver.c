@@ -15,6 +15,7 @@
 #include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/admission/review.h"
+#include "apiserver/write/admission_config.h"
 #include "apiserver/write/write.h"
 #include "common/mem.h"
 #include "apiserver/cluster/release.h"
@@ -210,6 +211,8 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->env = env;
     a->hooks = &core_hooks;
     a->plugins = plugins;
+    a->admission = o->admission;
+    admission_config_warn(a->admission, plugins, env->log);
     a->any_tls = any_tls;
     a->store = o->store;
     a->store_tls = o->store_tls;

@@ -14,6 +14,7 @@ struct apiserver;
 struct store_client;
 struct tls;
 struct jwt_key;
+struct admission_config;
 struct audit;
 struct auth_settings;
 struct vault;
@@ -42,6 +43,7 @@ struct apiserver_options {
     unsigned event_ttl_ms;           /* events live so long after their last write; 0: an hour */
     unsigned repair_ms;              /* between two comparisons of claims with their objects; 0: three minutes */
     const char *enabled_plugins, *disabled_plugins; /* of admission, as Kubernetes' flags have them; NULL: the usual ones */
+    struct admission_config *admission; /* apiserver/write/admission_config.h; NULL: the defaults; borrowed */
     unsigned compaction_ms;          /* how long the store keeps old versions of objects; 0: for ever */
     int64_t history_versions;        /* so many newest ones stay longer than twice that, while the store is small */
 };

@@ -17,6 +17,7 @@ struct command_line {
     const char *proxy_cert, *proxy_key;
     const char *service_networks;
     const char *enabled_plugins, *disabled_plugins; /* of admission */
+    const char *admission_config;
     const char *emulated_version;
     unsigned emulated_minor; /* parsed from it; 0: not given */
     bool strict_rules;

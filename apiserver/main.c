@@ -3,6 +3,7 @@
 #include "apiserver/apiserver.h"
 #include "apiserver/command_line.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/write/admission_config.h"
 #include "common/uv/http_server.h"
 #include "common/crypto/jwt.h"
 #include "common/crypto/tls.h"
@@ -35,6 +36,7 @@ struct process {
         const char *client_ca, *proxy_ca;
     } files;
     struct auth_settings auth;
+    struct admission_config *admission;
     struct audit *audit;
     struct vault *vault;
     bool stopping;
@@ -173,6 +175,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     p->files.proxy_ca = o->auth.proxy_ca;
     if ((code = read_authorities(p, &p->client_ca, &p->proxy_ca, why)) != 0)
         return code;
+    if (o->admission_config != NULL && (code = admission_config_read(o->admission_config, &p->admission, why)) != 0)
+        return code;
     if ((code = auth_settings_read(&o->auth, &p->auth, why)) != 0 || (code = start_keeping(p, o, why)) != 0)
         return code;
     struct env *env = uv_env_env(p->uv);
@@ -199,6 +203,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .repair_ms = o->service_repair_interval,
                                     .enabled_plugins = o->enabled_plugins,
                                     .disabled_plugins = o->disabled_plugins,
+                                    .admission = p->admission,
                                     .event_ttl_ms = o->event_ttl,
                                     .emulated_minor = o->emulated_minor,
                                     .strict_rules = o->strict_rules,
@@ -256,6 +261,7 @@ int main(int argc, char **argv)
     buf_release(&p.client_ca);
     buf_release(&p.proxy_ca);
     auth_settings_release(&p.auth);
+    admission_config_free(p.admission);
     vault_free(p.vault);
     return 0;
 }

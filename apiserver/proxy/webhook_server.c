@@ -4,6 +4,7 @@
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"
 #include "apiserver/proxy/webhook_server.h"
+#include "common/crypto/tls.h"
 #include "common/encoding/base64.h"
 #include "common/mem.h"
 
@@ -72,10 +73,12 @@ void webhook_server_call(struct webhook_server *s, struct slice body, unsigned t
 {
     s->headers[0] = (struct http_header){SLICE("Content-Type"), SLICE("application/json")};
     s->headers[1] = (struct http_header){SLICE("Accept"), SLICE("application/json")};
+    s->headers[2] = (struct http_header){SLICE("Authorization"), slice_str(s->authorization)};
     *ret = (struct http_call){.method = "POST",
                               .url = s->url.data,
                               .headers = s->headers,
-                              .header_count = ARRAY_LEN(s->headers),
+                              .header_count = s->authorization == NULL ? 2 : 3,
+                              .tls = s->tls,
                               .body = body,
                               .authorities = buf_slice(&s->ca_bundle),
                               .address = s->address[0] == '\0' ? NULL : s->address,
@@ -103,6 +106,7 @@ void webhook_server_failure(const struct webhook_server *s, const struct err *wh
 
 void webhook_server_release(struct webhook_server *s)
 {
+    tls_unref(s->tls);
     buf_release(&s->url);
     buf_release(&s->ca_bundle);
 }

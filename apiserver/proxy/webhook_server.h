@@ -7,8 +7,10 @@
 
 struct webhook_server {
     struct buf url, ca_bundle;
-    char address[272]; /* an endpoint, or an ExternalName with the port; empty: the host of the URL */
-    struct http_header headers[2];
+    char address[272];         /* an endpoint, or an ExternalName with the port; empty: the host of the URL */
+    const char *authorization; /* a header's value; borrowed; NULL: none */
+    struct tls *tls;           /* a client certificate with the caBundle; owned; NULL: none */
+    struct http_header headers[3];
 };
 
 /* For a Service, chooses one of its ready endpoints. The URL is set even after an error. */

@@ -56,11 +56,12 @@ struct apiserver {
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
-    const struct jwt_key *token_key;   /* NULL: no tokens */
-    const struct auth_settings *auth;  /* NULL: the defaults */
-    struct auth_servers *auth_servers; /* external token issuers and authorization webhooks */
-    struct webhook *token_webhook;     /* NULL: none */
-    uint64_t plugins;                  /* the enabled admission plugins */
+    const struct jwt_key *token_key;    /* NULL: no tokens */
+    const struct auth_settings *auth;   /* NULL: the defaults */
+    struct auth_servers *auth_servers;  /* external token issuers and authorization webhooks */
+    struct webhook *token_webhook;      /* NULL: none */
+    uint64_t plugins;                   /* the enabled admission plugins */
+    struct admission_config *admission; /* their settings; NULL: the defaults */
     unsigned bookmark_ms, repair_ms;
     struct fair_pool request_shares, node_stream_shares;
     size_t delete_collection_max;

@@ -12,8 +12,10 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/webhook_server.h"
+#include "apiserver/proxy/webhook_users.h"
 #include "apiserver/verbs/admission/policy_binding.h"
 #include "apiserver/verbs/admission/webhook.h"
+#include "apiserver/write/admission_config.h"
 #include "apiserver/write/mutations.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
@@ -161,6 +163,12 @@ static void responded(struct http_call *http, int status, const struct err *why)
 
 /* --- calls --- */
 
+static struct webhook_users *users_of(const struct api_request *r)
+{
+    const struct admission_config *c = r->api->admission;
+    return c == NULL ? NULL : r->write->hooks->mutating ? c->mutating : c->validating;
+}
+
 /* False: no call was started, and the error is recorded. */
 static bool call(struct api_request *r, const struct review *q, struct hook *h, const struct kind *as)
 {
@@ -174,7 +182,8 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     h->called = true;
     h->seen = r->write->hooks->made.changes;
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
-    if (webhook_server_find(r->api, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0) {
+    if (webhook_server_find(r->api, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
+        webhook_users_apply(users_of(r), &c->server, &why) != 0) {
         struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
         webhook_server_failure(&c->server, &why, &text);

@@ -1,6 +1,7 @@
 /* The admission view over this replica's caches. Its trees and lists are allocated in the request's memory. */
 #include "common/base.h"
 
+#include "apiserver/write/admission_config.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -92,7 +93,9 @@ static struct slice view_node_label(const struct admission_view *view, struct sl
 
 void view_make(struct api_request *r)
 {
+    const struct admission_config *config = r->api->admission;
     r->write->view = (struct admission_view){.plugins = r->api->plugins,
+                                             .security = config == NULL ? NULL : &config->security,
                                              .get = view_get,
                                              .list = view_list,
                                              .label = view_label,

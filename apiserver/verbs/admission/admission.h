@@ -8,7 +8,8 @@
 /* The cluster as plugins see it: the replica's caches, or a test's objects. Trees and lists live as long as the
  * request. */
 struct admission_view {
-    uint64_t plugins; /* the enabled ones, from admission_plugins_parse */
+    uint64_t plugins;                         /* the enabled ones, from admission_plugins_parse */
+    const struct security_settings *security; /* of PodSecurity; NULL: the defaults */
     const struct json *(*get)(const struct admission_view *view, const struct kind *k, struct slice namespace,
                               struct slice name);
     /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any). */

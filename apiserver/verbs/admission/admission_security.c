@@ -1,25 +1,31 @@
-/* The admission plugin PodSecurity. A namespace's labels select the levels to enforce, to warn of and to audit. */
+/* The admission plugin PodSecurity. A namespace's labels select the levels to enforce, to warn of and to audit. The
+ * configuration gives the defaults and the exemptions. */
 #include "common/base.h"
 
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/admission/pod_security.h"
+#include "common/kube/fields.h"
 #include "common/mem.h"
 
 #define PREFIX "pod-security.kubernetes.io/"
 #define PODS_MAX 1000 /* existing pods that are checked when a namespace becomes stricter */
 
-struct policy {
-    struct security_policy enforce, warn, audit;
-};
+const struct security_settings security_settings_default = {.defaults = {{SECURITY_PRIVILEGED, SECURITY_LATEST},
+                                                                         {SECURITY_PRIVILEGED, SECURITY_LATEST},
+                                                                         {SECURITY_PRIVILEGED, SECURITY_LATEST}}};
+
+static const struct security_settings *settings_of(const struct admission *a)
+{
+    return a->v->view->security != NULL ? a->v->view->security : &security_settings_default;
+}
 
 typedef struct slice label_fn(const void *arg, const char *key);
 
-/* The defaults are privileged and latest. If only `enforce` is set, it is also the level for warnings. */
-static struct policy policy_of(label_fn *label, const void *arg)
+/* A label `enforce` without a label `warn` also raises the level for warnings. */
+static struct security_policies policy_of(const struct admission *a, label_fn *label, const void *arg)
 {
-    const struct security_policy any = {SECURITY_PRIVILEGED, SECURITY_LATEST};
-    struct policy p = {any, any, any};
+    struct security_policies p = settings_of(a)->defaults;
     struct slice level = label(arg, PREFIX "enforce"), version = label(arg, PREFIX "enforce-version"),
                  warn = label(arg, PREFIX "warn"), warn_version = label(arg, PREFIX "warn-version");
     bool good = level.data != NULL && security_level_parse(level, &p.enforce.level);
@@ -29,7 +35,7 @@ static struct policy policy_of(label_fn *label, const void *arg)
         p.warn.level = SECURITY_PRIVILEGED;
     if (warn_version.data != NULL)
         (void)security_version_parse(warn_version, &p.warn.version); /* the same */
-    if (warn.data == NULL && good && p.enforce.level > SECURITY_PRIVILEGED) {
+    if (warn.data == NULL && good && p.enforce.level > p.warn.level) {
         p.warn.level = p.enforce.level;
         if (warn_version.data == NULL)
             p.warn.version = p.enforce.version;
@@ -84,7 +90,7 @@ static bool violates(struct security_policy p, const struct json *pod, const cha
     return !good;
 }
 
-static void log_policy(const struct remarks *r, const struct policy *p, const struct json *pod, bool enforce)
+static void log_policy(const struct remarks *r, const struct security_policies *p, const struct json *pod, bool enforce)
 {
     struct buf text = {0};
     if (r->all == NULL)
@@ -110,9 +116,29 @@ static bool is_excused(const struct admission *a, struct security_policy p, cons
     return excused;
 }
 
+static bool has_exempt_class(const struct admission *a, const struct json *pod)
+{
+    return json_has_slice(settings_of(a)->runtime_classes, json_string_at(pod, "spec.runtimeClassName"));
+}
+
+/* The reason, as the audit event has it; NULL: the pod is not exempt. */
+static const char *exemption(const struct admission *a, const struct json *pod)
+{
+    if (json_has_slice(settings_of(a)->namespaces, a->v->namespace))
+        return "namespace";
+    if (a->v->user != NULL && json_has_slice(settings_of(a)->usernames, a->v->user->name))
+        return "user";
+    return has_exempt_class(a, pod) ? "runtimeClass" : NULL;
+}
+
 static int validate_pod(const struct admission *a, const struct json *pod, bool enforce, struct failure *f)
 {
-    struct policy p = policy_of(label_of_namespace, a);
+    const char *exempt = exemption(a, pod);
+    if (exempt != NULL) {
+        remark(&a->v->remarks, PREFIX "exempt", slice_str(exempt));
+        return 0;
+    }
+    struct security_policies p = policy_of(a, label_of_namespace, a);
     struct buf text = {0};
     int code = 0;
     log_policy(&a->v->remarks, &p, pod, enforce);
@@ -172,7 +198,7 @@ static void warn_of_pods(const struct admission *a, struct security_policy p)
                                             PODS_MAX, n));
     for (size_t i = 0; i < MIN(n, (size_t)PODS_MAX); i++) {
         buf_reset(&why);
-        if (!security_allows(p, pods[i], false, &why))
+        if (!has_exempt_class(a, pods[i]) && !security_allows(p, pods[i], false, &why))
             strict_note(&found, mem_printf("%.*s: %s", SLICE_ARGS(json_string_at(pods[i], "metadata.name")), why.data));
     }
     if (found.count > 0) {
@@ -188,6 +214,38 @@ static void warn_of_pods(const struct admission *a, struct security_policy p)
     buf_release(&why);
 }
 
+static bool is_same(struct security_policy a, struct security_policy b)
+{
+    return a.level == b.level && (a.level == SECURITY_PRIVILEGED || a.version == b.version);
+}
+
+/* The labels of an exempt namespace have no effect. */
+static void warn_of_exemption(const struct admission *a, const struct security_policies *p)
+{
+    const struct security_policies *defaults = &settings_of(a)->defaults;
+    const struct {
+        const char *level, *version;
+        struct security_policy policy, fallback;
+    } modes[] = {{PREFIX "enforce", PREFIX "enforce-version", p->enforce, defaults->enforce},
+                 {PREFIX "audit", PREFIX "audit-version", p->audit, defaults->audit},
+                 {PREFIX "warn", PREFIX "warn-version", p->warn, defaults->warn}};
+    struct buf text = {0};
+    bool differs = false;
+    for (size_t i = 0; i < ARRAY_LEN(modes); i++) {
+        differs |= !is_same(modes[i].policy, modes[i].fallback);
+        if (modes[i].policy.level == SECURITY_PRIVILEGED || (label_of_object(a->object, modes[i].level).data == NULL &&
+                                                             label_of_object(a->object, modes[i].version).data == NULL))
+            continue;
+        buf_printf(&text, "%s%s=", text.size > 0 ? ", " : "", modes[i].level + strlen(PREFIX));
+        security_policy_print(modes[i].policy, &text);
+    }
+    if (differs && text.size > 0)
+        strict_note(a->v->notes,
+                    mem_printf("namespace \"%.*s\" is exempt from Pod Security, and the policy (%s) will be ignored",
+                               SLICE_ARGS(json_string_at(a->object, "metadata.name")), text.data));
+    buf_release(&text);
+}
+
 static int validate_namespace(const struct admission *a, struct failure *f)
 {
     struct check before = {.count = 0};
@@ -198,10 +256,14 @@ static int validate_namespace(const struct admission *a, struct failure *f)
     if (has_new_errors)
         return failure_invalid(f, a->v->kind, json_string_at(a->object, "metadata.name"));
     check_clear(&f->check);
-    struct security_policy now = policy_of(label_of_object, a->object).enforce,
-                           was = policy_of(label_of_object, a->old).enforce;
+    const struct security_policies all = policy_of(a, label_of_object, a->object);
+    const struct security_policy now = all.enforce, was = policy_of(a, label_of_object, a->old).enforce;
     bool stricter = now.level > was.level || (now.level == was.level && now.version != was.version);
-    if (a->old != NULL && stricter && now.level != SECURITY_PRIVILEGED && a->v->notes != NULL)
+    if (a->v->notes == NULL || (a->old != NULL && (!stricter || now.level == SECURITY_PRIVILEGED)))
+        return 0;
+    if (json_has_slice(settings_of(a)->namespaces, json_string_at(a->object, "metadata.name")))
+        warn_of_exemption(a, &all);
+    else if (a->old != NULL)
         warn_of_pods(a, now);
     return 0;
 }

@@ -15,6 +15,17 @@ struct security_policy {
     int version;
 };
 
+struct security_policies {
+    struct security_policy enforce, warn, audit;
+};
+
+/* What a PodSecurityConfiguration says. */
+struct security_settings {
+    struct security_policies defaults;                           /* for the labels that a namespace lacks */
+    const struct json *usernames, *runtime_classes, *namespaces; /* lists of the exempt ones; may be NULL */
+};
+extern const struct security_settings security_settings_default; /* privileged and latest, without exemptions */
+
 /* Parse label values. For an invalid one they return false and set the strictest level or the latest version. */
 bool security_level_parse(struct slice text, enum security_level *ret);
 bool security_version_parse(struct slice text, int *ret);
