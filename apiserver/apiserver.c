@@ -10,6 +10,7 @@
 #include "apiserver/cluster/health.h"
 #include "apiserver/core.h"
 #include "apiserver/discovery/discovery.h"
+#include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/proxy/proxy.h"
 #include "apiserver/read/read.h"
@@ -24,6 +25,17 @@
 #define PROBE_MS 2000
 
 bool apiserver_ready(const struct apiserver *a) { return health_ready(a); }
+
+bool apiserver_loads_missed(struct apiserver *a)
+{
+    LIST_FOR_EACH(node, registry_entries(a->registry))
+    {
+        const struct registry_entry *e = container_of(node, struct registry_entry, link);
+        if (e->cache != NULL && !watch_cache_synced(e->cache) && vault_misses(a->vault, kinds_stored(e->kind)->storage_prefix))
+            return true;
+    }
+    return false;
+}
 
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca)
 {
@@ -105,6 +117,7 @@ static void finish_close(struct deferred *d)
     mem_free(a->authorizer);
     openapi_cache_free(a->openapi);
     audit_metrics(a->audit, NULL);
+    vault_metrics(a->vault, NULL);
     expressions_free(a->expressions);
     definitions_free(a->definitions);
     extensions_free(a->extensions);
@@ -246,6 +259,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->audit = o->audit;
     a->vault = o->vault;
     audit_metrics(a->audit, a->metrics);
+    vault_metrics(a->vault, a->metrics);
     watch_frames_make(a);
     expiry_start(a);
     unserved_events_start(a);

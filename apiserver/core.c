@@ -161,7 +161,8 @@ static void resource_request(struct api_request *r)
         return;
     }
     if (lacks_some(r)) {
-        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: cannot decrypt some stored %s: their key is not in the encryption configuration", route->kind->plural);
+        request_fail_with(r, ERR_INTERNAL, "Internal error occurred: cannot decrypt some stored %s: their key is not in the encryption configuration%s", route->kind->plural,
+                          vault_has_kms(r->api->vault) ? ", or its KMS plugin has failed" : "");
         return;
     }
     bool reads = route_reads(route);

@@ -45,7 +45,8 @@ struct process {
     unsigned finish_looks;
 };
 
-static void store_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
+static void vault_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
+static void store_closed(void *arg) { vault_close(((struct process *)arg)->vault, vault_closed, arg); }
 static void audit_closed(void *arg) { store_client_close(((struct process *)arg)->store, store_closed, arg); }
 static void api_closed(void *arg) { audit_close(((struct process *)arg)->audit, audit_closed, arg); }
 static void health_closed(void *arg) { apiserver_close(((struct process *)arg)->api, api_closed, arg); }
@@ -140,7 +141,17 @@ static void trust_anew(void *arg)
     buf_release(&proxy_ca);
 }
 
-static void read_anew(void *arg) { store_watches_stop(((struct process *)arg)->store); }
+/* A cache that is still loading has no watch to stop, and would keep its gaps. */
+static bool list_again(void *arg)
+{
+    struct process *p = arg;
+    if (p->stopping || apiserver_loads_missed(p->api))
+        return false;
+    store_watches_stop(p->store);
+    return true;
+}
+
+static void resume_reading(void *arg) { store_client_resume(((struct process *)arg)->store); }
 
 /* What becomes of requests and of what they store. */
 static int start_keeping(struct process *p, const struct command_line *o, struct err *why)
@@ -190,7 +201,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     struct store_client_options store = {
         .endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = p->store_tls, .codec = vault_codec(p->vault)};
     p->store = store_client_new(env, &store);
-    vault_on_keys(p->vault, read_anew, p);
+    vault_on_keys(p->vault, &(struct vault_readers){list_again, resume_reading, p});
     struct apiserver_options api = {.store = p->store,
                                     .store_tls = p->store_tls,
                                     .kubelet_tls = p->kubelet_tls,
@@ -252,7 +263,6 @@ int main(int argc, char **argv)
         return 1; /* nothing was served: the process's end releases what start made */
     }
     tls_watch_stop(&p.credentials);
-    vault_stop(p.vault);
     uv_env_free(p.uv);
     tls_unref(p.store_tls);
     tls_unref(p.server_tls);
@@ -262,6 +272,5 @@ int main(int argc, char **argv)
     buf_release(&p.proxy_ca);
     auth_settings_release(&p.auth);
     admission_config_free(p.admission);
-    vault_free(p.vault);
     return 0;
 }

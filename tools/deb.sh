@@ -51,7 +51,7 @@ Architecture: $architecture
 Maintainer: keelson's maintainers <keelson@localhost>
 Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
 Depends: $libraries, $runs
-Recommends: openssh-client, e2fsprogs
+Recommends: libsodium23 | libsodium26, openssh-client, e2fsprogs
 Suggests: kubernetes-client, haproxy, wireguard-tools
 Section: admin
 Priority: optional

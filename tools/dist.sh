@@ -15,7 +15,7 @@ bin=$1 images=$2 version=$3 folder=$4
 name=keelson-$version-linux-$architecture prefix=/usr/local
 helpers="crun skopeo curl zstd ip nft sysctl xtables-nft-multi xtables-legacy-multi"
 plugins="bridge host-local loopback portmap bandwidth"
-loaded="libarchive.so.13 libmicrohttpd.so.12 libsystemd.so.0" # with dlopen
+loaded="libarchive.so.13 libmicrohttpd.so.12 libsodium.so.23 libsystemd.so.0" # with dlopen
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT

@@ -1,11 +1,12 @@
 /* The table of health checks. /livez never depends on the store, because a restart does not repair that. /healthz fails
- * only until the bootstrap is complete. */
+ * only until the bootstrap is complete, and while a KMS plugin fails. */
 #include "common/base.h"
 
 #include "apiserver/cluster/health.h"
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/cluster/cluster.h"
+#include "apiserver/encryption/vault.h"
 #include "apiserver/request/request.h"
 
 #define STORE_SILENCE_MS 10000
@@ -43,6 +44,7 @@ static bool has_flow_schemas(const struct apiserver *a) { return bootstrap_has(a
 static bool has_api_services(const struct apiserver *a) { return bootstrap_has(a, "APIService"); }
 static bool repairs_allocations(const struct apiserver *a) { return a->repair != NULL; }
 static bool bootstrapped(const struct apiserver *a) { return a->bootstrapped; }
+static bool kms_responds(const struct apiserver *a) { return vault_healthy(a->vault); }
 static bool stays(const struct apiserver *a) { return !a->closing && !a->leaving; }
 
 enum endpoint { LIVEZ, HEALTHZ, READYZ }; /* each has the checks of those before it */
@@ -58,6 +60,7 @@ static const struct health_check {
 } checks[] = {
     {"ping", LIVEZ, NULL, NULL},
     {"etcd", READYZ, store_responds, "the store does not respond"},
+    {"kms-providers", HEALTHZ, kms_responds, "a KMS plugin is not healthy; see the log"},
     {"informer-sync", READYZ, caches_synced, "the watch caches are not synced"},
     {HOOK "crd-informer-synced", READYZ, definitions_synced, "the CRDs are not loaded"},
     {HOOK "start-kube-aggregator-informers", READYZ, extensions_synced, "the APIServices are not loaded"},
@@ -123,6 +126,11 @@ static bool passes(const struct apiserver *a, const struct health_check *c)
     return c->passes == NULL || c->passes(a);
 }
 
+static bool is_listed(const struct apiserver *a, const struct health_check *c)
+{
+    return c->passes != kms_responds || vault_has_kms(a->vault);
+}
+
 bool health_ready(const struct apiserver *a)
 {
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)
@@ -176,7 +184,7 @@ static bool report(const struct api_request *r, enum endpoint endpoint, const st
 {
     bool good = true;
     for (const struct health_check *c = checks; c < checks + ARRAY_LEN(checks); c++) {
-        if (single != NULL ? c != single : c->from > endpoint)
+        if (single != NULL ? c != single : c->from > endpoint || !is_listed(r->api, c))
             continue;
         if (single == NULL && is_excluded(r->x->request.query, c->name)) {
             buf_printf(out, "[+]%s excluded: ok\n", c->name);
@@ -200,7 +208,7 @@ static void answer_slis(struct api_request *r)
     buf_append_str(&out, "# HELP kubernetes_healthcheck 1 if the health check passes, and 0 if it fails.\n"
                          "# TYPE kubernetes_healthcheck gauge\n");
     for (const struct health_check *c = checks; c < checks + ARRAY_LEN(checks); c++)
-        for (size_t endpoint = c->from; endpoint < ARRAY_LEN(endpoints); endpoint++)
+        for (size_t endpoint = c->from; endpoint < ARRAY_LEN(endpoints) && is_listed(r->api, c); endpoint++)
             buf_printf(&out, "kubernetes_healthcheck{name=\"%s\",type=\"%s\"} %d\n", c->name, endpoints[endpoint],
                        passes(r->api, c));
     request_answer(r, 200, "text/plain; version=0.0.4; charset=utf-8", buf_slice(&out));

@@ -2,23 +2,35 @@
 #include "common/base.h"
 
 #include "apiserver/encryption/providers.h"
+#include "apiserver/encryption/secretbox.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/encoding/base64.h"
 #include "common/crypto/cipher.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
-#include "common/encoding/yaml.h"
+#include "common/kube/config_file.h"
 
 #define MARK "k8s:enc:"
+#define KMS_MARK MARK "kms:v2:"
+#define KMS_SCHEME "unix://"
+#define KMS_TIMEOUT_MS 3000
+#define SOCKET_PATH_MAX 107
 #define REGISTRY "/registry/"
 #define RESOURCES_MAX 256 /* named by one rule */
 
-enum method { METHOD_GCM, METHOD_CBC, METHOD_IDENTITY };
+enum method { METHOD_GCM, METHOD_CBC, METHOD_SECRETBOX, METHOD_KMS, METHOD_IDENTITY };
 
 struct secret_key {
     enum method method;
-    char *prefix;      /* "k8s:enc:aesgcm:v1:key1:"; empty for identity */
-    struct buf secret; /* AES */
+    char *prefix; /* "k8s:enc:aesgcm:v1:key1:"; empty for identity */
+    struct buf secret;
+    struct kms_key *kms; /* of that method */
+};
+
+struct kms_key {
+    char *name, *socket;
+    unsigned timeout_ms;
+    struct kms *plugin; /* borrowed */
 };
 
 struct rule {
@@ -31,6 +43,7 @@ struct rule {
 struct providers {
     struct rule rules[PROVIDERS_RULES_MAX];
     size_t rule_count;
+    struct secretbox box; /* if a key needs it */
 };
 
 void providers_free(struct providers *p)
@@ -44,54 +57,126 @@ void providers_free(struct providers *p)
                 explicit_bzero(r->keys[k].secret.data, r->keys[k].secret.size);
             buf_release(&r->keys[k].secret);
             mem_free(r->keys[k].prefix);
+            if (r->keys[k].kms != NULL) {
+                mem_free(r->keys[k].kms->name);
+                mem_free(r->keys[k].kms->socket);
+                mem_free(r->keys[k].kms);
+            }
         }
     }
     mem_free(p);
 }
 
-static int take_keys(struct rule *r, enum method method, const char *name, const struct json *keys, struct err *reterr)
+/* Takes `prefix`, which identifies the key in stored values. */
+static int add_key(struct rule *r, enum method method, char *prefix, struct secret_key **ret, struct err *reterr)
 {
-    struct json_iterator i = json_iterate(keys);
-    if (json_size(keys) == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "%s: keys is missing or empty", name);
-    while (json_next(&i)) {
-        struct slice key = json_string_at(i.value, "name");
-        if (r->key_count == PROVIDERS_KEYS_MAX)
-            return err_set(reterr, ERR_BAD_REQUEST, "a resource has more than %d keys", PROVIDERS_KEYS_MAX);
-        struct secret_key *k = &r->keys[r->key_count++];
-        k->method = method;
-        k->prefix = mem_printf(MARK "%s:v1:%.*s:", name, SLICE_ARGS(key));
-        if (key.size == 0 || slice_find(key, ':') < key.size)
-            return err_set(reterr, ERR_BAD_REQUEST, "%s: a key needs a name without ':'", name);
-        if (base64_decode(json_string_at(i.value, "secret"), &k->secret) != 0 ||
-            !cipher_key_fits(buf_slice(&k->secret)))
-            return err_set(reterr, ERR_BAD_REQUEST, "%s: the secret of key %.*s must be 16, 24 or 32 bytes in base64",
-                           name, SLICE_ARGS(key));
-        for (size_t other = 0; other + 1 < r->key_count; other++) {
-            if (strcmp(r->keys[other].prefix, k->prefix) == 0)
-                return err_set(reterr, ERR_BAD_REQUEST, "%s: duplicate key name %.*s", name, SLICE_ARGS(key));
-        }
+    int code = r->key_count < PROVIDERS_KEYS_MAX
+                   ? 0
+                   : err_set(reterr, ERR_BAD_REQUEST, "name: a resource has more than %d keys", PROVIDERS_KEYS_MAX);
+    for (size_t i = 0; code == 0 && method != METHOD_IDENTITY && i < r->key_count; i++)
+        if (strcmp(r->keys[i].prefix, prefix) == 0)
+            code = err_set(reterr, ERR_BAD_REQUEST, "name: Duplicate value");
+    if (code != 0) {
+        mem_free(prefix);
+        return code;
     }
+    *ret = &r->keys[r->key_count++];
+    **ret = (struct secret_key){.method = method, .prefix = prefix};
     return 0;
 }
 
-static int take_provider(struct rule *r, const struct json *provider, struct err *reterr)
+static int check_name(struct slice name, struct err *reterr)
 {
-    struct json_iterator i = json_iterate(provider);
-    if (json_size(provider) != 1 || !json_next(&i))
-        return err_set(reterr, ERR_BAD_REQUEST,
-                       "providers: each entry must be exactly one of aesgcm, aescbc and identity");
-    if (slice_is(i.key, "aesgcm"))
-        return take_keys(r, METHOD_GCM, "aesgcm", json_get(i.value, "keys"), reterr);
-    if (slice_is(i.key, "aescbc"))
-        return take_keys(r, METHOD_CBC, "aescbc", json_get(i.value, "keys"), reterr);
-    if (!slice_is(i.key, "identity"))
-        return err_set(reterr, ERR_BAD_REQUEST, "providers: %.*s is not supported; use aesgcm, aescbc or identity",
-                       SLICE_ARGS(i.key));
-    if (r->key_count == PROVIDERS_KEYS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "a resource has more than %d keys", PROVIDERS_KEYS_MAX);
-    r->keys[r->key_count++] = (struct secret_key){.method = METHOD_IDENTITY, .prefix = mem_strdup("")};
+    return name.size > 0 && slice_find(name, ':') == name.size
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST, "name: must be a string without ':' that is not empty");
+}
+
+static int take_key(struct rule *r, enum method method, const char *provider, const struct json *key,
+                    struct err *reterr)
+{
+    const struct slice name = json_string_at(key, "name");
+    struct secret_key *k = NULL;
+    int code = check_name(name, reterr);
+    code = code != 0 ? code : add_key(r, method, mem_printf(MARK "%s:v1:%s:", provider, name.data), &k, reterr);
+    if (k == NULL)
+        return code;
+    const bool is_box = method == METHOD_SECRETBOX;
+    if (base64_decode(json_string_at(key, "secret"), &k->secret) != 0 ||
+        (is_box ? k->secret.size != SECRETBOX_KEY_SIZE : !cipher_key_fits(buf_slice(&k->secret))))
+        return err_set(reterr, ERR_BAD_REQUEST, "secret: must be %s32 bytes in base64", is_box ? "" : "16, 24 or ");
     return 0;
+}
+
+static int take_keys(struct rule *r, enum method method, const char *provider, const struct json *keys,
+                     struct err *reterr)
+{
+    int code = json_size(keys) > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "keys: Required value");
+    for (struct json_iterator i = json_iterate(keys); code == 0 && json_next(&i);)
+        code = config_inside(reterr, take_key(r, method, provider, i.value, reterr), "keys[%zu]", i.position - 1);
+    return code;
+}
+
+static int take_kms(struct rule *r, struct json *kms, struct err *reterr)
+{
+    static const struct config_field fields[] = {
+        {.name = "apiVersion"},
+        {.name = "name", .required = true},
+        {.name = "endpoint", .required = true},
+        {.name = "timeout", .type = CONFIG_DURATION},
+        {.name = "cachesize", .type = CONFIG_REFUSED, .why = "it belongs to KMS v1"},
+        {0},
+    };
+    if (!slice_is(json_string_at(kms, "apiVersion"), "v2"))
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "apiVersion: must be v2: KMS v1, which is the default, is not supported");
+    int code = config_check_fields(fields, kms, reterr);
+    const struct slice name = json_string_at(kms, "name"), endpoint = json_string_at(kms, "endpoint");
+    struct secret_key *k = NULL;
+    code = code != 0 ? code : check_name(name, reterr);
+    if (code != 0)
+        return code;
+    if (slice_has_prefix(endpoint, SLICE(KMS_SCHEME "/@")))
+        return err_set(reterr, ERR_BAD_REQUEST, "endpoint: abstract sockets are not supported: use a socket file");
+    if (!slice_has_prefix(endpoint, SLICE(KMS_SCHEME "/")) || endpoint.size > strlen(KMS_SCHEME) + SOCKET_PATH_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "endpoint: must be unix:///PATH with a path of at most %d bytes",
+                       SOCKET_PATH_MAX);
+    code = add_key(r, METHOD_KMS, mem_printf(KMS_MARK "%s:", name.data), &k, reterr);
+    if (k == NULL)
+        return code;
+    k->kms = NEW(struct kms_key);
+    k->kms->name = mem_slice_dup(name);
+    k->kms->socket = mem_slice_dup(slice_from(endpoint, strlen(KMS_SCHEME)));
+    k->kms->timeout_ms = config_ms(json_get(kms, "timeout"), KMS_TIMEOUT_MS);
+    return 0;
+}
+
+/* `n` is its index, for errors. */
+static int take_provider(struct providers *p, struct rule *r, const struct json *provider, size_t n, struct err *reterr)
+{
+    static const char *const names[] = {[METHOD_GCM] = "aesgcm",
+                                        [METHOD_CBC] = "aescbc",
+                                        [METHOD_SECRETBOX] = "secretbox",
+                                        [METHOD_KMS] = "kms",
+                                        [METHOD_IDENTITY] = "identity"};
+    struct json_iterator i = json_iterate(provider);
+    size_t method = json_size(provider) == 1 && json_next(&i) ? 0 : ARRAY_LEN(names);
+    while (method < ARRAY_LEN(names) && !slice_is(i.key, names[method]))
+        method++;
+    if (method == ARRAY_LEN(names))
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "providers[%zu]: must be exactly one of aesgcm, aescbc, secretbox, kms and identity", n);
+    struct secret_key *k = NULL;
+    int code = method == METHOD_SECRETBOX ? secretbox_load(&p->box, reterr) : 0;
+    if (code != 0)
+        return err_wrap(reterr, code, "providers[%zu].secretbox", n);
+    if (method == METHOD_IDENTITY)
+        code = add_key(r, METHOD_IDENTITY, mem_strdup(""), &k, reterr);
+    else if (method == METHOD_KMS)
+        code = take_kms(r, i.value, reterr);
+    else
+        code = take_keys(r, (enum method)method, names[method], json_get(i.value, "keys"), reterr);
+    return config_inside(reterr, code, "providers[%zu].%s", n, names[method]);
 }
 
 /* The built-in kind that is stored under this key. *ret_prefix is the kind's part of the key: "pods",
@@ -135,7 +220,7 @@ static int check_resource(struct slice name, struct err *reterr)
                            SLICE_ARGS(name));
 }
 
-static int take_rule(struct rule *r, const struct json *entry, struct err *reterr)
+static int take_rule(struct providers *to, struct rule *r, const struct json *entry, struct err *reterr)
 {
     struct json_iterator i = json_iterate(json_get(entry, "resources")), p = json_iterate(json_get(entry, "providers"));
     int code = 0;
@@ -148,7 +233,7 @@ static int take_rule(struct rule *r, const struct json *entry, struct err *reter
         code = check_resource(json_string(i.value), reterr);
     }
     while (code == 0 && json_next(&p))
-        code = take_provider(r, p.value, reterr);
+        code = take_provider(to, r, p.value, p.position - 1, reterr);
     return code;
 }
 
@@ -157,14 +242,16 @@ static int take(struct providers *to, const struct json *root, struct err *reter
     const struct json *rules = json_get(root, "resources");
     struct json_iterator i = json_iterate(rules);
     int code = 0;
-    if (!slice_is(json_string_at(root, "kind"), "EncryptionConfiguration") ||
-        !slice_is(json_string_at(root, "apiVersion"), "apiserver.config.k8s.io/v1"))
+    const struct slice kind = json_string_at(root, "kind"), version = json_string_at(root, "apiVersion");
+    if (!(slice_is(kind, "EncryptionConfiguration") && slice_is(version, CONFIG_GROUP "/v1")) &&
+        !(slice_is(kind, "EncryptionConfig") && slice_is(version, "v1"))) /* its name before Kubernetes 1.13 */
         return err_set(reterr, ERR_BAD_REQUEST,
                        "the file must be an EncryptionConfiguration of apiserver.config.k8s.io/v1");
     if (json_size(rules) == 0 || json_size(rules) > PROVIDERS_RULES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "resources: 1 to %d", PROVIDERS_RULES_MAX);
     while (code == 0 && json_next(&i))
-        code = take_rule(&to->rules[to->rule_count++], i.value, reterr);
+        code = config_inside(reterr, take_rule(to, &to->rules[to->rule_count++], i.value, reterr), "resources[%zu]",
+                             i.position - 1);
     return code;
 }
 
@@ -173,16 +260,13 @@ int providers_parse(struct slice yaml, struct providers **ret, struct err *reter
     struct providers *p = NEW(struct providers);
     struct json_doc *d = json_doc_new();
     struct json *root = NULL;
-    struct buf json = {0};
-    int code = yaml_to_json(yaml, &json, reterr);
-    code = code != 0 ? code : json_parse(d, buf_slice(&json), &root, reterr);
+    int code = config_file_parse(d, yaml, &root, reterr);
     code = code != 0 ? code : take(p, root, reterr);
     if (code == 0)
         *ret = p;
     else
         providers_free(p);
     json_doc_free(d);
-    buf_release(&json);
     return code;
 }
 
@@ -211,6 +295,34 @@ static const struct rule *rule_for(const struct providers *p, struct slice key)
     return NULL;
 }
 
+void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const struct kms_settings *s), void *arg)
+{
+    for (size_t i = 0; i < p->rule_count; i++) {
+        for (size_t n = 0; n < p->rules[i].key_count; n++) {
+            struct kms_key *k = p->rules[i].keys[n].kms;
+            if (k != NULL)
+                k->plugin = find(arg, &(struct kms_settings){k->name, k->socket, k->timeout_ms});
+        }
+    }
+}
+
+const char *providers_refusal(const struct providers *p, struct slice key)
+{
+    const struct rule *r = rule_for(p, key);
+    return r == NULL || r->keys[0].kms == NULL ? NULL : kms_refusal(r->keys[0].kms->plugin);
+}
+
+bool providers_ready(const struct providers *p, struct slice key, struct slice stored)
+{
+    const struct rule *r = slice_has_prefix(stored, SLICE(KMS_MARK)) ? rule_for(p, key) : NULL;
+    for (size_t i = 0; r != NULL && i < r->key_count; i++) {
+        const struct slice prefix = slice_str(r->keys[i].prefix);
+        if (r->keys[i].kms != NULL && slice_has_prefix(stored, prefix))
+            return kms_ready(r->keys[i].kms->plugin, slice_from(stored, prefix.size));
+    }
+    return true;
+}
+
 bool providers_seal(const struct providers *p, struct slice key, struct slice value,
                     const uint8_t nonce[PROVIDERS_NONCE_SIZE], struct buf *out)
 {
@@ -219,7 +331,12 @@ bool providers_seal(const struct providers *p, struct slice key, struct slice va
     if (k == NULL || k->method == METHOD_IDENTITY)
         return false;
     buf_append_str(out, k->prefix);
-    if (k->method == METHOD_GCM) {
+    if (k->method == METHOD_KMS) {
+        kms_seal(k->kms->plugin, nonce, key, value, out);
+    } else if (k->method == METHOD_SECRETBOX) {
+        buf_append(out, nonce, SECRETBOX_NONCE_SIZE);
+        secretbox_seal(&p->box, buf_slice(&k->secret), nonce, value, out);
+    } else if (k->method == METHOD_GCM) {
         buf_append(out, nonce, CIPHER_GCM_NONCE_SIZE);
         cipher_gcm_seal(buf_slice(&k->secret), nonce, key, value, out); /* the ciphertext is bound to this store key */
     } else {
@@ -229,13 +346,18 @@ bool providers_seal(const struct providers *p, struct slice key, struct slice va
     return true;
 }
 
-static int open_with(const struct secret_key *k, struct slice key, struct slice sealed, struct buf *out)
+static int open_with(const struct providers *p, const struct secret_key *k, struct slice key, struct slice sealed,
+                     struct buf *out)
 {
-    size_t nonce_size = k->method == METHOD_GCM ? CIPHER_GCM_NONCE_SIZE : CIPHER_CBC_BLOCK_SIZE;
+    const size_t nonce_size = k->method == METHOD_SECRETBOX ? SECRETBOX_NONCE_SIZE
+                              : k->method == METHOD_GCM     ? CIPHER_GCM_NONCE_SIZE
+                                                            : CIPHER_CBC_BLOCK_SIZE;
     const uint8_t *nonce = (const uint8_t *)sealed.data;
     if (sealed.size < nonce_size)
         return ERR_CORRUPT;
     sealed = slice_from(sealed, nonce_size);
+    if (k->method == METHOD_SECRETBOX)
+        return secretbox_open(&p->box, buf_slice(&k->secret), nonce, sealed, out);
     return k->method == METHOD_GCM ? cipher_gcm_open(buf_slice(&k->secret), nonce, key, sealed, out)
                                    : cipher_cbc_open(buf_slice(&k->secret), nonce, sealed, out);
 }
@@ -251,8 +373,11 @@ enum opened providers_open(const struct providers *p, struct slice key, struct s
     for (size_t i = 0; r != NULL && i < r->key_count; i++) {
         const struct secret_key *k = &r->keys[i];
         struct slice prefix = slice_str(k->prefix);
-        if (k->method == METHOD_IDENTITY || !slice_has_prefix(stored, prefix) ||
-            open_with(k, key, slice_from(stored, prefix.size), out) != 0)
+        if (k->method == METHOD_IDENTITY || !slice_has_prefix(stored, prefix))
+            continue;
+        const struct slice sealed = slice_from(stored, prefix.size);
+        if ((k->kms != NULL ? kms_open(k->kms->plugin, key, sealed, out, ret_outdated)
+                            : open_with(p, k, key, sealed, out)) != 0)
             continue;
         *ret_outdated |= i != 0;
         return OPENED;

@@ -1,8 +1,10 @@
 /* Encryption at rest (--encryption-provider-config), for vault.c. The file and the stored format are Kubernetes':
- * k8s:enc:PROVIDER:v1:KEYNAME: followed by the ciphertext. The first key encrypts, and all keys decrypt. Pure. */
+ * k8s:enc:PROVIDER:v1:KEYNAME: followed by the ciphertext. The first key encrypts, and all keys decrypt. The values of
+ * a KMS provider go through kms.h; the rest is pure. */
 #ifndef APISERVER_PROVIDERS_H
 #define APISERVER_PROVIDERS_H
 
+#include "apiserver/encryption/kms.h"
 #include "common/base.h"
 #include "common/buf.h"
 #include "common/err.h"
@@ -10,12 +12,18 @@
 struct providers;
 
 #define PROVIDERS_RULES_MAX 32
-#define PROVIDERS_KEYS_MAX 64 /* of one rule, all providers together */
-#define PROVIDERS_NONCE_SIZE 16
+#define PROVIDERS_KEYS_MAX 64                     /* of one rule, all providers together */
+#define PROVIDERS_NONCE_SIZE ENVELOPE_RANDOM_SIZE /* the most that a provider needs */
 
-/* Parses the YAML. ERR_BAD_REQUEST names an invalid field or an unsupported provider (kms, secretbox). */
+/* Parses the YAML. ERR_BAD_REQUEST names an invalid field; also the error of secretbox_load. */
 int providers_parse(struct slice yaml, struct providers **ret, struct err *reterr);
 void providers_free(struct providers *p); /* accepts NULL */
+
+/* Gives each KMS provider its plugin, which must outlive `p`. Call it before any of the functions below. */
+void providers_bind(struct providers *p, struct kms *(*find)(void *arg, const struct kms_settings *s), void *arg);
+/* These two are the functions of struct store_codec. */
+const char *providers_refusal(const struct providers *p, struct slice key);
+bool providers_ready(const struct providers *p, struct slice key, struct slice stored);
 
 /* Appends the ciphertext to store under a key. False: the value is stored unencrypted. `nonce` must be random and
  * unique. */

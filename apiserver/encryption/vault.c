@@ -1,25 +1,36 @@
-/* The store codec, and the reload of its configuration file. */
+/* The store codec, its KMS plugins, and the reload of its configuration file. */
 #include "common/base.h"
 
 #include "apiserver/encryption/providers.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/kinds/kubernetes_storage.h"
+#include "common/closing.h"
 #include "common/mem.h"
-#include "common/text_file.h"
+#include "common/process/config_watch.h"
 
+#define RECOVERY_AGAIN_MS 200
 #define QUIET_MS 10000 /* minimum interval between log lines about undecryptable values */
+
+/* A plugin outlives reloads, and keeps its seeds. */
+struct plugin {
+    struct list link;
+    struct kms *kms;
+    bool is_current, is_wanted; /* by the providers in use; by the version of the file that was last read */
+};
 
 struct vault {
     struct env *env;
-    const char *file;
-    struct file_stamp stamp; /* of the file that was last read, whether it was valid or not */
+    struct config_watch file;
     struct providers *providers;
     struct store_codec codec;
-    struct timer look;
+    struct list plugins;
+    size_t plugins_closing;
     uint64_t quiet_until_ms;
     char *missed[VAULT_MISSED_MAX]; /* prefixes in the registry */
     size_t missed_count;
-    void (*again)(void *arg); /* may be NULL */
-    void *again_arg;
+    struct vault_readers readers; /* its functions may be NULL */
+    struct timer recovery;
+    struct closing close;
 };
 
 static struct slice in_arena(struct buf *b, struct arena *arena)
@@ -61,6 +72,20 @@ static void forget_missed(struct vault *v)
         mem_free(v->missed[--v->missed_count]);
 }
 
+/* kube-apiserver stores protobuf, or JSON with a final newline. An import cannot convert what is encrypted. */
+static void convert_foreign(struct slice key, struct buf *value, bool *ret_outdated)
+{
+    struct buf own = {0};
+    const struct slice text = buf_slice(value);
+    if ((slice_has_prefix(text, SLICE("k8s\0")) || slice_has_suffix(text, SLICE("\n"))) &&
+        kubernetes_stored(key, text, &own, NULL) == KUBERNETES_CHANGED) {
+        buf_reset(value);
+        buf_append_slice(value, buf_slice(&own));
+        *ret_outdated = true;
+    }
+    buf_release(&own);
+}
+
 static struct slice open_value(void *data, struct slice key, struct slice stored, struct arena *arena,
                                bool *ret_outdated)
 {
@@ -68,93 +93,194 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
     struct buf out = {0};
     uint64_t now = clock_monotonic_ms(&v->env->clock);
     enum opened opened = providers_open(v->providers, key, stored, &out, ret_outdated);
-    if (opened == OPENED)
+    if (opened == OPENED) {
+        convert_foreign(key, &out, ret_outdated);
         return in_arena(&out, arena);
+    }
     buf_release(&out);
     if (opened == OPENED_NOT)
         miss(v, key);
     if (opened == OPENED_NOT && now >= v->quiet_until_ms) {
         v->quiet_until_ms = now + QUIET_MS;
-        log_error(v->env->log, "cannot decrypt a stored value: add its key to the encryption configuration",
-                  "key=\"%.*s\" file=%s", SLICE_ARGS(key), v->file);
+        log_error(
+            v->env->log,
+            "cannot decrypt a stored value: add its key to the encryption configuration, or repair its KMS plugin",
+            "key=\"%.*s\" file=%s", SLICE_ARGS(key), v->file.file);
     }
     return stored;
 }
 
-static int load(struct vault *v, struct err *reterr)
+static const char *refusal(void *data, struct slice key)
+{
+    return providers_refusal(((const struct vault *)data)->providers, key);
+}
+
+static bool is_ready(void *data, struct slice key, struct slice stored)
+{
+    return providers_ready(((const struct vault *)data)->providers, key, stored);
+}
+
+static void recover(struct timer *t)
+{
+    struct vault *v = container_of(t, struct vault, recovery);
+    if (v->missed_count == 0 || v->readers.list_again == NULL || v->readers.list_again(v->readers.arg))
+        forget_missed(v);
+    else
+        loop_timer_start(&v->env->loop, t, RECOVERY_AGAIN_MS);
+}
+
+static void keys_changed(void *arg, bool may_recover)
+{
+    struct vault *v = arg;
+    if (may_recover)
+        recover(&v->recovery);
+    if (v->readers.resume != NULL)
+        v->readers.resume(v->readers.arg);
+}
+
+/* --- plugins --- */
+
+static struct kms *plugin_for(void *arg, const struct kms_settings *s)
+{
+    struct vault *v = arg;
+    LIST_FOR_EACH(node, &v->plugins)
+    {
+        struct plugin *p = container_of(node, struct plugin, link);
+        if (kms_reconfigure(p->kms, s)) {
+            p->is_wanted = true;
+            return p->kms;
+        }
+    }
+    struct plugin *p = NEW(struct plugin);
+    *p = (struct plugin){.kms = kms_new(v->env, s, keys_changed, v), .is_wanted = true};
+    list_push_back(&v->plugins, &p->link);
+    return p->kms;
+}
+
+static void finish_close(struct vault *v)
+{
+    if (!v->close.begun || v->plugins_closing > 0)
+        return;
+    forget_missed(v);
+    providers_free(v->providers);
+    closing_free(v->close, v);
+}
+
+static void plugin_closed(void *arg)
+{
+    struct vault *v = arg;
+    v->plugins_closing--;
+    finish_close(v);
+}
+
+/* Closes the plugins that nothing needs. With `adopts`, the wanted ones replace the current ones. */
+static void plugins_settle(struct vault *v, bool adopts)
+{
+    LIST_FOR_EACH(node, &v->plugins)
+    {
+        struct plugin *p = container_of(node, struct plugin, link);
+        const bool was_wanted = p->is_wanted;
+        p->is_current = adopts ? was_wanted : p->is_current;
+        p->is_wanted = false;
+        if (p->is_current || was_wanted)
+            continue;
+        v->plugins_closing++;
+        kms_close(p->kms, plugin_closed);
+        list_remove(&p->link);
+        mem_free(p);
+    }
+}
+
+/* Of the current plugins, or else of those that the file adds. */
+static bool are_healthy(const struct vault *v, bool current)
+{
+    for (const struct list *node = v->plugins.next; node != &v->plugins; node = node->next) {
+        const struct plugin *p = container_of(node, struct plugin, link);
+        if ((current ? p->is_current : p->is_wanted && !p->is_current) && !kms_healthy(p->kms))
+            return false;
+    }
+    return true;
+}
+
+bool vault_has_kms(const struct vault *v) { return v != NULL && v->codec.ready != NULL; }
+bool vault_healthy(const struct vault *v) { return v == NULL || are_healthy(v, true); }
+
+/* --- the file --- */
+
+static int read_file(const char *file, struct providers **ret, struct err *reterr)
 {
     struct buf text = {0};
-    struct providers *fresh = NULL;
-    v->stamp = file_stamp(v->file); /* before the read, so that a concurrent change causes another reload */
-    int code = text_file_read(v->file, &text, reterr);
-    if (code == 0 && (code = providers_parse(buf_slice(&text), &fresh, reterr)) != 0)
-        (void)err_wrap(reterr, code, "%s", v->file); /* returns the same code */
+    int code = text_file_read(file, &text, reterr);
+    if (code == 0 && (code = providers_parse(buf_slice(&text), ret, reterr)) != 0)
+        (void)err_wrap(reterr, code, "%s", file); /* returns the same code */
     if (text.data != NULL)
         explicit_bzero(text.data, text.size);
     buf_release(&text);
-    if (code == 0) {
-        providers_free(v->providers);
-        v->providers = fresh;
-    }
-    if (code == 0 && v->missed_count > 0) {
-        forget_missed(v);
-        if (v->again != NULL)
-            v->again(v->again_arg);
-    }
     return code;
 }
 
-static void look(struct timer *t)
+static int load(struct config_watch *w, struct err *reterr)
 {
-    struct vault *v = container_of(t, struct vault, look);
-    struct err why;
-    loop_timer_start(&v->env->loop, &v->look, VAULT_LOOK_MS);
-    if (file_stamp_same(v->stamp, file_stamp(v->file)))
-        return;
-    if (load(v, &why) == 0)
-        log_info(v->env->log, "reloaded the encryption configuration", "file=%s", v->file);
-    else
-        log_error(v->env->log, "cannot reload the encryption configuration; the previous keys stay in use",
-                  "why=\"%s\"", why.message);
+    struct vault *v = container_of(w, struct vault, file);
+    struct providers *fresh = NULL;
+    int code = read_file(w->file, &fresh, reterr);
+    if (code == 0)
+        providers_bind(fresh, plugin_for, v);
+    if (code == 0 && v->providers != NULL && !are_healthy(v, false))
+        code = CONFIG_WATCH_LATER; /* the plugin logs its failures */
+    plugins_settle(v, code == 0);
+    providers_free(code == 0 ? v->providers : fresh);
+    if (code != 0)
+        return code;
+    v->providers = fresh;
+    v->codec.refusal = list_empty(&v->plugins) ? NULL : refusal;
+    v->codec.ready = list_empty(&v->plugins) ? NULL : is_ready;
+    keys_changed(v, true);
+    return 0;
 }
 
 int vault_new(struct env *env, const char *file, bool reloads, struct vault **ret, struct err *reterr)
 {
     struct vault *v = NEW(struct vault);
-    *v = (struct vault){.env = env, .file = file, .codec = {seal, open_value, v}};
-    timer_init(&v->look, look);
-    int code = load(v, reterr);
+    *v = (struct vault){.env = env,
+                        .file = {.file = file, .topic = "encryption", .stamp = file_stamp(file), .reload = load},
+                        .codec = {.seal = seal, .open = open_value, .data = v}};
+    list_init(&v->plugins);
+    timer_init(&v->recovery, recover);
+    const int code = load(&v->file, reterr);
     if (code != 0) {
-        vault_free(v);
+        mem_free(v);
         return code;
     }
     if (reloads)
-        loop_timer_start(&env->loop, &v->look, VAULT_LOOK_MS);
+        config_watch_start(&v->file, env);
     *ret = v;
     return 0;
 }
 
-void vault_on_keys(struct vault *v, void (*again)(void *arg), void *arg)
+void vault_on_keys(struct vault *v, const struct vault_readers *readers)
 {
-    if (v == NULL)
-        return;
-    v->again = again;
-    v->again_arg = arg;
+    if (v != NULL)
+        v->readers = *readers;
+}
+
+void vault_metrics(struct vault *v, struct metrics *m)
+{
+    if (v != NULL)
+        v->file.metrics = m;
 }
 
 const struct store_codec *vault_codec(const struct vault *v) { return v == NULL ? NULL : &v->codec; }
 
-void vault_stop(struct vault *v)
+void vault_close(struct vault *v, void (*closed)(void *arg), void *arg)
 {
-    if (v != NULL)
-        loop_timer_stop(&v->env->loop, &v->look);
-}
-
-void vault_free(struct vault *v)
-{
-    if (v == NULL)
+    if (v == NULL) {
+        closed(arg);
         return;
-    forget_missed(v);
-    providers_free(v->providers);
-    mem_free(v);
+    }
+    closing_begin(&v->close, closed, arg);
+    config_watch_stop(&v->file);
+    loop_timer_stop(&v->env->loop, &v->recovery);
+    plugins_settle(v, true); /* none is wanted */
+    finish_close(v);
 }

@@ -6,23 +6,32 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/err.h"
+#include "common/metrics.h"
 #include "raftstore/api/client.h"
 
 struct vault;
 
-#define VAULT_LOOK_MS 1000
 #define VAULT_MISSED_MAX 16 /* prefixes; with more of them all count as missed */
 
 /* `file` is borrowed. With `reloads`, it is watched for changes. An invalid new version is logged, and the old keys
- * stay in use. */
+ * stay in use. They also stay until the KMS plugins that a new version adds are healthy. */
 int vault_new(struct env *env, const char *file, bool reloads, struct vault **ret, struct err *reterr);
-/* Calls `again` when the keys change after a value failed to decrypt, so that caches can list again. */
-void vault_on_keys(struct vault *v, void (*again)(void *arg), void *arg); /* accepts NULL */
+struct vault_readers {
+    /* The keys have changed after a value failed to decrypt, so caches must list again. False: that is not possible
+     * yet; the kinds then stay missed, and the call is repeated. */
+    bool (*list_again)(void *arg);
+    void (*resume)(void *arg); /* the codec's `ready` may have become true */
+    void *arg;
+};
+void vault_on_keys(struct vault *v, const struct vault_readers *readers); /* accepts a NULL `v` */
+void vault_metrics(struct vault *v, struct metrics *m);                   /* NULL `m` unregisters; accepts NULL */
+bool vault_has_kms(const struct vault *v);                                /* false for NULL */
+bool vault_healthy(const struct vault *v);                                /* all KMS plugins are; true for NULL */
 /* True if a value below /registry/PREFIX/ failed to decrypt with the current keys. The cache of that resource is
  * then incomplete. */
 bool vault_misses(const struct vault *v, const char *prefix); /* false for NULL */
 const struct store_codec *vault_codec(const struct vault *v); /* NULL for NULL */
-void vault_stop(struct vault *v);                             /* stops watching the file; accepts NULL */
-void vault_free(struct vault *v);                             /* after the store's client; accepts NULL */
+/* After the store's client has closed. Frees the vault, and then calls `closed`. Accepts NULL. */
+void vault_close(struct vault *v, void (*closed)(void *arg), void *arg);
 
 #endif

@@ -135,22 +135,38 @@ static void receive_frame(struct store_client *c, struct slice payload)
 
 static bool connected(const struct store_client *c) { return c->state == CLIENT_GREETING || c->state == CLIENT_READY; }
 
-static void on_read(struct net_conn *net, struct slice bytes)
+static void receive_frames(struct store_client *c)
 {
-    struct store_client *c = container_of(net, struct store_client, net);
-    struct slice payload;
+    struct slice payload, rest = buf_slice(&c->in), after = rest;
     struct err err;
     int rv = 0;
-    c->heard_ms = now_ms(c);
-    buf_append_slice(&c->in, bytes);
-    struct slice rest = buf_slice(&c->in);
-    while (connected(c) && (rv = frame_next(&rest, STORE_ANSWER_BYTES_MAX + STORE_PART_BYTES, &payload, &err)) == 1)
+    while (connected(c) && (rv = frame_next(&after, STORE_ANSWER_BYTES_MAX + STORE_PART_BYTES, &payload, &err)) == 1) {
+        c->held = !codec_is_ready(c->codec, payload);
+        if (c->held)
+            break;
+        rest = after;
         receive_frame(c, payload);
+    }
     if (rv < 0)
         client_hang_up(c, rv, err.message);
     buf_consume(&c->in, c->in.size - rest.size);
     if (c->in.size == 0 && c->in.capacity > 4 * STORE_PART_BYTES)
         buf_release(&c->in);
+}
+
+static void on_read(struct net_conn *net, struct slice bytes)
+{
+    struct store_client *c = container_of(net, struct store_client, net);
+    c->heard_ms = now_ms(c);
+    buf_append_slice(&c->in, bytes);
+    if (!c->held)
+        receive_frames(c);
+}
+
+void store_client_resume(struct store_client *c)
+{
+    if (c->held)
+        receive_frames(c);
 }
 
 static void on_close(struct net_conn *net, const struct err *why)
@@ -162,6 +178,7 @@ static void on_close(struct net_conn *net, const struct err *why)
     c->state = CLIENT_WAITING;
     c->failures += !was_ready || c->pinned;
     buf_reset(&c->in);
+    c->held = false;
     buf_reset(&c->out);
     calls_lost(c);
     if (c->close.begun) {

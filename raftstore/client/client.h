@@ -28,6 +28,12 @@ struct store_codec {
      * *ret_outdated if the value would now be stored differently. */
     struct slice (*open)(void *data, struct slice key, struct slice stored, struct arena *arena, bool *ret_outdated);
     void *data;
+    /* May be NULL. Returns why `seal` cannot be called for `key` now, or NULL. The transaction is then not sent, and
+     * fails with ERR_INTERNAL. */
+    const char *(*refusal)(void *data, struct slice key);
+    /* May be NULL, and may change. False: `open` needs something that is on its way. The client then holds back this
+     * response and all later ones until store_client_resume, so their order stays. The codec must limit that time. */
+    bool (*ready)(void *data, struct slice key, struct slice stored);
 };
 
 struct store_client_options {
@@ -48,6 +54,8 @@ struct store_client_options {
 struct store_client *store_client_new(struct env *env, const struct store_client_options *o);
 /* Completes every call with ERR_CANCELED and closes every watch. Then calls `closed` and frees the client. */
 void store_client_close(struct store_client *c, void (*closed)(void *arg), void *arg);
+/* Asks the codec's `ready` again. Must not be called from a callback of the client. */
+void store_client_resume(struct store_client *c);
 /* Appends the store's cluster ID in hex digits. They are zeros until a member has responded. */
 void store_client_print_cluster(const struct store_client *c, struct buf *out);
 

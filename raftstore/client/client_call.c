@@ -176,14 +176,20 @@ static void call_enter(struct client_call *k)
     list_push_back(&c->calls, &k->link);
 }
 
+static void call_count(struct client_call *k)
+{
+    k->call->impl = k;
+    k->call->arena = (struct arena){0};
+    k->call->outdated = false;
+    k->client->call_count++;
+}
+
 /* Takes a call whose body is encoded. */
 static void call_start(struct client_call *k, unsigned timeout_ms)
 {
     struct store_client *c = k->client;
-    k->call->impl = k;
-    k->call->arena = (struct arena){0};
-    k->call->outdated = false;
-    if (++c->call_count > c->calls_max) {
+    call_count(k);
+    if (c->call_count > c->calls_max) {
         call_end_later(k, ERR_BUSY, "this client has too many calls in flight");
         return;
     }
@@ -210,6 +216,12 @@ void store_range(struct store_client *c, struct store_call *call, const struct k
 void store_txn(struct store_client *c, struct store_call *call, const struct kv_txn *txn, unsigned timeout_ms)
 {
     struct client_call *k = call_new(c, call, STORE_WRITE);
+    const char *refusal = codec_refusal(c->codec, txn);
+    if (refusal != NULL) {
+        call_count(k);
+        call_end_later(k, ERR_INTERNAL, refusal);
+        return;
+    }
     struct arena made = {0};
     struct kv_txn sealed = codec_seal(c, txn, &made);
     k->kind = COMMAND_TXN;
@@ -437,7 +449,7 @@ static void give_part(struct client_call *k, struct unpack *u)
     for (size_t i = 0; i < n && !u->bad; i++) {
         kv_decode(u, &kvs[i]);
         if (!u->bad)
-            codec_open(k->client, &kvs[i], &made, &k->call->outdated);
+            codec_open(k->client->codec, &kvs[i], &made, &k->call->outdated);
     }
     k->parted = true;
     if (!u->bad)
@@ -461,7 +473,7 @@ void call_part(struct store_client *c, struct unpack *u, struct slice payload)
             struct kv kv;
             kv_decode(&own, &kv);
             if (!own.bad)
-                codec_open(c, &kv, &k->call->arena, &k->call->outdated);
+                codec_open(c->codec, &kv, &k->call->arena, &k->call->outdated);
             add_kvs(k, &kv, 1);
         }
         *u = own;
@@ -475,7 +487,7 @@ static bool decode_range(struct client_call *k, struct unpack *u)
     struct kv_range_result *r = &k->call->range;
     if (!range_result_decode(u, &k->call->arena, r))
         return false;
-    codec_open_range(k->client, r, &k->call->arena, &k->call->outdated);
+    codec_open_range(k->client->codec, r, &k->call->arena, &k->call->outdated);
     if (k->kv_count == 0)
         return true;
     add_kvs(k, r->kvs, r->kv_count);
@@ -488,7 +500,7 @@ static bool decode_txn(struct client_call *k, struct unpack *u)
 {
     if (!txn_result_decode(u, &k->call->arena, &k->call->txn))
         return false;
-    codec_open_txn(k->client, &k->call->txn, &k->call->arena, &k->call->outdated);
+    codec_open_txn(k->client->codec, &k->call->txn, &k->call->arena, &k->call->outdated);
     return true;
 }
 

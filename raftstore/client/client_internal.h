@@ -72,6 +72,7 @@ struct store_client {
     enum client_state state;
     struct net_conn net;
     struct buf in, out;
+    bool held; /* the first frame of `in` waits for the codec */
     uint64_t heard_ms, ping;
     struct timer retry, tick;
     struct deferred flush, end;
@@ -102,10 +103,12 @@ void calls_refuse_all(struct store_client *c, const struct err *why); /* it is n
 void calls_run_ended(struct store_client *c);
 
 /* client_codec.c: nothing without a codec. `arena` gets what is made. */
-void codec_open(const struct store_client *c, struct kv *kv, struct arena *arena, bool *ret_outdated);
-void codec_open_range(const struct store_client *c, struct kv_range_result *r, struct arena *arena, bool *ret_outdated);
-void codec_open_txn(const struct store_client *c, struct kv_txn_result *r, struct arena *arena, bool *ret_outdated);
+void codec_open(const struct store_codec *codec, struct kv *kv, struct arena *arena, bool *ret_outdated);
+void codec_open_range(const struct store_codec *codec, struct kv_range_result *r, struct arena *arena, bool *ret_outdated);
+void codec_open_txn(const struct store_codec *codec, struct kv_txn_result *r, struct arena *arena, bool *ret_outdated);
 struct kv_txn codec_seal(const struct store_client *c, const struct kv_txn *txn, struct arena *arena);
+const char *codec_refusal(const struct store_codec *codec, const struct kv_txn *txn); /* NULL: it can be sealed */
+bool codec_is_ready(const struct store_codec *codec, struct slice payload);           /* for all values of a frame */
 
 /* client_watch.c */
 void watches_ready(struct store_client *c);

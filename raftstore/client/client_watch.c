@@ -183,9 +183,9 @@ static bool receive_events(struct client_watch *w, struct unpack *u)
         bool outdated = false; /* who watches writes nothing */
         event_decode(&own, &event);
         if (!own.bad && !event.is_delete)
-            codec_open(w->client, &event.kv, &w->arena, &outdated);
+            codec_open(w->client->codec, &event.kv, &w->arena, &outdated);
         if (!own.bad && event.has_prev)
-            codec_open(w->client, &event.prev, &w->arena, &outdated);
+            codec_open(w->client->codec, &event.prev, &w->arena, &outdated);
         add_event(w, event);
     }
     if (!unpack_done(&own))

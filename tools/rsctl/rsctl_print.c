@@ -43,7 +43,7 @@ static bool print_encrypted(struct rsctl *r, struct slice value)
         return false;
     for (int i = 0; i < 5; i++)
         (void)slice_cut(&rest, ':'); /* its parts are counted only */
-    buf_printf(&r->out, "%.*s (encrypted: %zu bytes that apiservers with this key can read)", (int)(value.size - rest.size),
+    buf_printf(&r->out, "%.*s (encrypted: %zu bytes that rsctl cannot show; read the object with kubectl)", (int)(value.size - rest.size),
                value.data, rest.size);
     return true;
 }

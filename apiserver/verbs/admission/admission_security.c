@@ -2,6 +2,7 @@
  * configuration gives the defaults and the exemptions. */
 #include "common/base.h"
 
+#include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/verbs/admission/pod_security.h"

@@ -1449,7 +1449,7 @@ static bool four_events(void *arg) { return ((struct plain *)arg)->events >= 4; 
 /* Whoever has a codec sees plain values on every way, and the store has the others. */
 static void codec(void **state)
 {
-    static const struct store_codec marks = {mark, unmark, NULL};
+    static const struct store_codec marks = {.seal = mark, .open = unmark};
     struct cluster *k = *state;
     struct store_client *plain = client_of(k, 0, 1), *c = client_of(k, 1, 1);
     struct plain p = {.call.call = {.done = plain_range}};

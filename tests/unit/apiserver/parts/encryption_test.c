@@ -5,7 +5,7 @@
 #include "apiserver/encryption/providers.h"
 #include "apiserver/encryption/vault.h"
 #include "common/crypto/cipher.h"
-#include "common/text_file.h"
+#include "common/process/config_watch.h"
 #include "tests/support/api/direct_store.h"
 
 #include <stdio.h>
@@ -16,6 +16,8 @@
 #define KEY2 "{name: two, secret: ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=}"
 #define GCM(keys) "{aesgcm: {keys: [" keys "]}}"
 #define CBC(keys) "{aescbc: {keys: [" keys "]}}"
+#define BOX(keys) "{secretbox: {keys: [" keys "]}}"
+#define FIRST "resources[0].providers[0]"
 #define SECRETS(providers) HEAD "- {resources: [secrets], providers: [" providers "]}\n"
 
 static const uint8_t nonce[PROVIDERS_NONCE_SIZE] = "0123456789abcde";
@@ -36,17 +38,25 @@ static void test_configuration(void **state)
     } bad[] = {
         {"{}", "the file must be an EncryptionConfiguration of apiserver.config.k8s.io/v1"},
         {HEAD, "resources: 1 to 32"},
-        {HEAD "- {resources: [secrets]}", "resources: each entry needs providers and 1 to 256 resources"},
+        {HEAD "- {resources: [secrets]}", "resources[0].resources: each entry needs providers and 1 to 256 resources"},
         {HEAD "- {resources: [secret], providers: [{identity: {}}]}",
-         "resources: the core group has no resource \"secret\""},
-        {SECRETS("{kms: {name: x}}"), "providers: kms is not supported; use aesgcm, aescbc or identity"},
-        {SECRETS("{secretbox: {keys: []}}"), "providers: secretbox is not supported; use aesgcm, aescbc or identity"},
-        {SECRETS("{}"), "providers: each entry must be exactly one of aesgcm, aescbc and identity"},
-        {SECRETS("{aesgcm: {keys: []}}"), "aesgcm: keys is missing or empty"},
+         "resources[0].resources: the core group has no resource \"secret\""},
+        {SECRETS("{kms: {name: x}}"),
+         FIRST ".kms.apiVersion: must be v2: KMS v1, which is the default, is not supported"},
+        {SECRETS("{kms: {apiVersion: v2, name: x}}"), FIRST ".kms.endpoint: Required value"},
+        {SECRETS("{kms: {apiVersion: v2, cachesize: 5}}"),
+         FIRST ".kms.cachesize: is not supported: it belongs to KMS v1"},
+        {SECRETS("{kms: {apiVersion: v2, name: x, endpoint: /a}}"),
+         FIRST ".kms.endpoint: must be unix:///PATH with a path of at most 107 bytes"},
+        {SECRETS("{secretbox: {keys: [{name: a, secret: MDEyMzQ1Njc4OWFiY2RlZg==}]}}"),
+         FIRST ".secretbox.keys[0].secret: must be 32 bytes in base64"},
+        {SECRETS("{}"), FIRST ": must be exactly one of aesgcm, aescbc, secretbox, kms and identity"},
+        {SECRETS("{aesgcm: {keys: []}}"), FIRST ".aesgcm.keys: Required value"},
         {SECRETS(GCM("{name: a, secret: c2hvcnQ=}")),
-         "aesgcm: the secret of key a must be 16, 24 or 32 bytes in base64"},
-        {SECRETS(GCM("{name: 'a:b', secret: c2hvcnQ=}")), "aesgcm: a key needs a name without ':'"},
-        {SECRETS(GCM(KEY1 ", " KEY1)), "aesgcm: duplicate key name one"},
+         FIRST ".aesgcm.keys[0].secret: must be 16, 24 or 32 bytes in base64"},
+        {SECRETS(GCM("{name: 'a:b', secret: c2hvcnQ=}")),
+         FIRST ".aesgcm.keys[0].name: must be a string without ':' that is not empty"},
+        {SECRETS(GCM(KEY1 ", " KEY1)), FIRST ".aesgcm.keys[1].name: Duplicate value"},
     };
     (void)state;
     for (size_t i = 0; i < ARRAY_LEN(bad); i++) {
@@ -111,6 +121,9 @@ static void test_rotation(void **state)
         {GCM(KEY2), GCM(KEY1), OPENED_NOT, false},
         {GCM(KEY1), "{identity: {}}", OPENED_NOT, false},
         {GCM(KEY1), "{identity: {}}, " GCM(KEY1), OPENED, true},
+        {BOX(KEY1), BOX(KEY1), OPENED, false},
+        {BOX(KEY1), GCM(KEY1) ", " BOX(KEY1), OPENED, true},
+        {BOX(KEY1), BOX("{name: one, secret: ZmVkY2JhOTg3NjU0MzIxMGZlZGNiYTk4NzY1NDMyMTA=}"), OPENED_NOT, false},
         {CBC(KEY1), CBC(KEY1), OPENED, false},
         {CBC(KEY1), GCM(KEY1) ", " CBC(KEY1), OPENED, true},
         {CBC(KEY1), GCM(KEY1), OPENED_NOT, false},
@@ -193,7 +206,34 @@ static void test_known_answers(void **state)
     buf_release(&out);
 }
 
-static void count(void *arg) { ++*(int *)arg; }
+/* No prefix of an envelope and no changed bit of its data opens, and neither does another key of the store. */
+static void test_envelope(void **state)
+{
+    const struct slice key = SLICE("/registry/secrets/default/a"), seed = SLICE("0123456789abcdef0123456789abcdef");
+    struct buf trailer = {0}, stored = {0}, out = {0};
+    struct envelope e;
+    (void)state;
+    assert_true(envelope_trailer(SLICE("\x0a\x01w\x12\x01k"), &trailer));
+    envelope_seal(buf_slice(&trailer), seed, nonce, key, SLICE("{}"), &stored);
+    for (size_t size = 0; size < stored.size; size++)
+        assert_true(!envelope_read(slice_of(stored.data, size), &e) || envelope_open(&e, seed, key, &out) != 0);
+    for (size_t i = 0; i < stored.size - trailer.size; i++) {
+        stored.data[i] ^= 1;
+        assert_true(!envelope_read(buf_slice(&stored), &e) || envelope_open(&e, seed, key, &out) != 0);
+        stored.data[i] ^= 1;
+    }
+    assert_true(envelope_read(buf_slice(&stored), &e));
+    assert_int_equal(envelope_open(&e, seed, SLICE("/registry/secrets/default/b"), &out), ERR_CORRUPT);
+    assert_int_equal(envelope_open(&e, SLICE("short"), key, &out), ERR_CORRUPT);
+    assert_ok(envelope_open(&e, seed, key, &out));
+    assert_true(slice_is(buf_slice(&out), "{}"));
+    buf_release(&trailer);
+    buf_release(&stored);
+    buf_release(&out);
+}
+
+/* The caches are not ready for the first call. */
+static bool count(void *arg) { return ++*(int *)arg > 1; }
 
 static void write_file(const char *name, const char *text)
 {
@@ -230,7 +270,7 @@ static void test_file_changes(void **state)
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         bool outdated = false;
         write_file(name, steps[i].text);
-        direct_run_ms(&d, VAULT_LOOK_MS + 1);
+        direct_run_ms(&d, CONFIG_WATCH_MS + 2);
         assert_true(slice_has_prefix(codec->seal(codec->data, key, value, &arena), slice_str(steps[i].writes)));
         assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), value));
         assert_true(outdated);
@@ -238,18 +278,18 @@ static void test_file_changes(void **state)
     /* A key that is missed, and comes back. */
     bool outdated = false;
     int times = 0;
-    vault_on_keys(v, count, &times);
+    vault_on_keys(v, &(struct vault_readers){.list_again = count, .arg = &times});
     write_file(name, SECRETS(GCM(KEY2)));
-    direct_run_ms(&d, VAULT_LOOK_MS + 1);
+    direct_run_ms(&d, CONFIG_WATCH_MS + 2);
     assert_false(vault_misses(v, "secrets"));
     assert_true(slice_equal(codec->open(codec->data, key, first, &arena, &outdated), first));
     assert_true(vault_misses(v, "secrets") && !vault_misses(v, "pods") && times == 0);
     write_file(name, SECRETS(GCM(KEY2 ", " KEY1)));
-    direct_run_ms(&d, VAULT_LOOK_MS + 1);
-    assert_true(!vault_misses(v, "secrets") && times == 1);
+    direct_run_ms(&d, CONFIG_WATCH_MS + 2);
+    direct_run_ms(&d, 1000);
+    assert_true(!vault_misses(v, "secrets") && times == 2);
     assert_int_equal(unlink(name), 0);
-    vault_stop(v);
-    vault_free(v);
+    vault_close(v, NULL, NULL);
     arena_clear(&arena);
     direct_release(&d);
 }
@@ -258,6 +298,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_configuration), cmocka_unit_test(test_which),
                                        cmocka_unit_test(test_rotation),      cmocka_unit_test(test_tampering),
-                                       cmocka_unit_test(test_known_answers), cmocka_unit_test(test_file_changes)};
+                                       cmocka_unit_test(test_known_answers), cmocka_unit_test(test_file_changes),
+                                       cmocka_unit_test(test_envelope)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
