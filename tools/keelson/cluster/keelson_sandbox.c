@@ -12,10 +12,10 @@
 #include <unistd.h>
 
 #include "common/encoding/json.h"
+#include "common/kube/config_file.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/uv/uv_confine.h"
-#include "common/encoding/yaml.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -110,34 +110,66 @@ static const char *copy_file(struct copier *k, const char *path)
     return copy;
 }
 
-/* A webhook's kubeconfig names more files, relative to itself. */
-static const char *copy_kubeconfig(struct copier *k, const char *path)
+/* A place in a configuration file that names another file, relative to itself. A table ends with an empty row. */
+struct reference {
+    const char *list;                /* in whose elements it is; NULL: the file's root */
+    const char *object, *member;     /* the path of its object, which may be NULL, and its name there */
+    const struct reference *further; /* in the named file; NULL: none */
+};
+
+static const struct reference in_kubeconfig[] = {{"clusters", "cluster", "certificate-authority", NULL},
+                                                 {"users", "user", "client-certificate", NULL},
+                                                 {"users", "user", "client-key", NULL},
+                                                 {"users", "user", "tokenFile", NULL},
+                                                 {0}};
+static const struct reference in_authorization[] = {
+    {"authorizers", "webhook.connectionInfo", "kubeConfigFile", in_kubeconfig}, {0}};
+static const struct reference in_plugin[] = {{NULL, NULL, "kubeConfigFile", in_kubeconfig}, {0}};
+static const struct reference in_admission[] = {
+    {"plugins", NULL, "path", in_plugin}, {"plugins", "configuration", "kubeConfigFile", in_kubeconfig}, {0}};
+
+static const char *copy_config(struct copier *k, const char *path, const struct reference *references);
+
+static void copy_reference(struct copier *k, struct json_doc *d, const char *path, struct json *parent,
+                           const struct reference *r)
 {
-    static const char *const files[][3] = {{"clusters", "cluster", "certificate-authority"},
-                                           {"users", "user", "client-certificate"},
-                                           {"users", "user", "client-key"},
-                                           {"users", "user", "tokenFile"}};
-    const struct slice directory = slice_of(path, (size_t)(strrchr(path, '/') - path));
-    struct buf yaml = {0}, text = {0};
+    struct json *object = r->object == NULL ? parent : json_at(parent, r->object);
+    const struct slice file = json_string(json_get(object, r->member));
+    if (file.size > 0)
+        json_set_str(d, object, r->member, copy_config(k, config_path(d, path, file), r->further));
+}
+
+/* The copy names the copies of the files that it refers to. */
+static const char *copy_config(struct copier *k, const char *path, const struct reference *references)
+{
+    if (references == NULL)
+        return copy_file(k, path);
+    struct buf text = {0};
     struct json_doc *d = json_doc_new();
     struct json *config = NULL;
-    const bool parses = read_input(k, path, &yaml) && yaml_to_json(buf_slice(&yaml), &text, NULL) == 0 &&
-                        json_parse(d, buf_slice(&text), &config, NULL) == 0;
-    for (size_t n = 0; parses && n < ARRAY_LEN(files); n++)
-        for (struct json_iterator i = json_iterate(json_get(config, files[n][0])); json_next(&i);) {
-            struct json *entry = json_get(i.value, files[n][1]);
-            const struct slice file = json_string(json_get(entry, files[n][2]));
-            if (file.size > 0)
-                json_set_str(d, entry, files[n][2], copy_file(k, absolute(k, directory, file.data)));
-        }
-    buf_reset(&yaml);
+    const bool parses = read_input(k, path, &text) && config_file_parse(d, buf_slice(&text), &config, NULL) == 0;
+    for (const struct reference *r = references; parses && r->member != NULL; r++) {
+        if (r->list == NULL)
+            copy_reference(k, d, path, config, r);
+        for (struct json_iterator i = json_iterate(r->list == NULL ? NULL : json_get(config, r->list)); json_next(&i);)
+            copy_reference(k, d, path, i.value, r);
+    }
+    buf_reset(&text);
     if (parses)
-        json_print(config, &yaml);
-    const char *copy = parses ? put_copy(k, path, buf_slice(&yaml)) : copy_file(k, path);
+        json_print(config, &text);
+    const char *copy = parses ? put_copy(k, path, buf_slice(&text)) : copy_file(k, path);
     json_doc_free(d);
-    buf_release(&yaml);
     buf_release(&text);
     return copy;
+}
+
+static const struct reference *references_of(struct slice flag)
+{
+    if (slice_is(flag, "--authorization-config"))
+        return in_authorization;
+    if (slice_is(flag, "--admission-control-config-file"))
+        return in_admission;
+    return slice_has_suffix(flag, SLICE("webhook-config-file")) ? in_kubeconfig : NULL;
 }
 
 static const char *learned_path(struct copier *k)
@@ -153,8 +185,7 @@ static const char *copy_value(struct copier *k, struct slice flag, const char *v
     if (value[0] == '-' || strpbrk(value, "/.") == NULL)
         return value;
     const char *path = absolute(k, slice_str(k->c->directory), value);
-    const bool kubeconfig = flag.size > 0 && memmem(flag.data, flag.size, "webhook-config-file", 19) != NULL;
-    const char *copy = kubeconfig ? copy_kubeconfig(k, path) : copy_file(k, path);
+    const char *copy = copy_config(k, path, references_of(flag));
     return copy == path ? value : copy;
 }
 

@@ -57,6 +57,8 @@ static const struct flag_mapping api_flags[] = {
     {"kubelet-client-key", "kubelet-key", "private key of --kubelet-client-certificate", false},
     {"authorization-mode", "authorization-mode", "list of authorizers: Node, RBAC, Webhook, AlwaysAllow, AlwaysDeny",
      true},
+    {"authorization-config", "authorization-config", "file with an AuthorizationConfiguration", false},
+    {"admission-control-config-file", "admission-control-config-file", "file with an AdmissionConfiguration", false},
     {"authorization-webhook-config-file", "authorization-webhook-config-file",
      "kubeconfig of the authorization webhook", false},
     {"authorization-webhook-version", "authorization-webhook-version", "version of SubjectAccessReview: v1 or v1beta1",
