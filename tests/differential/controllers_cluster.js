@@ -28,7 +28,7 @@ const kinds = new Map([
   ...group('discovery.k8s.io/v1', 'EndpointSlice'),
   ...group('policy/v1', 'PodDisruptionBudget'),
   ...group('rbac.authorization.k8s.io/v1', 'ClusterRole', false),
-  ...group('storage.k8s.io/v1', 'VolumeAttachment', false),
+  ...group('storage.k8s.io/v1', 'VolumeAttachment VolumeAttributesClass', false),
 ]);
 const watched = [...kinds.keys()];
 // No controller writes these.

@@ -24,7 +24,7 @@ const TIMER = 180 * TICKS_A_SECOND; // the longest wait for a timer: a silent no
 const STEP = 400 * TICKS_A_SECOND;
 const STALLED_MS = 300000;
 
-const clusters = [new Cluster(servers[0], 40000), new Cluster(servers[1], 12000)]; // about a third of each one's grace period
+const clusters = [new Cluster(servers[0], 40000), new Cluster(servers[1], 16000)]; // about a third of each one's grace period
 
 const clock = new EventEmitter().setMaxListeners(0);
 let now = 0;

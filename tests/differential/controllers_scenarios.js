@@ -24,6 +24,7 @@ const volume = (name, storage, spec) =>
       ...spec,
     },
   });
+const gold = { volumeAttributesClassName: '@-gold' };
 const manualClass = more => s.storageClass({ provisioner: 'absent.example.com', ...more });
 const indexed = (n, spec) => ({ completionMode: 'Indexed', completions: n, parallelism: n, ...spec });
 const ignoresDisruptions = {
@@ -115,6 +116,7 @@ const scenarios = {
   ],
   'deployment: pods are refused': [create(s.quota({ pods: '1' })), create(workload('Deployment', { replicas: 2 })), edit('Deployment', { replicas: 1 })],
   'deployment: its set is refused': [create(s.quota({ 'count/replicasets.apps': '0' })), create(workload('Deployment')), remove('ResourceQuota', 'q')],
+  'deployment: terminating replicas': [create(workload('Deployment', { replicas: 2 })), pods.deleteSlowly(), setImage('Deployment', 'two'), release],
   'deployment: paused from the start': [create(workload('Deployment', { paused: true })), edit('Deployment', { paused: false })],
   'deployment: recreate waits': [
     create(workload('Deployment', { strategy: { type: 'Recreate' } })),
@@ -239,6 +241,17 @@ const scenarios = {
   'endpoints: headless without ports': [create(pod('p'), s.service({ clusterIP: 'None', ports: [] })), edit('Service', { selector: { app: 'other' } })],
   'endpoints: a terminating Service': [create(s.service(), pod('p')), together(hold('Service', 'w'), remove('Service', 'w')), pods.unready(), release],
   'endpoints: zones': [create(s.service({ trafficDistribution: 'PreferClose' }), pod('p')), edit('Service', { trafficDistribution: null })],
+  'endpoints: the same zone and node': [
+    create(s.service({ trafficDistribution: 'PreferSameNode' }), pod('p')),
+    edit('Service', { trafficDistribution: 'PreferSameZone' }),
+    edit('Service', { trafficDistribution: 'PreferSameNode' }),
+    edit('Service', { trafficDistribution: null }),
+  ],
+  'endpoints: the label of their controller': [
+    create(s.service(), pod('p')),
+    patch('Endpoints', 'w', { metadata: { labels: null } }),
+    patch('Service', 'w', { metadata: { labels: { a: 'b' } } }),
+  ],
   'endpoints: mirrored': [
     create(
       manualEndpoints([{ addresses: [{ ip: '192.0.2.7', hostname: 'h' }, { ip: '2001:db8::7' }], notReadyAddresses: [{ ip: '192.0.2.8' }], ports }]),
@@ -271,6 +284,7 @@ const scenarios = {
     hold('ConfigMap', 'a'),
     awaiting(remove('Namespace', '@'), hasCondition('Namespace', 'SomeFinalizersRemain')),
   ],
+  'namespace: pods go first': [create(map('a'), pod('p')), hold('Pod', 'p'), awaiting(remove('Namespace', '@'), hasCondition('Namespace', 'ContentDeleted'))],
   'namespace: its defaults come back': [
     remove('ServiceAccount', 'default'),
     remove('ConfigMap', 'kube-root-ca.crt'),
@@ -318,6 +332,14 @@ const scenarios = {
     remove('PersistentVolume', '@-v'),
     remove('PersistentVolumeClaim', 'c'),
     pods.delete(),
+  ],
+  'volume: attributes': [
+    create(object('VolumeAttributesClass', '@-gold', { driverName: PROVISIONER, parameters: { iops: '1' } }), manualClass(), volume('plain', '1Gi')),
+    create(claim('c', gold), claim('named', { ...gold, volumeName: '@-plain' })),
+    together(remove('PersistentVolumeClaim', 'named'), create(volume('fast', '2Gi', gold))),
+    remove('VolumeAttributesClass', '@-gold'),
+    remove('PersistentVolumeClaim', 'c'),
+    awaiting(remove('PersistentVolume', '@-fast'), none('VolumeAttributesClass')),
   ],
   'volume: lost': [
     create(volume('v', '1Gi')),
