@@ -216,6 +216,7 @@ struct json *agent_runtime_images(UNUSED void *agent, struct json_doc *d, UNUSED
     return json_new_array(d);
 }
 struct json *agent_runtime_handlers(UNUSED void *agent, struct json_doc *d) { return json_new_array(d); }
+const struct runtime_features *agent_runtime_features(UNUSED void *agent) { return NULL; }
 const char *agent_runtime_image_directory(UNUSED const struct nodeagent *a) { return NULL; }
 void agent_runtime_processes(UNUSED const struct nodeagent *a, UNUSED void (*each)(void *arg, int pid),
                              UNUSED void *arg)
