@@ -163,7 +163,9 @@ static void test_reads_end_with_the_pod(void **state)
 static void test_cache_is_behind(void **state)
 {
     struct fixture *f = *state;
-    struct client pod = {.status = 0}, read = {.peer = {"system:node:n2", {"system:nodes"}, 1}};
+    struct client pod = {.status = 0}, read = {.peer = {.common_name = "system:node:n2",
+                                                        .organizations = {"system:nodes"},
+                                                        .organization_count = 1}};
     make_world(f);
     client_hand(
         f->api, &pod, "POST " NS "/pods", NULL, NULL,

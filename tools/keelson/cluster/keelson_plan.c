@@ -482,10 +482,11 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     buf_release(&generated);
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
-    if (c->strict_rules) { /* no flag, because an older release would not start with it after a rollback */
-        ASSERT(p->variable_count < KEELSON_VARIABLES_MAX);
+    /* These are no flags, because an older release would not start with them after a rollback. */
+    ASSERT(p->variable_count + 2 <= KEELSON_VARIABLES_MAX);
+    p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
+    if (c->strict_rules)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
-    }
 }
 
 static void plan_client(const struct cluster *c, const struct member *m, struct process_plan *p, const char *user,

@@ -14,7 +14,7 @@
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
-#define KEELSON_VARIABLES_MAX 7
+#define KEELSON_VARIABLES_MAX 8
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
