@@ -5,6 +5,7 @@
 
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/condition.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -76,6 +77,7 @@ static void collect(const struct view *v, struct plan *plan, const struct object
     if (!pod->ended) {
         struct json *status = json_new_object(plan->doc);
         json_set_str(plan->doc, status, "phase", "Failed");
+        condition_observe(plan->doc, status, pod); /* no node will report on this generation */
         pod_plan_disruption(v, plan, pod, status, node != NULL ? "DeletionByPodGC" : NULL, "PodGC: node no longer exists");
         plan_if_gone(plan, node, node != NULL);
     }

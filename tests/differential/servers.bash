@@ -30,7 +30,7 @@ server() { # name, command…
 }
 
 # Features that kube-apiserver 1.34 has, and that later releases enable by default.
-later_gates=$(printf '%s=true,' ContainerRestartRules DeploymentReplicaSetTerminatingReplicas DRAConsumableCapacity DRADeviceBindingConditions \
+later_gates=$(printf '%s=true,' ClearingNominatedNodeNameAfterBinding ContainerRestartRules DeploymentReplicaSetTerminatingReplicas DRAConsumableCapacity DRADeviceBindingConditions \
     DRADeviceTaints DRAExtendedResource DRAPartitionableDevices EnvFiles HostnameOverride HPAConfigurableTolerance ImageVolume \
     MutableCSINodeAllocatableCount PodTopologyLabelsAdmission RelaxedServiceNameValidation ResourceHealthStatus StrictIPCIDRValidation)
 
