@@ -68,7 +68,7 @@ static void check_accept(struct slice header, struct slice include)
     failure_release(&f);
     (void)accept_parse(header, include, true, &accepted, &f); /* any result will do */
     failure_release(&f);
-    ASSERT(!accept_only_protobuf(header, false, &accepted) || accepted.format == EVENT_PARTIAL);
+    ASSERT(!accept_protobuf(header, false, &accepted) || accepted.format == EVENT_PARTIAL);
     ASSERT(accept_aggregated(header, &version) == (version != NULL));
 }
 

@@ -423,7 +423,7 @@ static const struct row rows[] = {
 
 static const struct resource herds = {
     "herds.example.com", "/apis/example.com/v1", "herds", "example.com/v1", "Herd", true, NULL};
-static const struct resources discovered = {(const struct resource *const[]){&herds}, 1, NULL};
+static const struct resources discovered = {.discovered = (const struct resource *const[]){&herds}, .count = 1};
 
 static struct cache *(*built_in_cache)(const struct view *v, const char *resource);
 
