@@ -90,7 +90,7 @@ all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
 	@$(if $(KEELSON_CROSS),,ln -sfn release/bin build/bin)
 
-build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(FAULTS)
+build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(FAULTS)
 
 test: deps ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
 	@tests/run $(if $(T),"$(T)")
@@ -285,6 +285,10 @@ $(B)/run_cases: $(call objects,$(wildcard tests/cases/*.c)) $(B)/libcommon.a
 
 # A storage driver: tests/e2e/node/csi.sh.
 $(B)/csi-driver: $(B)/tests/csi/driver.o $(B)/tests/support/grpc_server.o $(B)/libcommon.a
+	$(if $(V),,@echo "  LD $@";) $(LINK)
+
+# A device plugin and DRA driver: tests/e2e/lib/devices.bash.
+$(B)/device-driver: $(B)/tests/devices/driver.o $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
 # What the fault scripts put under a store (jepsen/README.md). Optimised, without sanitizers: they run inside release programs.

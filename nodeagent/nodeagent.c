@@ -7,6 +7,7 @@
 #include "common/kube/version.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
+#include "nodeagent/node/agent_devices.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/forward.h"
@@ -164,7 +165,10 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                                          .user_agent = "keelson-nodeagent"};
     a->client = kube_client_new(a->env, &client);
     a->events = events_new(a->env, a->client, "kubelet", a->name);
+    a->registry = plugin_registry_new(a->env, HOST_KUBELET "/plugins_registry");
+    a->devices = agent_devices_new(a);
     struct csi_options csi = {.env = a->env,
+                              .registry = a->registry,
                               .client = a->client,
                               .node = a->name,
                               .directory = HOST_KUBELET,
@@ -173,7 +177,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                               .arg = a};
     a->csi = csi_new(&csi);
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
-                                                    .events = a->events, .csi = a->csi, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
+                                                    .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
@@ -185,6 +189,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     struct report_options *report = &a->report_options;
     *report = (struct report_options){.env = a->env, .client = a->client, .images = agent_runtime_images,
                                       .handlers = agent_runtime_handlers, .features = agent_runtime_features, .volumes_in_use = volumes_in_use, .node = node_of,
+                                      .devices = agent_devices_resources,
                                       .trouble = trouble_of, .ends = machine_ends, .pressure = pressure_of, .arg = a};
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
@@ -201,6 +206,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
         rv = runtime_recover(&a->runtime, agent_pod_found, a, reterr);
     if (rv < 0)
         return rv;
+    agent_devices_recover(a);
     char *selector = mem_printf("spec.nodeName=%s", a->name);
     struct informer_options pods = {.path = "/api/v1/pods", .field_selector = selector, .changed = on_changed,
                                     .synced = on_synced, .arg = a};
@@ -238,6 +244,7 @@ static void agent_free(struct nodeagent *a)
     MAP_RELEASE_WITH(&a->services, mem_free);
     cgroup_node_free(a->cgroups);
     static_pods_free(a->static_pods);
+    plugin_registry_free(a->registry);
     events_free(a->events);
     metrics_free(a->metrics);
     agent_runtime_free(a);
@@ -298,6 +305,8 @@ enum close_step {
     CLOSE_RECLAIM,
     CLOSE_REPORT,
     CLOSE_WORKERS,
+    CLOSE_REGISTRY,
+    CLOSE_DEVICES,
     CLOSE_CSI,
     CLOSE_RUNTIME,
     CLOSE_CLIENT,
@@ -344,6 +353,8 @@ static void close_next(void *arg)
         close_next(a);
         break;
     }
+    case CLOSE_REGISTRY: plugin_registry_close(a->registry, close_next, a); break;
+    case CLOSE_DEVICES: devices_close(a->devices, close_next, a); break;
     case CLOSE_CSI: csi_close(a->csi, close_next, a); break;
     case CLOSE_RUNTIME: agent_runtime_close(a, close_next); break;
     case CLOSE_CLIENT: kube_client_close(a->client, close_next, a); break;

@@ -52,8 +52,11 @@ struct uv_listener {
     struct uv_net *net;
     struct net_listener *listener;
     struct tls *tls;
-    bool patient;
-    uv_tcp_t tcp;
+    bool patient, is_local;
+    union {
+        uv_tcp_t tcp;
+        uv_pipe_t local; /* of "unix:" addresses */
+    };
 };
 
 /* One connection. Bytes to send gather in `next` for a loop turn, then move to `sending` while the kernel takes them. */
@@ -521,7 +524,7 @@ static void accept_one(uv_stream_t *stream, int status)
         tell_refusal(l->net, status);
     if (status != 0)
         return; /* the next one may succeed */
-    struct uv_conn *u = conn_new(l->net, l->tls, TLS_SERVER, NULL, false);
+    struct uv_conn *u = conn_new(l->net, l->tls, TLS_SERVER, NULL, l->is_local);
     u->patient = l->patient;
     u->accepted = true;
     struct net_conn *c = uv_accept(stream, (uv_stream_t *)&u->tcp) == 0 ? l->listener->on_accept(l->listener) : NULL;
@@ -591,10 +594,34 @@ static void listener_freed(uv_handle_t *handle)
         listener->on_close(listener);
 }
 
+/* The socket file must not exist. libuv removes it when the listener closes. */
+static int listen_local(struct uv_net *net, struct net_listener *listener, const char *path, struct err *reterr)
+{
+    if (strlen(path) >= sizeof ((struct sockaddr_un *)NULL)->sun_path) /* libuv would cut it */
+        return err_set(reterr, ERR_BAD_REQUEST, "socket path %s is too long", path);
+    struct uv_listener *l = NEW(struct uv_listener);
+    l->net = net;
+    l->is_local = true;
+    (void)uv_pipe_init(net->uv, &l->local, 0); /* cannot fail on a live loop */
+    l->local.data = l;
+    int rv = uv_pipe_bind(&l->local, path);
+    if (rv == 0)
+        rv = uv_listen((uv_stream_t *)&l->local, NET_BACKLOG, accept_one);
+    if (rv != 0) {
+        uv_close((uv_handle_t *)&l->local, listener_freed);
+        return err_set_errno(reterr, -rv, "cannot listen on %s", path);
+    }
+    l->listener = listener;
+    listener->impl = l;
+    return 0;
+}
+
 static int net_listen_(void *impl, struct net_listener *listener, const struct net_listen_options *o, struct err *reterr)
 {
     struct uv_net *net = impl;
     struct sockaddr_storage address;
+    if (strncmp(o->address, LOCAL_PREFIX, strlen(LOCAL_PREFIX)) == 0)
+        return listen_local(net, listener, o->address + strlen(LOCAL_PREFIX), reterr);
     int rv = uv_net_address(o->address, &address, reterr);
     if (rv != 0)
         return rv;

@@ -5,8 +5,10 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "common/kube/fields.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/cri/messages.h"
+#include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/pod/resources.h"
 
 int cri_config_check(const struct pod *p, struct err *reterr)
@@ -180,11 +182,22 @@ static void put_mounts(struct json_doc *d, struct json *config, const struct cri
         struct json *device = json_new_object(d);
         json_set_str(d, device, "container_path", o->devices[i].path);
         json_set_str(d, device, "host_path", o->devices[i].source);
-        json_set_str(d, device, "permissions", o->devices[i].read_only ? "rm" : "mrw");
+        json_set_str(d, device, "permissions", o->devices[i].access);
         json_append(devices, device);
     }
     json_set(d, config, "mounts", mounts);
     json_set(d, config, "devices", devices);
+}
+
+static void put_device_names(struct json_doc *d, struct json *config, const struct json *edits)
+{
+    for (struct json_iterator at = json_iterate(json_get(edits, "cdi_devices")); json_next(&at);) {
+        struct json *device = json_new_object(d);
+        json_set_string(d, device, "name", json_string(at.value));
+        json_append(json_ensure_array(d, config, "CDI_devices"), device);
+    }
+    if (json_get(edits, "annotations") != NULL)
+        json_set(d, config, "annotations", json_copy(d, json_get(edits, "annotations")));
 }
 
 /* The API accepts names with or without the prefix CAP_. CRI wants them without. */
@@ -217,6 +230,7 @@ static int put_user(struct json_doc *d, struct json *security, const struct cri_
         json_append(groups, json_new_int(d, json_int_or(at.value, 0)));
     if (o->pod->fs_group >= 0)
         json_append(groups, json_new_int(d, o->pod->fs_group));
+    oci_device_groups_append(d, groups, o->facts.edits);
     json_set(d, security, "supplemental_groups", groups);
     json_set_int(d, security, "supplemental_groups_policy", o->pod->strict_groups);
     return rv;
@@ -296,6 +310,9 @@ struct json *cri_config_resources(struct json_doc *d, const struct pod *p, const
         json_set_int(d, r, "memory_swap_limit_in_bytes", oci_swap_limit(c, host));
     if (host->cgroup_v2)
         json_set(d, r, "unified", oci_unified(d, c, host));
+    struct json *pages = huge_pages_limits(d, c, host, "page_size");
+    if (pages != NULL)
+        json_set(d, r, "hugepage_limits", pages);
     json_set_int(d, r, "oom_score_adj", oci_oom_score(p, c, host->memory_bytes, oci_may_lower_oom(host->capabilities)));
     return r;
 }
@@ -321,6 +338,7 @@ int cri_config_container(struct json_doc *d, const struct cri_config_options *o,
     json_set_string(d, json_ensure_object(d, config, "image"), "image", json_string(json_get(o->image, "id")));
     put_process(d, config, c, &e);
     put_mounts(d, config, o);
+    put_device_names(d, config, o->facts.edits);
     put_labels(d, config, o);
     (void)snprintf(log, sizeof log, "%s/%u.log", c->name, o->attempt); /* container names are short enough */
     json_set_str(d, config, "log_path", log);

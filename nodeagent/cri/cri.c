@@ -312,7 +312,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = runtime_work_etc_write(&c->w); /* resolv.conf is needed now, the addresses later */
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->w.err);
+        rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->rt->place.facts, &c->w.err);
     if (rv == 0)
         rv = host_memory_open(runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), &c->w.err);
     if (rv < 0) {
@@ -569,7 +569,7 @@ static void on_staged(struct runtime_work *w, int status)
 static int container_config(struct call *c)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
-    struct binds b = {.directory = c->directory};
+    struct binds b = {.directory = c->directory, .image_uid = json_int_at(c->image, "uid.value", 0)};
     int rv = runtime_work_binds(&c->w, &b);
     if (rv == 0 && c->w.request->pod->strict_groups && !c->rt->place.features.strict_groups)
         rv = err_set(&c->w.err, ERR_INVALID,

@@ -227,12 +227,15 @@ static const struct protobuf_field device_fields[] = {
     {0},
 };
 static const struct protobuf_message device = {"Device", device_fields};
+GRPC_MESSAGE(cdi_device, "CDIDevice", GRPC_STRING(1, "name"));
+GRPC_MESSAGE(page_limit, "HugepageLimit", GRPC_STRING(1, "page_size"), GRPC_INT(2, "limit"));
 static const struct protobuf_field resources_fields[] = {
     {.number = 1, .name = "cpu_period", .type = PROTOBUF_INT},
     {.number = 2, .name = "cpu_quota", .type = PROTOBUF_INT},
     {.number = 3, .name = "cpu_shares", .type = PROTOBUF_INT},
     {.number = 4, .name = "memory_limit_in_bytes", .type = PROTOBUF_INT},
     {.number = 5, .name = "oom_score_adj", .type = PROTOBUF_INT},
+    GRPC_OBJECTS(8, "hugepage_limits", page_limit),
     {.number = 9, .name = "unified", .type = PROTOBUF_MAP},
     {.number = 10, .name = "memory_swap_limit_in_bytes", .type = PROTOBUF_INT},
     {0},
@@ -284,6 +287,7 @@ static const struct protobuf_field container_config_fields[] = {
     {.number = 13, .name = "stdin_once", .type = PROTOBUF_BOOL},
     {.number = 14, .name = "tty", .type = PROTOBUF_BOOL},
     {.number = 15, .name = "linux", .type = PROTOBUF_MESSAGE, .message = &linux_container},
+    GRPC_OBJECTS(17, "CDI_devices", cdi_device),
     {0},
 };
 static const struct protobuf_message container_config = {"ContainerConfig", container_config_fields};
@@ -499,9 +503,9 @@ static const struct protobuf_message disks = {"ImageFsInfoResponse", disks_field
 /* clang-format on */
 
 #define RUNTIME(name, path, request, response)                                                                         \
-    const struct grpc_method name = {"/runtime.v1.RuntimeService/" path, &(request), &(response)}
+    const struct grpc_method name = {"/runtime.v1.RuntimeService/" path, &(request), &(response), 0}
 #define IMAGE(name, path, request, response)                                                                           \
-    const struct grpc_method name = {"/runtime.v1.ImageService/" path, &(request), &(response)}
+    const struct grpc_method name = {"/runtime.v1.ImageService/" path, &(request), &(response), 0}
 
 RUNTIME(cri_version, "Version", version_request, version);
 RUNTIME(cri_status, "Status", verbose, status);

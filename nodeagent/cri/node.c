@@ -119,6 +119,7 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     const struct json *runtime =
         json_get_slice(json_at(config, "containerd.runtimes"), json_string_at(config, "containerd.defaultRuntimeName"));
     m->has_systemd = json_bool_at(runtime, "options.SystemdCgroup", false);
+    m->rt->place.features.cdi = json_bool_at(config, "enableCDI", json_get(config, "containerd") == NULL);
     (void)snprintf(m->sandbox_image, sizeof m->sandbox_image, "%.*s",
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
     (void)snprintf(m->network_directory, sizeof m->network_directory, "%.*s", SLICE_ARGS(directory));

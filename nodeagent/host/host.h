@@ -19,6 +19,8 @@ int host_machine_mounts(struct err *reterr);
  * and HOST_LOGS are this node's (host_linux_directories.c); what is mounted below the former propagates to its peers. */
 #define HOST_LOGS "/var/log"
 #define HOST_KUBELET "/var/lib/kubelet"
+#define HOST_DEVICE_PLUGINS HOST_KUBELET "/device-plugins"
+#define HOST_POD_RESOURCES HOST_KUBELET "/pod-resources"
 int host_mounts_enter(const char *root, struct err *reterr);
 /* Instead, where another runtime starts containers: the agent stays among the machine's mounts, which that one has, too, and
  * HOST_KUBELET is this node's there. */
@@ -65,11 +67,16 @@ void host_socket_path_close(int fd);
 
 struct host_stat {
     uint64_t size_bytes, inode;
+    int64_t changed_ns; /* of its inode */
     bool is_folder, is_socket, is_block, is_char;
     unsigned mode, uid, gid;
     unsigned major, minor; /* of a device */
 };
 int host_stat(const char *path, struct host_stat *ret); /* 0, ERR_NOT_FOUND, ERR_PERMISSION or ERR_IO */
+
+/* Creates or replaces a device node with the type, numbers, mode and owner of `st`. */
+int host_device_make(const char *path, const struct host_stat *st, struct err *reterr);
+void host_sockets_remove(const char *directory); /* which may be missing; other files stay */
 
 /* The options of the mount that `path` is on which restrict its files. */
 enum { HOST_NO_EXEC = 1, HOST_NO_SUID = 2, HOST_NO_DEVICES = 4 };
@@ -91,11 +98,17 @@ char *host_process_argument(int pid, const char *name);
  * controller the agent uses. */
 int host_cgroup_version(void); /* 1 (also hybrid) or 2 */
 int host_cgroup_make(const char *path, struct err *reterr);
+int host_cgroup_add_hugetlb(const char *path, struct err *reterr); /* after host_cgroup_make */
 int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr);
 /* Appends what a file of the cgroup says; `path` "" is the root of the hierarchy. ERR_NOT_FOUND when the cgroup is gone. */
 int host_cgroup_read(const char *controller, const char *path, const char *file, struct buf *out, struct err *reterr);
 void host_cgroup_remove(const char *path); /* with the empty cgroups below it; harmless when absent or busy */
 void host_cgroup_kill(const char *path);   /* SIGKILL to every process in it and below */
+
+#define HOST_PAGE_SIZES_MAX 8
+struct host_pages { /* a pool of huge pages */
+    uint64_t page_bytes, count;
+};
 
 struct host_facts {
     unsigned cpu_count;
@@ -106,6 +119,9 @@ struct host_facts {
     bool swap_accounting;  /* cgroups can limit swap */
     bool limited_swap;     /* pods may use swap: the agent sets this from --swap-behavior */
     bool thermal_throttle; /* the CPUs have such a directory in /sys */
+    bool hugetlb;          /* cgroups can limit huge pages */
+    struct host_pages pages[HOST_PAGE_SIZES_MAX];
+    size_t page_size_count;
     char hostname[65];
     uint64_t capabilities; /* what this process may hand on (CapBnd and CapPrm) */
     char kernel[64], os_image[128], machine_id[64], boot_id[64], system_uuid[64], architecture[32];
@@ -127,7 +143,7 @@ int host_self_program(char *path, size_t size, struct err *reterr); /* of this v
 
 /* What a pod keeps in memory: see host_linux_memory.c. All of it is for shims. The sandbox's mounts POD/memory, with the pod's
  * /dev/shm in it. The others begin from its mounts, to which they first add the volumes that FOLDER/memory.json lists as {"path",
- * "size", "gid"}, the last two optional, where they are not there yet. */
+ * "size", "gid", "pageSize"}, the last three optional, where they are not there yet. With "pageSize" it has huge pages. */
 #define HOST_MEMORY "memory"
 #define HOST_MEMORY_SHM "shm"
 int host_memory_open(const char *folder, struct err *reterr);
@@ -224,6 +240,7 @@ int host_shim_main(int argc, char **argv);
  *   forward PID PORT              see host_linux_forward.c
  *   mounts-of ROOT                see host_linux_mounts.c
  *   leave ROOT                    unmounts what the node has mounted at HOST_KUBELET and HOST_LOGS of the machine
+ *   cdi NAME…                     see host_linux_cdi.c
  *   inhibit MS                    see host_linux_logind.c
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);
@@ -240,6 +257,7 @@ int host_grow_main(int argc, char **argv);
 /* For those three: enters the mounts of the sandbox's shim, or temporary ones if `sandbox` is 0, and creates `target`. */
 int host_mount_prepare(int sandbox, const char *target, struct err *reterr);
 bool host_is_mount_point(const char *path);
+int host_cdi_main(int argc, char **argv);
 int host_leave_main(int argc, char **argv);
 int host_mounts_main(int argc, char **argv);
 int host_inhibit_main(int argc, char **argv);

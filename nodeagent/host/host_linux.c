@@ -34,6 +34,7 @@
 #define CGROUP_ROOT "/sys/fs/cgroup"
 #define CGROUP_UNIFIED CGROUP_ROOT "/unified"
 #define CGROUP2_MAGIC 0x63677270
+#define HUGE_PAGES "/sys/kernel/mm/hugepages"
 #define TREE_FDS_MAX 32
 #define PROCESSES_BYTES_MAX (1024 * 1024)
 #define ARGUMENTS_BYTES_MAX 65536
@@ -320,6 +321,7 @@ static struct host_stat stat_convert(struct stat st)
     return (struct host_stat){
         .size_bytes = (uint64_t)st.st_size,
         .inode = (uint64_t)st.st_ino,
+        .changed_ns = (int64_t)st.st_ctim.tv_sec * 1000000000 + st.st_ctim.tv_nsec,
         .is_folder = S_ISDIR(st.st_mode),
         .is_socket = S_ISSOCK(st.st_mode),
         .is_block = S_ISBLK(st.st_mode),
@@ -340,6 +342,25 @@ int host_stat(const char *path, struct host_stat *ret)
     *ret = stat_convert(st);
     return 0;
 }
+
+int host_device_make(const char *path, const struct host_stat *st, struct err *reterr)
+{
+    (void)unlink(path); /* usually missing */
+    if (mknod(path, st->is_char ? S_IFCHR : S_IFBLK, makedev(st->major, st->minor)) != 0 || chown(path, st->uid, st->gid) != 0 ||
+        chmod(path, st->mode) != 0)
+        return err_set_errno(reterr, errno, "create the device node %s", path);
+    return 0;
+}
+
+static void socket_remove(void *directory, const char *name)
+{
+    struct stat st;
+    char *path SCOPED_TEXT = mem_printf("%s/%s", (const char *)directory, name);
+    if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
+        (void)unlink(path); /* its server may have removed it meanwhile */
+}
+
+void host_sockets_remove(const char *directory) { (void)host_list(directory, socket_remove, (void *)directory, NULL); }
 
 /* Containers have terminals, shared memory and message queues of their own. */
 static bool is_private_device(const char *name)
@@ -462,10 +483,10 @@ static int write_plain(const char *path, const char *value, struct err *reterr)
 }
 
 /* Version 2 hands controllers down level by level. */
-static int enable_controllers(const char *path, struct err *reterr)
+static int enable_controllers(const char *path, const char *names, struct err *reterr)
 {
     char *copy SCOPED_TEXT = mem_strdup(path);
-    int root = write_plain(CGROUP_ROOT "/cgroup.subtree_control", "+cpu +memory +pids", reterr);
+    int root = write_plain(CGROUP_ROOT "/cgroup.subtree_control", names, reterr);
     if (root < 0)
         return root;
     for (char *at = copy;; at++) {
@@ -474,7 +495,7 @@ static int enable_controllers(const char *path, struct err *reterr)
         bool last = *at == '\0';
         *at = '\0';
         char *file SCOPED_TEXT = cgroup_path("", copy, "cgroup.subtree_control");
-        int rv = last ? 0 : write_plain(file, "+cpu +memory +pids", reterr);
+        int rv = last ? 0 : write_plain(file, names, reterr);
         if (rv < 0)
             return rv;
         if (last)
@@ -492,7 +513,13 @@ int host_cgroup_make(const char *path, struct err *reterr)
         if (rv < 0)
             return rv;
     }
-    return host_cgroup_version() == 2 ? enable_controllers(path, reterr) : 0;
+    return host_cgroup_version() == 2 ? enable_controllers(path, "+cpu +memory +pids", reterr) : 0;
+}
+
+int host_cgroup_add_hugetlb(const char *path, struct err *reterr)
+{
+    char *directory SCOPED_TEXT = cgroup_path("hugetlb", path, "");
+    return host_cgroup_version() == 2 ? enable_controllers(path, "+hugetlb", reterr) : host_mkdirs(directory, 0755, reterr);
 }
 
 int host_cgroup_write(const char *controller, const char *path, const char *file, const char *value, struct err *reterr)
@@ -610,6 +637,26 @@ static bool has_swap_accounting(void)
     return access(access(limit, F_OK) == 0 ? swap : "/proc/swaps", F_OK) == 0;
 }
 
+static bool has_hugetlb(void)
+{
+    char names[256] = "";
+    if (host_cgroup_version() == 1)
+        return access(CGROUP_ROOT "/hugetlb/cgroup.procs", F_OK) == 0;
+    read_line(CGROUP_ROOT "/cgroup.controllers", names, sizeof names);
+    return strstr(names, "hugetlb") != NULL;
+}
+
+/* `name` is like "hugepages-2048kB". */
+static void pool_read(void *arg, const char *name)
+{
+    struct host_facts *facts = arg;
+    char count[32] = "0", *path SCOPED_TEXT = mem_printf(HUGE_PAGES "/%s/nr_hugepages", name);
+    const uint64_t page_bytes = strtoull(name + strcspn(name, "0123456789"), NULL, 10) * 1024;
+    read_line(path, count, sizeof count);
+    if (page_bytes > 0 && facts->page_size_count < HOST_PAGE_SIZES_MAX)
+        facts->pages[facts->page_size_count++] = (struct host_pages){page_bytes, strtoull(count, NULL, 10)};
+}
+
 int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
 {
     struct host_facts facts = {.os_image = "Linux"};
@@ -632,6 +679,8 @@ int host_facts(const char *folder, struct host_facts *ret, struct err *reterr)
     facts.selinux = access("/sys/fs/selinux/enforce", F_OK) == 0;
     facts.cgroup_v2 = host_cgroup_version() == 2;
     facts.swap_accounting = has_swap_accounting();
+    facts.hugetlb = has_hugetlb();
+    (void)host_list(HUGE_PAGES, pool_read, &facts, NULL); /* missing in a kernel without huge pages */
     facts.thermal_throttle = access("/sys/devices/system/cpu/cpu0/thermal_throttle", F_OK) == 0;
     (void)snprintf(facts.hostname, sizeof facts.hostname, "%.64s", name.nodename);
     (void)snprintf(facts.kernel, sizeof facts.kernel, "%.63s", name.release);

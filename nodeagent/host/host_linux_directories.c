@@ -170,6 +170,12 @@ static bool unbind_each(const char *root, const struct directory *parts, size_t 
     return any;
 }
 
+static void socket_directory_remove(const char *path)
+{
+    host_sockets_remove(path);
+    (void)rmdir(path); /* it stays if a plugin has left other files */
+}
+
 int host_leave_main(int argc, char **argv)
 {
     if (argc != 2)
@@ -181,6 +187,8 @@ int host_leave_main(int argc, char **argv)
     if (is_bound(root, &whole_kubelet)) {
         (void)host_unmount_below(HOST_KUBELET, NULL); /* removing the node's directory reports what is left */
     } else if (unbind_each(root, kubelet_parts, ARRAY_LEN(kubelet_parts))) {
+        socket_directory_remove(HOST_DEVICE_PLUGINS);
+        socket_directory_remove(HOST_POD_RESOURCES);
         if (unlink(marker) == 0)
             (void)umount2(HOST_KUBELET, MNT_DETACH); /* the same */
         (void)rmdir(HOST_KUBELET);                   /* it stays if it has the administrator's files */

@@ -120,7 +120,7 @@ int host_helper_main(int argc, char **argv)
         {"stage", stage_main},          {"with-agent", with_agent_main},
         {"leave", host_leave_main},     {"disk", host_disk_main},
         {"await", await_main},          {"system-log", host_system_log_main},
-        {"grow", host_grow_main},
+        {"grow", host_grow_main},       {"cdi", host_cdi_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -18,6 +18,7 @@
 
 #define LIST_BYTES_MAX (1024 * 1024)
 #define TMPFS_MAGIC 0x01021994
+#define HUGETLBFS_MAGIC 0x958458f6
 
 static int memory_mount(const char *path, unsigned long flags, const char *options, struct err *reterr)
 {
@@ -70,13 +71,23 @@ static bool is_memory(const char *path)
     struct statfs fs;
     struct stat here, above;
     char *parent = mem_printf("%s/..", path);
-    bool is = statfs(path, &fs) == 0 && fs.f_type == TMPFS_MAGIC && stat(path, &here) == 0 &&
-              stat(parent, &above) == 0 && here.st_dev != above.st_dev;
+    bool is = statfs(path, &fs) == 0 && (fs.f_type == TMPFS_MAGIC || (uint32_t)fs.f_type == HUGETLBFS_MAGIC) &&
+              stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
     mem_free(parent);
     return is;
 }
 
 int host_memory_here(const char *directory) { return is_memory(directory) ? (int)getpid() : 0; }
+
+/* hugetlbfs drops the setgid bit from its option "mode". */
+static int huge_pages_mount(const char *path, int64_t page_bytes, int64_t gid, struct err *reterr)
+{
+    char options[64];
+    (void)snprintf(options, sizeof options, "mode=0777,pagesize=%lld", (long long)page_bytes);
+    if (mount("nodev", path, "hugetlbfs", 0, options) != 0)
+        return err_set_errno(reterr, errno, "mount huge pages of %lld bytes at %s", (long long)page_bytes, path);
+    return gid < 0 ? 0 : host_give_group(path, gid, false, reterr);
+}
 
 static int volume_mount(const struct json *volume, struct err *reterr)
 {
@@ -87,6 +98,8 @@ static int volume_mount(const struct json *volume, struct err *reterr)
         return err_set(reterr, ERR_CORRUPT, HOST_MEMORY ".json has an invalid format");
     if (is_memory(path))
         return 0;
+    if (json_get(volume, "pageSize") != NULL)
+        return huge_pages_mount(path, json_int_at(volume, "pageSize", 0), gid, reterr);
     int n = gid < 0 ? snprintf(options, sizeof options, "mode=01777")
                     : snprintf(options, sizeof options, "mode=03777,gid=%lld", (long long)gid);
     if (size >= 0)

@@ -110,6 +110,16 @@ static void home_default(struct rootfs *r, struct json *config)
         json_append(environment, json_new_str(r->doc, "HOME=/"));
 }
 
+/* A device node without an owner belongs to the container's user, as CDI specifies. */
+static void devices_own(struct rootfs *r, struct json *config, const struct json *user)
+{
+    static const char *const keys[] = {"uid", "gid"};
+    for (struct json_iterator at = json_iterate(json_at(config, "linux.devices")); json_next(&at);)
+        for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+            if (json_get(at.value, keys[i]) == NULL)
+                json_set_int(r->doc, at.value, keys[i], json_int_at(user, keys[i], 0));
+}
+
 /* Writes through the link config.json, which points into the pod's tmpfs because the file holds the environment. */
 static int user_store(struct rootfs *r, struct json *user, bool is_listed, struct err *reterr)
 {
@@ -121,6 +131,7 @@ static int user_store(struct rootfs *r, struct json *user, bool is_listed, struc
         rv = host_json_read(target.data, JSON_BYTES_MAX, r->doc, &config, reterr);
     if (rv == 0) {
         json_set(r->doc, json_ensure_object(r->doc, config, "process"), "user", user);
+        devices_own(r, config, user);
         if (!is_listed)
             home_default(r, config);
         rv = host_json_write(target.data, config, 0600, reterr);

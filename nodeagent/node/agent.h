@@ -35,7 +35,9 @@ struct nodeagent {
     struct events *events;
     struct credential_providers *providers; /* NULL: none */
     struct image_store *images;
+    struct plugin_registry *registry;
     struct csi *csi;
+    struct devices *devices;
     struct runtime runtime;
     struct runtime_oci *oci; /* its own; NULL: `cri` is there, and `images` NULL */
     struct runtime_cri *cri;

@@ -118,8 +118,10 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
 {
     const struct nodeagent *a = m->a;
     const struct pod **pods = arena_alloc(arena, (a->workers.size + 1) * sizeof(const struct pod *));
+    struct json_doc *d = json_doc_new();
     struct pod_admission_node node = {
         .object = object,
+        .plugin_resources = json_get(devices_resources(a->devices, d), "capacity"),
         .apparmor = a->report_options.facts.host.apparmor,
         .unsafe_sysctls = a->unsafe_sysctls,
         .memory_pressure = evictor_pressure(a->evictor, EVICTION_MEMORY),
@@ -131,7 +133,9 @@ static struct pod_admission_verdict evaluate(struct pod_admission *m, const stru
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         if (is_active(m, e->value, arena))
             pods[node.pod_count++] = pod_worker_pod(e->value);
-    return pod_admission_decide(p, &node, arena);
+    const struct pod_admission_verdict verdict = pod_admission_decide(p, &node, arena);
+    json_doc_free(d);
+    return verdict;
 }
 
 static void on_node(void *arg, struct object *old, struct object *new)

@@ -115,7 +115,11 @@ static int64_t amount_of(const struct amounts *a, struct slice name)
 static struct amounts requests_of(struct review *r, const struct pod *p)
 {
     struct amounts a = pod_amounts(r->arena, json_get(p->tree, "spec"), "requests", true);
+    const struct json *by_claim = json_at(p->tree, "status.extendedResourceClaimStatus.requestMappings");
     amounts_set(&a, SLICE("pods"), (struct quantity){.nano = 1000000000});
+    for (struct json_iterator at = json_iterate(by_claim); json_next(&at);)
+        if (slice_find(json_string_at(at.value, "resourceName"), '/') < json_string_at(at.value, "resourceName").size)
+            amounts_set(&a, json_string_at(at.value, "resourceName"), (struct quantity){0});
     return a;
 }
 
@@ -141,6 +145,8 @@ static void shortage_find(struct review *r, struct slice name, const struct amou
 {
     struct shortage s = {name, amount_of(requests, name), 0, amount_of(allocatable, name)};
     if (s.requested == 0 || (is_extended(name) && amounts_get(allocatable, name) == NULL)) /* an extender's */
+        return;
+    if (json_get_slice(r->node->plugin_resources, name) != NULL)
         return;
     for (size_t i = 0; i < r->node->pod_count; i++)
         s.used += MIN(amount_of(&r->takes[i], name), INT64_MAX / 2 - s.used);

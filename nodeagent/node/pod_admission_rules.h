@@ -12,7 +12,8 @@ struct pod_admission_node {
     bool apparmor;
     const char *unsafe_sysctls; /* see pod_support.h */
     bool memory_pressure, disk_pressure, pid_pressure;
-    const struct pod *const *pods; /* admitted, and not terminated yet */
+    const struct json *plugin_resources; /* an object with their names; the allocation of devices checks these */
+    const struct pod *const *pods;       /* admitted, and not terminated yet */
     size_t pod_count;
 };
 

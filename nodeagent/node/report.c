@@ -155,12 +155,27 @@ static void put_resources(struct json_doc *d, struct json *status, const char *k
     json_set_str(d, r, "pods", text);
 }
 
+static void put_huge_pages(struct json_doc *d, struct json *resources, const struct host_facts *host)
+{
+    for (const struct host_pages *pool = host->pages; pool < host->pages + host->page_size_count; pool++) {
+        struct buf name = {0}, amount = {0};
+        const __int128 page_nano = (__int128)pool->page_bytes * 1000000000;
+        buf_append_str(&name, "hugepages-");
+        quantity_print((struct quantity){page_nano, QUANTITY_BINARY}, &name);
+        quantity_print((struct quantity){page_nano * pool->count, QUANTITY_BINARY}, &amount);
+        json_set_str(d, resources, name.data, amount.data);
+        buf_release(&name);
+        buf_release(&amount);
+    }
+}
+
 static unsigned pods_max_of(const struct report_facts *f) { return f->pods_max > 0 ? f->pods_max : REPORT_PODS_MAX; }
 
 void report_put_allocatable(struct json_doc *d, struct json *status, const struct report_facts *f)
 {
     const struct node_amounts allocatable = node_allocatable(&f->host, &f->reserved);
     put_resources(d, status, "allocatable", &allocatable, pods_max_of(f));
+    put_huge_pages(d, json_get(status, "allocatable"), &f->host);
 }
 
 bool report_put_extended(struct json_doc *d, struct json *allocatable, const struct json *node)
@@ -265,6 +280,7 @@ struct json *report_status(struct json_doc *d, const struct report_facts *f, int
     struct json *status = json_new_object(d), *addresses = json_new_array(d);
     const struct node_amounts capacity = node_capacity(&f->host);
     put_resources(d, status, "capacity", &capacity, pods_max_of(f));
+    put_huge_pages(d, json_get(status, "capacity"), &f->host);
     report_put_allocatable(d, status, f);
     put_conditions(d, status, f, now_ms, previous);
     for (struct slice rest = slice_str(f->node_ip); rest.size > 0;)
@@ -412,9 +428,35 @@ static void send(struct report *r, const char *method, const char *path, struct 
         kube_patch(r->o.client, &r->call, path, KUBE_PATCH_MERGE, buf_slice(&r->sending));
 }
 
+static struct json *plugin_resources(struct report *r, struct json_doc *d)
+{
+    return r->o.devices == NULL ? NULL : r->o.devices(r->o.arg, d);
+}
+
+/* Not the resources of device plugins, whose unhealthy devices are not allocatable. */
 static bool extended_follow(struct report *r, struct json_doc *d, struct json *allocatable)
 {
-    return r->o.node != NULL && report_put_extended(d, allocatable, r->o.node(r->o.arg, d));
+    struct json *node = r->o.node == NULL ? NULL : r->o.node(r->o.arg, d);
+    for (struct json_iterator list = json_iterate(plugin_resources(r, d)); json_next(&list);) {
+        struct json *stored = json_get_slice(json_get(node, "status"), list.key);
+        for (struct json_iterator at = json_iterate(list.value); stored != NULL && json_next(&at);)
+            (void)json_remove_slice(stored, at.key);
+    }
+    return report_put_extended(d, allocatable, node);
+}
+
+/* Returns whether `status` had other amounts. */
+static bool plugin_resources_put(struct report *r, struct json_doc *d, struct json *status)
+{
+    bool differs = false;
+    for (struct json_iterator list = json_iterate(plugin_resources(r, d)); json_next(&list);) {
+        struct json *amounts = json_ensure_object(d, status, list.key.data);
+        for (struct json_iterator at = json_iterate(list.value); json_next(&at);) {
+            differs |= !json_same(json_get_slice(amounts, at.key), at.value);
+            json_set_slice(d, amounts, at.key, json_copy(d, at.value));
+        }
+    }
+    return differs;
 }
 
 static struct json *status_body(struct report *r, struct json_doc *d)
@@ -431,6 +473,7 @@ static struct json *status_body(struct report *r, struct json_doc *d)
     json_set(d, body, "status", report_status(d, &r->o.facts, clock_wall_ms(&r->o.env->clock),
                                               r->o.images(r->o.arg, d, REPORT_IMAGES_MAX), json_get(before, "status")));
     (void)extended_follow(r, d, json_at(body, "status.allocatable"));
+    (void)plugin_resources_put(r, d, json_get(body, "status"));
     struct json *handlers = r->o.handlers == NULL ? NULL : r->o.handlers(r->o.arg, d);
     if (handlers != NULL)
         json_set(d, json_get(body, "status"), "runtimeHandlers", json_size(handlers) > 0 ? handlers : json_new_null(d));
@@ -456,7 +499,7 @@ static bool status_changed(struct report *r)
         const struct json *old = condition_find(json_get(before, "status"), type.data);
         changed = !slice_equal(json_string(json_get(old, "status")), json_string(json_get(at.value, "status")));
     }
-    changed = changed || extended_follow(r, d, json_new_object(d)) ||
+    changed = changed || extended_follow(r, d, json_new_object(d)) || plugin_resources_put(r, d, json_get(before, "status")) ||
               !json_equal(json_at(body, "status.images"), json_at(before, "status.images")) ||
               !json_equal(json_at(body, "status.runtimeHandlers"), json_at(before, "status.runtimeHandlers")) ||
               !json_same(json_at(body, "status.features"), json_at(before, "status.features")) ||

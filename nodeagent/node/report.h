@@ -63,6 +63,7 @@ struct report_options {
     struct json *(*handlers)(void *arg, struct json_doc *d); /* status.runtimeHandlers; may be NULL */
     const struct runtime_features *(*features)(void *arg); /* may be NULL, and may return NULL */
     struct json *(*volumes_in_use)(void *arg, struct json_doc *d); /* a list of names; NULL: none */
+    struct json *(*devices)(void *arg, struct json_doc *d); /* as devices_resources; may be NULL */
     struct json *(*node)(void *arg, struct json_doc *d); /* as the API has it, or NULL; may be NULL */
     const char *(*trouble)(void *arg); /* as of report_facts; may be NULL */
     bool (*ends)(void *arg);          /* the same */

@@ -342,7 +342,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = program_note(c);
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, c->rt->place.pod_pids_max, &c->w.err);
+        rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, c->rt->place.pod_pids_max, &c->rt->place.facts, &c->w.err);
     if (rv < 0)
         finish(c, rv);
     else if (volume_images_wanted(c->w.request->pod))

@@ -44,6 +44,7 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
         json_append(volumes, volume);
     }
     json_set(d, wanted, "volumes", volumes);
+    oci_device_groups_append(d, json_get(wanted, "groups"), b->facts.edits);
     if (rt->upgraded_ms > 0)
         json_set(d, wanted, "former", former_group(d, rt, b));
     int rv = host_json_write(arena_printf(b->arena, "%s/" HOST_ROOTFS ".json", b->directory), wanted, 0640, reterr);
@@ -63,7 +64,15 @@ static void on_device(void *arg, const char *path, const struct host_stat *st)
         if (strcmp(s->binds->devices[i].path, path) == 0)
             return;
     const char *copy = arena_strdup(s->binds->arena, slice_str(path));
-    const struct oci_device device = {copy, st->major, st->minor, st->mode, st->uid, st->gid, false, copy, st->is_char};
+    const struct oci_device device = {.path = copy,
+                                      .major = st->major,
+                                      .minor = st->minor,
+                                      .mode = st->mode,
+                                      .uid = st->uid,
+                                      .gid = st->gid,
+                                      .access = "rwm",
+                                      .source = copy,
+                                      .is_char = st->is_char};
     buf_append(&s->found, &device, sizeof device);
 }
 

@@ -135,7 +135,14 @@ static bool resource_milli(const struct pod_container *c, const struct environme
             *ret = (__int128)(known[i].value <= 0 ? known[i].fallback : known[i].value) * known[i].unit;
             return true;
         }
-    return false;
+    struct slice name = slice_str(resource);
+    const struct slice list = slice_cut(&name, '.');
+    struct quantity q = {0};
+    if (!slice_has_prefix(name, SLICE("hugepages-")))
+        return false;
+    (void)quantity_parse(json_string(json_get_slice(json_get_slice(c->wanted.tree, list), name)), &q, NULL); /* none: 0 */
+    *ret = q.nano / 1000000;
+    return true;
 }
 
 int downward_resource(const struct pod *p, const struct pod_container *own, const struct environment_facts *facts,
@@ -209,9 +216,10 @@ static void put(struct environment *e, const char *name, const char *value)
     e->values[e->count++] = value;
 }
 
-static void put_image(struct environment *e, const struct json *image)
+/* A list of "NAME=value". */
+static void put_assignments(struct environment *e, const struct json *list)
 {
-    struct json_iterator at = json_iterate(json_at(image, "config.Env"));
+    struct json_iterator at = json_iterate(list);
     while (json_next(&at)) {
         struct slice rest = json_string(at.value), name = slice_cut(&rest, '=');
         put(e, arena_strdup(&e->arena, name), arena_strdup(&e->arena, rest));
@@ -409,10 +417,11 @@ int environment_build(struct environment *e, const struct environment_options *o
     if (!o->is_own) {
         put(e, "PATH", "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
         put(e, "HOSTNAME", o->hostname);
-        put_image(e, o->image);
+        put_assignments(e, json_at(o->image, "config.Env"));
     }
     if (o->container == NULL)
         return 0;
+    put_assignments(e, json_get(o->facts.edits, "env"));
     rv = put_services(e, o, reterr);
     for (size_t i = 0; i < o->container->env_all_count && rv == 0; i++)
         rv = put_all(e, o, &o->container->env_all[i], reterr);
@@ -422,6 +431,7 @@ int environment_build(struct environment *e, const struct environment_options *o
         if (rv == 0 && value != NULL)
             put(e, o->container->env[i].name, value);
     }
+    put_assignments(e, json_at(o->facts.edits, "cdi.env"));
     return rv < 0 ? ERR_INVALID : environment_check(e, reterr);
 }
 

@@ -14,6 +14,7 @@ struct environment_facts {
     /* Appends a file of one of the pod's emptyDir volumes, as host_read_in_root does. NULL: there are no volumes. */
     int (*file_read)(const void *arg, const char *volume, const char *path, struct buf *out, struct err *reterr);
     const void *arg;
+    const struct json *edits; /* what its devices add to a container (device/devices.h); NULL: nothing */
 };
 
 struct environment_options {
@@ -39,7 +40,7 @@ struct environment {
     size_t skipped;     /* keys of envFrom that are no names of variables */
 };
 
-/* In the kubelet's order: image, services, envFrom, env. ERR_INVALID with the kubelet's words where a source is missing.
+/* In the kubelet's order: image, device plugins, services, envFrom, env, CDI. ERR_INVALID with the kubelet's words where a source is missing.
  * Release also after a failure. */
 int environment_build(struct environment *e, const struct environment_options *o, struct err *reterr);
 void environment_release(struct environment *e);

@@ -439,6 +439,8 @@ static int parse_container(struct pod *p, const struct json *container, bool ini
     c->stdin_once = json_bool_at(container, "stdinOnce", false);
     c->tty = json_bool_at(container, "tty", false);
     c->wanted = c->has = pod_resources_read(json_get(container, "resources"));
+    for (struct json_iterator at = json_iterate(json_get(c->wanted.tree, "limits")); json_next(&at);)
+        p->wants_devices |= slice_find(at.key, '/') < at.key.size;
     parse_resize_policy(c, json_get(container, "resizePolicy"));
     c->run_as_user = id_of(container, pod_context, "runAsUser");
     c->run_as_group = id_of(container, pod_context, "runAsGroup");
@@ -507,12 +509,15 @@ static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *
     return true;
 }
 
-static bool parse_empty_dir(struct pod_volume *v, const struct json *empty)
+static bool parse_empty_dir(struct pod *p, struct pod_volume *v, const struct json *empty)
 {
     if (empty == NULL)
         return false;
     v->kind = POD_VOLUME_EMPTY_DIR;
-    v->in_memory = slice_is(json_string(json_get(empty, "medium")), "Memory");
+    const struct slice medium = json_string(json_get(empty, "medium"));
+    v->huge_medium = slice_has_prefix(medium, SLICE("HugePages")) ? medium.data : NULL;
+    v->in_memory = slice_is(medium, "Memory") || v->huge_medium != NULL;
+    p->has_sources |= v->huge_medium != NULL;
     v->size_limit_bytes = bytes_read(json_get(empty, "sizeLimit"));
     return true;
 }
@@ -581,7 +586,7 @@ static void parse_volume(struct pod *p, const struct json *volume)
     v->name = text_or(p, json_get(volume, "name"), "");
     if (strchr(v->name, '/') != NULL || v->name[0] == '.')
         mark(p, &p->unsupported, "volume name %s%s is invalid", v->name, "");
-    if (parse_empty_dir(v, json_get(volume, "emptyDir")) || parse_files(p, v, volume) || parse_claim(p, v, volume) ||
+    if (parse_empty_dir(p, v, json_get(volume, "emptyDir")) || parse_files(p, v, volume) || parse_claim(p, v, volume) ||
         parse_image(p, v, json_get(volume, "image")))
         return;
     if (pod_volume_source(volume, &p->arena, v)) {
@@ -725,6 +730,7 @@ static void parse_meta(struct pod *p)
     p->fs_group = json_int_or(json_at(spec, "securityContext.fsGroup"), -1);
     p->strict_groups = slice_is(json_string_at(spec, "securityContext.supplementalGroupsPolicy"), "Strict");
     parse_sysctls(p, json_at(spec, "securityContext.sysctls"));
+    p->wants_devices = json_size(json_get(spec, "resourceClaims")) > 0 || json_at(p->tree, "status.extendedResourceClaimStatus") != NULL;
     p->gates = json_get(spec, "readinessGates");
     const struct json *secrets = json_get(spec, "imagePullSecrets");
     p->pull_secrets = arena_alloc(&p->arena, (json_size(secrets) + 1) * sizeof *p->pull_secrets);

@@ -100,7 +100,8 @@ struct pod_volume {
     bool ephemeral;        /* the claim is made for this pod */
     bool read_only;        /* for every container */
     bool is_config_map;    /* of the type configMap, not projected */
-    bool in_memory;        /* emptyDir with medium Memory */
+    bool in_memory;        /* emptyDir with medium Memory or huge pages */
+    const char *huge_medium; /* "HugePages" or "HugePages-2Mi"; NULL: another */
     int64_t size_limit_bytes; /* of an emptyDir in memory; -1: none */
     struct pod_source *sources;
     size_t source_count;
@@ -208,6 +209,7 @@ struct pod {
     size_t pull_secret_count;
     bool has_files; /* a volume whose files are made from API objects */
     bool has_claims;
+    bool wants_devices; /* it has ResourceClaims, or extended resources that a device plugin may provide */
     bool has_sources; /* a volume that may be missing, which is found out before the pod gets its sandbox */
     struct pod_container *containers; /* init containers first, ephemeral ones last: more of those may come */
     size_t container_count, init_count;

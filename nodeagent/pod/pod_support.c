@@ -4,6 +4,7 @@
 enum allowed {
     ABSENT,  /* or empty */
     ONE_OF,  /* or absent */
+    MEDIUM,  /* like ONE_OF, or huge pages of any size */
 };
 
 struct setting {
@@ -14,18 +15,16 @@ struct setting {
 };
 
 static const struct setting of_pod[] = {
-    {.path = "resourceClaims"},
     {"os.name", ONE_OF, "linux", false},
     {.path = "securityContext.windowsOptions"},
 };
 static const struct setting of_container[] = {
-    {.path = "resources.claims"},
     {.path = "lifecycle.stopSignal"},
     {.path = "securityContext.windowsOptions"},
     {"securityContext.procMount", ONE_OF, "Default,Unmasked", false},
 };
 static const struct setting of_volume[] = {
-    {"emptyDir.medium", ONE_OF, "Memory", false},
+    {"emptyDir.medium", MEDIUM, "Memory", false},
 };
 
 static bool is_listed(const char *list, struct slice value)
@@ -48,6 +47,7 @@ static bool is_allowed(const struct setting *s, const struct json *v)
 {
     switch (s->allowed) {
     case ONE_OF: return is_empty(v) || is_listed(s->values, json_string(v));
+    case MEDIUM: return is_empty(v) || is_listed(s->values, json_string(v)) || slice_has_prefix(json_string(v), SLICE("HugePages"));
     default: return is_empty(v);
     }
 }

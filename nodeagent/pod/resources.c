@@ -16,8 +16,11 @@ struct node_amounts node_capacity(const struct host_facts *host)
 struct node_amounts node_allocatable(const struct host_facts *host, const struct node_amounts *reserved)
 {
     const struct node_amounts all = node_capacity(host);
+    uint64_t huge_bytes = 0;
+    for (size_t i = 0; i < host->page_size_count; i++)
+        huge_bytes += host->pages[i].page_bytes * host->pages[i].count;
     return (struct node_amounts){without(all.cpu_milli, reserved->cpu_milli),
-                                 without(all.memory_bytes, reserved->memory_bytes + MEMORY_LOW_BYTES),
+                                 without(all.memory_bytes, reserved->memory_bytes + MEMORY_LOW_BYTES + huge_bytes),
                                  without(all.disk_bytes, reserved->disk_bytes)};
 }
 

@@ -11,7 +11,7 @@ struct node_amounts {
     uint64_t cpu_milli, memory_bytes, disk_bytes;
 };
 struct node_amounts node_capacity(const struct host_facts *host);
-/* The capacity minus `reserved` and a margin of memory. */
+/* The capacity minus `reserved`, huge pages and a margin of memory. */
 struct node_amounts node_allocatable(const struct host_facts *host, const struct node_amounts *reserved);
 
 /* A limit is -1 if neither the pod nor each of its containers has one. */

@@ -4,6 +4,7 @@
 
 #include "common/buf.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/runtime/device_binds.h"
 #include "nodeagent/runtime/runtime_work.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -119,8 +120,14 @@ static int add_device(struct binds *b, const struct volumes *volumes, const stru
     if (rv == 0 && !disk.is_block) /* a CSI driver may have provided something else */
         rv = err_set(reterr, ERR_UNAVAILABLE, "%s is not a block device", source);
     if (rv == 0)
-        b->devices[b->device_count++] = (struct oci_device){d->path,  disk.major,     disk.minor, disk.mode, disk.uid,
-                                                            disk.gid, real.read_only, source,     false};
+        b->devices[b->device_count++] = (struct oci_device){.path = d->path,
+                                                            .major = disk.major,
+                                                            .minor = disk.minor,
+                                                            .mode = disk.mode,
+                                                            .uid = disk.uid,
+                                                            .gid = disk.gid,
+                                                            .access = real.read_only ? "rm" : "rwm",
+                                                            .source = source};
     return rv;
 }
 
@@ -224,11 +231,13 @@ static int stage(struct binds *b, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *list = json_new_array(d);
     for (size_t i = 0; i < b->count; i++) {
+        if (b->binds[i].filesystem != NULL)
+            continue;
         struct json *entry = json_new_object(d);
         json_set_str(d, entry, "source", b->binds[i].source);
         json_set_bool(d, entry, "mapped", !b->binds[i].has_pod_owners);
+        b->binds[i].source = arena_printf(b->arena, HOST_STAGE "/%zu", json_size(list));
         json_append(list, entry);
-        b->binds[i].source = arena_printf(b->arena, HOST_STAGE "/%zu", i);
     }
     int rv = list_write(b, HOST_STAGED, list, reterr);
     json_doc_free(d);
@@ -243,11 +252,14 @@ int binds_build(struct binds *b, struct err *reterr)
     if (count > BINDS_MAX)
         return err_set(reterr, ERR_INVALID, "container %s has more than %d volume mounts and image VOLUMEs",
                        b->container->name, BINDS_MAX);
-    b->binds = arena_alloc(b->arena, (count + OWN) * sizeof *b->binds);
+    const size_t of_devices = device_binds_count(b->facts.edits);
+    b->binds = arena_alloc(b->arena, (count + of_devices + OWN) * sizeof *b->binds);
     b->image_volumes = arena_alloc(b->arena, json_size(image_volumes) * sizeof *b->image_volumes);
     b->written = arena_alloc(b->arena, b->container->mount_count * sizeof *b->written);
-    b->devices = arena_alloc(b->arena, (b->container->device_count + 1) * sizeof *b->devices);
+    b->devices = arena_alloc(b->arena, (b->container->device_count + of_devices + 1) * sizeof *b->devices);
     int rv = volumes_bind(b, reterr);
+    if (rv == 0)
+        rv = device_binds_add(b, reterr);
     const unsigned shm_restrictions =
         b->pod->host_ipc ? host_restrictions(b->shm, &b->mounts) : HOST_NO_EXEC | HOST_NO_SUID | HOST_NO_DEVICES;
     buf_release(&b->mounts);

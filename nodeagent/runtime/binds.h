@@ -1,4 +1,4 @@
-/* Builds a container's bind mounts: its volumes, the pod's files in /etc, and the termination log. Missing sources
+/* Builds a container's bind mounts: its volumes and devices, the pod's files in /etc, and the termination log. Missing sources
  * are created. Memory-backed volumes and subPaths are only listed, in files of the attempt's directory (host.h), and
  * the shim mounts them. Both runtimes call this through runtime_work.c. */
 #ifndef NODEAGENT_RUNTIME_BINDS_H
@@ -19,6 +19,7 @@ struct binds {
     const char *pod_directory;
     const char *directory;    /* of this attempt */
     const struct json *image; /* its configuration; NULL: a CRI runtime creates its VOLUMEs */
+    int64_t image_uid;        /* for a CRI runtime: the image's user */
     const struct pod_data *fetched;
     struct environment_facts facts;
     bool own_users;      /* user namespace: the shim mounts all sources first (HOST_STAGE) */

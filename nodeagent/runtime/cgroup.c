@@ -5,6 +5,7 @@
 
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/runtime/oci_spec.h"
 
 #define CPU_PERIOD_US 100000
@@ -97,12 +98,32 @@ int cgroup_group_set(const char *path, int64_t cpu_milli, int64_t memory_bytes, 
     return rv < 0 ? rv : host_cgroup_version() == 2 ? limits_v2(path, &limits, reterr) : limits_v1(path, &limits, reterr);
 }
 
-int cgroup_pod_make(const char *root, const struct pod *p, int64_t pids_max, struct err *reterr)
+/* With the limit of reservations, which Linux has since 5.7, a process gets an error from mmap instead of SIGBUS. */
+static int huge_pages_limit(const char *path, const struct pod *p, uint64_t page_bytes, struct err *reterr)
+{
+    char size[HUGE_PAGES_NAME_SIZE];
+    const char *suffix = host_cgroup_version() == 2 ? "max" : "limit_in_bytes";
+    huge_pages_cgroup_name(page_bytes, size);
+    char *used = mem_printf("hugetlb.%s.%s", size, suffix), *reserved = mem_printf("hugetlb.%s.rsvd.%s", size, suffix);
+    int rv = host_cgroup_add_hugetlb(path, reterr);
+    if (rv == 0)
+        rv = put("hugetlb", path, used, huge_pages_of_pod(p, page_bytes), reterr);
+    if (rv == 0)
+        (void)put("hugetlb", path, reserved, huge_pages_of_pod(p, page_bytes), NULL);
+    mem_free(used);
+    mem_free(reserved);
+    return rv;
+}
+
+int cgroup_pod_make(const char *root, const struct pod *p, int64_t pids_max, const struct host_facts *host, struct err *reterr)
 {
     char *path = cgroup_path_of(root, p, NULL);
     int rv = host_cgroup_make(path, reterr);
     if (rv == 0 && pids_max > 0)
         rv = put("pids", path, "pids.max", pids_max, reterr);
+    for (size_t i = 0; i < host->page_size_count && rv == 0; i++)
+        if (huge_pages_are_limited(host, &host->pages[i]))
+            rv = huge_pages_limit(path, p, host->pages[i].page_bytes, reterr);
     mem_free(path);
     return rv < 0 ? err_wrap(reterr, rv, "cgroup of pod %s/%s", p->namespace, p->name) : cgroup_pod_limit(root, p, false, reterr);
 }

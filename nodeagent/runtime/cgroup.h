@@ -12,7 +12,7 @@ char *cgroup_path_of(const char *root, const struct pod *p, const char *containe
 /* Creates a cgroup above pods, with the weight of that CPU request. `memory_bytes` -1: no limit is written. */
 int cgroup_group_set(const char *path, int64_t cpu_milli, int64_t memory_bytes, struct err *reterr);
 /* Makes the pod's cgroup and writes what the pod's containers may use together. `pids_max` 0 or less: unlimited. */
-int cgroup_pod_make(const char *root, const struct pod *p, int64_t pids_max, struct err *reterr);
+int cgroup_pod_make(const char *root, const struct pod *p, int64_t pids_max, const struct host_facts *host, struct err *reterr);
 /* Writes it anew. Before the containers are resized, `raises_only` keeps the limits that would be lowered. */
 int cgroup_pod_limit(const char *root, const struct pod *p, bool raises_only, struct err *reterr);
 /* ERR_UNAVAILABLE if `limit_bytes` would lower the cgroup's memory limit below its usage, which causes OOM kills on

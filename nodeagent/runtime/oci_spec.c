@@ -9,6 +9,7 @@
 #include "common/kube/fields.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/oci_image.h"
+#include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/pod/resources.h"
 #include "nodeagent/runtime/oci_seccomp.h"
 
@@ -199,6 +200,13 @@ struct json *oci_user_wanted(struct json_doc *d, const struct pod *p, const stru
     return wanted;
 }
 
+void oci_device_groups_append(struct json_doc *d, struct json *groups, const struct json *edits)
+{
+    for (struct json_iterator at = json_iterate(json_at(edits, "cdi.additionalGids")); json_next(&at);)
+        if (json_int_or(at.value, 0) > 0)
+            json_append(groups, json_copy(d, at.value));
+}
+
 int64_t oci_former_group(const struct pod_container *c, const struct json *image)
 {
     struct slice group = json_string_at(image, "config.User"), user = slice_cut(&group, ':');
@@ -293,8 +301,8 @@ static int put_process(struct json_doc *d, struct json *spec, const struct oci_s
 
 /* --- mounts, namespaces, limits --- */
 
-static void put_mount(struct json_doc *d, struct json *mounts, const char *type, const char *source, const char *target,
-                      const char *options)
+static struct json *put_mount(struct json_doc *d, struct json *mounts, const char *type, const char *source, const char *target,
+                              const char *options)
 {
     struct json *mount = json_new_object(d), *list = json_new_array(d);
     json_set_str(d, mount, "destination", target);
@@ -305,6 +313,7 @@ static void put_mount(struct json_doc *d, struct json *mounts, const char *type,
         json_append(list, json_new_string(d, slice_cut(&rest, ',')));
     json_set(d, mount, "options", list);
     json_append(mounts, mount);
+    return mount;
 }
 
 /* A volume replaces the standard mount at its path, and one at /dev also those below it. */
@@ -345,6 +354,11 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
         static const char *const words[] = {"rprivate", "rslave", "rshared"}; /* enum pod_propagation */
         char options[64];
         const struct oci_bind *b = &o->binds[i];
+        if (b->filesystem != NULL) {
+            struct json *mount = put_mount(d, mounts, json_string_at(b->filesystem, "type").data, b->source, b->target, "");
+            append_json(d, json_get(mount, "options"), json_get(b->filesystem, "options"));
+            continue;
+        }
         (void)snprintf(options, sizeof options, "rbind,%s,%s%s%s%s", words[b->propagation],
                        b->recursive ? "ro,rro" : b->read_only ? "ro" : "rw", (b->restrictions & HOST_NO_EXEC) != 0 ? ",noexec" : "",
                        (b->restrictions & HOST_NO_SUID) != 0 ? ",nosuid" : "", (b->restrictions & HOST_NO_DEVICES) != 0 ? ",nodev" : "");
@@ -362,18 +376,21 @@ static void put_device(struct json_doc *d, struct json *platform, struct json *r
     struct json *device = json_new_object(d), *rule = json_new_object(d);
     json_set_str(d, device, "path", disk->path);
     json_set_int(d, device, "fileMode", disk->mode);
-    json_set_int(d, device, "uid", disk->uid);
-    json_set_int(d, device, "gid", disk->gid);
+    if (disk->uid != OCI_CONTAINER_OWNS) /* else the shim sets it */
+        json_set_int(d, device, "uid", disk->uid);
+    if (disk->gid != OCI_CONTAINER_OWNS)
+        json_set_int(d, device, "gid", disk->gid);
     json_set_bool(d, rule, "allow", true);
-    json_set_str(d, rule, "access", disk->read_only ? "rm" : "rwm");
+    json_set_str(d, rule, "access", disk->access);
     struct json *const both[] = {device, rule};
     for (size_t i = 0; i < ARRAY_LEN(both); i++) {
         json_set_str(d, both[i], "type", disk->is_char ? "c" : "b");
         json_set_int(d, both[i], "major", disk->major);
         json_set_int(d, both[i], "minor", disk->minor);
     }
-    json_append(json_ensure_array(d, platform, "devices"), device);
-    if (rules != NULL)
+    if (!disk->is_mounted)
+        json_append(json_ensure_array(d, platform, "devices"), device);
+    if (rules != NULL && *disk->access != '\0')
         json_append(rules, rule);
 }
 
@@ -493,6 +510,20 @@ static void put_resources(struct json_doc *d, struct json *platform, const struc
         put_device(d, platform, c != NULL && c->privileged ? NULL : devices, &o->devices[i]);
     json_set(d, resources, "devices", devices);
     put_limits(d, resources, c, o->host);
+    struct json *pages = c == NULL ? NULL : huge_pages_limits(d, c, o->host, "pageSize");
+    if (pages != NULL)
+        json_set(d, resources, "hugepageLimits", pages);
+}
+
+static void put_hooks_and_annotations(struct json_doc *d, struct json *spec, const struct json *edits)
+{
+    for (struct json_iterator at = json_iterate(json_at(edits, "cdi.hooks")); json_next(&at);) {
+        struct json *hook = json_copy(d, at.value);
+        (void)json_remove(hook, "hookName");
+        json_append(json_ensure_array(d, json_ensure_object(d, spec, "hooks"), json_string_at(at.value, "hookName").data), hook);
+    }
+    if (json_get(edits, "annotations") != NULL)
+        json_set(d, spec, "annotations", json_copy(d, json_get(edits, "annotations")));
 }
 
 /* The kubelet's list. Interrupt counts and power and temperature readings are side channels between containers. */
@@ -564,6 +595,7 @@ int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err
     if (o->container == NULL && !o->pod->host_network)
         json_set_str(d, spec, "hostname", o->hostname);
     put_mounts(d, spec, o);
+    put_hooks_and_annotations(d, spec, o->facts.edits);
     struct json *platform = json_ensure_object(d, spec, "linux");
     json_set_str(d, platform, "cgroupsPath", o->cgroup);
     put_namespaces(d, platform, o);

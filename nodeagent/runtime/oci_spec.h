@@ -17,14 +17,18 @@ struct oci_bind {
     bool recursive;        /* the mounts below it are read-only, too */
     unsigned restrictions; /* HOST_NO_EXEC and the like */
     bool has_pod_owners; /* made of the image's layers: with hostUsers false its owners are mapped already */
+    const struct json *filesystem; /* a CDI mount with "type" and "options", such as a tmpfs; NULL: it is a bind mount */
 };
+
+#define OCI_CONTAINER_OWNS UINT32_MAX /* as a device's uid or gid: that of the container's process */
 
 struct oci_device {
     const char *path; /* in the container */
     unsigned major, minor, mode, uid, gid;
-    bool read_only;
+    const char *access; /* letters of "rwm" that its cgroup allows */
     const char *source; /* on the node */
     bool is_char;
+    bool is_mounted; /* one of the binds provides the node */
 };
 
 struct oci_spec_options {
@@ -41,7 +45,7 @@ struct oci_spec_options {
     int target_pid;                        /* whose processes an ephemeral one sees; 0: its own */
     const struct oci_bind *binds;
     size_t bind_count;
-    const struct oci_device *devices; /* disks; of a privileged container also the node's */
+    const struct oci_device *devices; /* disks and allocated devices; of a privileged container also the node's */
     size_t device_count;
     const struct host_facts *host;
     struct slice seccomp;                  /* the text of the container's seccomp_file */
@@ -60,6 +64,8 @@ int64_t oci_swap_limit(const struct pod_container *c, const struct host_facts *h
 
 /* The container's user as the shim looks it up: the members "user", "group", "strict" and "groups" of HOST_ROOTFS. */
 struct json *oci_user_wanted(struct json_doc *d, const struct pod *p, const struct pod_container *c, const struct json *image);
+/* Appends the supplementary groups that CDI devices give a container. */
+void oci_device_groups_append(struct json_doc *d, struct json *groups, const struct json *edits);
 /* The group that releases without that lookup gave the container; -1: they did not run it. */
 int64_t oci_former_group(const struct pod_container *c, const struct json *image);
 

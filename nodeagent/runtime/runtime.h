@@ -51,6 +51,7 @@ struct runtime_call {
     int signal;
     bool raises_only; /* of POD_LIMITS */
     const struct pod_data *fetched; /* of VOLUMES_WRITE, SANDBOX_START and CONTAINER_START */
+    const struct json *edits;       /* of CONTAINER_START: see environment_facts */
     const char *const *command; /* of EXEC; needed during the call only */
     unsigned timeout_ms;        /* of EXEC */
     void (*done)(struct runtime_call *c, int status, const struct err *why);
@@ -136,6 +137,7 @@ struct runtime_policy {
 struct runtime_features {
     bool recursive_read_only; /* mounts can be that */
     bool strict_groups;       /* supplementalGroupsPolicy Strict */
+    bool cdi;                 /* it resolves the names of CDI devices itself */
 };
 
 struct runtime {

@@ -341,7 +341,8 @@ struct environment_facts runtime_work_facts(const struct runtime_work *w)
                                       .memory_bytes = (int64_t)allocatable.memory_bytes,
                                       .disk_bytes = (int64_t)allocatable.disk_bytes,
                                       .file_read = env_file_read,
-                                      .arg = w};
+                                      .arg = w,
+                                      .edits = w->request->edits};
 }
 
 struct slice runtime_work_credentials(struct runtime_work *w)

@@ -433,9 +433,8 @@ static void on_odd_record(void *arg, const char *path)
 struct csi *csi_new(const struct csi_options *o)
 {
     struct csi *s = NEW(struct csi);
-    char *registry = mem_printf("%s/plugins_registry", o->directory);
     struct csi_drivers_options drivers = {.env = o->env,
-                                          .directory = registry,
+                                          .registry = o->registry,
                                           .changed = on_drivers_changed,
                                           .update_period_ms = update_period_ms,
                                           .arg = s};
@@ -450,7 +449,6 @@ struct csi *csi_new(const struct csi_options *o)
     csi_records_init(&s->records, o->directory, on_odd_record, s);
     s->drivers = csi_drivers_new(&drivers);
     s->publisher = csi_node_new(s->env, s->client, s->node, s->drivers);
-    mem_free(registry);
     return s;
 }
 

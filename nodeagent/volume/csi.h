@@ -11,14 +11,16 @@
 #include "nodeagent/pod/pod_spec.h"
 
 struct csi;
+struct plugin_registry;
 
 struct csi_options {
     struct env *env;
     struct kube_client *client;
-    const char *node;           /* its name; all strings are copied */
-    const char *directory;      /* HOST_KUBELET */
-    const char *self;           /* the agent's executable, for helpers (host.h) */
-    void (*changed)(void *arg); /* csi_in_use has changed; may be NULL */
+    struct plugin_registry *registry; /* is closed before csi_close */
+    const char *node;                 /* its name; all strings are copied */
+    const char *directory;            /* HOST_KUBELET */
+    const char *self;                 /* the agent's executable, for helpers (host.h) */
+    void (*changed)(void *arg);       /* csi_in_use has changed; may be NULL */
     void *arg;
 };
 

@@ -1,14 +1,11 @@
-/* The CSI drivers of this node; csi.c owns the list. A driver registers as with a kubelet: it creates a socket in
- * plugins_registry, on which it reports its name and endpoint. It is unregistered when the socket disappears. */
+/* The CSI drivers of this node; csi.c owns the list. A driver registers through plugin_registry.h. */
 #ifndef NODEAGENT_VOLUME_CSI_DRIVERS_H
 #define NODEAGENT_VOLUME_CSI_DRIVERS_H
 
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/encoding/json.h"
-
-#define CSI_DRIVERS_MAX 64
-#define CSI_SCAN_MS 1000 /* between scans of the directory */
+#include "nodeagent/host/plugin_registry.h"
 
 struct csi_driver {
     char *name, *socket, *node_id;
@@ -26,8 +23,8 @@ struct csi_drivers;
 
 struct csi_drivers_options {
     struct env *env;
-    const char *directory;      /* plugins_registry; copied; may be missing */
-    void (*changed)(void *arg); /* also once after the drivers found at startup have been queried */
+    struct plugin_registry *registry; /* is closed before the drivers */
+    void (*changed)(void *arg);       /* also once after the drivers found at startup have been queried */
     /* How often the driver is asked for its volume limit again; 0: never. May be NULL. */
     uint64_t (*update_period_ms)(void *arg, const char *driver);
     void *arg;

@@ -1,5 +1,4 @@
-/* The message tables; see csi_messages.h. Numbers and names are those of csi.proto and
- * pluginregistration/v1/api.proto. Fields that the agent does not need are omitted, and skipped in responses. */
+/* The message tables; see csi_messages.h. Numbers and names are those of csi.proto. Fields that the agent does not need are omitted, and skipped in responses. */
 #include "common/base.h"
 #include "nodeagent/volume/csi_messages.h"
 
@@ -130,25 +129,11 @@ static const struct protobuf_field usages_fields[] = {
     {0},
 };
 static const struct protobuf_message usages = {"NodeGetVolumeStatsResponse", usages_fields};
-static const struct protobuf_field registration_fields[] = {
-    {.number = 1, .name = "type"},
-    {.number = 2, .name = "name"},
-    {.number = 3, .name = "endpoint"},
-    {.number = 4, .name = "supported_versions", .repeated = true},
-    {0},
-};
-static const struct protobuf_message registration = {"PluginInfo", registration_fields};
-static const struct protobuf_field registration_status_fields[] = {
-    {.number = 1, .name = "plugin_registered", .type = PROTOBUF_BOOL},
-    {.number = 2, .name = "error"},
-    {0},
-};
-static const struct protobuf_message registration_status = {"RegistrationStatus", registration_status_fields};
 /* clang-format on */
 
 /* --- methods --- */
 
-#define METHOD(name, path, request, response) const struct grpc_method name = {path, &(request), &(response)}
+#define METHOD(name, path, request, response) const struct grpc_method name = {path, &(request), &(response), 0}
 
 METHOD(csi_node_info, "/csi.v1.Node/NodeGetInfo", nothing, node_info);
 METHOD(csi_node_capabilities, "/csi.v1.Node/NodeGetCapabilities", nothing, capabilities);
@@ -158,6 +143,3 @@ METHOD(csi_publish, "/csi.v1.Node/NodePublishVolume", publish, nothing);
 METHOD(csi_unpublish, "/csi.v1.Node/NodeUnpublishVolume", unpublish, nothing);
 METHOD(csi_expand, "/csi.v1.Node/NodeExpandVolume", expand, expanded);
 METHOD(csi_volume_stats, "/csi.v1.Node/NodeGetVolumeStats", stats, usages);
-METHOD(csi_registration_info, "/pluginregistration.Registration/GetInfo", nothing, registration);
-METHOD(csi_registration_status, "/pluginregistration.Registration/NotifyRegistrationStatus", registration_status,
-       nothing);

@@ -1,5 +1,4 @@
-/* The gRPC methods that csi_steps.c and csi_drivers.c call: the node service of CSI 1.x, and the kubelet's plugin
- * registration v1. Messages are JSON trees with the field names of csi.proto. */
+/* The gRPC methods that csi_steps.c and csi_drivers.c call: the node service of CSI 1.x. Messages are JSON trees with the field names of csi.proto. */
 #ifndef NODEAGENT_VOLUME_CSI_MESSAGES_H
 #define NODEAGENT_VOLUME_CSI_MESSAGES_H
 
@@ -29,6 +28,6 @@ enum csi_access {
 enum csi_unit { CSI_BYTES = 1, CSI_INODES = 2 };
 
 extern const struct grpc_method csi_node_info, csi_node_capabilities, csi_stage, csi_unstage, csi_publish,
-    csi_unpublish, csi_expand, csi_volume_stats, csi_registration_info, csi_registration_status;
+    csi_unpublish, csi_expand, csi_volume_stats;
 
 #endif

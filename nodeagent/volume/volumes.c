@@ -6,6 +6,7 @@
 
 #include "common/env/random.h"
 #include "common/mem.h"
+#include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/pod/resources.h"
 #include "nodeagent/volume/csi_records.h"
 #include "nodeagent/host/host.h"
@@ -25,6 +26,9 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
 {
     struct json *entry = json_new_object(v->doc);
     json_set_str(v->doc, entry, "path", path);
+    uint64_t page_bytes;
+    if (volume->huge_medium != NULL && huge_pages_of_medium(v->pod, volume->huge_medium, &page_bytes, NULL) == 0)
+        json_set_int(v->doc, entry, "pageSize", (int64_t)page_bytes);
     /* Its pages count as the pod's memory, so the pod's limit caps its size. */
     const int64_t limits[] = {volume->size_limit_bytes, pod_cgroup_limits(v->pod).memory_limit_bytes,
                               v->facts.memory_bytes};
@@ -36,10 +40,18 @@ static void memory_list(const struct volumes *v, const struct pod_volume *volume
     json_append(v->in_memory, entry);
 }
 
+static int empty_prepare(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
+{
+    uint64_t page_bytes;
+    return volume->huge_medium == NULL ? 0 : huge_pages_of_medium(v->pod, volume->huge_medium, &page_bytes, reterr);
+}
+
 static int empty_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
 {
     *ret = own_directory(v, volume);
-    int rv = host_mkdirs(*ret, 0777, reterr);
+    int rv = empty_prepare(v, volume, reterr);
+    if (rv == 0)
+        rv = host_mkdirs(*ret, 0777, reterr);
     if (rv == 0 && volume->in_memory)
         memory_list(v, volume, *ret);
     if (rv == 0 && !volume->in_memory && v->pod->fs_group >= 0)
@@ -297,7 +309,7 @@ static const struct volume_type {
                    const char **argv); /* returns argc; NULL: nothing to do */
     int (*source)(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr);
 } types[] = {
-    [POD_VOLUME_EMPTY_DIR] = {NULL, NULL, NULL, empty_source},
+    [POD_VOLUME_EMPTY_DIR] = {empty_prepare, NULL, NULL, empty_source},
     [POD_VOLUME_HOST_PATH] = {host_path_prepare, NULL, NULL, host_path_source},
     [POD_VOLUME_LOCAL] = {local_prepare, NULL, local_slow, local_source},
     [POD_VOLUME_NFS] = {nfs_prepare, NULL, nfs_slow, nfs_source},

@@ -172,6 +172,9 @@ static struct json *container_status(struct builder *b, size_t index)
     if (c->user[0] != '\0' && json_parse(b->d, slice_str(c->user), &user, NULL) == 0)
         json_set(b->d, json_ensure_object(b->d, status, "user"), "linux", user);
     put_mounts(b, &b->pod->containers[index], status);
+    const struct json *health = json_get(b->o->device_health, b->pod->containers[index].name);
+    if (health != NULL)
+        json_set(b->d, status, "allocatedResourcesStatus", json_copy(b->d, health));
     if (!b->pod->containers[index].ephemeral)
         put_resources(b, index, status);
     return status;
@@ -340,7 +343,8 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     put_condition(b, conditions, "PodScheduled", true, "", "");
     if (can_restart)
         put_restarting(b, conditions, phase);
-    const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0; /* that one never ran */
+    const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0 &&
+                      strcmp(b->observed->evicted_reason, POD_STATUS_NO_DEVICES) != 0; /* those never ran */
     if (ends)
         put_condition(b, conditions, "DisruptionTarget", true, "TerminationByKubelet",
                       strcmp(b->observed->evicted_reason, POD_STATUS_PREEMPTING) == 0 ? "Pod was preempted by Kubelet to accommodate a critical pod."
@@ -409,12 +413,21 @@ static void put_addresses(struct builder *b, struct json *status)
     json_set(b->d, status, "podIPs", addresses_list(b->d, b->observed->address));
 }
 
+/* A final phase frees the pod's devices for the scheduler, so it waits until the node has released them. */
+static const char *phase_shown(const struct pod_status_options *o, const char *phase)
+{
+    const struct slice before = json_string_at(o->previous, "phase");
+    if (!o->observed->devices_held || !pod_is_over(o->pod, o->observed))
+        return phase;
+    return before.size > 0 ? before.data : "Pending";
+}
+
 struct json *pod_status_build(const struct pod_status_options *o, struct json_doc *d)
 {
     struct builder b = {o, o->pod, o->observed, d};
     struct json *status = json_new_object(d);
     const char *phase = pod_phase(o->pod, o->observed);
-    json_set_str(d, status, "phase", phase);
+    json_set_str(d, status, "phase", phase_shown(o, phase));
     put_generation(&b, status, o->pod->generation);
     if (o->observed->evicted[0] != '\0') {
         json_set_str(d, status, "reason", o->observed->evicted_reason);

@@ -7,11 +7,13 @@
 #include "nodeagent/worker/pod_sync.h"
 
 #define POD_STATUS_PREEMPTING "Preempting" /* the reason of a pod that made way for a critical one */
+#define POD_STATUS_NO_DEVICES "UnexpectedAdmissionError" /* of one whose devices could not be allocated */
 
 struct pod_status_options {
     const struct pod *pod;
     const struct pod_observed *observed;
     const struct runtime_features *features; /* NULL: none */
+    const struct json *device_health;        /* as devices_health */
     const char *host_ip;
     int64_t now_ms;              /* wall */
     int64_t accepted_ms;         /* wall: when this node first saw it */

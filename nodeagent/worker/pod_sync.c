@@ -329,10 +329,14 @@ static struct pod_action stop_all(const struct pod *p, const struct pod_observed
     return wait_for(wait_ms);
 }
 
-/* Once nothing of the pod runs any more. */
-static struct pod_action release_volumes(const struct pod_observed *o, uint64_t now_ms)
+/* Once nothing of the pod runs any more. A driver that fails does not hold up the other kind. */
+static struct pod_action release(const struct pod_observed *o, uint64_t now_ms)
 {
-    return now_ms < o->release_retry_at_ms ? wait_for(left(o->release_retry_at_ms, now_ms)) : act(POD_RELEASE_VOLUMES, 0);
+    const uint64_t devices_ms = o->devices_held ? left(o->devices_retry_at_ms, now_ms) : POD_NEVER;
+    const uint64_t volumes_ms = o->volumes_held ? left(o->release_retry_at_ms, now_ms) : POD_NEVER;
+    if (volumes_ms == 0 && (devices_ms > 0 || o->release_retry_at_ms < o->devices_retry_at_ms))
+        return act(POD_RELEASE_VOLUMES, 0);
+    return devices_ms == 0 ? act(POD_RELEASE_DEVICES, 0) : wait_for(MIN(devices_ms, volumes_ms));
 }
 
 /* The containers, then the sandbox, then what is on disk, then the object. */
@@ -346,8 +350,8 @@ static struct pod_action terminate(const struct pod *p, bool gone, const struct 
     if (o->sandbox != POD_SANDBOX_NONE) /* ends what a KILL has not ended yet, too */
         return now_ms < o->sandbox_backoff.retry_at_ms ? wait_for(left(o->sandbox_backoff.retry_at_ms, now_ms))
                                                        : act(POD_STOP_SANDBOX, 0);
-    if (o->volumes_held)
-        return release_volumes(o, now_ms);
+    if (o->volumes_held || o->devices_held)
+        return release(o, now_ms);
     if (!o->removed)
         return act(POD_REMOVE, 0);
     return act(gone ? POD_FORGET : POD_CONFIRM, 0);
@@ -366,6 +370,8 @@ static struct pod_action advance(const struct pod *p, size_t i, const struct pod
     uint64_t at_ms = MAX(c->start_backoff.retry_at_ms, c->image_ready ? 0 : c->image_backoff.retry_at_ms);
     if (now_ms < at_ms)
         return wait_for(left(at_ms, now_ms));
+    if (p->wants_devices && !o->devices_ready)
+        return now_ms < o->devices_retry_at_ms ? wait_for(left(o->devices_retry_at_ms, now_ms)) : act(POD_PREPARE_DEVICES, 0);
     if (o->sandbox == POD_SANDBOX_NONE && p->has_sources && !o->volumes_written)
         return now_ms < o->volumes_retry_at_ms ? wait_for(left(o->volumes_retry_at_ms, now_ms)) : act(POD_WRITE_VOLUMES, 0);
     if (o->sandbox == POD_SANDBOX_NONE)
@@ -449,8 +455,8 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
     if (o->sandbox == POD_SANDBOX_ENDED || (o->sandbox == POD_SANDBOX_READY && pod_is_over(p, o)))
         return now_ms < o->sandbox_backoff.retry_at_ms ? wait_for(left(o->sandbox_backoff.retry_at_ms, now_ms))
                                                        : act(POD_STOP_SANDBOX, 0);
-    if (pod_is_over(p, o) && o->volumes_held)
-        return release_volumes(o, now_ms);
+    if (pod_is_over(p, o) && (o->volumes_held || o->devices_held))
+        return release(o, now_ms);
     if (p->unsupported != NULL || pod_is_over(p, o))
         return wait_for(POD_NEVER);
     if (o->restarting_all)

@@ -82,6 +82,9 @@ struct pod_observed {
     bool volumes_held;       /* storage drivers have some of them mounted for it */
     uint64_t release_retry_at_ms; /* after they did not take them back */
     uint64_t volumes_retry_at_ms; /* after a failure */
+    bool devices_ready;           /* they are allocated and prepared */
+    bool devices_held;            /* some of them are, and must be released */
+    uint64_t devices_retry_at_ms; /* after a failure */
     enum pod_limits_state limits;
     enum pod_resize resize;
     char resize_why[ERR_MESSAGE_MAX]; /* why it is not granted; "" else */
@@ -100,6 +103,7 @@ struct pod_observed {
 
 enum pod_action_kind {
     POD_WAIT,             /* until wait_ms from now, or an event */
+    POD_PREPARE_DEVICES,
     POD_WRITE_VOLUMES,    /* fetch, then write */
     POD_START_SANDBOX,
     POD_STOP_SANDBOX,
@@ -112,6 +116,7 @@ enum pod_action_kind {
     POD_RESET_ALL,        /* all containers have ended for RestartAllContainers: pod_observe_reset */
     POD_OPEN_LIMITS,      /* of the pod, before its containers are resized */
     POD_SET_LIMITS,       /* and after that */
+    POD_RELEASE_DEVICES,
     POD_RELEASE_VOLUMES,  /* storage drivers take back what they have mounted */
     POD_REMOVE,           /* state, volumes and logs */
     POD_CONFIRM,          /* tell the API that it is gone */

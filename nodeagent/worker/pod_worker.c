@@ -33,6 +33,7 @@
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
 #define RESIZE_RETRY_MS 5000  /* others may have made room, or the kernel takes it now */
 #define VOLUMES_RETRY_MS 3000
+#define DEVICES_RETRY_MS 3000
 #define VOLUMES_REFRESH_MS 45000 /* how old files of ConfigMaps, Secrets and tokens get */
 #define FOUND_MAX (POD_CONTAINERS_MAX * 2)
 #define REASON_SHOWN_MS 1000 /* ErrImagePull and RunContainerError are seen before they turn into a back-off */
@@ -85,6 +86,7 @@ struct pod_worker {
     bool has_credentials; /* they were fetched for the pull that comes now */
     struct csi_call csi;
     bool asking_drivers;
+    struct devices_call devices;
     struct local_resize *resize; /* NULL: none is running */
     struct timer refresh_timer;
     struct pod_backoff mount_told; /* how often people hear of `mount_trouble` */
@@ -215,6 +217,7 @@ static void status_build(struct pod_worker *w, struct buf *out)
         .pod = w->pod,
         .observed = &w->observed,
         .features = w->o->runtime->features,
+        .device_health = devices_health(w->o->devices, w->pod, d),
         .host_ip = w->o->host_ip,
         .now_ms = clock_wall_ms(&w->o->env->clock),
         .accepted_ms = w->accepted_ms,
@@ -528,8 +531,8 @@ static void container_resized(struct pod_worker *w, int status, const struct err
     resize_error_clear(w);
 }
 
-/* Volumes are tried again sooner than people want to hear of them. */
-static void volumes_failed_tell(struct pod_worker *w, const char *reason, const struct err *why)
+/* Volumes and devices are tried again sooner than people want to hear of them. */
+static void failure_tell(struct pod_worker *w, const char *reason, const struct err *why)
 {
     if (strcmp(w->mount_trouble, why->message) != 0)
         w->mount_told = (struct pod_backoff){0};
@@ -550,7 +553,7 @@ static void volumes_written(struct pod_worker *w, int status, const struct err *
     if (status < 0) {
         w->observed.volumes_retry_at_ms = now_ms(w) + VOLUMES_RETRY_MS;
         if (status != ERR_CANCELED)
-            volumes_failed_tell(w, "FailedMount", why);
+            failure_tell(w, "FailedMount", why);
     }
     loop_timer_start(&w->o->env->loop, &w->refresh_timer, VOLUMES_REFRESH_MS);
 }
@@ -567,6 +570,8 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     struct pod_worker *w = call->data;
     metric_observe_ms(w->o->action_seconds, clock_monotonic_ms(&w->o->env->clock) - w->called_ms);
     move(w, WORKER_IDLE);
+    json_doc_free(w->devices.doc);
+    w->devices = (struct devices_call){0};
     switch (w->action.kind) {
     case POD_WRITE_VOLUMES: volumes_written(w, status, why); break;
     case POD_START_SANDBOX: sandbox_started(w, status, why); break;
@@ -658,7 +663,8 @@ static void act(struct pod_worker *w)
     const struct pod_container *spec = of_container ? &w->pod->containers[w->action.index] : NULL;
     struct pod_observed_container *c = of_container ? &w->observed.containers[w->action.index] : NULL;
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
-                                    .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched, .done = on_called, .data = w};
+                                    .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched,
+                                    .edits = w->devices.edits, .done = on_called, .data = w};
     (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
@@ -679,7 +685,7 @@ static void on_drivers_mounted(struct csi_call *call, int status, const struct e
     w->observed.volumes_held = csi_holds(w->o->csi, w->uid);
     bool runs = w->observed.sandbox == POD_SANDBOX_READY; /* then it goes on, whatever the driver says */
     if (status < 0 && status != ERR_CANCELED && runs)
-        volumes_failed_tell(w, "FailedMount", why);
+        failure_tell(w, "FailedMount", why);
     if ((status == 0 || runs) && !w->closing) {
         act(w);
         return;
@@ -699,7 +705,7 @@ static void on_drivers_unmounted(struct csi_call *call, int status, const struct
     if (status < 0 && status != ERR_CANCELED) {
         w->observed.release_retry_at_ms = now_ms(w) + VOLUMES_RETRY_MS;
         log_warn(w->o->env->log, "cannot unmount a volume; retrying later", "uid=%s why=%s", w->uid, why->message);
-        volumes_failed_tell(w, "FailedUnMount", why);
+        failure_tell(w, "FailedUnMount", why);
     }
     move(w, WORKER_IDLE);
     step(w);
@@ -728,6 +734,61 @@ static void volumes_write(struct pod_worker *w)
         drivers_ask(w);
     else
         act(w);
+}
+
+/* --- devices --- */
+
+/* As under a kubelet, a pod whose devices cannot be allocated fails. One that already runs keeps trying. */
+static void devices_prepared(struct pod_worker *w, int status, const struct err *why)
+{
+    w->observed.devices_ready = status == 0;
+    if (status == ERR_INVALID && w->observed.sandbox == POD_SANDBOX_NONE) {
+        char *message = mem_printf("Pod was rejected: Allocate failed due to %.400s, which is unexpected", why->message);
+        pod_worker_end(w, POD_STATUS_NO_DEVICES, message, 0);
+        mem_free(message);
+    } else if (status < 0) {
+        w->observed.devices_retry_at_ms = now_ms(w) + DEVICES_RETRY_MS;
+        failure_tell(w, w->devices.reason, why);
+    }
+}
+
+static void devices_released(struct pod_worker *w, int status, const struct err *why)
+{
+    w->observed.devices_ready = false;
+    if (status == 0)
+        return;
+    w->observed.devices_retry_at_ms = now_ms(w) + DEVICES_RETRY_MS;
+    failure_tell(w, w->devices.reason, why);
+}
+
+static void on_devices(struct devices_call *call, int status, const struct err *why)
+{
+    struct pod_worker *w = call->data;
+    w->observed.devices_held = devices_holds(w->o->devices, w->uid);
+    if (w->action.kind == POD_START_CONTAINER && status == 0) {
+        act(w);
+        return;
+    }
+    move(w, WORKER_IDLE);
+    w->call.unstarted = false;
+    if (status != ERR_CANCELED && w->action.kind == POD_START_CONTAINER)
+        container_started(w, status, why);
+    else if (status != ERR_CANCELED && w->action.kind == POD_PREPARE_DEVICES)
+        devices_prepared(w, status, why);
+    else if (status != ERR_CANCELED)
+        devices_released(w, status, why);
+    step(w);
+    told_or_ended(w);
+    check_closed(w);
+}
+
+static void devices_ask(struct pod_worker *w, void (*ask)(struct devices *d, struct devices_call *c))
+{
+    const struct runtime_features *features = w->o->runtime->features;
+    w->observed.devices_retry_at_ms = 0;
+    w->devices = (struct devices_call){.pod = w->pod, .index = w->action.index, .runtime_has_cdi = features != NULL && features->cdi,
+                                       .done = on_devices, .data = w};
+    ask(w->o->devices, &w->devices);
 }
 
 /* --- local volumes that have grown --- */
@@ -1061,6 +1122,18 @@ static void step(struct pod_worker *w)
         move(w, WORKER_ACTING);
         drivers_ask(w);
         return;
+    case POD_PREPARE_DEVICES:
+    case POD_RELEASE_DEVICES:
+        move(w, WORKER_ACTING);
+        devices_ask(w, w->action.kind == POD_PREPARE_DEVICES ? devices_prepare : devices_unprepare);
+        return;
+    case POD_START_CONTAINER:
+        move(w, WORKER_ACTING);
+        if (w->observed.devices_held)
+            devices_ask(w, devices_edit);
+        else
+            act(w);
+        return;
     case POD_RESET_ALL:
         pod_observe_reset(w->pod, &w->observed);
         wake(w);
@@ -1231,15 +1304,19 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     w->observed.refresh_due = (p->has_files || p->has_claims) && w->observed.sandbox == POD_SANDBOX_READY;
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
+    w->observed.devices_held = devices_holds(w->o->devices, w->uid);
+    w->observed.devices_ready = w->observed.devices_held && w->observed.sandbox == POD_SANDBOX_READY;
 }
 
-/* A pod that goes does not wait for its images and volumes. */
+/* A pod that goes does not wait for its images, volumes and devices. */
 static void wait_cancel(struct pod_worker *w)
 {
     bool mounting = w->action.kind == POD_WRITE_VOLUMES && !w->fetching;
     if (w->state != WORKER_ACTING)
         return;
-    if (w->resize != NULL)
+    if (w->devices.impl != NULL && (w->closing || w->action.kind != POD_RELEASE_DEVICES))
+        devices_cancel(&w->devices);
+    else if (w->resize != NULL)
         local_resize_cancel(w->resize);
     else if (mounting && w->asking_drivers)
         csi_cancel(&w->csi);
@@ -1326,6 +1403,14 @@ void pod_worker_retry(struct pod_worker *w)
     }
     if (w->state == WORKER_IDLE)
         wake(w);
+}
+
+void pod_worker_devices_changed(struct pod_worker *w)
+{
+    if (w->pod == NULL || !(w->pod->wants_devices || w->observed.devices_held))
+        return;
+    w->observed.devices_retry_at_ms = MIN(w->observed.devices_retry_at_ms, now_ms(w));
+    wake(w);
 }
 
 void pod_worker_gone(struct pod_worker *w)
@@ -1436,7 +1521,7 @@ bool pod_worker_has_sandbox(const struct pod_worker *w) { return w->observed.san
 
 bool pod_worker_is_ending(const struct pod_worker *w)
 {
-    return w->observed.evicted[0] != '\0' && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing);
+    return w->observed.evicted[0] != '\0' && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing || w->devices.impl != NULL);
 }
 
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container)

@@ -6,6 +6,7 @@
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
 #include "common/metrics.h"
+#include "nodeagent/device/devices.h"
 #include "nodeagent/volume/csi.h"
 #include "nodeagent/worker/events.h"
 #include "nodeagent/worker/pod_sync.h"
@@ -20,6 +21,7 @@ struct pod_worker_options {
     struct kube_client *client;
     struct events *events;
     struct csi *csi; /* NULL: no storage drivers */
+    struct devices *devices;
     const struct credential_providers *providers; /* NULL: none */
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
@@ -41,6 +43,7 @@ void pod_worker_update(struct pod_worker *w, struct pod *p);                /* t
 void pod_worker_mirrored(struct pod_worker *w, const char *uid);            /* of a static pod: the API's in its place */
 void pod_worker_gone(struct pod_worker *w);                                 /* the API has no such pod */
 void pod_worker_retry(struct pod_worker *w); /* the runtime serves again: what it did not do is tried now */
+void pod_worker_devices_changed(struct pod_worker *w); /* their health, or whether they can be had */
 void pod_worker_ended(struct pod_worker *w, const char *container, unsigned attempt, const struct runtime_exit *exit);
 
 /* The pod fails, and ends within `grace_ms` or its own grace period, whichever is shorter. `reason`, a literal, is its status's. */

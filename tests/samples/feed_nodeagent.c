@@ -9,7 +9,7 @@
 #include "nodeagent/cri/config.h"
 #include "nodeagent/volume/volume_files.h"
 
-static const struct environment_facts facts = {"10.244.0.2", "10.0.0.1", 4000, 1 << 30, 1 << 30, NULL, NULL};
+static const struct environment_facts facts = {"10.244.0.2", "10.0.0.1", 4000, 1 << 30, 1 << 30, NULL, NULL, NULL};
 static const struct host_facts host = {
     .cpu_count = 4, .memory_bytes = 1 << 30, .open_files_max = 1024, .capabilities = 0xffffffff};
 

@@ -96,10 +96,18 @@ static void cancel_call(void *impl, struct http_call *c)
         ((struct pending *)c->impl)->canceled = true;
 }
 
+/* The sockets for device plugins, which never connect here. */
+static int listen_at(void *impl, struct net_listener *l, const struct net_listen_options *o, struct err *reterr)
+{
+    (void)impl;
+    (void)l;
+    return err_set(reterr, ERR_UNAVAILABLE, "a simulated node does not listen on %s", o->address);
+}
+
 void sample_node_env_init(struct sample_node_env *e, struct env *cluster)
 {
     static const struct proc_ops proc = {.run = run_program};
-    static const struct net_ops net = {.connect = connect_to, .close = close_connection};
+    static const struct net_ops net = {.listen = listen_at, .connect = connect_to, .close = close_connection};
     static const struct http_client_ops http = {start_call, cancel_call};
     *e = (struct sample_node_env){*cluster, cluster};
     e->env.proc = (struct proc){&proc, e};

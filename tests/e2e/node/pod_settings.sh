@@ -230,11 +230,11 @@ refused() { # name, message
 }
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "List", "items": [
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-name"}, "spec": {"volumes": [{"name": "v", "emptyDir": {"medium": "HugePages-2Mi"}}], "containers": [{"name": "main", "image": "keelson/demo:1"}]}},
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-name"}, "spec": {"volumes": [{"name": "v", "emptyDir": {"medium": "Tape"}}], "containers": [{"name": "main", "image": "keelson/demo:1"}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "no-armor"}, "spec": {"containers": [{"name": "main", "image": "keelson/demo:1",
  "securityContext": {"appArmorProfile": {"type": "RuntimeDefault"}}}]}}]}
 JSON
-until_true 10 "in its status" refused no-name "emptyDir.medium HugePages-2Mi of volume v is not supported"
+until_true 10 "in its status" refused no-name "emptyDir.medium Tape of volume v is not supported"
 until_true 10 "in an event" told_event 'Warning +Unsupported +pod/no-name +emptyDir.medium'
 unarmed() { kubectl get pod no-armor -o 'jsonpath={.status.phase} {.status.message}' | grep -F "Failed Pod was rejected: Cannot enforce AppArmor: AppArmor is not enabled on the host"; }
 [ -e /sys/kernel/security/apparmor/profiles ] || until_true 20 "no AppArmor where the kernel has none" unarmed

@@ -23,6 +23,7 @@ struct says {
 struct fixture {
     struct uv_env *uv;
     char folder[64];
+    struct plugin_registry *registry;
     struct csi_drivers *drivers;
     struct says says;
     pid_t pid;
@@ -57,14 +58,14 @@ static void handle(void *arg, struct slice method, struct slice request, struct 
     char *node = mem_printf("{\"node_id\":\"%s\",\"max_volumes_per_node\":%d,\"accessible_topology\":{\"segments\":{"
                             "\"x.y/zone\":\"b\",\"x.y/rack\":\"a\"}}}",
                             s->node_id, limit);
-    if (slice_is(method, csi_registration_info.path))
-        put(ret, csi_registration_info.response, d, info);
+    if (slice_is(method, plugin_info.path))
+        put(ret, plugin_info.response, d, info);
     else if (slice_is(method, csi_node_info.path))
         put(ret, csi_node_info.response, d, node);
     else if (slice_is(method, csi_node_capabilities.path))
         put(ret, csi_node_capabilities.response, d,
             "{\"capabilities\":[{\"rpc\":{\"type\":1}},{\"rpc\":{\"type\":99}},{}]}");
-    else if (protobuf_read(d, csi_registration_status.request, request, &heard, NULL) == 0)
+    else if (protobuf_read(d, plugin_status.request, request, &heard, NULL) == 0)
         (void)host_write_file(
             s->told, json_bool_at(heard, "plugin_registered", false) ? SLICE("yes") : json_string_at(heard, "error"),
             0600, NULL);
@@ -106,6 +107,12 @@ static void on_closed(void *arg)
     f->drivers = NULL;
 }
 
+static void on_registry_closed(void *arg)
+{
+    struct fixture *f = arg;
+    csi_drivers_close(f->drivers, on_closed, f);
+}
+
 static void on_look(struct timer *t)
 {
     struct fixture *f = container_of(t, struct fixture, look);
@@ -140,8 +147,9 @@ static int setup(void **state)
     f->says = (struct says){.type = "CSIPlugin", .name = "d.e", .version = "1.0.0", .node_id = "here"};
     timer_init(&f->limit, on_limit);
     timer_init(&f->look, on_look);
+    f->registry = plugin_registry_new(uv_env_env(f->uv), f->folder);
     struct csi_drivers_options o = {.env = uv_env_env(f->uv),
-                                    .directory = f->folder,
+                                    .registry = f->registry,
                                     .changed = on_changed,
                                     .update_period_ms = period_of,
                                     .arg = f};
@@ -155,10 +163,11 @@ static bool is_closed(struct fixture *f) { return f->drivers == NULL; }
 static int teardown(void **state)
 {
     struct fixture *f = *state;
-    csi_drivers_close(f->drivers, on_closed, f);
+    plugin_registry_close(f->registry, on_registry_closed, f);
     if (f->drivers != NULL)
         wait_until(f, is_closed);
     loop_timer_stop(&uv_env_env(f->uv)->loop, &f->limit);
+    plugin_registry_free(f->registry);
     uv_env_free(f->uv);
     if (f->pid > 0) {
         (void)kill(f->pid, SIGKILL);
@@ -226,7 +235,8 @@ static void refusals(void **state)
         struct says says;
         const char *told;
     } cases[] = {
-        {{"DevicePlugin", "d.e", "1.0.0", "here", "", ""}, "only plugins of type CSIPlugin are supported"},
+        {{"OtherPlugin", "d.e", "1.0.0", "here", "", ""},
+         "only plugins of the types CSIPlugin, DevicePlugin and DRAPlugin are supported"},
         {{"CSIPlugin", "../e", "1.0.0", "here", "", ""}, "the plugin's name is not a valid CSI driver name"},
         {{"CSIPlugin", "d.e", "2.0.0", "here", "", ""}, "the driver does not support CSI version 1"},
         {{"CSIPlugin", "d.e", "1.0.0", "", "", ""}, "the driver returned no node ID"},

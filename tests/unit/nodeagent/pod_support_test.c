@@ -39,8 +39,8 @@ static void refusals_name_the_setting(void **state)
         {WITH("\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\",\"mountPropagation\":\"Bidirectional\"}]")
          ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{}}]",
          "mountPropagation Bidirectional of volume mount v requires a privileged container, but a is not privileged"},
-        {ONE ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"HugePages\"}}]",
-         "emptyDir.medium HugePages of volume v is not supported"},
+        {ONE ",\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"Tape\"}}]",
+         "emptyDir.medium Tape of volume v is not supported"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         struct pod *p = parsed(rows[i].spec);

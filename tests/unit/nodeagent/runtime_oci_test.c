@@ -592,6 +592,24 @@ static void image_settings_and_limits_are_seen(void **state)
     stop_and_remove(f);
 }
 
+/* tests/machines/huge_pages.sh runs it on a machine with such pages. Elsewhere it checks only the volume. */
+static void huge_pages_are_mounted_and_limited(void **state)
+{
+    struct fixture *f = *state;
+    pod_use(f, "{\"volumes\":[{\"name\":\"v\",\"emptyDir\":{\"medium\":\"HugePages\"}}],\"containers\":["
+               "{\"name\":\"a\",\"image\":\"keelson/demo:1\",\"command\":[\"sleep\",\"1000\"],"
+               "\"resources\":{\"limits\":{\"hugepages-2Mi\":\"4Mi\"}},\"volumeMounts\":[{\"name\":\"v\",\"mountPath\":\"/v\"}]}]}");
+    struct runtime_call sandbox = {.verb = RUNTIME_SANDBOX_START};
+    assert_ok(call_it(f, &sandbox));
+    start(f, 0, 0, sandbox.address);
+    assert_ok(exec_in(f, "grep ' /v hugetlbfs .*pagesize=2M' /proc/mounts"));
+    if (getenv("HAS_HUGE_PAGES") != NULL) {
+        assert_ok(exec_in(f, "grep -x 4194304 /sys/fs/cgroup/hugetlb.2MB.max"));
+        assert_ok(exec_in(f, "fallocate -l 4194304 /v/all && ! fallocate -l 2097152 /v/more"));
+    }
+    stop_and_remove(f);
+}
+
 /* tests/machines/node.sh runs it on a machine with swap and cgroup v2. */
 static void the_memory_limit_holds_after_a_resize(void **state)
 {
@@ -895,6 +913,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(the_log_is_the_message, setup, teardown),
         cmocka_unit_test_setup_teardown(image_settings_and_limits_are_seen, setup_configured, teardown),
         cmocka_unit_test_setup_teardown(the_memory_limit_holds_after_a_resize, setup, teardown),
+        cmocka_unit_test_setup_teardown(huge_pages_are_mounted_and_limited, setup, teardown),
         cmocka_unit_test_setup_teardown(dev_shm_is_shared, setup, teardown),
         cmocka_unit_test_setup_teardown(secrets_are_in_memory_only, setup, teardown),
         cmocka_unit_test_setup_teardown(claims_outlive_their_pods, setup, teardown),
