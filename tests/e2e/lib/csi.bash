@@ -16,7 +16,7 @@ kubectl apply -f - >"$work/said" 2>&1 <<YAML || fail "apply the driver: $(cat "$
 apiVersion: storage.k8s.io/v1
 kind: CSIDriver
 metadata: {name: $driver}
-spec: {attachRequired: false, podInfoOnMount: true, fsGroupPolicy: File, tokenRequests: [{audience: shelves}], volumeLifecycleModes: [Persistent, Ephemeral]}
+spec: {attachRequired: false, podInfoOnMount: true, fsGroupPolicy: File, tokenRequests: [{audience: shelves}], serviceAccountTokenInSecrets: false, volumeLifecycleModes: [Persistent, Ephemeral]}
 ---
 apiVersion: v1
 kind: Pod
