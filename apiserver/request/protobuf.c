@@ -85,7 +85,8 @@ static const struct type type_versions =
     MESSAGE(TEXTS("versions", 1), NESTED("serverAddressByClientCIDRs", 2, FIELD_LIST, type_server));
 static const struct type type_group_version = MESSAGE(TEXT("groupVersion", 1), TEXT("version", 2));
 static const struct type type_group = MESSAGE(TEXT("name", 1), NESTED("versions", 2, FIELD_LIST, type_group_version),
-                                              NESTED("preferredVersion", 3, FIELD_ONE, type_group_version));
+                                              NESTED("preferredVersion", 3, FIELD_ONE, type_group_version),
+                                              NESTED("serverAddressByClientCIDRs", 4, FIELD_LIST, type_server));
 static const struct type type_groups = MESSAGE(NESTED("groups", 1, FIELD_LIST, type_group));
 static const struct type type_verbs = MESSAGE(TEXTS("items", 1));
 static const struct type type_resource =

@@ -12,7 +12,7 @@ expect "a prefix that is none" "must be an absolute path" "$(tools/install.sh "$
 expect "keelson --help" "keelson init" "$("$root/usr/bin/keelson" --help)"
 for page in man1/keelson.1:"keelson init" man1/rsctl.1:"member" man8/keelson-apiserver.8:"\-\-listen" man8/keelson-raftstore.8:"\-\-data"; do
     text=$(LC_ALL=C.UTF-8 man --warnings -l "$root/usr/share/man/${page%%:*}" 2>&1) || fail "$page: $text"
-    refuse "$page" "^man: |warning" "$text"
+    refuse "$page" "^man: |warning:" "$text"
     expect "$page" "${page#*:}" "$text"
 done
 offered() { bash --norc -c '. "$1/$2"; COMP_WORDS=("$2" "$3") COMP_CWORD=1; "_$2"; echo "${COMPREPLY[@]}"' - "$root/usr/share/bash-completion/completions" "$@"; }

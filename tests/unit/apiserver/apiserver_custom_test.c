@@ -101,7 +101,7 @@ static const struct sample {
     {SPEC("'a':{'type':'number','multipleOf':0.5}"), "{'a':1.25}",
      "spec.a: Invalid value: 1.25: spec.a in body should be a multiple of 0.5\n"},
     {SPEC("'a':{'type':'array','maxItems':1,'items':{'type':'integer'}}"), "{'a':[1,2]}",
-     "spec.a: Too many: 2: must have at most 1 items\n"},
+     "spec.a: Too many: 2: must have at most 1 item\n"},
     {SPEC("'a':{'type':'array','x-kubernetes-list-type':'set','items':{'type':'integer'}}"), "{'a':[1,2,1]}",
      "spec.a[2]: Duplicate value: 1\n"},
     {SPEC("'a':{'type':'array','x-kubernetes-list-type':'map','x-kubernetes-list-map-keys':['n'],'items':{'type':'"

@@ -69,7 +69,7 @@ static void test_both(void **state)
         {MAKE("bad", "'ipFamilies':['IPv6','IPv6'],"), 422, "spec.ipFamilies[1]: Duplicate value: \\'IPv6\\'"},
         {MAKE("bad", "'clusterIP':'fd00:10:97::1',"), 422, "the provided network does not match the current range"},
         {MAKE("bad", "'clusterIP':'fd00:10:96::',"), 422, "does not match the current range"},
-        {MAKE("bad", "'clusterIP':'::ffff:10.96.0.9',"), 422, "must be a valid IP address"},
+        {MAKE("bad", "'clusterIP':'::ffff:10.96.0.9',"), 422, "must not be an IPv4-mapped IPv6 address"},
     };
     expect_all(*state, rows, ARRAY_LEN(rows));
 }

@@ -324,7 +324,7 @@ static void test_pod_changes(void **state)
     run(*state, "PATCH " PODS "/p", "{'spec':{'schedulingGates':[{'name':'a'}]}}", 422,
         "only deletion is allowed, but found new scheduling gate");
     run(*state, "PATCH " PODS "/p", "{'metadata':{'deletionTimestamp':'2030-01-02T03:04:05Z'}}", 422,
-        "metadata.deletionTimestamp: Invalid value: \"2030-01-02T03:04:05Z\": field is immutable");
+        "metadata.deletionTimestamp: Invalid value: \\'2030-01-02T03:04:05Z\\': field is immutable");
     run(*state, "PATCH " PODS "/p/status", "{'status':{'podIP':'10.1.1.1'}}", 200, "'podIPs':[{'ip':'10.1.1.1'}]");
     run(*state, "POST " PODS,
         "{'metadata':{'name':'g'},'spec':{'schedulingGates':[{'name':'a'}],'nodeSelector':{'a':'b'},'containers':[{'"

@@ -386,7 +386,9 @@ static struct json *random_object(struct random *r, struct json_doc *d, const st
         bool skip = false;
         for (size_t i = 0; i < ARRAY_LEN(own); i++)
             skip = skip || (strcmp(f->name, own[i]) == 0 && depth >= RANDOM_DEPTH - 1);
-        if (!skip && depth > 0 && random_below(r, depth >= RANDOM_DEPTH - 3 ? 2 : 5) == 0)
+        /* An absent number of this sort is printed as 0, which nobody owns. */
+        const bool printed = (f->flags & FIELD_ALWAYS) && f->type == FIELD_INT64 && f->shape == FIELD_ONE;
+        if (!skip && (printed || (depth > 0 && random_below(r, depth >= RANDOM_DEPTH - 3 ? 2 : 5) == 0)))
             json_set(d, o, f->name, random_value(r, d, f, depth - 1));
     }
     return o;
