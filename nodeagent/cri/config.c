@@ -18,13 +18,13 @@ int cri_config_check(const struct pod *p, struct err *reterr)
                                    "hostUsers false: only the node agent's built-in runtime supports user namespaces");
 }
 
-int cri_config_check_volumes(const struct pod *p, struct err *reterr)
+int cri_config_check_volumes(const struct pod *p, const char *runtime, struct err *reterr)
 {
-    for (size_t i = 0; i < p->volume_count; i++)
+    for (size_t i = 0; i < p->volume_count && strcmp(runtime, "containerd") != 0; i++)
         if (p->volumes[i].kind == POD_VOLUME_IMAGE)
             return err_set(reterr, ERR_INVALID,
                            "MountVolume.SetUp failed for volume \"%s\" : only the node agent's built-in runtime "
-                           "supports image volumes",
+                           "and containerd support image volumes",
                            p->volumes[i].name);
     return 0;
 }

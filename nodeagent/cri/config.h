@@ -40,7 +40,7 @@ struct cri_config_options {
 
 /* ERR_INVALID names a setting of the pod that only the built-in runtime supports. */
 int cri_config_check(const struct pod *p, struct err *reterr);
-int cri_config_check_volumes(const struct pod *p, struct err *reterr);
+int cri_config_check_volumes(const struct pod *p, const char *runtime, struct err *reterr); /* such as "containerd" */
 
 struct json *cri_config_sandbox(struct json_doc *d, const struct cri_config_options *o);
 /* ERR_INVALID as in oci_spec_build. */

@@ -26,11 +26,14 @@ struct call {
     bool querying;
     void (*then)(struct call *c, int status); /* the response is in query.response */
     void (*got)(struct call *c, int status);  /* the image */
-    struct json_doc *doc;                     /* holds what is kept between steps */
+    void (*after_snapshots)(struct call *c);
+    const char *image_name; /* of the container, or of the current volume */
+    enum pod_pull pull;
+    struct json_doc *doc; /* holds what is kept between steps */
     struct json *image, *sandboxes, *config, *logins;
     struct slice keyring; /* of the pull, with what the providers have added */
     struct credential_query credentials;
-    size_t next, login_index;
+    size_t next, login_index, volume_index;
     char *directory, *id, *log_directory;
 };
 
@@ -78,13 +81,19 @@ static char *text_of(struct call *c, const char *key)
     return arena_strdup(&c->w.arena, json_string(json_get(c->query.response, key)));
 }
 
+static const char *runtime_name(struct call *c)
+{
+    struct slice version = slice_str(runtime_cri_version(c->rt));
+    return arena_strdup(&c->w.arena, slice_cut(&version, ':'));
+}
+
 /* --- images --- */
 
 static struct json *image_request(struct call *c)
 {
     struct image_ref ref;
     struct json *request = json_new_object(c->doc);
-    const char *image = runtime_work_container(&c->w)->image;
+    const char *image = c->image_name;
     json_set_str(c->doc, json_ensure_object(c->doc, request, "image"), "image",
                  image_ref_parse(image, &ref, NULL) == 0 ? ref.name : image);
     return request;
@@ -96,7 +105,7 @@ static void login_try(struct call *c);
 
 static void on_pulled(struct call *c, int status)
 {
-    const char *image = runtime_work_container(&c->w)->image;
+    const char *image = c->image_name;
     if (status < 0 && status != ERR_CANCELED && ++c->login_index < json_size(c->logins)) {
         login_try(c);
         return;
@@ -161,13 +170,12 @@ static int access_record(struct call *c, struct slice id)
 /* The start of a container follows a RUNTIME_IMAGE that has checked it. */
 static bool access_allows(struct call *c, struct slice id)
 {
-    return c->w.request->pulled || c->w.request->verb != RUNTIME_IMAGE || c->rt->place.shares_images ||
+    return c->w.request->pulled || c->w.request->verb == RUNTIME_CONTAINER_START || c->rt->place.shares_images ||
            image_access_allows(c->rt->place.root, id, &c->credentials.ref, runtime_work_credentials(&c->w));
 }
 
 static void on_image_status(struct call *c, int status)
 {
-    const struct pod_container *container = runtime_work_container(&c->w);
     const struct json *image = json_get(c->query.response, "image");
     const struct slice id = json_string(json_get(image, "id"));
     if (status < 0 || (id.size > 0 && c->w.request->pulled && access_record(c, id) < 0)) {
@@ -175,43 +183,128 @@ static void on_image_status(struct call *c, int status)
     } else if (id.size > 0 && access_allows(c, id)) {
         c->image = json_copy(c->doc, image);
         (void)snprintf(c->w.request->image_id, sizeof c->w.request->image_id, "%.*s", SLICE_ARGS(id));
-        cri_image_digest_ref(image, container->image, c->w.request->image_ref);
+        cri_image_digest_ref(image, c->image_name, c->w.request->image_ref);
         cri_images_used(c->rt->images, c->w.request->image_id);
         c->got(c, 0);
-    } else if (container->pull == POD_PULL_NEVER || c->w.request->pulled) {
+    } else if (c->pull == POD_PULL_NEVER || c->w.request->pulled) {
         c->got(c, err_set(&c->w.err, ERR_NOT_FOUND, "Container image \"%s\" is not present with pull policy of Never",
-                          container->image));
+                          c->image_name));
     } else {
         image_pull(c);
     }
 }
 
-/* Sets c->image and the request's image_id. */
-static void image_get(struct call *c, bool from_scratch, void (*then)(struct call *c, int status))
+/* Sets c->image and the request's image_id. Only the calls that come before a start follow the policy Always. */
+static void image_get(struct call *c, const char *name, enum pod_pull pull, void (*then)(struct call *c, int status))
 {
+    const bool renews = c->w.request->verb == RUNTIME_IMAGE || c->w.request->verb == RUNTIME_VOLUMES_WRITE;
     c->got = then;
-    if (image_ref_parse(runtime_work_container(&c->w)->image, &c->credentials.ref, &c->w.err) < 0)
-        finish(c, ERR_INVALID);
-    else if (from_scratch)
+    c->image_name = name;
+    c->pull = pull;
+    if (image_ref_parse(name, &c->credentials.ref, &c->w.err) < 0)
+        then(c, ERR_INVALID);
+    else if (renews && pull == POD_PULL_ALWAYS)
         image_pull(c);
     else
         query(c, &cri_image_status, image_request(c), c->rt->request_ms, on_image_status);
 }
 
-static void call_image(struct call *c) { image_get(c, runtime_work_container(&c->w)->pull == POD_PULL_ALWAYS, finish); }
+static void container_image_get(struct call *c, void (*then)(struct call *c, int status))
+{
+    image_get(c, runtime_work_container(&c->w)->image, runtime_work_container(&c->w)->pull, then);
+}
+
+static void call_image(struct call *c) { container_image_get(c, finish); }
+
+/* --- image volumes: VOLUMES_WRITE pulls their images, and SANDBOX_START mounts them --- */
+
+static void volume_image_next(struct call *c);
+static void sandbox_run(struct call *c);
+
+/* Returns the number of arguments. */
+static size_t snapshot_arguments(struct call *c)
+{
+    c->w.argv[1] = "snapshot";
+    c->w.argv[2] = c->rt->image_socket;
+    c->w.argv[3] = runtime_work_pod_directory(&c->w, "");
+    return 4;
+}
+
+static void on_volume_done(struct runtime_work *w, int status)
+{
+    struct call *c = container_of(w, struct call, w);
+    const struct pod_volume *volume = &w->request->pod->volumes[c->volume_index++];
+    if (status == 0)
+        volume_image_next(c);
+    else
+        finish(c, status == ERR_CANCELED ? status : volumes_failed(volume, status, &w->err));
+}
+
+static void on_volume_image(struct call *c, int status)
+{
+    if (status < 0 || c->w.request->verb == RUNTIME_VOLUMES_WRITE) {
+        on_volume_done(&c->w, status);
+        return;
+    }
+    size_t n = snapshot_arguments(c);
+    c->w.argv[n++] = cri_monitor_snapshotter(c->rt->monitor);
+    c->w.argv[n++] = c->w.request->pod->volumes[c->volume_index].name;
+    c->w.argv[n++] = c->w.request->image_id;
+    runtime_work_help(&c->w, n, on_volume_done);
+}
+
+static void volume_image_next(struct call *c)
+{
+    const struct pod *p = c->w.request->pod;
+    while (c->volume_index < p->volume_count && p->volumes[c->volume_index].kind != POD_VOLUME_IMAGE)
+        c->volume_index++;
+    c->w.request->pulled = false;
+    c->login_index = 0;
+    c->credentials = (struct credential_query){0};
+    if (c->w.canceled)
+        finish(c, err_set(&c->w.err, ERR_CANCELED, "the operation was canceled"));
+    else if (c->volume_index < p->volume_count)
+        image_get(c, p->volumes[c->volume_index].path, p->volumes[c->volume_index].pull, on_volume_image);
+    else if (c->w.request->verb == RUNTIME_VOLUMES_WRITE)
+        runtime_work_volumes_finish(&c->w, runtime_work_finish);
+    else
+        sandbox_run(c);
+}
+
+/* A snapshot that stays costs only disk space, so it does not hold up the pod. */
+static void on_snapshots_removed(struct runtime_work *w, int status)
+{
+    struct call *c = container_of(w, struct call, w);
+    if (status < 0)
+        log_warn(c->rt->env->log,
+                 "cannot remove the snapshot of an image volume; see `ctr --namespace k8s.io snapshots list`",
+                 "uid=%s why=%s", w->request->pod->uid, w->err.message);
+    c->after_snapshots(c);
+}
+
+static void snapshots_remove(struct call *c, void (*then)(struct call *c))
+{
+    struct host_stat st;
+    c->after_snapshots = then;
+    if (host_stat(runtime_work_pod_directory(&c->w, "/" HOST_SNAPSHOTS), &st) == 0)
+        runtime_work_help(&c->w, snapshot_arguments(c), on_snapshots_removed);
+    else
+        then(c);
+}
 
 /* --- RUNTIME_VOLUMES_WRITE --- */
 
 static void volumes_write(struct call *c)
 {
     const bool is_refresh = c->rt->place.mounts_of(&c->rt->place, c->w.request->pod->uid) > 0;
-    int rv = cri_config_check_volumes(c->w.request->pod, &c->w.err);
+    const char *runtime = runtime_name(c); /* "": it has not responded yet */
+    int rv = *runtime == '\0' ? 0 : cri_config_check_volumes(c->w.request->pod, runtime, &c->w.err);
     if (rv == 0)
         rv = runtime_work_volumes_put(&c->w);
     if (rv < 0 || is_refresh)
         finish(c, rv);
     else
-        runtime_work_volumes_finish(&c->w, runtime_work_finish);
+        volume_image_next(c);
 }
 
 /* --- RUNTIME_SANDBOX_START --- */
@@ -290,12 +383,19 @@ static void on_sandbox_runs(struct call *c, int status)
         query(c, &cri_sandbox_status, cri_by_id(c->doc, c->id), c->rt->request_ms, on_sandbox_status);
 }
 
+static void sandbox_run(struct call *c)
+{
+    struct json *request = json_new_object(c->doc);
+    json_set(c->doc, request, "config", sandbox_config(c));
+    json_set_str(c->doc, request, "runtime_handler", pod_data_handler(c->w.request->fetched, c->w.request->pod));
+    query(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
+}
+
 /* After a failure the worker requests SANDBOX_STOP before it retries. */
 static void sandbox_start(struct call *c)
 {
     const struct pod *p = c->w.request->pod;
     char *logs = runtime_log_directory(c->rt->place.root, p->namespace, p->name, p->uid, "");
-    struct json *request = json_new_object(c->doc);
     c->directory = runtime_work_pod_directory(&c->w, "/sandbox");
     int rv = cri_config_check(p, &c->w.err);
     if (rv == 0)
@@ -315,13 +415,10 @@ static void sandbox_start(struct call *c)
         rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->rt->place.facts, &c->w.err);
     if (rv == 0)
         rv = host_memory_open(runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), &c->w.err);
-    if (rv < 0) {
+    if (rv < 0)
         finish(c, rv);
-        return;
-    }
-    json_set(c->doc, request, "config", sandbox_config(c));
-    json_set_str(c->doc, request, "runtime_handler", pod_data_handler(c->w.request->fetched, p));
-    query(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
+    else
+        volume_image_next(c);
 }
 
 /* --- RUNTIME_SANDBOX_STOP --- */
@@ -396,7 +493,7 @@ static void sandbox_next(struct call *c)
     if (c->next < json_size(c->sandboxes))
         query(c, &cri_sandbox_stop, json_element(c->sandboxes, c->next), c->rt->request_ms, on_sandbox_stopped);
     else
-        sandbox_clear(c);
+        snapshots_remove(c, sandbox_clear);
 }
 
 static void on_sandboxes(struct call *c, int status)
@@ -425,7 +522,8 @@ static void sandbox_stop(struct call *c)
     query(c, &cri_sandbox_list, by_labels(c, NULL), c->rt->request_ms, on_sandboxes);
 }
 
-static void pod_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
+static void directory_remove(struct call *c) { runtime_work_pod_remove(&c->w, runtime_work_finish); }
+static void pod_remove(struct call *c) { snapshots_remove(c, directory_remove); }
 
 /* --- RUNTIME_CONTAINER_START --- */
 
@@ -452,12 +550,6 @@ static void started_report(struct call *c, const char *runtime)
     r->started_ms = recovery_number(c->directory, "started");
     recovery_user(c->directory, r->user);
     (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", runtime, c->id);
-}
-
-static const char *runtime_name(struct call *c)
-{
-    struct slice version = slice_str(runtime_cri_version(c->rt));
-    return arena_strdup(&c->w.arena, slice_cut(&version, ':'));
 }
 
 /* containerd reports the user from version 2 on. The response omits a UID or GID of 0. */
@@ -634,7 +726,7 @@ static void old_next(struct call *c, int status)
     if (c->next < json_size(c->sandboxes))
         query(c, &cri_container_remove, json_element(c->sandboxes, c->next++), c->rt->request_ms, old_next);
     else
-        image_get(c, false, on_container_image);
+        container_image_get(c, on_container_image);
 }
 
 static void on_capacity(struct runtime_work *w, int status)

@@ -23,7 +23,7 @@ struct cri_monitor {
     bool known;        /* the first Status call has finished */
     bool swept;        /* orphaned sandboxes were listed */
     bool has_systemd;  /* the systemd cgroup driver, which conflicts with the agent's cgroupfs paths */
-    char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256];
+    char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256], snapshotter[128];
     struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
     struct json_doc *handlers_doc;
@@ -119,6 +119,8 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     const struct json *runtime =
         json_get_slice(json_at(config, "containerd.runtimes"), json_string_at(config, "containerd.defaultRuntimeName"));
     m->has_systemd = json_bool_at(runtime, "options.SystemdCgroup", false);
+    (void)snprintf(m->snapshotter, sizeof m->snapshotter, "%.*s",
+                   SLICE_ARGS(json_string_at(config, "containerd.snapshotter")));
     m->rt->place.features.cdi = json_bool_at(config, "enableCDI", json_get(config, "containerd") == NULL);
     (void)snprintf(m->sandbox_image, sizeof m->sandbox_image, "%.*s",
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
@@ -130,6 +132,10 @@ static void config_read(struct cri_monitor *m, const struct json *status)
 
 bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_directory[0] != '\0'; }
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms) { return m->heard_ms >= since_ms; }
+const char *cri_monitor_snapshotter(const struct cri_monitor *m)
+{
+    return m->snapshotter[0] == '\0' ? "overlayfs" : m->snapshotter;
+}
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m) { return m->sandbox_image; }
 
 /* --- its state --- */

@@ -83,6 +83,7 @@ void cri_monitor_free(struct cri_monitor *m);
 bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime's status is known */
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has responded since that monotonic time */
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not report it */
+const char *cri_monitor_snapshotter(const struct cri_monitor *m);       /* containerd's default if it reports none */
 /* The process ID in the `info` of a status; 0: the runtime does not report it. */
 int cri_info_pid(const struct json *response);
 struct json *cri_by_id(struct json_doc *d, const char *id); /* {"id": id, "verbose": true} */

@@ -241,11 +241,14 @@ int host_shim_main(int argc, char **argv);
  *   mounts-of ROOT                see host_linux_mounts.c
  *   leave ROOT                    unmounts what the node has mounted at HOST_KUBELET and HOST_LOGS of the machine
  *   cdi NAME…                     see host_linux_cdi.c
+ *   snapshot SOCKET POD …         see host_linux_snapshot.c
  *   inhibit MS                    see host_linux_logind.c
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);
 #define HOST_HELPER_INVALID 40 /* its exit code where a pod asks for what cannot be had; 1: anything else */
 #define HOST_UNPACK_INHERITS "inherits"
+#define HOST_SNAPSHOTS "snapshots" /* exists in the directory of a pod that has had some */
+int host_snapshot_main(int argc, char **argv);
 int host_unpack_main(int argc, char **argv);
 int host_system_log_main(int argc, char **argv);
 int host_forward_main(int argc, char **argv);

@@ -112,15 +112,25 @@ int host_helper_main(int argc, char **argv)
         const char *name;
         int (*main)(int argc, char **argv);
     } helpers[] = {
-        {"shim", host_shim_main},       {"remove", remove_main},
-        {"unpack", host_unpack_main},   {"mount", host_mount_main},
-        {"forward", host_forward_main}, {"reclaim", host_reclaim_main},
-        {"own", host_own_main},         {"mounts-of", host_mounts_main},
-        {"measure", host_measure_main}, {"inhibit", host_inhibit_main},
-        {"stage", stage_main},          {"with-agent", with_agent_main},
-        {"leave", host_leave_main},     {"disk", host_disk_main},
-        {"await", await_main},          {"system-log", host_system_log_main},
-        {"grow", host_grow_main},       {"cdi", host_cdi_main},
+        {"shim", host_shim_main},
+        {"remove", remove_main},
+        {"unpack", host_unpack_main},
+        {"mount", host_mount_main},
+        {"forward", host_forward_main},
+        {"reclaim", host_reclaim_main},
+        {"own", host_own_main},
+        {"mounts-of", host_mounts_main},
+        {"measure", host_measure_main},
+        {"inhibit", host_inhibit_main},
+        {"stage", stage_main},
+        {"with-agent", with_agent_main},
+        {"leave", host_leave_main},
+        {"disk", host_disk_main},
+        {"await", await_main},
+        {"system-log", host_system_log_main},
+        {"grow", host_grow_main},
+        {"cdi", host_cdi_main},
+        {"snapshot", host_snapshot_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -76,13 +76,10 @@ if on_containerd; then
     step "what only the agent's own runtime does is refused"
     kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "List", "items": [
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "foreign"}, "spec": {"hostUsers": false, "containers": [{"name": "main", "image": "keelson/demo:1"}]}},
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shown"}, "spec": {"volumes": [{"name": "files", "image": {"reference": "keelson/demo:2"}}],
- "containers": [{"name": "main", "image": "keelson/demo:1"}]}}]}
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "foreign"}, "spec": {"hostUsers": false, "containers": [{"name": "main", "image": "keelson/demo:1"}]}}]}
 JSON
     until_true 10 "users" told_event 'FailedCreatePodSandBox +pod/foreign .*hostUsers false'
-    until_true 10 "an image as a volume" told_event 'FailedMount +pod/shown .*"files" : '
-    kubectl delete pod foreign shown --now >/dev/null 2>&1 || fail "delete"
+    kubectl delete pod foreign --now >/dev/null 2>&1 || fail "delete"
 else
 step "users of its own"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
@@ -99,13 +96,14 @@ nobody() { [ "$(stat -c %u "/proc/$(pgrep -fx 'sleep 998')")" -ge 65536 ]; }
 until_true 5 "it is nobody to the machine" nobody
 expect "a command" "^0$" "$(kubectl exec foreign -- id -u)"
 kubectl delete pod foreign --now >/dev/null 2>&1 || fail "delete"
+fi
 
 step "an image as a volume"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "List", "items": [
-{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shown"}, "spec": {"restartPolicy": "Never",
+{"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "shown"}, "spec": {"restartPolicy": "Never", "nodeName": "node-1",
  "volumes": [{"name": "files", "image": {"reference": "keelson/demo:2"}}], "containers": [{"name": "main", "image": "keelson/demo:1",
-  "command": ["sh", "-c", "cmp /files/bin/busybox /part/busybox && echo same; touch /files/x; /part/busybox true"],
+  "command": ["sh", "-c", "cmp /files/bin/busybox /part/busybox && echo same; touch /files/x; /part/busybox true; false"],
   "volumeMounts": [{"name": "files", "mountPath": "/files"}, {"name": "files", "mountPath": "/part", "subPath": "bin"}]}]}},
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "unpulled"}, "spec": {
  "volumes": [{"name": "files", "image": {"reference": "keelson/nothing:1", "pullPolicy": "Never"}}],
@@ -113,11 +111,15 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create"
 JSON
 until_true 20 "it has ended" phase_is shown Failed
 out=$(kubectl logs shown)
-for line in '^same$' 'touch: /files/x: Read-only file system' 'busybox: Permission denied'; do expect "what it saw" "$line" "$out"; done
+for line in '^same$' 'touch: /files/x: Read-only file system'; do expect "what it saw" "$line" "$out"; done
+if on_containerd; then
+    no_snapshot() { out=$(containerd_ask node-1 snapshots list && containerd_ask node-1 leases list) && ! grep /volumes/files <<<"$out"; }
+    until_true 20 "its snapshot is removed" no_snapshot
+else
+    expect "a program in it" 'busybox: Permission denied' "$out"
+fi
 until_true 10 "one that may not be pulled is told" told_event 'FailedMount +pod/unpulled .*"files" : .*keelson/nothing:1" is not present'
 kubectl delete pod unpulled --now >/dev/null 2>&1 || fail "delete"
-
-fi
 
 step "a sidecar starts first, is there throughout, and lets the pod succeed"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"

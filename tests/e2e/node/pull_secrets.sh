@@ -39,6 +39,19 @@ until_true 20 "the pod's own" runs guest
 image_id() { kubectl get pod "$1" -o 'jsonpath={.status.containerStatuses[0].imageID}'; }
 expect "imageID is the registry's digest" "^$registry/keelson/demo@$digest$" "$(image_id guest)"
 
+step "images as volumes"
+shelf() { # name, more of its spec, pull policy
+    kubectl create -f - >/dev/null <<<"---
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: node-1, $2 volumes: [{name: a, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}},
+  {name: b, image: {reference: '$registry/keelson/demo:1', pullPolicy: $3}}], containers: [{name: main, image: 'keelson/demo:1',
+  volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]}]}}" || fail "create"
+}
+shelf reader "imagePullSecrets: [{name: right}]," Always && shelf peeker "" Never
+until_true 20 "with the Secret" runs reader
+kubectl exec reader -- cmp /a/bin/demo /b/bin/demo || fail "the volumes' files"
+until_output 20 "without it" 'FailedMount +pod/peeker .*is not present' kubectl get events
+kubectl delete pod reader peeker --grace-period 1 >/dev/null || fail "delete"
+
 step "the pulled image is only for pods with these credentials"
 local_pod() { pod "$1" "\"nodeName\": \"node-1\", $3" | sed "s/Always/$2/"; } # name, pull policy, more of its spec
 kubectl create secret docker-registry copy --docker-server="$registry" --docker-username=ann --docker-password=sesame >/dev/null || fail "secret"

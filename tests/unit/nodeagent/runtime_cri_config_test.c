@@ -199,9 +199,10 @@ static void what_cannot_be_done_is_refused(void **state)
     struct pod *pods[] = {pod_of(&plain), pod_of(&users), pod_of(&image)};
     struct err err;
     assert_ok(cri_config_check(pods[0], &err));
-    assert_ok(cri_config_check_volumes(pods[0], &err));
+    assert_ok(cri_config_check_volumes(pods[0], "cri-o", &err));
+    assert_ok(cri_config_check_volumes(pods[2], "containerd", &err));
     assert_int_equal(cri_config_check(pods[1], &err), ERR_INVALID);
-    assert_int_equal(cri_config_check_volumes(pods[2], &err), ERR_INVALID);
+    assert_int_equal(cri_config_check_volumes(pods[2], "cri-o", &err), ERR_INVALID);
     assert_non_null(strstr(err.message, "\"v\""));
     for (size_t i = 0; i < ARRAY_LEN(pods); i++)
         pod_free(pods[i]);
