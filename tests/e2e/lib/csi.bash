@@ -43,8 +43,7 @@ spec:
     - {name: lib, mountPath: /lib}
     - {name: lib64, mountPath: /lib64}
 YAML
-# Kubernetes gives that one warning too.
-refuse "what is said of the driver" Warning "$(grep -v serviceAccountTokenInSecrets "$work/said")"
+refuse_output "what is said of the driver" Warning cat "$work/said"
 is_registered() { [ "$(kubectl get csinode node-1 -o 'jsonpath={.spec.drivers[*].name} {.spec.drivers[*].nodeID} {.spec.drivers[*].allocatable.count}')" = "$driver here 7" ]; }
 until_true 20 "it is known" is_registered
 until_output 10 "the node's annotation" "\"$driver\":\"here\"" kubectl get node node-1 -o yaml

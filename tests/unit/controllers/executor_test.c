@@ -22,6 +22,7 @@ struct fixture {
     struct executor *executor;
     struct http_exchange *held[HELD_MAX];
     size_t held_count, most; /* requests beside each other */
+    size_t gather;           /* no response is sent before this many requests have arrived */
     struct timer answer;
     bool slow_end;
     size_t stuck;   /* requests that are never answered */
@@ -79,7 +80,7 @@ static void on_request(void *core, struct http_exchange *x)
     assert_true(f->held_count < HELD_MAX);
     f->held[f->held_count++] = x;
     f->most = MAX(f->most, f->held_count);
-    if (f->held_count == 1)
+    if (f->most >= f->gather && (f->held_count == 1 || !timer_armed(&f->answer)))
         loop_timer_start(&f->env->loop, &f->answer, ANSWER_MS);
 }
 
@@ -194,6 +195,7 @@ static void what_waits_comes_last(void **state)
     plan_delete(x.plan, "pods", SLICE("ns"), SLICE("b"), "u");
     plan_delete(x.plan, "pods", SLICE("ns"), SLICE("last"), "u");
     plan_waits(x.plan);
+    f->gather = 2;
     executor_run(f->executor, &x);
     uv_env_run(f->uv, NULL, NULL);
     assert_true(strstr(f->log.data, "DELETE last, (x)") != NULL);
