@@ -509,11 +509,11 @@ static void versions_and_lists(void **state)
         "isSemver('1', true) && !isSemver('1', false) && !isSemver('', true) && !isSemver('1.0-a', true)",
         "['', 'v1.0.0', '1.0', '1.0.0-', '1.0.0+', '1.0.0-a..b', '1.0.0-01', '1..0', ' 1.0.0'].all(v, !isSemver(v))",
         /* the order of semver.org, section 11 */
-        "[['alpha', 'alpha.1', 'alpha.beta', 'beta', 'beta.2', 'beta.11', 'rc.1'].map(p, semver('1.0.0-' + p)) +"
-        " [semver('1.0.0')]].all(l, l.all(i, a, l.all(k, b, a.compareTo(b) == (i < k ? -1 : i > k ? 1 : 0))))",
+        ("[['alpha', 'alpha.1', 'alpha.beta', 'beta', 'beta.2', 'beta.11', 'rc.1'].map(p, semver('1.0.0-' + p)) +"
+         " [semver('1.0.0')]].all(l, l.all(i, a, l.all(k, b, a.compareTo(b) == (i < k ? -1 : i > k ? 1 : 0))))"),
         "self.spec.hosts.first().value() == 'a.example' && [1, 2].last().value() == 2 && ![].first().hasValue()",
-        "optional.unwrap([optional.of(1), optional.none()]) == [1] && [self.?no, self.?spec.name].unwrapOpt() == "
-        "['web-1']",
+        "optional.unwrap([optional.of(1), optional.none()]) == [1]",
+        "[self.?no, self.?spec.name].unwrapOpt() == ['web-1']",
         "[1, 2, 3, 4].slice(1, 3) == [2, 3] && [].slice(0, 0) == [] && [1, 2].reverse() == [2, 1]",
         "[[1], [], [2, 3]].flatten() == [1, 2, 3] && [[[1]], [[2]]].flatten(2) == [1, 2] && [[1]].flatten(0) == [[1]]",
         "[1, 2, 1, 3, 2].distinct() == [1, 2, 3] && lists.range(3) == [0, 1, 2] && lists.range(-1) == []",
