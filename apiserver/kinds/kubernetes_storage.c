@@ -57,6 +57,8 @@ static int store(struct json_doc *d, const struct kind *k, const struct json *tr
     if (code != 0)
         return code;
     schema_default(d, k->type, object);
+    if (k == &kind_job) /* its default labels are those that its template got after the defaults of its creation */
+        k->prepare_update(d, object, object);
     if (stored != k) {
         convert_to_stored(k, d, object);
         json_set_str(d, object, "apiVersion", kinds_api_version(stored, version));
@@ -116,6 +118,21 @@ static void definition_renew(struct json_doc *d, struct json *definition)
 
 /* --- values --- */
 
+/* Kubernetes stores a kind in its beta version for one more release. These have the same fields as v1. */
+static struct slice served_version(struct slice api_version, struct slice kind)
+{
+    static const struct {
+        const char *kind, *stored, *served; /* kind NULL: all of that version */
+    } same[] = {{NULL, "resource.k8s.io/v1beta2", "resource.k8s.io/v1"},
+                {"IPAddress", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
+                {"ServiceCIDR", "networking.k8s.io/v1beta1", "networking.k8s.io/v1"},
+                {"VolumeAttributesClass", "storage.k8s.io/v1beta1", "storage.k8s.io/v1"}};
+    for (size_t i = 0; i < ARRAY_LEN(same); i++)
+        if (slice_is(api_version, same[i].stored) && (same[i].kind == NULL || slice_is(kind, same[i].kind)))
+            return slice_str(same[i].served);
+    return api_version;
+}
+
 static int from_protobuf(struct json_doc *d, struct slice key, struct slice value, struct buf *out, struct err *reterr)
 {
     struct proto_envelope e;
@@ -123,14 +140,15 @@ static int from_protobuf(struct json_doc *d, struct slice key, struct slice valu
     int code = proto_open(value, &e, reterr);
     if (code != 0)
         return code;
-    const struct kind *k = find_kind(e.api_version, e.kind);
+    const struct slice api_version = served_version(e.api_version, e.kind);
+    const struct kind *k = find_kind(api_version, e.kind);
     if (k == NULL || k->never_stored)
         return unserved(key, e.api_version, e.kind, out, reterr);
     code = proto_decode(d, k->type, e.raw, &tree, reterr);
     if (code != 0)
         return code;
     json_set_string(d, tree, "kind", e.kind);
-    json_set_string(d, tree, "apiVersion", e.api_version);
+    json_set_string(d, tree, "apiVersion", api_version);
     return store(d, k, tree, out, reterr);
 }
 

@@ -66,7 +66,14 @@ collections() { {
 } | sed 's,namespaces/default/,,' | sort -u; }
 mkdir "$work/want"
 items() { # URL: each object under its name, but for those by which a kube-apiserver says that it lives
-    ask GET "$1" | jq -S '[.items[] | select(.metadata.name | test("^(kubernetes|apiserver-.*)$") | not) | del(.kind, .apiVersion) |
+    # Our API server writes the status of these kinds, which in Kubernetes a controller does.
+    local written=.kind
+    [[ $1 != */@(validatingadmissionpolicies|servicecidrs) ]] || written='.status, .metadata["managedFields", "resourceVersion", "finalizers"]'
+    # As Kubernetes 1.36 does, it adds observedGeneration to a CRD.
+    [[ $1 != */customresourcedefinitions ]] || written='(.status, .status.conditions[]).observedGeneration, .metadata["managedFields", "resourceVersion"]'
+    # Built-in roles get the rules of 1.36.
+    [[ $1 != *roles ]] || written='(select(.metadata.labels["kubernetes.io/bootstrapping"]) | .rules, .metadata["managedFields", "resourceVersion"])'
+    ask GET "$1" | jq -S '[.items[] | select(.metadata.name | test("^(kubernetes|apiserver-.*)$") | not) | del(.kind, .apiVersion, '"$written"') |
         {(((.metadata.namespace // "") + "/" + .metadata.name)): .}] | add // {}'
 }
 while read -r path; do items "$real$path" >"$work/want/${path//\//_}"; done < <(collections)
@@ -82,14 +89,15 @@ server raftstore "$bin/raftstore" --data "$work/new/$id" --member-id $id --clust
 server apiserver "$bin/apiserver" --listen 127.0.0.1:25764 --store 127.0.0.1:25761 --token-auth-file "$work/tokens" --service-account-key-file "$work/accounts.key" \
     --tls-cert "$work/certificates/apiserver.crt" --tls-key "$work/certificates/apiserver.key" --log-level warn
 until_true 30 "our apiserver" serves $ours
-count=0
+count=0 differences=""
 while read -r path; do
     want=$work/want/${path//\//_}
     items "$ours$path" >"$work/all"
     jq -S --slurpfile want "$want" 'with_entries(select(.key as $k | $want[0] | has($k)))' "$work/all" >"$work/have" # ours has some of its own, too
-    cmp "$want" "$work/have" || fail "$path: $(diff "$want" "$work/have" | head -n 20)"
+    cmp "$want" "$work/have" || differences+="$path: $(diff "$want" "$work/have" | head -n 20)"$'\n'
     count=$((count + $(jq length "$work/have")))
 done < <(collections)
+[ -z "$differences" ] || fail "$differences"
 echo "  $count objects, the same"
 [ "$count" -gt 200 ] || fail "there are too few"
 

@@ -54,7 +54,7 @@ until_true 10 "the port's key is back" holds kept servicenodeports/30011
 until_true 5 "told" told kept ClusterIPNotAllocated "Cluster IP [IPv4]: $ip is not allocated; repairing"
 until_true 5 "told" told kept PortNotAllocated "Port 30011 is not allocated; repairing"
 out=$(post "$(service second "\"clusterIP\":\"$ip\",")")
-expect "the address is taken" "spec.clusterIPs: Invalid value: \[\]string\{.*$ip.*\}: failed to allocate IP $ip: provided IP is already allocated" "$out"
+expect "the address is taken" "spec.clusterIPs: Invalid value: \[..$ip..\]: failed to allocate IP $ip: provided IP is already allocated" "$out"
 out=$(post "$(service second '"type":"NodePort",' '{"port":80,"nodePort":30011}')")
 expect "the port is taken" 'spec.ports\[0\].nodePort: Invalid value: 30011: provided port is already allocated' "$out"
 
@@ -104,7 +104,7 @@ refused() { # what, spec, ports, wanted
     expect "$1, in a dry run" "$4" "$(api 0 "$services?dryRun=All" --data-binary "$(service refused "$2" "$3")")"
 }
 refused "address out of range" '"clusterIP":"10.97.0.1",' '{"port":80}' 'failed to allocate IP 10.97.0.1: the provided network does not match the current range'
-refused "the network's address" '"clusterIP":"10.96.0.0",' '{"port":80}' 'is not in the valid range'
+refused "the network's address" '"clusterIP":"10.96.0.0",' '{"port":80}' 'the provided network does not match the current range'
 refused "port out of range" '"type":"NodePort",' '{"port":80,"nodePort":80}' 'spec.ports\[0\].nodePort: Invalid value: 80: provided port is not in the valid range. The range of valid ports is 30000-32767'
 refused "port of ClusterIP" '' '{"port":80,"nodePort":30200}' "spec.ports\[0\].nodePort: Forbidden: may not be used when .type. is 'ClusterIP'"
 refused "two ports, one node port" '"type":"NodePort",' '{"name":"a","port":80,"nodePort":30201},{"name":"b","port":81,"nodePort":30201}' 'spec.ports\[1\].nodePort: Duplicate value: 30201'

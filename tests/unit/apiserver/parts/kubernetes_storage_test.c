@@ -39,6 +39,11 @@ static void protobuf_becomes_json(void **state UNUSED)
     becomes("/registry/configmaps/default/n", buf_slice(&value), KUBERNETES_CHANGED,
             "{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"n\",\"uid\":\"u\"},"
             "\"data\":{\"k\":\"v\"}}");
+    buf_reset(&value);
+    envelope(&value, "resource.k8s.io/v1beta2", "DeviceClass", SLICE(METADATA)); /* as kube-apiserver 1.34 stores it */
+    becomes("/registry/deviceclasses/n", buf_slice(&value), KUBERNETES_CHANGED,
+            "{\"kind\":\"DeviceClass\",\"apiVersion\":\"resource.k8s.io/v1\",\"metadata\":{\"name\":\"n\","
+            "\"uid\":\"u\"},\"spec\":{}}");
     buf_release(&value);
 }
 
@@ -46,9 +51,9 @@ static void protobuf_becomes_json(void **state UNUSED)
 static void what_is_not_taken_is_told(void **state UNUSED)
 {
     struct buf value = {0};
-    envelope(&value, "networking.k8s.io/v1beta1", "IPAddress", SLICE("?"));
-    becomes("/registry/ipaddresses/10.96.0.1", buf_slice(&value), KUBERNETES_UNSERVED,
-            "IPAddress of networking.k8s.io/v1beta1");
+    envelope(&value, "resource.k8s.io/v1beta1", "ResourceSlice", SLICE("?"));
+    becomes("/registry/resourceslices/n", buf_slice(&value), KUBERNETES_UNSERVED,
+            "ResourceSlice of resource.k8s.io/v1beta1");
     buf_reset(&value);
     envelope(&value, "networking.k8s.io/v1beta1", "Ingress", SLICE("?"));
     becomes("/registry/ingress/default/n", buf_slice(&value), ERR_FORMAT, "rewrite it with kube-apiserver");
