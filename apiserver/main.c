@@ -174,6 +174,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     int code;
     p->uv = uv_env_new("apiserver", o->level);
     uv_env_add_http(p->uv);
+    uv_env_add_workers(p->uv, 0);
     if ((code = credentials(&p->store_tls, o->store_cert, o->store_key, o->store_ca, TLS_VERIFY_PEER, why)) != 0 ||
         (code = credentials(&p->server_tls, o->tls_cert, o->tls_key, o->client_ca, TLS_VERIFY_IF_GIVEN, why)) != 0 ||
         (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=

@@ -16,6 +16,8 @@ struct uv_env *uv_env_new(const char *component, enum log_level level);
 /* Each sets one seam of the env, for its life. */
 void uv_env_add_http(struct uv_env *uv); /* http_client.c */
 void uv_env_add_proc(struct uv_env *uv); /* uv_proc.c */
+/* uv_workers.c: once in a process, before its first DNS lookup. `threads` 0: one for each core that it may use. */
+void uv_env_add_workers(struct uv_env *uv, size_t threads);
 /* uv_disk.c: the folder is made when missing and locked against a second process. ERR_CONFLICT when another process holds
  * it, ERR_PERMISSION, ERR_NO_SPACE, ERR_IO; the message names it. */
 int uv_env_add_disk(struct uv_env *uv, const char *folder, struct err *reterr);
