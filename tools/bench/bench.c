@@ -184,8 +184,10 @@ static const struct bench_load loads[] = {
     {"watch", "--total puts by one writer, with --watchers watching their prefix", bench_watch, &bench_put},
     {"follow", "--watchers watch other clients' puts until each has received --total events", bench_watch, NULL},
     {"api-create", "apiserver: create pods", bench_api_create, NULL},
+    {"api-apply", "apiserver: create pods by server-side apply", bench_api_apply, NULL},
     {"api-status", "apiserver: update the status of one of --keys pods", bench_api_status, NULL},
     {"api-get", "apiserver: get one of --keys pods", bench_api_get, NULL},
+    {"api-probe", "apiserver: get a small object, the namespace bench", bench_api_probe, NULL},
     {"api-list", "apiserver: list all pods", bench_api_list, NULL},
     {"api-watch", "apiserver: --watchers watch --rate status updates per second for --seconds", bench_api_watch, NULL},
     {"api-flood", "apiserver: list all pods with gzip, repeatedly for --seconds", bench_api_flood, NULL},
@@ -213,8 +215,10 @@ static const char *check(const struct bench *b)
         return "--value-bytes must be at most 1048576, --per-txn 1 to 128";
     if (!within(b->rate, 1, 100000) || !within(b->seconds, 1, 3600) || !within(b->watchers, 1, 1000000))
         return "--rate must be 1 to 100000, --seconds 1 to 3600, --watchers 1 to 1000000";
-    if (!within(b->settings, 0, 1000) || (b->http2 && b->cert == NULL))
-        return "--settings must be 0 to 1000, and --http2 requires --cert";
+    if (!within(b->settings, 0, 10000) || (b->http2 && b->cert == NULL))
+        return "--settings must be 0 to 10000, and --http2 requires --cert";
+    if (!within(b->limit_ms, 0, 3600000) || !within(b->pause_ms, 0, 60000))
+        return "--limit-ms must be 0 to 3600000, --pause-ms 0 to 60000";
     return NULL;
 }
 
@@ -235,6 +239,7 @@ static int run(struct bench *b, const struct bench_load *load)
     uv_env_free(b->uv);
     tls_unref(b->tls);
     mem_free(b->pool);
+    buf_release(&b->variables);
     return code;
 }
 
@@ -243,7 +248,7 @@ static int usage(const struct flag *flags, bool asked)
     struct buf text = {0}, head = {0};
     buf_append_str(&head, "Usage: bench LOAD [flags]\n\nLoads:\n");
     for (size_t i = 0; i < ARRAY_LEN(loads); i++)
-        buf_printf(&head, "  %-10s%s\n", loads[i].name, loads[i].help);
+        buf_printf(&head, "  %-12s%s\n", loads[i].name, loads[i].help);
     head.data[--head.size] = '\0';
     flags_help(flags, head.data, &text);
     fwrite(text.data, 1, text.size, asked ? stdout : stderr);
@@ -271,6 +276,10 @@ int main(int argc, char **argv)
         {"seconds", FLAG_INT, &b.seconds, "pace: duration in seconds", 0, NULL},
         {"settings", FLAG_INT, &b.settings, "api-*: number of environment variables per pod; a stored pod has 3 KB with none and 5 KB with 16", 0, NULL},
         {"http2", FLAG_BOOL, &b.http2, "api-*: use HTTP/2", 0, NULL},
+        {"dry-run", FLAG_BOOL, &b.dry_run, "api-*: send writes as dry runs", 0, NULL},
+        {"reconnect", FLAG_BOOL, &b.reconnect, "api-*: open a new connection for each request", 0, NULL},
+        {"limit-ms", FLAG_INT, &b.limit_ms, "api-*: send no request after this many milliseconds; 0 means no limit", 0, NULL},
+        {"pause-ms", FLAG_INT, &b.pause_ms, "api-*: milliseconds that a client waits between its requests", 0, NULL},
         {"first", FLAG_INT, &b.first, "api-create: number in the name of the first pod", 0, NULL},
         {"token", FLAG_TEXT, &b.token, "api-*: bearer token, for plain HTTP", 0, NULL},
         {"name", FLAG_TEXT, &b.name, "api-lease: name of the Lease", 0, NULL},

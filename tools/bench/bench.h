@@ -4,6 +4,7 @@
 
 #include "common/base.h"
 
+#include "common/buf.h"
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/crypto/tls.h"
@@ -27,6 +28,9 @@ struct bench {
     const char *token;        /* of a service account, for apiservers without TLS */
     const char *name;         /* api-lease: whose */
     bool http2;               /* api-*: is spoken */
+    bool dry_run, reconnect;  /* api-*: the flags of these names */
+    int64_t limit_ms, pause_ms;
+    struct buf variables;     /* api-*: the JSON of a pod's --settings, printed once */
     bool gzip;                /* api-*: answers may come compressed */
     const char *cpu_of;       /* api-*: processes, as "12,13+14": what a request costs those before the plus, and those behind it */
     const char *group;        /* and version of a custom resource; NULL: pods */
@@ -68,8 +72,10 @@ int bench_watch(struct bench *b, const struct bench_load *load);
 
 /* bench_api.c: the apiserver's requests */
 int bench_api_create(struct bench *b, const struct bench_load *load);
+int bench_api_apply(struct bench *b, const struct bench_load *load);
 int bench_api_status(struct bench *b, const struct bench_load *load);
 int bench_api_get(struct bench *b, const struct bench_load *load);
+int bench_api_probe(struct bench *b, const struct bench_load *load);
 int bench_api_list(struct bench *b, const struct bench_load *load);
 int bench_api_watch(struct bench *b, const struct bench_load *load);
 

@@ -18,7 +18,7 @@ static void put_path(const struct bench *b, struct buf *out)
 
 struct api_request {
     const char *method;
-    bool named, status; /* of the path */
+    enum { AT_COLLECTION, AT_POD, AT_NEW_POD, AT_STATUS, AT_NAMESPACE } target;
     int expected;
     void (*body)(struct bench *b, int64_t i, struct buf *out); /* NULL: none */
 };
@@ -27,7 +27,21 @@ struct api_worker {
     struct bench_http http;
     const struct api_request *request;
     uint64_t began_ns;
+    uint64_t until_ns; /* no request begins later */
+    int64_t number;    /* of the request in flight */
+    struct timer pause;
 };
+
+/* Printing thousands of variables for each request would take as long as the server needs to parse them. */
+static struct slice variables(struct bench *b)
+{
+    if (b->variables.size == 0)
+        for (int64_t v = 0; v < b->settings; v++)
+            buf_printf(&b->variables,
+                       "%s{\"name\":\"SETTING_%02" PRId64 "\",\"value\":\"a value of the length that values have %02" PRId64 "\"}",
+                       v == 0 ? "" : ",", v, v);
+    return buf_slice(&b->variables);
+}
 
 /* A pod as a Deployment would make it, with enough environment to weigh what pods weigh. */
 static void pod_body(struct bench *b, int64_t i, struct buf *out)
@@ -41,9 +55,7 @@ static void pod_body(struct bench *b, int64_t i, struct buf *out)
                "\"containerPort\":8080,\"name\":\"http\"}],\"resources\":{\"requests\":{\"cpu\":\"100m\",\"memory\":"
                "\"128Mi\"},\"limits\":{\"memory\":\"256Mi\"}},\"env\":[",
                b->group == NULL ? "v1" : b->group, i, i % 100);
-    for (int64_t v = 0; v < b->settings; v++)
-        buf_printf(out, "%s{\"name\":\"SETTING_%02" PRId64 "\",\"value\":\"a value of the length that values have %02" PRId64 "\"}",
-                   v == 0 ? "" : ",", v, v);
+    buf_append_slice(out, variables(b));
     buf_append_str(out,
                    "],\"volumeMounts\":[{\"name\":\"data\",\"mountPath\":\"/data\"}],\"readinessProbe\":{\"httpGet\":{"
                    "\"path\":\"/ready\",\"port\":8080}}}],\"volumes\":[{\"name\":\"data\",\"emptyDir\":{}}]}}");
@@ -61,17 +73,31 @@ static void status_body(struct bench *b, int64_t i, struct buf *out)
                b->group == NULL ? "v1" : b->group, i % b->keys, bench_now_ns(b));
 }
 
-static const struct api_request create = {"POST", false, false, 201, pod_body},
-                                status = {"PUT", true, true, 200, status_body},
-                                get = {"GET", true, false, 200, NULL},
-                                list = {"GET", false, false, 200, NULL};
+static const struct api_request create = {"POST", AT_COLLECTION, 201, pod_body};
+static const struct api_request apply = {"PATCH", AT_NEW_POD, 201, pod_body};
+static const struct api_request status = {"PUT", AT_STATUS, 200, status_body};
+static const struct api_request get = {"GET", AT_POD, 200, NULL};
+static const struct api_request probe = {"GET", AT_NAMESPACE, 200, NULL};
+static const struct api_request list = {"GET", AT_COLLECTION, 200, NULL};
+
+static void put_target(const struct bench *b, const struct api_request *q, int64_t i, struct buf *out)
+{
+    if (q->target == AT_NAMESPACE)
+        buf_append_str(out, "/api/v1/namespaces/bench");
+    else
+        put_path(b, out);
+    if (q->target == AT_POD || q->target == AT_STATUS)
+        buf_printf(out, "/bench-%07" PRId64 "%s", i % b->keys, q->target == AT_STATUS ? "/status" : "");
+    if (q->target == AT_NEW_POD)
+        buf_printf(out, "/bench-%07" PRId64 "?fieldManager=bench", i);
+    if (b->dry_run && q->body != NULL)
+        buf_printf(out, "%cdryRun=All", q->target == AT_NEW_POD ? '&' : '?');
+}
 
 static void send_request(struct bench_http *h, const struct api_request *q, int64_t i)
 {
     struct buf path = {0}, body = {0};
-    put_path(h->b, &path);
-    if (q->named)
-        buf_printf(&path, "/bench-%07" PRId64 "%s", i % h->b->keys, q->status ? "/status" : "");
+    put_target(h->b, q, i, &path);
     if (q->body != NULL)
         q->body(h->b, i, &body);
     bench_http_send(h, q->method, buf_slice(&path), buf_slice(&body));
@@ -79,11 +105,38 @@ static void send_request(struct bench_http *h, const struct api_request *q, int6
     buf_release(&body);
 }
 
+static void send_own(struct bench_http *h)
+{
+    const struct api_worker *w = container_of(h, struct api_worker, http);
+    send_request(h, w->request, w->number);
+}
+
+static void reopen(struct bench_http *h)
+{
+    *h = (struct bench_http){.b = h->b, .host = h->host, .on_open = send_own, .on_end = h->on_end};
+    bench_http_open(h);
+}
+
+static void begin(struct timer *t)
+{
+    struct api_worker *w = container_of(t, struct api_worker, pause);
+    w->began_ns = bench_now_ns(w->http.b);
+    if (!w->http.b->reconnect) {
+        send_own(&w->http);
+        return;
+    }
+    w->http.on_close = reopen;
+    bench_http_close(&w->http);
+}
+
 static void next(struct api_worker *w)
 {
     struct bench *b = w->http.b;
-    w->began_ns = bench_now_ns(b);
-    send_request(&w->http, w->request, b->first + b->started++);
+    w->number = b->first + b->started++;
+    if (b->pause_ms > 0)
+        loop_timer_start(&b->env->loop, &w->pause, (uint64_t)b->pause_ms);
+    else
+        begin(&w->pause);
 }
 
 static void answered(struct bench_http *h)
@@ -97,6 +150,8 @@ static void answered(struct bench_http *h)
         (void)err_set(&why, ERR_INTERNAL, "%s returned %d", w->request->method, h->status);
         bench_failed(b, &why);
     }
+    if (bench_now_ns(b) >= w->until_ns)
+        b->total = b->started;
     if (b->started < b->total)
         next(w);
     else if (b->finished == b->total)
@@ -130,6 +185,7 @@ static int run_workers(struct bench *b, const char *name, const struct api_reque
     uint64_t began = bench_now_ns(b);
     for (int64_t i = 0; i < b->clients && b->started < b->total; i++) {
         workers[i].request = q;
+        workers[i].until_ns = b->limit_ms == 0 ? UINT64_MAX : began + (uint64_t)b->limit_ms * 1000000;
         next(&workers[i]);
     }
     uv_env_run(b->uv, NULL, NULL);
@@ -145,8 +201,10 @@ static int run_workers(struct bench *b, const char *name, const struct api_reque
 
 static void close_all(struct bench *b, struct api_worker *workers, int64_t n)
 {
-    for (int64_t i = 0; i < n; i++)
+    for (int64_t i = 0; i < n; i++) {
+        workers[i].http.on_close = NULL;
         bench_http_close(&workers[i].http);
+    }
     while (b->open > 0)
         uv_env_run(b->uv, NULL, NULL);
 }
@@ -160,9 +218,12 @@ static int closed_loop(struct bench *b, const char *name, const struct api_reque
     for (int64_t i = 0; i < b->clients; i++) {
         workers[i].http =
             (struct bench_http){.b = b, .host = endpoints[(size_t)i % count], .on_open = opened, .on_end = answered};
+        timer_init(&workers[i].pause, begin);
         bench_http_open(&workers[i].http);
     }
     int code = run_workers(b, name, q, workers);
+    for (int64_t i = 0; i < b->clients; i++)
+        loop_timer_stop(&b->env->loop, &workers[i].pause);
     close_all(b, workers, b->clients);
     mem_free(workers);
     mem_free(text);
@@ -170,6 +231,8 @@ static int closed_loop(struct bench *b, const char *name, const struct api_reque
 }
 
 int bench_api_create(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &create); }
+int bench_api_apply(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &apply); }
+int bench_api_probe(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &probe); }
 int bench_api_status(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &status); }
 int bench_api_get(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &get); }
 int bench_api_list(struct bench *b, const struct bench_load *load) { return closed_loop(b, load->name, &list); }

@@ -8,6 +8,12 @@
 
 #define CONNECT_MS 60000 /* thousands of handshakes at once take their time */
 
+/* The only patches are server-side applies. */
+static const char *content_type(const char *method)
+{
+    return strcmp(method, "PATCH") == 0 ? "application/apply-patch+yaml" : "application/json";
+}
+
 static void on_open(struct net_conn *c)
 {
     struct bench_http *h = container_of(c, struct bench_http, conn);
@@ -20,7 +26,9 @@ static void closed(struct bench_http *h, const struct err *why)
     h->closed = true;
     buf_release(&h->in);
     buf_release(&h->sent);
-    if (why->code != ERR_CANCELED) {
+    if (h->on_close != NULL) {
+        h->on_close(h);
+    } else if (why->code != ERR_CANCELED) {
         bench_failed(h->b, why);
         uv_env_stop(h->b->uv); /* a load with fewer connections than asked for says nothing */
     }
@@ -184,7 +192,7 @@ static void http2_send(struct bench_http *h, const char *method, struct slice pa
         headers[n++] = (struct http2_header){SLICE("accept-encoding"), SLICE("gzip")};
     buf_reset(&h->sent);
     if (body.size > 0) {
-        headers[n++] = (struct http2_header){SLICE("content-type"), SLICE("application/json")};
+        headers[n++] = (struct http2_header){SLICE("content-type"), slice_str(content_type(method))};
         buf_append_slice(&h->sent, body);
     }
     h->status = 0;
@@ -228,7 +236,7 @@ void bench_http_send(struct bench_http *h, const char *method, struct slice path
     if (h->b->gzip)
         buf_append_str(&head, "Accept-Encoding: gzip\r\n");
     if (body.size > 0)
-        buf_printf(&head, "Content-Type: application/json\r\nContent-Length: %zu\r\n", body.size);
+        buf_printf(&head, "Content-Type: %s\r\nContent-Length: %zu\r\n", content_type(method), body.size);
     buf_append_str(&head, "\r\n");
     struct slice parts[] = {buf_slice(&head), body};
     net_write(&h->b->env->net, &h->conn, parts, body.size > 0 ? 2 : 1);

@@ -19,6 +19,7 @@ struct bench_http {
     void (*on_open)(struct bench_http *h);
     void (*on_body)(struct bench_http *h, struct slice piece); /* may be NULL */
     void (*on_end)(struct bench_http *h);                      /* the answer is whole; the next request may go */
+    void (*on_close)(struct bench_http *h); /* may open it again; with NULL, a lost connection fails the load */
     int status;
     void *data;        /* of the load */
     size_t body_bytes; /* of this answer so far */
