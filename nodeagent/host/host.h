@@ -224,6 +224,7 @@ int host_shim_main(int argc, char **argv);
  *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.
  *                                 LOWER names the layers below it in the directory LAYERS, topmost first, with ':'.
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
+ *   unpack FILE FOLDER --alone    the same without the layers below; fails as soon as the result would depend on them
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does
@@ -247,6 +248,7 @@ int host_shim_main(int argc, char **argv);
 int host_helper_main(int argc, char **argv);
 #define HOST_HELPER_INVALID 40 /* its exit code where a pod asks for what cannot be had; 1: anything else */
 #define HOST_UNPACK_INHERITS "inherits"
+#define HOST_UNPACK_ALONE "--alone"
 #define HOST_SNAPSHOTS "snapshots" /* exists in the directory of a pod that has had some */
 int host_snapshot_main(int argc, char **argv);
 int host_unpack_main(int argc, char **argv);

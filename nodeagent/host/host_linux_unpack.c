@@ -37,7 +37,8 @@ struct unpack {
     struct image_tar *tar;
     int lowers[LOWERS_MAX]; /* topmost first */
     size_t lower_count;
-    bool inherits;
+    bool is_alone; /* the layers below are not available */
+    bool inherits, has_whiteouts;
     char parent_name[PATH_MAX], parent[PATH_MAX]; /* of the previous entry: as named, and resolved */
     const struct directory_time *times;
     struct arena arena;
@@ -131,6 +132,8 @@ static int attributes_inherit(struct unpack *u, const char *path)
 {
     char there[PATH_MAX];
     struct stat st;
+    if (u->is_alone)
+        return err_set(&u->err, ERR_UNAVAILABLE, "directory %.200s needs the layers below", path);
     u->inherits = true;
     for (size_t i = 0; i < u->lower_count; i++) {
         if (!resolve(u->lowers[i], path, there))
@@ -178,7 +181,7 @@ static int parent_make(struct unpack *u, const char *name)
 static int contents_write(struct unpack *u, int fd, int64_t size_bytes)
 {
     struct slice piece;
-    int64_t offset = 0;
+    int64_t offset = 0, end = 0;
     int rv;
     while ((rv = image_tar_piece(u->tar, &offset, &piece, &u->err)) > 0)
         while (piece.size > 0) {
@@ -186,9 +189,10 @@ static int contents_write(struct unpack *u, int fd, int64_t size_bytes)
             if (n < 0)
                 return failed(u, "write", u->path);
             piece = slice_from(piece, (size_t)n);
-            offset += n;
+            end = offset += n;
         }
-    return rv == 0 && ftruncate(fd, size_bytes) != 0 ? failed(u, "write", u->path) : rv; /* it may end with a hole */
+    const bool ends_with_hole = rv == 0 && end != size_bytes;
+    return ends_with_hole && ftruncate(fd, size_bytes) != 0 ? failed(u, "write", u->path) : rv;
 }
 
 static int file_create(struct unpack *u, const struct image_tar_entry *e)
@@ -262,6 +266,7 @@ static int entry_apply(struct unpack *u, const struct image_tar_entry *e)
         return failed(u, "resolve", e->name);
     if (base[0] == '\0')
         return 0;
+    u->has_whiteouts |= strncmp(base, ".wh.", 4) == 0;
     int rv = parent_make(u, parent);
     (void)snprintf(path, sizeof path, "%s/%s", u->parent, base);
     const bool replaces = rv == 0 && lstat(path, &st) == 0 && !(S_ISDIR(st.st_mode) && e->type == IMAGE_TAR_DIRECTORY);
@@ -318,7 +323,7 @@ static int extract(struct unpack *u)
             break;
     if (rv < 0)
         return rv;
-    rv = nftw(".", whiteout_convert, TREE_FDS_MAX, FTW_PHYS | FTW_MOUNT);
+    rv = u->has_whiteouts ? nftw(".", whiteout_convert, TREE_FDS_MAX, FTW_PHYS | FTW_MOUNT) : 0;
     if (rv != 0)
         return err_set_errno(&u->err, rv > 0 ? rv : errno, "convert whiteouts");
     for (const struct directory_time *at = u->times; at != NULL; at = at->next)
@@ -367,8 +372,8 @@ static int lowers_open(struct unpack *u, const char *layers_directory, const cha
 
 int host_unpack_main(int argc, char **argv)
 {
-    struct unpack u = {0};
-    if (argc != 3 && argc != 5) /* 3: called by an older agent whose executable was replaced */
+    struct unpack u = {.is_alone = argc == 4 && strcmp(argv[3], HOST_UNPACK_ALONE) == 0};
+    if (argc != 3 && argc != 5 && !u.is_alone) /* 3: called by an older agent whose executable was replaced */
         return 2;
     (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* the next agent repeats the work, and must be alone */
     (void)umask(0);

@@ -5,7 +5,10 @@
  *     └─(absent)─▶ PULL_WAIT ─▶ PULLING ──▶ begin
  *
  * A job that waits for an image that is being pulled shares the result, an error too, if it has the same credentials.
- * With others it pulls by itself afterwards: the registry decides for each pod whether it may have the image. */
+ * With others it pulls by itself afterwards: the registry decides for each pod whether it may have the image.
+ *
+ * A job also unpacks layers ahead of that order: while it pulls, each as soon as skopeo has verified and stored it.
+ * This is only an attempt. A layer that inherits from those below it, or that fails, is unpacked in its turn. */
 #include "common/base.h"
 #include "nodeagent/image/image.h"
 
@@ -34,6 +37,7 @@ struct image_store {
     struct credential_providers *providers;
     struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct list jobs;
+    struct list unpacks; /* of all jobs */
     uint64_t discard_count;        /* names what download_discard moves */
     uint64_t pull_count;           /* names their folders */
     struct image_collect *collect; /* NULL: nobody asked for it */
@@ -52,9 +56,9 @@ struct job {
     struct list link;
     enum job_state state;
     struct image_ref ref;
-    struct proc_run run;
-    const char *argv[8];
     struct arena arena; /* of its texts */
+    struct map ahead;   /* digests of the layers that it has unpacked ahead, tried to, or found unpacked */
+    size_t unpack_count; /* running; the job ends after them */
     struct image_pull *pull;
     const char *layout;             /* where the image was found */
     char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
@@ -64,6 +68,16 @@ struct job {
     struct deferred deferred;
     struct err err;
     int status;
+};
+
+/* A running `nodeagent unpack`, in the arena of its job. */
+struct unpack {
+    struct list link;
+    struct job *job;
+    const char *layout, *layer;
+    bool is_ahead;
+    struct proc_run run;
+    const char *argv[8];
 };
 
 static void begin(struct job *j);
@@ -78,6 +92,7 @@ static void on_over(struct deferred *d)
     if (status == 0 && j->store->collect != NULL)
         image_collect_used(j->store->collect, r->id);
     list_remove(&j->link);
+    map_release(&j->ahead);
     arena_clear(&j->arena);
     mem_free(j);
     r->done(r, status, status == 0 ? NULL : &err);
@@ -87,7 +102,14 @@ static void finish(struct job *j, int status)
 {
     j->state = JOB_OVER;
     j->status = status;
-    loop_defer(&j->store->env->loop, &j->deferred);
+    LIST_FOR_EACH(at, &j->store->unpacks)
+    {
+        struct unpack *u = container_of(at, struct unpack, link);
+        if (u->job == j)
+            proc_run_kill(&j->store->env->proc, &u->run);
+    }
+    if (j->unpack_count == 0)
+        loop_defer(&j->store->env->loop, &j->deferred);
 }
 
 /* --- find --- */
@@ -108,6 +130,21 @@ static int manifest_take(struct job *j, const struct json *manifest, struct err 
     return j->layer_count > 0 ? 0 : err_set(reterr, ERR_CORRUPT, "image %s has no layers", j->ref.name);
 }
 
+/* Whether the link in place of a blob points to a layer that is gone. Then only a pull restores the image. */
+static bool has_lost_layer(const struct job *j)
+{
+    bool is_lost = false;
+    for (size_t i = 0; i < j->layer_count && !is_lost; i++) {
+        struct host_stat st;
+        struct buf target = {0};
+        char *blob = mem_printf("%s/blobs/sha256/%s", j->layout, j->layers[i].digest);
+        is_lost = host_stat(blob, &st) == ERR_NOT_FOUND && host_read_link(blob, &target) == 0;
+        buf_release(&target);
+        mem_free(blob);
+    }
+    return is_lost;
+}
+
 static int take(struct job *j, const struct json *entry, struct json_doc *d)
 {
     struct image_request *r = j->request;
@@ -120,6 +157,8 @@ static int take(struct job *j, const struct json *entry, struct json_doc *d)
         rv = image_layout_blob(j->layout, id, d, &config, &j->err);
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
+    if (j->layout == j->store->own && has_lost_layer(j))
+        return ERR_NOT_FOUND;
     r->doc = d;
     r->config = config;
     (void)snprintf(r->id, sizeof r->id, "%.*s", SLICE_ARGS(id));
@@ -161,15 +200,13 @@ static int find(struct job *j)
 /* --- unpack --- */
 
 static void unpack_next(struct job *j);
+static void unpack_later_layers(struct job *j);
 
 static bool is_being_unpacked(const struct image_store *s, const char *layer)
 {
-    LIST_FOR_EACH(at, (struct list *)&s->jobs)
-    {
-        const struct job *other = container_of(at, struct job, link);
-        if (other->state == JOB_UNPACKING && strcmp(other->layers[other->layer_next].digest, layer) == 0)
-            return true;
-    }
+    LIST_FOR_EACH(at, (struct list *)&s->unpacks)
+    if (strcmp(container_of(at, struct unpack, link)->layer, layer) == 0)
+        return true;
     return false;
 }
 
@@ -180,6 +217,8 @@ static void layer_waits_check(struct image_store *s)
         struct job *j = container_of(at, struct job, link);
         if (j->state == JOB_LAYER_WAIT)
             unpack_next(j);
+        else if (j->state == JOB_UNPACKING)
+            unpack_later_layers(j);
     }
 }
 
@@ -193,6 +232,20 @@ static void download_discard(struct image_store *s, const char *path)
     else
         (void)host_remove_tree(path, NULL); /* a later sweep, or the next agent, removes what is left */
     mem_free(gone);
+}
+
+/* Replaces a pulled blob by a link to its unpacked layer. skopeo downloads no blob whose path exists, and this one exists
+ * as long as the layer does. */
+static void blob_release(struct image_store *s, const char *layer)
+{
+    struct host_stat st;
+    char *blob = mem_printf("%s/blobs/sha256/%s", s->own, layer), *target = mem_printf("../../../layers/%s", layer);
+    if (host_stat(blob, &st) == 0 && !st.is_folder) {
+        download_discard(s, blob);
+        (void)host_symlink(target, blob, NULL); /* without it, the next image with this layer downloads it again */
+    }
+    mem_free(blob);
+    mem_free(target);
 }
 
 /* What does not unpack is damaged on disk: the next request pulls the image again. */
@@ -256,54 +309,87 @@ static void make_room_for(struct job *j, int status)
         image_store_make_room(j->store);
 }
 
-static void on_unpacked(struct proc_run *run, int status, const struct proc_exit *exit)
+static int unpack_result(const struct unpack *u, int status, const struct proc_exit *exit, struct err *reterr)
 {
-    struct job *j = run->data;
-    struct image_store *s = j->store;
-    const char *layer = j->layers[j->layer_next].digest;
-    const bool inherits = slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_INHERITS));
-    char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer);
-    char *final = mem_printf("%s/%s", s->layers, inherits ? chained_name(j) : layer);
-    int rv = status;
-    if (status < 0)
-        j->err = run->err;
-    else if (is_full(&run->errors))
-        rv = err_set(&j->err, ERR_NO_SPACE, "failed to pull image \"%s\": unpack layer %.12s: no space left on device",
-                     j->ref.name, layer);
-    else if (exit->code != 0 || exit->signal != 0)
-        rv = err_set(&j->err, ERR_CORRUPT, "failed to pull image \"%s\": unpack layer %.12s: %.*s", j->ref.name, layer,
-                     (int)MIN(run->errors.size, (size_t)200), run->errors.data == NULL ? "" : run->errors.data);
-    if (rv == 0)
-        rv = host_rename(fresh, final, &j->err);
-    else if (j->layout == s->own)
-        image_forget(j, layer);
-    if (rv < 0)
-        (void)layer_discard(s, layer); /* mostly it has removed itself */
-    make_room_for(j, rv);
+    const struct buf *errors = &u->run.errors;
+    const char *image = u->job->ref.name;
+    if (status < 0) {
+        *reterr = u->run.err;
+        return status;
+    }
+    if (is_full(errors))
+        return err_set(reterr, ERR_NO_SPACE, "failed to pull image \"%s\": unpack layer %.12s: no space left on device",
+                       image, u->layer);
+    if (exit->code != 0 || exit->signal != 0)
+        return err_set(reterr, ERR_CORRUPT, "failed to pull image \"%s\": unpack layer %.12s: %.*s", image, u->layer,
+                       (int)MIN(errors->size, (size_t)200), errors->data == NULL ? "" : errors->data);
+    return 0;
+}
+
+/* A layer that inherits keeps its blob, because it is unpacked again on other layers. */
+static int layer_publish(const struct unpack *u, struct err *reterr)
+{
+    struct image_store *s = u->job->store;
+    const bool inherits = slice_has_prefix(buf_slice(&u->run.output), SLICE(HOST_UNPACK_INHERITS));
+    char *fresh = mem_printf("%s/%s" FRESH, s->layers, u->layer);
+    char *final = mem_printf("%s/%s", s->layers, inherits ? chained_name(u->job) : u->layer);
+    const int rv = host_rename(fresh, final, reterr);
+    if (rv == 0 && !inherits && u->layout == s->own)
+        blob_release(s, u->layer);
     mem_free(fresh);
     mem_free(final);
+    return rv;
+}
+
+static void on_unpacked(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    struct unpack *u = container_of(run, struct unpack, run);
+    struct job *j = u->job;
+    struct image_store *s = j->store;
+    struct err err;
+    list_remove(&u->link);
+    j->unpack_count--;
+    int rv = unpack_result(u, status, exit, &err);
+    if (rv == 0)
+        rv = layer_publish(u, &err);
+    else if (!u->is_ahead && u->layout == s->own)
+        image_forget(j, u->layer);
+    if (rv < 0 && layer_discard(s, u->layer) == 0 && s->collect != NULL) /* mostly it has removed itself */
+        image_collect_discarded(s->collect);
     buf_release(&run->output);
     buf_release(&run->errors);
-    if (rv < 0)
+    if (j->state == JOB_OVER) {
+        finish(j, j->status);
+    } else if (!u->is_ahead && rv < 0) {
+        j->err = err;
         finish(j, rv);
-    else
+        make_room_for(j, rv);
+    } else if (!u->is_ahead) {
         unpack_next(j);
+    }
     layer_waits_check(s);
 }
 
-static void unpack_start(struct job *j, const char *layer)
+static void unpack_start(struct job *j, const char *layout, const char *layer, bool is_ahead)
 {
     struct image_store *s = j->store;
+    struct unpack *u = arena_alloc(&j->arena, sizeof *u);
     struct buf lower = {0};
-    layers_print(j, &lower);
-    const char *argv[] = {s->self, "unpack", arena_printf(&j->arena, "%s/blobs/sha256/%s", j->layout, layer),
-                          arena_printf(&j->arena, "%s/%s" FRESH, s->layers, layer), s->layers,
-                          arena_strdup(&j->arena, buf_slice(&lower)), NULL};
+    if (!is_ahead)
+        layers_print(j, &lower);
+    *u = (struct unpack){
+        .job = j,
+        .layout = layout,
+        .layer = arena_printf(&j->arena, "%s", layer),
+        .is_ahead = is_ahead,
+        .run = {.argv = u->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = IMAGE_UNPACK_TIMEOUT_MS, .done = on_unpacked},
+        .argv = {s->self, "unpack", arena_printf(&j->arena, "%s/blobs/sha256/%s", layout, layer),
+                 arena_printf(&j->arena, "%s/%s" FRESH, s->layers, layer), is_ahead ? HOST_UNPACK_ALONE : s->layers,
+                 is_ahead ? NULL : arena_strdup(&j->arena, buf_slice(&lower))}};
     buf_release(&lower);
-    memcpy(j->argv, argv, sizeof argv);
-    j->state = JOB_UNPACKING;
-    j->run = (struct proc_run){.argv = j->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = IMAGE_UNPACK_TIMEOUT_MS, .done = on_unpacked, .data = j};
-    proc_run(&s->env->proc, &j->run);
+    list_push_back(&s->unpacks, &u->link);
+    j->unpack_count++;
+    proc_run(&s->env->proc, &u->run);
 }
 
 static bool is_unpacked(const struct image_store *s, const char *name)
@@ -313,6 +399,38 @@ static bool is_unpacked(const struct image_store *s, const char *name)
     const bool there = host_stat(path, &st) == 0;
     mem_free(path);
     return there;
+}
+
+static bool may_unpack_ahead(const struct image_store *s)
+{
+    size_t count = 0;
+    LIST_FOR_EACH(at, (struct list *)&s->unpacks)
+    count++;
+    return count < IMAGE_UNPACKS_MAX;
+}
+
+/* At most once for each job and layer. Does nothing while the blob is missing or too many layers are being unpacked. */
+static void unpack_ahead(struct job *j, const char *layout, const char *layer)
+{
+    struct image_store *s = j->store;
+    struct host_stat st;
+    if (map_get(&j->ahead, slice_str(layer)) != NULL || is_being_unpacked(s, layer))
+        return;
+    if (!is_unpacked(s, layer)) {
+        char *blob = mem_printf("%s/blobs/sha256/%s", layout, layer);
+        const bool may_start = may_unpack_ahead(s) && host_stat(blob, &st) == 0;
+        mem_free(blob);
+        if (!may_start)
+            return;
+        unpack_start(j, layout, layer, true);
+    }
+    (void)map_put(&j->ahead, slice_str(layer), j);
+}
+
+static void unpack_later_layers(struct job *j)
+{
+    for (size_t i = j->layer_next + 1; i < j->layer_count && may_unpack_ahead(j->store); i++)
+        unpack_ahead(j, j->layout, j->layers[i].digest);
 }
 
 static void unpack_next(struct job *j)
@@ -327,10 +445,16 @@ static void unpack_next(struct job *j)
         layer->directory = chained_name(j);
         if (is_unpacked(s, layer->directory))
             continue;
-        if (!is_being_unpacked(s, layer->digest))
-            unpack_start(j, layer->digest);
+        if (!is_being_unpacked(s, layer->digest)) {
+            j->state = JOB_UNPACKING;
+            unpack_start(j, j->layout, layer->digest, false);
+        }
+        unpack_later_layers(j);
         return;
     }
+    for (size_t i = 0; i < j->layer_count && j->request->pulled; i++) /* downloaded although it was unpacked */
+        if (j->layers[i].directory == j->layers[i].digest)
+            blob_release(s, j->layers[i].digest);
     layers_print(j, &j->request->layers);
     finish(j, 0);
 }
@@ -411,6 +535,12 @@ static void on_pulled(struct image_pull *p, int status)
     pulls_start(s);
 }
 
+static void on_pull_layer(struct image_pull *p, const char *layer)
+{
+    struct job *j = p->data;
+    unpack_ahead(j, j->store->own, layer);
+}
+
 static void pull_start(struct job *j)
 {
     struct image_store *s = j->store;
@@ -429,6 +559,7 @@ static void pull_start(struct job *j)
                                    .credentials = j->request->credentials,
                                    .providers = s->providers,
                                    .known_digest = j->source,
+                                   .on_layer = on_pull_layer,
                                    .done = on_pulled,
                                    .data = j};
     (void)snprintf(j->pull->url, sizeof j->pull->url, "%s", url == NULL ? "" : url);
@@ -539,6 +670,10 @@ static bool job_has_layer(void *arg, const char *name)
     LIST_FOR_EACH(at, &s->jobs)
     {
         const struct job *j = container_of(at, struct job, link);
+        if (j->state == JOB_OVER && j->status < 0)
+            continue;
+        if (map_get(&j->ahead, slice_str(name)) != NULL)
+            return true;
         for (size_t i = 0; i < j->layer_count; i++)
             if (strncmp(j->layers[i].digest, name, IMAGE_DIGEST_HEX) == 0)
                 return true;
@@ -644,6 +779,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
     s->providers = o->providers;
     list_init(&s->jobs);
+    list_init(&s->unpacks);
     struct host_facts facts = {0};
     char *pulls = mem_printf("%s/pulls", s->own);
     int rv = host_mkdirs(s->layers, 0700, reterr);

@@ -3,6 +3,7 @@
  *
  * Layers are unpacked once, with overlayfs marks for what they delete; a rename publishes them. A layer's directory is
  * named DIGEST, or DIGEST-HASH if the layer inherits attributes from those below it, HASH being of their digests.
+ * The blob of a pulled layer that does not inherit is then replaced by a link to its directory.
  *
  * Requests go beside each other: one whose image and layers are there waits for nobody. Pulls are bounded, for each
  * registry too, so that one that accepts and says nothing leaves room for the others. */
@@ -22,6 +23,7 @@
 #define IMAGE_PULL_STALL_MS (5 * 60 * 1000) /* without progress, as containerd's image_pull_progress_timeout */
 #define IMAGE_UNPACK_TIMEOUT_MS (60 * 60 * 1000)
 #define IMAGE_IMPORTED "imported" /* a layout in the node's directory */
+#define IMAGE_UNPACKS_MAX 6 /* with this many running, a request unpacks only its next layer */
 #define IMAGE_PULLS_MAX 8
 #define IMAGE_PULLS_OF_REGISTRY_MAX 3
 

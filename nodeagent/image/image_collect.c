@@ -116,8 +116,10 @@ static void sweep_blob(void *arg, const char *name)
 {
     struct sweep *s = arg;
     char *digest = arena_printf(&s->c->arena, "sha256:%s", name);
-    if (image_digest_valid(slice_str(digest)) && map_get(s->needed, slice_str(digest)) == NULL)
-        remove_path(s->c, arena_printf(&s->c->arena, "%s/blobs/sha256/%s", s->c->o.layout, name));
+    if (!image_digest_valid(slice_str(digest)) || map_get(s->needed, slice_str(digest)) != NULL)
+        return;
+    remove_path(s->c, arena_printf(&s->c->arena, "%s/blobs/sha256/%s", s->c->o.layout, name));
+    remove_layer(s->c, name); /* a failed pull may have unpacked it */
 }
 
 static void sweep_layer(void *arg, const char *name)
@@ -268,12 +270,14 @@ static void round_begin(struct image_collect *c)
 
 void image_collect_run(struct image_collect *c, void (*done)(void *arg), void *arg)
 {
-    ASSERT(!c->running);
+    ASSERT(c->done == NULL);
     loop_timer_stop(&c->o.env->loop, &c->timer);
-    c->running = true;
     c->done = done;
     c->done_arg = arg;
     c->low = percent_used(c) >= c->o.high_percent;
+    if (c->running) /* another round follows */
+        return;
+    c->running = true;
     round_begin(c);
 }
 

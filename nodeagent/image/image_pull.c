@@ -7,9 +7,13 @@
 #include "common/map.h"
 #include "common/crypto/tls.h"
 #include "nodeagent/image/credentials.h"
+#include "nodeagent/image/image_layout.h"
 #include "nodeagent/host/host.h"
 
 #define LOOKS_PER_STALL 20
+#define LAYERS_CHECK_MS 50
+#define LAYER_LINE "Copying blob "
+#define LAYER_LINES_MAX 256
 
 static void login_try(struct image_pull *p);
 
@@ -20,6 +24,7 @@ static void run_release(struct image_pull *p)
     host_secret_file_close(p->authfile);
     p->authfile = -1;
     loop_timer_stop(&p->env->loop, &p->timer);
+    loop_timer_stop(&p->env->loop, &p->layers_timer);
 }
 
 static void on_finished(struct deferred *d)
@@ -115,6 +120,8 @@ static void skopeo_run(struct image_pull *p, const char *const *command, const c
     p->argv[n] = NULL;
     p->run = (struct proc_run){.argv = p->argv, .stdout_fd = -1, .stderr_fd = -1, .done = done, .data = p};
     p->progress_at_ms = clock_monotonic_ms(&p->env->clock);
+    if (p->state == IMAGE_PULL_COPY)
+        loop_timer_start(&p->env->loop, &p->layers_timer, LAYERS_CHECK_MS);
     loop_timer_start(&p->env->loop, &p->timer, p->stall_ms / LOOKS_PER_STALL);
     proc_run(&p->env->proc, &p->run);
 }
@@ -155,6 +162,23 @@ static int skopeo_result(struct image_pull *p, int status, const struct proc_exi
 
 /* --- COPY --- */
 
+/* The layers are taken from skopeo's progress lines, because RESOLVE may have returned an index. If their wording changes,
+ * layers are unpacked only after the download. */
+static void on_layers_check(struct timer *t)
+{
+    struct image_pull *p = container_of(t, struct image_pull, layers_timer);
+    struct slice rest = buf_slice(&p->run.output);
+    for (size_t i = 0; i < LAYER_LINES_MAX && rest.size > 0; i++) {
+        const struct slice line = slice_cut(&rest, '\n');
+        if (!slice_has_prefix(line, SLICE(LAYER_LINE)) || !image_digest_valid(slice_from(line, strlen(LAYER_LINE))))
+            continue;
+        char layer[IMAGE_DIGEST_HEX + 1] = "";
+        memcpy(layer, line.data + line.size - IMAGE_DIGEST_HEX, IMAGE_DIGEST_HEX);
+        p->on_layer(p, layer);
+    }
+    loop_timer_start(&p->env->loop, t, LAYERS_CHECK_MS);
+}
+
 static void on_copied(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     finish(run->data, skopeo_result(run->data, status, exit));
@@ -165,9 +189,8 @@ static void copy(struct image_pull *p)
     const char *source = p->digest[0] == '\0'
                              ? arena_printf(&p->arena, "docker://%s", p->ref->canonical)
                              : arena_printf(&p->arena, "docker://%s@%s", p->ref->repository, p->digest);
-    const char *command[] = {"copy",   "--quiet", "--dest-shared-blob-dir",
-                             p->blobs, source,    arena_printf(&p->arena, "oci:%s:image", p->layout),
-                             NULL};
+    const char *command[] = {
+        "copy", "--dest-shared-blob-dir", p->blobs, source, arena_printf(&p->arena, "oci:%s:image", p->layout), NULL};
     p->state = IMAGE_PULL_COPY;
     skopeo_run(p, command, "src-", on_copied);
 }
@@ -289,6 +312,7 @@ void image_pull_start(struct image_pull *p)
     p->authfile = -1;
     p->doc = json_doc_new();
     timer_init(&p->timer, on_look);
+    timer_init(&p->layers_timer, on_layers_check);
     deferred_init(&p->deferred, on_finished);
     p->state = IMAGE_PULL_PROVIDERS;
     p->query = (struct credential_query){.env = p->env, .providers = p->providers, .ref = *p->ref, .done = on_provided};

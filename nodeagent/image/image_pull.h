@@ -26,9 +26,12 @@ struct image_pull {
     const char *registries_conf; /* NULL: skopeo's own */
     unsigned stall_ms;           /* the pull fails after this long without progress */
     const struct image_ref *ref;
-    struct slice credentials;                       /* a keyring of credentials.h */
-    struct credential_providers *providers;         /* NULL: none */
-    const char *known_digest;                       /* the registry's digest of the copy that the node has; "": none */
+    struct slice credentials;               /* a keyring of credentials.h */
+    struct credential_providers *providers; /* NULL: none */
+    const char *known_digest;               /* the registry's digest of the copy that the node has; "": none */
+    /* Called repeatedly during COPY with the hexadecimal digest of each layer whose download has begun. Its blob appears
+     * in `blobs` once it is complete and verified. */
+    void (*on_layer)(struct image_pull *p, const char *layer);
     void (*done)(struct image_pull *p, int status); /* never inside a call; `err` has the reason */
     void *data;
 
@@ -48,7 +51,7 @@ struct image_pull {
     struct json *logins;
     size_t login_index;
     int authfile;
-    struct timer timer;
+    struct timer timer, layers_timer;
     struct deferred deferred;
     uint64_t progress, progress_at_ms;
     bool canceled, stalled;

@@ -35,6 +35,11 @@ tar -cf empty --files-from /dev/null
 tar -C in --format=ustar -cf ustar "$long/$long/file"
 [ "$("$program" unpack ustar out . "")" = inherits ]
 cmp {in,out}/"$long/$long/file"
+"$program" unpack layer out --alone
+diff <(tree in) <(tree out) >&2
+if "$program" unpack ustar out --alone 2>errors; then echo "unpacked alone, though it inherits" >&2 && exit 1; fi
+grep -q "needs the layers below" errors
+[ ! -e out ]
 
 refused() { # reason; the archive on standard input
     cat >damaged

@@ -358,6 +358,73 @@ static void a_pull_ends_only_without_progress(void **state)
         NULL);
 }
 
+/* Adds the image `name` to the registry: keelson/demo:1 and a small layer, whose digest is in the file `small`. */
+static void image_extend(struct fixture *f, const char *name)
+{
+    char *script = mem_printf("cd $1; mkdir -p t/d; echo x >t/d/x; tar -C t -cf t.tar d; umoci raw add-layer --image "
+                              "layout:keelson/demo:1 --tag %s t.tar; skopeo inspect --raw oci:layout:%s | "
+                              "jq -r '.layers[-1].digest[7:]' >small",
+                              name, name);
+    shell(f, script, NULL);
+    mem_free(script);
+}
+
+/* The large layer below the small one never arrives. */
+static void layers_are_unpacked_during_the_download(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    image_extend(f, "stuck/more:1");
+    registry_start(f);
+    store_open(f, false, 0);
+    get_start(f, &g, "stuck/more:1", "sesame");
+    f->open--; /* so that the shell does not wait for the request */
+    shell(f, "until [ -e $1/layers/$(cat $1/small)/d/x ]; do sleep 0.02; done; [ $(ls $1/layers | wc -l) = 1 ]", NULL);
+    f->open++;
+    image_cancel(f->images, &g.request);
+    await(f);
+    assert_int_equal(g.status, ERR_CANCELED);
+}
+
+/* The registry serves a valid archive of the same size: the gzip header's time differs. */
+static void a_layer_with_a_wrong_digest_is_not_unpacked(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    image_extend(f, "wrong/more:1");
+    shell(f, "printf x | dd of=$1/layout/blobs/sha256/$(cat $1/small) bs=1 seek=4 conv=notrunc status=none", NULL);
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_int_equal(get(f, &g, "wrong/more:1", "sesame"), ERR_UNAVAILABLE);
+    assert_non_null(strcasestr(g.err.message, "digest did not match"));
+    shell(f, "! ls $1/layers | grep $(cat $1/small)", NULL);
+}
+
+static int64_t listed_size(struct fixture *f, size_t index)
+{
+    struct json_doc *d = json_doc_new();
+    const int64_t size = json_int_at(json_element(image_store_list(f->images, d, index + 1), index), "sizeBytes", 0);
+    json_doc_free(d);
+    return size;
+}
+
+static void a_layer_is_stored_and_downloaded_once(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    image_extend(f, "keelson/more:1");
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    shell(f, "[ -z \"$(find $1/images -type f -size +100k)\" ]; ls $1/layers >$1/base; : >$1/requests", NULL);
+    assert_ok(get(f, &g, "keelson/more:1", "sesame"));
+    shell(f, "grep -q \"GET .*$(cat $1/small)\" $1/requests; ! grep -f $1/base $1/requests", NULL);
+    assert_true(listed_size(f, 1) > listed_size(f, 0));
+    shell(f, "rm -r $1/layers/*", NULL);
+    assert_ok(get(f, &g, "keelson/more:1", "sesame"));
+    shell(f, "[ -e $1/layers/$(cat $1/base)/bin/demo ] && [ -e $1/layers/$(cat $1/small)/d/x ]", NULL);
+}
+
 static void on_collected(void *arg)
 {
     struct fixture *f = arg;
@@ -415,6 +482,9 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(each_request_shows_its_own_credentials, setup, teardown),
         cmocka_unit_test_setup_teardown(an_unchanged_image_costs_no_download, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pull_ends_only_without_progress, setup, teardown),
+        cmocka_unit_test_setup_teardown(layers_are_unpacked_during_the_download, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_layer_with_a_wrong_digest_is_not_unpacked, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_layer_is_stored_and_downloaded_once, setup, teardown),
         cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
     };
     return RUN_TESTS(tests);
