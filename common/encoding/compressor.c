@@ -1,6 +1,6 @@
-/* See compressor.h. Texts are grouped into kinds by their first bytes. One example of each kind is the dictionary
- * for the following texts. It is replaced periodically, because texts change over time, but must serve many texts to
- * be worth its memory. */
+/* See compressor.h. Texts are grouped by their first bytes, which name their kind, and by their size: a running pod
+ * has little of a pending one. One example of each group is the dictionary for the following texts. It is replaced
+ * periodically, because texts change over time, but must serve many texts to be worth its memory. */
 #include "common/base.h"
 
 #include "common/encoding/compressor.h"
@@ -9,7 +9,9 @@
 
 #include <lz4.h>
 
-#define KINDS 64
+#define GROUPS 128
+#define GROUP_PROBES 4        /* a group that finds no place among so many shares an example */
+#define TEXTS_UNSIZED 256     /* so few texts do not pay for an example of each size */
 #define KIND_BYTES 20         /* {"kind":"Endpoints", and {"kind":"EndpointSli differ */
 #define EXAMPLE_BYTES 16384   /* only this prefix is kept: LZ4's table covers no more */
 #define TEXTS_PER_EXAMPLE 256 /* fewer: examples take much memory; more: texts grow */
@@ -23,6 +25,7 @@ struct dictionary {
 };
 
 struct example {
+    uint64_t group;
     struct dictionary *dictionary;
     LZ4_stream_t loaded; /* with the dictionary: copied for each text */
     unsigned texts;
@@ -30,7 +33,8 @@ struct example {
 };
 
 struct compressor {
-    struct example *kinds[KINDS];
+    struct example *groups[GROUPS];
+    uint64_t texts;
     char *out;
     size_t out_size;
 };
@@ -47,10 +51,10 @@ void compressor_free(struct compressor *c)
 {
     if (c == NULL)
         return;
-    for (size_t i = 0; i < KINDS; i++) {
-        if (c->kinds[i] != NULL)
-            dictionary_unref(c->kinds[i]->dictionary);
-        mem_free(c->kinds[i]);
+    for (size_t i = 0; i < GROUPS; i++) {
+        if (c->groups[i] != NULL)
+            dictionary_unref(c->groups[i]->dictionary);
+        mem_free(c->groups[i]);
     }
     mem_free(c->out);
     mem_free(c);
@@ -69,16 +73,38 @@ static void example_take(struct example *e, struct slice text)
     (void)LZ4_loadDict(&e->loaded, d->text, (int)size); /* returns the size that it loaded */
 }
 
+/* Two classes for each doubling. */
+static uint64_t size_class(size_t size)
+{
+    uint64_t doublings = 0;
+    for (; size > 3; size /= 2)
+        doublings++;
+    return doublings * 2 + size;
+}
+
+static struct example *group_example(struct compressor *c, uint64_t group)
+{
+    for (uint64_t i = 0; i < GROUP_PROBES; i++) {
+        struct example **e = &c->groups[(group + i) % GROUPS];
+        if (*e == NULL) {
+            *e = NEW(struct example);
+            (*e)->group = group;
+        }
+        if ((*e)->group == group)
+            return *e;
+    }
+    return c->groups[group % GROUPS];
+}
+
 static struct example *example_for(struct compressor *c, struct slice text)
 {
-    struct slice head = slice_of(text.data, MIN(text.size, (size_t)KIND_BYTES));
-    struct example **e = &c->kinds[hash_bytes(head) % KINDS];
-    if (*e == NULL)
-        *e = NEW(struct example);
-    if ((*e)->dictionary == NULL || (*e)->texts == TEXTS_PER_EXAMPLE)
-        example_take(*e, text);
-    (*e)->texts++;
-    return *e;
+    const uint64_t kind = hash_bytes(slice_of(text.data, MIN(text.size, (size_t)KIND_BYTES)));
+    struct example *e =
+        group_example(c, kind + (c->texts++ < TEXTS_UNSIZED ? 0 : size_class(text.size) * GROUP_PROBES));
+    if (e->dictionary == NULL || e->texts == TEXTS_PER_EXAMPLE)
+        example_take(e, text);
+    e->texts++;
+    return e;
 }
 
 struct slice compressor_run(struct compressor *c, struct slice text, size_t max, struct dictionary **ret)

@@ -52,6 +52,25 @@ static void texts_come_back(void **state UNUSED)
     }
 }
 
+/* Of one kind, but the short ones lack most of what the long ones have, as pending pods lack a status. */
+static void sizes_have_their_own_examples(void **state UNUSED)
+{
+    struct compressor *c = compressor_new();
+    struct dictionary *d;
+    struct prng prng;
+    char text[TEXT_BYTES] = "{\"kind\":\"Pod\",\"metadata\":";
+    prng_seed(&prng, 5);
+    for (size_t at = 25; at < sizeof text; at++)
+        text[at] = (char)prng_next(&prng);
+    for (int i = 0; i < TEXTS; i++) {
+        struct slice packed = compressor_run(c, slice_of(text, i % 2 == 0 ? 600 : sizeof text), 2 * sizeof text, &d);
+        assert_true(packed.size > 0);
+        assert_true(i < TEXTS / 2 || packed.size < 100);
+        dictionary_unref(d);
+    }
+    compressor_free(c);
+}
+
 /* But for the first, which is its own example. */
 static void noise_is_refused(void **state UNUSED)
 {
@@ -95,6 +114,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_come_back),
+        cmocka_unit_test(sizes_have_their_own_examples),
         cmocka_unit_test(noise_is_refused),
         cmocka_unit_test(damage_reads_as_something),
     };
