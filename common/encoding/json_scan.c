@@ -215,36 +215,37 @@ size_t json_skip(struct slice s, size_t at)
 }
 
 struct picking {
+    const char *const *paths;
     struct slice *values;
     size_t n;
 };
 
-/* What is left of each path below here; NULL data: it leads elsewhere. */
+/* The paths that lead to an object, one bit each, and the length of the beginning that they therefore share. */
 struct rests {
-    struct slice of[JSON_PICK_MAX];
+    uint64_t paths;
+    size_t from;
 };
+_Static_assert(JSON_PICK_MAX < 64, "a bit for each path");
 
-/* Of the paths those that lead through a member of this name. Returns whether any goes on below it; *ret_ended: the
- * one that ends here, or none. */
-static bool rests_below(const struct picking *p, const struct rests *r, struct slice name, bool opens,
-                        struct rests *ret, size_t *ret_ended)
+/* The paths that go on below a member of this name; *ret_ended: the one that ends here, or none. */
+static struct rests rests_below(const struct picking *p, struct rests r, struct slice name, size_t *ret_ended)
 {
-    bool deeper = false;
+    struct rests below = {0, r.from + name.size + 1};
     *ret_ended = p->n;
-    for (size_t i = 0; i < p->n; i++) {
-        struct slice path = r->of[i];
-        ret->of[i] = (struct slice){NULL, 0};
-        if (path.size < name.size || name.size == 0 || path.data[0] != name.data[0] || !slice_has_prefix(path, name))
+    for (uint64_t left = name.size == 0 ? 0 : r.paths; left != 0; left &= left - 1) {
+        const unsigned i = (unsigned)__builtin_ctzll(left);
+        const char *path = p->paths[i] + r.from;
+        size_t same = 0;
+        while (same < name.size && path[same] == name.data[same] && path[same] != '\0')
+            same++;
+        if (same < name.size)
             continue;
-        struct slice rest = slice_from(path, name.size);
-        if (rest.size == 0) {
+        if (path[same] == '\0')
             *ret_ended = i;
-        } else if (rest.data[0] == '.' && opens) {
-            ret->of[i] = slice_from(rest, 1);
-            deeper = true;
-        }
+        else if (path[same] == '.')
+            below.paths |= (uint64_t)1 << i;
     }
-    return deeper;
+    return below;
 }
 
 /* `at` is behind a container's opening bracket or a member: finds the next member's name, and where its value begins.
@@ -271,18 +272,17 @@ static int next_name(struct slice s, size_t at, struct slice *ret_name, size_t *
 
 /* The object that `s` begins with. A value with paths below it is walked, which finds its end; others are passed over.
  */
-static int pick_level(const struct picking *p, struct slice s, const struct rests *r, size_t *ret_end)
+static int pick_level(const struct picking *p, struct slice s, struct rests r, size_t *ret_end)
 {
     size_t at = 1, value, ended;
     struct slice name;
     int more;
     while ((more = next_name(s, at, &name, &value, ret_end)) == 1) {
-        struct rests below;
+        const struct rests below = rests_below(p, r, slice_of(name.data + 1, name.size - 2), &ended);
         size_t end = 0;
-        bool opens = value < s.size && s.data[value] == '{';
-        if (!rests_below(p, r, slice_of(name.data + 1, name.size - 2), opens, &below, &ended))
+        if (below.paths == 0 || value >= s.size || s.data[value] != '{')
             end = json_skip(s, value);
-        else if (pick_level(p, slice_from(s, value), &below, &end) == 0)
+        else if (pick_level(p, slice_from(s, value), below, &end) == 0)
             end += value;
         else
             return -1;
@@ -297,15 +297,13 @@ static int pick_level(const struct picking *p, struct slice s, const struct rest
 
 int json_pick(struct slice text, const char *const *paths, size_t n, struct slice *ret_values, struct err *reterr)
 {
-    struct picking p = {ret_values, n};
-    struct rests all;
+    struct picking p = {paths, ret_values, n};
     size_t end = 0;
     ASSERT(n <= JSON_PICK_MAX);
-    for (size_t i = 0; i < n; i++) {
-        all.of[i] = slice_str(paths[i]);
+    const struct rests all = {((uint64_t)1 << n) - 1, 0};
+    for (size_t i = 0; i < n; i++)
         ret_values[i] = (struct slice){NULL, 0};
-    }
-    if (text.size == 0 || text.data[0] != '{' || pick_level(&p, text, &all, &end) != 0 ||
+    if (text.size == 0 || text.data[0] != '{' || pick_level(&p, text, all, &end) != 0 ||
         skip_blanks(text, end) != text.size)
         return err_set(reterr, ERR_CORRUPT, "not a JSON object, or a truncated one");
     return 0;
