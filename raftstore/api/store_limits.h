@@ -63,7 +63,6 @@
 
 /* while there is something to forget or to compress */
 #define TIDY_MS 10
-#define TIDY_BYTES (128u * 1024)             /* of new values, compressed at a time: a third of a millisecond */
 #define TIDY_VERSIONS 512                    /* forgotten at a time */
 
 /* writes waiting for their result, on any member */

@@ -120,11 +120,14 @@ static void take_over(struct driver *d, const struct snapfile_info *info)
         remove_snapshot(d, old_index, old_term);
 }
 
+/* The current state counts if it has grown: a snapshot of a state that only grows is as long to read as the log that it
+ * replaces. */
 uint64_t driver_snapshot_threshold(const struct driver *d)
 {
+    const uint64_t state_bytes = d->machine.ops->bytes == NULL ? 0 : d->machine.ops->bytes(d->machine.impl);
     uint64_t bytes = d->options.snapshot_log_bytes;
     if (bytes == 0)
-        bytes = MAX((uint64_t)SNAPSHOT_LOG_BYTES, d->snapshot.state_bytes / 2);
+        bytes = MAX((uint64_t)SNAPSHOT_LOG_BYTES, MAX(state_bytes, d->snapshot.state_bytes) / 2);
     return bytes + d->snapshot_retry_bytes;
 }
 

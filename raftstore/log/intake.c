@@ -9,7 +9,7 @@
 #define FIRST_INDEX 1
 #define HEAD_PREFIX_BYTES 9 /* the format and the head's length: docs/internals/formats.md, "State in a snapshot" */
 #define PIECE_BYTES (1024u * 1024)
-#define UNPACKED_BYTES_MIN (64u * 1024 * 1024)
+
 #define STEPS 4096
 
 void intake_init(struct intake *t)
@@ -34,17 +34,6 @@ bool intake_has(const struct intake *t, struct slice key, int64_t revision)
     return v != NULL && v->mod_revision == revision;
 }
 
-/* Compresses new values only when they are a large share of the total, because a pass visits every key. */
-static void pack(struct intake *t, const struct kv *kv)
-{
-    t->unpacked_bytes += kv->value.size;
-    if (t->unpacked_bytes < UNPACKED_BYTES_MIN || t->unpacked_bytes < mvcc_bytes(t->mvcc) / 4)
-        return;
-    while (mvcc_pack(t->mvcc, PIECE_BYTES))
-        ;
-    t->unpacked_bytes = 0;
-}
-
 static int refuse(struct err *reterr, const struct kv *kv, int status, const char *why)
 {
     return err_set(reterr, status, "revision %lld of key \"%.*s\" %s", (long long)kv->mod_revision,
@@ -63,9 +52,8 @@ int intake_version(struct intake *t, const struct kv *kv, struct err *reterr)
     if (kv->version < 0 || kv->version >= (int64_t)1 << 39 ||
         (kv->version > 0 && (kv->create_revision < 1 || kv->create_revision > kv->mod_revision)))
         return refuse(reterr, kv, ERR_CORRUPT, "has inconsistent metadata");
-    version_put(t->mvcc, version_new(t->mvcc, kv, older));
+    version_add(t->mvcc, kv, older);
     t->mvcc->revision = kv->mod_revision;
-    pack(t, kv);
     return 0;
 }
 

@@ -12,8 +12,7 @@
 
 struct intake {
     struct mvcc *mvcc;
-    struct leases leases; /* their TTLs restart, as after a change of leader in etcd */
-    uint64_t unpacked_bytes;
+    struct leases leases;   /* their TTLs restart, as after a change of leader in etcd */
     struct auth auth;       /* changed by auth_apply */
     uint64_t auth_revision; /* as in the other store */
 };

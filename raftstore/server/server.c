@@ -171,8 +171,7 @@ static void run_pump(struct deferred *d)
 static void run_tidy(struct timer *t)
 {
     struct server *s = container_of(t, struct server, tidy);
-    bool more = mvcc_compact_step(server_store(s), TIDY_VERSIONS);
-    if (mvcc_pack(server_store(s), TIDY_BYTES) || more)
+    if (mvcc_compact_step(server_store(s), TIDY_VERSIONS))
         loop_timer_start(&s->env->loop, &s->tidy, TIDY_MS);
 }
 

@@ -73,11 +73,18 @@ static size_t propose_one(struct server *s, struct slice commands)
     return size;
 }
 
+/* Group commit: only a full entry follows one that is not applied yet. An entry costs every member a sync, and every
+ * watcher a wakeup, however few writes it has. */
+static bool may_propose(const struct server *s, size_t bytes)
+{
+    return s->proposals < (bytes >= ENTRY_BYTES_TARGET ? PROPOSALS_MAX : 1) && !s->close.begun;
+}
+
 void writes_propose(struct deferred *d)
 {
     struct server *s = container_of(d, struct server, propose);
     size_t done = 0;
-    while (done < s->batch.size && s->proposals < PROPOSALS_MAX && !s->close.begun)
+    while (done < s->batch.size && may_propose(s, s->batch.size - done))
         done += propose_one(s, slice_from(buf_slice(&s->batch), done));
     buf_consume(&s->batch, done); /* once: it may be long */
     if (s->batch.size == 0)

@@ -79,7 +79,7 @@ static uint64_t with_auth(const struct apply *a, uint64_t hash, uint64_t (*of)(c
 uint64_t apply_checkpoint(const struct apply *a)
 {
     const uint64_t words[] = {mvcc_hash(a->mvcc), (uint64_t)mvcc_compact_revision(a->mvcc), a->cluster_time_ms, a->sessions.opened,
-                              a->sessions.by_id.size, a->sessions.sum.sum, a->leases.by_id.size, a->leases.by_key.size,
+                              a->sessions.by_id.size, a->sessions.sum.sum, a->leases.by_id.size, a->leases.key_count,
                               a->leases.sum.sum, a->index};
     return with_auth(a, hash_bytes(slice_of(words, sizeof words)), auth_checkpoint);
 }
@@ -683,6 +683,8 @@ static unsigned state_formats(void *machine)
     return ((const struct apply *)machine)->auth.known ? FORMATS_AUTH : FORMATS_RELEASED;
 }
 
+static uint64_t machine_bytes(void *machine) { return mvcc_bytes(((struct apply *)machine)->mvcc); }
+
 static const struct machine_ops apply_ops = {
     .apply = apply_entry,
     .pin = apply_pin,
@@ -696,6 +698,7 @@ static const struct machine_ops apply_ops = {
     .free_replaced = apply_free_replaced,
     .entry_formats = entry_formats,
     .state_formats = state_formats,
+    .bytes = machine_bytes,
     .hash = machine_hash,
 };
 

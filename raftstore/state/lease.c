@@ -43,7 +43,6 @@ static void lease_free(struct lease *lease)
 void leases_release(struct leases *l)
 {
     MAP_RELEASE_WITH(&l->by_id, lease_free);
-    map_release(&l->by_key);
     heap_release(&l->by_expiry);
 }
 
@@ -87,21 +86,19 @@ void leases_renew(struct leases *l, struct lease *lease, uint64_t now_ms)
 #endif
 }
 
-static void detach(struct leases *l, struct slice key)
+static void detach(struct leases *l, struct slice key, int64_t id)
 {
-    struct lease *lease = map_remove(&l->by_key, key);
-    if (lease == NULL)
+    struct lease *lease = leases_find(l, id);
+    if (lease == NULL || map_remove(&lease->keys, key) == NULL)
         return;
-    map_remove(&lease->keys, key);
+    l->key_count--;
     lease->keys_sum -= key_hash(key);
     changed(l, lease);
 }
 
 void leases_drop(struct leases *l, struct lease *lease)
 {
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&lease->keys, &at)) != NULL;)
-        map_remove(&l->by_key, map_key(e));
+    l->key_count -= lease->keys.size;
     map_remove(&l->by_id, id_key(&lease->id));
     heap_remove(&l->by_expiry, &lease->node);
     sum_remove(&l->sum, &lease->part);
@@ -113,8 +110,7 @@ static void attach(struct leases *l, struct slice key, int64_t id)
     struct lease *lease = leases_find(l, id);
     if (lease == NULL)
         return; /* checked before the put; history may name one that is gone */
-    map_put(&l->by_key, key, lease);
-    map_put(&lease->keys, key, lease);
+    l->key_count += map_put(&lease->keys, key, lease) == NULL;
     lease->keys_sum += key_hash(key);
     changed(l, lease);
 }
@@ -123,8 +119,8 @@ void leases_follow(struct leases *l, const struct kv_event *events, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
         const struct kv *kv = &events[i].kv;
-        if (l->by_key.size > 0)
-            detach(l, kv->key);
+        if (events[i].has_prev && events[i].prev.lease != 0)
+            detach(l, kv->key, events[i].prev.lease);
         if (!events[i].is_delete && kv->lease != 0)
             attach(l, kv->key, kv->lease);
     }

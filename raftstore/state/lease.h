@@ -26,7 +26,7 @@ struct lease {
 
 struct leases {
     struct map by_id;  /* 8 bytes of the id → struct lease * */
-    struct map by_key; /* key → struct lease * */
+    size_t key_count;  /* attached to any of them */
     struct heap by_expiry;
     struct state_sum sum; /* of all leases with what hangs on them; kept with every change */
 };
@@ -40,7 +40,7 @@ struct lease *leases_find(const struct leases *l, int64_t id); /* NULL: none */
 void leases_renew(struct leases *l, struct lease *lease, uint64_t now_ms);
 void leases_drop(struct leases *l, struct lease *lease); /* its keys are the caller's to delete first */
 
-/* Follows a change of the store: which lease a key hangs on. */
+/* Follows a change of the store: which lease a key hangs on. An event of a key that existed has its `prev`. */
 void leases_follow(struct leases *l, const struct kv_event *events, size_t n);
 /* Attachments anew, from the live keys of a store that was restored. */
 void leases_attach_all(struct leases *l, struct mvcc *m);

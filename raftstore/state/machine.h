@@ -34,6 +34,7 @@ struct machine_ops {
     unsigned (*entry_formats)(struct slice entry);
     unsigned (*state_formats)(void *machine);
 
+    uint64_t (*bytes)(void *machine); /* roughly what a snapshot would hold now; NULL: not known */
     uint64_t (*hash)(void *machine); /* of the state: equal on all members at equal applied index */
 };
 

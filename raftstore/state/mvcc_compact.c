@@ -33,19 +33,6 @@ struct version *history_at(const struct history *h, uint64_t position)
     return h->chunks[at]->items[position % HISTORY_CHUNK_ITEMS];
 }
 
-void history_replace(struct history *h, const struct version *old, struct version *v)
-{
-    for (uint64_t at = history_find(h, old->mod_revision); at < h->end; at++) {
-        struct version **item = &h->chunks[at / HISTORY_CHUNK_ITEMS - h->first / HISTORY_CHUNK_ITEMS]->items[at % HISTORY_CHUNK_ITEMS];
-        if ((*item)->mod_revision != v->mod_revision)
-            return;
-        if (*item == old) {
-            *item = v;
-            return;
-        }
-    }
-}
-
 uint64_t history_find(const struct history *h, int64_t revision)
 {
     uint64_t low = h->first, high = h->end;

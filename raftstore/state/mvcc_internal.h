@@ -32,9 +32,7 @@ struct mvcc_scrub {
 /* See mvcc_pack.c. */
 struct mvcc_pack {
     struct compressor *compressor; /* NULL: nothing has been compressed yet */
-    size_t waiting_bytes;          /* of values that came since the last pass began */
-    bool running, within;          /* within: the first key has versions that were not looked at */
-    struct buf next;               /* the pass goes on from this key */
+    uint64_t seen_bytes;           /* of all values that were large enough */
 };
 
 struct mvcc {
@@ -68,21 +66,23 @@ struct kv version_head(const struct version *v);                    /* as above,
 struct version *version_new(struct mvcc *m, const struct kv *kv, struct version *older);
 void version_free(struct mvcc *m, struct version *v);
 void version_release(struct version *v); /* frees its memory and nothing else */
-/* The same with a compressed value; takes the dictionary's reference. */
-struct version *version_packed_copy(const struct version *v, struct slice packed, struct dictionary *dictionary);
 /* The newest version of the chain that is not newer than `revision`, if the key exists in it; else NULL. */
 const struct version *version_at(const struct version *newest, int64_t revision);
-void version_put(struct mvcc *m, struct version *v); /* makes it the newest version of its key and part of history and hash */
+/* Makes `v` the newest version of its key and part of history and hash. The values are its own and that of the version
+ * which it replaces, both uncompressed. */
+void version_put(struct mvcc *m, struct version *v, struct slice value, struct slice older_value);
+void version_add(struct mvcc *m, const struct kv *kv, struct version *older); /* version_new and version_put */
 void version_cut(struct mvcc *m, struct version *v); /* frees what it replaced, if that is still there */
 
 /* mvcc_pack.c */
-void pack_follow(struct mvcc *m, const struct version *v); /* it has come */
+/* The compressed value, valid until the next call, and a reference to its dictionary. Empty, and no reference, unless it is
+ * at least a quarter smaller. */
+struct slice pack_value(struct mvcc *m, struct slice value, struct dictionary **ret);
 void pack_free(struct mvcc *m);
 
 /* mvcc_compact.c */
 void history_push(struct history *h, struct version *v);
 struct version *history_at(const struct history *h, uint64_t position);
-void history_replace(struct history *h, const struct version *old, struct version *v); /* they are equal; it may not hold it */
 uint64_t history_find(const struct history *h, int64_t revision); /* position of the first version not older */
 void history_free(struct history *h);
 

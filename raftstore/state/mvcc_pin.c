@@ -195,7 +195,7 @@ static int restore_record(struct mvcc *m, char kind, const struct kv *kv, struct
         (older != NULL && older->mod_revision >= kv->mod_revision))
         return corrupt(reterr, "a record is out of order");
     (*left)--;
-    version_put(m, version_new(m, kv, older));
+    version_add(m, kv, older);
     return 0;
 }
 

@@ -295,12 +295,6 @@ void tree_put(struct tree *t, struct version *v)
     }
 }
 
-void tree_replace(struct tree *t, struct version *v)
-{
-    ASSERT(t->pin_count == 0); /* so every node is changed in place */
-    tree_put(t, v);
-}
-
 /* Joins child at+1 of `n` to child `at` when both are thin. */
 static void children_join(struct tree *t, struct tree_node *n, uint32_t at)
 {

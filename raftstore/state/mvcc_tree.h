@@ -13,18 +13,15 @@
 
 /* One value of a key, with the key, in one allocation. Most keys are written once, so what the first version of a key does not need
  * it does not have: it was created by its own revision, is number 1 and replaces nothing. What it says is immutable but for
- * version_past.older, which only compaction cuts; mvcc_pack.c may put a smaller one in its place that says the same. The ways to
- * its parts are below and in mvcc_version.c. */
+ * version_past.older, which only compaction cuts. The ways to its parts are below and in mvcc_version.c. */
 struct version {
     int64_t mod_revision;
     uint64_t key_size : 22, value_size : 22, live : 1, has_past : 1, has_lease : 1; /* not live: the key was deleted */
-    uint64_t packed_size : 17; /* of the compressed value; or one of the next two */
+    uint64_t packed_size : 17; /* of the compressed value; 0: it is not compressed */
     char bytes[]; /* aligned for it: a struct version_past when has_past; a struct dictionary * when the value is compressed; the
                    * lease in 8 bytes when has_lease; the key; the value */
 };
 
-#define VERSION_FRESH 0 /* nobody has tried to compress its value */
-#define VERSION_PLAIN 1 /* its value is not worth it */
 #define VERSION_PACKED_MAX ((1u << 17) - 1)
 
 struct version_past {
@@ -60,7 +57,7 @@ static inline struct version_past *version_past(const struct version *v)
 {
     return v->has_past ? (struct version_past *)(uintptr_t)v->bytes : NULL;
 }
-static inline bool version_packed(const struct version *v) { return v->packed_size > VERSION_PLAIN; }
+static inline bool version_packed(const struct version *v) { return v->packed_size > 0; }
 static inline size_t version_head_bytes(const struct version *v)
 {
     return (v->has_past ? sizeof(struct version_past) : 0) + (version_packed(v) ? sizeof(void *) : 0) +
@@ -74,8 +71,6 @@ static inline struct slice version_key(const struct version *v)
 void tree_free(struct tree *t); /* nodes only */
 /* Makes `v` the newest version of its key; the one before it, if there is one, is in the tree no more. */
 void tree_put(struct tree *t, struct version *v);
-/* Puts `v` where an equal version is, which is the newest of its key. Cursors stay good. No pin may be held. */
-void tree_replace(struct tree *t, struct version *v);
 /* Takes the key of `v` out. `v` must be its newest version and not live. */
 void tree_remove(struct tree *t, const struct version *v);
 

@@ -267,11 +267,12 @@ static void change(struct run *run, const struct kv *now, struct version *before
 {
     struct mvcc *m = run->m;
     struct version *v = version_new(m, now, before);
-    struct kv_event event = {.is_delete = !version_live(v), .kv = version_kv(v, run->arena)};
+    struct kv_event event = {.is_delete = !version_live(v), .kv = version_head(v)};
+    event.kv.value = version_packed(v) ? arena_slice(run->arena, now->value) : version_value(v, NULL);
     event.has_prev = before != NULL && version_live(before);
     if (event.has_prev)
         event.prev = version_kv(before, run->arena);
-    version_put(m, v);
+    version_put(m, v, event.kv.value, event.prev.value);
     ARRAY_GROW(m->events, m->event_count, m->event_capacity, 16);
     m->events[m->event_count++] = event;
 }

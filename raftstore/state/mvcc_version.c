@@ -7,7 +7,7 @@ _Static_assert(KV_REQUEST_BYTES_MAX < 1u << 22, "the sizes of a key and of a val
 
 static size_t past_bytes(const struct version *v) { return v->has_past ? sizeof(struct version_past) : 0; }
 
-/* Of what it says, however it is kept: members pack at their own pace and are to tell the same size. */
+/* Of what it says, however it is kept: members compress differently and are to tell the same size. */
 static size_t version_bytes(const struct version *v)
 {
     return sizeof *v + past_bytes(v) + (v->has_lease ? sizeof(int64_t) : 0) + v->key_size + v->value_size;
@@ -81,7 +81,11 @@ struct version *version_new(struct mvcc *m, const struct kv *kv, struct version 
     const size_t past_size = has_past ? sizeof(struct version_past) : 0, lease_size = kv->lease != 0 ? sizeof kv->lease : 0;
     ASSERT(kv->key.size <= KV_REQUEST_BYTES_MAX);
     ASSERT(kv->value.size <= KV_REQUEST_BYTES_MAX);
-    struct version *v = mem_alloc(sizeof *v + past_size + lease_size + kv->key.size + kv->value.size);
+    struct dictionary *dictionary = NULL;
+    const struct slice packed = pack_value(m, kv->value, &dictionary), kept = packed.size > 0 ? packed : kv->value;
+    const size_t dictionary_size = packed.size > 0 ? sizeof dictionary : 0, head = past_size + dictionary_size + lease_size;
+    ASSERT(packed.size <= VERSION_PACKED_MAX);
+    struct version *v = mem_alloc(sizeof *v + head + kv->key.size + kept.size);
     *v = (struct version){
         .mod_revision = kv->mod_revision,
         .key_size = kv->key.size & 0x3fffff,
@@ -89,30 +93,17 @@ struct version *version_new(struct mvcc *m, const struct kv *kv, struct version 
         .live = kv->version != 0,
         .has_past = has_past,
         .has_lease = kv->lease != 0,
+        .packed_size = packed.size & VERSION_PACKED_MAX,
     };
     if (has_past)
         *version_past(v) = (struct version_past){older, kv->create_revision, kv->version};
-    memcpy(v->bytes + past_size, &kv->lease, lease_size);
-    memcpy(v->bytes + past_size + lease_size, kv->key.data, kv->key.size);
-    if (kv->value.size != 0)
-        memcpy(v->bytes + past_size + lease_size + kv->key.size, kv->value.data, kv->value.size);
+    memcpy(v->bytes + past_size, &dictionary, dictionary_size);
+    memcpy(v->bytes + past_size + dictionary_size, &kv->lease, lease_size);
+    memcpy(v->bytes + head, kv->key.data, kv->key.size);
+    if (kept.size != 0)
+        memcpy(v->bytes + head + kv->key.size, kept.data, kept.size);
     m->version_bytes += version_bytes(v);
     return v;
-}
-
-struct version *version_packed_copy(const struct version *v, struct slice packed, struct dictionary *dictionary)
-{
-    const size_t past = past_bytes(v), rest = version_head_bytes(v) - past + v->key_size; /* the lease and the key */
-    ASSERT(!version_packed(v));
-    ASSERT(packed.size > VERSION_PLAIN && packed.size <= VERSION_PACKED_MAX);
-    struct version *copy = mem_alloc(sizeof *v + past + sizeof dictionary + rest + packed.size);
-    *copy = *v;
-    copy->packed_size = packed.size & VERSION_PACKED_MAX;
-    memcpy(copy->bytes, v->bytes, past);
-    memcpy(copy->bytes + past, &dictionary, sizeof dictionary);
-    memcpy(copy->bytes + past + sizeof dictionary, v->bytes + past, rest);
-    memcpy(copy->bytes + past + sizeof dictionary + rest, packed.data, packed.size);
-    return copy;
 }
 
 void version_release(struct version *v)
@@ -143,23 +134,30 @@ const struct version *version_at(const struct version *newest, int64_t revision)
     return newest != NULL && version_live(newest) ? newest : NULL;
 }
 
-void version_put(struct mvcc *m, struct version *v)
+static uint64_t hash_with(const struct version *v, struct slice value)
+{
+    struct kv kv = version_head(v);
+    kv.value = value;
+    return hash_kv(&kv);
+}
+
+void version_put(struct mvcc *m, struct version *v, struct slice value, struct slice older_value)
 {
     const struct version *older = version_older(v);
-    const uint64_t sum_before = m->live_sum;
-    struct arena arena = {0};
-    if (older != NULL && version_live(older)) {
-        struct kv old = version_kv(older, &arena);
-        m->live_sum -= hash_kv(&old);
-    }
+    const uint64_t sum_before = m->live_sum, hash = hash_with(v, value);
+    if (older != NULL && version_live(older))
+        m->live_sum -= hash_with(older, older_value);
     tree_put(&m->tree, v);
-    struct kv now = version_kv(v, &arena);
-    uint64_t hash = hash_kv(&now);
     if (version_live(v))
         m->live_sum += hash;
     scrub_follow(m, version_key(v), m->live_sum - sum_before);
     m->event_chain = hash_chain(m->event_chain, hash);
     history_push(&m->history, v);
-    pack_follow(m, v);
+}
+
+void version_add(struct mvcc *m, const struct kv *kv, struct version *older)
+{
+    struct arena arena = {0};
+    version_put(m, version_new(m, kv, older), kv->value, older == NULL ? (struct slice){NULL, 0} : version_value(older, &arena));
     arena_clear(&arena);
 }

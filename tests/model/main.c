@@ -148,8 +148,6 @@ static struct store_result submit(struct run *run, const struct store_command *c
         CHECK(run, mvcc_revision(apply_mvcc(r->apply)) == run->model.revision);
         if (one_in(&run->generator, 2))
             (void)mvcc_compact_step(apply_mvcc(r->apply), below(&run->generator, 9)); /* done when it can be */
-        if (one_in(&run->generator, 2))
-            (void)mvcc_pack(apply_mvcc(r->apply), 1 + below(&run->generator, 4000)); /* as above */
     }
     CHECK(run, slice_equal(buf_slice(&run->replicas[0].result), buf_slice(&run->replicas[1].result)));
     CHECK(run, apply_hash(run->replicas[0].apply) == apply_hash(run->replicas[1].apply));

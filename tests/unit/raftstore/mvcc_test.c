@@ -279,8 +279,6 @@ static void run_model(uint64_t seed, int steps)
         if (below(model, 60) == 0)
             check_compact(model, m);
         mvcc_compact_step(m, below(model, 5));
-        if (below(model, 3) == 0)
-            mvcc_pack(m, 1 + below(model, 4000));
         if (pin == NULL && below(model, 40) == 0) {
             pin = mvcc_pin(m);
             pin_hash = mvcc_hash(m);
@@ -631,30 +629,28 @@ static void small_keys_are_small(void **state UNUSED)
     mvcc_free(m);
 }
 
-/* Thousands of objects shrink, and nothing but their memory changes: sizes and hashes are those of what they say. */
+/* Thousands of objects shrink as they are written, also while a snapshot is read. Sizes and hashes are those of what they say. */
 static void packed_is_the_same(void **state UNUSED)
 {
     struct mvcc *m = mvcc_new();
+    struct mvcc_pin *pin = mvcc_pin(m);
+    struct arena arena = {0};
     char text[32], value[6000];
-    size_t packed = 0;
     bool whole = false;
     memset(value, 'x', sizeof value);
     for (uint64_t i = 0; i < 2000; i++) {
         number_key(value + i % 50, i);
         put_one(m, number_key(text, i / 2), slice_of(value, sizeof value));
+        const struct version *v = history_at(&m->history, m->history.end - 1);
+        assert_true(i < 200 || version_packed(v));
+        assert_true(slice_equal(version_value(v, &arena), slice_of(value, sizeof value)));
+        arena_clear(&arena);
     }
-    const uint64_t bytes = mvcc_bytes(m), hash = mvcc_hash(m);
-    while (mvcc_pack(m, 10000))
-        ;
-    for (uint64_t at = m->history.first; at < m->history.end; at++)
-        packed += version_packed(history_at(&m->history, at));
-    assert_int_equal(packed, 2000);
-    assert_true(mvcc_bytes(m) == bytes);
-    assert_true(mvcc_hash(m) == hash);
+    assert_true(mvcc_bytes(m) > 2000 * sizeof value);
     while (!whole)
         assert_ok(mvcc_scrub(m, 100000, &whole, NULL));
+    mvcc_unpin(m, pin);
     tree_check(&m->tree);
-    assert_false(mvcc_pack(m, 10000));
     mvcc_free(m);
 }
 

@@ -167,7 +167,10 @@ static void sums_of_leases(void **state UNUSED)
     events[0].kv.lease = 2;
     leases_follow(&b, events, 2);
     assert_true(a.sum.sum != b.sum.sum); /* the same keys, on other leases */
+    events[0].has_prev = true;
+    events[0].prev.lease = 1;
     leases_follow(&a, events, 1);
+    assert_int_equal(a.key_count, 2);
     assert_true(a.sum.sum == b.sum.sum);
     assert_ok(scrub_leases(&a));
     struct lease *lease = leases_find(&a, 2);
@@ -179,6 +182,7 @@ static void sums_of_leases(void **state UNUSED)
     leases_drop(&a, lease);
     leases_drop(&a, leases_find(&a, 1));
     assert_true(a.sum.sum == 0);
+    assert_int_equal(a.key_count, 0);
     leases_release(&a);
     leases_release(&b);
 }

@@ -23,7 +23,8 @@ struct member_alone {
     struct list proposals, reads;
     struct deferred work, look;
     struct timer patience;
-    bool holds_reads, leaderless, timed_out;
+    uint64_t proposed;
+    bool holds_proposals, holds_reads, leaderless, timed_out;
     const uint64_t *wanted;
     uint64_t at_least;
 };
@@ -173,7 +174,8 @@ static void work(struct deferred *d)
     struct list proposals, reads;
     list_init(&proposals);
     list_init(&reads);
-    list_splice(&proposals, &m->proposals);
+    if (!m->holds_proposals)
+        list_splice(&proposals, &m->proposals);
     if (!m->holds_reads)
         list_splice(&reads, &m->reads);
     LIST_FOR_EACH(node, &proposals)
@@ -194,6 +196,7 @@ static void work(struct deferred *d)
 static void propose(void *impl, struct proposal *p)
 {
     struct member_alone *m = impl;
+    m->proposed++;
     list_push_back(&m->proposals, &p->link);
     loop_defer(&m->env->loop, &m->work);
 }
@@ -384,6 +387,33 @@ static void requests_are_answered_as_values(void **state)
     serve_members(&a.caller, 9, false);
     await(&m, &a.answers, 9);
     assert_told(&a, "[9 members 1 alone]");
+    leave(&a);
+    down(&m);
+}
+
+static void writes_behind_an_entry_share_the_next(void **state UNUSED)
+{
+    struct member_alone m = {0};
+    struct asker a;
+    up(&m, 0, NULL);
+    ask(&a, &m, "root");
+    open_session(&m, &a);
+    const uint64_t before = m.proposed;
+    m.holds_proposals = true;
+    for (uint64_t i = 1; i <= 5; i++) {
+        struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = SLICE("a")}};
+        struct buf body = {0};
+        txn_encode(&body, &(struct kv_txn){.success = &op, .success_count = 1});
+        write_command(&a, 2 * i, (struct store_command){.sequence = i, .oldest = 1, .kind = COMMAND_TXN, .body = buf_slice(&body)});
+        buf_release(&body);
+        serve_range(&a.caller, 2 * i + 1, &(struct kv_range){.span = {SLICE("b"), SLICE("")}});
+        await(&m, &a.answers, 1 + i); /* the read's, so each write comes in an iteration of its own */
+    }
+    assert_int_equal(m.proposed, before + 1);
+    m.holds_proposals = false;
+    loop_defer(&m.env->loop, &m.work);
+    await(&m, &a.answers, 11);
+    assert_int_equal(m.proposed, before + 2);
     leave(&a);
     down(&m);
 }
@@ -679,7 +709,7 @@ static void rights_are_the_servers_matter(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(requests_are_answered_as_values),     cmocka_unit_test(leases_and_snapshots), cmocka_unit_test(a_file_for_etcd_waits_for_the_front),
+        cmocka_unit_test(requests_are_answered_as_values),     cmocka_unit_test(leases_and_snapshots), cmocka_unit_test(writes_behind_an_entry_share_the_next), cmocka_unit_test(a_file_for_etcd_waits_for_the_front),
         cmocka_unit_test(events_come_in_the_fronts_own_words), cmocka_unit_test(long_answers_wait_for_the_front),
         cmocka_unit_test(late_in_a_turn_they_take_turns),
         cmocka_unit_test(a_watch_of_the_future_outlives_a_snapshot),
