@@ -14,6 +14,7 @@
 #include "apiserver/kinds/custom_status.h"
 #include "apiserver/request/request.h"
 #include "common/env/clock.h"
+#include "common/kube/client/share.h"
 #include "common/kube/event.h"
 #include "common/kube/list_limits.h"
 #include "common/map.h"
@@ -30,9 +31,11 @@ struct defined {
     int64_t revision;
     char *version; /* UID, generation and served state that its kinds were built from; NULL: it has no kinds */
     char *group, *words, *kinds; /* accepted names, each between two newlines */
-    bool due;                    /* it needs reconciling */
     bool warning_due;            /* it has too many versions, and no Event has said so since they changed */
     uint64_t round;              /* the last scan that saw it */
+    char *name;
+    struct list turn;    /* in `due`, `ending` or `lingering`, or self-linked */
+    struct list refusal; /* in `refused`, or self-linked */
 };
 
 struct definitions {
@@ -43,7 +46,16 @@ struct definitions {
     struct registry_entry *cleaning; /* whose cache is waited for; NULL: none */
     bool is_fresh;                   /* that wait has completed */
     struct map defined;
-    uint64_t seen, round; /* watch_cache_changes at the last scan */
+    struct map names;      /* "group\nkinds\nName", "group\nwords\nname" → how often it is accepted */
+    struct list due;       /* CRDs that need reconciling */
+    struct list ending;    /* terminating ones, whose objects are deleted one CRD at a time */
+    struct list lingering; /* terminating ones whose objects are terminating too */
+    uint64_t lingering_until_ms;
+    bool names_freed;
+    bool cleans_next;             /* `due` and `ending` take turns */
+    struct list refused;          /* CRDs that wait for a name */
+    struct cache_watcher changes; /* has read all that is served; not joined: all CRDs must be scanned */
+    uint64_t seen, round;         /* watch_cache_changes when it last caught up */
 };
 
 static struct watch_cache *cache_of(const struct definitions *s)
@@ -53,22 +65,51 @@ static struct watch_cache *cache_of(const struct definitions *s)
 
 /* ---- what is served ---- */
 
-static void forget_names(struct defined *d)
+static void move_to(struct list *queue, struct defined *d)
 {
+    list_remove(&d->turn);
+    list_push_back(queue, &d->turn);
+}
+
+static char *name_key(struct slice group, bool of_kind, struct slice name)
+{
+    return mem_printf("%.*s\n%s\n%.*s", SLICE_ARGS(group), of_kind ? "kinds" : "words", SLICE_ARGS(name));
+}
+
+static void count_names(struct definitions *s, const struct defined *d, bool of_kind, bool accepted)
+{
+    for (struct slice rest = slice_str(d->group == NULL ? "" : of_kind ? d->kinds : d->words); rest.size > 0;) {
+        char *key = name_key(slice_str(d->group), of_kind, slice_cut(&rest, '\n'));
+        const uintptr_t before = (uintptr_t)map_get(&s->names, slice_str(key)), n = accepted ? before + 1 : before - 1;
+        if (n == 0)
+            (void)map_remove(&s->names, slice_str(key)); /* it exists */
+        else
+            (void)map_put(&s->names, slice_str(key), (void *)n); /* the number itself is the value */
+        mem_free(key);
+    }
+}
+
+static void forget_names(struct definitions *s, struct defined *d)
+{
+    count_names(s, d, false, false);
+    count_names(s, d, true, false);
     mem_free(d->group);
     mem_free(d->words);
     mem_free(d->kinds);
     d->group = d->words = d->kinds = NULL;
 }
 
-static void defined_free(struct defined *d)
+static void defined_free(struct definitions *s, struct defined *d)
 {
-    forget_names(d);
+    forget_names(s, d);
+    list_remove(&d->turn);
+    list_remove(&d->refusal);
+    mem_free(d->name);
     mem_free(d->version);
     mem_free(d);
 }
 
-static void take_names(struct defined *d, const struct json *tree)
+static void take_names(struct definitions *s, struct defined *d, const struct json *tree)
 {
     const struct json *names = json_at(tree, "status.acceptedNames");
     struct buf words = {0}, kinds = {0};
@@ -79,10 +120,15 @@ static void take_names(struct defined *d, const struct json *tree)
         buf_printf(&words, "%.*s\n", SLICE_ARGS(json_string(i.value)));
     buf_printf(&kinds, "\n%.*s\n%.*s\n", SLICE_ARGS(json_string_at(names, "kind")),
                SLICE_ARGS(json_string_at(names, "listKind")));
-    forget_names(d);
+    forget_names(s, d);
     d->group = mem_slice_dup(json_string_at(tree, "spec.group"));
     d->words = mem_slice_dup(buf_slice(&words));
     d->kinds = mem_slice_dup(buf_slice(&kinds));
+    count_names(s, d, false, true);
+    count_names(s, d, true, true);
+    list_remove(&d->refusal);
+    if (!custom_condition(tree, "NamesAccepted"))
+        list_push_back(&s->refused, &d->refusal);
     buf_release(&words);
     buf_release(&kinds);
 }
@@ -109,6 +155,9 @@ static void see(struct definitions *s, const struct cached *o)
     struct defined *d = map_get(&s->defined, o->name);
     if (d == NULL) {
         d = NEW(struct defined);
+        d->name = mem_slice_dup(o->name);
+        list_init(&d->turn);
+        list_init(&d->refusal);
         (void)map_put(&s->defined, o->name, d); /* the key is new */
     }
     d->round = s->round;
@@ -118,42 +167,29 @@ static void see(struct definitions *s, const struct cached *o)
     struct json *tree = NULL;
     struct bytes *json = cached_json(o);
     if (json_parse(doc, bytes_slice(json), &tree, NULL) == 0) { /* the cache has validated it */
-        take_names(d, tree);
+        take_names(s, d, tree);
         serve(s, o->name, d, tree);
     }
     bytes_unref(json);
     json_doc_free(doc);
     d->revision = o->revision;
-    d->due = true;
+    move_to(&s->due, d);
 }
 
-/* Another CRD may be waiting for the names that became free. */
-static void forget_gone(struct definitions *s)
+/* Another CRD may be waiting for the names that become free. */
+static void forget(struct definitions *s, struct defined *d)
 {
-    struct map_entry *e;
-    bool gone = false;
-    for (size_t i = 0; (e = map_next(&s->defined, &i)) != NULL;) {
-        struct defined *d = e->value;
-        if (d->round == s->round)
-            continue;
-        registry_define(s->api->registry, map_key(e), NULL, false);
-        (void)map_remove(&s->defined, map_key(e)); /* `d` */
-        defined_free(d);
-        gone = true;
-    }
-    for (size_t i = 0; gone && (e = map_next(&s->defined, &i)) != NULL;)
-        ((struct defined *)e->value)->due = true;
+    registry_define(s->api->registry, slice_str(d->name), NULL, false);
+    (void)map_remove(&s->defined, slice_str(d->name)); /* `d` */
+    defined_free(s, d);
+    s->names_freed = true;
 }
 
-/* Serves all CRDs that are in the cache now. */
-static void catch_up(struct definitions *s)
+static void scan(struct definitions *s)
 {
     struct selection all = {.namespace = {NULL, 0}};
     struct cache_page page;
-    uint64_t changes = watch_cache_changes(cache_of(s));
-    if (changes == s->seen || !watch_cache_synced(cache_of(s)))
-        return;
-    s->seen = changes;
+    struct map_entry *e;
     s->round++;
     watch_cache_select(cache_of(s), &all, (struct slice){NULL, 0}, 0, &page);
     for (size_t i = 0; i < page.count; i++) {
@@ -161,9 +197,50 @@ static void catch_up(struct definitions *s)
         cached_unref(page.objects[i]);
     }
     mem_free(page.objects);
-    forget_gone(s);
+    for (size_t i = 0; (e = map_next(&s->defined, &i)) != NULL;)
+        if (((const struct defined *)e->value)->round != s->round)
+            forget(s, e->value);
+    watch_cache_leave(&s->changes);
+    const int code = watch_cache_join(cache_of(s), &s->changes, watch_cache_revision(cache_of(s)), NULL);
+    ASSERT(code == 0); /* it is synced */
+}
+
+/* Looks only at the CRDs that have changed. False: it is not known which have. */
+static bool follow(struct definitions *s)
+{
+    const struct cache_event *e;
+    bool lost = list_empty(&s->changes.link);
+    while (!lost && (e = watch_cache_next(cache_of(s), &s->changes, &lost)) != NULL) {
+        const struct cached *now = watch_cache_get(cache_of(s), cached_key(e->object));
+        struct defined *d = map_get(&s->defined, e->object->name);
+        if (now != NULL)
+            see(s, now);
+        else if (d != NULL)
+            forget(s, d);
+    }
+    return !lost;
+}
+
+/* Serves all CRDs that are in the cache now. */
+static void catch_up(struct definitions *s)
+{
+    uint64_t changes = watch_cache_changes(cache_of(s));
+    if (changes == s->seen || !watch_cache_synced(cache_of(s)))
+        return;
+    s->seen = changes;
+    if (!follow(s))
+        scan(s);
+    if (s->names_freed) {
+        LIST_FOR_EACH(node, &s->refused)
+        move_to(&s->due, container_of(node, struct defined, refusal));
+    }
+    s->names_freed = false;
     s->api->hooks->definitions_changed(s->api);
 }
+
+/* The reconciler has a watcher of its own for both. */
+static void no_wake(UNUSED struct cache_watcher *w) {}
+static void no_loss(UNUSED struct cache_watcher *w, UNUSED int64_t oldest) {}
 
 /* ---- what is done for one ---- */
 
@@ -173,28 +250,23 @@ struct requesting {
     struct slice group;
 };
 
-/* Does the list of names hold this one? */
-static bool holds(const char *names, struct slice name)
+static size_t occurrences(const char *names, struct slice name)
 {
-    char *line = mem_printf("\n%.*s\n", SLICE_ARGS(name));
-    bool found = names != NULL && strstr(names, line) != NULL;
-    mem_free(line);
-    return found;
+    size_t n = 0;
+    for (struct slice rest = slice_str(names == NULL ? "" : names); rest.size > 0;)
+        n += slice_equal(slice_cut(&rest, '\n'), name);
+    return n;
 }
 
 static bool is_taken(const struct requesting *a, struct slice name, bool of_kind)
 {
-    struct map_entry *e;
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
         if (slice_is(a->group, (*k)->group) && slice_is(name, of_kind ? (*k)->name : (*k)->plural))
             return true;
-    for (size_t i = 0; (e = map_next(&a->definitions->defined, &i)) != NULL;) {
-        const struct defined *d = e->value;
-        if (d != a->self && d->group != NULL && slice_is(a->group, d->group) &&
-            holds(of_kind ? d->kinds : d->words, name))
-            return true;
-    }
-    return false;
+    char *key = name_key(a->group, of_kind, name);
+    const uintptr_t accepted = (uintptr_t)map_get(&a->definitions->names, slice_str(key));
+    mem_free(key);
+    return accepted > occurrences(of_kind ? a->self->kinds : a->self->words, name);
 }
 
 static bool resource_is_taken(void *arg, struct slice name) { return is_taken(arg, name, false); }
@@ -257,12 +329,21 @@ static void stop_cleaning(struct definitions *s)
     s->cleaning = NULL;
 }
 
+static void linger(struct definitions *s, struct defined *d)
+{
+    if (list_empty(&s->lingering))
+        s->lingering_until_ms = clock_monotonic_ms(&s->api->env->clock) + CLEAN_AGAIN_MS;
+    move_to(&s->lingering, d);
+}
+
 static void fresh(struct cache_wait *w, int status)
 {
     struct definitions *s = container_of(w, struct definitions, fresh);
     s->is_fresh = status == 0;
     if (status != 0)
         stop_cleaning(s);
+    if (status != 0 && !list_empty(&s->ending)) /* the others go first */
+        linger(s, LIST_FIRST(&s->ending, struct defined, turn));
     reconciler_wake_after(&s->reconciler, status == 0 ? 0 : CACHE_RETRY_MS);
 }
 
@@ -297,89 +378,106 @@ static struct registry_entry *stored_entry(const struct definitions *s, const st
     return NULL;
 }
 
-/* True if the CRD has no objects, according to a cache that was synced after the CRD became Terminating. Otherwise
- * takes the next step. One CRD at a time waits for such a sync, and each needs its own. */
-static bool is_clean(struct definitions *s, const struct json *tree)
+/* Takes the next step for the first of `ending`. Its finalizer goes when it has no objects, according to a cache that was
+ * synced after the CRD became Terminating. One CRD at a time waits for such a sync, and each needs its own. */
+static void clean(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
+                  const struct json *tree)
 {
     struct registry_entry *e = stored_entry(s, tree);
     struct selection all = {.namespace = {NULL, 0}};
-    struct cache_page page;
-    if (e == NULL)
-        return true;
-    if (s->cleaning == NULL) {
+    struct cache_page page = {0};
+    if (s->cleaning != e)
+        stop_cleaning(s); /* that CRD has changed meanwhile */
+    if (e != NULL && s->cleaning == NULL) {
         s->cleaning = registry_ref(e);
         s->is_fresh = false;
         s->fresh.done = fresh;
         watch_cache_wait_fresh(api_cache(s->api, e), &s->fresh);
-        return false;
+        return;
     }
-    if (s->cleaning != e || !s->is_fresh)
-        return false;
-    watch_cache_select(e->cache, &all, (struct slice){NULL, 0}, 0, &page);
-    if (page.count > 0 && !delete_some(s, e->kind, &page))
-        reconciler_wake_after(&s->reconciler, CLEAN_AGAIN_MS);
+    if (e != NULL)
+        watch_cache_select(e->cache, &all, (struct slice){NULL, 0}, 0, &page);
+    if (page.count == 0) {
+        send_finalizers(s, o, doc, tree);
+        move_to(&s->due, d);
+    } else if (delete_some(s, e->kind, &page)) {
+        move_to(&s->ending, d);
+    } else {
+        linger(s, d);
+    }
     for (size_t i = 0; i < page.count; i++)
         cached_unref(page.objects[i]);
     mem_free(page.objects);
     stop_cleaning(s);
-    return page.count == 0;
 }
 
-/* Returns false if the CRD needs no more work. */
-static bool reconcile_tree(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
-                           const struct json *tree)
+/* Takes the next step for the first of `due`, and queues it for the one after that. */
+static void reconcile(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
+                      const struct json *tree)
 {
     struct requesting requesting = {s, d, json_string_at(tree, "spec.group")};
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &requesting};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
     const struct slice cleanup = slice_str(kind_customresourcedefinition.cleanup);
+    list_remove(&d->turn);
     if (ending && !json_has_slice(json_at(tree, "metadata.finalizers"), cleanup)) /* only other finalizers remain */
-        return false;
+        return;
     if (d->warning_due) {
         d->warning_due = false;
+        move_to(&s->due, d);
         send_warning(s, o, doc, tree);
-        return true;
+        return;
     }
     struct json *status = custom_status(doc, tree, &taken, release_serves(&s->api->release, 36),
                                         clock_wall_ms(&s->api->env->clock) * 1000);
     if (status != NULL) {
         struct json *patch = json_new_object(doc);
         json_set(doc, patch, "status", status);
+        move_to(&s->due, d);
         send_patch(s, o, "/status", doc, patch);
-    } else if (ending && is_clean(s, tree)) {
-        send_finalizers(s, o, doc, tree);
+    } else if (ending) {
+        move_to(&s->ending, d);
     }
-    return status != NULL || ending;
 }
 
-static bool reconcile(struct definitions *s, const struct cached *o, struct defined *d)
+/* False: nothing can be done now. */
+static bool step(struct definitions *s)
 {
+    const bool syncing = s->cleaning != NULL && !s->is_fresh;
+    const bool cleans =
+        !list_empty(&s->ending) && !syncing && (s->cleaning != NULL || s->cleans_next || list_empty(&s->due));
+    struct defined *d = LIST_FIRST(cleans ? &s->ending : &s->due, struct defined, turn);
+    if (d == NULL)
+        return false;
+    s->cleans_next = !cleans;
+    const struct cached *o = watch_cache_get(cache_of(s), slice_str(d->name));
     struct json_doc *doc = json_doc_new();
-    struct json *tree = NULL;
-    struct bytes *json = cached_json(o);
-    bool more = json_parse(doc, bytes_slice(json), &tree, NULL) == 0 &&
-                reconcile_tree(s, o, d, doc, tree); /* the cache has judged it */
-    bytes_unref(json);
+    ASSERT(o != NULL); /* it has caught up */
+    (cleans ? clean : reconcile)(s, o, d, doc, cached_parse(o, doc));
     json_doc_free(doc);
-    return more;
+    return true;
 }
 
 static void look(struct deferred *deferred)
 {
     struct definitions *s = container_of(deferred, struct definitions, reconciler.pass);
-    struct map_entry *e;
-    if (!reconciler_watch(&s->reconciler, 0, cache_of(s)))
-        reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
+    const struct share share = share_begin(s->api->env);
+    const uint64_t now_ms = clock_monotonic_ms(&s->api->env->clock);
+    const bool synced = reconciler_watch(&s->reconciler, 0, cache_of(s));
     catch_up(s);
-    if (!s->api->bootstrapped)
+    if (!synced || !s->api->bootstrapped) {
         reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
-    if (s->call.open || !s->api->bootstrapped)
         return;
-    for (size_t i = 0; !s->call.open && (e = map_next(&s->defined, &i)) != NULL;) {
-        struct defined *d = e->value;
-        const struct cached *o = d->due ? watch_cache_get(cache_of(s), map_key(e)) : NULL;
-        d->due = o != NULL && reconcile(s, o, d);
     }
+    if (now_ms >= s->lingering_until_ms)
+        list_splice(&s->ending, &s->lingering);
+    while (!s->call.open && step(s))
+        if (share_is_over(&share)) {
+            reconciler_wake(&s->reconciler);
+            return;
+        }
+    if (!list_empty(&s->lingering))
+        reconciler_wake_after(&s->reconciler, s->lingering_until_ms - now_ms);
 }
 
 static void called(struct self_call *call, int http_status, struct slice body)
@@ -430,6 +528,12 @@ void definitions_start(struct apiserver *a)
     struct definitions *s = NEW(struct definitions);
     s->api = a;
     s->seen = UINT64_MAX;
+    s->changes = (struct cache_watcher){.wake = no_wake, .lost = no_loss};
+    list_init(&s->changes.link);
+    list_init(&s->due);
+    list_init(&s->ending);
+    list_init(&s->lingering);
+    list_init(&s->refused);
     list_init(&s->fresh.link);
     self_init(&s->call, a, called);
     a->definitions = s;
@@ -440,6 +544,7 @@ void definitions_stop(struct apiserver *a)
 {
     struct definitions *s = a->definitions;
     reconciler_stop(&s->reconciler);
+    watch_cache_leave(&s->changes);
     if (s->cleaning != NULL)
         watch_cache_wait_cancel(&s->fresh);
 }
@@ -448,7 +553,8 @@ void definitions_free(struct definitions *s)
 {
     struct map_entry *e;
     for (size_t i = 0; (e = map_next(&s->defined, &i)) != NULL;)
-        defined_free(e->value);
+        defined_free(s, e->value);
+    map_release(&s->names);
     map_release(&s->defined);
     self_release(&s->call);
     mem_free(s);
