@@ -31,7 +31,7 @@ bool apiserver_loads_missed(struct apiserver *a)
     LIST_FOR_EACH(node, registry_entries(a->registry))
     {
         const struct registry_entry *e = container_of(node, struct registry_entry, link);
-        if (e->cache != NULL && !watch_cache_synced(e->cache) && vault_misses(a->vault, kinds_stored(e->kind)->storage_prefix))
+        if (e->cache != NULL && watch_cache_loads(e->cache) && vault_misses(a->vault, kinds_stored(e->kind)->storage_prefix))
             return true;
     }
     return false;

@@ -160,6 +160,19 @@ struct cached *ordered_remove(struct ordered *o, struct slice key)
     return old;
 }
 
+bool ordered_shrink(struct ordered *o, size_t count)
+{
+    while (o->block_count > 0 && count > 0) {
+        const struct ordered_block *b = &o->blocks[o->block_count - 1];
+        for (size_t n = 0; n < b->count; n++)
+            cached_unref(b->objects[n]);
+        o->count -= b->count;
+        count -= MIN(count, (size_t)b->count);
+        drop_block(o, o->block_count - 1);
+    }
+    return o->block_count > 0;
+}
+
 void ordered_clear(struct ordered *o)
 {
     for (size_t i = 0; i < o->block_count; i++) {

@@ -32,6 +32,7 @@ struct cached *ordered_next(const struct ordered *o, struct ordered_place *p);
 /* Takes the reference. Returns the replaced object, whose reference passes to the caller, or NULL. */
 struct cached *ordered_put(struct ordered *o, struct cached *object);
 struct cached *ordered_remove(struct ordered *o, struct slice key); /* the same */
-void ordered_clear(struct ordered *o);                              /* releases all references */
+bool ordered_shrink(struct ordered *o, size_t count); /* drops about so many of the last objects; true: some are left */
+void ordered_clear(struct ordered *o);                /* releases all references */
 
 #endif

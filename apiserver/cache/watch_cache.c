@@ -1,5 +1,7 @@
 /*   loading ──page──▶ loading ──last page──▶ live ──store compacted past us──▶ loading
  *
+ *   dormant ──somebody waits──▶ loading        live ──unused for DORMANT_AFTER_MS──▶ dormant      (Events only)
+ *
  * Loading lists the prefix page by page at one revision; live follows the store's watch from the next one. Events go into a ring; `sequence` numbers them, so a watcher is one number.
  *
  * Freshness: a linearizable read of the store tells revision R; the watch's progress tells that all events up to P were
@@ -11,6 +13,7 @@
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
+#include "apiserver/kinds/kinds.h"
 #include "common/closing.h"
 #include "common/encoding/compressor.h"
 #include "common/mem.h"
@@ -20,6 +23,11 @@
 #include <stdlib.h>
 
 #define RING_BEGIN 64
+#define RING_AGE_MS 300000   /* older events go, so that memory is level after some minutes of a steady load */
+#define RING_EVENTS_KEPT 100 /* however old they are, as in Kubernetes */
+#define DORMANT_AFTER_MS 600000 /* far longer than a request reads a cache that it has waited for */
+#define SHRINK_OBJECTS 8192
+#define PLAIN_BYTES (32 * 1024) /* the first objects stay as they are: a compressor takes more, and most resources have few */
 _Static_assert((RING_EVENTS_MAX & (RING_EVENTS_MAX - 1)) == 0 && RING_EVENTS_MAX >= RING_BEGIN, "it doubles up to there");
 
 struct fetch {
@@ -66,13 +74,17 @@ struct watch_cache {
     bool fresh_in_flight;
     struct list fetching;
     size_t fetches;
-    struct compressor *compressor;
+    struct compressor *compressor; /* NULL: there were too few bytes so far */
+    size_t plain_bytes;
     struct timer pack;
     uint64_t packed;       /* events before it, and their objects, are compressed */
     struct opened *opened; /* for callers who have their `json` until they return */
     struct cache_feed *feed; /* of a foreign kind: everything comes through it; NULL: straight */
     struct err trouble;      /* code 0: none */
     bool overrun;            /* too much waits there: the watch ends */
+    bool on_demand, dormant; /* dormant: it holds nothing, and its watch has ended or is about to */
+    struct timer unused;
+    size_t counted; /* objects in the store, as last heard while it was not live */
     struct closing close;
 };
 
@@ -92,6 +104,11 @@ int64_t watch_cache_revision(const struct watch_cache *c) { return c->revision; 
 int64_t watch_cache_changed(const struct watch_cache *c) { return c->changed; }
 uint64_t watch_cache_changes(const struct watch_cache *c) { return c->changes; }
 size_t watch_cache_count(const struct watch_cache *c) { return c->objects.count; }
+
+bool watch_cache_on_demand(const struct watch_cache *c) { return c->on_demand; }
+bool watch_cache_loads(const struct watch_cache *c) { return !c->live && !c->dormant; }
+size_t watch_cache_stored(const struct watch_cache *c) { return c->live || !c->on_demand ? c->objects.count : c->counted; }
+void watch_cache_counted(struct watch_cache *c, size_t stored) { c->counted = stored; }
 
 static void opened_over(struct deferred *d)
 {
@@ -183,13 +200,21 @@ static void grow_ring(struct watch_cache *c)
     mem_free(old.ring);
 }
 
+static void pack_object(struct watch_cache *c, struct cached *o)
+{
+    if (c->compressor == NULL && (c->plain_bytes += o->json_size) > PLAIN_BYTES)
+        c->compressor = compressor_new();
+    if (c->compressor != NULL)
+        cached_pack(o, c->compressor);
+}
+
 /* All who watch have most likely had it. Whoever comes later, as after a short break, reads what is compressed. */
 static void pack_event(struct watch_cache *c, struct cache_event *e)
 {
     frames_drop(e);
-    cached_pack(e->object, c->compressor);
+    pack_object(c, e->object);
     if (e->previous != NULL)
-        cached_pack(e->previous, c->compressor);
+        pack_object(c, e->previous);
 }
 
 static void pack_fire(struct timer *t)
@@ -225,7 +250,10 @@ static bool ring_is_over(const struct watch_cache *c, uint64_t now_ms)
 {
     if (c->head == c->tail)
         return false;
-    bool stale = (*ring_slot(c, c->tail))->seen_ms + RING_FRESH_MS < now_ms;
+    const uint64_t age_ms = now_ms - (*ring_slot(c, c->tail))->seen_ms;
+    const bool stale = age_ms > RING_FRESH_MS;
+    if (age_ms > RING_AGE_MS && c->head - c->tail > RING_EVENTS_KEPT)
+        return true;
     return c->head - c->tail == RING_EVENTS_MAX || c->ring_bytes > (stale ? RING_BYTES_KEPT : RING_BYTES_MAX);
 }
 
@@ -269,7 +297,8 @@ static struct written sum_of(struct slice stored)
 
 void watch_cache_wrote(struct watch_cache *c, struct slice stored)
 {
-    c->written[c->written_next++ % WRITTEN_KEPT] = sum_of(stored);
+    if (c->live)
+        c->written[c->written_next++ % WRITTEN_KEPT] = sum_of(stored);
 }
 
 static bool was_written(const struct watch_cache *c, struct slice stored)
@@ -369,7 +398,7 @@ static void take_events(struct watch_cache *c, int64_t revision, const struct kv
 static void on_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct watch_cache *c = w->data;
-    if (c->close.begun || c->overrun)
+    if (c->close.begun || c->overrun || !c->live)
         return;
     if (c->feed == NULL) {
         take_events(c, revision, events, n);
@@ -384,7 +413,7 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
 static void on_progress(struct store_watch *w, int64_t revision)
 {
     struct watch_cache *c = w->data;
-    if (c->close.begun || c->overrun)
+    if (c->close.begun || c->overrun || !c->live)
         return;
     if (c->feed != NULL && !feed_is_idle(c->feed)) { /* it has not come so far yet */
         feed_add(c->feed, &(struct feed_batch){.revision = revision});
@@ -400,7 +429,7 @@ static void on_progress(struct store_watch *w, int64_t revision)
 static void again_fire(struct timer *t)
 {
     struct watch_cache *c = container_of(t, struct watch_cache, again);
-    if (c->watching && !list_empty(&c->waiting))
+    if (c->live && !list_empty(&c->waiting))
         store_watch_progress(c->store, &c->watch);
 }
 
@@ -437,10 +466,16 @@ static void finish_close(struct watch_cache *c)
 static void on_closed(struct store_watch *w, int status, int64_t compact_revision, const struct err *why)
 {
     struct watch_cache *c = w->data;
+    const bool was_live = c->live;
     c->watching = false;
     c->live = false;
     if (c->close.begun) {
         finish_close(c);
+        return;
+    }
+    if (!was_live) { /* it was stopped for lack of use */
+        if (!c->dormant)
+            load(c);
         return;
     }
     log_warn(c->env->log, "the watch of the store was closed; listing again",
@@ -489,7 +524,7 @@ static void take(struct watch_cache *c, const struct kv *kvs, size_t n)
         struct cached *o = ingest(c, &kvs[i]);
         if (o == NULL)
             continue;
-        cached_pack(o, c->compressor);
+        pack_object(c, o);
         cached_unref(put_object(c, o));
     }
 }
@@ -521,6 +556,10 @@ static void feed_page(struct watch_cache *c, const struct kv_range_result *page)
 
 static void page_done(struct watch_cache *c, struct store_call *call, int status, const struct err *why)
 {
+    if (c->on_demand && (status == ERR_COMPACTED || status == ERR_FUTURE_REVISION)) { /* a watcher named the revision */
+        loop_timer_start(&c->env->loop, &c->retry, 0);
+        return;
+    }
     if (status != 0) {
         log_warn(c->env->log, "cannot list the store yet", "resource=%s why=\"%s\"", c->kind->plural,
                  why == NULL ? "" : why->message);
@@ -593,7 +632,7 @@ static void fresh_done(struct watch_cache *c, struct store_call *call, int statu
         list_push_back(&c->waiting, &w->link);
     }
     release_waits(c);
-    if (!list_empty(&c->waiting) && c->watching)
+    if (!list_empty(&c->waiting) && c->live)
         store_watch_progress(c->store, &c->watch);
     if (!list_empty(&c->wanting))
         ask_fresh(c);
@@ -637,14 +676,47 @@ static void fetch_page(struct watch_cache *c)
     store_range(c->store, &f->call, &range, CACHE_LOAD_MS);
 }
 
-static void load(struct watch_cache *c)
+/* `revision` 0: the newest. */
+static void load_at(struct watch_cache *c, int64_t revision)
 {
     clear(c);
     c->overrun = false;
-    c->page_revision = 0;
+    c->page_revision = revision;
     buf_reset(&c->page_key);
     buf_append_str(&c->page_key, c->prefix);
     fetch_page(c);
+}
+
+static void load(struct watch_cache *c) { load_at(c, 0); }
+
+void watch_cache_demand(struct watch_cache *c, int64_t revision)
+{
+    if (!c->on_demand || c->close.begun)
+        return;
+    loop_timer_start(&c->env->loop, &c->unused, DORMANT_AFTER_MS);
+    if (c->dormant && !c->watching) /* else when the old watch has ended */
+        load_at(c, revision);
+    c->dormant = false;
+}
+
+/* A large cache is freed in pieces. */
+static void unused_fire(struct timer *t)
+{
+    struct watch_cache *c = container_of(t, struct watch_cache, unused);
+    if (!c->dormant && (!c->live || !list_empty(&c->watchers))) {
+        loop_timer_start(&c->env->loop, &c->unused, DORMANT_AFTER_MS);
+        return;
+    }
+    if (!c->dormant) {
+        c->counted = c->objects.count;
+        c->dormant = true;
+        c->live = false;
+        store_watch_stop(c->store, &c->watch);
+    }
+    if (ordered_shrink(&c->objects, SHRINK_OBJECTS))
+        loop_timer_start(&c->env->loop, &c->unused, 1);
+    else
+        clear(c);
 }
 
 static void retry_fire(struct timer *t) { load(container_of(t, struct watch_cache, retry)); }
@@ -668,7 +740,8 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
     timer_init(&c->retry, retry_fire);
     timer_init(&c->again, again_fire);
     timer_init(&c->pack, pack_fire);
-    c->compressor = compressor_new();
+    timer_init(&c->unused, unused_fire);
+    c->on_demand = c->dormant = kinds_stored(k) == &kind_event;
     c->opened = NEW(struct opened);
     c->opened->loop = &env->loop;
     deferred_init(&c->opened->over, opened_over);
@@ -678,7 +751,8 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
             .env = env, .kind = k, .by = *by, .take = feed_take, .trouble = feed_trouble, .idle = feed_idle, .arg = c};
         feed_init(c->feed);
     }
-    load(c);
+    if (!c->dormant)
+        load(c);
     return c;
 }
 
@@ -690,11 +764,12 @@ void watch_cache_close(struct watch_cache *c, void (*closed)(void *arg), void *a
     loop_timer_stop(&c->env->loop, &c->retry);
     loop_timer_stop(&c->env->loop, &c->again);
     loop_timer_stop(&c->env->loop, &c->pack);
+    loop_timer_stop(&c->env->loop, &c->unused);
     LIST_FOR_EACH(node, &c->fetching)
     store_cancel(c->store, &container_of(node, struct fetch, link)->call);
     if (c->feed != NULL)
         feed_clear(c->feed);
-    if (c->watching && !c->overrun)
+    if (c->live && !c->overrun)
         store_watch_stop(c->store, &c->watch);
     finish_close(c);
 }
@@ -710,6 +785,7 @@ static void wait_now(struct deferred *d)
 
 static void wait_init(struct watch_cache *c, struct cache_wait *w, uint64_t timeout_ms)
 {
+    watch_cache_demand(c, 0);
     w->cache = c;
     list_init(&w->link);
     timer_init(&w->timer, wait_timeout);
@@ -723,7 +799,7 @@ void watch_cache_wait(struct watch_cache *c, struct cache_wait *w, int64_t revis
     w->revision = revision;
     list_push_back(&c->waiting, &w->link);
     release_waits(c);
-    if (!list_empty(&w->link) && c->watching)
+    if (!list_empty(&w->link) && c->live)
         store_watch_progress(c->store, &c->watch);
 }
 

@@ -128,6 +128,16 @@ bool watch_cache_synced(const struct watch_cache *c);
 int64_t watch_cache_revision(const struct watch_cache *c);
 uint64_t watch_cache_changes(const struct watch_cache *c); /* grows whenever an object comes, changes or goes */
 
+/* Events are a third of all writes, and are rarely read. Their cache is therefore filled when somebody waits for it, and
+ * emptied after some minutes without that and without watchers. Meanwhile it is not synced. */
+bool watch_cache_on_demand(const struct watch_cache *c);
+bool watch_cache_loads(const struct watch_cache *c); /* it is being filled */
+/* As a wait does. If it is empty, it is filled as of `revision` (0: the newest), so that a watcher can join there. */
+void watch_cache_demand(struct watch_cache *c, int64_t revision);
+/* The objects in the store. Of an empty cache on demand it is the number that watch_cache_counted was last given. */
+size_t watch_cache_stored(const struct watch_cache *c);
+void watch_cache_counted(struct watch_cache *c, size_t stored);
+
 /* Waits until the cache holds at least `revision` (0: until it is synced). */
 void watch_cache_wait(struct watch_cache *c, struct cache_wait *w, int64_t revision, uint64_t timeout_ms);
 /* Waits until the cache holds at least what the store had acknowledged when this was called. */

@@ -16,10 +16,15 @@ static bool store_responds(const struct apiserver *a)
     return clock_monotonic_ms(&a->env->clock) - a->store_seen_ms < STORE_SILENCE_MS;
 }
 
+static bool is_missing(const struct watch_cache *c)
+{
+    return c != NULL && !watch_cache_on_demand(c) && !watch_cache_synced(c);
+}
+
 static bool caches_synced(const struct apiserver *a)
 {
     for (size_t i = 0; i < KINDS_MAX; i++)
-        if (a->caches[i] != NULL && !watch_cache_synced(a->caches[i]))
+        if (is_missing(a->caches[i]))
             return false;
     return node_graph_complete(a->authorizer->nodes->graph);
 }
@@ -173,7 +178,7 @@ static void list_unsynced(const struct apiserver *a, struct buf *out)
 {
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
         const struct watch_cache *c = a->caches[kinds_index(*k)];
-        if (c != NULL && !watch_cache_synced(c))
+        if (is_missing(c))
             buf_printf(out, "[-]cache-%s not synced\n", (*k)->plural);
     }
 }

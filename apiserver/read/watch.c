@@ -544,9 +544,12 @@ void watch_begin(struct api_request *r)
     metric_add(r->api->count.watches, 1);
     bool any = request_query(r, "resourceVersion", &text) && strcmp(text.data, "0") == 0;
     buf_release(&text);
-    if (parameters(r, w) != 0 || select_name(r, w) != 0)
+    if (parameters(r, w) != 0 || select_name(r, w) != 0) {
         request_fail(r);
-    else if (w->from_now && w->revision == 0 && !any)
+        return;
+    }
+    watch_cache_demand(c, w->from_now ? 0 : w->revision);
+    if (w->from_now && w->revision == 0 && !any)
         request_wait_fresh(r, c, begin);
     else if (w->from_now && w->revision > 0)
         request_wait(r, c, w->revision, FUTURE_WAIT_MS, begin);

@@ -176,7 +176,7 @@ static void print_objects(const struct apiserver *a, struct buf *out)
         const struct registry_entry *e = container_of(node, struct registry_entry, link);
         if (e->cache != NULL && !e->cache_closing && e->kind->stored_as == NULL)
             buf_printf(out, "apiserver_storage_objects{resource=\"%s%s%s\"} %zu\n", e->kind->plural,
-                       *e->kind->group == '\0' ? "" : ".", e->kind->group, watch_cache_count(e->cache));
+                       *e->kind->group == '\0' ? "" : ".", e->kind->group, watch_cache_stored(e->cache));
     }
 }
 

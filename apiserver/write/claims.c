@@ -147,6 +147,7 @@ static void count_event(struct repair *p, struct json_doc *d, struct json *event
     buf_reset(&name);
     buf_printf(&name, "%.*s.%016" PRIx64, SLICE_ARGS(json_string_at(event, "involvedObject.name")), hash);
     json_set_string(d, meta, "name", buf_slice(&name));
+    watch_cache_demand(api_cache_of(p->api, &kind_event), 0); /* for the next rounds, if it is empty now */
     const struct json *before = api_find_tree(p->api, d, &kind_event, json_string_at(meta, "namespace"), buf_slice(&name));
     if (before != NULL) {
         json_set_int(d, event, "count", saturate_int32(json_int_at(before, "count", 0) + 1));

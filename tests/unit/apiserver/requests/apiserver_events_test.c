@@ -126,6 +126,53 @@ static void test_without_lease(void **state)
     assert_int_equal(count(f), 0);
 }
 
+static bool has_metric(struct fixture *f, const char *line)
+{
+    struct client c = {0};
+    client_hand(f->api, &c, "GET /metrics", NULL, NULL, SLICE(""));
+    direct_run_ms(&f->d, 10);
+    const bool has = strstr(c.answer.data, line) != NULL;
+    client_release(&c);
+    return has;
+}
+
+/* Events take memory only while somebody reads them, and nothing else tells of that. */
+static void test_cached_on_demand(void **state)
+{
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    struct json *first;
+    struct client watcher = {0};
+    assert_int_equal(ask(f, "POST " EVENTS,
+                         "{\"metadata\":{\"name\":\"a\"},\"involvedObject\":{\"namespace\":\"default\"}}", d, &first),
+                     201);
+    post(f, "second");
+    assert_int_equal(get(f, "a"), 200);
+    direct_run_ms(&f->d, 330 * 1000);
+    assert_int_equal(ask(f, "GET /readyz", "", NULL, NULL), 200);
+    assert_true(has_metric(f, "apiserver_cache_objects{resource=\"events\"} 0\n"));
+    assert_true(has_metric(f, "apiserver_storage_objects{resource=\"events\"} 2\n"));
+
+    char *line = mem_printf("GET " EVENTS "?watch=true&timeoutSeconds=1500&resourceVersion=%.*s",
+                            SLICE_ARGS(json_string_at(first, "metadata.resourceVersion")));
+    client_hand(f->api, &watcher, line, NULL, NULL, SLICE(""));
+    direct_run_ms(&f->d, 1200 * 1000);
+    post(f, "third");
+    direct_run_ms(&f->d, 301 * 1000);
+    assert_null(strstr(watcher.answer.data, "\"ERROR\""));
+    assert_null(strstr(watcher.answer.data, "\"name\":\"a\""));
+    assert_non_null(strstr(watcher.answer.data, "\"name\":\"second\""));
+    assert_non_null(strstr(watcher.answer.data, "\"name\":\"third\""));
+    client_release(&watcher);
+
+    direct_run_ms(&f->d, 601 * 1000);
+    assert_true(has_metric(f, "apiserver_cache_objects{resource=\"events\"} 0\n"));
+    post(f, "fourth");
+    assert_int_equal(count(f), 4);
+    mem_free(line);
+    json_doc_free(d);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +180,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_a_crowd, setup, teardown),
         cmocka_unit_test_setup_teardown(test_revoked_lease, setup, teardown),
         cmocka_unit_test_setup_teardown(test_without_lease, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_cached_on_demand, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -6,6 +6,8 @@
 #include "apiserver/fields/limits.h"
 #include "common/mem.h"
 
+#include <stdlib.h>
+
 #define MAPS "/api/v1/namespaces/default/configmaps"
 #define STRATEGIC "application/strategic-merge-patch+json"
 
@@ -348,6 +350,38 @@ static void watch_ring(void **state)
     json_doc_free(d);
 }
 
+static bool can_resume(struct fixture *f, int64_t revision)
+{
+    struct client c = {.status = 0};
+    char *line = mem_printf("GET " MAPS "?watch=1&timeoutSeconds=1&resourceVersion=%lld", (long long)revision);
+    client_send(f, &c, line, NULL, NULL, SLICE(""));
+    direct_run_ms(&f->d, 2000);
+    const bool can = strstr(c.answer.data, "\"code\":410") == NULL;
+    client_release(&c);
+    mem_free(line);
+    return can;
+}
+
+/* After five minutes only the last hundred events are kept, however small they are. */
+static void watch_ring_age(void **state)
+{
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    int64_t revisions[150];
+    for (size_t i = 0; i < ARRAY_LEN(revisions); i++) {
+        struct json *v;
+        assert_int_equal(ask(f, "POST " MAPS, "{\"metadata\":{\"generateName\":\"m\"}}", d, &v), 201);
+        revisions[i] = strtoll(json_string_at(v, "metadata.resourceVersion").data, NULL, 10);
+    }
+    direct_run_ms(&f->d, 280 * 1000);
+    assert_true(can_resume(f, revisions[0]));
+    direct_run_ms(&f->d, 30 * 1000);
+    put_map(f, "last", 1);
+    assert_false(can_resume(f, revisions[0]));
+    assert_true(can_resume(f, revisions[60]));
+    json_doc_free(d);
+}
+
 /* Somebody else is always faster. */
 static void update_attempts(void **state)
 {
@@ -559,6 +593,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(selector_bytes, setup, teardown),
         cmocka_unit_test_setup_teardown(delete_collection, setup_small, teardown),
         cmocka_unit_test_setup_teardown(watch_ring, setup, teardown),
+        cmocka_unit_test_setup_teardown(watch_ring_age, setup, teardown),
         cmocka_unit_test_setup_teardown(update_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(generate_attempts, setup, teardown),
         cmocka_unit_test_setup_teardown(fresh_wait, setup, teardown),
