@@ -14,7 +14,7 @@ static void pod_keys(const struct view *v, struct object *pod, void (*add)(void 
 
 static const struct controller_watch replicaset_watches[] = {
     {.resource = "replicasets.apps"},
-    {.resource = "pods", .keys = pod_keys, .matters = pod_counts_differently},
+    {.resource = "pods", .keys = pod_keys, .matters = pod_counts_differently, .gathers = true},
     {.resource = UPGRADE_MARK, .keys = controller_no_keys},
     {0},
 };

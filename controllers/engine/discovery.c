@@ -11,8 +11,9 @@
 #define LOOK_SOON_MS 50 /* CRDs usually arrive in batches */
 #define LOOK_AGAIN_MS 2000
 #define LOOK_SILENT_MS                                                                                                 \
-    5000 /* while a server is down: the API server may see its return later than its APIService shows */
-#define DISCOVERED_MAX 2000 /* with an older API server each needs a watch and a connection (metadata_stream.h) */
+    5000              /* while a server is down: the API server may see its return later than its APIService shows */
+#define ROWS_PER_MS 2 /* each look reads all rows, so with many the looks are rarer */
+#define DISCOVERED_MAX 5000 /* with an older API server each needs a watch and a connection (metadata_stream.h) */
 
 static const struct resource_seen metadata = {.metadata_only = true};
 
@@ -25,7 +26,8 @@ struct resource_discovery {
     struct deferred end;
     struct discovered_rows rows;
     bool requesting, again;
-    bool patient; /* `soon` is set for a server that is down */
+    uint64_t next_ms; /* no look before it */
+    bool patient;     /* `soon` is set for a server that is down */
     struct closing close;
 };
 
@@ -33,16 +35,6 @@ void discovered_free(struct discovered *l)
 {
     arena_clear(&l->names);
     mem_free(l);
-}
-
-/* While a document is read, a name may have two rows: the current one, and an outgoing one of another version. */
-static struct discovered *find(const struct discovered_rows *rows, const char *name)
-{
-    struct discovered *found = NULL;
-    for (size_t i = 0; i < rows->count && (found == NULL || !found->served); i++)
-        if (strcmp(rows->list[i]->resource.name, name) == 0)
-            found = rows->list[i];
-    return found;
 }
 
 static const char *api_path(struct arena *arena, struct slice group, struct slice version)
@@ -69,12 +61,14 @@ static struct discovered *discovered_new(struct slice group, struct slice versio
     return l;
 }
 
+/* While a document is read, a name may have two rows: this one, and an outgoing one of another version. */
 static void add(struct discovered_rows *rows, struct discovered *l)
 {
     ARRAY_GROW(rows->list, rows->count, rows->capacity, 16);
     rows->list[rows->count++] = l;
     rows->resources.discovered = (const struct resource *const *)(void *)rows->list;
     rows->resources.count = rows->count;
+    (void)map_put(&rows->resources.by_name, slice_str(l->resource.name), l);
 }
 
 /* An alias of "events". Events have no owners, and outnumber all other objects. */
@@ -88,7 +82,8 @@ static void read_resource(struct discovered_rows *rows, struct slice group, stru
     const struct json *verbs = json_get(resource, "verbs");
     if (!json_has(verbs, "list") || !json_has(verbs, "watch") || !json_has(verbs, "delete"))
         return;
-    struct discovered *l = discovered_new(group, version, resource), *known = find(rows, l->resource.name);
+    struct discovered *l = discovered_new(group, version, resource);
+    struct discovered *known = map_get(&rows->resources.by_name, slice_str(l->resource.name));
     if (resource_find(l->resource.name) != NULL || is_known_otherwise(l->resource.name) ||
         (known != NULL && known->served)) {
         discovered_free(l);
@@ -157,10 +152,14 @@ static void drop_unserved(struct discovered_rows *rows, const struct resource_di
     size_t n = 0;
     for (size_t i = 0; i < rows->count; i++) {
         struct discovered *l = rows->list[i];
-        if (l->served)
+        const struct slice name = slice_str(l->resource.name);
+        if (l->served) {
             rows->list[n++] = l;
-        else
-            hooks->removed(hooks->arg, l);
+            continue;
+        }
+        if (map_get(&rows->resources.by_name, name) == l)
+            (void)map_remove(&rows->resources.by_name, name);
+        hooks->removed(hooks->arg, l);
     }
     rows->count = rows->resources.count = n;
 }
@@ -192,6 +191,12 @@ int discovered_read(struct discovered_rows *rows, struct slice document, const s
     return code;
 }
 
+static uint64_t soon_ms(const struct resource_discovery *l)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&l->env->clock);
+    return MAX(l->next_ms, now_ms + LOOK_SOON_MS) - now_ms;
+}
+
 static void responded(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct resource_discovery *l = call->data;
@@ -207,8 +212,9 @@ static void responded(struct kube_call *call, int status, struct slice body, con
     if (l->rows.left_out > 0)
         log_warn(l->env->log, "too many custom resources to watch: garbage collection ignores the rest",
                  "watched=%d others=%zu", DISCOVERED_MAX, l->rows.left_out);
+    l->next_ms = clock_monotonic_ms(&l->env->clock) + l->rows.count / ROWS_PER_MS;
     if (status != 0 || l->again)
-        loop_timer_start(&l->env->loop, &l->soon, status != 0 ? LOOK_AGAIN_MS : LOOK_SOON_MS);
+        loop_timer_start(&l->env->loop, &l->soon, status != 0 ? LOOK_AGAIN_MS : soon_ms(l));
     else if ((l->patient = l->rows.resources.silent != NULL))
         loop_timer_start(&l->env->loop, &l->soon, LOOK_SILENT_MS);
     l->again = false;
@@ -230,7 +236,7 @@ void resource_discovery_refresh(struct resource_discovery *l)
         l->again = true;
     else if (!timer_armed(&l->soon) || l->patient) {
         l->patient = false;
-        loop_timer_start(&l->env->loop, &l->soon, LOOK_SOON_MS);
+        loop_timer_start(&l->env->loop, &l->soon, soon_ms(l));
     }
 }
 
@@ -259,6 +265,7 @@ void resource_discovery_close(struct resource_discovery *l, void (*closed)(void 
 {
     closing_begin(&l->close, closed, arg);
     l->rows.count = l->rows.resources.count = 0;
+    map_release(&l->rows.resources.by_name);
     loop_timer_stop(&l->env->loop, &l->soon);
     if (l->requesting)
         kube_cancel(l->client, &l->call);

@@ -19,6 +19,8 @@
 #define CONTROLLER_PERCENT 300 /* three quarters: more than a namespace, so that one cannot stall a controller */
 #define CALLS_MORE 6           /* the growth step: each new connection costs some milliseconds */
 #define CALLS_COLD_MS 60000    /* connections may be closed after this idle time */
+#define TURN_ACTIONS 16        /* of one plan in a row, so that a small set's pods come up and are counted together */
+#define CROWD_PLANS 32         /* waiting in one namespace */
 #define CREATES_MAX 16         /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
 #define GONE_MAX 4096 /* owners known to be gone */
@@ -34,9 +36,18 @@ struct executor {
     uint64_t ended_ms;                         /* the last one */
     struct map gone;                           /* owners that the server confirmed as gone; a uid never returns */
     struct list executions;
-    struct list turns; /* executions that can start another action */
+    struct map tenants;   /* name → struct tenant * */
+    struct list turns;    /* the same, in order */
+    struct list settling; /* executions that wait for the caches */
     struct deferred begin, look;
     bool stopped;
+};
+
+/* The executions of one namespace that can start another action. It exists while there are any. */
+struct tenant {
+    char *name;
+    struct list turns, link;
+    size_t count;
 };
 
 /* What a cache must show: at least this version, or that an object is deleted or terminating. */
@@ -62,6 +73,37 @@ struct action_call {
 static struct plan_action *action_of(const struct action_call *c) { return &c->execution->plan->actions[c->action]; }
 
 static int64_t wall_us(const struct executor *e) { return clock_wall_ms(&e->env->clock) * 1000; }
+
+static void join_turns(struct execution *x)
+{
+    struct executor *e = x->executor;
+    const struct slice name = workqueue_tenant(slice_str(x->key));
+    struct tenant *t = map_get(&e->tenants, name);
+    if (t == NULL) {
+        t = NEW(struct tenant);
+        t->name = mem_slice_dup(name);
+        list_init(&t->turns);
+        list_push_back(&e->turns, &t->link);
+        map_put(&e->tenants, name, t);
+    }
+    list_push_back(&t->turns, &x->turn);
+    t->count++;
+    x->tenant = t;
+    x->begun = 0;
+}
+
+static void leave_turns(struct execution *x)
+{
+    struct tenant *t = x->tenant;
+    list_remove(&x->turn);
+    x->tenant = NULL;
+    if (t == NULL || --t->count > 0)
+        return;
+    map_remove(&x->executor->tenants, slice_str(t->name));
+    list_remove(&t->link);
+    mem_free(t->name);
+    mem_free(t);
+}
 
 /* --- waiting for the caches --- */
 
@@ -89,7 +131,7 @@ static void end(struct execution *x)
     struct loop *loop = &x->executor->env->loop;
     loop_timer_stop(loop, &x->settle);
     list_remove(&x->link);
-    list_remove(&x->turn);
+    leave_turns(x);
     mem_free(x->expectations);
     x->done(x, x->failed);
 }
@@ -105,10 +147,10 @@ static void waited_too_long(struct timer *t)
 static void look_at_caches(struct deferred *d)
 {
     struct executor *e = container_of(d, struct executor, look);
-    LIST_FOR_EACH(node, &e->executions)
+    LIST_FOR_EACH(node, &e->settling)
     {
-        struct execution *x = container_of(node, struct execution, link);
-        if (x->settling && is_settled(x))
+        struct execution *x = container_of(node, struct execution, turn);
+        if (is_settled(x))
             end(x);
     }
 }
@@ -495,16 +537,43 @@ static size_t calls_max(struct executor *e)
 }
 
 /* A namespace's first call ignores the slow start, which advances only when calls end. */
-static bool may_call(struct executor *e, const struct execution *x)
+static bool may_call(struct executor *e, const struct tenant *t)
 {
-    const struct slice tenant = workqueue_tenant(slice_str(x->key));
-    return (e->in_flight < calls_max(e) ? fair_allows(&e->by_tenant, tenant, FAIR_HALF, 1)
-                                        : fair_held(&e->by_tenant, tenant) == 0) &&
-           fair_allows(&e->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, 1);
+    return e->in_flight < calls_max(e) ? fair_allows(&e->by_tenant, slice_str(t->name), FAIR_HALF, 1)
+                                       : fair_held(&e->by_tenant, slice_str(t->name)) == 0;
 }
 
-/* Starts one action of each plan in turn, so that a long plan delays no other. Plans beyond their share keep their
- * place. */
+/* The first plan whose controller is within its share, or NULL. Those before it keep their place. */
+static struct execution *next_execution(struct executor *e, struct tenant *t)
+{
+    const char *refused = NULL;
+    LIST_FOR_EACH(node, &t->turns)
+    {
+        struct execution *x = container_of(node, struct execution, turn);
+        if (x->controller != refused && fair_allows(&e->by_controller, slice_str(x->controller), CONTROLLER_PERCENT, 1))
+            return x;
+        refused = x->controller;
+    }
+    return NULL;
+}
+
+/* May free the execution, whose action can fail at once, and its tenant. */
+static void take_turn(struct execution *x)
+{
+    if (next_action(x) == NULL) {
+        leave_turns(x); /* all have begun, or it failed or began to wait after it was queued */
+        return;
+    }
+    if (++x->begun == TURN_ACTIONS) {
+        x->begun = 0;
+        list_remove(&x->turn);
+        list_push_back(&x->tenant->turns, &x->turn);
+    }
+    begin_action(x);
+}
+
+/* Namespaces start one action each in turn, and the plans of a namespace TURN_ACTIONS, so that a long plan delays no
+ * other. Namespaces beyond their share keep their place. */
 static void begin_actions(struct deferred *d)
 {
     struct executor *e = container_of(d, struct executor, begin);
@@ -512,16 +581,13 @@ static void begin_actions(struct deferred *d)
     struct list passed;
     list_init(&passed);
     while (e->in_flight < CALLS_MAX && !list_empty(&e->turns)) {
-        struct execution *x = container_of(e->turns.next, struct execution, turn);
-        list_remove(&x->turn);
-        if (next_action(x) == NULL)
-            continue; /* it failed or began to wait after it was queued */
-        if (!may_call(e, x)) {
-            list_push_back(&passed, &x->turn);
+        struct tenant *t = container_of(e->turns.next, struct tenant, link);
+        struct execution *x = may_call(e, t) ? next_execution(e, t) : NULL;
+        list_remove(&t->link);
+        list_push_back(x == NULL ? &passed : &e->turns, &t->link);
+        if (x == NULL)
             continue;
-        }
-        list_push_back(&e->turns, &x->turn); /* first: the action may fail at once, and end `x` */
-        begin_action(x);
+        take_turn(x);
         if (share_is_over(&share)) {
             loop_defer(&e->env->loop, &e->begin);
             break;
@@ -531,21 +597,34 @@ static void begin_actions(struct deferred *d)
     list_splice(&e->turns, &passed);
 }
 
+static void settle(struct execution *x)
+{
+    struct executor *e = x->executor;
+    leave_turns(x);
+    if (e->stopped || is_settled(x)) {
+        end(x);
+        return;
+    }
+    list_push_back(&e->settling, &x->turn);
+    loop_timer_start(&e->env->loop, &x->settle, SETTLE_MS);
+}
+
 static void advance(struct execution *x)
 {
     struct executor *e = x->executor;
-    if (next_action(x) != NULL) {
-        if (list_empty(&x->turn))
-            list_push_back(&e->turns, &x->turn);
-    } else if (x->in_flight == 0) {
-        x->settling = true;
-        if (e->stopped || is_settled(x))
-            end(x);
-        else
-            loop_timer_start(&e->env->loop, &x->settle, SETTLE_MS);
-    }
+    const bool goes_on = next_action(x) != NULL;
+    if (goes_on && x->tenant == NULL)
+        join_turns(x);
+    else if (!goes_on && x->in_flight == 0)
+        settle(x);
     if (!list_empty(&e->turns))
         loop_defer(&e->env->loop, &e->begin);
+}
+
+bool executor_is_crowded(const struct executor *e, struct slice key)
+{
+    const struct tenant *t = map_get(&e->tenants, workqueue_tenant(key));
+    return t != NULL && t->count >= CROWD_PLANS;
 }
 
 void executor_run(struct executor *e, struct execution *x)
@@ -567,6 +646,7 @@ struct executor *executor_new(struct env *env, struct kube_client *client, struc
     e->by_tenant.capacity = e->by_controller.capacity = CALLS_MAX;
     list_init(&e->executions);
     list_init(&e->turns);
+    list_init(&e->settling);
     deferred_init(&e->begin, begin_actions);
     deferred_init(&e->look, look_at_caches);
     return e;
@@ -595,7 +675,7 @@ void executor_metrics(const struct executor *e, struct buf *out)
 {
     size_t waiting = 0;
     LIST_FOR_EACH(node, &e->turns)
-    waiting++;
+    waiting += container_of(node, struct tenant, link)->count;
     buf_printf(out,
                "# TYPE controllers_calls_in_flight gauge\ncontrollers_calls_in_flight %zu\n"
                "# TYPE controllers_plans_waiting gauge\ncontrollers_plans_waiting %zu\n",
@@ -612,5 +692,6 @@ void executor_free(struct executor *e)
     loop_undefer(&e->env->loop, &e->begin);
     loop_undefer(&e->env->loop, &e->look);
     map_release(&e->gone);
+    map_release(&e->tenants);
     mem_free(e);
 }

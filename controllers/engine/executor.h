@@ -21,17 +21,21 @@ struct execution {
     /* private from here on */
     struct executor *executor;
     size_t next, in_flight;
-    bool failed, settling;
+    bool failed;
+    unsigned begun;        /* actions in its current turn */
+    struct tenant *tenant; /* in whose turns it is; NULL: in none */
     struct expectation *expectations;
     size_t expectation_count, expectations_met;
     struct timer settle;
-    struct list link, turn, calls;
+    struct list link, turn, calls; /* turn: in its tenant's turns, or among those that wait for the caches */
 };
 
 /* `caches` by index of resource_at; borrowed for its life. */
 struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches);
 void executor_run(struct executor *e, struct execution *x); /* `done` may be called at once */
 void executor_caches_moved(struct executor *e);             /* a cache has changed, so waiting plans are checked */
+/* True if so many plans of the key's namespace wait for their turn that a new one would be stale when it gets its own. */
+bool executor_is_crowded(const struct executor *e, struct slice key);
 /* Starts nothing more and cancels the requests in flight. Each `done` follows soon. */
 void executor_stop(struct executor *e);
 void executor_metrics(const struct executor *e, struct buf *out);

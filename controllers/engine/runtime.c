@@ -13,6 +13,7 @@
 #include "controllers/autoscaling/autoscaling.h"
 #include "controllers/batch/batch.h"
 #include "controllers/devices/devices.h"
+#include "controllers/engine/dependents.h"
 #include "controllers/engine/executor.h"
 #include "controllers/engine/metadata_stream.h"
 #include "controllers/engine/discovery.h"
@@ -33,6 +34,7 @@
  * times as long at least. So a set whose pods change by the thousand is not counted anew for each of them. */
 #define COSTLY_NS 250000
 #define REST_UNFELT_MS 100
+#define GATHER_MS 250 /* see controller_watch.gathers: about as long as a plan waits in a crowd */
 #define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
@@ -130,6 +132,7 @@ struct controller_runtime {
     struct resource_discovery *discovery;
     struct metadata_stream *metadata_stream; /* feeds what was discovered */
     size_t filling; /* discovered ones whose caches are not filled yet */
+    struct dependents dependents; /* among what was discovered */
     struct executor *executor;
     struct view view;
     struct timer resync, begin;
@@ -195,9 +198,24 @@ static uint64_t view_version(const struct view *v, const char *resource)
     return i == NULL ? 0 : informer_version(i);
 }
 
+static void view_owning(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg)
+{
+    const struct controller_runtime *r = v->impl;
+    dependents_each(&r->dependents, owner_uid, each, arg);
+}
+
 /* --- changes → keys --- */
 
 static void add_to_queue(void *arg, struct slice key) { workqueue_add(arg, key); }
+
+static void gather_in_queue(void *arg, struct slice key)
+{
+    struct runner *runner = arg;
+    if (executor_is_crowded(runner->runtime->executor, key))
+        workqueue_add_after(runner->queue, key, GATHER_MS);
+    else
+        workqueue_add(runner->queue, key);
+}
 
 static void add_keys(const struct view *v, const struct controller_watch *w, const struct resource *resource, struct object *o,
                      struct controller_adder a)
@@ -212,7 +230,7 @@ static void add_keys(const struct view *v, const struct controller_watch *w, con
 
 static void tell(struct controller_runtime *r, const struct interest *i, const struct resource *resource, struct object *o)
 {
-    add_keys(&r->view, i->watch, resource, o, (struct controller_adder){add_to_queue, i->runner->queue});
+    add_keys(&r->view, i->watch, resource, o, i->watch->gathers ? (struct controller_adder){gather_in_queue, i->runner} : (struct controller_adder){add_to_queue, i->runner->queue});
 }
 
 /* What an object was leads to other keys than what it is: another owner, other labels. */
@@ -555,6 +573,14 @@ static void extra_synced(void *arg)
     executor_caches_moved(r->executor);
 }
 
+static void extra_changed(void *arg, struct object *old, struct object *new)
+{
+    const struct watched *w = arg;
+    dependents_add(&w->runtime->dependents, w->resource, new);
+    dependents_remove(&w->runtime->dependents, w->resource, old);
+    changed(arg, old, new);
+}
+
 /* Its cache begins when its turn has come: a thousand connections at once would leave the leader's lease waiting. */
 static void resource_added(void *arg, struct discovered *l)
 {
@@ -584,7 +610,7 @@ static void start_extra(struct controller_runtime *r, struct extra *e)
         .indexed = true,
         .fed = is_custom(r, e),
         .metadata_only = true,
-        .changed = changed,
+        .changed = extra_changed,
         .synced = extra_synced,
         .arg = &e->watched,
     };
@@ -634,6 +660,9 @@ static void resource_removed(void *arg, struct discovered *l)
         extra_free(e);
         return;
     }
+    struct map_entry *held;
+    for (size_t at = 0; !r->close.begun && (held = map_next(informer_objects(e->informer), &at)) != NULL;)
+        dependents_remove(&r->dependents, &l->resource, held->value);
     metadata_stream_remove(r->metadata_stream, l->resource.name);
     informer_close(e->informer, extra_closed, e);
 }
@@ -682,6 +711,7 @@ static void runtime_free(struct deferred *d)
         workqueue_free(r->runners[i].queue);
     }
     executor_free(r->executor);
+    dependents_release(&r->dependents);
     resource_discovery_free(r->discovery);
     closing_free(r->close, r);
 }
@@ -692,7 +722,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     struct controller_runtime *r = NEW(struct controller_runtime);
     r->env = env;
     r->client = o->client;
-    r->view = (struct view){.cache = view_cache, .version = view_version, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
+    r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
     r->executor = executor_new(env, o->client, r->informers);
     timer_init(&r->resync, resync);
     deferred_init(&r->closed_turn, runtime_free);

@@ -22,6 +22,7 @@ struct controller_watch {
     void (*keys_of)(const struct view *v, const char *resource, struct object *o, controller_add_fn *add, void *arg);
     /* Does it matter that an object became this one? NULL: always. */
     bool (*matters)(const struct object *old, const struct object *new);
+    bool gathers; /* its changes come in bursts for one key: in a crowded namespace the key waits for the rest */
     bool spare; /* the controller does its work also while this cache is not filled */
 };
 

@@ -7,13 +7,18 @@
 
 struct address_pool;
 struct pod_networks;
+struct resource;
 struct resources;
 struct signer;
+
+typedef void view_resource_fn(void *arg, const struct resource *r);
 
 struct view {
     struct cache *(*cache)(const struct view *v, const char *resource); /* NULL: the resource is not cached */
     /* The resourceVersion up to which the cache has every change. NULL: the caches are always current. */
     uint64_t (*version)(const struct view *v, const char *resource);
+    /* Calls `each` with the discovered resources that have objects of this owner. NULL: any of them may. */
+    void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
     int64_t wall_us;
     struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */
     struct slice root_ca;                    /* PEM of the API servers' CA; empty: not given */

@@ -55,7 +55,18 @@ static enum standing standing_of(const struct view *v, const struct object *depe
 
 /* --- whose turn it is after a change --- */
 
+/* Each resource that may have dependents of this owner. */
+static void each_resource(const struct view *v, const struct object *owner, view_resource_fn *each, void *arg)
+{
+    for (size_t i = 0; i < (v->owning == NULL ? resources_count(v->resources) : resource_count()); i++)
+        each(arg, resources_at(v->resources, i));
+    if (v->owning != NULL)
+        v->owning(v, slice_str(owner->uid), each, arg);
+}
+
 struct adding {
+    const struct view *view;
+    const struct object *owner;
     const char *resource;
     controller_add_fn *add;
     void *arg;
@@ -67,22 +78,21 @@ static void add_one(void *arg, struct object *o)
     add_key(a->resource, o, a->add, a->arg);
 }
 
-static void add_dependents(const struct view *v, const struct object *owner, struct adding a)
+static void add_dependents(void *arg, const struct resource *r)
 {
-    for (size_t i = 0; i < resources_count(v->resources); i++) {
-        a.resource = resources_at(v->resources, i)->name;
-        view_owned(v, a.resource, slice_str(owner->uid), add_one, &a);
-    }
+    struct adding *a = arg;
+    a->resource = r->name;
+    view_owned(a->view, r->name, slice_str(a->owner->uid), add_one, a);
 }
 
 static void garbage_keys(const struct view *v, const char *resource, struct object *o, controller_add_fn *add,
                          void *arg)
 {
-    struct adding a = {resource, add, arg};
+    struct adding a = {v, o, resource, add, arg};
     const struct object *now = view_get(v, resource, slice_str(o->key));
     bool gone = now == NULL || strcmp(now->uid, o->uid) != 0, look = o->deleting && (o->foreground || o->orphan);
     if (gone || (o->deleting && o->foreground))
-        add_dependents(v, o, a);
+        each_resource(v, o, add_dependents, &a);
     for (size_t i = 0; i < o->owner_count; i++) {
         const struct resource *r;
         struct object *owner;
@@ -140,15 +150,34 @@ static bool holds(void *arg, struct object *o)
     return false;
 }
 
+struct search {
+    const struct view *view;
+    const struct object *owner;
+    bool (*is)(void *arg, struct object *o);
+    void *arg;
+    bool found;
+};
+
+static void search_in(void *arg, const struct resource *r)
+{
+    struct search *s = arg;
+    const struct cache *c = s->found ? NULL : s->view->cache(s->view, r->name);
+    s->found = s->found || (c != NULL && cache_owns_any(c, slice_str(s->owner->uid), s->is, s->arg));
+}
+
 static bool any_dependent(const struct view *v, const struct object *owner, bool (*is)(void *arg, struct object *o),
                           void *arg)
 {
-    for (size_t i = 0; i < resources_count(v->resources); i++) {
-        const struct cache *c = v->cache(v, resources_at(v->resources, i)->name);
-        if (c != NULL && cache_owns_any(c, slice_str(owner->uid), is, arg))
-            return true;
-    }
-    return false;
+    struct search s = {v, owner, is, arg, false};
+    each_resource(v, owner, search_in, &s);
+    return s.found;
+}
+
+static void disown_in(void *arg, const struct resource *r)
+{
+    struct ending *e = arg;
+    e->resource = r->name;
+    view_owned(e->view, r->name, slice_str(e->owner->uid), disown, e);
 }
 
 static void remove_finalizer(struct plan *plan, const char *resource, const struct object *o, const char *name)
@@ -161,10 +190,7 @@ static void remove_finalizer(struct plan *plan, const char *resource, const stru
 static void end_owner(struct ending *e)
 {
     if (e->owner->orphan) {
-        for (size_t i = 0; i < resources_count(e->view->resources); i++) {
-            e->resource = resources_at(e->view->resources, i)->name;
-            view_owned(e->view, e->resource, slice_str(e->owner->uid), disown, e);
-        }
+        each_resource(e->view, e->owner, disown_in, e);
         if (e->left == 0)
             remove_finalizer(e->plan, e->kind->name, e->owner, "orphan");
         else

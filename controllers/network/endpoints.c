@@ -22,7 +22,7 @@ static void service_keys(const struct view *v, struct object *service, controlle
 
 static const struct controller_watch endpoints_watches[] = {
     {.resource = "services", .keys = service_keys},
-    {.resource = "pods", .keys = service_keys_of_pod, .matters = service_pod_matters},
+    {.resource = "pods", .keys = service_keys_of_pod, .matters = service_pod_matters, .gathers = true},
     {.resource = "endpoints"},
     {0},
 };

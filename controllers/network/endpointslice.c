@@ -51,7 +51,7 @@ static bool zone_matters(const struct object *old, const struct object *new)
 static const struct controller_watch endpointslice_watches[] = {
     {.resource = "services"},
     {.resource = "nodes", .keys = keys_of_node, .matters = zone_matters},
-    {.resource = "pods", .keys = service_keys_of_pod, .matters = service_pod_matters},
+    {.resource = "pods", .keys = service_keys_of_pod, .matters = service_pod_matters, .gathers = true},
     {.resource = SLICES, .keys = slice_keys},
     {0},
 };
@@ -64,6 +64,7 @@ struct part {
     struct service_pod *pods[SLICE_ENDPOINTS_MAX];
     size_t count;
     bool differs; /* from what the slice shows */
+    bool reused;  /* for other ports than it shows */
 };
 
 struct slicing {
@@ -357,6 +358,21 @@ static void fill(struct slicing *s, struct part *part)
         }
 }
 
+/* A slice that would be deleted takes the pods that would need a new one, as in Kubernetes. */
+static void reuse(struct slicing *s, struct part *part)
+{
+    if (part->count > 0 || !s->families.has[part->family] || s->object->deleting)
+        return;
+    for (size_t i = 0; i < s->pods.count && part->count == 0 && s->of[part->family].homeless > 0; i++) {
+        const struct service_pod *p = &s->pods.pods[i];
+        if (p->placed[part->family] || service_pod_address(p->object, part->family).size == 0)
+            continue;
+        part->ports = p->ports;
+        part->reused = true;
+        fill(s, part);
+    }
+}
+
 static struct json *labels_of(struct slicing *s)
 {
     struct json_doc *d = s->plan->doc;
@@ -405,8 +421,10 @@ static void write_part(struct slicing *s, const struct part *part)
     json_set(d, json_get(body, "metadata"), "labels", json_copy(d, s->labels));
     if (part->differs)
         json_set(d, body, "endpoints", endpoints_of(s, part));
-    if (part->count == 0)
+    if (part->count == 0 || part->reused)
         json_remove(body, "ports");
+    if (part->reused && json_size(s->pods.ports[part->ports]) > 0)
+        json_set(d, body, "ports", json_copy(d, s->pods.ports[part->ports]));
     service_set_trigger_time(d, json_get(body, "metadata"), s->object, &s->pods, o);
     plan_update(s->plan, SLICES, o->namespace, o->name, NULL, body);
 }
@@ -458,6 +476,8 @@ static void write_slices(struct slicing *s)
         for (size_t i = 0; i < s->count; i++)
             if (s->parts[i]->differs == (written == 1))
                 fill(s, s->parts[i]);
+    for (size_t i = 0; i < s->count; i++)
+        reuse(s, s->parts[i]);
     for (size_t i = 0; i < s->count; i++)
         write_part(s, s->parts[i]);
     for (enum ip_family f = 0; f < IP_FAMILIES; f++)

@@ -3,6 +3,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
+#include "controllers/engine/dependents.h"
 #include "controllers/engine/discovery.h"
 
 #define RESOURCE(plural, kind, scope)                                                                                  \
@@ -70,6 +71,7 @@ static void test_what_is_discovered(void **state)
     assert_ok(discovered_read(&rows, SLICE(DOCUMENT("")), &hooks));
     assert_int_equal(rows.count, 0);
     mem_free(rows.list);
+    map_release(&rows.resources.by_name);
 }
 
 /* Whose server is away is still known, and nobody believes that there is nothing else. */
@@ -97,6 +99,7 @@ static void test_a_silent_server(void **state)
     assert_ok(discovered_read(&rows, SLICE(DOCUMENT("")), &hooks));
     assert_int_equal(told.removed, 1);
     mem_free(rows.list);
+    map_release(&rows.resources.by_name);
     buf_release(&rows.silent);
 }
 
@@ -121,12 +124,45 @@ static void test_the_version_of_custom_metrics(void **state)
     buf_release(&rows.silent);
 }
 
+static void note_resource(void *out, const struct resource *r) { buf_append_str(out, r->name); }
+
+static void assert_owning(const struct dependents *d, const char *uid, const char *wanted)
+{
+    struct buf names = {0};
+    dependents_each(d, slice_str(uid), note_resource, &names);
+    assert_slice_equal(buf_slice(&names), wanted);
+    buf_release(&names);
+}
+
+static void test_the_resources_of_dependents(void **state UNUSED)
+{
+    const struct resource a = {.name = "a"}, b = {.name = "b"};
+    struct dependents d = {0};
+    struct object *o;
+    assert_ok(object_new(SLICE("{\"metadata\":{\"name\":\"o\",\"ownerReferences\":[{\"uid\":\"u\"},{\"uid\":\"v\"}]}}"),
+                         &o, NULL));
+    dependents_add(&d, &a, o);
+    dependents_add(&d, &a, o);
+    dependents_add(&d, &b, o);
+    assert_owning(&d, "u", "ba");
+    assert_owning(&d, "w", "");
+    dependents_remove(&d, &a, o);
+    assert_owning(&d, "v", "ba");
+    dependents_remove(&d, &a, o);
+    assert_owning(&d, "v", "b");
+    dependents_remove(&d, &b, o);
+    assert_int_equal(d.by_owner.size, 0);
+    dependents_release(&d);
+    object_unref(o);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_what_is_discovered),
         cmocka_unit_test(test_a_silent_server),
         cmocka_unit_test(test_the_version_of_custom_metrics),
+        cmocka_unit_test(test_the_resources_of_dependents),
     };
     return RUN_TESTS(tests);
 }

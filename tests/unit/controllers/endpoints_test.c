@@ -148,6 +148,24 @@ static void endpoints_have_room_for_who_is_ready(void **state)
     check_counts(v, 1000, 0, "truncated");
 }
 
+/* Kubernetes' reconciler turns a deletion and a creation into one update. */
+static void the_placeholder_takes_the_first_pods(void **state)
+{
+    struct fake_view *v = *state;
+    add_service(v, "\"selector\":{\"app\":\"db\"},\"clusterIP\":\"10.96.0.9\",\"ports\":[{\"port\":5432}]");
+    struct plan *p = fake_view_reconcile(v, &controller_endpointslice, "ns/db");
+    assert_int_equal(fake_plan_count(p, PLAN_CREATE), 1);
+    store(v, p);
+    plan_free(p);
+    add_pods(v, 0, 3, true);
+    p = fake_view_reconcile(v, &controller_endpointslice, "ns/db");
+    assert_int_equal(p->count, 1);
+    assert_int_equal(p->actions[0].kind, PLAN_UPDATE);
+    assert_int_equal(json_size(json_get(p->actions[0].body, "endpoints")), 3);
+    assert_int_equal(json_int_at(json_element(json_get(p->actions[0].body, "ports"), 0), "port", 0), 5432);
+    plan_free(p);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, fake_view_setup, fake_view_teardown)
 
 int main(void)
@@ -156,6 +174,7 @@ int main(void)
         CASE(endpoints_of_ones_own_are_mirrored),
         CASE(who_has_slices_gets_no_mirror),
         CASE(endpoints_have_room_for_who_is_ready),
+        CASE(the_placeholder_takes_the_first_pods),
     };
     return RUN_TESTS(tests);
 }

@@ -187,6 +187,30 @@ static void many_requests_are_beside_each_other(void **state)
     plan_free(small.plan);
 }
 
+/* Pods that are created together become ready together, so their Service's endpoints are written once. */
+static void small_plans_are_not_interleaved(void **state)
+{
+    struct fixture *f = *state;
+    struct execution x[40];
+    for (size_t i = 0; i < ARRAY_LEN(x); i++) {
+        x[i] = new_execution(f, "ns/set");
+        for (int n = 0; n < 3; n++)
+            plan_delete(x[i].plan, "pods", SLICE("ns"), slice_str(i == 0 ? "first" : "other"), "u");
+        executor_run(f->executor, &x[i]);
+    }
+    assert_true(executor_is_crowded(f->executor, SLICE("ns/service")));
+    assert_false(executor_is_crowded(f->executor, SLICE("quiet/service")));
+    uv_env_run(f->uv, NULL, NULL);
+    assert_false(executor_is_crowded(f->executor, SLICE("ns/service")));
+    const char *first_end = strchr(f->log.data, '(');
+    size_t before = 0;
+    for (const char *at = f->log.data; (at = strstr(at, "DELETE other")) != NULL && at < first_end; at++)
+        before++;
+    assert_true(before < ARRAY_LEN(x) - 1); /* in turns of one action, all others would have begun by then */
+    for (size_t i = 0; i < ARRAY_LEN(x); i++)
+        plan_free(x[i].plan);
+}
+
 static void what_waits_comes_last(void **state)
 {
     struct fixture *f = *state;
@@ -386,6 +410,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(many_requests_are_beside_each_other),
+        CASE(small_plans_are_not_interleaved),
         CASE(what_waits_comes_last),
         CASE(nothing_goes_whose_owner_lives),
         CASE(owners_that_are_gone_are_looked_for_once),
