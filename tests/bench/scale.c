@@ -1,5 +1,6 @@
 /* The load of tests/bench/scale: Deployments with a Service each, one change of all of them, a user who writes
- * meanwhile, and the moment in which every EndpointSlice is right. One of these a run. */
+ * meanwhile, and the moment in which every EndpointSlice is right. For tests/bench/counts, many similar requests. One of
+ * these a run. */
 #include "common/base.h"
 
 #include "common/process/flags.h"
@@ -12,8 +13,16 @@
 #include <stdlib.h>
 
 #define AT_ONCE 64
-#define WRITE_MS 50 /* a user's writes come so often */
+#define WRITE_MS 50  /* a user's writes come so often */
+#define AGAIN_MS 100 /* after a 404 */
+#define NOISE_BYTES 512
 #define WRITES_MAX 100000
+
+struct numbered {
+    struct scale *scale;
+    int64_t n;
+    struct timer again;
+};
 
 struct scale {
     struct uv_env *uv;
@@ -22,6 +31,9 @@ struct scale {
     const char *server, *ca, *certificate, *key;
     int64_t deployments, replicas, first, await, seconds;
     bool change;
+    int64_t each;
+    const char *method, *path, *body;
+    struct numbered numbered[AT_ONCE]; /* by index of `calls` */
     int64_t next, ended, total, failed;
     struct kube_call calls[AT_ONCE];
     struct informer *slices;
@@ -66,16 +78,73 @@ static void change_one(struct scale *s, struct kube_call *call, int64_t n)
     mem_free(body);
 }
 
+/* --- many similar requests --- */
+
+static void expand(struct scale *s, const char *template, int64_t n, struct buf *out)
+{
+    static const struct {
+        const char *name;
+        int64_t divisor;
+    } numbers[] = {{"{n}", 1}, {"{n/10}", 10}, {"{n/100}", 100}};
+    for (struct slice rest = slice_str(template); rest.size > 0;) {
+        size_t i = 0;
+        while (i < ARRAY_LEN(numbers) && !slice_has_prefix(rest, slice_str(numbers[i].name)))
+            i++;
+        if (i < ARRAY_LEN(numbers)) {
+            buf_append_int(out, n / numbers[i].divisor);
+            rest = slice_from(rest, strlen(numbers[i].name));
+        } else if (slice_has_prefix(rest, SLICE("{noise}"))) {
+            for (size_t size = 0; size < NOISE_BYTES; size += 16)
+                buf_printf(out, "%016llx", (unsigned long long)random_u64(&s->env->random));
+            rest = slice_from(rest, strlen("{noise}"));
+        } else {
+            buf_append_char(out, rest.data[0]);
+            rest = slice_from(rest, 1);
+        }
+    }
+}
+
+static void send_one(struct scale *s, struct kube_call *call, int64_t n)
+{
+    struct buf path = {0}, body = {0};
+    s->numbered[call - s->calls].n = n;
+    expand(s, s->path, n, &path);
+    expand(s, s->body == NULL ? "" : s->body, n, &body);
+    if (strcmp(s->method, "POST") == 0)
+        kube_create(s->client, call, path.data, buf_slice(&body));
+    else if (strcmp(s->method, "DELETE") == 0)
+        kube_delete(s->client, call, path.data, buf_slice(&body));
+    else
+        kube_get(s->client, call, path.data);
+    buf_release(&path);
+    buf_release(&body);
+}
+
+static void send_again(struct timer *t)
+{
+    struct numbered *one = container_of(t, struct numbered, again);
+    struct scale *s = one->scale;
+    send_one(s, &s->calls[one - s->numbered], one->n);
+}
+
 static void next(struct scale *s, struct kube_call *call);
 
 static void one_done(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
     struct scale *s = call->data;
     (void)body;
+    if (s->each > 0 && strcmp(s->method, "POST") == 0 && (status == ERR_NOT_FOUND || status == ERR_UNEXPLAINED)) {
+        struct numbered *one = &s->numbered[call - s->calls]; /* its CRD is not established yet */
+        one->scale = s;
+        timer_init(&one->again, send_again);
+        loop_timer_start(&s->env->loop, &one->again, AGAIN_MS);
+        return;
+    }
     s->ended++;
     if (status != 0 && s->failed++ == 0)
         fprintf(stderr, "%s\n", why->message);
-    next(s, call);
+    if (status != ERR_CANCELED) /* by a signal */
+        next(s, call);
 }
 
 static void next(struct scale *s, struct kube_call *call)
@@ -85,7 +154,7 @@ static void next(struct scale *s, struct kube_call *call)
     if (s->next == s->total)
         return;
     *call = (struct kube_call){.done = one_done, .data = s};
-    (s->change ? change_one : create_one)(s, call, s->next++);
+    (s->each > 0 ? send_one : s->change ? change_one : create_one)(s, call, s->next++);
 }
 
 /* --- every EndpointSlice --- */
@@ -197,7 +266,7 @@ static void run(struct scale *s)
         loop_timer_start(&s->env->loop, &s->write, 0);
         loop_timer_start(&s->env->loop, &s->end, (uint64_t)s->seconds * 1000);
     } else {
-        s->total = s->change ? s->deployments : 2 * s->deployments;
+        s->total = s->each > 0 ? s->each : s->change ? s->deployments : 2 * s->deployments;
         for (int64_t i = 0; i < AT_ONCE; i++)
             next(s, &s->calls[i]);
     }
@@ -227,14 +296,21 @@ int main(int argc, char **argv)
         {"change", FLAG_BOOL, &s.change, "they are there: only their number of pods changes", 0, NULL},
         {"await", FLAG_INT, &s.await, "ends when so many endpoints are ready", 0, NULL},
         {"seconds", FLAG_INT, &s.seconds, "writes a ConfigMap every 50 ms for so long, or until SIGTERM", 0, NULL},
+        {"each", FLAG_INT, &s.each, "requests to send; {n}, {n/10} and {n/100} are their number, {noise} is random", 0,
+         NULL},
+        {"method", FLAG_TEXT, &s.method, "their method: GET, POST or DELETE", 0, NULL},
+        {"path", FLAG_TEXT, &s.path, "their path", 0, NULL},
+        {"body", FLAG_TEXT, &s.body, "their body", 0, NULL},
         {0},
     };
     struct flags_result result = {0};
     struct tls *tls = NULL;
     struct err err;
     int rv = flags_parse(flags, argc, argv, NULL, &result, &err);
-    if (rv == 0 && (s.server == NULL || (s.await < 0 && s.seconds <= 0 && s.deployments <= 0)))
-        rv = err_set(&err, ERR_BAD_REQUEST, "--server is needed, and one of --deployments, --await, --seconds");
+    if (rv == 0 && (s.server == NULL || (s.await < 0 && s.seconds <= 0 && s.deployments <= 0 && s.each <= 0)))
+        rv = err_set(&err, ERR_BAD_REQUEST, "--server is needed, and one of --deployments, --await, --seconds, --each");
+    if (rv == 0 && s.each > 0 && (s.method == NULL || s.path == NULL))
+        rv = err_set(&err, ERR_BAD_REQUEST, "--each needs --method and --path");
     if (rv == 0)
         rv = tls_new(&(struct tls_options){.certificate_file = s.certificate, .key_file = s.key, .ca_file = s.ca}, &tls,
                      &err);
