@@ -4,7 +4,9 @@
 #include "common/cel/functions.h"
 #include "common/zone.h"
 
+#include <stdatomic.h>
 #include <stdio.h>
+#include <threads.h>
 #include <time.h>
 
 /* "+05:30", "-08:00", "02:00" */
@@ -28,6 +30,16 @@ static bool offset(struct slice zone, int64_t *ret_seconds)
     return true;
 }
 
+/* libc has one time zone for the whole process, and expressions run on several threads. */
+static void zone_local_alone(struct slice name, int64_t seconds, struct tm *ret)
+{
+    static atomic_flag in_use = ATOMIC_FLAG_INIT;
+    while (atomic_flag_test_and_set(&in_use))
+        thrd_yield();
+    zone_local(name, seconds, ret);
+    atomic_flag_clear(&in_use);
+}
+
 static bool local_time(const struct cel_value *a, size_t n, struct tm *ret)
 {
     int64_t shift = 0;
@@ -35,7 +47,7 @@ static bool local_time(const struct cel_value *a, size_t n, struct tm *ret)
     if (n == 2 && !slice_is(a[1].text, "UTC") && a[1].text.size > 0 && !offset(a[1].text, &shift)) {
         if (a[1].text.size >= ZONE_NAME_MAX || !zone_exists(a[1].text))
             return false;
-        zone_local(a[1].text, a[0].integer, ret);
+        zone_local_alone(a[1].text, a[0].integer, ret);
         return true;
     }
     seconds += shift;

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json.h"
+#include "common/encoding/json_threads.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/table_hash.h"
@@ -131,6 +132,12 @@ struct json_doc *json_doc_new_in(struct mem_pool *pool)
     struct json_doc *d = json_doc_new();
     d->pool = pool;
     return d;
+}
+
+void json_doc_move(struct json_doc *d, struct mem_pool *pool)
+{
+    if (d->pool != NULL)
+        d->pool = pool;
 }
 
 /* --- the index of a large object ---
@@ -289,6 +296,15 @@ static void index_tree(struct json_doc *d, struct json *v)
     index_if_large(d, val(v));
     while (json_next(&i))
         index_tree(d, i.value);
+}
+
+void json_freeze(const struct json *v)
+{
+    struct member_index *x = yyjson_mut_is_obj(val(v)) ? index_of(val(v)) : NULL;
+    if (x != NULL && !x->filled)
+        index_fill(x, val(v));
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        json_freeze(i.value);
 }
 
 /* --- parsing --- */

@@ -1,7 +1,10 @@
-/* The worker seam, with and without threads. */
+/* The worker seam, with and without threads, and what jobs share. */
 #include "tests/test.h"
 
+#include "common/mem.h"
+#include "common/shared_map.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_loop_calls.h"
 
 #include <pthread.h>
 
@@ -66,11 +69,75 @@ static void test_without_threads_a_job_runs_later(void **state)
     uv_env_free(uv);
 }
 
+#define KEYS 2000
+
+struct sharer {
+    struct work work;
+    struct shared_map *map;
+    const struct loop_calls *calls;
+    pthread_barrier_t *meeting;
+    const void *values[KEYS];
+    pthread_t called_on;
+    size_t called;
+};
+
+static void note_call(void *arg)
+{
+    struct sharer *s = arg;
+    s->called_on = pthread_self();
+    s->called++;
+}
+
+static void share(struct work *work)
+{
+    struct sharer *s = container_of(work, struct sharer, work);
+    (void)pthread_barrier_wait(s->meeting);
+    for (size_t i = 0; i < KEYS; i++) {
+        s->values[i] = shared_map_add(s->map, slice_of(&i, sizeof i), mem_dup(&i, sizeof i), mem_free);
+        if (i % 100 == 0)
+            s->calls->call(s->calls->impl, note_call, s);
+    }
+}
+
+static void ignore(struct work *work) { (void)work; }
+
+static void test_jobs_share_a_map_and_call_the_loop(void **state)
+{
+    static struct sharer sharers[4];
+    struct shared_map map = {.root = NULL};
+    pthread_barrier_t meeting;
+    struct uv_env *uv = uv_env_new("workers-test", LOG_ERROR);
+    const struct loop_calls calls = uv_loop_calls(uv);
+    (void)state;
+    uv_env_add_workers(uv, ARRAY_LEN(sharers));
+    assert_ok(pthread_barrier_init(&meeting, NULL, ARRAY_LEN(sharers)));
+    for (size_t i = 0; i < ARRAY_LEN(sharers); i++) {
+        sharers[i] =
+            (struct sharer){.work = {.run = share, .done = ignore}, .map = &map, .calls = &calls, .meeting = &meeting};
+        env_submit(uv_env_env(uv), &sharers[i].work);
+    }
+    uv_env_run(uv, NULL, NULL);
+    assert_int_equal(map.size, KEYS);
+    for (size_t i = 0; i < ARRAY_LEN(sharers); i++) {
+        assert_int_equal(sharers[i].called, KEYS / 100);
+        assert_true(pthread_equal(sharers[i].called_on, pthread_self()));
+        for (size_t k = 0; k < KEYS; k++) {
+            assert_ptr_equal(sharers[i].values[k], shared_map_get(&map, slice_of(&k, sizeof k)));
+            assert_memory_equal(sharers[i].values[k], &k, sizeof k);
+        }
+    }
+    assert_null(shared_map_get(&map, SLICE("absent")));
+    shared_map_release(&map, mem_free);
+    assert_ok(pthread_barrier_destroy(&meeting));
+    uv_env_free(uv);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_jobs_run_at_once_and_end_on_the_loop),
         cmocka_unit_test(test_without_threads_a_job_runs_later),
+        cmocka_unit_test(test_jobs_share_a_map_and_call_the_loop),
     };
     return RUN_TESTS(tests);
 }

@@ -1,0 +1,16 @@
+/* For a component whose jobs (workers.h) sometimes need the loop's state. Zero-initialised means that jobs run on the
+ * loop's thread. */
+#ifndef COMMON_ENV_LOOP_CALLS_H
+#define COMMON_ENV_LOOP_CALLS_H
+
+#include "common/base.h"
+
+struct loop_calls {
+    /* From a job's `run`: calls `fn` on the loop, and blocks the worker until it has returned. */
+    void (*call)(void *impl, void (*fn)(void *arg), void *arg);
+    /* On the loop: the CPU time of its thread. */
+    uint64_t (*cpu_ns)(void *impl);
+    void *impl;
+};
+
+#endif
