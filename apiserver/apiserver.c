@@ -15,8 +15,9 @@
 #include "apiserver/proxy/proxy.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
-#include "apiserver/verbs/admission/review.h"
+#include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/admission_config.h"
+#include "apiserver/write/snapshot.h"
 #include "apiserver/write/write.h"
 #include "common/mem.h"
 #include "apiserver/cluster/release.h"
@@ -118,7 +119,7 @@ static void finish_close(struct deferred *d)
     openapi_cache_free(a->openapi);
     audit_metrics(a->audit, NULL);
     vault_metrics(a->vault, NULL);
-    expressions_free(a->expressions);
+    snapshot_unref(a->snapshot);
     definitions_free(a->definitions);
     extensions_free(a->extensions);
     registry_free(a->registry);
@@ -222,6 +223,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
         return code;
     struct apiserver *a = NEW(struct apiserver);
     a->env = env;
+    a->calls = o->calls;
     a->hooks = &core_hooks;
     a->plugins = plugins;
     a->admission = o->admission;
@@ -252,7 +254,6 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     list_init(&a->conversions);
     list_init(&a->metadata_streams);
     a->converter = (struct converter){start_conversion, a};
-    a->expressions = expressions_new();
     deferred_init(&a->finish, finish_close);
     timer_init(&a->probe, probe_fire);
     metrics_make(a);
@@ -271,6 +272,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
             a->caches[kinds_index(*k)] = api_cache(a, registry_of(a->registry, *k));
     authorizer_make(a);
     a->flow = flow_new(a, &(struct flow_options){.unfair = o->unfair,
+                                                 .job_weight_min = o->job_weight_min == 0 ? JOB_WEIGHT_MIN : o->job_weight_min,
                                                  .reads_max = o->reads_max == 0 ? READS_MAX : o->reads_max,
                                                  .mutations_max = o->mutations_max == 0 ? MUTATIONS_MAX : o->mutations_max});
     auth_make(a, o->auth);
@@ -283,16 +285,6 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
         masters_start(a);
     *ret = a;
     return 0;
-}
-
-static void end_request(struct api_request *r)
-{
-    if (r->x == NULL)
-        return;
-    if (r->streaming)
-        request_end_stream(r, false);
-    else
-        request_fail_with(r, ERR_UNAVAILABLE, "the apiserver is shutting down");
 }
 
 void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
@@ -319,7 +311,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     compaction_stop(a);
     node_graph_stop(a->authorizer->nodes->graph);
     LIST_FOR_EACH(node, &a->requests)
-    end_request(container_of(node, struct api_request, link));
+    request_abort(container_of(node, struct api_request, link));
     auth_close(a);
     LIST_FOR_EACH(node, &a->ops)
     store_cancel(a->store, &container_of(node, struct store_op, link)->call);

@@ -8,6 +8,7 @@
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/env/http.h"
+#include "common/env/loop_calls.h"
 #include "common/uv/http_server.h"
 
 struct apiserver;
@@ -35,6 +36,8 @@ struct apiserver_options {
     /* What aggregated servers know this one by, with a key; NULL: it shows nothing; borrowed. */
     const char *proxy_certificate_file, *proxy_key_file;
     unsigned bookmark_ms;            /* 0: once a minute */
+    struct loop_calls calls;         /* required if the env has worker threads */
+    size_t job_weight_min;           /* request/job.h: from which work always goes to a worker; 0: the default; 1: all */
     bool unfair;                     /* no priority levels: only these bounds */
     unsigned reads_max, mutations_max; /* under way, as Kubernetes' --max-requests-inflight; 0: 400 and 200; UINT32_MAX: none */
     size_t requests_max, delete_collection_max; /* other bounds than those of limits.h, for tests; 0: those */

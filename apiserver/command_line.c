@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/command_line.h"
+#include "apiserver/request/job.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
 #include "common/kube/version.h"
@@ -12,6 +13,7 @@
 
 #define FLAGS_MAX 96
 #define INFLIGHT_MAX 1000000
+#define WORKERS_MAX 32
 
 /* The rows' names are Kubernetes', and so are the defaults. */
 static void authorization_table(struct auth_flags *o, struct flag **at)
@@ -248,6 +250,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->event_ttl = EVENT_TTL_MS;
     o->compaction_interval = COMPACTION_MS;
     o->fairness = true;
+    o->worker_threshold = JOB_WEIGHT_MIN;
     o->reads_max = READS_MAX;
     o->mutations_max = MUTATIONS_MAX;
     o->history_versions = HISTORY_VERSIONS;
@@ -358,6 +361,14 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_INT,
          .target = &o->mutations_max,
          .help = "maximum number of writes in flight; 0 means no limit; with priority and fairness, the levels share the sum of this and --max-requests-inflight"},
+        {.name = "workers",
+         .type = FLAG_INT,
+         .target = &o->workers,
+         .help = "number of worker threads for large requests, CEL, compression and TLS handshakes, at most 32; 0 means one for each core"},
+        {.name = "worker-threshold",
+         .type = FLAG_INT,
+         .target = &o->worker_threshold,
+         .help = "size in bytes of a write, with its old object, from which a worker thread handles it; other work counts by its estimated CPU time; 0 means all work"},
         {.name = "tracing-config-file",
          .type = FLAG_TEXT,
          .target = &o->tracing_config,
@@ -426,6 +437,10 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--event-ttl must be at least 1s");
     if (ret->reads_max < 0 || ret->mutations_max < 0 || ret->reads_max > INFLIGHT_MAX || ret->mutations_max > INFLIGHT_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--max-requests-inflight and --max-mutating-requests-inflight must be 0 to %d", INFLIGHT_MAX);
+    if (ret->workers < 0 || ret->workers > WORKERS_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--workers must be 0 to %d", WORKERS_MAX);
+    if (ret->worker_threshold < 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--worker-threshold must not be negative");
     if (ret->fairness && ret->reads_max + ret->mutations_max == 0)
         return err_set(reterr, ERR_BAD_REQUEST,
                        "--max-requests-inflight and --max-mutating-requests-inflight are both 0: set one of them, or disable priority and fairness");

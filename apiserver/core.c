@@ -349,6 +349,7 @@ static void begin_again(struct answer_wait *w)
     write_free(r->write);
     r->write = NULL;
     r->asked.missing = NULL;
+    r->detached = NULL;
     route_parse(&r->x->request, &r->route);
     request_find_kind(r);
     authenticate(r);
@@ -432,6 +433,8 @@ const struct api_hooks core_hooks = {
     .stream_began = audit_started,
     .stream_wrote = flow_sends,
     .release_seats = flow_leave,
+    .wants_job = flow_wants_job,
+    .queue_job = flow_queue_job,
     .restart = begin_again,
     .handle = api_handle,
     .bootstrapped = start_background_work,

@@ -10,17 +10,19 @@
 #include "common/process/health.h"
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_loop_calls.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
+#include "common/zone.h"
 
 #include <stdio.h>
 
 #define FINISH_LOOK_MS 20
 #define FINISH_LOOKS_MAX 250 /* five seconds */
 
-/* Settings of jemalloc (see the Makefile). The loop is the only thread that matters; what watches and long lists leave behind goes
+/* Settings of jemalloc (see the Makefile). With a few arenas the loop seldom waits for a worker's lock. What watches and long lists leave behind goes
  * back to the system also when nothing else happens. */
-const char *malloc_conf = "narenas:1,background_thread:true,dirty_decay_ms:5000";
+const char *malloc_conf = "narenas:4,background_thread:true,max_background_threads:1,dirty_decay_ms:5000";
 
 struct process {
     struct uv_env *uv;
@@ -174,7 +176,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     int code;
     p->uv = uv_env_new("apiserver", o->level);
     uv_env_add_http(p->uv);
-    uv_env_add_workers(p->uv, 0);
+    uv_env_add_workers(p->uv, (size_t)o->workers);
+    zone_local(SLICE(""), 0, &(struct tm){0}); /* its first call changes the environment, which no worker may do */
     if ((code = credentials(&p->store_tls, o->store_cert, o->store_key, o->store_ca, TLS_VERIFY_PEER, why)) != 0 ||
         (code = credentials(&p->server_tls, o->tls_cert, o->tls_key, o->client_ca, TLS_VERIFY_IF_GIVEN, why)) != 0 ||
         (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=
@@ -220,6 +223,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .emulated_minor = o->emulated_minor,
                                     .strict_rules = o->strict_rules,
                                     .compaction_ms = o->compaction_interval,
+                                    .calls = uv_loop_calls(p->uv),
+                                    .job_weight_min = (size_t)MAX(o->worker_threshold, (int64_t)1),
                                     .unfair = !o->fairness,
                                     .reads_max = o->reads_max == 0 ? UINT32_MAX : (unsigned)o->reads_max,
                                     .mutations_max = o->mutations_max == 0 ? UINT32_MAX : (unsigned)o->mutations_max,

@@ -1,6 +1,6 @@
 /* Types of custom resources, built at run time from the openAPIV3Schema of a CRD. The generic code (fields/kind.h)
  * uses them like built-in types. Decoding, defaulting and validation go through struct type_rules, and the field
- * table only describes ownership. Pure. */
+ * table only describes ownership. Pure. Any number of threads may use a type at once. */
 #ifndef APISERVER_CUSTOM_CUSTOM_H
 #define APISERVER_CUSTOM_CUSTOM_H
 
@@ -19,7 +19,8 @@ struct custom_options {
 
 /* `schema` has passed custom_schema_check, or an older release stored it. Its invalid parts have no effect. */
 struct type *custom_type_new(const struct custom_options *o);
-void custom_type_free(struct type *t); /* accepts NULL */
+void custom_type_free(struct type *t);            /* accepts NULL */
+bool custom_may_have_rules(const struct type *t); /* false: validation runs no CEL. It does not parse the schema. */
 
 /* Checks what the schema's own field table cannot: missing types, rules that do not compile, and invalid defaults.
  * Errors are reported at the current path of `c`. */

@@ -6,15 +6,15 @@
 #include "apiserver/fields/schema.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/shared_map.h"
 
-/* Patterns and rules are compiled at first use, and then kept. */
+/* Patterns and rules are compiled at first use, on any thread, and then kept. */
 struct custom_compiled {
-    struct arena arena;          /* of types that rules are compiled against */
-    struct map patterns;         /* struct regex, by their text */
-    struct map rules;            /* struct custom_rules, by the address of their list in the schema */
-    struct map enums;            /* struct values in `arena`, by the address of their list */
+    struct shared_map patterns;  /* struct regex, by their text */
+    struct shared_map rules;     /* struct custom_rules, by the address of their list in the schema */
+    struct shared_map enums;     /* struct values, by the address of their list */
     const struct type *metadata; /* of embedded objects; NULL: it is not validated */
-    enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
+    _Atomic enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
 };
 void custom_compiled_release(struct custom_compiled *c);
 
@@ -24,8 +24,8 @@ struct custom_type {
     struct arena arena;
     struct buf packed; /* the schema's text, gzipped unless it is short */
     size_t text_size;
-    struct json_doc *doc;      /* NULL: not parsed yet */
-    const struct json *schema; /* in `doc`: custom_schema */
+    bool may_have_rules;
+    _Atomic(struct custom_parsed *) parsed; /* NULL: not yet */
     const char *group, *version;
     const struct type *metadata, *wrapper; /* wrapper: a type with only `metadata`, so that errors have the full path */
     struct custom_compiled *compiled;
@@ -86,6 +86,8 @@ void custom_validate(struct custom_compiled *compiled, const struct json *schema
 /* The rules that unchanged values break. */
 void custom_validate_unchanged(struct custom_compiled *compiled, const struct json *schema, struct check *c,
                                const struct json *v, const struct json *old);
+void custom_pattern_free(void *regex);
+void custom_enum_free(void *values);
 bool custom_pattern_matches(struct custom_compiled *compiled, struct slice pattern, struct slice text);
 
 /* formats.c. True also for a format that Kubernetes does not know. */

@@ -15,6 +15,7 @@ struct rule {
     bool optional_old;
 };
 struct custom_rules {
+    struct arena arena; /* of the types that the rules are compiled against */
     const struct cel_type *self;
     size_t count;
     struct rule list[];
@@ -234,10 +235,11 @@ static int rule_compile(struct arena *a, const struct json *json, const struct c
 void custom_rules_free(void *rules)
 {
     struct custom_rules *r = rules;
-    for (size_t i = 0; r != NULL && i < r->count; i++) {
+    for (size_t i = 0; i < r->count; i++) {
         cel_program_free(r->list[i].program);
         cel_program_free(r->list[i].message);
     }
+    arena_clear(&r->arena);
     mem_free(r);
 }
 
@@ -245,20 +247,19 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
                                      const struct json *list, bool root)
 {
     struct slice key = slice_of((const char *)&list, sizeof list);
-    struct custom_rules *r = map_get(&compiled->rules, key);
+    struct custom_rules *r = shared_map_get(&compiled->rules, key);
     struct json_iterator i = json_iterate(list);
     if (r != NULL)
         return r;
     r = mem_zalloc(sizeof *r + json_size(list) * sizeof r->list[0]);
-    r->self = type_of(&compiled->arena, schema, root || custom_embeds(schema));
+    r->self = type_of(&r->arena, schema, root || custom_embeds(schema));
     while (json_next(&i)) {
         struct buf errors = {0};
-        (void)rule_compile(&compiled->arena, i.value, r->self, &r->list[r->count++],
+        (void)rule_compile(&r->arena, i.value, r->self, &r->list[r->count++],
                            &errors); /* reported when the CRD was written */
         buf_release(&errors);
     }
-    (void)map_put(&compiled->rules, key, r); /* the key is new */
-    return r;
+    return shared_map_add(&compiled->rules, key, r, custom_rules_free);
 }
 
 /* ---- evaluation ---- */

@@ -46,7 +46,7 @@ static void check_embedding(struct check *c, const struct json *schema, const st
 static void check_default(struct check *c, const struct json *schema, const struct custom_scope *scope)
 {
     const struct json *value = json_get(schema, "default");
-    struct custom_compiled compiled = {.arena = {0}};
+    struct custom_compiled compiled = {.metadata = NULL};
     if (value == NULL)
         return;
     const size_t mark = check_enter(c, "default"), before = c->value;

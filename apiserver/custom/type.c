@@ -3,8 +3,8 @@
 
 #include "apiserver/custom/parts.h"
 #include "apiserver/fields/lookup.h"
-#include "common/cel/regex.h"
 #include "common/encoding/gzip.h"
+#include "common/encoding/json_threads.h"
 
 #define PACKED_BYTES_MIN 4096
 
@@ -52,35 +52,57 @@ static void drop_descriptions(struct json *schema)
     }
 }
 
+struct custom_parsed {
+    struct json_doc *doc;
+    const struct json *schema;
+    struct arena arena;
+    const struct field *fields;
+};
+
 /* A tree uses the least memory when it is parsed from text. */
-static void open_type(struct custom_type *x)
+static struct custom_parsed *parsed_new(const struct custom_type *x)
 {
+    struct custom_parsed *p = NEW(struct custom_parsed);
     struct json_doc *d = json_doc_new();
     struct json *all = custom_schema_read(x, d), *schema = NULL;
     struct buf text = {0};
     drop_descriptions(all);
     json_print(all, &text);
-    x->doc = json_doc_new();
-    int code = json_parse(x->doc, buf_slice(&text), &schema, NULL);
+    p->doc = json_doc_new();
+    int code = json_parse(p->doc, buf_slice(&text), &schema, NULL);
     ASSERT(code == 0);
-    x->schema = schema;
-    x->type.fields = custom_table(&x->arena, schema, x->metadata, true);
+    json_freeze(schema);
+    p->schema = schema;
+    p->fields = custom_table(&p->arena, schema, x->metadata, true);
     buf_release(&text);
     json_doc_free(d);
+    return p;
 }
 
-const struct json *custom_schema(struct custom_type *x)
+static void parsed_free(struct custom_parsed *p)
 {
-    if (x->schema == NULL)
-        open_type(x);
-    return x->schema;
+    if (p == NULL)
+        return;
+    json_doc_free(p->doc);
+    arena_clear(&p->arena);
+    mem_free(p);
 }
 
-static const struct field *fields_of(const struct type *t)
+static const struct custom_parsed *parsed_of(struct custom_type *x)
 {
-    (void)custom_schema(custom_type_of(t));
-    return t->fields;
+    struct custom_parsed *first = x->parsed;
+    if (first != NULL)
+        return first;
+    struct custom_parsed *own = parsed_new(x);
+    if (atomic_compare_exchange_strong(&x->parsed, &first, own))
+        return own;
+    parsed_free(own); /* another thread was faster */
+    return first;
 }
+
+const struct json *custom_schema(struct custom_type *x) { return parsed_of(x)->schema; }
+static const struct field *fields_of(const struct type *t) { return parsed_of(custom_type_of(t))->fields; }
+bool custom_may_have_rules(const struct type *t) { return custom_type_of(t)->may_have_rules; }
 
 static void check_object(const struct type *t, struct check *c, const struct json *v, const struct json *old)
 {
@@ -148,6 +170,7 @@ struct type *custom_type_new(const struct custom_options *o)
     else
         json_print(o->schema, &text);
     pack(x, buf_slice(&text));
+    x->may_have_rules = strstr(text.data, "x-kubernetes-validations") != NULL;
     buf_release(&text);
     x->group = arena_strdup(&x->arena, slice_str(o->group));
     x->version = arena_strdup(&x->arena, slice_str(o->version));
@@ -162,17 +185,9 @@ struct type *custom_type_new(const struct custom_options *o)
 
 void custom_compiled_release(struct custom_compiled *c)
 {
-    struct map_entry *e;
-    for (size_t i = 0; (e = map_next(&c->patterns, &i)) != NULL;)
-        regex_free(e->value);
-    for (size_t i = 0; (e = map_next(&c->rules, &i)) != NULL;)
-        custom_rules_free(e->value);
-    for (size_t i = 0; (e = map_next(&c->enums, &i)) != NULL;)
-        values_release(e->value);
-    map_release(&c->enums);
-    map_release(&c->patterns);
-    map_release(&c->rules);
-    arena_clear(&c->arena);
+    shared_map_release(&c->patterns, custom_pattern_free);
+    shared_map_release(&c->rules, custom_rules_free);
+    shared_map_release(&c->enums, custom_enum_free);
 }
 
 void custom_type_free(struct type *t)
@@ -182,7 +197,7 @@ void custom_type_free(struct type *t)
     struct custom_type *x = custom_type_of(t);
     custom_compiled_release(x->compiled);
     mem_free(x->compiled);
-    json_doc_free(x->doc);
+    parsed_free(x->parsed);
     buf_release(&x->packed);
     arena_clear(&x->arena);
     mem_free(x);

@@ -85,14 +85,20 @@ static bool validate_type(struct check *c, const struct json *schema, const stru
     return fits;
 }
 
+void custom_enum_free(void *values)
+{
+    values_release(values);
+    mem_free(values);
+}
+
 static bool enum_has(struct custom_compiled *compiled, const struct json *allowed, const struct json *v)
 {
     const struct slice key = slice_of(&allowed, sizeof(struct json *));
-    struct values *values = map_get(&compiled->enums, key);
+    struct values *values = shared_map_get(&compiled->enums, key);
     if (values == NULL) {
-        values = arena_alloc(&compiled->arena, sizeof *values);
+        values = NEW(struct values);
         values_init(values, allowed);
-        (void)map_put(&compiled->enums, key, values); /* the key is new */
+        values = shared_map_add(&compiled->enums, key, values, custom_enum_free);
     }
     return values_have(values, v);
 }
@@ -136,15 +142,17 @@ static void validate_number(struct check *c, const struct json *schema, const st
                    SLICE_ARGS(json_number_text(step)));
 }
 
+void custom_pattern_free(void *regex) { regex_free(regex); }
+
 bool custom_pattern_matches(struct custom_compiled *compiled, struct slice pattern, struct slice text)
 {
     char why[256];
-    struct regex *regex = map_get(&compiled->patterns, pattern);
+    struct regex *regex = shared_map_get(&compiled->patterns, pattern);
     if (regex == NULL) {
         regex = regex_new(pattern.data, pattern.size, why, sizeof why);
         if (regex == NULL) /* from an older release; such a CRD is now rejected */
             return true;
-        (void)map_put(&compiled->patterns, pattern, regex); /* the key is new */
+        regex = shared_map_add(&compiled->patterns, pattern, regex, custom_pattern_free);
     }
     return regex_matches(regex, text.data, text.size);
 }

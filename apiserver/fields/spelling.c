@@ -46,7 +46,7 @@ static void keep_member(struct json_doc *d, const struct field *f, struct json *
 
 void spelling_keep(struct json_doc *d, const struct type *t, struct json *object, const struct json *old)
 {
-    for (const struct field *f = t->fields; f->name != NULL; f++) {
+    for (const struct field *f = type_fields(t); f->name != NULL; f++) {
         if (f->flags & FIELD_INLINE)
             spelling_keep(d, f->object, object, old);
         else if ((f->type == FIELD_OBJECT || f->type == FIELD_QUANTITY) && strcmp(f->name, "metadata") != 0)

@@ -317,7 +317,7 @@ void flow_work(struct api_request *r, void (*work)(struct api_request *r))
         f->turn = turn_of(f);
         f->spent_ns = 0;
     }
-    if (!f->working && f->levels.piece_count == 0 && f->spent_ns < TURN_NS) {
+    if (!f->working && f->levels.piece_count[FLOW_LOOP] == 0 && f->spent_ns < TURN_NS) {
         t->work = work;
         t->piece.level = t->count->level;
         t->piece.queue = t->place.queue;
@@ -332,12 +332,12 @@ static void work(struct deferred *d)
 {
     struct flow *f = container_of(d, struct flow, work);
     struct flow_piece *p;
-    size_t left = f->levels.piece_count;
+    size_t left = f->levels.piece_count[FLOW_LOOP];
     f->turn = turn_of(f);
     f->spent_ns = 0;
-    while (left-- > 0 && f->spent_ns < TURN_NS && (p = flow_levels_next(&f->levels)) != NULL)
+    while (left-- > 0 && f->spent_ns < TURN_NS && (p = flow_levels_next(&f->levels, FLOW_LOOP)) != NULL)
         do_piece(f, container_of(p, struct flow_ticket, piece));
-    if (f->levels.piece_count > 0)
+    if (f->levels.piece_count[FLOW_LOOP] > 0)
         loop_defer(&f->api->env->loop, &f->work);
 }
 
@@ -374,6 +374,7 @@ struct flow *flow_new(struct apiserver *a, const struct flow_options *o)
     deferred_init(&f->dispatch, dispatch);
     deferred_init(&f->work, work);
     timer_init(&f->look, look);
+    flow_jobs_init(f);
     return f;
 }
 
@@ -387,8 +388,10 @@ void flow_free(struct flow *f)
 {
     if (f == NULL)
         return;
-    ASSERT(f->waiting == 0 && f->levels.piece_count == 0);
+    ASSERT(f->waiting == 0 && f->levels.piece_count[FLOW_LOOP] == 0);
+    ASSERT(f->jobs.busy == 0);
     loop_undefer(&f->api->env->loop, &f->work);
+    loop_undefer(&f->api->env->loop, &f->jobs.dispatch);
     for (size_t i = 0; i < f->schema_count; i++)
         flow_count_unref(f->counts[i]);
     for (size_t i = 0; i < f->levels.count; i++)

@@ -17,7 +17,8 @@ struct route;
 struct flow_options {
     bool unfair; /* no priority levels, only the two limits */
     unsigned reads_max,
-        mutations_max; /* in flight; with fairness their sum is the server's seats; FLOW_NO_LIMIT: no limit */
+        mutations_max;     /* in flight; with fairness their sum is the server's seats; FLOW_NO_LIMIT: no limit */
+    size_t job_weight_min; /* from which work waits for a worker */
 };
 
 struct flow *flow_new(struct apiserver *a, const struct flow_options *o);
@@ -41,6 +42,10 @@ void flow_work(struct api_request *r, void (*work)(struct api_request *r));
 bool flow_cuts(const struct api_request *r);
 /* Charges the request for the time that sending these bytes will take. */
 void flow_sends(struct api_request *r, size_t bytes);
+
+/* jobs.c: the hooks of request/job.c. */
+bool flow_wants_job(struct api_request *r, size_t weight);
+void flow_queue_job(struct api_request *r, size_t weight);
 
 /* The UIDs of the request's FlowSchema and priority level, for response headers. NULL: it has none, or the object is
  * not stored yet. */

@@ -1,4 +1,4 @@
-/* Shared by flow.c (dispatch), config.c (configuration) and report.c (metrics and debug tables). */
+/* Shared by flow.c (dispatch), jobs.c (workers), config.c (configuration) and report.c (metrics and debug tables). */
 #ifndef APISERVER_FLOW_PARTS_H
 #define APISERVER_FLOW_PARTS_H
 
@@ -28,6 +28,16 @@ struct flow_count {
     struct flow_times waited, waited_in_vain, worked;
 };
 
+struct flow_jobs {
+    size_t busy;       /* workers */
+    struct list light; /* jobs that do not wait beyond this iteration */
+    size_t light_count;
+    struct deferred dispatch;
+    bool saturated;              /* the loop has used most of a core */
+    uint64_t sampled_ns, cpu_ns; /* when that was measured, and the loop's CPU time then */
+    struct metric *queued, *running, *completed;
+};
+
 struct flow {
     struct apiserver *api;
     struct flow_options options;
@@ -47,6 +57,7 @@ struct flow {
     uint64_t turn;     /* the event-loop iteration in which spent_ns was used */
     uint64_t spent_ns;
     bool working; /* a piece is running */
+    struct flow_jobs jobs;
 };
 
 /* A request's. */
@@ -57,10 +68,12 @@ struct flow_ticket {
     struct flow_piece piece;
     void (*go)(struct api_request *r);
     void (*work)(struct api_request *r);
+    uint64_t job_number;           /* of its jobs' pieces */
     uint64_t sent_bytes;           /* by the current piece */
     bool mutates, counted, begins; /* begins: counted in `beginning` */
 };
 
+void flow_jobs_init(struct flow *f);
 void flow_refresh(struct flow *f);           /* reloads levels and schemas if the caches changed */
 void flow_count_unref(struct flow_count *c); /* accepts NULL */
 void flow_dispatch_soon(struct flow *f);     /* seats may be free for waiting requests */

@@ -1,4 +1,4 @@
-/* Divides seats and event-loop time among priority levels. */
+/* Divides seats, event-loop time and worker time among priority levels. */
 #include "common/base.h"
 
 #include "apiserver/flow/levels.h"
@@ -11,7 +11,8 @@ struct flow_level *flow_level_new(struct slice name)
     struct flow_level *l = NEW(struct flow_level);
     l->name = mem_slice_dup(name);
     l->references = 1;
-    list_init(&l->pieces);
+    for (size_t i = 0; i < FLOW_RESOURCES; i++)
+        list_init(&l->use[i].pieces);
     flow_queues_init(&l->queues, &(struct flow_limits){.queues = 0});
     return l;
 }
@@ -26,7 +27,8 @@ void flow_level_unref(struct flow_level *level)
 {
     if (level == NULL || --level->references > 0)
         return;
-    ASSERT(list_empty(&level->pieces));
+    for (size_t i = 0; i < FLOW_RESOURCES; i++)
+        ASSERT(list_empty(&level->use[i].pieces));
     flow_queues_release(&level->queues);
     mem_free(level->name);
     mem_free(level->uid);
@@ -97,19 +99,20 @@ unsigned flow_level_width(const struct flow_level *level, size_t objects)
     return (unsigned)MIN(MAX((objects + FLOW_OBJECTS_OF_SEAT - 1) / FLOW_OBJECTS_OF_SEAT, (size_t)1), (size_t)most);
 }
 
-/* --- the time of the loop --- */
+/* --- the time of the loop and of the workers --- */
+
+static uint64_t *queue_time(const struct flow_piece *p) { return &p->level->queues.all[p->queue].time[p->resource]; }
 
 void flow_levels_await(struct flow_levels *all, struct flow_piece *p)
 {
-    struct flow_level *l = p->level;
-    struct flow_queue *queue = &l->queues.all[p->queue];
+    struct flow_use *use = &p->level->use[p->resource];
     ASSERT(list_empty(&p->link));
-    if (list_empty(&l->pieces))
-        l->time = MAX(l->time, all->time); /* idle time earns no credit */
-    queue->time = MAX(queue->time, l->queue_time);
+    if (list_empty(&use->pieces))
+        use->time = MAX(use->time, all->time[p->resource]); /* idle time earns no credit */
+    *queue_time(p) = MAX(*queue_time(p), use->queue_time);
     p->number = p->number == 0 ? ++all->requests : p->number;
-    list_push_back(&l->pieces, &p->link);
-    all->piece_count++;
+    list_push_back(&use->pieces, &p->link);
+    all->piece_count[p->resource]++;
 }
 
 void flow_levels_forget(struct flow_levels *all, struct flow_piece *p)
@@ -117,39 +120,45 @@ void flow_levels_forget(struct flow_levels *all, struct flow_piece *p)
     if (list_empty(&p->link))
         return;
     list_remove(&p->link);
-    all->piece_count--;
+    all->piece_count[p->resource]--;
 }
 
 /* The oldest request of the queue that has used the least time. Half a response is useless, so one is finished
  * before the next. */
-static struct flow_piece *piece_of(struct flow_level *l)
+static struct flow_piece *piece_of(struct flow_level *l, enum flow_resource resource)
 {
-    struct flow_piece *next = LIST_FIRST(&l->pieces, struct flow_piece, link);
+    struct flow_piece *next = LIST_FIRST(&l->use[resource].pieces, struct flow_piece, link);
     if (l->queues.limits.exempt)
         return next; /* exempt requests share one queue, which may be very long */
-    LIST_FOR_EACH(node, &l->pieces)
+    LIST_FOR_EACH(node, &l->use[resource].pieces)
     {
         struct flow_piece *p = container_of(node, struct flow_piece, link);
-        const uint64_t time = l->queues.all[p->queue].time, least = l->queues.all[next->queue].time;
-        if (time < least || (p->queue == next->queue && p->number < next->number))
+        if (*queue_time(p) < *queue_time(next) || (p->queue == next->queue && p->number < next->number))
             next = p;
     }
     return next;
 }
 
-struct flow_piece *flow_levels_next(struct flow_levels *all)
+struct flow_level *flow_levels_due(const struct flow_levels *all, enum flow_resource resource)
 {
     struct flow_level *next = NULL;
     for (size_t i = 0; i < all->count; i++) {
-        struct flow_level *l = all->list[i];
-        if (!list_empty(&l->pieces) && (next == NULL || l->time < next->time))
-            next = l;
+        const struct flow_use *use = &all->list[i]->use[resource];
+        if (!list_empty(&use->pieces) && (next == NULL || use->time < next->use[resource].time))
+            next = all->list[i];
     }
+    return next;
+}
+
+struct flow_piece *flow_levels_next(struct flow_levels *all, enum flow_resource resource)
+{
+    struct flow_level *next = flow_levels_due(all, resource);
     if (next == NULL)
         return NULL;
-    struct flow_piece *p = piece_of(next);
-    all->time = MAX(all->time, next->time);
-    next->queue_time = MAX(next->queue_time, next->queues.all[p->queue].time);
+    struct flow_use *use = &next->use[resource];
+    struct flow_piece *p = piece_of(next, resource);
+    all->time[resource] = MAX(all->time[resource], use->time);
+    use->queue_time = MAX(use->queue_time, *queue_time(p));
     flow_levels_forget(all, p);
     return p;
 }
@@ -159,6 +168,6 @@ void flow_levels_charge(struct flow_levels *all, const struct flow_piece *p, uin
 {
     struct flow_level *l = p->level;
     const uint64_t weight = MAX(l->queues.limits.exempt ? all->seats : l->nominal, 1u);
-    l->time += ns * TIME_SCALE / weight;
-    l->queues.all[p->queue].time += ns;
+    l->use[p->resource].time += ns * TIME_SCALE / weight;
+    *queue_time(p) += ns;
 }

@@ -1,10 +1,11 @@
-/* Divides two resources among the priority levels, for flow.c. Pure.
+/* Divides three resources among the priority levels, for flow.c. Pure.
  *
  * - Seats, which a request holds while it runs (Kubernetes' concurrency). A level can always use its nominal seats.
  *   Others may borrow the lendable seats that it leaves unused. When it needs them back it does not wait, so the server
  *   briefly exceeds its limit until the borrowers complete.
  * - Event-loop time. Long responses are built in pieces. The next piece belongs to the level that has used the least
- *   time for its shares, and within that level to the queue that has used the least. */
+ *   time for its shares, and within that level to the queue that has used the least.
+ * - The time of the worker threads, in the same way. A piece is then a job. */
 #ifndef APISERVER_FLOW_LEVELS_H
 #define APISERVER_FLOW_LEVELS_H
 
@@ -24,17 +25,19 @@ struct flow_level {
     int64_t borrowing_percent;             /* of the nominal seats; -1: no limit */
     unsigned nominal, lendable, borrowing; /* seats; borrowing: FLOW_NO_LIMIT */
     struct flow_queues queues;
-    struct list pieces;  /* struct flow_piece, waiting for the event loop */
-    uint64_t time;       /* virtual: nanoseconds of event-loop time, divided by its weight */
-    uint64_t queue_time; /* virtual: of the queue whose piece ran last */
+    struct flow_use {
+        struct list pieces;  /* struct flow_piece, waiting for the resource */
+        uint64_t time;       /* virtual: nanoseconds, divided by the level's weight */
+        uint64_t queue_time; /* virtual: of the queue whose piece ran last */
+    } use[FLOW_RESOURCES];
 };
 
 struct flow_levels {
     struct flow_level **list;
     size_t count;
-    unsigned seats; /* of the server */
-    uint64_t time;  /* virtual: of the level that ran last */
-    size_t piece_count;
+    unsigned seats;                /* of the server */
+    uint64_t time[FLOW_RESOURCES]; /* virtual: of the level that ran last */
+    size_t piece_count[FLOW_RESOURCES];
     uint64_t requests; /* total requests that had pieces */
 };
 
@@ -51,18 +54,21 @@ unsigned flow_levels_lent(const struct flow_levels *all);  /* seats that levels 
 /* The seats for a request that reads this many objects, limited to a part of the level's seats. */
 unsigned flow_level_width(const struct flow_level *level, size_t objects);
 
-/* A piece of work on the event loop, embedded in its request. The caller initialises `link`, and sets the request's
+/* A piece of work, embedded in its request. The caller initialises `link`, and sets the request's
  * level and queue. */
 struct flow_piece {
     struct list link;
     struct flow_level *level;
     unsigned queue;
+    enum flow_resource resource;
     uint64_t number; /* the start order of its request; 0: not assigned yet */
 };
 void flow_levels_await(struct flow_levels *all, struct flow_piece *p);
 void flow_levels_forget(struct flow_levels *all, struct flow_piece *p); /* does nothing if it is not waiting */
+/* The level of the next piece; NULL: none is waiting. */
+struct flow_level *flow_levels_due(const struct flow_levels *all, enum flow_resource resource);
 /* Removes and returns the next piece to run; NULL: none is waiting. */
-struct flow_piece *flow_levels_next(struct flow_levels *all);
+struct flow_piece *flow_levels_next(struct flow_levels *all, enum flow_resource resource);
 /* Charges the time that a piece took, whether it waited or not. */
 void flow_levels_charge(struct flow_levels *all, const struct flow_piece *p, uint64_t ns);
 

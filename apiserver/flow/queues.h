@@ -19,18 +19,21 @@
 #define FLOW_WAIT_MS 15000 /* a request that waits longer is rejected */
 #define FLOW_SEAT_MS 60000 /* a longer request, as of a slow reader, continues without seats */
 
+/* What levels and queues share besides seats: the time of the event loop, and that of the worker threads. */
+enum flow_resource { FLOW_LOOP, FLOW_WORKERS, FLOW_RESOURCES };
+
 struct flow_limits {
     bool exempt;                   /* nobody waits */
     unsigned queues, hand, length; /* queues 0: a request that finds no seat is rejected */
 };
 
 struct flow_queue {
-    struct list waiting; /* of struct flow_place, the oldest first */
-    unsigned length;     /* of that list */
-    unsigned seats;      /* in use and waited for */
-    unsigned busy;       /* requests that have seats */
-    uint64_t had;        /* virtual time: seat-milliseconds */
-    uint64_t time;       /* virtual time of the loop, nanoseconds: levels.c */
+    struct list waiting;           /* of struct flow_place, the oldest first */
+    unsigned length;               /* of that list */
+    unsigned seats;                /* in use and waited for */
+    unsigned busy;                 /* requests that have seats */
+    uint64_t had;                  /* virtual time: seat-milliseconds */
+    uint64_t time[FLOW_RESOURCES]; /* virtual, in nanoseconds: levels.c */
 };
 
 /* A request's state in its level. Embedded by the caller; zero-initialised means not in the level. */

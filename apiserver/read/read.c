@@ -74,17 +74,10 @@ static void get_cached(struct api_request *r, int status)
     struct buf key = {0};
     cache_key(r, &key);
     struct cached *o = status == 0 ? watch_cache_get(request_cache(r), buf_slice(&key)) : NULL;
-    if (o == NULL) {
+    if (o == NULL)
         get_from_store(r); /* the store knows better, also about what is not there */
-    } else if (r->accept.format == EVENT_JSON) {
-        request_answer_bytes(r, 200, o->json);
-    } else {
-        struct buf out = {0};
-        format_object(r->route.kind, r->accept.format, bytes_slice(o->json), clock_wall_ms(&r->api->env->clock), true,
-                      &out);
-        request_answer(r, 200, "application/json", buf_slice(&out));
-        buf_release(&out);
-    }
+    else
+        request_answer_cached(r, o->json);
     buf_release(&key);
 }
 
@@ -173,36 +166,6 @@ static void list_head(struct api_request *r, struct buf *out)
     buf_append_str(out, is_table(r) ? ",\"rows\":[" : ",\"items\":[");
 }
 
-static void list_item(struct api_request *r, const struct cached *o, struct buf *out)
-{
-    struct bytes *json = cached_json(o);
-    if (is_table(r))
-        format_row(r->route.kind, r->accept.format, bytes_slice(json), clock_wall_ms(&r->api->env->clock), out);
-    else
-        format_object(r->route.kind, r->accept.format, bytes_slice(json), 0, false, out);
-    bytes_unref(json);
-}
-
-/* Fills one piece with what is left; true when the list is through. */
-static bool list_piece(struct api_request *r, struct buf *out)
-{
-    struct list_stream *l = r->list;
-    if (!l->headed)
-        list_head(r, out);
-    l->headed = true;
-    while (l->next < l->count && out->size < RESPONSE_CHUNK_BYTES) {
-        struct cached *o = l->objects[l->next++];
-        if (l->written++ > 0)
-            buf_append_char(out, ',');
-        list_item(r, o, out);
-        cached_unref(o);
-    }
-    if (l->next < l->count || l->more)
-        return false;
-    buf_append_str(out, "]}\n");
-    return true;
-}
-
 static void list_exact_more(struct api_request *r);
 
 /* Is it more than fits into one piece? */
@@ -224,7 +187,7 @@ static void list_begin(struct api_request *r)
         l->is_plain = true;
         l->headed = true;
         list_head(r, &head);
-        request_write(r, buf_slice(&head), false);
+        request_write(r, buf_slice(&head));
     }
     buf_release(&head);
 }
@@ -262,23 +225,6 @@ static bool write_plain(struct api_request *r)
     return l->next == l->count;
 }
 
-static void list_send_encoded(struct api_request *r)
-{
-    struct list_stream *l = r->list;
-    while (r->x != NULL && l->sent < l->piece_count && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
-        struct buf piece = l->pieces[l->sent++];
-        const bool last = l->sent == l->piece_count;
-        request_write(r, buf_slice(&piece), last);
-        buf_release(&piece);
-        if (last) {
-            request_end_stream(r, true);
-        } else if (flow_cuts(r) && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
-            flow_work(r, list_send_encoded);
-            return;
-        }
-    }
-}
-
 static void list_finish_encoded(struct api_request *r)
 {
     struct list_stream *l = r->list;
@@ -293,76 +239,144 @@ static void list_finish_encoded(struct api_request *r)
     } else {
         l->begun = true;
         request_begin_long(r, PROTOBUF_TYPE);
-        request_write(r, buf_slice(&head), false);
-        list_send_encoded(r);
+        request_encode(r, &head, false);
+        request_write(r, buf_slice(&head));
     }
     buf_release(&empty);
     buf_release(&head);
 }
 
-/* A protobuf message begins with its length, so the list is encoded piece by piece and sent when it is complete. */
-static void list_encode(struct api_request *r)
+/* Some RESPONSE_CHUNK_BYTES of a list, which a job may format and compress. A protobuf message begins with its length, so
+ * such a list is first collected piece by piece, and then streamed. */
+struct piece {
+    struct bytes **objects;
+    size_t count, capacity, bytes;
+    bool follows; /* other objects came before */
+    bool streams, last;
+    int64_t now_ms;
+    struct buf out;
+};
+
+static struct piece *piece_take(struct api_request *r)
 {
     struct list_stream *l = r->list;
-    while (l->next < l->count) {
-        struct buf piece = {0};
-        while (l->next < l->count && piece.size < RESPONSE_CHUNK_BYTES) {
-            struct cached *o = l->objects[l->next++];
-            struct bytes *json = cached_json(o);
-            protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, bytes_slice(json), &piece);
-            bytes_unref(json);
-            cached_unref(o);
-        }
-        ARRAY_GROW(l->pieces, l->piece_count, l->piece_capacity, 4);
-        l->pieces[l->piece_count++] = piece;
-        l->encoded_bytes += piece.size;
-        if (flow_cuts(r))
-            break;
+    struct piece *p = NEW(struct piece);
+    *p = (struct piece){.follows = l->written > 0, .streams = l->begun, .now_ms = clock_wall_ms(&r->api->env->clock)};
+    if (r->accept.protobuf && l->begun) {
+        p->out = l->pieces[l->sent++];
+        p->last = l->sent == l->piece_count;
+        return p;
     }
-    if (l->next < l->count)
-        flow_work(r, list_encode);
-    else if (l->more)
-        list_exact_more(r);
-    else
-        list_finish_encoded(r);
+    if (!l->headed && !r->accept.protobuf)
+        list_head(r, &p->out);
+    l->headed = true;
+    while (l->next < l->count && p->bytes < RESPONSE_CHUNK_BYTES) {
+        struct cached *o = l->objects[l->next++];
+        ARRAY_GROW(p->objects, p->count, p->capacity, 16);
+        p->objects[p->count++] = cached_json(o);
+        p->bytes += o->json_size;
+        cached_unref(o);
+    }
+    l->written += p->count;
+    p->last = l->next == l->count && !l->more;
+    return p;
+}
+
+static size_t piece_weight(const struct api_request *r, const struct piece *p)
+{
+    const bool parses = r->accept.protobuf || r->accept.format != EVENT_JSON;
+    return r->list->is_plain ? 0 : (parses ? p->bytes / 4 : 0) + request_encoding_weight(r, p->bytes + p->out.size);
+}
+
+static void piece_make(struct api_request *r, void *data)
+{
+    struct piece *p = data;
+    for (size_t i = 0; i < p->count; i++) {
+        const struct slice json = bytes_slice(p->objects[i]);
+        if (!r->accept.protobuf && (i > 0 || p->follows))
+            buf_append_char(&p->out, ',');
+        if (r->accept.protobuf)
+            protobuf_list_item(r->route.kind, r->accept.format == EVENT_PARTIAL, json, &p->out);
+        else if (is_table(r))
+            format_row(r->route.kind, r->accept.format, json, p->now_ms, &p->out);
+        else
+            format_object(r->route.kind, r->accept.format, json, 0, false, &p->out);
+    }
+    if (p->last && !r->accept.protobuf)
+        buf_append_str(&p->out, "]}\n");
+    if (p->streams)
+        request_encode(r, &p->out, p->last);
+}
+
+static void piece_deliver(struct api_request *r, struct piece *p)
+{
+    struct list_stream *l = r->list;
+    if (p->streams) {
+        request_write(r, buf_slice(&p->out));
+        if (p->last)
+            request_end_stream(r, true);
+    } else if (r->accept.protobuf) {
+        ARRAY_GROW(l->pieces, l->piece_count, l->piece_capacity, 4);
+        l->pieces[l->piece_count++] = p->out;
+        l->encoded_bytes += p->out.size;
+        p->out = (struct buf){0};
+        if (p->last)
+            list_finish_encoded(r);
+    } else {
+        ASSERT(p->last); /* list_is_long */
+        request_answer(r, 200, "application/json", buf_slice(&p->out));
+    }
+}
+
+static void piece_free(void *data)
+{
+    struct piece *p = data;
+    for (size_t i = 0; i < p->count; i++)
+        bytes_unref(p->objects[i]);
+    mem_free(p->objects);
+    buf_release(&p->out);
+    mem_free(p);
+}
+
+static bool client_takes_more(const struct api_request *r) { return r->x != NULL && r->x->pending_bytes < STREAM_WINDOW_BYTES; }
+
+static void list_pump(struct api_request *r);
+
+static void piece_done(struct api_request *r, void *data)
+{
+    piece_deliver(r, data);
+    if (client_takes_more(r))
+        flow_work(r, list_pump);
 }
 
 /* As much as the client's window takes; where others want the loop, too, one piece, and the next when it is our turn again. */
 static void list_pump(struct api_request *r)
 {
-    struct buf piece = {0};
+    static const struct job_ops ops = {.run = piece_make, .done = piece_done, .release = piece_free};
     struct list_stream *l = r->list;
-    bool last = false;
-    if (r->accept.protobuf) {
-        (l->begun ? list_send_encoded : list_encode)(r);
-        return;
-    }
-    if (!l->begun && list_is_long(l))
+    if (r->x != NULL && !r->accept.protobuf && !l->begun && list_is_long(l))
         list_begin(r);
-    while (r->x != NULL && !last && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
+    while (client_takes_more(r)) {
         if (l->next == l->count && l->more) {
             list_exact_more(r);
-            break;
+            return;
         }
         if (l->is_plain && !write_plain(r))
-            break;
-        buf_reset(&piece);
-        last = list_piece(r, &piece);
-        if (!l->begun && last) {
-            request_answer(r, 200, "application/json", buf_slice(&piece));
-            break;
+            return;
+        struct piece *p = piece_take(r);
+        const size_t weight = piece_weight(r, p);
+        if (request_wants_job(r, weight)) {
+            request_lend(r, &ops, p, weight);
+            return;
         }
-        if (!l->begun) /* rows of a Table may be longer than their objects */
-            list_begin(r);
-        request_write(r, buf_slice(&piece), last);
-        if (last)
-            request_end_stream(r, true);
-        else if (flow_cuts(r) && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
+        piece_make(r, p);
+        piece_deliver(r, p);
+        piece_free(p);
+        if (flow_cuts(r) && client_takes_more(r)) {
             flow_work(r, list_pump);
-            break;
+            return;
         }
     }
-    buf_release(&piece);
 }
 
 static void list_drained(struct http_exchange *x)

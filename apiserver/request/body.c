@@ -7,7 +7,7 @@
 
 struct slice request_content_type(const struct api_request *r)
 {
-    struct slice rest = http_header_get(r->x->request.headers, r->x->request.header_count, "Content-Type");
+    struct slice rest = http_header_get(request_http(r)->headers, request_http(r)->header_count, "Content-Type");
     struct slice type = slice_cut(&rest, ';');
     while (type.size > 0 && type.data[type.size - 1] == ' ')
         type.size--;
@@ -33,7 +33,7 @@ static void body_summary(struct slice body, struct buf *out)
 static int fail_unrecognized(struct api_request *r, const char *name, const char *before, const char *why)
 {
     struct buf summary = {0};
-    body_summary(r->x->request.body, &summary);
+    body_summary(request_http(r)->body, &summary);
     int code = failure_set(&r->failure, ERR_BAD_REQUEST,
                            "the object provided is unrecognized (must be of type %s): %s%s (%s)", name, before, why,
                            summary.data);
@@ -95,7 +95,7 @@ static int parse_protobuf(struct api_request *r, const struct type *t, struct js
 {
     struct proto_envelope e;
     struct err why;
-    if (proto_open(r->x->request.body, &e, &why) != 0 || proto_decode(r->doc, t, e.raw, ret, &why) != 0)
+    if (proto_open(request_http(r)->body, &e, &why) != 0 || proto_decode(r->doc, t, e.raw, ret, &why) != 0)
         return fail_unrecognized(r, t->name, "", why.message);
     if (e.kind.size > 0)
         json_set_string(r->doc, *ret, "kind", e.kind);
@@ -108,7 +108,7 @@ static int parse_yaml(struct api_request *r, const struct type *t, struct json *
 {
     struct buf text = {0};
     struct err why;
-    int code = yaml_to_json(r->x->request.body, &text, &why);
+    int code = yaml_to_json(request_http(r)->body, &text, &why);
     if (code == 0)
         code = json_parse(r->doc, buf_slice(&text), ret, &why);
     if (code == 0 && json_type(*ret) == JSON_NULL) /* an empty document */
@@ -120,7 +120,7 @@ static int parse_yaml(struct api_request *r, const struct type *t, struct json *
 int request_body_tree(struct api_request *r, const struct type *t, struct json **ret)
 {
     struct err why;
-    const struct http_request *q = &r->x->request;
+    const struct http_request *q = request_http(r);
     struct slice type = request_content_type(r);
     if (t->rules != NULL && slice_is(type, "application/vnd.kubernetes.protobuf")) /* a schema has no field numbers */
         return failure_set(&r->failure, ERR_MEDIA_TYPE,

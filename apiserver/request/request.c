@@ -39,9 +39,11 @@ void request_set_kind(struct api_request *r, const struct kind *k)
 
 void request_settle(struct api_request *r)
 {
-    r->api->hooks->release_seats(r);
     watch_cache_wait_cancel(&r->wait);
     list_remove(&r->answer_wait.link);
+    if (r->job != NULL)
+        return;
+    r->api->hooks->release_seats(r);
     if (r->x == NULL && r->ops == 0)
         loop_defer(&r->api->env->loop, &r->over);
 }
@@ -50,7 +52,7 @@ bool request_query(const struct api_request *r, const char *name, struct buf *ou
 {
     struct buf scratch = {0};
     struct slice value;
-    bool found = http_query_get(r->x->request.query, name, &scratch, &value);
+    bool found = http_query_get(request_http(r)->query, name, &scratch, &value);
     buf_reset(out);
     buf_append(out, "", 0);
     if (found)

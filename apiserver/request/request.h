@@ -10,6 +10,7 @@
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/request/asked.h"
 #include "apiserver/request/browser_token.h"
+#include "apiserver/request/job.h"
 #include "apiserver/request/pretty.h"
 #include "apiserver/request/response.h"
 #include "apiserver/request/route.h"
@@ -45,7 +46,9 @@ struct metadata_stream;
 
 struct api_request {
     struct apiserver *api;
-    struct http_exchange *x; /* NULL: answered, or the client left */
+    struct http_exchange *x; /* NULL: answered, or the client left, or a job has the request */
+    struct job *job;         /* job.h; NULL: none */
+    struct http_request *detached; /* request_detach; NULL: not yet */
     struct list link;
     struct route route;
     struct registry_entry *entry; /* of route.kind; NULL: there is none */
@@ -122,7 +125,7 @@ int request_query_watch_timeout(struct api_request *r, uint64_t *ret_ms);
 int request_query_revision(struct api_request *r, bool watch, int64_t *ret);
 
 /* Leaves flow control and cancels the waits. Once the response is complete and no call is in flight, the request is freed in
- * the next event-loop iteration, so the caller may still read it. */
+ * the next event-loop iteration, so the caller may still read it. While a job has the request, it only cancels the waits. */
 void request_settle(struct api_request *r);
 /* Something else is over for which r->ops was raised, so that the request stayed. */
 void request_let_go(struct api_request *r);

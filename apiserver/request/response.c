@@ -1,7 +1,6 @@
 /* Builds the headers and the body of a response, and hands it to the exchange. */
 #include "common/base.h"
 
-#include "apiserver/fields/convert.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/gzip.h"
@@ -152,44 +151,110 @@ static bool wants_pretty(const struct api_request *r, const char *content_type)
     return wanted && slice_has_prefix(slice_str(content_type), SLICE("application/json"));
 }
 
-static void response(struct api_request *r, int status, const char *content_type, struct slice body,
-                     struct bytes *shared)
+/* What happens to a whole body. */
+struct encoding {
+    bool protobuf, pretty, gzip;
+};
+
+/* Clears in `e` what does not apply after all. The result is `body`, or is in `out`. */
+static struct slice encode(struct encoding *e, struct slice body, struct buf *out)
 {
-    struct headers h = {.count = 0};
-    if (r->x == NULL)
-        return;
-    counts_responded(r, status);
-    r->api->hooks->responded(r, status, body);
-    struct buf small = {0}, changed = {0};
-    if (r->accept.protobuf && strcmp(content_type, "application/json") == 0 && protobuf_response(body, &changed)) {
-        content_type = PROTOBUF_TYPE;
-        body = buf_slice(&changed);
-        shared = NULL;
-    } else if (wants_pretty(r, content_type)) {
-        pretty_write(&(struct pretty){.depth = 0}, body, &changed);
-        body = buf_slice(&changed);
-        shared = NULL;
-    }
-    h.gzip = body.size >= GZIP_BYTES_MIN && takes_gzip(r);
-    if (h.gzip) {
-        struct gzip *g = gzip_new();
-        gzip_write(g, body, true, &small);
-        gzip_free(g);
-        body = buf_slice(&small);
-        shared = NULL;
-    }
-    headers_make(r, content_type, &h);
+    e->protobuf = e->protobuf && protobuf_response(body, out);
+    if (!e->protobuf && e->pretty)
+        pretty_write(&(struct pretty){.depth = 0}, body, out);
+    if (e->protobuf || e->pretty)
+        body = buf_slice(out);
+    e->gzip = e->gzip && body.size >= GZIP_BYTES_MIN;
+    if (!e->gzip)
+        return body;
+    struct buf small = {0};
+    struct gzip *g = gzip_new();
+    gzip_write(g, body, true, &small);
+    gzip_free(g);
+    buf_release(out);
+    *out = small;
+    return buf_slice(out);
+}
+
+static size_t weight_of(const struct encoding *e, size_t bytes)
+{
+    return (e->protobuf ? bytes / 4 : 0) + (e->pretty ? bytes / 4 : 0) +
+           (e->gzip && bytes >= GZIP_BYTES_MIN ? bytes / 2 : 0);
+}
+
+static void send_whole(struct api_request *r, int status, const char *content_type, const struct encoding *e,
+                       struct slice body, struct bytes *shared)
+{
+    struct headers h = {.count = 0, .gzip = e->gzip};
+    headers_make(r, e->protobuf ? PROTOBUF_TYPE : content_type, &h);
     if (r->failure.retry_after_seconds > 0) {
         (void)snprintf(h.retry, sizeof h.retry, "%d", r->failure.retry_after_seconds); /* fits */
         header_add(&h, "Retry-After", slice_str(h.retry));
     }
     struct http_exchange *x = r->x;
     r->x = NULL;
-    http_respond(x, status, h.list, h.count, body, shared);
+    http_respond(x, status, h.list, h.count, body, e->protobuf || e->pretty || e->gzip ? NULL : shared);
     headers_release(&h);
-    buf_release(&small);
-    buf_release(&changed);
     request_settle(r);
+}
+
+/* A response that a job encodes. */
+struct reply {
+    int status;
+    char *content_type;
+    struct encoding encoding;
+    struct bytes *body;
+    struct buf out;
+    struct slice encoded;
+};
+
+static void reply_encode(struct api_request *r, void *data)
+{
+    struct reply *p = data;
+    (void)r;
+    p->encoded = encode(&p->encoding, bytes_slice(p->body), &p->out);
+}
+
+static void reply_send(struct api_request *r, void *data)
+{
+    const struct reply *p = data;
+    send_whole(r, p->status, p->content_type, &p->encoding, p->encoded, p->body);
+}
+
+static void reply_free(void *data)
+{
+    struct reply *p = data;
+    mem_free(p->content_type);
+    bytes_unref(p->body);
+    buf_release(&p->out);
+    mem_free(p);
+}
+
+static void response(struct api_request *r, int status, const char *content_type, struct slice body,
+                     struct bytes *shared)
+{
+    static const struct job_ops ops = {.run = reply_encode, .done = reply_send, .release = reply_free};
+    if (r->x == NULL)
+        return;
+    counts_responded(r, status);
+    r->api->hooks->responded(r, status, body);
+    struct encoding e = {.protobuf = r->accept.protobuf && strcmp(content_type, "application/json") == 0,
+                         .pretty = wants_pretty(r, content_type),
+                         .gzip = takes_gzip(r)};
+    const size_t weight = weight_of(&e, body.size);
+    if (r->cache.location == NULL && request_wants_job(r, weight)) { /* a location is only borrowed */
+        struct reply *p = NEW(struct reply);
+        *p = (struct reply){.status = status,
+                            .content_type = mem_strdup(content_type),
+                            .encoding = e,
+                            .body = shared != NULL ? bytes_ref(shared) : bytes_new(body)};
+        request_lend(r, &ops, p, weight);
+        return;
+    }
+    struct buf out = {0};
+    body = encode(&e, body, &out);
+    send_whole(r, status, content_type, &e, body, shared);
+    buf_release(&out);
 }
 
 void request_answer(struct api_request *r, int status, const char *content_type, struct slice body)
@@ -307,60 +372,6 @@ void request_fail_too_new(struct api_request *r, int64_t wanted, int64_t have)
     request_fail(r);
 }
 
-/* `stored` is in the version of `k`. */
-static void respond_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
-                           int64_t revision);
-
-static void respond_converted(struct api_request *r, const struct kv *objects, size_t count)
-{
-    ASSERT(count == 1);
-    respond_object(r, r->converted_status, r->route.kind, objects->value, objects->mod_revision);
-}
-
-void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
-                           int64_t revision)
-{
-    struct buf own = {0};
-    struct err why;
-    if (convert_needs_webhook(k, stored)) {
-        ASSERT(k == r->route.kind);
-        r->converted_status = status;
-        request_convert(r, &(struct kv){.value = stored, .mod_revision = revision}, 1, respond_converted);
-    } else if (!convert_reads(k)) {
-        respond_object(r, status, k, stored, revision);
-    } else if (convert_bytes(k, stored, &own, &why) == 0) {
-        respond_object(r, status, k, buf_slice(&own), revision);
-    } else {
-        failure_from(&r->failure, &why);
-        request_fail(r);
-    }
-    buf_release(&own);
-}
-
-static void respond_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
-                           int64_t revision)
-{
-    struct buf json = {0}, out = {0};
-    struct err why;
-    int code = 0;
-    if (revision == 0)
-        buf_append_slice(&json, stored); /* a dry run's new object has none */
-    if (code == 0 && revision != 0)
-        code = splice_revision(stored, revision, &json, &why);
-    if (code != 0) {
-        failure_from(&r->failure, &why);
-        request_fail(r);
-    } else {
-        struct buf *shown = r->accept.format == EVENT_JSON ? &json : &out;
-        if (shown == &out)
-            format_object(k, r->accept.format, buf_slice(&json), clock_wall_ms(&r->api->env->clock), true, &out);
-        buf_append_char(shown, '\n');
-        request_answer(r, status, "application/json", buf_slice(shown));
-    }
-    buf_release(&json);
-    buf_release(&out);
-}
-
 void request_begin_stream(struct api_request *r, const char *content_type)
 {
     struct headers h = {.count = 0, .gzip = r->gzip != NULL};
@@ -390,25 +401,49 @@ void request_begin_long(struct api_request *r, const char *content_type)
     request_begin_stream(r, content_type);
 }
 
-void request_write(struct api_request *r, struct slice piece, bool last)
+size_t request_encoding_weight(const struct api_request *r, size_t bytes)
+{
+    return (r->pretty != NULL ? bytes / 4 : 0) + (r->gzip != NULL ? bytes / 2 : 0);
+}
+
+static void replace(struct buf *b, struct buf by)
+{
+    buf_release(b);
+    *b = by;
+}
+
+void request_encode(struct api_request *r, struct buf *piece, bool last)
 {
     struct buf small = {0}, pretty = {0};
     if (r->pretty != NULL) {
-        pretty_write(r->pretty, piece, &pretty);
-        piece = buf_slice(&pretty);
+        pretty_write(r->pretty, buf_slice(piece), &pretty);
+        replace(piece, pretty);
     }
     if (r->gzip != NULL) {
-        gzip_write(r->gzip, piece, last, &small);
-        piece = buf_slice(&small);
+        gzip_write(r->gzip, buf_slice(piece), last, &small);
+        replace(piece, small);
     }
-    r->api->hooks->stream_wrote(r, piece.size);
-    if (piece.size > 0) {
-        struct bytes *chunk = bytes_new(piece);
+}
+
+void request_write(struct api_request *r, struct slice encoded)
+{
+    r->api->hooks->stream_wrote(r, encoded.size);
+    if (encoded.size > 0) {
+        struct bytes *chunk = bytes_new(encoded);
         http_write(r->x, chunk);
         bytes_unref(chunk);
     }
-    buf_release(&pretty);
-    buf_release(&small);
+}
+
+void request_abort(struct api_request *r)
+{
+    if (r->x == NULL)
+        return;
+    failure_release(&r->failure);
+    if (r->streaming)
+        request_end_stream(r, false);
+    else
+        request_fail_with(r, ERR_UNAVAILABLE, "the apiserver is shutting down");
 }
 
 void request_end_stream(struct api_request *r, bool clean)
@@ -458,7 +493,7 @@ void request_fail_crowded(struct api_request *r, enum limit which)
 
 bool request_decides_again(struct api_request *r)
 {
-    if (r->x == NULL || r->api->closing || r->asked.missing == NULL)
+    if (r->x == NULL || r->api->closing || r->asked.missing == NULL || r->asked.missing->here)
         return false;
     failure_release(&r->failure);
     r->answer_wait.done = r->api->hooks->restart;

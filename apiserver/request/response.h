@@ -10,15 +10,18 @@
 struct api_request;
 struct store_call;
 
-/* Each of these completes the response. */
+/* Each of these completes the response. A job may still encode a large one. */
 void request_answer(struct api_request *r, int status, const char *content_type, struct slice body);
 void request_answer_bytes(struct api_request *r, int status, struct bytes *json);
 /* 200 with an entity tag made of `hash`, or 304 if the client has that tag. */
 void request_answer_tagged(struct api_request *r, const char *content_type, struct slice body, uint64_t hash);
-/* `stored` has no resourceVersion. It is sent in the version of `k` and in the requested format. */
+/* respond_object.c. `stored` has no resourceVersion. It is sent in the version of `k` and in the requested format. */
 void request_answer_object(struct api_request *r, int status, const struct kind *k, struct slice stored,
                            int64_t revision);
-void request_fail(struct api_request *r); /* from r->failure */
+/* The same for an object as the cache of the route's kind has it. */
+void request_answer_cached(struct api_request *r, struct bytes *json);
+void request_abort(struct api_request *r); /* the server is closing; also of a stream */
+void request_fail(struct api_request *r);  /* from r->failure */
 int request_fail_with(struct api_request *r, int code, const char *format, ...) PRINTF_ARGS(3, 4);
 /* 429. Nothing was done, so the client may repeat the request in a second. */
 void request_fail_crowded(struct api_request *r, enum limit which);
@@ -46,9 +49,12 @@ void request_convert(struct api_request *r, const struct kv *stored, size_t coun
 void request_begin_stream(struct api_request *r, const char *content_type);
 /* Relays another server's status and headers unchanged. */
 void request_begin_relay(struct api_request *r, int status, const struct http_header *headers, size_t n);
-/* A long response, which is compressed if the client accepts that. Its body is written with request_write. */
+/* A long response, which is compressed if the client accepts that. Each piece of its body passes request_encode,
+ * which a job may call, and then request_write. */
 void request_begin_long(struct api_request *r, const char *content_type);
-void request_write(struct api_request *r, struct slice piece, bool last);
+size_t request_encoding_weight(const struct api_request *r, size_t bytes);
+void request_encode(struct api_request *r, struct buf *piece, bool last);
+void request_write(struct api_request *r, struct slice encoded);
 void request_end_stream(struct api_request *r, bool clean);
 
 /* As http_upgrade. On success the request is complete, and the tunnel owns the connection. */

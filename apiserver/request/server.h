@@ -11,6 +11,7 @@
 #include "common/closing.h"
 #include "common/env/env.h"
 #include "common/env/http.h"
+#include "common/env/loop_calls.h"
 #include "common/fair_share.h"
 #include "common/mem.h"
 #include "common/metrics.h"
@@ -35,6 +36,8 @@ struct api_hooks {
     void (*stream_began)(struct api_request *r, int status);
     void (*stream_wrote)(struct api_request *r, size_t bytes);
     void (*release_seats)(struct api_request *r); /* may be repeated */
+    bool (*wants_job)(struct api_request *r, size_t weight);
+    void (*queue_job)(struct api_request *r, size_t weight);
     /* Authenticates and authorizes a request again, after the webhook response that it lacked has arrived. */
     void (*restart)(struct answer_wait *w);
 
@@ -50,6 +53,7 @@ struct api_metrics {
 
 struct apiserver {
     struct env *env;
+    struct loop_calls calls;
     const struct api_hooks *hooks;
     struct store_client *store;
     struct tls *kubelet_tls, *store_tls;
@@ -78,7 +82,7 @@ struct apiserver {
     struct list conversions;      /* conversion webhook calls in flight */
     struct list metadata_streams; /* read/metadata.c */
     struct converter converter;
-    struct expressions *expressions;
+    struct snapshot *snapshot; /* write/snapshot.h; NULL: no write has needed one */
     size_t request_count;
     struct metrics *metrics;
     struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */

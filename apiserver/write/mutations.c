@@ -6,12 +6,13 @@
 #include "apiserver/verbs/admission/policy_binding.h"
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
+#include "apiserver/write/snapshot.h"
 
 /* Policies and their bindings are exempt, so that a broken one can be repaired. Reviews are exempt as in Kubernetes. */
 bool mutations_possible(const struct api_request *r)
 {
     const struct kind *k = r->route.kind;
-    return watch_cache_count(r->api->caches[kinds_index(&kind_mutatingadmissionpolicybinding)]) > 0 &&
+    return snapshot_of(view_snapshot(r), &kind_mutatingadmissionpolicybinding)->count > 0 &&
            r->write->result.draft != NULL && r->write->unstored != k && k != &kind_mutatingadmissionpolicy &&
            k != &kind_mutatingadmissionpolicybinding && k != &kind_validatingadmissionpolicy &&
            k != &kind_validatingadmissionpolicybinding &&

@@ -166,9 +166,12 @@ static void token_admit(struct api_request *r)
 
 static void token_again(struct api_request *r, int status)
 {
-    if (status != 0)
+    if (status != 0) {
         request_fail_wait(r, status);
-    else if (node_restriction_token(r, unstored_object(r)) != 0)
+        return;
+    }
+    view_refresh(r);
+    if (node_restriction_token(r, unstored_object(r)) != 0)
         request_fail(r);
     else
         token_admit(r);

@@ -1,8 +1,10 @@
 /* Calls admission webhooks as stages of a write: mutating ones in sequence, validating ones in parallel. Mutating
  * policies (mutations.h) come first in that sequence.
  *
- *   list ──▶ call ──response──▶ next call … ──last──▶ done
- *              └──denied, or failed with failurePolicy Fail──▶ the request fails
+ *   decide ──some are due──▶ call ──responses──▶ decide … ──none is due──▶ done
+ *                              └──denied, or failed with failurePolicy Fail──▶ the request fails
+ *
+ * `decide` is pure, so a job may run it.
  *
  * A webhook with reinvocationPolicy IfNeeded is called once more if a later one has changed the object. A custom
  * resource that a webhook has patched stays in that webhook's version until another one is needed, as in Kubernetes. */
@@ -17,6 +19,7 @@
 #include "apiserver/verbs/admission/webhook.h"
 #include "apiserver/write/admission_config.h"
 #include "apiserver/write/mutations.h"
+#include "apiserver/write/snapshot.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
@@ -33,11 +36,21 @@ struct hook {
     size_t seen; /* the object's change count after its response */
 };
 
+/* A webhook that is to be called next. */
+struct due {
+    struct hook *hook;
+    const struct kind *as;
+    struct review review; /* in that version */
+};
+
 struct hooks {
     bool mutating, reinvoking;
     struct mutations made;
     struct hook *list;
     size_t count, next, pending;
+    struct due *due;
+    size_t due_count, due_capacity;
+    const struct json *patch; /* of the mutating webhook due[0], not applied yet; NULL: none */
 };
 
 /* One call in flight. It may outlive the client's connection. */
@@ -46,7 +59,6 @@ struct hook_call {
     struct list link; /* of api->hook_calls */
     struct api_request *request;
     struct hook *hook;
-    const struct kind *as;
     char uid[UUID_TEXT_SIZE];
     struct webhook_server server;
     struct buf body;
@@ -104,7 +116,7 @@ static int take_patch(struct api_request *r, struct hook *h, const struct kind *
 }
 
 /* Returns 0, or the error that rejects the request. */
-static int take_response(struct api_request *r, struct hook *h, const struct kind *as, const struct webhook_response *a)
+static int take_response(struct api_request *r, struct hook *h, const struct webhook_response *a)
 {
     struct write *w = r->write;
     const struct remarks remarks = audit_remarks(r);
@@ -121,7 +133,7 @@ static int take_response(struct api_request *r, struct hook *h, const struct kin
     if (!a->allowed)
         return webhook_refuses(name_of(h), a, &r->failure);
     if (a->patch != NULL && w->hooks->mutating && w->result.draft != NULL && r->failure.code == 0)
-        return take_patch(r, h, as, a->patch);
+        w->hooks->patch = a->patch;
     return 0;
 }
 
@@ -147,7 +159,7 @@ static void responded(struct http_call *http, int status, const struct err *why)
                                                  &bad)) != 0)
             buf_append_str(&text, bad.message);
         if (status == 0)
-            (void)take_response(r, c->hook, c->as, &a); /* a denial is recorded in r->failure */
+            (void)take_response(r, c->hook, &a); /* a denial is recorded in r->failure */
         else
             note_failure(r, c->hook, text.data);
         buf_release(&text);
@@ -169,8 +181,8 @@ static struct webhook_users *users_of(const struct api_request *r)
     return c == NULL ? NULL : r->write->hooks->mutating ? c->mutating : c->validating;
 }
 
-/* False: no call was started, and the error is recorded. */
-static bool call(struct api_request *r, const struct review *q, struct hook *h, const struct kind *as)
+/* If no call can be started, the error is recorded. */
+static void call(struct api_request *r, const struct review *q, struct hook *h, const struct kind *as)
 {
     struct hook_call *c = NEW(struct hook_call);
     struct err why;
@@ -178,7 +190,6 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     list_push_back(&r->api->hook_calls, &c->link);
     c->request = r;
     c->hook = h;
-    c->as = as;
     h->called = true;
     h->seen = r->write->hooks->made.changes;
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
@@ -191,7 +202,7 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
             note_failure(r, h, text.data);
         buf_release(&text);
         call_free(c);
-        return false;
+        return;
     }
     random_uuid(&r->api->env->random, c->uid);
     webhook_question(q, as, c->uid, &c->body);
@@ -203,7 +214,6 @@ static bool call(struct api_request *r, const struct review *q, struct hook *h, 
     r->write->hooks->pending++;
     metric_add(r->api->count.webhooks, 1);
     http_call_start(&r->api->env->http, &c->http);
-    return true;
 }
 
 static int fail_conversion(struct api_request *r, const struct err *why)
@@ -289,8 +299,15 @@ static bool matches(const struct hooks *all, const struct review *q, const struc
     return all->next < all->count || policy_matches(q, h->invocation->policy, h->invocation->binding, ret_as);
 }
 
-/* Applies policies, and calls the next mutating webhook. False: none is left. */
-static bool call_next(struct api_request *r)
+static void make_due(struct write *w, struct hook *h, const struct kind *as, const struct review *q)
+{
+    struct hooks *all = w->hooks;
+    ARENA_GROW(&w->memory, all->due, all->due_count, all->due_capacity, 1);
+    all->due[all->due_count++] = (struct due){h, as, *q};
+}
+
+/* Applies policies, up to the next mutating webhook that is due. */
+static void find_next(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
     for (; all->next < 2 * all->count && r->failure.code == 0; all->next++) {
@@ -305,27 +322,27 @@ static bool call_next(struct api_request *r)
             continue;
         const struct json *draft = r->write->result.draft;
         if (return_draft(r, all->next >= all->count && !all->reinvoking ? NULL : as) != 0)
-            return false;
+            return;
         all->reinvoking = all->next >= all->count;
         if (draft != r->write->result.draft)
             review_make(r, &q);
         if (review_in(&q, as, &q, &why) != 0) {
             fail_conversion(r, &why);
-            return false;
+            return;
         }
         if (h->invocation != NULL) {
             h->called = mutations_run(r, &q, h->invocation, &all->made);
             h->seen = all->made.changes;
-        } else if (wanted(r, &q, h, as) && call(r, &q, h, as)) {
+        } else if (wanted(r, &q, h, as)) {
+            make_due(r->write, h, as, &q);
             all->next++;
-            return true;
+            return;
         }
     }
-    return false;
 }
 
 /* All conversions come first, so that the stage does not wait for one of them and for calls at once. */
-static void call_all(struct api_request *r)
+static void find_all(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
     const struct kind *as;
@@ -344,7 +361,7 @@ static void call_all(struct api_request *r)
         if (review_in(&q, as, &shown, &why) != 0)
             fail_conversion(r, &why);
         else if (wanted(r, &shown, h, as))
-            (void)call(r, &shown, h, as); /* an error is recorded */
+            make_due(r->write, h, as, &shown);
     }
 }
 
@@ -357,41 +374,54 @@ static bool is_of_a_leader(const struct api_request *r)
            (slice_is(o->name, "kube-controller-manager") || slice_is(o->name, "kube-scheduler"));
 }
 
-static bool are_there(const struct api_request *r, bool mutating)
+bool webhooks_exist(const struct api_request *r, bool mutating)
 {
     const struct kind *k = mutating ? &kind_mutatingwebhookconfiguration : &kind_validatingwebhookconfiguration;
-    return watch_cache_count(r->api->caches[kinds_index(k)]) > 0 && strcmp(r->route.kind->group, k->group) != 0 &&
+    return snapshot_of(view_snapshot(r), k)->count > 0 && strcmp(r->route.kind->group, k->group) != 0 &&
            !is_of_a_leader(r) &&
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 
-enum stage_end webhooks_run(struct api_request *r, bool mutating)
+enum stage_end webhooks_decide(struct api_request *r, bool mutating)
 {
     struct write *w = r->write;
-    if (w->hooks == NULL || w->hooks->mutating != mutating) {
-        const bool policies = mutating && mutations_possible(r), webhooks = are_there(r, mutating);
+    if (w->hooks == NULL) {
+        const bool policies = mutating && mutations_possible(r), webhooks = webhooks_exist(r, mutating);
         if (!policies && !webhooks)
             return STAGE_DONE;
         list_hooks(r, mutating, policies, webhooks);
-        if (policies && view_waits(r)) {
+        if (policies && w->lacks != NULL) {
             w->hooks = NULL;
-            return STAGE_WAITS;
+            return STAGE_REFUSED;
         }
     }
-    if (r->failure.code == 0 && mutating && call_next(r))
-        return STAGE_WAITS;
-    if (r->failure.code == 0 && !mutating)
-        call_all(r);
-    if (w->hooks->pending > 0)
-        return STAGE_WAITS;
-    const bool patched = w->hooks->made.patched && w->kind != WRITE_UNSTORED;
-    if (r->failure.code == 0 && patched && return_draft(r, NULL) == 0)
-        (void)verb_mutated(&w->facts, r->doc, w->result.draft, w->tree, &r->failure); /* an error is recorded */
-    if (conversion_waits(r))
-        return STAGE_WAITS;
-    w->hooks = NULL;
+    struct hooks *all = w->hooks;
+    if (all->patch != NULL)
+        (void)take_patch(r, all->due[0].hook, all->due[0].as, all->patch); /* an error is recorded */
+    all->patch = NULL;
+    all->due_count = 0;
     if (r->failure.code == 0)
+        (mutating ? find_next : find_all)(r);
+    if (all->due_count > 0)
         return STAGE_DONE;
+    if (r->failure.code == 0 && all->made.patched && w->kind != WRITE_UNSTORED && return_draft(r, NULL) == 0)
+        (void)verb_mutated(&w->facts, r->doc, w->result.draft, w->tree, &r->failure); /* an error is recorded */
+    if (r->failure.code == 0 && !versions_wait(&w->versions))
+        w->hooks = NULL;
+    return STAGE_DONE;
+}
+
+enum stage_end webhooks_call(struct api_request *r)
+{
+    struct write *w = r->write;
+    struct hooks *all = w->hooks;
+    for (size_t i = 0; i < all->due_count && r->failure.code == 0; i++)
+        call(r, &all->due[i].review, all->due[i].hook, all->due[i].as);
+    w->stage--;
+    if (all->pending > 0 || conversion_waits(r))
+        return STAGE_WAITS;
+    if (r->failure.code == 0) /* none could be called, which is tolerated */
+        return STAGE_AGAIN;
     request_fail(r);
     return STAGE_OVER;
 }

@@ -7,7 +7,10 @@
  * Each stage completes, waits or responds. The decisions are pure (verbs.h, admission.h). The first attempt uses the
  * cached object, but a rejection is always confirmed by the store. The preconditions of the transaction are a list of
  * conditions (write_commit.c), each of which handles its own failure. A custom resource is in the client's version from
- * `load` to `convert`. */
+ * `load` to `convert`.
+ *
+ * A row of pure stages runs as one job (request/job.h) if it is heavy. A pure stage changes only the request, and reads
+ * the cluster through its view. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -31,7 +34,8 @@ void write_free(struct write *w)
     expiry_leave(w);
     quota_leave(w);
     versions_release(&w->versions);
-    registry_unref(w->loading);
+    view_release(w);
+    buf_release(&w->unread);
     buf_release(&w->key);
     buf_release(&w->old);
     buf_release(&w->name);
@@ -77,7 +81,10 @@ static void facts_make(struct api_request *r)
         .remarks = audit_remarks(r),
     };
     if (r->write->claims != NULL) {
-        r->write->allocator = (struct allocator){.networks = &r->api->service_networks,
+        struct service_networks *n = &r->write->claims->networks;
+        *n = r->api->service_networks;
+        n->more = arena_dup(&r->write->memory, n->more, n->more_count * sizeof *n->more);
+        r->write->allocator = (struct allocator){.networks = n,
                                                  .seed = random_u64(random),
                                                  .taken = claim_is_taken,
                                                  .data = r->write,
@@ -138,17 +145,16 @@ void write_load(struct api_request *r)
 }
 
 /* A rejection is final only if the object came from the store, not from the cache. */
-static enum stage_end refuse(struct api_request *r)
+static void refuse(struct api_request *r)
 {
     if (conversion_waits(r) || view_waits(r))
-        return STAGE_WAITS;
+        return;
     if (!r->write->from_cache) {
         request_fail(r);
-        return STAGE_OVER;
+        return;
     }
     failure_release(&r->failure);
     write_load_from_store(r);
-    return STAGE_OVER;
 }
 
 static bool add_strict_failure(struct api_request *r)
@@ -311,7 +317,13 @@ static bool namespace_is_going(const struct api_request *r)
     return namespace != NULL && namespace->deleting;
 }
 
-static bool is_new(const struct write *w) { return w->tree == NULL; }
+static bool is_new(const struct write *w) { return !w->exists; }
+
+static void decide_eviction(void *arg)
+{
+    struct api_request *r = arg;
+    (void)evict_decide(r, r->write->tree); /* an error is recorded */
+}
 
 static int change_old(struct api_request *r)
 {
@@ -325,7 +337,9 @@ static int change_old(struct api_request *r)
             return verb_apply(v, r->doc, old, w->revision, w->body, w->force, &w->result, &r->failure);
         return verb_patch(v, r->doc, old, w->revision, w->patch, w->body, &w->result, &r->failure);
     case WRITE_DELETE:
-        if (w->evicting && evict_decide(r, old) != 0)
+        if (w->evicting)
+            request_on_loop(r, decide_eviction, r);
+        if (r->failure.code != 0)
             return r->failure.code;
         return verb_delete(v, r->doc, old, w->revision, &w->options, &w->result, &r->failure);
     case WRITE_BIND: return verb_bind(v, r->doc, old, w->body, &w->result, &r->failure);
@@ -366,25 +380,23 @@ static enum stage_end miss(struct api_request *r)
         return STAGE_OVER;
     }
     failure_not_found(&r->failure, r->route.kind, buf_slice(&r->write->name));
-    return refuse(r);
+    return STAGE_REFUSED;
 }
 
-static enum stage_end change(struct api_request *r)
+/* Gathers the facts of an attempt. */
+static enum stage_end prepare(struct api_request *r)
 {
     struct write *w = r->write;
     facts_make(r);
     strict_release(&r->strict);
     strict_release(&r->notes);
-    buf_reset(&w->result.bytes);
-    w->result.answer_status = false;
-    w->result.draft = NULL;
     w->hooks = NULL;
     w->creating = is_new(w);
     if (is_new(w) && !makes(r))
         return miss(r);
     /* An apply or a PUT was authorized as patch or update, which does not include creating the object. */
     if (is_new(w) && w->kind != WRITE_CREATE && write_authorize_create(r) != 0)
-        return refuse(r);
+        return STAGE_REFUSED;
     /* The class of an existing PVC decides whether it may grow. */
     if (is_new(w) || (r->route.kind->update_needs_classes && r->route.sub == NULL && w->kind != WRITE_DELETE))
         classes_find(r, &w->facts);
@@ -393,7 +405,37 @@ static enum stage_end change(struct api_request *r)
         if (account_waits(r, &w->facts))
             return STAGE_WAITS;
     }
-    return refused(r, is_new(w) ? change_nothing(r) : change_old(r)) ? refuse(r) : STAGE_DONE;
+    return STAGE_DONE;
+}
+
+static int read_old(struct api_request *r)
+{
+    struct write *w = r->write;
+    struct json *tree = NULL;
+    struct err why;
+    const struct kind *hub = kind_hub(r->route.kind);
+    int code = json_parse(r->doc, buf_slice(&w->unread), &tree, &why);
+    if (code == 0 && w->unread_is_stored && convert_reads(hub))
+        code = convert_from_stored(hub, r->doc, tree, &tree, &why);
+    buf_release(&w->unread);
+    if (code != 0)
+        return failure_set(&r->failure, ERR_CORRUPT, "the stored object %.*s is corrupt: %s",
+                           SLICE_ARGS(buf_slice(&w->key)), why.message);
+    w->tree = tree;
+    return 0;
+}
+
+static enum stage_end change(struct api_request *r)
+{
+    struct write *w = r->write;
+    if (w->exists && w->tree == NULL && read_old(r) != 0)
+        return STAGE_REFUSED;
+    strict_release(&r->strict); /* a conversion repeats this stage */
+    strict_release(&r->notes);
+    buf_reset(&w->result.bytes);
+    w->result.answer_status = false;
+    w->result.draft = NULL;
+    return refused(r, is_new(w) ? change_nothing(r) : change_old(r)) ? STAGE_REFUSED : STAGE_DONE;
 }
 
 /* Finishes the draft that the verb left open for mutating webhooks. */
@@ -403,13 +445,13 @@ static enum stage_end validate(struct api_request *r)
     if (w->result.draft == NULL)
         return STAGE_DONE;
     if (verb_finish(&w->facts, r->doc, w->tree, &w->result, &r->failure) != 0)
-        return refuse(r);
+        return STAGE_REFUSED;
     w->result.draft = NULL;
     return STAGE_DONE;
 }
 
-static enum stage_end call_mutating_webhooks(struct api_request *r) { return webhooks_run(r, true); }
-static enum stage_end call_validating_webhooks(struct api_request *r) { return webhooks_run(r, false); }
+static enum stage_end mutate(struct api_request *r) { return webhooks_decide(r, true); }
+static enum stage_end find_validating_webhooks(struct api_request *r) { return webhooks_decide(r, false); }
 
 /* The final name of a created object is known only now. */
 static void take_created_name(struct api_request *r)
@@ -420,18 +462,32 @@ static void take_created_name(struct api_request *r)
     request_key(r, buf_slice(&w->name), &w->key);
 }
 
-static enum stage_end admit(struct api_request *r)
+static enum stage_end admit_writer(struct api_request *r)
 {
     struct write *w = r->write;
     if (w->creating && r->entry->ending) {
         failure_forbidden(&r->failure, r->route.kind, json_string_at(w->result.object, "metadata.name"),
                           "create not allowed while custom resource definition is terminating");
-        return refuse(r);
+        return STAGE_REFUSED;
     }
-    if (check_writer(r, w->tree) != 0 || policies_check(r) != 0)
-        return refuse(r);
+    return check_writer(r, w->tree) == 0 ? STAGE_DONE : STAGE_REFUSED;
+}
+
+static enum stage_end evaluate_policies(struct api_request *r)
+{
+    return policies_check(r) == 0 ? STAGE_DONE : STAGE_REFUSED;
+}
+
+static enum stage_end warn(struct api_request *r)
+{
+    note(r, r->write->tree);
+    return STAGE_DONE;
+}
+
+static enum stage_end finish_admission(struct api_request *r)
+{
+    struct write *w = r->write;
     token_fill(r);
-    note(r, w->tree);
     if (!w->creating)
         return STAGE_DONE;
     take_created_name(r);
@@ -447,7 +503,7 @@ static enum stage_end convert(struct api_request *r)
     if (r->route.kind->versions == NULL || w->result.action == VERB_DELETE)
         return STAGE_DONE;
     return verb_store_converted(&w->facts, r->doc, buf_slice(&w->old), &w->result, &r->failure) == 0 ? STAGE_DONE
-                                                                                                     : refuse(r);
+                                                                                                     : STAGE_REFUSED;
 }
 
 /* Can the write respond without a transaction? */
@@ -461,7 +517,7 @@ static enum stage_end reserve(struct api_request *r)
     /* In Kubernetes the storage refuses this, so validation and admission come first, and a dry run passes. */
     if (r->write->result.had_version && !r->write->dry_run) {
         (void)failure_set(&r->failure, ERR_UNEXPLAINED, "resourceVersion should not be set on objects to be created");
-        return refuse(r);
+        return STAGE_REFUSED;
     }
     if (r->write->result.action == VERB_NOTHING && r->write->from_cache) {
         write_load_from_store(r); /* a no-op must not return a stale object */
@@ -487,38 +543,148 @@ static enum stage_end commit(struct api_request *r)
     return STAGE_WAITS;
 }
 
-/* For a connection, which stores nothing. */
-static enum stage_end admit_unstored(struct api_request *r)
-{
-    if (policies_check(r) == 0)
-        return STAGE_DONE;
-    if (view_waits(r))
-        return STAGE_WAITS;
-    request_fail(r);
-    return STAGE_OVER;
-}
-
 static enum stage_end connect(struct api_request *r)
 {
     r->write->connect(r);
     return STAGE_OVER;
 }
 
+struct stage {
+    enum stage_end (*run)(struct api_request *r);
+    size_t (*weight)(struct api_request *r); /* NULL: it is not pure */
+    void (*prefetch)(struct api_request *r); /* before a job; may be NULL */
+};
+
 /* Loading is not in this list: it has several paths, which all lead to write_decide. write_response responds. The last
  * stage never returns STAGE_DONE, because a callback continues the write. */
-typedef enum stage_end stage_fn(struct api_request *r);
-static stage_fn *const stages[] = {
-    change, call_mutating_webhooks, validate, admit, call_validating_webhooks, convert, reserve, commit};
-static stage_fn *const connection_stages[] = {call_mutating_webhooks, admit_unstored, call_validating_webhooks,
-                                              connect};
-#define STAGE_RESERVE 6
+static const struct stage stages[] = {
+    {.run = prepare},
+    {.run = change, .weight = weight_of_change},
+    {.run = mutate, .weight = weight_of_mutation, .prefetch = mutations_prefetch},
+    {.run = webhooks_call},
+    {.run = validate, .weight = weight_of_validation},
+    {.run = admit_writer},
+    {.run = evaluate_policies, .weight = weight_of_policies, .prefetch = policies_prefetch},
+    {.run = warn, .weight = weight_of_warnings},
+    {.run = finish_admission},
+    {.run = find_validating_webhooks, .weight = weight_of_webhooks},
+    {.run = webhooks_call},
+    {.run = convert, .weight = weight_of_conversion},
+    {.run = reserve},
+    {.run = commit},
+};
+#define STAGE_RESERVE (ARRAY_LEN(stages) - 2)
+
+/* For a connection, or an object that is not stored. */
+static const struct stage connection_stages[] = {
+    {.run = mutate, .weight = weight_of_mutation, .prefetch = mutations_prefetch},
+    {.run = webhooks_call},
+    {.run = evaluate_policies, .weight = weight_of_policies, .prefetch = policies_prefetch},
+    {.run = find_validating_webhooks, .weight = weight_of_webhooks},
+    {.run = webhooks_call},
+    {.run = connect},
+};
+
+static const struct stage *stage_now(const struct write *w)
+{
+    return (w->connect != NULL ? connection_stages : stages) + w->stage;
+}
+
+/* Most writes call no webhook, so a row of pure stages may continue past that stage. */
+static bool is_in_row(const struct stage *s) { return s->weight != NULL || s->run == webhooks_call; }
+
+static size_t row_weight(struct api_request *r)
+{
+    size_t weight = 0;
+    for (const struct stage *s = stage_now(r->write); is_in_row(s); s++)
+        weight += s->weight == NULL ? 0 : s->weight(r);
+    return weight;
+}
+
+/* STAGE_AGAIN: w->stage is the next one, which needs the loop. */
+static enum stage_end run_row(struct api_request *r)
+{
+    struct write *w = r->write;
+    for (const struct stage *s = stage_now(w); is_in_row(s); s++, w->stage++) {
+        if (s->weight == NULL && w->hooks != NULL)
+            break;
+        if (s->weight != NULL && s->run(r) == STAGE_REFUSED)
+            return STAGE_REFUSED;
+    }
+    return STAGE_AGAIN;
+}
+
+static void row_start(struct api_request *r, void *data)
+{
+    struct write *w = r->write;
+    (void)data;
+    request_detach(r, false);
+    w->facts.namespace = r->route.namespace;
+    if (w->kind == WRITE_CREATE)
+        w->facts.name = r->route.name;
+    view_refresh(r); /* the job may have waited for long */
+    view_prefetch(r);
+    for (const struct stage *s = stage_now(w); is_in_row(s); s++)
+        if (s->prefetch != NULL)
+            s->prefetch(r);
+}
+
+static void row_run(struct api_request *r, void *data)
+{
+    (void)data;
+    r->write->job_end = run_row(r);
+}
+
+/* The result of a job is void if its CRD has changed or is gone, or if it was refused for lack of an authorization
+ * webhook's response that has arrived meanwhile. The request then starts again. */
+static bool restarts(struct api_request *r)
+{
+    const struct kind *k = r->route.kind;
+    const bool outdated =
+        r->entry->custom != NULL &&
+        registry_find(r->api->registry, slice_str(k->group), slice_str(k->version), slice_str(k->plural)) != r->entry;
+    if (!outdated && !(r->failure.code != 0 && r->asked.missing != NULL && r->asked.missing->here))
+        return false;
+    failure_release(&r->failure);
+    r->api->hooks->restart(&r->answer_wait);
+    return true;
+}
+
+static void run_stages(struct api_request *r);
+
+static void row_done(struct api_request *r, void *data)
+{
+    (void)data;
+    if (restarts(r))
+        return;
+    if (r->write->job_end == STAGE_REFUSED)
+        refuse(r);
+    else
+        run_stages(r);
+}
+
+static enum stage_end run_or_lend_row(struct api_request *r)
+{
+    static const struct job_ops ops = {.start = row_start, .run = row_run, .done = row_done};
+    const size_t weight = row_weight(r);
+    if (!request_wants_job(r, weight))
+        return run_row(r);
+    request_lend(r, &ops, NULL, weight);
+    return STAGE_WAITS;
+}
 
 static void run_stages(struct api_request *r)
 {
     struct write *w = r->write;
-    stage_fn *const *row = w->connect != NULL ? connection_stages : stages;
-    while (row[w->stage](r) == STAGE_DONE)
-        w->stage++;
+    enum stage_end end;
+    view_refresh(r);
+    do {
+        end = stage_now(w)->weight != NULL ? run_or_lend_row(r) : stage_now(w)->run(r);
+        if (end == STAGE_DONE)
+            w->stage++;
+    } while (end == STAGE_DONE || end == STAGE_AGAIN);
+    if (end == STAGE_REFUSED)
+        refuse(r);
 }
 
 void write_connect(struct api_request *r) { run_stages(r); }
@@ -540,20 +706,15 @@ void write_decide_again(struct api_request *r)
 static void decide_on(struct api_request *r, struct slice old, int64_t revision, bool as_read)
 {
     struct write *w = r->write;
-    struct json *tree = NULL;
-    struct err why;
-    const struct kind *hub = kind_hub(r->route.kind);
-    int code = old.data == NULL ? 0 : json_parse(r->doc, old, &tree, &why);
-    if (code == 0 && tree != NULL && !as_read && convert_reads(hub))
-        code = convert_from_stored(hub, r->doc, tree, &tree, &why);
-    if (code != 0) {
-        request_fail_with(r, ERR_CORRUPT, "the stored object %.*s is corrupt: %s", SLICE_ARGS(buf_slice(&w->key)),
-                          why.message);
-        return;
-    }
+    w->exists = old.data != NULL;
+    w->old_bytes = old.size;
+    w->unread_is_stored = !as_read;
+    buf_reset(&w->unread);
+    if (w->exists)
+        buf_append_slice(&w->unread, old);
     if (revision != w->revision)
         versions_release(&w->versions);
-    w->tree = tree;
+    w->tree = NULL;
     w->revision = revision;
     write_decide_again(r);
 }
@@ -585,14 +746,22 @@ static void redirect_binding(struct api_request *r)
     buf_append_slice(&r->write->name, json_string_at(r->write->body, "metadata.name"));
 }
 
-void write_begin(struct api_request *r)
+static void parse_start(struct api_request *r, void *data)
 {
-    struct write *w = NEW(struct write);
-    r->write = w;
-    view_make(r);
-    if (r->route.kind->claim != NULL)
-        w->claims = write_claims_new();
-    if (write_parse(r) != 0) {
+    (void)data;
+    request_detach(r, true);
+}
+
+static void parse_run(struct api_request *r, void *data)
+{
+    (void)data;
+    r->write->job_end = write_parse(r) == 0 ? STAGE_DONE : STAGE_REFUSED;
+}
+
+static void begin_parsed(struct api_request *r)
+{
+    struct write *w = r->write;
+    if (w->job_end == STAGE_REFUSED) {
         request_fail(r);
         return;
     }
@@ -613,4 +782,29 @@ void write_begin(struct api_request *r)
         request_wait_fresh(r, evict_cache(r), write_load_fresh);
     else
         write_load(r);
+}
+
+static void parse_done(struct api_request *r, void *data)
+{
+    (void)data;
+    if (!restarts(r))
+        begin_parsed(r);
+}
+
+void write_begin(struct api_request *r)
+{
+    static const struct job_ops ops = {.start = parse_start, .run = parse_run, .done = parse_done};
+    struct write *w = NEW(struct write);
+    r->write = w;
+    w->body_bytes = r->x->request.body.size;
+    view_make(r);
+    if (r->route.kind->claim != NULL)
+        w->claims = write_claims_new();
+    const size_t weight = weight_of_parsing(r);
+    if (request_wants_job(r, weight)) {
+        request_lend(r, &ops, NULL, weight);
+        return;
+    }
+    parse_run(r, NULL);
+    begin_parsed(r);
 }

@@ -19,11 +19,28 @@ static const struct cached *find_ip_address(const struct api_request *r, const c
     return address.size == 0 ? NULL : watch_cache_get(r->api->caches[kinds_index(&kind_ipaddress)], address);
 }
 
+struct address_check {
+    struct api_request *request;
+    const char *key;
+    bool is_a_users;
+};
+
+static void check_address(void *arg)
+{
+    struct address_check *c = arg;
+    const struct cached *object = find_ip_address(c->request, c->key);
+    c->is_a_users = object != NULL && !ip_address_is_managed(object);
+}
+
 bool claim_is_taken(const struct allocator *a, const char *key)
 {
     const struct write *w = a->data;
-    const struct cached *object = find_ip_address(w->view.impl, key);
-    return map_get(&w->claims->taken, slice_str(key)) != NULL || (object != NULL && !ip_address_is_managed(object));
+    struct address_check c = {.request = w->view.impl, .key = key};
+    if (map_get(&w->claims->taken, slice_str(key)) != NULL)
+        return true;
+    if (address_of(key).size > 0)
+        request_on_loop(c.request, check_address, &c);
+    return c.is_a_users;
 }
 
 static bool claims_hold(const struct claims *c, const char *key)

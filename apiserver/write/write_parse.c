@@ -31,7 +31,7 @@ static int fail_repeated_keys(struct api_request *r)
 {
     struct buf text = {0};
     buf_append_str(&text, "error strict decoding YAML: error converting YAML to JSON: yaml: unmarshal errors:");
-    yaml_repeated_keys(r->x->request.body, &text);
+    yaml_repeated_keys(request_http(r)->body, &text);
     int code = failure_set_text(&r->failure, ERR_BAD_REQUEST, buf_slice(&text));
     buf_release(&text);
     return code;
@@ -50,9 +50,9 @@ static int parse_apply(struct api_request *r)
         buf_release(&text);
         return failure_options(&r->failure, "PatchOptions");
     }
-    r->write->force = query_bool(r->x->request.query, "force");
+    r->write->force = query_bool(request_http(r)->query, "force");
     buf_reset(&text);
-    int code = yaml_to_json(r->x->request.body, &text, &why);
+    int code = yaml_to_json(request_http(r)->body, &text, &why);
     if (code == 0)
         code = json_parse(r->doc, buf_slice(&text), &tree, &why);
     buf_reset(&text);
@@ -86,7 +86,7 @@ static int parse_patch(struct api_request *r)
                  {"application/json-patch+json", PATCH_TYPE_JSON}};
     struct err why;
     struct json *tree = NULL;
-    const struct http_request *q = &r->x->request;
+    const struct http_request *q = request_http(r);
     struct slice type = request_content_type(r);
     if (slice_is(type, "application/apply-patch+yaml")) {
         r->write->patch = PATCH_TYPE_APPLY;
@@ -172,7 +172,7 @@ static int parse_delete(struct api_request *r)
     struct err why;
     int code = 0;
     w->options.grace_seconds = -1;
-    if (r->x->request.body.size > 0) {
+    if (request_http(r)->body.size > 0) {
         code = request_body_tree(r, &type_delete_options, &tree);
         if (code == 0 && schema_decode(r->doc, &type_delete_options, tree, NULL, &options, &why) != 0)
             code = failure_from(&r->failure, &why);
@@ -181,7 +181,7 @@ static int parse_delete(struct api_request *r)
         if (request_query(r, "propagationPolicy", &text))
             json_set_string(r->doc, options, "propagationPolicy", buf_slice(&text));
         if (request_query(r, "orphanDependents", &text))
-            json_set_bool(r->doc, options, "orphanDependents", query_bool(r->x->request.query, "orphanDependents"));
+            json_set_bool(r->doc, options, "orphanDependents", query_bool(request_http(r)->query, "orphanDependents"));
         if (request_query(r, "dryRun", &text)) {
             json_set(r->doc, options, "dryRun", json_new_array(r->doc));
             json_append(json_get(options, "dryRun"), json_new_string(r->doc, buf_slice(&text)));
@@ -269,7 +269,7 @@ static int parse_query(struct api_request *r)
 
 static void find_manager(struct api_request *r)
 {
-    struct slice agent = http_header_get(r->x->request.headers, r->x->request.header_count, "User-Agent");
+    struct slice agent = http_header_get(request_http(r)->headers, request_http(r)->header_count, "User-Agent");
     if (!request_query(r, "fieldManager", &r->write->manager) || r->write->manager.size == 0)
         managed_name_of_agent(agent, &r->write->manager);
 }

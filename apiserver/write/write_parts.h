@@ -23,8 +23,9 @@ enum write_kind {
 /* The object's allocations (struct claims in kind.h): the new ones and the released ones. */
 struct write_claims {
     struct claims fresh, gone;
-    struct claims asked; /* requested by the client; the server may choose the others again */
-    struct map taken;    /* keys that the store reported as taken, after a conflict */
+    struct claims asked;              /* requested by the client; the server may choose the others again */
+    struct service_networks networks; /* a copy for the current attempt, because a job may allocate */
+    struct map taken;                 /* keys that the store reported as taken, after a conflict */
 };
 
 static inline struct write_claims *write_claims_new(void)
@@ -49,23 +50,34 @@ struct expiry_wait {
 
 /* How a stage of a write (write.c) ends. */
 enum stage_end {
-    STAGE_DONE,  /* continue with the next stage */
-    STAGE_WAITS, /* a callback will restart a stage */
-    STAGE_OVER,  /* the request has responded, or continues elsewhere */
+    STAGE_DONE,    /* continue with the next stage */
+    STAGE_WAITS,   /* a callback will restart a stage */
+    STAGE_OVER,    /* the request has responded, or continues elsewhere */
+    STAGE_AGAIN,   /* it has set w->stage, which runs next */
+    STAGE_REFUSED, /* r->failure is set, or it needs a conversion or the objects of a kind */
 };
 
 #define CONDITIONS_MAX 8
 
+struct snapshot;
+
 struct write {
     enum write_kind kind;
     size_t stage;            /* index of the stage in write.c */
-    const struct json *tree; /* the old object; NULL: there is none */
+    enum stage_end job_end;  /* of the last stage that a job ran */
+    const struct json *tree; /* the old object; NULL: there is none, or it is still `unread` */
+    struct buf unread;       /* its text, until the stage `change` has parsed it */
+    bool unread_is_stored;   /* it lacks the pruning, defaults and conversion of a read */
+    bool exists;             /* there is an old object */
+    size_t body_bytes, old_bytes;
     struct verb_facts facts; /* of the current attempt */
     struct admission_view view;
-    struct cel_authorizer asks;     /* the authorizer for CEL expressions */
-    struct hooks *hooks;            /* webhooks that are called, or NULL */
-    struct versions versions;       /* conversions by the CRD's webhook, for the present old object */
-    struct registry_entry *loading; /* a kind of policy parameters whose cache is not loaded; a reference, or NULL */
+    struct cel_authorizer asks;      /* the authorizer for CEL expressions */
+    struct hooks *hooks;             /* webhooks that are called, or NULL */
+    struct versions versions;        /* conversions by the CRD's webhook, for the present old object */
+    struct kept_snapshot *snapshots; /* write_view.c; the newest first */
+    struct map lookups, opened;      /* write_view.c */
+    struct registry_entry *lacks;    /* a kind of policy parameters whose cache is not loaded, or NULL */
     bool loading_failed;
     struct quota_queue *quota; /* the queue that it is in, or NULL */
     struct list turn;
@@ -198,13 +210,30 @@ void claims_update(struct api_request *r, const struct json *old);
 /* struct allocator's `taken`; its data is the struct write. */
 bool claim_is_taken(const struct allocator *a, const char *key);
 
-/* write_review.c: the write as policies and webhooks see it at the current stage. policies_check returns 0 or a
+/* write_review.c: the write as policies and webhooks see it at the current stage. All are pure. policies_check returns 0 or a
  * denial, and also an error if conversion_waits or view_waits is due. */
 void review_make(struct api_request *r, struct review *ret);
+bool policies_possible(const struct api_request *r); /* false: no validating policy can apply */
 int policies_check(struct api_request *r);
 
-/* webhooks.c: a stage, which waits while webhooks are called. */
-enum stage_end webhooks_run(struct api_request *r, bool mutating);
+/* webhooks.c: two stages. The first is pure: it applies policies and patches, and finds the webhooks that are due. The
+ * second calls them, and then returns to the first. It has nothing to do while w->hooks is NULL. */
+enum stage_end webhooks_decide(struct api_request *r, bool mutating);
+enum stage_end webhooks_call(struct api_request *r);
+bool webhooks_exist(const struct api_request *r, bool mutating); /* false: none can apply */
+
+/* write_weight.c: the weights (request/job.h) of parsing the body and of the pure stages. */
+size_t weight_of_parsing(struct api_request *r);
+size_t weight_of_change(struct api_request *r);
+size_t weight_of_mutation(struct api_request *r);
+size_t weight_of_validation(struct api_request *r);
+size_t weight_of_policies(struct api_request *r);
+size_t weight_of_warnings(struct api_request *r);
+size_t weight_of_webhooks(struct api_request *r);
+size_t weight_of_conversion(struct api_request *r);
+/* Look up the parameters of the policies that may match, before a job evaluates them. */
+void policies_prefetch(struct api_request *r);
+void mutations_prefetch(struct api_request *r);
 
 /* webhook_own_pods.c: true if the write is about the webhook's own pod and the webhook has no endpoint. Reports the
  * skip. */
@@ -212,6 +241,10 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook);
 
 /* write_view.c: fills w->view. */
 void view_make(struct api_request *r);
+void view_refresh(struct api_request *r);  /* the view shows the caches as they are now; its labels become invalid */
+void view_prefetch(struct api_request *r); /* before a job */
+void view_release(struct write *w);
+const struct snapshot *view_snapshot(const struct api_request *r);
 /* True if the stage has lacked the objects of a kind: its failure is void, and it is repeated once they are loaded. */
 bool view_waits(struct api_request *r);
 
@@ -256,7 +289,7 @@ int policy_rights_check(struct api_request *r, const struct json *object, const 
 /* owners.c: 0, or ERR_FORBIDDEN if the user lacks the permissions to change the object's owners. */
 int owners_check(struct api_request *r, const struct json *object, const struct json *old);
 
-/* write_evict.c: 0, or why the pod may not be evicted. Fills w->budget. */
+/* write_evict.c: 0, or why the pod may not be evicted. Fills w->budget. Only on the loop. */
 int evict_decide(struct api_request *r, const struct json *pod);
 /* The budgets' cache; NULL while no such kind is served. */
 struct watch_cache *evict_cache(const struct api_request *r);

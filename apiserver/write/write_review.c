@@ -6,6 +6,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "apiserver/verbs/subresource.h"
+#include "apiserver/write/snapshot.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
@@ -27,10 +28,23 @@ static struct json *user_of(struct api_request *r)
     return o;
 }
 
+struct question {
+    const struct api_request *request;
+    const struct user *user;
+    const struct attributes *attributes;
+    bool allowed;
+};
+
+static void ask_authorizer(void *arg)
+{
+    struct question *q = arg;
+    q->allowed = authorizer_allows(q->request->api->authorizer, q->user, q->attributes, NULL);
+}
+
 /* Authorizes a CEL check for the request's user or for a ServiceAccount. */
 static void decide(void *impl, const struct cel_access *access, struct cel_decision *ret)
 {
-    const struct api_request *r = impl;
+    struct api_request *r = impl;
     struct buf name = {0}, group = {0};
     struct user account = {.group_count = 0};
     const struct user *who = &r->user;
@@ -52,7 +66,9 @@ static void decide(void *impl, const struct cel_access *access, struct cel_decis
         user_add_group(&account, r->doc, SLICE("system:authenticated"));
         who = &account;
     }
-    ret->allowed = authorizer_allows(r->api->authorizer, who, &a, NULL);
+    struct question q = {r, who, &a, false};
+    request_on_loop(r, ask_authorizer, &q);
+    ret->allowed = q.allowed;
     buf_release(&name);
     buf_release(&group);
 }
@@ -162,26 +178,30 @@ void review_make(struct api_request *r, struct review *ret)
         .versions = &w->versions,
         .view = &w->view,
         .authorizer = &w->asks,
-        .expressions = r->api->expressions,
+        .expressions = snapshot_expressions(view_snapshot(r)),
         .d = r->doc,
     };
     show_objects(r, ret);
     ret->name = w->creating ? json_string_at(ret->object, "metadata.name") : buf_slice(&w->name);
 }
 
+bool policies_possible(const struct api_request *r)
+{
+    return snapshot_of(view_snapshot(r), &kind_validatingadmissionpolicybinding)->count > 0 &&
+           r->write->unstored != r->route.kind && /* Kubernetes exempts reviews from policies, but not from webhooks */
+           admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy");
+}
+
 int policies_check(struct api_request *r)
 {
     struct review q;
-    if (watch_cache_count(r->api->caches[kinds_index(&kind_validatingadmissionpolicybinding)]) == 0 ||
-        !admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy"))
-        return 0;
-    if (r->write->unstored == r->route.kind) /* Kubernetes exempts reviews from policies, but not from webhooks */
+    if (!policies_possible(r))
         return 0;
     review_make(r, &q);
     const struct remarks remarks = audit_remarks(r);
     struct strict notes = {.count = 0}; /* kept apart, because the stage may be repeated */
     int code = admission_policies(&q, &notes, &remarks, &r->failure);
-    const bool waits = versions_wait(&r->write->versions) || r->write->loading != NULL;
+    const bool waits = versions_wait(&r->write->versions) || r->write->lacks != NULL;
     for (size_t i = 0; !waits && i < notes.count; i++)
         strict_note(&r->notes, mem_strdup(notes.texts[i]));
     r->notes.dropped += waits ? 0 : notes.dropped;

@@ -11,6 +11,7 @@ int unstored_parse(struct api_request *r, const struct kind *k)
     char version[API_VERSION_MAX];
     w->kind = WRITE_UNSTORED;
     w->unstored = k;
+    w->body_bytes = r->x->request.body.size;
     buf_append_slice(&w->name, r->route.name);
     view_make(r);
     int code = request_parse_body(r, k, &body);

@@ -1,80 +1,208 @@
-/* The admission view over this replica's caches. Its trees and lists are allocated in the request's memory. */
+/* The admission view over this replica's caches, which a stage may use on any thread.
+ *
+ * The admission configuration comes from a snapshot. Every other lookup is made once, on the loop, and keeps references
+ * to its objects until view_refresh. view_prefetch makes the usual ones before a job starts. For any other, the worker
+ * waits for the loop. Trees and lists live as long as the write. */
 #include "common/base.h"
 
 #include "apiserver/write/admission_config.h"
+#include "apiserver/write/snapshot.h"
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
+
+struct lookup {
+    struct api_request *request;
+    const struct kind *kind;
+    struct slice namespace, name; /* borrowed until it is made; the name of a list is what its objects must contain */
+    bool is_list;
+    size_t count;
+    struct cached **objects;
+    struct bytes **texts;
+    const struct json **trees; /* NULL: not parsed yet */
+};
+
+/* A kind that view_open was asked for. */
+struct opened {
+    struct api_request *request;
+    struct slice group, version, name; /* borrowed until it is made */
+    struct registry_entry *entry;      /* a reference, because its CRD may be deleted; NULL: it is not served */
+    bool loaded;
+};
+
+/* A snapshot that the write's trees may point into. */
+struct kept_snapshot {
+    struct snapshot *snapshot;
+    struct kept_snapshot *before;
+};
+
+static void open_on_loop(void *arg)
+{
+    struct opened *o = arg;
+    struct apiserver *a = o->request->api;
+    const struct kind *const *k = registry_kinds(a->registry);
+    while (*k != NULL &&
+           !(slice_is(o->name, (*k)->name) && slice_is(o->group, (*k)->group) && slice_is(o->version, (*k)->version)))
+        k++;
+    struct registry_entry *e =
+        *k == NULL ? NULL : registry_find(a->registry, o->group, o->version, slice_str((*k)->plural));
+    if (e == NULL || api_cache(a, e) == NULL)
+        return;
+    o->entry = registry_ref(e);
+    o->loaded = watch_cache_synced(e->cache);
+}
 
 static const struct kind *view_open(const struct admission_view *view, struct slice group, struct slice version,
                                     struct slice kind)
 {
     struct api_request *r = view->impl;
-    const struct kind *const *k = registry_kinds(r->api->registry);
-    while (*k != NULL &&
-           !(slice_is(kind, (*k)->name) && slice_is(group, (*k)->group) && slice_is(version, (*k)->version)))
-        k++;
-    struct registry_entry *e =
-        *k == NULL ? NULL : registry_find(r->api->registry, group, version, slice_str((*k)->plural));
-    const struct watch_cache *cache = e == NULL ? NULL : api_cache(r->api, e);
-    if (cache == NULL)
-        return NULL;
-    if (watch_cache_synced(cache))
-        return e->kind;
-    if (r->write->loading == NULL && !r->write->loading_failed)
-        r->write->loading = registry_ref(e);
-    return NULL;
+    struct write *w = r->write;
+    struct buf key = {0};
+    buf_printf(&key, "%.*s/%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version), SLICE_ARGS(kind));
+    struct opened *o = map_get(&w->opened, buf_slice(&key));
+    if (o == NULL) {
+        o = NEW(struct opened);
+        *o = (struct opened){.request = r, .group = group, .version = version, .name = kind};
+        request_on_loop(r, open_on_loop, o);
+        (void)map_put(&w->opened, buf_slice(&key), o); /* the key is new */
+    }
+    buf_release(&key);
+    if (o->entry != NULL && !o->loaded && w->lacks == NULL && !w->loading_failed)
+        w->lacks = o->entry;
+    return o->loaded ? o->entry->kind : NULL;
 }
 
 static void loaded(struct api_request *r, int status)
 {
-    registry_unref(r->write->loading);
-    r->write->loading = NULL;
     r->write->loading_failed = status != 0; /* the policy's failurePolicy then decides */
     write_repeat(r);
 }
 
 bool view_waits(struct api_request *r)
 {
-    if (r->write->loading == NULL)
+    if (r->write->lacks == NULL)
         return false;
     failure_release(&r->failure);
-    request_wait(r, r->write->loading->cache, 0, FRESH_WAIT_MS, loaded);
+    request_wait(r, r->write->lacks->cache, 0, FRESH_WAIT_MS, loaded);
     return true;
 }
+
+static const struct watch_cache *cache_of(const struct lookup *l)
+{
+    const struct api_request *r = l->request;
+    const struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&r->write->opened, &i)) != NULL;) {
+        const struct registry_entry *entry = ((const struct opened *)e->value)->entry;
+        if (entry != NULL && entry->kind == l->kind)
+            return entry->cache;
+    }
+    return api_cache_of(r->api, l->kind);
+}
+
+/* Takes the reference. */
+static void hold(struct lookup *l, struct cached *o, struct slice having)
+{
+    struct bytes *text = cached_json(o);
+    if (having.size > 0 && memmem(text->data, text->size, having.data, having.size) == NULL) {
+        bytes_unref(text);
+        cached_unref(o);
+        return;
+    }
+    l->objects[l->count] = o;
+    l->texts[l->count++] = text;
+}
+
+static void look_up_on_loop(void *arg)
+{
+    struct lookup *l = arg;
+    struct arena *memory = &l->request->write->memory;
+    const struct watch_cache *c = cache_of(l);
+    struct cache_page page = {.count = 0};
+    struct buf key = {0};
+    struct cached *one = NULL;
+    if (watch_cache_count(c) == 0)
+        return;
+    if (l->is_list) {
+        watch_cache_select(c, &(struct selection){.namespace = l->namespace}, (struct slice){NULL, 0}, 0, &page);
+    } else {
+        buf_append_slice(&key, l->namespace);
+        buf_append_str(&key, l->kind->namespaced ? "/" : "");
+        buf_append_slice(&key, l->name);
+        one = watch_cache_get(c, buf_slice(&key));
+        buf_release(&key);
+    }
+    l->objects = arena_alloc(memory, (page.count + 1) * sizeof(struct cached *));
+    l->texts = arena_alloc(memory, (page.count + 1) * sizeof(struct bytes *));
+    if (one != NULL)
+        hold(l, cached_ref(one), SLICE(""));
+    for (size_t i = 0; i < page.count; i++)
+        hold(l, page.objects[i], l->name);
+    mem_free(page.objects);
+}
+
+static struct lookup *look_up(struct api_request *r, const struct kind *k, bool is_list, struct slice namespace,
+                              struct slice name)
+{
+    struct write *w = r->write;
+    struct buf key = {0};
+    namespace = k->namespaced ? namespace : SLICE("");
+    const uintptr_t head[] = {(uintptr_t)k, is_list, namespace.size};
+    buf_append(&key, head, sizeof head);
+    buf_append_slice(&key, namespace);
+    buf_append_slice(&key, name);
+    struct lookup *l = map_get(&w->lookups, buf_slice(&key));
+    if (l == NULL) {
+        l = arena_alloc(&w->memory, sizeof *l);
+        *l = (struct lookup){.request = r, .kind = k, .namespace = namespace, .name = name, .is_list = is_list};
+        request_on_loop(r, look_up_on_loop, l);
+        (void)map_put(&w->lookups, buf_slice(&key), l); /* the key is new */
+    }
+    buf_release(&key);
+    return l;
+}
+
+static const struct json *const *trees_of(struct lookup *l)
+{
+    if (l->trees != NULL || l->count == 0)
+        return l->trees;
+    l->trees = arena_alloc(&l->request->write->memory, l->count * sizeof(struct json *));
+    for (size_t i = 0; i < l->count; i++) {
+        struct json *tree = NULL;
+        const int code = json_parse(l->request->doc, bytes_slice(l->texts[i]), &tree, NULL);
+        ASSERT(code == 0); /* the cache has checked it */
+        l->trees[i] = tree;
+    }
+    return l->trees;
+}
+
+const struct snapshot *view_snapshot(const struct api_request *r) { return r->write->snapshots->snapshot; }
 
 static const struct json *view_get(const struct admission_view *view, const struct kind *k, struct slice namespace,
                                    struct slice name)
 {
-    struct api_request *r = view->impl;
-    return cached_parse(api_find(r->api, k, namespace, name), r->doc);
+    const struct snapshot_kind *all = snapshot_of(view_snapshot(view->impl), k);
+    if (all != NULL)
+        return snapshot_get(all, name);
+    struct lookup *l = look_up(view->impl, k, false, namespace, name);
+    return l->count == 0 ? NULL : trees_of(l)[0];
 }
 
 static size_t view_list(const struct admission_view *view, const struct kind *k, struct slice namespace,
                         const char *having, const struct json *const **ret)
 {
-    struct api_request *r = view->impl;
-    struct selection of = {.namespace = namespace};
-    struct cached **found;
-    size_t n = 0;
-    *ret = NULL;
-    if (watch_cache_count(api_cache_of(r->api, k)) == 0)
-        return 0;
-    size_t all = watch_cache_list(api_cache_of(r->api, k), &of, &found);
-    const struct json **trees = all == 0 ? NULL : arena_alloc(&r->write->memory, all * sizeof *trees);
-    for (size_t i = 0; i < all; i++) {
-        struct slice text = bytes_slice(found[i]->json);
-        if (having == NULL || memmem(text.data, text.size, having, strlen(having)) != NULL)
-            trees[n++] = cached_parse(found[i], r->doc);
-        cached_unref(found[i]);
+    const struct snapshot_kind *all = snapshot_of(view_snapshot(view->impl), k);
+    if (all != NULL) {
+        *ret = all->trees;
+        return all->count;
     }
-    mem_free(found);
-    *ret = trees;
-    return n;
+    struct lookup *l = look_up(view->impl, k, true, namespace, slice_str(having == NULL ? "" : having));
+    *ret = trees_of(l);
+    return l->count;
 }
 
-static struct slice label_of(const struct api_request *r, const struct kind *k, struct slice name, const char *key)
+static struct slice label_of(struct api_request *r, const struct kind *k, struct slice name, const char *key)
 {
-    const struct cached *o = watch_cache_get(api_cache_of(r->api, k), name);
+    const struct lookup *l = look_up(r, k, false, SLICE(""), name);
+    const struct cached *o = l->count == 0 ? NULL : l->objects[0];
     for (size_t i = 0; o != NULL && i < o->label_count; i++)
         if (slice_is(o->labels[i].key, key))
             return o->labels[i].value;
@@ -91,6 +219,60 @@ static struct slice view_node_label(const struct admission_view *view, struct sl
     return label_of(view->impl, &kind_node, node, key);
 }
 
+void view_prefetch(struct api_request *r)
+{
+    const struct write *w = r->write;
+    const struct kind *k = r->route.kind;
+    const struct slice node = json_string_at(w->body, w->kind == WRITE_BIND ? "target.name" : "spec.nodeName");
+    if (k->namespaced)
+        (void)look_up(r, &kind_namespace, false, SLICE(""), r->route.namespace); /* all three are only kept */
+    if (k == &kind_pod || k == &kind_persistentvolumeclaim)
+        (void)look_up(r, &kind_limitrange, true, r->route.namespace, SLICE(""));
+    if (k == &kind_pod && node.size > 0 && (w->creating || w->kind == WRITE_BIND))
+        (void)look_up(r, &kind_node, false, SLICE(""), node);
+}
+
+static void lookup_release(struct lookup *l)
+{
+    for (size_t i = 0; i < l->count; i++) {
+        bytes_unref(l->texts[i]);
+        cached_unref(l->objects[i]);
+    }
+}
+
+static void opened_free(struct opened *o)
+{
+    registry_unref(o->entry);
+    mem_free(o);
+}
+
+static void forget_lookups(struct write *w)
+{
+    MAP_RELEASE_WITH(&w->lookups, lookup_release);
+    MAP_RELEASE_WITH(&w->opened, opened_free);
+    w->lookups = w->opened = (struct map){0};
+    w->lacks = NULL;
+}
+
+void view_refresh(struct api_request *r)
+{
+    struct write *w = r->write;
+    struct snapshot *now = snapshot_current(r->api);
+    forget_lookups(w);
+    if (w->snapshots != NULL && w->snapshots->snapshot == now)
+        return;
+    struct kept_snapshot *kept = arena_alloc(&w->memory, sizeof *kept);
+    *kept = (struct kept_snapshot){snapshot_ref(now), w->snapshots};
+    w->snapshots = kept;
+}
+
+void view_release(struct write *w)
+{
+    forget_lookups(w);
+    for (; w->snapshots != NULL; w->snapshots = w->snapshots->before)
+        snapshot_unref(w->snapshots->snapshot);
+}
+
 void view_make(struct api_request *r)
 {
     const struct admission_config *config = r->api->admission;
@@ -102,4 +284,5 @@ void view_make(struct api_request *r)
                                              .node_label = view_node_label,
                                              .open = view_open,
                                              .impl = r};
+    view_refresh(r);
 }

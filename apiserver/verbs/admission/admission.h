@@ -6,13 +6,13 @@
 #include "apiserver/verbs/admission/facts.h"
 
 /* The cluster as plugins see it: the replica's caches, or a test's objects. Trees and lists live as long as the
- * request. */
+ * write. Other requests may share them, so they must not be changed. */
 struct admission_view {
     uint64_t plugins;                         /* the enabled ones, from admission_plugins_parse */
     const struct security_settings *security; /* of PodSecurity; NULL: the defaults */
     const struct json *(*get)(const struct admission_view *view, const struct kind *k, struct slice namespace,
                               struct slice name);
-    /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any). */
+    /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any), and perhaps others. */
     size_t (*list)(const struct admission_view *view, const struct kind *k, struct slice namespace, const char *having,
                    const struct json *const **ret);
     /* A label of the namespace; data NULL: it has none. */

@@ -5,10 +5,10 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/review.h"
-#include "common/map.h"
 #include "common/mem.h"
+#include "common/shared_map.h"
 
-#define KEPT_MAX 4096 /* a full cache is emptied */
+#define KEPT_MAX 4096
 
 struct expression {
     struct cel_program *program; /* NULL: it does not compile */
@@ -16,31 +16,32 @@ struct expression {
 };
 
 struct expressions {
-    struct map by_text; /* → struct expression * */
-    size_t count;
+    unsigned references;
+    struct shared_map by_text; /* → struct expression * */
 };
 
-struct expressions *expressions_new(void) { return NEW(struct expressions); }
+struct expressions *expressions_new(void) { return expressions_ref(NEW(struct expressions)); }
+bool expressions_are_full(const struct expressions *e) { return e->by_text.size >= KEPT_MAX; }
 
-static void forget(struct expressions *e)
+struct expressions *expressions_ref(struct expressions *e)
 {
-    struct map_entry *entry;
-    for (size_t i = 0; (entry = map_next(&e->by_text, &i)) != NULL;) {
-        struct expression *one = entry->value;
-        cel_program_free(one->program);
-        buf_release(&one->errors);
-        mem_free(one);
-    }
-    map_release(&e->by_text);
-    e->by_text = (struct map){0};
-    e->count = 0;
+    e->references++;
+    return e;
 }
 
-void expressions_free(struct expressions *e)
+static void expression_free(void *expression)
 {
-    if (e == NULL)
+    struct expression *one = expression;
+    cel_program_free(one->program);
+    buf_release(&one->errors);
+    mem_free(one);
+}
+
+void expressions_unref(struct expressions *e)
+{
+    if (--e->references > 0)
         return;
-    forget(e);
+    shared_map_release(&e->by_text, expression_free);
     mem_free(e);
 }
 
@@ -52,14 +53,13 @@ static const struct expression *compiled(struct evaluation *v, struct slice text
         buf_printf(&key, "%s\n", v->variables[i].name);
     buf_append_str(&key, v->patches ? "mutation\n\n" : "\n");
     buf_append_slice(&key, text);
-    struct expression *one = map_get(&e->by_text, buf_slice(&key));
+    struct expression *one = shared_map_get(&e->by_text, buf_slice(&key));
     if (one == NULL) {
         struct cel_options o = {.variables = v->variables, .variables_count = v->count, .patches = v->patches};
         one = NEW(struct expression);
         if (cel_compile(text, &o, &one->program, &one->errors) != 0)
             one->program = NULL;
-        (void)map_put(&e->by_text, buf_slice(&key), one); /* the key is new */
-        e->count++;
+        one = shared_map_add(&e->by_text, buf_slice(&key), one, expression_free);
     }
     buf_release(&key);
     return one;
@@ -94,8 +94,6 @@ void evaluation_begin(struct evaluation *e, const struct review *q, const struct
     const struct json *namespace = q->namespace.size == 0 || q->view == NULL
                                        ? NULL
                                        : q->view->get(q->view, &kind_namespace, (struct slice){NULL, 0}, q->namespace);
-    if (q->expressions->count >= KEPT_MAX) /* now, while no value points into a program */
-        forget(q->expressions);
     e->kept = q->expressions;
     e->arena = (struct arena){0};
     e->budget = UINT64_MAX;

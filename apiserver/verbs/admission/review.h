@@ -38,8 +38,11 @@ struct json *review_request(const struct review *q, const struct kind *as);
 
 /* --- expressions --- */
 
-struct expressions *expressions_new(void);
-void expressions_free(struct expressions *e);
+/* Any thread may evaluate with a cache, but only one may count its references. */
+struct expressions *expressions_new(void); /* with one reference */
+struct expressions *expressions_ref(struct expressions *e);
+void expressions_unref(struct expressions *e);
+bool expressions_are_full(const struct expressions *e); /* it never shrinks, so its owner must replace it */
 
 /* Check that the expressions compile and have the required result types. */
 void expressions_check_conditions(struct check *check, const struct json *list, const char *path);

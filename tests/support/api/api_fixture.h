@@ -10,6 +10,8 @@
 #include "tests/support/api/direct_store.h"
 #include "tests/support/api/token_key.h"
 
+#include <stdlib.h>
+
 struct client {
     struct http_exchange x;
     const struct http_exchange_ops *ops; /* NULL: the ones below */
@@ -99,13 +101,19 @@ static const struct http_exchange_ops client_ops = {.respond = on_respond, .begi
 #define FIXTURE_AUTH NULL
 #endif
 
+/* JOBS_FOR_ALL=1 in the environment repeats a test with all pure work in jobs. */
+#ifndef FIXTURE_JOB_WEIGHT_MIN
+#define FIXTURE_JOB_WEIGHT_MIN (getenv("JOBS_FOR_ALL") != NULL ? 1 : 0)
+#endif
+
 static UNUSED int setup(void **state)
 {
     struct fixture *f = NEW(struct fixture);
     direct_init(&f->d);
     f->key = FIXTURE_TOKENS ? token_key_make() : NULL;
     struct apiserver_options o = {.store = (struct store_client *)&f->d, .token_key = f->key, .auth = FIXTURE_AUTH,
-                                  .compaction_ms = FIXTURE_COMPACTION_MS, .service_networks = FIXTURE_SERVICE_NETWORKS};
+                                  .compaction_ms = FIXTURE_COMPACTION_MS, .service_networks = FIXTURE_SERVICE_NETWORKS,
+                                  .job_weight_min = FIXTURE_JOB_WEIGHT_MIN};
     assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
     direct_run_ms(&f->d, 100);
     assert_true(apiserver_ready(f->api));

@@ -167,11 +167,14 @@ static void test_cache_is_behind(void **state)
                                                         .organizations = {"system:nodes"},
                                                         .organization_count = 1}};
     make_world(f);
+    const size_t calls = f->d.calls;
     client_hand(
         f->api, &pod, "POST " NS "/pods", NULL, NULL,
         SLICE(
             "{\"metadata\":{\"name\":\"late\"},\"spec\":{\"nodeName\":\"n2\",\"containers\":[{\"name\":\"c\",\"image\":"
             "\"i:1\",\"envFrom\":[{\"secretRef\":{\"name\":\"used\"}}]}]}}"));
+    while (f->d.calls == calls) /* until the pod is sent to the store, also by a job */
+        assert_true(direct_step(&f->d, f->d.now_ms));
     assert_false(pod.answered);
     client_hand(f->api, &read, "GET " NS "/secrets/used", NULL, NULL, SLICE(""));
     direct_run_ms(&f->d, 100);

@@ -315,7 +315,7 @@ static void turns_of_the_loop(void **state)
     uint64_t had[6] = {0};
     (void)state;
     server_init(&s, 40, specs, 2);
-    assert_null(flow_levels_next(&s.all));
+    assert_null(flow_levels_next(&s.all, FLOW_LOOP));
     for (unsigned i = 0; i < 6; i++) {
         /* 0 and 1 in one queue of the first level, 2 in another; 3, 4, 5 in one each of the second */
         p[i] = (struct flow_piece){.level = s.levels[i / 3], .queue = i < 2 ? 1 : i};
@@ -323,7 +323,7 @@ static void turns_of_the_loop(void **state)
         flow_levels_await(&s.all, &p[i]);
     }
     for (int round = 0; round < 4000; round++) {
-        struct flow_piece *one = flow_levels_next(&s.all);
+        struct flow_piece *one = flow_levels_next(&s.all, FLOW_LOOP);
         const uint64_t ns = 1000000 + (uint64_t)(round % 7) * 100000;
         had[one - p] += ns;
         flow_levels_charge(&s.all, one, ns);
@@ -336,10 +336,10 @@ static void turns_of_the_loop(void **state)
     assert_true((double)had[3] / (double)had[5] > 0.98 && (double)had[3] / (double)had[5] < 1.02);
     flow_levels_forget(&s.all, &p[0]);
     flow_levels_forget(&s.all, &p[0]); /* harmless */
-    assert_int_equal(s.all.piece_count, 5);
+    assert_int_equal(s.all.piece_count[FLOW_LOOP], 5);
     for (size_t i = 0; i < ARRAY_LEN(p); i++)
         flow_levels_forget(&s.all, &p[i]);
-    assert_int_equal(s.all.piece_count, 0);
+    assert_int_equal(s.all.piece_count[FLOW_LOOP], 0);
     server_release(&s);
 }
 
