@@ -60,6 +60,8 @@ static bool is_saturated(struct flow *f)
 bool flow_wants_job(struct api_request *r, size_t weight)
 {
     struct flow *f = r->api->flow;
+    if (!r->api->bootstrapped) /* each job would add iterations to a long sequence of small writes */
+        return false;
     return weight >= f->options.job_weight_min ||
            (weight >= LIGHT_WEIGHT_MIN && is_saturated(f) && heavy_count(f) == 0 &&
             f->jobs.light_count < free_workers(f) * LIGHT_JOBS_MAX);
