@@ -77,6 +77,7 @@ struct store_client {
     struct timer retry, tick;
     struct deferred flush, end;
     struct list calls, writes, ended, watches, ended_watches;
+    struct map watches_by_id; /* those of `watches` */
     struct map calls_by_id;
     uint64_t next_id;
     enum session_state session;

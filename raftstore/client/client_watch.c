@@ -37,13 +37,26 @@ static void forget_parts(struct client_watch *w)
     w->event_count = w->event_capacity = 0;
 }
 
+static struct slice id_key(const uint64_t *id) { return slice_of(id, sizeof *id); }
+
+/* The map holds no memory while it is empty, so the client need not release it. */
+static void forget_id(struct client_watch *w)
+{
+    struct map *by_id = &w->client->watches_by_id;
+    (void)map_remove(by_id, id_key(&w->id)); /* an ended one is not there */
+    if (by_id->size == 0)
+        map_release(by_id);
+}
+
 void watches_ready(struct store_client *c)
 {
     LIST_FOR_EACH(node, &c->watches)
     {
         struct client_watch *w = container_of(node, struct client_watch, link);
         forget_parts(w);
+        forget_id(w);
         w->id = c->next_id++;
+        (void)map_put(&c->watches_by_id, id_key(&w->id), w); /* the ID is new */
         send_start(w);
         for (unsigned i = 0; i < w->asks; i++)
             send_id(w, STORE_WATCH_ASK);
@@ -69,9 +82,12 @@ void store_watch_start(struct store_client *c, struct store_watch *watch, const 
     w->progress_ms = o->progress_ms;
     watch->impl = w;
     list_push_back(c->close.begun ? &c->ended_watches : &c->watches, &w->link);
-    if (c->close.begun)
+    if (c->close.begun) {
         loop_defer(&c->env->loop, &c->end);
-    else if (c->state == CLIENT_READY)
+        return;
+    }
+    (void)map_put(&c->watches_by_id, id_key(&w->id), w); /* the ID is new */
+    if (c->state == CLIENT_READY)
         send_start(w);
 }
 
@@ -81,6 +97,7 @@ static void watch_done(struct client_watch *w, int status, int64_t compact_revis
     struct err why;
     err_set(&why, status, "%s", message);
     list_remove(&w->link);
+    forget_id(w);
     forget_parts(w);
     mem_free(w);
     watch->impl = NULL;
@@ -90,6 +107,7 @@ static void watch_done(struct client_watch *w, int status, int64_t compact_revis
 static void end_later(struct client_watch *w)
 {
     list_remove(&w->link);
+    forget_id(w);
     list_push_back(&w->client->ended_watches, &w->link);
     loop_defer(&w->client->env->loop, &w->client->end);
 }
@@ -137,16 +155,8 @@ void watches_run_ended(struct store_client *c)
         watch_done(w, ERR_CANCELED, 0, "stopped");
 }
 
-static struct client_watch *find_watch(struct store_client *c, uint64_t id)
-{
-    LIST_FOR_EACH(node, &c->watches)
-    {
-        struct client_watch *w = container_of(node, struct client_watch, link);
-        if (w->id == id)
-            return w;
-    }
-    return NULL; /* stopped meanwhile */
-}
+/* NULL: it was stopped meanwhile. */
+static struct client_watch *find_watch(struct store_client *c, uint64_t id) { return map_get(&c->watches_by_id, id_key(&id)); }
 
 static void add_event(struct client_watch *w, struct kv_event event)
 {

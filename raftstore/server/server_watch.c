@@ -38,6 +38,8 @@ static void send_closed(struct caller *c, uint64_t id, int status, const char *m
     c->front->closed(c, id, status, mvcc_compact_revision(server_store(c->server)), message);
 }
 
+static struct slice id_key(const uint64_t *id) { return slice_of(id, sizeof *id); }
+
 void watch_free(struct watch *w)
 {
     LIST_FOR_EACH(node, &w->caller->reads)
@@ -49,21 +51,14 @@ void watch_free(struct watch *w)
     list_remove(&w->caller_link);
     list_remove(&w->queue);
     w->caller->server->live_count -= w->live;
-    w->caller->watch_count--;
+    (void)map_remove(&w->caller->watches_by_id, id_key(&w->id)); /* `w` */
+    if (--w->caller->watch_count == 0)
+        map_release(&w->caller->watches_by_id);
     w->caller->server->metrics.watches--;
     mem_free(w);
 }
 
-static struct watch *find_watch(struct caller *c, uint64_t id)
-{
-    LIST_FOR_EACH(node, &c->watches)
-    {
-        struct watch *w = container_of(node, struct watch, caller_link);
-        if (w->id == id)
-            return w;
-    }
-    return NULL;
-}
+static struct watch *find_watch(struct caller *c, uint64_t id) { return map_get(&c->watches_by_id, id_key(&id)); }
 
 /* When it has everything, and not before its beginning. */
 static void watch_join(struct watch *w)
@@ -117,6 +112,7 @@ static struct watch *watch_new(struct caller *c, uint64_t id, const struct kv_sp
         memcpy(bytes + span->key.size, span->end.data, span->end.size);
     list_init(&w->queue);
     list_push_back(&c->watches, &w->caller_link);
+    (void)map_put(&c->watches_by_id, id_key(&w->id), w); /* the ID is not in use */
     c->watch_count++;
     c->server->metrics.watches++;
     return w;

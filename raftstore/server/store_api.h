@@ -13,6 +13,7 @@
 
 #include "common/base.h"
 #include "common/list.h"
+#include "common/map.h"
 #include "raftstore/api/kv.h"
 #include "raftstore/api/store_wire.h"
 #include "raftstore/consensus/driver.h"
@@ -100,6 +101,7 @@ struct caller {
     bool wants_leader;           /* caller_require_leader */
     struct list link;            /* in server->callers */
     struct list reads, writes, watches, member_calls;
+    struct map watches_by_id; /* empty, and without memory, while it has none */
     size_t call_count, watch_count;
     struct snapshot_stream *snapshot; /* being read; NULL: none */
 };
