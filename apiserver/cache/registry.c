@@ -19,6 +19,7 @@ struct registry {
     struct list entries;       /* all entries, including those that are no longer served */
     struct map by_path;        /* "group/version/plural" → the served entry */
     struct map definitions;    /* struct defined, by name */
+    struct map versions;       /* "group/version" → the number of CRDs that serve it */
     const struct kind **kinds; /* registry_kinds */
     size_t built_in;
     unsigned minor; /* registry_serve_up_to */
@@ -139,6 +140,7 @@ void registry_free(struct registry *r)
     }
     map_release(&r->definitions);
     map_release(&r->by_path);
+    map_release(&r->versions);
     mem_free(r->kinds);
     mem_free(r);
 }
@@ -183,6 +185,24 @@ void registry_unref(struct registry_entry *e)
         e->registry->hooks.unused(e->registry->hooks.arg, e);
 }
 
+static char *version_key(struct slice group, struct slice version)
+{
+    return mem_printf("%.*s/%.*s", SLICE_ARGS(group), SLICE_ARGS(version));
+}
+
+static void count_version(struct registry *r, const struct registry_entry *e, bool served)
+{
+    if (e->hidden)
+        return;
+    char *key = version_key(slice_str(e->kind->group), slice_str(e->kind->version));
+    const uintptr_t before = (uintptr_t)map_get(&r->versions, slice_str(key)), n = served ? before + 1 : before - 1;
+    if (n == 0)
+        (void)map_remove(&r->versions, slice_str(key)); /* it exists */
+    else
+        (void)map_put(&r->versions, slice_str(key), (void *)n); /* the number itself is the value */
+    mem_free(key);
+}
+
 static void undefine(struct registry *r, struct slice definition)
 {
     struct defined *d = map_remove(&r->definitions, definition);
@@ -191,6 +211,7 @@ static void undefine(struct registry *r, struct slice definition)
         struct registry_entry *e = d->entries[i];
         path_of(e->kind, &path);
         (void)map_remove(&r->by_path, buf_slice(&path)); /* it exists */
+        count_version(r, e, false);
         if (e->cache != NULL)
             watch_cache_cut(e->cache);
         registry_unref(e);
@@ -211,6 +232,7 @@ void registry_define(struct registry *r, struct slice definition, struct custom_
             e->custom = custom_kinds_ref(kinds);
             e->hidden = !kinds->list[d->count].served;
             e->ending = ending;
+            count_version(r, e, true);
             make_findable(r, e);
         }
         struct registry_entry *stored = d->entries[kinds->stored];
@@ -259,10 +281,14 @@ const struct kind *const *registry_kinds(struct registry *r)
 uint64_t registry_changes(const struct registry *r) { return r->changes; }
 struct list *registry_entries(struct registry *r) { return &r->entries; }
 
+/* Without registry_kinds, which sorts all kinds after each change: clients ask for a CRD until it is there. */
 bool registry_serves(struct registry *r, struct slice group, struct slice version)
 {
-    for (const struct kind *const *k = registry_kinds(r); *k != NULL; k++)
-        if (slice_is(group, (*k)->group) && slice_is(version, (*k)->version))
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
+        if ((*k)->since <= r->minor && slice_is(group, (*k)->group) && slice_is(version, (*k)->version))
             return true;
-    return false;
+    char *key = version_key(group, version);
+    const bool served = map_get(&r->versions, slice_str(key)) != NULL;
+    mem_free(key);
+    return served;
 }

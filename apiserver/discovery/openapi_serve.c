@@ -280,13 +280,16 @@ static void respond_document(struct api_request *r, struct slice path, const str
 /* `name`: "apis/apps/v1" */
 static bool respond_version(struct api_request *r, struct slice path, struct slice name)
 {
-    struct buf text = {0}, out = {0};
+    struct buf out = {0};
     const struct kind *const *k = registry_kinds(r->api->registry);
     bool found = false;
-    for (; *k != NULL && !found; k += found ? 0 : 1) {
-        document_path(*k, &text);
-        found = *(*k)->plural != '\0' && slice_equal(name, buf_slice(&text));
-    }
+    const bool core = slice_has_prefix(name, SLICE("api/"));
+    struct slice version = name;
+    const struct slice root = slice_cut(&version, '/'), group = core ? SLICE("") : slice_cut(&version, '/');
+    if (!core && (!slice_is(root, "apis") || group.size == 0))
+        return false;
+    for (; *k != NULL && !found; k += found ? 0 : 1)
+        found = slice_is(group, (*k)->group) && slice_is(version, (*k)->version) && *(*k)->plural != '\0';
     uint64_t hash = found ? definitions_hash(k, group_end(k)) : 0;
     struct document *d = found && hash == 0 ? document_at(r->api->openapi, name) : NULL, made = {.hash = hash};
     if (hash != 0) {
@@ -298,7 +301,6 @@ static bool respond_version(struct api_request *r, struct slice path, struct sli
         document_make(d);
         respond_document(r, path, d);
     }
-    buf_release(&text);
     buf_release(&out);
     return found;
 }
