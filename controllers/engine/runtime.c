@@ -40,6 +40,7 @@
 #define RESOURCES_MAX 128
 #define SCALES_MAX 1024 /* read in one round */
 #define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
+#define LOOKED_PER_MS 10 /* objects: the pause between two looks at all of them, while CRDs keep coming */
 #define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
 #define INTERESTS_MAX 64 /* watches of one resource */
 
@@ -135,7 +136,8 @@ struct controller_runtime {
     struct dependents dependents; /* among what was discovered */
     struct executor *executor;
     struct view view;
-    struct timer resync, begin;
+    struct timer resync, begin, extras_look;
+    uint64_t extras_look_ms; /* not before */
     size_t begun; /* resources whose caches have begun to fill */
     size_t informers_open; /* polls, too */
     struct deferred closed_turn;
@@ -560,16 +562,33 @@ static void start_informer(struct controller_runtime *r, size_t index)
 
 /* --- what is discovered meanwhile --- */
 
-/* Who watches everything may have passed by an owner of this kind, or a dependent. */
+static size_t cached_objects(const struct controller_runtime *r)
+{
+    size_t objects = 0;
+    for (size_t i = 0; i < watched_count(r); i++)
+        objects += informer_at(r, i) == NULL ? 0 : informer_objects(informer_at(r, i))->size;
+    return objects;
+}
+
+/* Who watches everything may have passed by an owner of a new kind, or a dependent. */
+static void look_for_extras(struct timer *t)
+{
+    struct controller_runtime *r = container_of(t, struct controller_runtime, extras_look);
+    r->extras_look_ms = clock_monotonic_ms(&r->env->clock) + cached_objects(r) / LOOKED_PER_MS;
+    for (struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(r->runners); runner++)
+        for (const struct controller_watch *row = runner->controller->watches; row->resource != NULL; row++)
+            if (runner->started && !row->spare && strcmp(row->resource, "*") == 0)
+                begin_look(runner);
+}
+
 static void extra_synced(void *arg)
 {
     const struct watched *w = arg;
     struct controller_runtime *r = w->runtime;
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
     if (r->close.begun || --r->filling > 0)
         return;
-    for (size_t n = 0; n < w->count; n++)
-        if (w->interests[n].runner->started && !w->interests[n].watch->spare)
-            begin_look(w->interests[n].runner);
+    loop_timer_start(&r->env->loop, &r->extras_look, MAX(r->extras_look_ms, now_ms) - now_ms);
     executor_caches_moved(r->executor);
 }
 
@@ -692,7 +711,9 @@ static void start_poll(struct controller_runtime *r, size_t index)
 static void begin_next(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, begin);
-    while (r->begun < resource_cache_count() && resource_at(r->begun)->seen == NULL)
+    if (r->informers[resource_index("pods")] == NULL) /* first, because their list is the longest */
+        start_informer(r, resource_index("pods"));
+    while (r->begun < resource_cache_count() && (resource_at(r->begun)->seen == NULL || r->informers[r->begun] != NULL))
         r->begun++;
     if (r->begun == resource_cache_count()) {
         begin_extra(r);
@@ -725,6 +746,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
     r->executor = executor_new(env, o->client, r->informers);
     timer_init(&r->resync, resync);
+    timer_init(&r->extras_look, look_for_extras);
     deferred_init(&r->closed_turn, runtime_free);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
         struct runner *runner = &r->runners[i];
@@ -759,14 +781,11 @@ void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca
 
 void controller_runtime_metrics(const struct controller_runtime *r, struct buf *out)
 {
-    size_t objects = 0;
     struct named_queue queues[ARRAY_LEN(controllers_table)];
     for (size_t i = 0; i < ARRAY_LEN(queues); i++)
         queues[i] = (struct named_queue){r->runners[i].controller->name, workqueue_stats(r->runners[i].queue)};
     workqueue_metrics(queues, ARRAY_LEN(queues), clock_monotonic_ns(&r->env->clock), out);
-    for (size_t i = 0; i < watched_count(r); i++)
-        objects += informer_at(r, i) == NULL ? 0 : informer_objects(informer_at(r, i))->size;
-    buf_printf(out, "# TYPE controllers_cached_objects gauge\ncontrollers_cached_objects %zu\n", objects);
+    buf_printf(out, "# TYPE controllers_cached_objects gauge\ncontrollers_cached_objects %zu\n", cached_objects(r));
     executor_metrics(r->executor, out);
 }
 
@@ -775,6 +794,7 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
     closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->resync);
     loop_timer_stop(&r->env->loop, &r->begin);
+    loop_timer_stop(&r->env->loop, &r->extras_look);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
         workqueue_pause(r->runners[i].queue, true);
         loop_undefer(&r->env->loop, &r->runners[i].look);
