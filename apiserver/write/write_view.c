@@ -194,15 +194,27 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
         *ret = all->trees;
         return all->count;
     }
-    struct lookup *l = look_up(view->impl, k, true, namespace, slice_str(having == NULL ? "" : having));
+    struct api_request *r = view->impl;
+    *ret = NULL;
+    if (r->job == NULL && watch_cache_count(api_cache_of(r->api, k)) == 0)
+        return 0;
+    struct lookup *l = look_up(r, k, true, namespace, slice_str(having == NULL ? "" : having));
     *ret = trees_of(l);
     return l->count;
 }
 
+/* Of a built-in kind without a namespace. Most writes have no job, and need not keep it. */
+static const struct cached *object_named(struct api_request *r, const struct kind *k, struct slice name)
+{
+    if (r->job == NULL)
+        return watch_cache_get(api_cache_of(r->api, k), name);
+    const struct lookup *l = look_up(r, k, false, SLICE(""), name);
+    return l->count == 0 ? NULL : l->objects[0];
+}
+
 static struct slice label_of(struct api_request *r, const struct kind *k, struct slice name, const char *key)
 {
-    const struct lookup *l = look_up(r, k, false, SLICE(""), name);
-    const struct cached *o = l->count == 0 ? NULL : l->objects[0];
+    const struct cached *o = object_named(r, k, name);
     for (size_t i = 0; o != NULL && i < o->label_count; i++)
         if (slice_is(o->labels[i].key, key))
             return o->labels[i].value;
