@@ -20,17 +20,8 @@ struct stamps {
     struct file_stamp of[3]; /* certificate, key, authority; zero: no such file */
 };
 
-/* A client's certificate that was verified. Clients open many connections at once, and each check takes most of a millisecond. So does
- * finding out that somebody else has signed it, as with every client who is no front proxy. */
-struct known_client {
-    struct buf der;        /* with what came along, one behind the other; empty: none */
-    int stranger;          /* why no authority here has signed it, as OpenSSL has it; X509_V_OK: one has */
-    ASN1_TIME *expires;    /* the first of its chain to do so */
-    struct net_peer names; /* of them only these */
-};
-
 #define PEM_BYTES_MAX 65536
-#define KNOWN_CLIENTS 16
+#define CLIENT_CHAIN_MAX 8 /* certificates; further ones are ignored */
 #define PAIR_TRIES 20
 #define PAIR_TRY_MS 10
 /* Else OpenSSL would ask for one at the terminal, and wait. */
@@ -47,16 +38,23 @@ struct tls {
     struct own own;
     struct tls_options files;    /* owned copies */
     struct stamps loaded, tried; /* tried: that could not be used */
-    struct known_client known[KNOWN_CLIENTS]; /* to the authority in use */
-    size_t known_next;                        /* the one to go for the next */
-    struct tls *also;                         /* tls_ask_also */
+    struct tls *also;            /* tls_ask_also */
 };
 
+/* The result of verifying a client's chain against one set of CAs. */
+struct verdict {
+    X509_STORE *cas;          /* a reference; NULL: unused */
+    int why;                  /* OpenSSL's reason; X509_V_OK: accepted */
+    const ASN1_TIME *expires; /* the chain's first end of validity, if accepted; the session or `cas` owns it */
+};
+
+/* It holds its own references and no pointer to its struct tls, so any one thread at a time may use it. */
 struct tls_session {
     SSL *ssl;
     struct slice received; /* during a call: what was not taken yet, and where to write */
     struct buf *wire;
     bool open, judged_later;
+    struct verdict verdicts[2]; /* of TLS_SERVER_ASKS: by its own CAs, and by those of tls_ask_also */
 };
 
 static int openssl_error(struct err *reterr, const char *what, const char *file)
@@ -207,13 +205,21 @@ static int verify_leaf_alone(X509_STORE_CTX *outer, X509 *leaf)
     return verified == 1;
 }
 
+static bool verifies_in_handshake(const struct tls_session *s)
+{
+    return !s->judged_later && SSL_get_verify_mode(s->ssl) != SSL_VERIFY_NONE;
+}
+
 /* Verifies a server as Go does. Any trusted certificate is an anchor, an intermediate or the leaf too. A leaf may have the
  * subject of its CA and no authority key identifier, as the webhooks of Knative and Tekton do; OpenSSL takes such a leaf
  * for self-signed and never looks at the CA. */
 static int verify_peer(X509_STORE_CTX *store, void *arg)
 {
+    const SSL *ssl = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx());
     (void)arg;
-    if (SSL_is_server(X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())))
+    if (!verifies_in_handshake(BIO_get_data(SSL_get_rbio(ssl))))
+        return 1; /* the peer must still prove that it has the certificate's key */
+    if (SSL_is_server(ssl))
         return X509_verify_cert(store) == 1;
     X509_STORE_CTX_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
     if (X509_verify_cert(store) == 1)
@@ -230,6 +236,17 @@ static int verify_peer(X509_STORE_CTX *store, void *arg)
     return issued && verify_leaf_alone(store, leaf);
 }
 
+/* A certificate file without a chain gets the intermediate CAs that the trusted ones include. OpenSSL would search
+ * and verify them in every handshake, and also send the root, which the peer must have already and would parse. */
+static void complete_chain(SSL_CTX *context)
+{
+    STACK_OF(X509) *chain = NULL;
+    if (SSL_CTX_get0_chain_certs(context, &chain) == 1 && sk_X509_num(chain) > 0)
+        return;
+    (void)SSL_CTX_build_cert_chain(context, SSL_BUILD_CHAIN_FLAG_NO_ROOT | SSL_BUILD_CHAIN_FLAG_IGNORE_ERROR); /* or the leaf is sent alone */
+    ERR_clear_error();
+}
+
 static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own, struct err *reterr)
 {
     SSL_CTX *context = SSL_CTX_new(TLS_method());
@@ -237,9 +254,10 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
     if (context == NULL)
         return openssl_error(reterr, "cannot create a TLS context", NULL);
     SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);
+    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
     SSL_CTX_set_num_tickets(context, 0);
+    SSL_CTX_set_options(context, SSL_OP_NO_TICKET); /* the same for TLS 1.2 */
     SSL_CTX_set_cert_verify_callback(context, verify_peer, NULL);
     /* The cheapest cipher of those that a client offers: all are as good as any. */
     if (o->certificate_file != NULL)
@@ -256,6 +274,8 @@ static int load(const struct tls_options *o, SSL_CTX **ret, struct own *ret_own,
         rv = take_authorities(context, o->authorities, reterr);
     if (rv == 0 && o->system_authorities && SSL_CTX_set_default_verify_paths(context) != 1)
         rv = openssl_error(reterr, "cannot load the system's CA certificates", NULL);
+    if (rv == 0 && o->certificate_file != NULL)
+        complete_chain(context);
     if (rv == 0) {
         *ret = context;
         *ret_own = own;
@@ -311,20 +331,6 @@ int tls_new(const struct tls_options *o, struct tls **ret, struct err *reterr)
     return 0;
 }
 
-static void forget_client(struct known_client *k)
-{
-    buf_release(&k->der);
-    ASN1_TIME_free(k->expires);
-    k->expires = NULL;
-    k->stranger = X509_V_OK;
-}
-
-static void forget_clients(struct tls *t)
-{
-    for (size_t i = 0; i < KNOWN_CLIENTS; i++)
-        forget_client(&t->known[i]);
-}
-
 int tls_refresh(struct tls *t, struct err *reterr)
 {
     SSL_CTX *context;
@@ -343,7 +349,6 @@ int tls_refresh(struct tls *t, struct err *reterr)
     t->own = own;
     t->changes++;
     t->loaded = now;
-    forget_clients(t);
     return 1;
 }
 
@@ -424,7 +429,6 @@ void tls_unref(struct tls *t)
 {
     if (t == NULL || --t->references > 0)
         return;
-    forget_clients(t);
     tls_unref(t->also);
     SSL_CTX_free(t->context);
     own_release(&t->own);
@@ -452,13 +456,6 @@ static void expect_name(SSL *ssl, const char *name)
     }
     SSL_set_tlsext_host_name(ssl, name);
     X509_VERIFY_PARAM_set1_host(param, name, 0);
-}
-
-static int accept_any(int good, X509_STORE_CTX *store)
-{
-    (void)good;
-    (void)store;
-    return 1;
 }
 
 /* The library reads from what has been received, and writes where its caller wants it: nothing is copied in between. */
@@ -494,7 +491,7 @@ static long control(BIO *bio, int what, long number, void *pointer)
 
 static BIO_METHOD *memory_method(void)
 {
-    static BIO_METHOD *method; /* for good; sessions belong to one thread */
+    static BIO_METHOD *method; /* for good; only one thread creates sessions */
     if (method != NULL)
         return method;
     method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "received bytes");
@@ -502,6 +499,14 @@ static BIO_METHOD *memory_method(void)
         BIO_meth_set_ctrl(method, control) != 1)
         PANIC("out of memory for TLS sessions");
     return method;
+}
+
+static struct verdict verdict_of(const struct tls *t)
+{
+    X509_STORE *cas = SSL_CTX_get_cert_store(t->context);
+    if (X509_STORE_up_ref(cas) != 1)
+        PANIC("cannot share the CA certificates");
+    return (struct verdict){.cas = cas, .why = X509_V_ERR_UNSPECIFIED};
 }
 
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const char *server_name)
@@ -526,10 +531,14 @@ struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const cha
         if (server_name != NULL)
             expect_name(s->ssl, server_name);
     }
-    SSL_set_verify(s->ssl, mode, side == TLS_SERVER_ASKS ? accept_any : NULL);
+    SSL_set_verify(s->ssl, mode, NULL);
     s->judged_later = side == TLS_SERVER_ASKS;
-    if (s->judged_later && t->also != NULL)
+    if (s->judged_later)
+        s->verdicts[0] = verdict_of(t);
+    if (s->judged_later && t->also != NULL) {
+        s->verdicts[1] = verdict_of(t->also);
         name_authorities(s->ssl, t);
+    }
     return s;
 }
 
@@ -551,13 +560,14 @@ void tls_session_free(struct tls_session *s)
     if (s == NULL)
         return;
     SSL_free(s->ssl);
+    for (size_t i = 0; i < ARRAY_LEN(s->verdicts); i++)
+        X509_STORE_free(s->verdicts[i].cas);
     mem_free(s);
 }
 
 static int session_error(struct tls_session *s, struct err *reterr)
 {
-    const bool is_judged = !s->judged_later && SSL_get_verify_mode(s->ssl) != SSL_VERIFY_NONE;
-    long verify = is_judged ? SSL_get_verify_result(s->ssl) : X509_V_OK;
+    long verify = verifies_in_handshake(s) ? SSL_get_verify_result(s->ssl) : X509_V_OK;
     if (verify != X509_V_OK) {
         ERR_clear_error();
         return err_set(reterr, ERR_TLS, "the peer's certificate was refused: %s", X509_verify_cert_error_string(verify));
@@ -565,11 +575,48 @@ static int session_error(struct tls_session *s, struct err *reterr)
     return openssl_error(reterr, "TLS", NULL);
 }
 
+static const ASN1_TIME *first_expiry(const STACK_OF(X509) *chain)
+{
+    const ASN1_TIME *first = NULL;
+    for (int i = 0; i < sk_X509_num(chain); i++) {
+        const ASN1_TIME *end = X509_get0_notAfter(sk_X509_value(chain, i));
+        if (first == NULL || ASN1_TIME_compare(end, first) < 0)
+            first = end;
+    }
+    return first;
+}
+
+static void verify_client(SSL *ssl, struct verdict *v)
+{
+    X509 *leaf = SSL_get0_peer_certificate(ssl);
+    if (leaf == NULL || v->cas == NULL)
+        return;
+    const STACK_OF(X509) *shown = SSL_get_peer_cert_chain(ssl); /* on a server it lacks the leaf */
+    STACK_OF(X509) *others = sk_X509_new_reserve(NULL, CLIENT_CHAIN_MAX);
+    X509_STORE_CTX *context = X509_STORE_CTX_new();
+    for (int i = 0; others != NULL && i < MIN(sk_X509_num(shown), CLIENT_CHAIN_MAX - 1); i++)
+        (void)sk_X509_push(others, sk_X509_value(shown, i)); /* the space is reserved */
+    if (others == NULL || context == NULL || X509_STORE_CTX_init(context, v->cas, leaf, others) != 1)
+        PANIC("out of memory for a certificate check");
+    X509_STORE_CTX_set_default(context, "ssl_client");
+    if (X509_verify_cert(context) == 1) {
+        v->why = X509_V_OK;
+        v->expires = first_expiry(X509_STORE_CTX_get0_chain(context));
+    } else if (X509_STORE_CTX_get_error(context) != X509_V_OK) {
+        v->why = X509_STORE_CTX_get_error(context);
+    }
+    X509_STORE_CTX_free(context);
+    sk_X509_free(others);
+    ERR_clear_error();
+}
+
 static int handshake(struct tls_session *s, struct err *reterr)
 {
     int n = SSL_do_handshake(s->ssl);
     if (n == 1) {
         s->open = true;
+        for (size_t i = 0; i < ARRAY_LEN(s->verdicts); i++) /* now, because this may be a worker thread */
+            verify_client(s->ssl, &s->verdicts[i]);
         return 0;
     }
     int why = SSL_get_error(s->ssl, n);
@@ -688,146 +735,31 @@ void tls_session_peer(struct tls_session *s, struct net_peer *ret)
         names_of(certificate, ret);
 }
 
-size_t tls_session_shown(struct tls_session *s, struct buf *text, struct slice *ret, size_t max)
+/* The handshake's result holds unless the CAs have been reloaded or the chain has expired since. */
+static int current_verdict(struct tls_session *s, const struct tls *t)
 {
-    STACK_OF(X509) *chain = SSL_get_peer_cert_chain(s->ssl); /* a server's has not got the leaf */
+    for (size_t i = 0; i < ARRAY_LEN(s->verdicts); i++) {
+        const struct verdict *v = &s->verdicts[i];
+        if (v->cas == SSL_CTX_get_cert_store(t->context) && (v->why != X509_V_OK || X509_cmp_current_time(v->expires) > 0))
+            return v->why;
+    }
+    struct verdict again = verdict_of(t);
+    verify_client(s->ssl, &again);
+    X509_STORE_free(again.cas);
+    return again.why;
+}
+
+int tls_session_client(struct tls_session *s, const struct tls *t, struct net_peer *ret, struct err *reterr)
+{
+    ASSERT(s->open);
     X509 *leaf = SSL_get0_peer_certificate(s->ssl);
-    size_t ends[8], n = 0;
-    ASSERT(max <= ARRAY_LEN(ends));
-    for (int i = -1; leaf != NULL && n < max && (i < 0 || i < sk_X509_num(chain)); i++) {
-        X509 *one = i < 0 ? leaf : sk_X509_value(chain, i);
-        const int size = i2d_X509(one, NULL);
-        if (size <= 0)
-            break;
-        buf_reserve(text, (size_t)size);
-        unsigned char *at = (unsigned char *)text->data + text->size;
-        text->size += (size_t)i2d_X509(one, &at);
-        ends[n++] = text->size;
-    }
-    for (size_t i = 0, from = 0; i < n; from = ends[i++])
-        ret[i] = slice_of(text->data + from, ends[i] - from);
-    return n;
-}
-
-static void copy_names(const struct net_peer *from, struct net_peer *to)
-{
-    memcpy(to->common_name, from->common_name, sizeof to->common_name);
-    memcpy(to->uid, from->uid, sizeof to->uid);
-    memcpy(to->organizations, from->organizations, sizeof to->organizations);
-    to->organization_count = from->organization_count;
-    to->expires_s = from->expires_s;
-}
-
-static bool is_client(const struct known_client *k, const struct slice *der, size_t n)
-{
-    struct slice rest = buf_slice(&k->der);
-    for (size_t i = 0; i < n; i++) {
-        if (!slice_has_prefix(rest, der[i]))
-            return false;
-        rest = slice_from(rest, der[i].size);
-    }
-    return k->der.size > 0 && rest.size == 0;
-}
-
-static const struct known_client *known_client(const struct tls *t, const struct slice *der, size_t n)
-{
-    for (size_t i = 0; i < KNOWN_CLIENTS; i++) {
-        const struct known_client *k = &t->known[i];
-        if (is_client(k, der, n))
-            return k->stranger != X509_V_OK || X509_cmp_current_time(k->expires) > 0 ? k : NULL;
-    }
-    return NULL;
-}
-
-/* An empty place, the oldest one's. */
-static struct known_client *place_for(struct tls *t, const struct slice *der, size_t n)
-{
-    struct known_client *k = &t->known[t->known_next++ % KNOWN_CLIENTS];
-    forget_client(k);
-    for (size_t i = 0; i < n; i++)
-        buf_append_slice(&k->der, der[i]);
-    return k;
-}
-
-static void remember_client(struct tls *t, const struct slice *der, size_t n, const STACK_OF(X509) *chain, const struct net_peer *names)
-{
-    const ASN1_TIME *first = NULL;
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        const ASN1_TIME *end = X509_get0_notAfter(sk_X509_value(chain, i));
-        if (first == NULL || ASN1_TIME_compare(end, first) < 0)
-            first = end;
-    }
-    ASN1_TIME *expires = first == NULL ? NULL : ASN1_STRING_dup(first);
-    if (expires == NULL)
-        return;
-    struct known_client *k = place_for(t, der, n);
-    k->expires = expires;
-    copy_names(names, &k->names);
-}
-
-/* Only another authority would change that. */
-static bool is_strange(int why)
-{
-    return why == X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY || why == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN ||
-           why == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT;
-}
-
-static int refuse_client(int why, struct err *reterr)
-{
-    return err_set(reterr, ERR_TLS, "the client's certificate was refused: %s", X509_verify_cert_error_string(why));
-}
-
-/* *ret_chain, up to the authority, is the caller's; *ret_why is OpenSSL's reason. */
-static int verify_chain(struct tls *t, X509 *leaf, STACK_OF(X509) *others, STACK_OF(X509) **ret_chain, int *ret_why, struct err *reterr)
-{
-    X509_STORE_CTX *context = X509_STORE_CTX_new();
-    if (context == NULL || X509_STORE_CTX_init(context, SSL_CTX_get_cert_store(t->context), leaf, others) != 1)
-        PANIC("out of memory for a certificate check");
-    X509_STORE_CTX_set_default(context, "ssl_client");
-    int rv = 0;
-    if (X509_verify_cert(context) != 1)
-        rv = refuse_client(*ret_why = X509_STORE_CTX_get_error(context), reterr);
-    else
-        *ret_chain = X509_STORE_CTX_get1_chain(context);
-    X509_STORE_CTX_free(context);
-    return rv;
-}
-
-int tls_verify_client(struct tls *t, const struct slice *der, size_t n, struct net_peer *ret, struct err *reterr)
-{
-    const struct known_client *known = known_client(t, der, n);
-    if (known != NULL && known->stranger != X509_V_OK)
-        return refuse_client(known->stranger, reterr);
-    if (known != NULL) {
-        copy_names(&known->names, ret);
-        return 0;
-    }
-    STACK_OF(X509) *others = sk_X509_new_null(), *chain = NULL;
-    X509 *leaf = NULL;
-    int why = X509_V_OK, rv = n == 0 ? err_set(reterr, ERR_TLS, "no client certificate") : 0;
-    for (size_t i = 0; rv == 0 && i < n; i++) {
-        const unsigned char *at = (const unsigned char *)der[i].data;
-        X509 *c = d2i_X509(NULL, &at, (long)der[i].size);
-        if (c == NULL)
-            rv = openssl_error(reterr, "unreadable client certificate", NULL);
-        else if (i == 0)
-            leaf = c;
-        else if (sk_X509_push(others, c) <= 0)
-            PANIC("out of memory for a certificate chain");
-    }
-    if (rv == 0)
-        rv = verify_chain(t, leaf, others, &chain, &why, reterr);
-    if (rv == 0)
-        names_of(leaf, ret);
-    if (rv == 0)
-        remember_client(t, der, n, chain, ret);
-    if (is_strange(why))
-        place_for(t, der, n)->stranger = why;
-    X509_free(leaf);
-    sk_X509_pop_free(others, X509_free);
-    sk_X509_pop_free(chain, X509_free);
-    ERR_clear_error();
-    return rv;
+    if (leaf == NULL)
+        return err_set(reterr, ERR_NOT_FOUND, "the client has presented no certificate");
+    const int why = current_verdict(s, t);
+    if (why != X509_V_OK)
+        return err_set(reterr, ERR_TLS, "the client's certificate was refused: %s", X509_verify_cert_error_string(why));
+    names_of(leaf, ret);
+    return 0;
 }
 
 void tls_sha1(struct slice bytes, uint8_t ret[TLS_SHA1_SIZE])

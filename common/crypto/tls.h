@@ -54,12 +54,13 @@ struct tls_own tls_own(const struct tls *t);
 /* Clients of TLS_SERVER_ASKS are asked for certificates of the authorities of `also` as well; NULL: of no others. */
 void tls_ask_also(struct tls *t, struct tls *also);
 
-/* One TLS session over memory: bytes in, bytes out, no socket. Used by uv_net.c. */
+/* One TLS session over memory: bytes in, bytes out, no socket. Used by uv_net.c. It outlives changes and the end of its
+ * struct tls. One thread creates all sessions; tls_session_receive may run on another. */
 struct tls_session;
 enum tls_side {
     TLS_CLIENT,
     TLS_SERVER,
-    TLS_SERVER_ASKS, /* clients may show any certificate, or none; who they are is judged afterwards (tls_verify_client) */
+    TLS_SERVER_ASKS, /* clients may show any certificate, or none; who they are is judged afterwards (tls_session_client) */
 };
 struct tls_session *tls_session_new(struct tls *t, enum tls_side side, const char *server_name);
 void tls_session_free(struct tls_session *s);
@@ -73,12 +74,9 @@ int tls_session_start(struct tls_session *s, struct buf *wire, struct err *reter
 int tls_session_send(struct tls_session *s, struct slice plain, struct buf *wire, struct err *reterr);
 void tls_session_close_notify(struct tls_session *s, struct buf *wire);
 void tls_session_peer(struct tls_session *s, struct net_peer *ret); /* names of the verified certificate */
-/* What the client has shown, leaf first, in DER: appended to `text`, whose pieces `ret` names; at most `max` of them. */
-size_t tls_session_shown(struct tls_session *s, struct buf *text, struct slice *ret, size_t max);
-
-/* Verifies a client chain in DER, leaf first, against the CA of `t` (purpose: client) and fills in the names.
- * For front ends whose TLS is not OpenSSL's. ERR_TLS with the reason. */
-int tls_verify_client(struct tls *t, const struct slice *der, size_t n, struct net_peer *ret, struct err *reterr);
+/* For an open session of TLS_SERVER_ASKS: fills in the client's names if the current CAs of `t` vouch for it (purpose:
+ * client). ERR_NOT_FOUND: it has presented no certificate. ERR_TLS with the reason. */
+int tls_session_client(struct tls_session *s, const struct tls *t, struct net_peer *ret, struct err *reterr);
 
 #define TLS_SHA1_SIZE 20
 /* SHA-1, for the protocols that ask for it (WebSocket's handshake); it protects nothing. */

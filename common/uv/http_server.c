@@ -18,7 +18,6 @@
 #define HTTP_SERVER_OWN_FILES 256 /* of the process' descriptors: for files, for connections that it makes itself */
 #define HTTP_SERVER_FULL_TOLD_MS 60000 /* at most one line in so long */
 #define HTTP_SERVER_LOOK_MS 1000       /* for deadlines that have passed */
-#define CERTIFICATES_MAX 8             /* of a chain that a client shows */
 
 void http_server_hit(const struct http_server *s, enum http_server_limit which)
 {
@@ -28,11 +27,11 @@ void http_server_hit(const struct http_server *s, enum http_server_limit which)
 
 /* --- clients --- */
 
-static void judge(const struct http_server *s, const struct slice *der, size_t n, struct http_identity *who)
+static void identify_proxy(struct connection *c, struct http_identity *who)
 {
+    const struct tls *proxies = c->server->options.proxies;
     struct net_peer proxy = {.common_name = ""};
-    who->status = tls_verify_client(s->tls, der, n, &who->peer, NULL);
-    if (s->options.proxies == NULL || tls_verify_client(s->options.proxies, der, n, &proxy, NULL) != 0)
+    if (proxies == NULL || uv_net_client(&c->net, proxies, &proxy) != 0)
         return;
     who->status = 0;
     memcpy(who->proxy, proxy.common_name, sizeof who->proxy);
@@ -41,17 +40,17 @@ static void judge(const struct http_server *s, const struct slice *der, size_t n
 
 const struct http_identity *http_connection_who(struct connection *c)
 {
-    struct buf text = {0};
-    struct slice der[CERTIFICATES_MAX];
+    struct net_peer peer = {.common_name = ""};
     if (c->judged)
         return c->who;
     c->judged = true;
-    const size_t n = uv_net_shown(&c->net, &text, der, ARRAY_LEN(der));
-    if (n > 0) {
-        c->who = NEW(struct http_identity);
-        judge(c->server, der, n, c->who);
-    }
-    buf_release(&text);
+    const int status = uv_net_client(&c->net, c->server->tls, &peer);
+    if (status == ERR_NOT_FOUND)
+        return NULL;
+    c->who = NEW(struct http_identity);
+    c->who->status = status;
+    c->who->peer = peer;
+    identify_proxy(c, c->who);
     return c->who;
 }
 

@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #define FIRST_FD 3
-#define BACKLOG 1024
+#define BACKLOG 8192 /* all nodes may reconnect at once; the kernel limits it to net.core.somaxconn */
 
 static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
 {

@@ -4,6 +4,7 @@
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/uv/uv_handshakes.h"
 #include "common/uv/uv_inherit.h"
 #include "common/uv/uv_net.h"
 #include "common/uv/uv_share.h"
@@ -11,6 +12,7 @@
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <linux/sockios.h>
@@ -42,6 +44,7 @@ struct uv_net {
     struct log *log;
     struct uv_share share;     /* of connections that have something to read */
     struct uv_share greetings; /* of those that shake hands: a crowd of them does not keep the others waiting */
+    struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     char read_buffer[NET_READ_BYTES];
     struct buf plain; /* the same, decrypted */
@@ -65,6 +68,8 @@ struct uv_conn {
     struct net_conn *conn;
     struct tls *tls;
     struct tls_session *session; /* NULL for plain TCP */
+    struct handshake_step *step; /* in flight; it has the session, and nothing is read meanwhile */
+    bool responded, has_responded; /* the latest step did; any step did */
     union {
         uv_tcp_t tcp;
         uv_pipe_t local; /* of "unix:" addresses */
@@ -161,6 +166,11 @@ static void close_now(struct uv_conn *u, const struct err *why)
         return;
     u->closing = true;
     hangup_close(u);
+    if (u->step != NULL) {
+        handshake_step_abandon(u->step);
+        u->step = NULL;
+        u->session = NULL;
+    }
     u->why = *why;
     loop_undefer(u->net->loop, &u->flush);
     loop_timer_stop(u->net->loop, &u->opening);
@@ -306,13 +316,9 @@ static void ended(struct uv_conn *u, const struct err *why)
     u->conn->callbacks->on_end(u->conn);
 }
 
-static void receive_tls(struct uv_conn *u, struct slice bytes)
+/* Acts on the results of tls_session_receive, whose output for the peer is in `next`. */
+static void deliver_tls(struct uv_conn *u, int rv, const struct err *why, bool open, const struct buf *plain)
 {
-    struct buf *plain = &u->net->plain;
-    struct err why = {0};
-    bool open = false;
-    buf_reset(plain);
-    int rv = tls_session_receive(u->session, bytes, plain, &u->next, &open, &why);
     if (open && !u->open)
         opened(u);
     if (plain->size > 0 && u->open && !u->closing)
@@ -320,7 +326,7 @@ static void receive_tls(struct uv_conn *u, struct slice bytes)
     if (u->closing)
         return;
     if (rv == ERR_EOF) {
-        ended(u, &why);
+        ended(u, why);
         return;
     }
     if (rv != 0) {
@@ -328,11 +334,53 @@ static void receive_tls(struct uv_conn *u, struct slice bytes)
             uv_buf_t part = uv_buf_init(u->next.data, (unsigned)u->next.size);
             (void)uv_try_write((uv_stream_t *)&u->tcp, &part, 1); /* it is being closed for an error already */
         }
-        close_now(u, &why);
+        close_now(u, why);
         return;
     }
     u->conn->write_bytes_pending = u->next.size + u->sending.size;
     flush_soon(u);
+}
+
+static void offer_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret);
+static void received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer);
+
+/* An overloaded server would otherwise work only for clients that have given up, and never catch up. After the first
+ * response an end of input proves nothing: it may follow a complete request. */
+static bool client_left(const struct handshake_step *step)
+{
+    const struct uv_conn *u = step->data;
+    struct pollfd socket = {.events = POLLRDHUP};
+    return !u->has_responded && uv_fileno((const uv_handle_t *)&u->tcp, &socket.fd) == 0 && poll(&socket, 1, 0) == 1;
+}
+
+static void step_done(struct handshake_step *step)
+{
+    struct uv_conn *u = step->data;
+    u->step = NULL;
+    u->responded = step->wire.size > 0;
+    u->has_responded |= u->responded;
+    buf_append_slice(&u->next, buf_slice(&step->wire));
+    const int rv = uv_read_start((uv_stream_t *)&u->tcp, offer_buffer, received);
+    if (rv != 0)
+        fail(u, rv, "read");
+    else
+        deliver_tls(u, step->status, &step->why, step->open, &step->plain);
+}
+
+static void receive_tls(struct uv_conn *u, struct slice bytes)
+{
+    struct uv_net *n = u->net;
+    if (u->accepted && !u->open && n->handshakes.workers->threads > 0) {
+        const struct handshake_step step = {.session = u->session, .has_begun = u->responded, .client_left = client_left, .done = step_done, .data = u};
+        (void)uv_read_stop((uv_stream_t *)&u->tcp); /* it always succeeds */
+        u->step = handshake_step_start(&n->handshakes, &step, bytes);
+        return;
+    }
+    struct err why = {0};
+    bool open = false;
+    buf_reset(&n->plain);
+    const int rv = tls_session_receive(u->session, bytes, &n->plain, &u->next, &open, &why);
+    deliver_tls(u, rv, &why, open, &n->plain);
 }
 
 static void offer_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
@@ -579,10 +627,10 @@ void uv_net_keep_loop(struct net_conn *c, bool keeps)
         uv_unref((uv_handle_t *)&u->tcp);
 }
 
-size_t uv_net_shown(struct net_conn *c, struct buf *text, struct slice *ret, size_t max)
+int uv_net_client(struct net_conn *c, const struct tls *cas, struct net_peer *ret)
 {
     const struct uv_conn *u = c->impl;
-    return u->session == NULL ? 0 : tls_session_shown(u->session, text, ret, max);
+    return u->session == NULL ? ERR_NOT_FOUND : tls_session_client(u->session, cas, ret, NULL);
 }
 
 static void listener_freed(uv_handle_t *handle)
@@ -879,7 +927,7 @@ static void net_datagram_close_(struct net_datagram *d)
         uv_close((uv_handle_t *)&u->udp, datagram_freed);
 }
 
-struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, struct log *log, struct net *ret)
+struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct log *log, struct net *ret)
 {
     static const struct net_ops ops = {
         .listen = net_listen_,
@@ -897,6 +945,7 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, struct log *log, str
     n->uv = uv;
     n->loop = loop;
     n->log = log;
+    handshakes_init(&n->handshakes, workers, loop);
     *ret = (struct net){&ops, n};
     return n;
 }

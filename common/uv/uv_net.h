@@ -6,13 +6,15 @@
 #include "common/env/log.h"
 #include "common/env/loop.h"
 #include "common/env/net.h"
+#include "common/env/workers.h"
 
 #include <sys/socket.h>
 #include <uv.h>
 
 struct uv_net;
 
-struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, struct log *log, struct net *ret);
+/* While `workers` has threads, the TLS handshakes of accepted connections run on them. */
+struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct log *log, struct net *ret);
 /* A connection that somebody else has accepted, as a server's: `tls` asks for a certificate and takes any (TLS_SERVER_ASKS), and the
  * peer may leave bytes untaken for as long as it likes. The descriptor is the connection's, also after an error. */
 int uv_net_adopt(struct uv_net *n, int fd, struct tls *tls, struct net_conn *c, struct err *reterr);
@@ -24,8 +26,8 @@ void uv_net_keep_loop(struct net_conn *c, bool keeps);
 /* Numeric "host:port", the host in brackets where it has colons. ERR_BAD_REQUEST. */
 int uv_net_address(const char *text, struct sockaddr_storage *ret, struct err *reterr);
 int uv_net_port(const struct sockaddr_storage *address);
-/* What such a client has shown: tls_session_shown. */
-size_t uv_net_shown(struct net_conn *c, struct buf *text, struct slice *ret, size_t max);
+/* tls_session_client, for an open connection of uv_net_adopt. ERR_NOT_FOUND also for a plain one. */
+int uv_net_client(struct net_conn *c, const struct tls *cas, struct net_peer *ret);
 void uv_net_free(struct uv_net *n); /* after every connection and listener has closed */
 
 #endif

@@ -65,3 +65,29 @@ struct tls *pki_fixture_anonymous(struct pki_fixture *p)
     assert_ok(tls_new(&(struct tls_options){.ca_file = trusted}, &t, NULL));
     return t;
 }
+
+struct tls_session *pki_fixture_connect(struct tls *server_tls, struct tls *client_tls, const char *name,
+                                         size_t *bytes)
+{
+    struct tls_session *sides[] = {tls_session_new(server_tls, TLS_SERVER_ASKS, NULL),
+                                   tls_session_new(client_tls, TLS_CLIENT, name)};
+    struct buf wire = {0}, plain = {0};
+    struct err why;
+    bool open[] = {false, false};
+    int rv = tls_session_start(sides[1], &wire, &why);
+    for (size_t i = 0; rv == 0 && wire.size > 0; i = 1 - i) {
+        struct buf received = wire;
+        *bytes += wire.size;
+        wire = (struct buf){0};
+        rv = tls_session_receive(sides[i], buf_slice(&received), &plain, &wire, &open[i], &why);
+        buf_release(&received);
+    }
+    tls_session_free(sides[1]);
+    buf_release(&wire);
+    buf_release(&plain);
+    if (rv == 0 && open[0] && open[1])
+        return sides[0];
+    assert_non_null(strstr(why.message, "certificate was refused"));
+    tls_session_free(sides[0]);
+    return NULL;
+}

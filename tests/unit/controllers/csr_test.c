@@ -121,70 +121,35 @@ static void a_certificate_names_its_holder(void **state)
     struct fixture *f = *state;
     static const char *const client[] = {"client auth", "digital signature", NULL}, *const server[] = {"server auth",
                                                                                                        NULL};
-    struct pki_signing signing = signing_of(f, CSR_CLIENT, client, 3600);
+    struct buf request = {0};
+    char certificate[160], key[160];
+    pki_fixture_path(&f->pki, "jane", ".crt", certificate);
+    pki_fixture_path(&f->pki, "jane", ".key", key);
+    assert_ok(pki_request_make(&(struct pki_wanted){.common_name = "jane", .organization = "devs", .key_file = key},
+                               &request, NULL));
+    struct pki_signing signing = signing_of(f, request.data, client, 3600);
     struct tls *trust = pki_fixture_tls(&f->pki, "ca", "server", true);
     for (int purpose = 0; purpose < 2; purpose++) {
-        struct buf pem = {0}, der = {0}, text = {0};
+        struct buf pem = {0};
         struct net_peer peer = {0};
+        struct tls *holder = NULL;
         signing.usages = purpose == 0 ? client : server;
         assert_ok(pki_csr_sign(&signing, time(NULL), &pem, NULL));
-        struct slice rest = buf_slice(&pem);
-        while (rest.size > 0) {
-            struct slice line = slice_cut(&rest, '\n');
-            if (!slice_has_prefix(line, SLICE("-----")))
-                buf_append_slice(&text, line);
-        }
-        assert_ok(base64_decode(buf_slice(&text), &der));
-        struct slice chain = buf_slice(&der);
-        assert_int_equal(tls_verify_client(trust, &chain, 1, &peer, NULL), purpose == 0 ? 0 : ERR_TLS);
+        FILE *file = fopen(certificate, "we");
+        assert_true(file != NULL && fputs(pem.data, file) >= 0 && fclose(file) == 0);
+        assert_ok(
+            tls_new(&(struct tls_options){.certificate_file = certificate, .key_file = key, .ca_file = f->certificate},
+                    &holder, NULL));
+        struct tls_session *session = pki_fixture_connect(trust, holder, "127.0.0.1", &(size_t){0});
+        assert_int_equal(tls_session_client(session, trust, &peer, NULL), purpose == 0 ? 0 : ERR_TLS);
         assert_string_equal(peer.common_name, purpose == 0 ? "jane" : "");
-        assert_int_equal(peer.organization_count, purpose == 0 ? 2 : 0);
+        assert_string_equal(peer.organizations[0], purpose == 0 ? "devs" : "");
+        tls_session_free(session);
+        tls_unref(holder);
         buf_release(&pem);
-        buf_release(&der);
-        buf_release(&text);
     }
     tls_unref(trust);
-}
-
-/* What was found out about a certificate is remembered, and the same is said again: by the authority that signed it,
- * and by another. */
-static void a_certificate_is_remembered(void **state)
-{
-    struct fixture *f = *state;
-    static const char *const usages[] = {"client auth", NULL};
-    struct pki_signing signing = signing_of(f, CSR_CLIENT, usages, 3600);
-    struct tls *own = pki_fixture_tls(&f->pki, "ca", "server", true), *other = NULL;
-    char authority[160];
-    tls_unref(pki_fixture_tls(&f->pki, "other", "somebody", true)); /* makes that authority */
-    pki_fixture_path(&f->pki, "other", ".crt", authority);
-    assert_ok(tls_new(&(struct tls_options){.ca_file = authority}, &other, NULL));
-    struct buf pem = {0}, der = {0}, text = {0};
-    struct err first, again;
-    assert_ok(pki_csr_sign(&signing, time(NULL), &pem, NULL));
-    for (struct slice rest = buf_slice(&pem); rest.size > 0;) {
-        struct slice line = slice_cut(&rest, '\n');
-        if (!slice_has_prefix(line, SLICE("-----")))
-            buf_append_slice(&text, line);
-    }
-    assert_ok(base64_decode(buf_slice(&text), &der));
-    const struct slice chain[] = {buf_slice(&der), buf_slice(&der)};
-    for (size_t n = 1; n <= ARRAY_LEN(chain); n++) {
-        for (int round = 0; round < 3; round++) {
-            struct net_peer peer = {0}, nobody = {0};
-            assert_ok(tls_verify_client(own, chain, n, &peer, NULL));
-            assert_string_equal(peer.common_name, "jane");
-            assert_int_equal(tls_verify_client(other, chain, n, &nobody, round == 0 ? &first : &again), ERR_TLS);
-            assert_string_equal(nobody.common_name, "");
-            if (round > 0)
-                assert_string_equal(again.message, first.message);
-        }
-    }
-    assert_int_equal(tls_verify_client(own, chain, 0, &(struct net_peer){0}, NULL), ERR_TLS);
-    buf_release(&pem);
-    buf_release(&der);
-    buf_release(&text);
-    tls_unref(own);
-    tls_unref(other);
+    buf_release(&request);
 }
 
 static void a_certificate_ends_in_time(void **state)
@@ -745,7 +710,6 @@ int main(void)
         cmocka_unit_test(requests_are_read),
         cmocka_unit_test(odd_requests_are_refused),
         cmocka_unit_test_setup_teardown(a_certificate_names_its_holder, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_certificate_is_remembered, setup, teardown),
         cmocka_unit_test_setup_teardown(a_certificate_ends_in_time, setup, teardown),
         cmocka_unit_test_setup_teardown(a_key_is_that_of_its_certificate, setup, teardown),
         cmocka_unit_test_setup_teardown(flags_of_the_signer, setup, teardown),

@@ -163,6 +163,13 @@ static int setup_with(void **state, bool tls)
 static int setup_plain(void **state) { return setup_with(state, false); }
 static int setup_tls(void **state) { return setup_with(state, true); }
 
+static int setup_workers(void **state)
+{
+    setup_tls(state);
+    uv_env_add_workers(((struct fixture *)*state)->uv, 2);
+    return 0;
+}
+
 static int teardown(void **state)
 {
     struct fixture *f = *state;
@@ -409,6 +416,63 @@ static void asks_before_it_reads(void **state)
     assert_int_equal(e.seen, (size_t)PIPELINED * PIPELINED_BYTES);
     net_close(&f->env->net, &e.conn, false);
     uv_env_run(f->uv, NULL, NULL);
+}
+
+/* --- many handshakes at once --- */
+
+#define CROWD 24
+
+struct crowd {
+    struct fixture *f;
+    struct net_conn conns[CROWD];
+    unsigned opened, named, closed, stop_at;
+};
+
+/* A reload, and in one round the server's end, meet the handshakes of the others. */
+static void crowd_opened(struct net_conn *c)
+{
+    struct crowd *all = c->data;
+    const struct slice ask = SLICE("GET /who HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+    net_write(&all->f->env->net, c, &ask, 1);
+    if (++all->opened == 2) {
+        tls_unref(pki_fixture_tls(&all->f->pki, "ca", "server", true));
+        assert_int_equal(tls_refresh(all->f->server_tls, NULL), 1);
+    }
+    if (all->opened == all->stop_at)
+        stop(all->f);
+}
+
+static void crowd_read(struct net_conn *c, struct slice bytes)
+{
+    ((struct crowd *)c->data)->named += slice_has_suffix(bytes, SLICE("\r\n\r\nalice"));
+}
+
+static void crowd_closed(struct net_conn *c, const struct err *why)
+{
+    struct crowd *all = c->data;
+    (void)why;
+    if (++all->closed == CROWD)
+        uv_env_stop(all->f->uv);
+}
+
+static void a_crowd_connects(void **state)
+{
+    static const struct net_conn_callbacks callbacks = {crowd_opened, crowd_read, crowd_closed, NULL, NULL};
+    struct fixture *f = *state;
+    char address[32];
+    snprintf(address, sizeof address, "127.0.0.1:%d", http_server_port(f->server));
+    tls_unref(f->client_tls);
+    f->client_tls = pki_fixture_tls(&f->pki, "ca", "alice", false);
+    for (unsigned stop_at = 0; stop_at <= 4; stop_at += 4) {
+        struct crowd all = {.f = f, .stop_at = stop_at};
+        for (size_t i = 0; i < CROWD; i++) {
+            all.conns[i] = (struct net_conn){.callbacks = &callbacks, .data = &all};
+            net_connect(&f->env->net, &all.conns[i], &(struct net_connect_options){.address = address, .tls = f->client_tls, .timeout_ms = 60000});
+        }
+        uv_env_run(f->uv, NULL, NULL);
+        assert_int_equal(all.closed, CROWD);
+        assert_true(stop_at == 0 ? all.named == CROWD : all.opened >= stop_at);
+    }
 }
 
 static void nobody_there(void **state)
@@ -658,6 +722,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(silence_ends_a_stream_and_the_core_learns, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(a_client_that_leaves_a_waiting_request_is_noticed, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(knows_who_asks, setup_tls, teardown),
+        cmocka_unit_test_setup_teardown(knows_who_asks, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(a_crowd_connects, setup_workers, teardown),
         cmocka_unit_test_setup_teardown(small_messages_go_at_once, setup_plain, teardown),
         cmocka_unit_test_setup_teardown(small_messages_go_at_once, setup_tls, teardown),
         cmocka_unit_test_setup_teardown(asks_before_it_reads, setup_plain, teardown),

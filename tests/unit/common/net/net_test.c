@@ -3,6 +3,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_net.h"
 #include "tests/support/pki_fixture.h"
 
 #include <stdio.h>
@@ -22,6 +23,7 @@ struct fixture {
     struct buf echoed;
     size_t expected;
     int client_closed, server_closed; /* error codes, 1 while open */
+    struct work *held;                /* a job that no thread has run yet */
 };
 
 static int setup(void **state)
@@ -32,6 +34,13 @@ static int setup(void **state)
     pki_fixture_init(&f->pki);
     f->client_closed = f->server_closed = 1;
     *state = f;
+    return 0;
+}
+
+static int setup_workers(void **state)
+{
+    setup(state);
+    uv_env_add_workers(((struct fixture *)*state)->uv, 2);
     return 0;
 }
 
@@ -149,6 +158,76 @@ static void foreign_authority_is_refused(void **state)
     assert_int_equal(f->server_closed, ERR_TLS);
     assert_true(f->client_closed == ERR_TLS || f->client_closed == ERR_EOF);
     assert_int_equal(f->echoed.size, 0);
+}
+
+static void hold(void *impl, struct work *work)
+{
+    struct fixture *f = impl;
+    assert_null(f->held);
+    f->held = work;
+    uv_env_stop(f->uv);
+}
+
+static void run_held(struct fixture *f)
+{
+    struct work *work = f->held;
+    assert_non_null(work);
+    f->held = NULL;
+    work->run(work);
+    work->done(work);
+}
+
+/* The owner gets its connection back and frees the credentials while a thread still has the session. */
+static void a_connection_closes_during_a_handshake_step(void **state)
+{
+    struct fixture *f = *state;
+    f->env->workers = (struct workers){.submit = hold, .impl = f, .threads = 1};
+    for (int steps_done = 0; steps_done < 2; steps_done++) {
+        f->server_tls = pki_fixture_tls(&f->pki, "ca", "server", true);
+        f->client_tls = pki_fixture_tls(&f->pki, "ca", "client", false);
+        f->client_closed = f->server_closed = 1;
+        listen_here(f);
+        connect_to(f, net_listener_port(&f->env->net, &f->listener));
+        if (steps_done == 1) {
+            run_held(f);
+            uv_env_run(f->uv, NULL, NULL);
+        }
+        net_close(&f->env->net, &f->server, true);
+        uv_env_run(f->uv, NULL, NULL);
+        assert_int_equal(f->server_closed, ERR_CANCELED);
+        tls_unref(f->server_tls);
+        tls_unref(f->client_tls);
+        f->server_tls = f->client_tls = NULL;
+        run_held(f);
+        assert_string_equal(f->server.peer.common_name, "");
+    }
+}
+
+static void note_why(struct net_conn *c, const struct err *why)
+{
+    buf_append_str(&((struct fixture *)c->data)->echoed, why->message);
+}
+
+static void a_client_that_has_left_costs_no_handshake(void **state)
+{
+    static const struct net_conn_callbacks callbacks = {.on_close = note_why};
+    struct fixture *f = *state;
+    struct buf hello = {0};
+    int ends[2];
+    f->server_tls = pki_fixture_tls(&f->pki, "ca", "server", true);
+    struct tls_session *client = tls_session_new(f->server_tls, TLS_CLIENT, NULL);
+    assert_ok(tls_session_start(client, &hello, NULL));
+    assert_ok(socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends));
+    assert_int_equal(send(ends[0], hello.data, hello.size, 0), hello.size);
+    assert_ok(shutdown(ends[0], SHUT_WR));
+    f->server = (struct net_conn){.callbacks = &callbacks, .data = f};
+    assert_ok(uv_net_adopt(uv_env_net(f->uv), ends[1], f->server_tls, &f->server, NULL));
+    uv_env_run(f->uv, NULL, NULL);
+    assert_string_equal(f->echoed.data, "the client left before its handshake began");
+    assert_int_equal(recv(ends[0], hello.data, hello.size, 0), 0);
+    (void)close(ends[0]);
+    tls_session_free(client);
+    buf_release(&hello);
 }
 
 static void nobody_listens(void **state)
@@ -296,6 +375,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(taken_and_bad_addresses, setup, teardown),
         cmocka_unit_test_setup_teardown(files_are_checked, setup, teardown),
         cmocka_unit_test_setup_teardown(files_are_followed, setup, teardown),
+        cmocka_unit_test_setup_teardown(tls_echo_with_names, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(foreign_authority_is_refused, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(files_are_followed, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(a_client_that_has_left_costs_no_handshake, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(a_connection_closes_during_a_handshake_step, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -1,32 +1,24 @@
-/* Which server certificates a client accepts. The verdicts are those of crypto/x509 in Go 1.23. */
+/* Which certificates each side of a TLS session accepts, and the queue of handshake steps. The verdicts on servers are
+ * those of crypto/x509 in Go 1.23. */
 #include "tests/test.h"
 
 #include "common/mem.h"
+#include "common/crypto/pki.h"
 #include "common/crypto/tls.h"
+#include "common/uv/uv_handshakes.h"
+#include "tests/support/pki_fixture.h"
+
+#include <stdio.h>
+#include <time.h>
 
 #define CHAINS "tests/data/chains/"
 
 static bool handshake(struct tls *server_tls, struct tls *client_tls, const char *name)
 {
-    struct tls_session *sides[] = {tls_session_new(server_tls, TLS_SERVER_ASKS, NULL),
-                                   tls_session_new(client_tls, TLS_CLIENT, name)};
-    struct buf wire = {0}, plain = {0};
-    struct err why;
-    bool open[] = {false, false};
-    int rv = tls_session_start(sides[1], &wire, &why);
-    for (size_t i = 0; rv == 0 && !open[1] && wire.size > 0; i = 1 - i) {
-        struct buf received = wire;
-        wire = (struct buf){0};
-        rv = tls_session_receive(sides[i], buf_slice(&received), &plain, &wire, &open[i], &why);
-        buf_release(&received);
-    }
-    if (rv != 0)
-        assert_non_null(strstr(why.message, "certificate was refused"));
-    tls_session_free(sides[0]);
-    tls_session_free(sides[1]);
-    buf_release(&wire);
-    buf_release(&plain);
-    return rv == 0 && open[1];
+    struct tls_session *s = pki_fixture_connect(server_tls, client_tls, name, &(size_t){0});
+    const bool is_open = s != NULL;
+    tls_session_free(s);
+    return is_open;
 }
 
 static void servers_are_verified_as_in_go(void **state)
@@ -77,8 +69,214 @@ static void servers_are_verified_as_in_go(void **state)
     }
 }
 
+/* --- clients --- */
+
+struct fixture {
+    struct pki_fixture pki;
+    struct tls *server, *other; /* `other` trusts only the CA of that name */
+    char ca[160], other_ca[160];
+};
+
+static int setup(void **state)
+{
+    struct fixture *f = NEW(struct fixture);
+    pki_fixture_init(&f->pki);
+    pki_fixture_path(&f->pki, "ca", ".crt", f->ca);
+    pki_fixture_path(&f->pki, "other", ".crt", f->other_ca);
+    f->server = pki_fixture_tls(&f->pki, "ca", "server", true);
+    tls_unref(pki_fixture_tls(&f->pki, "other", "proxy", false));
+    assert_ok(tls_new(&(struct tls_options){.ca_file = f->other_ca}, &f->other, NULL));
+    *state = f;
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    struct fixture *f = *state;
+    tls_unref(f->server);
+    tls_unref(f->other);
+    pki_fixture_release(&f->pki);
+    mem_free(f);
+    return 0;
+}
+
+/* Takes `client`. */
+static struct tls_session *session_with(struct fixture *f, struct tls *client)
+{
+    struct tls_session *s = pki_fixture_connect(f->server, client, "127.0.0.1", &(size_t){0});
+    assert_non_null(s);
+    tls_unref(client);
+    return s;
+}
+
+static void assert_client(struct tls_session *s, struct tls *cas, int status, const char *name_or_reason)
+{
+    struct net_peer peer = {.common_name = ""};
+    struct err why = {0};
+    assert_int_equal(tls_session_client(s, cas, &peer, &why), status);
+    assert_string_equal(peer.common_name, status == 0 ? name_or_reason : "");
+    assert_true(status == 0 || strstr(why.message, name_or_reason) != NULL);
+}
+
+static struct tls *issued(struct fixture *f, int64_t from_s, bool for_clients)
+{
+    char ca_key[160], certificate[160], key[160];
+    struct tls *t = NULL;
+    pki_fixture_path(&f->pki, "ca", ".key", ca_key);
+    pki_fixture_path(&f->pki, "jane", ".crt", certificate);
+    pki_fixture_path(&f->pki, "jane", ".key", key);
+    assert_ok(pki_issue(&(struct pki_request){.ca_certificate_file = f->ca,
+                                              .ca_key_file = ca_key,
+                                              .common_name = "jane",
+                                              .client = for_clients,
+                                              .server = !for_clients,
+                                              .now_s = from_s,
+                                              .days = 1,
+                                              .certificate_file = certificate,
+                                              .key_file = key},
+                        NULL));
+    assert_ok(
+        tls_new(&(struct tls_options){.certificate_file = certificate, .key_file = key, .ca_file = f->ca}, &t, NULL));
+    return t;
+}
+
+static void clients_are_verified(void **state)
+{
+    struct fixture *f = *state;
+    const int64_t now_s = time(NULL), day_s = 86400;
+    const struct {
+        struct tls *client;
+        int status;
+        const char *text;
+    } cases[] = {
+        {issued(f, now_s, true), 0, "jane"},
+        {issued(f, now_s - 2 * day_s, true), ERR_TLS, "has expired"},
+        {issued(f, now_s + day_s, true), ERR_TLS, "not yet valid"},
+        {issued(f, now_s, false), ERR_TLS, "purpose"},
+        {pki_fixture_tls(&f->pki, "other", "jane", false), ERR_TLS, "unable to get local issuer"},
+        {pki_fixture_anonymous(&f->pki), ERR_NOT_FOUND, "no certificate"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct tls_session *s = session_with(f, cases[i].client);
+        assert_client(s, f->server, cases[i].status, cases[i].text);
+        tls_session_free(s);
+    }
+}
+
+static void each_set_of_cas_has_its_own_verdict(void **state)
+{
+    struct fixture *f = *state;
+    for (int asks_also = 0; asks_also < 2; asks_also++) {
+        tls_ask_also(f->server, asks_also ? f->other : NULL);
+        struct tls_session *user = session_with(f, pki_fixture_tls(&f->pki, "ca", "jane", false)),
+                           *proxy = session_with(f, pki_fixture_tls(&f->pki, "other", "proxy", false));
+        assert_client(user, f->server, 0, "jane");
+        assert_client(user, f->other, ERR_TLS, "issuer");
+        assert_client(proxy, f->server, ERR_TLS, "issuer");
+        assert_client(proxy, f->other, 0, "proxy");
+        tls_session_free(user);
+        tls_session_free(proxy);
+    }
+}
+
+static void a_reload_overrules_the_handshake(void **state)
+{
+    struct fixture *f = *state;
+    struct tls_session *old = session_with(f, pki_fixture_tls(&f->pki, "ca", "old", false)),
+                       *new = session_with(f, pki_fixture_tls(&f->pki, "other", "new", false));
+    assert_ok(rename(f->other_ca, f->ca));
+    assert_int_equal(tls_refresh(f->server, NULL), 1);
+    assert_client(old, f->server, ERR_TLS, "issuer");
+    assert_client(new, f->server, 0, "new");
+    tls_session_free(old);
+    tls_session_free(new);
+}
+
+/* --- the chain that is sent --- */
+
+static size_t handshake_bytes(const char *leaf, const char *key, const char *ca_file)
+{
+    struct tls *server = NULL, *client = NULL;
+    struct buf cas = {0};
+    size_t bytes = 0;
+    if (ca_file != NULL)
+        assert_ok(tls_read_pem(ca_file, &cas, NULL));
+    assert_ok(tls_new(&(struct tls_options){.certificate_file = leaf, .key_file = key, .authorities = buf_slice(&cas)},
+                      &server, NULL));
+    assert_ok(tls_new(&(struct tls_options){.verify = TLS_VERIFY_NONE}, &client, NULL));
+    tls_session_free(pki_fixture_connect(server, client, NULL, &bytes));
+    tls_unref(server);
+    tls_unref(client);
+    buf_release(&cas);
+    return bytes;
+}
+
+static void intermediates_are_sent_but_no_root(void **state)
+{
+    struct fixture *f = *state;
+    const size_t certificate_bytes_min = 200; /* signatures differ by a few bytes */
+    const struct tls_options *own = tls_files(f->server);
+    assert_true(handshake_bytes(own->certificate_file, own->key_file, f->ca) <
+                handshake_bytes(own->certificate_file, own->key_file, NULL) + certificate_bytes_min);
+    assert_true(handshake_bytes(CHAINS "leaf.crt", CHAINS "server.key", CHAINS "intermediate.crt") >
+                handshake_bytes(CHAINS "leaf.crt", CHAINS "server.key", NULL) + certificate_bytes_min);
+}
+
+/* --- the queue of steps, with threads that the test plays --- */
+
+struct played {
+    struct work *submitted[16];
+    size_t count;
+    char order[16];
+};
+
+static void note_submitted(void *impl, struct work *work)
+{
+    struct played *p = impl;
+    p->submitted[p->count++] = work;
+}
+
+static void note_done(struct handshake_step *step)
+{
+    struct played *p = step->data;
+    p->order[strlen(p->order)] = step->received.data[0];
+    tls_session_free(step->session);
+}
+
+static void steps_are_limited_and_begun_ones_go_first(void **state)
+{
+    struct fixture *f = *state;
+    struct played p = {.count = 0};
+    const struct workers workers = {.submit = note_submitted, .impl = &p, .threads = 1};
+    struct handshakes all;
+    struct handshake_step *steps[8];
+    handshakes_init(&all, &workers, NULL);
+    for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
+        const struct handshake_step like = {.session = tls_session_new(f->server, TLS_SERVER, NULL),
+                                            .has_begun = i >= 6,
+                                            .done = note_done,
+                                            .data = &p};
+        steps[i] = handshake_step_start(&all, &like, slice_of(&"abcdefgh"[i], 1));
+    }
+    handshake_step_abandon(steps[1]); /* submitted */
+    handshake_step_abandon(steps[4]); /* waiting */
+    for (size_t i = 0; i < 7; i++) {
+        assert_int_equal(p.count, MIN(i + HANDSHAKE_STEPS_PER_THREAD, (size_t)7));
+        p.submitted[i]->run(p.submitted[i]);
+        p.submitted[i]->done(p.submitted[i]);
+    }
+    assert_string_equal(p.order, "acdghf");
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(servers_are_verified_as_in_go)};
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(servers_are_verified_as_in_go),
+        cmocka_unit_test_setup_teardown(clients_are_verified, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_set_of_cas_has_its_own_verdict, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_reload_overrules_the_handshake, setup, teardown),
+        cmocka_unit_test_setup_teardown(intermediates_are_sent_but_no_root, setup, teardown),
+        cmocka_unit_test_setup_teardown(steps_are_limited_and_begun_ones_go_first, setup, teardown),
+    };
     return RUN_TESTS(tests);
 }
