@@ -153,6 +153,8 @@ static void take_frame(struct raw_http2 *c, uint8_t type, uint8_t flags, uint32_
         take_settings(c, payload);
     } else if (type == NGHTTP2_PING && (flags & NGHTTP2_FLAG_ACK) == 0) {
         take_ping(c, payload);
+    } else if (type == NGHTTP2_PING) {
+        c->ping_acks++;
     }
 }
 

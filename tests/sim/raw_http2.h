@@ -22,11 +22,11 @@ struct raw_http2 {
 
     /* what it has heard */
     bool open, closed;
-    unsigned goaways, pings, answers, resets[RAW_CODES]; /* answers: whole ones */
-    uint32_t goaway_code, goaway_last;                   /* of the last */
-    uint32_t first_window;                               /* of each stream */
-    int64_t granted[RAW_STREAMS + 1];                    /* by WINDOW_UPDATE: the connection, then streams 1, 3 … */
-    char status[4], grpc_status[4], grpc_message[256];   /* the last ones */
+    unsigned goaways, pings, ping_acks, answers, resets[RAW_CODES]; /* answers: whole ones */
+    uint32_t goaway_code, goaway_last;                              /* of the last */
+    uint32_t first_window;                                          /* of each stream */
+    int64_t granted[RAW_STREAMS + 1];                  /* by WINDOW_UPDATE: the connection, then streams 1, 3 … */
+    char status[4], grpc_status[4], grpc_message[256]; /* the last ones */
 
     struct buf in;
     nghttp2_hd_inflater *inflater;

@@ -8,6 +8,7 @@
 #define PARTS 16                         /* pieces that are handled at once */
 #define OUT_KEPT_BYTES (64 * 1024)       /* a stream's larger buffer is freed when it is empty */
 #define SMALL_RESPONSE_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
+#define LATE_ACK_MS 100                  /* see estimating_ping */
 #define SETTINGS_COST 16                 /* in idle frames: a new window size updates every stream */
 
 static void flush_soon(struct http2_serving *s) { loop_defer(&s->env->loop, &s->flush); }
@@ -214,6 +215,32 @@ static void run_flush(struct deferred *d)
     }
 }
 
+/* --- pings --- */
+
+/* grpc-go estimates its window with this PING, and repeats it with the first data after each acknowledgment. Prompt
+ * ones would double the packets of small calls. A late one makes the client's window grow sooner. */
+static const uint8_t estimating_ping[8] = {2, 4, 16, 16, 9, 14, 7, 7};
+
+static void acknowledge(struct http2_serving *s, const uint8_t *payload)
+{
+    if (!s->is_over && nghttp2_submit_ping(s->session, NGHTTP2_FLAG_ACK, payload) != 0) /* HTTP2_UNREAD_ACKS_MAX */
+        http2_give_up(s, HTTP2_LIMIT_UNREAD_FRAMES, NGHTTP2_ENHANCE_YOUR_CALM);
+    flush_soon(s);
+}
+
+static void acknowledge_late(struct timer *t)
+{
+    acknowledge(container_of(t, struct http2_serving, late_ack), estimating_ping);
+}
+
+static void take_ping(struct http2_serving *s, const uint8_t *payload)
+{
+    if (!timer_armed(&s->late_ack) && memcmp(payload, estimating_ping, sizeof estimating_ping) == 0)
+        loop_timer_start(&s->env->loop, &s->late_ack, LATE_ACK_MS);
+    else
+        acknowledge(s, payload);
+}
+
 /* --- in --- */
 
 static int on_begin(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
@@ -281,6 +308,8 @@ static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *
     struct http2_serving *s = arg;
     struct http2_exchange *x = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
     const uint8_t type = frame->hd.type;
+    if (type == NGHTTP2_PING && (frame->hd.flags & NGHTTP2_FLAG_ACK) == 0)
+        take_ping(s, frame->ping.opaque_data);
     if (x != NULL && (type == NGHTTP2_HEADERS || type == NGHTTP2_DATA))
         take_content(x, frame);
     else if (x != NULL && type == NGHTTP2_RST_STREAM)
@@ -354,6 +383,7 @@ static void *session_new(struct http2_serving *s)
     /* Go's clients send header values untrimmed, and its servers accept them. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
     nghttp2_option_set_no_auto_window_update(options, 1);
+    nghttp2_option_set_no_auto_ping_ack(options, 1);
     nghttp2_option_set_max_outbound_ack(options, HTTP2_UNREAD_ACKS_MAX);
     nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX);
     /* A client that closes its watches would hit nghttp2's limit of 1000 and then 33 a second. guard.c has our
@@ -388,6 +418,7 @@ void http2_serving_begin(struct http2_serving *s, struct env *env, struct net_co
     list_init(&s->waiting);
     http2_guard_begin(s);
     deferred_init(&s->flush, run_flush);
+    timer_init(&s->late_ack, acknowledge_late);
     s->session = session_new(s);
     flush_soon(s);
 }
@@ -415,6 +446,7 @@ void http2_serving_end(struct http2_serving *s)
     LIST_FOR_EACH(at, &s->exchanges)
     drop(container_of(at, struct http2_exchange, link));
     loop_undefer(&s->env->loop, &s->flush); /* only now: a `gone` callback may write to another stream */
+    loop_timer_stop(&s->env->loop, &s->late_ack);
     nghttp2_session_del(s->session);
     buf_release(&s->wire);
 }

@@ -68,6 +68,7 @@ struct http2_serving {
     struct list exchanges, emptied;
     size_t exchange_count;
     struct buf wire;
+    struct timer late_ack;
     struct deferred flush;
     size_t copied, shared; /* unsent bytes of all responses */
     int32_t last_id;       /* the last stream that was started */

@@ -660,6 +660,25 @@ static void pings_of_who_reads_nothing(void **state)
 
 /* --- time --- */
 
+/* The payload is bdpPing of grpc-go's internal/transport/bdp_estimator.go. Keepalives have another one. */
+static void only_the_window_estimate_is_acknowledged_late(void **state)
+{
+    struct fixture *f = *state;
+    struct raw_http2 *c = &f->client;
+    const struct slice estimate = SLICE("\x02\x04\x10\x10\x09\x0e\x07\x07");
+    repeat(c, 1, NGHTTP2_PING, 0, estimate);
+    repeat(c, 1, NGHTTP2_PING, 0, slice_of(zeros, 8));
+    raw_http2_send(c);
+    run(f, 50);
+    assert_int_equal(c->ping_acks, 1);
+    run(f, 100);
+    assert_int_equal(c->ping_acks, 2);
+    repeat(c, 3, NGHTTP2_PING, 0, estimate); /* one is pending when the connection closes */
+    raw_http2_send(c);
+    run(f, 50);
+    assert_int_equal(c->ping_acks, 4);
+}
+
 static void a_half_open_connection_ends(void **state)
 {
     struct fixture *f = *state;
@@ -861,6 +880,7 @@ int main(void)
         ON_SERVER(the_server_resets_what_it_cannot_hold),
         ON_SERVER(the_server_refuses_who_leaves_shared_bytes),
         ON_SERVER(pings_of_who_reads_nothing),
+        ON_STORE(only_the_window_estimate_is_acknowledged_late),
         ON_BOTH(a_half_open_connection_ends),
         ON_SERVER(a_running_server_sends_clients_elsewhere),
         ON_SERVER(a_stopping_server_sends_clients_elsewhere),
