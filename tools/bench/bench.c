@@ -192,6 +192,7 @@ static const struct bench_load loads[] = {
     {"api-watch", "apiserver: --watchers watch --rate status updates per second for --seconds", bench_api_watch, NULL},
     {"api-flood", "apiserver: list all pods with gzip, repeatedly for --seconds", bench_api_flood, NULL},
     {"api-lease", "apiserver: renew the Lease of node --name --rate times per second for --seconds", bench_api_lease, NULL},
+    {"api-nodes", "apiserver: --clients nodes with a connection each; times their return after a restart", bench_api_nodes, NULL},
     {"disk", "sequential 4 KiB writes, each followed by a sync, in --data", bench_disk, NULL},
 };
 
@@ -225,7 +226,9 @@ static const char *check(const struct bench *b)
 static int run(struct bench *b, const struct bench_load *load)
 {
     struct err err;
-    const struct tls_options files = {.certificate_file = b->cert, .key_file = b->key, .ca_file = b->ca};
+    /* Real clients verify the server on other machines. Here that work would limit the rate of connections. */
+    const struct tls_options files = {.certificate_file = b->cert, .key_file = b->key, .ca_file = b->ca,
+                                      .verify = b->reconnect ? TLS_VERIFY_NONE : TLS_VERIFY_PEER};
     if (b->cert != NULL && tls_new(&files, &b->tls, &err) != 0) {
         fprintf(stderr, "bench: %s\n", err.message);
         return 1;
@@ -264,6 +267,7 @@ int main(int argc, char **argv)
     const struct flag flags[] = {
         {"endpoints", FLAG_TEXT, &b.endpoints, "client addresses of the members, or addresses of the API servers", 0, "RSCTL_ENDPOINTS"},
         {"cacert", FLAG_TEXT, &b.ca, "CA certificate of the servers", 0, "RSCTL_CACERT"},
+        {"cakey", FLAG_TEXT, &b.ca_key, "api-nodes: private key of --cacert, which signs the nodes' certificates", 0, NULL},
         {"cert", FLAG_TEXT, &b.cert, "client certificate", 0, "RSCTL_CERT"},
         {"key", FLAG_TEXT, &b.key, "private key of --cert", 0, "RSCTL_KEY"},
         {"clients", FLAG_INT, &b.clients, "number of concurrent requests", 0, NULL},
@@ -277,7 +281,7 @@ int main(int argc, char **argv)
         {"settings", FLAG_INT, &b.settings, "api-*: number of environment variables per pod; a stored pod has 3 KB with none and 5 KB with 16", 0, NULL},
         {"http2", FLAG_BOOL, &b.http2, "api-*: use HTTP/2", 0, NULL},
         {"dry-run", FLAG_BOOL, &b.dry_run, "api-*: send writes as dry runs", 0, NULL},
-        {"reconnect", FLAG_BOOL, &b.reconnect, "api-*: open a new connection for each request", 0, NULL},
+        {"reconnect", FLAG_BOOL, &b.reconnect, "api-*: open a new connection for each request, without verifying the server", 0, NULL},
         {"limit-ms", FLAG_INT, &b.limit_ms, "api-*: send no request after this many milliseconds; 0 means no limit", 0, NULL},
         {"pause-ms", FLAG_INT, &b.pause_ms, "api-*: milliseconds that a client waits between its requests", 0, NULL},
         {"first", FLAG_INT, &b.first, "api-create: number in the name of the first pod", 0, NULL},
@@ -286,7 +290,7 @@ int main(int argc, char **argv)
         {"cpu-of", FLAG_TEXT, &b.cpu_of, "api-*: report the CPU time per request of these processes, as PID,PID+PID", 0, NULL},
         {"group", FLAG_TEXT, &b.group, "api-*: GROUP/VERSION of a custom resource named pods, instead of pods", 0, NULL},
         {"watchers", FLAG_INT, &b.watchers, "watch: number of watchers, spread over the connections", 0, NULL},
-        {"data", FLAG_TEXT, &b.data, "disk: directory to write in", 0, NULL},
+        {"data", FLAG_TEXT, &b.data, "disk, api-nodes: directory to write in", 0, NULL},
         {0},
     };
     struct flags_result parsed;

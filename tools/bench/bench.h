@@ -16,7 +16,7 @@
 #define BENCH_CPU_GROUPS 2
 
 struct bench {
-    const char *endpoints, *ca, *cert, *key, *data;
+    const char *endpoints, *ca, *ca_key, *cert, *key, *data;
     int64_t clients, total, value_bytes, keys, connections, per_txn, rate, seconds, watchers, first, settings;
     struct uv_env *uv;
     struct env *env;
@@ -78,10 +78,18 @@ int bench_api_get(struct bench *b, const struct bench_load *load);
 int bench_api_probe(struct bench *b, const struct bench_load *load);
 int bench_api_list(struct bench *b, const struct bench_load *load);
 int bench_api_watch(struct bench *b, const struct bench_load *load);
+int64_t bench_revision_in(struct slice piece); /* the first resourceVersion in a piece of a response; 0: none */
 
 /* bench_flood.c */
 int bench_api_flood(struct bench *b, const struct bench_load *load);
 int bench_api_lease(struct bench *b, const struct bench_load *load);
+
+/* Appends a Lease that was renewed just now. `revision` 0: a new one. */
+void bench_lease_body(const struct bench *b, const char *name, int64_t revision, struct buf *out);
+#define BENCH_LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
+
+/* bench_nodes.c */
+int bench_api_nodes(struct bench *b, const struct bench_load *load);
 
 /* bench.c */
 size_t bench_endpoints(char *text, const char **ret); /* cuts a list at its commas */

@@ -343,13 +343,18 @@ static void tick(struct timer *t)
         uv_env_stop(b->uv);
 }
 
-/* The list's resourceVersion, which stands at its beginning. */
-static void saw_list(struct bench_http *h, struct slice piece)
+int64_t bench_revision_in(struct slice piece)
 {
     static const char mark[] = "\"resourceVersion\":\"";
     const char *at = memmem(piece.data, piece.size, mark, strlen(mark));
-    if (h->b->revision == 0 && at != NULL)
-        h->b->revision = strtoll(at + strlen(mark), NULL, 10);
+    return at == NULL ? 0 : strtoll(at + strlen(mark), NULL, 10);
+}
+
+/* The list's resourceVersion, which stands at its beginning. */
+static void saw_list(struct bench_http *h, struct slice piece)
+{
+    if (h->b->revision == 0)
+        h->b->revision = bench_revision_in(piece);
 }
 
 static void list_ended(struct bench_http *h) { uv_env_stop(h->b->uv); }

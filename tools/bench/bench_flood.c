@@ -12,7 +12,6 @@
 #include <stdlib.h>
 
 #define AGAIN_MS 1000 /* the value of Retry-After */
-#define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 struct flood;
 struct caller {
@@ -139,27 +138,31 @@ int bench_api_flood(struct bench *b, const struct bench_load *load)
 /* Records the Lease's current version, which the next renewal must name. */
 static void saw_lease(struct bench_http *h, struct slice piece)
 {
-    static const char mark[] = "\"resourceVersion\":\"";
-    const char *at = memmem(piece.data, piece.size, mark, strlen(mark));
-    if (at != NULL)
-        h->b->revision = strtoll(at + strlen(mark), NULL, 10);
+    h->b->revision = MAX(h->b->revision, bench_revision_in(piece));
+}
+
+void bench_lease_body(const struct bench *b, const char *name, int64_t revision, struct buf *out)
+{
+    char now[TIME_TEXT_MAX];
+    time_format(clock_wall_ms(&b->env->clock) * 1000, 6, now);
+    buf_printf(out,
+               "{\"apiVersion\":\"coordination.k8s.io/"
+               "v1\",\"kind\":\"Lease\",\"metadata\":{\"name\":\"%s\",\"namespace\":\"kube-node-lease\"",
+               name);
+    if (revision != 0)
+        buf_printf(out, ",\"resourceVersion\":\"%" PRId64 "\"", revision);
+    buf_printf(out, "},\"spec\":{\"holderIdentity\":\"%s\",\"leaseDurationSeconds\":40,\"renewTime\":\"%s\"}}", name,
+               now);
 }
 
 static void lease_sent(struct caller *c)
 {
     struct bench *b = c->http.b;
     struct buf path = {0}, body = {0};
-    char now[TIME_TEXT_MAX];
     const bool first = b->revision == 0;
     c->http.on_body = saw_lease;
-    time_format(clock_wall_ms(&b->env->clock) * 1000, 6, now);
-    buf_printf(&path, LEASES "%s%s", first ? "" : "/", first ? "" : b->name);
-    buf_printf(&body,
-               "{\"apiVersion\":\"coordination.k8s.io/"
-               "v1\",\"kind\":\"Lease\",\"metadata\":{\"name\":\"%s\",\"namespace\":\"kube-node-lease\""
-               "%s%.0" PRId64
-               "%s},\"spec\":{\"holderIdentity\":\"%s\",\"leaseDurationSeconds\":40,\"renewTime\":\"%s\"}}",
-               b->name, first ? "" : ",\"resourceVersion\":\"", b->revision, first ? "" : "\"", b->name, now);
+    buf_printf(&path, BENCH_LEASES "%s%s", first ? "" : "/", first ? "" : b->name);
+    bench_lease_body(b, b->name, b->revision, &body);
     bench_http_send(&c->http, first ? "POST" : "PUT", buf_slice(&path), buf_slice(&body));
     buf_release(&path);
     buf_release(&body);

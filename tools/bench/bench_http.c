@@ -210,7 +210,7 @@ static void http2_send(struct bench_http *h, const char *method, struct slice pa
 
 void bench_http_open(struct bench_http *h)
 {
-    const struct net_connect_options o = {.address = h->host, .tls = h->b->tls, .timeout_ms = CONNECT_MS};
+    const struct net_connect_options o = {.address = h->host, .tls = h->tls != NULL ? h->tls : h->b->tls, .timeout_ms = CONNECT_MS};
     h->b->open++;
     if (h->b->http2) {
         h->http2.opened = http2_opened;

@@ -16,6 +16,7 @@ struct bench_http {
     struct buf sent; /* the body, which HTTP/2 borrows */
     struct bench *b;
     const char *host; /* where it connects to, and its Host header; borrowed */
+    struct tls *tls;  /* NULL: that of `b` */
     void (*on_open)(struct bench_http *h);
     void (*on_body)(struct bench_http *h, struct slice piece); /* may be NULL */
     void (*on_end)(struct bench_http *h);                      /* the answer is whole; the next request may go */
