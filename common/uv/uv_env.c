@@ -314,7 +314,7 @@ struct uv_env *uv_env_new(const char *component, enum log_level level)
     uv->env.loop = (struct loop){&loop_ops, uv, &uv->turns};
     uv->env.clock = (struct clock){&clock_ops, uv};
     uv->env.random = (struct random){&random_ops, uv};
-    uv->net = uv_net_new(&uv->loop, &uv->env.loop, &uv->env.workers, &uv->log, &uv->env.net);
+    uv->net = uv_net_new(&uv->loop, &uv->env.loop, &uv->env.workers, &uv->env.clock, &uv->log, &uv->env.net);
     return uv;
 }
 

@@ -5,9 +5,9 @@
 
 #include "common/mem.h"
 
-void handshakes_init(struct handshakes *all, const struct workers *workers, struct loop *loop)
+void handshakes_init(struct handshakes *all, const struct workers *workers, struct loop *loop, struct clock *clock)
 {
-    *all = (struct handshakes){.workers = workers, .loop = loop};
+    *all = (struct handshakes){.workers = workers, .loop = loop, .clock = clock};
     list_init(&all->begun);
     list_init(&all->fresh);
 }
@@ -34,7 +34,10 @@ static void submit_waiting(struct handshakes *all)
         if (step->client_left != NULL && step->client_left(step))
             step->status = err_set(&step->why, ERR_EOF, "the client left before its handshake began");
         all->submitted++;
-        workers_submit(all->workers, all->loop, &step->work);
+        const uint64_t now_ms = clock_monotonic_ms(all->clock);
+        const bool on_loop = now_ms < all->on_loop_until_ms;
+        step->threaded_ms = on_loop ? UINT64_MAX : now_ms;
+        workers_submit(on_loop ? &(struct workers){0} : all->workers, all->loop, &step->work);
     }
 }
 
@@ -49,6 +52,9 @@ static void run(struct work *work)
 static void finish(struct work *work)
 {
     struct handshake_step *step = container_of(work, struct handshake_step, work);
+    const uint64_t now_ms = clock_monotonic_ms(step->all->clock);
+    if (now_ms - MIN(now_ms, step->threaded_ms) >= HANDSHAKE_STARVED_MS)
+        step->all->on_loop_until_ms = now_ms + HANDSHAKE_ON_LOOP_MS;
     step->all->submitted--;
     submit_waiting(step->all);
     if (step->done != NULL)

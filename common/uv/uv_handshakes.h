@@ -7,16 +7,24 @@
 
 #include "common/base.h"
 #include "common/crypto/tls.h"
+#include "common/env/clock.h"
 #include "common/env/workers.h"
 
 /* With one, a thread would idle until the loop has been scheduled, which takes long on a busy machine. */
 #define HANDSHAKE_STEPS_PER_THREAD 4
+
+/* Threads have a lower priority than the loop, and other jobs. If they delay a step this long, clients would soon time
+ * out, so the loop runs the steps for a while. */
+#define HANDSHAKE_STARVED_MS 100
+#define HANDSHAKE_ON_LOOP_MS 2000
 
 struct handshakes {
     const struct workers *workers;
     struct loop *loop;
     struct list begun, fresh; /* waiting steps */
     size_t submitted;
+    struct clock *clock;
+    uint64_t on_loop_until_ms;
 };
 
 struct handshake_step {
@@ -33,12 +41,13 @@ struct handshake_step {
     bool open;
 
     struct handshakes *all; /* private from here on */
+    uint64_t threaded_ms;   /* when it was given to the threads; UINT64_MAX: it runs on the loop */
     struct buf received;
     struct list link;
     struct work work;
 };
 
-void handshakes_init(struct handshakes *all, const struct workers *workers, struct loop *loop);
+void handshakes_init(struct handshakes *all, const struct workers *workers, struct loop *loop, struct clock *clock);
 /* Copies the first five fields of `like`, and `received`. */
 struct handshake_step *handshake_step_start(struct handshakes *all, const struct handshake_step *like,
                                             struct slice received);

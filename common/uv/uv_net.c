@@ -927,7 +927,7 @@ static void net_datagram_close_(struct net_datagram *d)
         uv_close((uv_handle_t *)&u->udp, datagram_freed);
 }
 
-struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct log *log, struct net *ret)
+struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct clock *clock, struct log *log, struct net *ret)
 {
     static const struct net_ops ops = {
         .listen = net_listen_,
@@ -945,7 +945,7 @@ struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers
     n->uv = uv;
     n->loop = loop;
     n->log = log;
-    handshakes_init(&n->handshakes, workers, loop);
+    handshakes_init(&n->handshakes, workers, loop, clock);
     *ret = (struct net){&ops, n};
     return n;
 }

@@ -3,6 +3,7 @@
 #define COMMON_UV_NET_H
 
 #include "common/base.h"
+#include "common/env/clock.h"
 #include "common/env/log.h"
 #include "common/env/loop.h"
 #include "common/env/net.h"
@@ -14,7 +15,7 @@
 struct uv_net;
 
 /* While `workers` has threads, the TLS handshakes of accepted connections run on them. */
-struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct log *log, struct net *ret);
+struct uv_net *uv_net_new(uv_loop_t *uv, struct loop *loop, const struct workers *workers, struct clock *clock, struct log *log, struct net *ret);
 /* A connection that somebody else has accepted, as a server's: `tls` asks for a certificate and takes any (TLS_SERVER_ASKS), and the
  * peer may leave bytes untaken for as long as it likes. The descriptor is the connection's, also after an error. */
 int uv_net_adopt(struct uv_net *n, int fd, struct tls *tls, struct net_conn *c, struct err *reterr);

@@ -3,6 +3,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_handshakes.h"
 #include "common/uv/uv_net.h"
 #include "tests/support/pki_fixture.h"
 
@@ -23,6 +24,7 @@ struct fixture {
     struct buf echoed;
     size_t expected;
     int client_closed, server_closed; /* error codes, 1 while open */
+    uint64_t now_ms;
     struct work *held;                /* a job that no thread has run yet */
 };
 
@@ -160,6 +162,9 @@ static void foreign_authority_is_refused(void **state)
     assert_int_equal(f->echoed.size, 0);
 }
 
+static uint64_t given_ns(void *impl) { return *(uint64_t *)impl * 1000000; }
+static const struct clock_ops given_ms = {.monotonic_ns = given_ns};
+
 static void hold(void *impl, struct work *work)
 {
     struct fixture *f = impl;
@@ -182,6 +187,7 @@ static void a_connection_closes_during_a_handshake_step(void **state)
 {
     struct fixture *f = *state;
     f->env->workers = (struct workers){.submit = hold, .impl = f, .threads = 1};
+    f->env->clock = (struct clock){&given_ms, &f->now_ms};
     for (int steps_done = 0; steps_done < 2; steps_done++) {
         f->server_tls = pki_fixture_tls(&f->pki, "ca", "server", true);
         f->client_tls = pki_fixture_tls(&f->pki, "ca", "client", false);
@@ -200,6 +206,28 @@ static void a_connection_closes_during_a_handshake_step(void **state)
         f->server_tls = f->client_tls = NULL;
         run_held(f);
         assert_string_equal(f->server.peer.common_name, "");
+    }
+}
+
+static void the_loop_stands_in_for_starved_threads(void **state)
+{
+    struct fixture *f = *state;
+    f->env->workers = (struct workers){.submit = hold, .impl = f, .threads = 1};
+    f->env->clock = (struct clock){&given_ms, &f->now_ms};
+    f->server_tls = pki_fixture_tls(&f->pki, "ca", "server", true);
+    f->client_tls = pki_fixture_tls(&f->pki, "ca", "client", false);
+    f->expected = 1000;
+    for (int round = 0; round < 2; round++) {
+        buf_reset(&f->echoed);
+        f->client_closed = 1;
+        listen_here(f);
+        connect_to(f, net_listener_port(&f->env->net, &f->listener));
+        f->now_ms += HANDSHAKE_STARVED_MS;
+        run_held(f);
+        uv_env_run(f->uv, NULL, NULL);
+        assert_null(f->held);
+        assert_int_equal(f->echoed.size, f->expected);
+        f->now_ms += HANDSHAKE_ON_LOOP_MS; /* the threads get the next round's first step */
     }
 }
 
@@ -378,6 +406,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(tls_echo_with_names, setup_workers, teardown),
         cmocka_unit_test_setup_teardown(foreign_authority_is_refused, setup_workers, teardown),
         cmocka_unit_test_setup_teardown(files_are_followed, setup_workers, teardown),
+        cmocka_unit_test_setup_teardown(the_loop_stands_in_for_starved_threads, setup, teardown),
         cmocka_unit_test_setup_teardown(a_client_that_has_left_costs_no_handshake, setup_workers, teardown),
         cmocka_unit_test_setup_teardown(a_connection_closes_during_a_handshake_step, setup, teardown),
     };

@@ -230,6 +230,9 @@ struct played {
     char order[16];
 };
 
+static uint64_t given_ns(void *impl) { return *(uint64_t *)impl * 1000000; }
+static const struct clock_ops given_ms = {.monotonic_ns = given_ns};
+
 static void note_submitted(void *impl, struct work *work)
 {
     struct played *p = impl;
@@ -250,7 +253,7 @@ static void steps_are_limited_and_begun_ones_go_first(void **state)
     const struct workers workers = {.submit = note_submitted, .impl = &p, .threads = 1};
     struct handshakes all;
     struct handshake_step *steps[8];
-    handshakes_init(&all, &workers, NULL);
+    handshakes_init(&all, &workers, NULL, &(struct clock){&given_ms, &(uint64_t){0}});
     for (size_t i = 0; i < ARRAY_LEN(steps); i++) {
         const struct handshake_step like = {.session = tls_session_new(f->server, TLS_SERVER, NULL),
                                             .has_begun = i >= 6,
