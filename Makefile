@@ -126,7 +126,7 @@ images: demo-images ## make the demo images, and PostgreSQL's from Debian's pack
 bench: all ## pods, Services and restarts on real nodes
 	@tests/bench/run
 
-bench-api: all ## the apiserver under load; SECTIONS="writes reads lists watches start plain"
+bench-api: all ## the apiserver under load; SECTIONS="writes reads lists watches start plain contention reconnect"
 	@tests/bench/api $(SECTIONS)
 
 bench-scale: all ## a large control plane; NODES=5000 PODS=50000 MINUTES=30

@@ -35,7 +35,7 @@ case "${VERSION_ID:-}" in
 13) libraries="$libraries libmsgpack-c-dev" ;;
 *) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
 esac
-peer="golang-etcd-server-dev golang-go iperf3"
+peer="iperf3"
 want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ "$what" = run ] || want="$want $tests"
@@ -67,6 +67,7 @@ clients() {
     [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
     [ "$what" != run ] || return 0
     "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
+        { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh"; }; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&
         "$here/../tests/released/build.sh" >/dev/null
