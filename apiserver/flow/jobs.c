@@ -14,6 +14,7 @@
 #define LIGHT_JOBS_MAX 32         /* for each free worker */
 #define BLOCKS_OF_JOB 2           /* of the JSON pool: what an ordinary write takes */
 
+#define LIGHT_THREADS_MIN 4 /* with fewer cores, the store and the kernel use what the loop leaves */
 #define SAMPLE_NS (100 * 1000000)
 #define SATURATED_PERCENT 75 /* of a core. A loop that has to share its core does not reach it. */
 #define RELIEVED_PERCENT 40  /* below what the loop keeps of a saturating load */
@@ -44,7 +45,7 @@ static bool is_saturated(struct flow *f)
 {
     struct flow_jobs *j = &f->jobs;
     const struct loop_calls *calls = &f->api->calls;
-    if (calls->cpu_ns == NULL || f->api->env->workers.threads < 2)
+    if (calls->cpu_ns == NULL || f->api->env->workers.threads < LIGHT_THREADS_MIN)
         return false;
     const uint64_t now = now_ns(f);
     if (now - j->sampled_ns >= SAMPLE_NS) {

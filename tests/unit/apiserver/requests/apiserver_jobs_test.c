@@ -61,6 +61,7 @@ static int setup_with(void **state, size_t threads, size_t weight_min)
 
 static int setup_one(void **state) { return setup_with(state, 1, 0); }
 static int setup_two(void **state) { return setup_with(state, 2, 0); }
+static int setup_four(void **state) { return setup_with(state, 4, 0); }
 static int setup_all(void **state) { return setup_with(state, 2, 1); }
 
 /* Completes the oldest batch. */
@@ -133,16 +134,16 @@ static void light_work_uses_a_free_worker_of_a_saturated_loop(void **state)
 {
     static const char body[] = "{'metadata':{'generateName':'a'},'data':{'k':'@'}}";
     struct fixture *f = *state;
-    struct client c[3] = {{.status = 0}};
+    struct client c[5] = {{.status = 0}};
     pool.loop_percent = 100;
     direct_run_ms(&f->d, 200);
     for (size_t i = 0; i < ARRAY_LEN(c); i++)
         begin(&c[i], "POST " MAPS, body, MEDIUM);
-    assert_int_equal(pool.count, 2);
-    assert_answer(&c[2], 201, ""); /* it does not wait for a worker */
+    assert_int_equal(pool.count, 4);
+    assert_answer(&c[4], 201, ""); /* it does not wait for a worker */
     release_all();
-    assert_answer(&c[0], 201, "");
-    assert_answer(&c[1], 201, "");
+    for (size_t i = 0; i < 4; i++)
+        assert_answer(&c[i], 201, "");
 }
 
 static void a_result_for_a_changed_object_is_not_stored(void **state)
@@ -357,7 +358,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_heavy_work_goes_to_a_worker, setup_two, teardown),
-        cmocka_unit_test_setup_teardown(light_work_uses_a_free_worker_of_a_saturated_loop, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(light_work_uses_a_free_worker_of_a_saturated_loop, setup_four, teardown),
         cmocka_unit_test_setup_teardown(a_result_for_a_changed_object_is_not_stored, setup_two, teardown),
         cmocka_unit_test_setup_teardown(clients_leave, setup_one, teardown),
         cmocka_unit_test_setup(the_server_closes, setup_one),
