@@ -29,12 +29,8 @@ struct flow_count {
 };
 
 struct flow_jobs {
-    size_t busy;       /* workers */
-    struct list light; /* jobs that do not wait beyond this iteration */
-    size_t light_count;
+    size_t busy; /* workers */
     struct deferred dispatch;
-    bool saturated;              /* the loop has used most of a core */
-    uint64_t sampled_ns, cpu_ns; /* when that was measured, and the loop's CPU time then */
     struct metric *queued, *running, *completed;
 };
 

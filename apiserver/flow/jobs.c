@@ -1,8 +1,7 @@
 /* Decides which jobs (request/job.h) get a worker, and in which order. core.c's hooks call it.
  *
- * Heavy jobs wait for a worker, in the order of levels and flows. Light ones never wait: they use a free worker while the
- * loop is saturated, and otherwise run on the loop. The loop sees a worker's result only once in each iteration, so a
- * worker gets several jobs at once. */
+ * Jobs wait for a worker in the order of levels and flows. The loop sees a worker's result only once in each iteration,
+ * so a worker gets several jobs at once. */
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
@@ -10,18 +9,11 @@
 #include "common/mem.h"
 
 #define BATCH_WEIGHT (128 * 1024) /* a batch that has reached it gets no further job: about 2 ms */
-#define LIGHT_WEIGHT_MIN 1024     /* less work than this costs more to hand over than to do */
-#define LIGHT_JOBS_MAX 32         /* for each free worker */
 #define BLOCKS_OF_JOB 2           /* of the JSON pool: what an ordinary write takes */
-
-#define LIGHT_THREADS_MIN 4 /* with fewer cores, the store and the kernel use what the loop leaves */
-#define SAMPLE_NS (100 * 1000000)
-#define SATURATED_PERCENT 75 /* of a core. A loop that has to share its core does not reach it. */
-#define RELIEVED_PERCENT 40  /* below what the loop keeps of a saturating load */
 
 struct queued {
     struct flow_piece piece; /* its level is a reference */
-    struct list link;        /* of flow_jobs.light, or of a batch */
+    struct list link;        /* of a batch */
     struct api_request *request;
     size_t weight;
 };
@@ -37,35 +29,14 @@ struct batch {
 
 static uint64_t now_ns(const struct flow *f) { return clock_monotonic_ns(&f->api->env->clock); }
 static size_t free_workers(const struct flow *f) { return workers_count(&f->api->env->workers) - f->jobs.busy; }
-static size_t heavy_count(const struct flow *f) { return f->levels.piece_count[FLOW_WORKERS]; }
+static size_t waiting_jobs(const struct flow *f) { return f->levels.piece_count[FLOW_WORKERS]; }
 static uint64_t guess_ns(const struct queued *q) { return (uint64_t)q->weight * JOB_NS_A_BYTE; }
-
-/* It is sampled when a job asks, so an idle server needs no timer. */
-static bool is_saturated(struct flow *f)
-{
-    struct flow_jobs *j = &f->jobs;
-    const struct loop_calls *calls = &f->api->calls;
-    if (calls->cpu_ns == NULL || f->api->env->workers.threads < LIGHT_THREADS_MIN)
-        return false;
-    const uint64_t now = now_ns(f);
-    if (now - j->sampled_ns >= SAMPLE_NS) {
-        const uint64_t cpu_ns = calls->cpu_ns(calls->impl);
-        const uint64_t percent = (cpu_ns - j->cpu_ns) * 100 / (now - j->sampled_ns);
-        j->saturated = percent >= (j->saturated ? RELIEVED_PERCENT : SATURATED_PERCENT);
-        j->sampled_ns = now;
-        j->cpu_ns = cpu_ns;
-    }
-    return j->saturated;
-}
 
 bool flow_wants_job(struct api_request *r, size_t weight)
 {
-    struct flow *f = r->api->flow;
     if (!r->api->bootstrapped) /* each job would add iterations to a long sequence of small writes */
         return false;
-    return weight >= f->options.job_weight_min ||
-           (weight >= LIGHT_WEIGHT_MIN && is_saturated(f) && heavy_count(f) == 0 &&
-            f->jobs.light_count < free_workers(f) * LIGHT_JOBS_MAX);
+    return weight >= r->api->flow->options.job_weight_min;
 }
 
 /* A request without a level, such as an exec, competes as the catch-all schema does. */
@@ -87,12 +58,7 @@ void flow_queue_job(struct api_request *r, size_t weight)
     flow_level_ref(q->piece.level);
     list_init(&q->piece.link);
     list_init(&q->link);
-    if (weight >= f->options.job_weight_min) {
-        flow_levels_await(&f->levels, &q->piece);
-    } else {
-        list_push_back(&f->jobs.light, &q->link);
-        f->jobs.light_count++;
-    }
+    flow_levels_await(&f->levels, &q->piece);
     if (r->flow != NULL)
         r->flow->job_number = q->piece.number;
     metric_add(f->jobs.queued, 1);
@@ -185,8 +151,8 @@ static size_t share_of(const struct flow *f, size_t jobs) { return (jobs + free_
 /* A weight is only a guess. A batch therefore has one level, so that a slow job delays no job of another. */
 static void feed_workers(struct flow *f)
 {
-    while (free_workers(f) > 0 && heavy_count(f) > 0) {
-        const size_t share = share_of(f, heavy_count(f));
+    while (free_workers(f) > 0 && waiting_jobs(f) > 0) {
+        const size_t share = share_of(f, waiting_jobs(f));
         struct batch *b = batch_new(f);
         struct flow_level *level = flow_levels_due(&f->levels, FLOW_WORKERS);
         do
@@ -196,38 +162,12 @@ static void feed_workers(struct flow *f)
     }
 }
 
-static struct queued *next_light(struct flow *f)
-{
-    struct queued *q = LIST_FIRST(&f->jobs.light, struct queued, link);
-    list_remove(&q->link);
-    f->jobs.light_count--;
-    return q;
-}
-
-static void dispatch(struct deferred *d)
-{
-    struct flow *f = container_of(d, struct flow, jobs.dispatch);
-    feed_workers(f);
-    while (free_workers(f) > 0 && f->jobs.light_count > 0) {
-        struct batch *b = batch_new(f);
-        for (size_t share = share_of(f, f->jobs.light_count); share > 0; share--)
-            batch_add(b, next_light(f));
-        batch_submit(b);
-    }
-    while (f->jobs.light_count > 0) { /* heavy jobs have taken the workers meanwhile */
-        struct queued *q = next_light(f);
-        metric_add(f->jobs.queued, -1);
-        if (job_start(q->request, NULL))
-            job_run(q->request);
-        finish(q);
-    }
-}
+static void dispatch(struct deferred *d) { feed_workers(container_of(d, struct flow, jobs.dispatch)); }
 
 void flow_jobs_init(struct flow *f)
 {
     struct metrics *m = f->api->metrics;
     ASSERT(IMPLIES(f->api->env->workers.submit != NULL, f->api->calls.call != NULL));
-    list_init(&f->jobs.light);
     deferred_init(&f->jobs.dispatch, dispatch);
     metric_set(metrics_gauge(m, "apiserver_workers", "Worker threads."), (int64_t)f->api->env->workers.threads);
     f->jobs.queued = metrics_gauge(m, "apiserver_worker_jobs_queued", "Jobs that wait for a worker thread.");

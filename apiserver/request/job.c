@@ -108,9 +108,8 @@ bool job_start(struct api_request *r, struct mem_pool *blocks)
         return false;
     if (j->ops->start != NULL)
         j->ops->start(r, j->data);
-    j->on_worker = blocks != NULL;
-    if (j->on_worker)
-        json_doc_move(r->doc, blocks);
+    j->on_worker = true;
+    json_doc_move(r->doc, blocks);
     return true;
 }
 

@@ -42,7 +42,7 @@ const struct http_request *request_http(const struct api_request *r);
  * closing, `fn` is not called, and the job's result is dropped. */
 void request_on_loop(struct api_request *r, void (*fn)(void *arg), void *arg);
 
-/* For flow/jobs.c. If job_start is false, the job must not run. `blocks` are the worker's; NULL: it runs on the loop. */
+/* For flow/jobs.c. If job_start is false, the job must not run. `blocks` are the worker's. */
 bool job_start(struct api_request *r, struct mem_pool *blocks);
 void job_run(struct api_request *r);
 void job_finish(struct api_request *r);

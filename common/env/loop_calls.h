@@ -8,8 +8,6 @@
 struct loop_calls {
     /* From a job's `run`: calls `fn` on the loop, and blocks the worker until it has returned. */
     void (*call)(void *impl, void (*fn)(void *arg), void *arg);
-    /* On the loop: the CPU time of its thread. */
-    uint64_t (*cpu_ns)(void *impl);
     void *impl;
 };
 

@@ -4,7 +4,6 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_loop_calls.h"
-#include "common/uv/uv_share.h"
 
 #include <stdatomic.h>
 #include <uv.h>
@@ -45,12 +44,6 @@ static void call(void *impl, void (*fn)(void *arg), void *arg)
     uv_sem_destroy(&c.returned);
 }
 
-static uint64_t cpu_ns(void *impl)
-{
-    (void)impl;
-    return uv_share_cpu_ns();
-}
-
 static void closed(uv_handle_t *handle) { mem_free(container_of((uv_async_t *)handle, struct calls, wake)); }
 static void close_calls(void *seam) { uv_close((uv_handle_t *)&((struct calls *)seam)->wake, closed); }
 
@@ -61,5 +54,5 @@ struct loop_calls uv_loop_calls(struct uv_env *uv)
     ASSERT(rv == 0);                     /* the loop has its descriptor already */
     uv_unref((uv_handle_t *)&all->wake); /* the job that calls keeps the loop running */
     uv_env_add(uv, close_calls, all);
-    return (struct loop_calls){call, cpu_ns, all};
+    return (struct loop_calls){call, all};
 }

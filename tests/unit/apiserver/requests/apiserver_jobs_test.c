@@ -17,7 +17,6 @@ static struct pool {
     bool holds; /* false: a new batch runs in the next iteration */
     struct work *held[8];
     size_t count, submitted, loop_calls;
-    unsigned loop_percent;
 } pool;
 
 static void submit(void *impl, struct work *work)
@@ -38,21 +37,14 @@ static void call_loop(void *impl, void (*fn)(void *arg), void *arg)
     fn(arg);
 }
 
-static uint64_t loop_cpu_ns(void *impl)
-{
-    (void)impl;
-    return pool.f->d.now_ms * 10000 * pool.loop_percent;
-}
-
 static int setup_with(void **state, size_t threads, size_t weight_min)
 {
     struct fixture *f = *state = NEW(struct fixture);
     direct_init(&f->d);
     pool = (struct pool){.f = f};
     f->d.env.workers = (struct workers){.submit = submit, .threads = threads};
-    const struct apiserver_options o = {.store = (struct store_client *)&f->d,
-                                        .calls = {.call = call_loop, .cpu_ns = loop_cpu_ns},
-                                        .job_weight_min = weight_min};
+    const struct apiserver_options o = {
+        .store = (struct store_client *)&f->d, .calls = {.call = call_loop}, .job_weight_min = weight_min};
     assert_ok(apiserver_new(&f->d.env, &o, &f->api, NULL));
     direct_run_ms(&f->d, 100);
     assert_true(apiserver_ready(f->api));
@@ -61,7 +53,6 @@ static int setup_with(void **state, size_t threads, size_t weight_min)
 
 static int setup_one(void **state) { return setup_with(state, 1, 0); }
 static int setup_two(void **state) { return setup_with(state, 2, 0); }
-static int setup_four(void **state) { return setup_with(state, 4, 0); }
 static int setup_all(void **state) { return setup_with(state, 2, 1); }
 
 /* Completes the oldest batch. */
@@ -128,22 +119,6 @@ static void only_heavy_work_goes_to_a_worker(void **state)
     release_all();
     assert_answer(&c, 200, "\"l\":\"1\"");
     expect(*state, "GET /metrics", "", 200, "apiserver_worker_jobs_total 2\n");
-}
-
-static void light_work_uses_a_free_worker_of_a_saturated_loop(void **state)
-{
-    static const char body[] = "{'metadata':{'generateName':'a'},'data':{'k':'@'}}";
-    struct fixture *f = *state;
-    struct client c[5] = {{.status = 0}};
-    pool.loop_percent = 100;
-    direct_run_ms(&f->d, 200);
-    for (size_t i = 0; i < ARRAY_LEN(c); i++)
-        begin(&c[i], "POST " MAPS, body, MEDIUM);
-    assert_int_equal(pool.count, 4);
-    assert_answer(&c[4], 201, ""); /* it does not wait for a worker */
-    release_all();
-    for (size_t i = 0; i < 4; i++)
-        assert_answer(&c[i], 201, "");
 }
 
 static void a_result_for_a_changed_object_is_not_stored(void **state)
@@ -358,7 +333,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_heavy_work_goes_to_a_worker, setup_two, teardown),
-        cmocka_unit_test_setup_teardown(light_work_uses_a_free_worker_of_a_saturated_loop, setup_four, teardown),
         cmocka_unit_test_setup_teardown(a_result_for_a_changed_object_is_not_stored, setup_two, teardown),
         cmocka_unit_test_setup_teardown(clients_leave, setup_one, teardown),
         cmocka_unit_test_setup(the_server_closes, setup_one),
