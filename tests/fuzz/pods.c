@@ -7,7 +7,7 @@
 #include "nodeagent/volume/volume_files.h"
 
 static const struct host_facts host = {.capabilities = ~(uint64_t)0, .open_files_max = 1024, .memory_bytes = 1 << 30};
-static const struct environment_facts facts = {"10.0.0.1", "10.0.0.2", 4000, 1 << 30, 1 << 30, NULL, NULL};
+static const struct environment_facts facts = {"10.0.0.1", "10.0.0.2", 4000, 1 << 30, 1 << 30, NULL, NULL, NULL};
 
 static void files_build(const struct pod *p, const struct pod_volume *volume, const struct pod_data *data)
 {

@@ -71,7 +71,7 @@ offers "--write-out=json" rsctl get --write-out=j
 offers "ASCEND DESCEND" rsctl get a --order ""
 offers "CREATE" rsctl get a --sort-by C
 offers "poddisruptionbudgets pods podtemplates" rsctl get -k po
-offers "serviceaccounts services" rsctl history --kind serv
+offers "serviceaccounts servicecidrs services" rsctl history --kind serv
 offers "l m s xl" rsctl check perf --load ""
 offers "" rsctl --cert sn
 offers "snapshot" rsctl --cert get sn # a flag's value is no command
