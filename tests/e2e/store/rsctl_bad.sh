@@ -46,8 +46,8 @@ unhealthy() { # pattern
     refused 2 "certificate expired" endpoint status --endpoints 127.0.0.1:24111 --command-timeout 400ms
     use root
     export RSCTL_CACERT=$dir/other.crt
-    each_refused 2 "the peer's certificate was refused: self-signed certificate in certificate chain"
-    unhealthy "self-signed certificate"
+    each_refused 2 "the peer's certificate was refused: unable to get local issuer certificate"
+    unhealthy "unable to get local issuer certificate"
 ) || exit 1
 refused 1 "cannot read /nowhere/ca: No such file" get a --cacert /nowhere/ca
 refused 2 "no private key that matches the certificate" get a --key "$dir/reader.key"
