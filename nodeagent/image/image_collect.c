@@ -243,7 +243,7 @@ static void round_begin(struct image_collect *c)
     c->forced = false;
     c->argv = arena_alloc(&c->arena, (REMOVED_MAX + 1) * sizeof *c->argv);
     c->argc = 0;
-    remove_path(c, c->o.self);
+    remove_path(c, arena_printf(&c->arena, "%s", c->o.self)); /* the helper may outlive the store, which owns it */
     remove_path(c, "remove");
     (void)host_list(c->o.layers, sweep_gone, c, NULL); /* the store has created it */
     if (needs_space || sweep_is_wanted(c))

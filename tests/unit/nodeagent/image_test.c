@@ -463,6 +463,17 @@ static void only_commands_remove_imported_images(void **state)
     assert_ok(get(f, &g, "keelson/pause:1", NULL));
 }
 
+/* The teardown frees the store while the collector's helper runs. The sanitizer reports what the helper still borrows. */
+static void the_store_may_close_during_a_removal(void **state)
+{
+    struct fixture *f = *state;
+    store_open(f, false, 0);
+    image_store_collect(f->images, &(struct image_users){0}, 100, 99);
+    shell(f, "mkdir $1/layers/x" IMAGE_COLLECT_GONE, NULL);
+    image_store_collect_now(f->images, on_collected, f);
+    assert_int_equal(f->open, 0); /* it has not ended yet */
+}
+
 int main(int argc, char **argv)
 {
     const int helper = host_helper_main(argc, argv);
@@ -486,6 +497,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_layer_with_a_wrong_digest_is_not_unpacked, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_is_stored_and_downloaded_once, setup, teardown),
         cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_store_may_close_during_a_removal, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
