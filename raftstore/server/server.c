@@ -225,7 +225,7 @@ static int listen(struct server *s, struct err *reterr)
 int server_new(struct env *env, const struct server_options *o, struct server **ret, struct err *reterr)
 {
     struct server *s = NEW(struct server);
-    struct list *lists[] = {&s->callers, &s->passed_on, &s->retries, &s->pumped, &s->pumped_watches, &s->live, &s->fanned, &s->writes,
+    struct list *lists[] = {&s->callers, &s->passed_on, &s->retries, &s->pumped, &s->pumped_watches, &s->live, &s->due, &s->owed, &s->fanned, &s->writes,
                             &s->member_calls, &s->snapshots, &s->passwords};
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         list_init(lists[i]);
@@ -236,7 +236,7 @@ int server_new(struct env *env, const struct server_options *o, struct server **
     server_clock_follow(s, 0);
     server_clock_changed(s);
     server_note_leader(s);
-    s->revision_seen = mvcc_revision(server_store(s));
+    s->given = s->revision_seen = mvcc_revision(server_store(s));
     s->batch_formats = FORMATS_RELEASED;
     deferred_init(&s->pump, run_pump);
     deferred_init(&s->propose, writes_propose);

@@ -11,8 +11,9 @@
 #include "raftstore/api/store_limits.h"
 #include "raftstore/server/frames.h"
 #include "raftstore/server/server.h"
+#include "raftstore/server/span_index.h"
 
-#define SERVER_TICK_MS 125 /* the interval of heartbeats, so that both share a wakeup */
+#define SERVER_TICK_MS 200 /* the interval of heartbeats, so that both share a wakeup */
 
 /* A read under way: waiting for its round, or being answered in parts. */
 struct read {
@@ -51,9 +52,11 @@ struct watch {
     struct caller *caller;
     struct list caller_link;
     struct list queue;         /* in server->live or, catching up, in server->pumped_watches */
+    struct span_node node;     /* in server->live_spans while it is live */
+    struct list due, owed;     /* in the server's lists of these names, or self-linked */
     uint64_t id, progress_ms, quiet_since_ms;
     struct kv_span span;       /* behind the struct */
-    int64_t next;              /* first revision not sent yet */
+    int64_t next;              /* first revision not sent yet; of a live one, unless server->given is later */
     bool prev_kv, no_put, no_delete;
     bool live, joined;         /* joined: live, begun, and told so; a live one that begins in the future is not yet */
     unsigned asks;             /* answers owed once it has joined */
@@ -95,7 +98,10 @@ struct server {
     struct list pumped;         /* reads answering in parts */
     struct list pumped_watches; /* watches catching up */
     struct list live;
-    size_t live_count;
+    struct span_index live_spans;
+    int64_t given;              /* live watches have been given all their events up to this revision */
+    struct list due;            /* live watches that wait for the events of the revision after it */
+    struct list owed;           /* live watches that wait to be told their progress */
     struct list fanned;         /* struct shared_events: what not all live watches have been given yet, oldest first */
     size_t fanned_bytes;
     struct deferred fan;

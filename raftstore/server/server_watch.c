@@ -10,8 +10,8 @@
  *
  * An event is encoded once per kind (with and without the previous value), however many watches get it.
  *
- * Few live watches are given a revision's events while it is applied. With many of them the events are kept, the write is answered, and
- * the watches get them in the next turns, some at a time, in the order of revisions: `next` says how far each is. */
+ * A revision touches only the watches of its keys. If they are few, they get its events while it is applied. Otherwise the events
+ * are kept, the write is answered, and the watches get them in the next turns, some at a time, in the order of revisions. */
 #include "common/base.h"
 
 #include "common/mem.h"
@@ -26,10 +26,12 @@
 #define FAN_WATCHES 256                       /* in a turn: a write takes several, and is not to wait in each of them */
 #define FANNED_BYTES_MAX (16u * 1024 * 1024)  /* kept; whoever writes more waits until the oldest are given */
 
+static int64_t next_of(const struct watch *w) { return w->live ? MAX(w->next, w->caller->server->given + 1) : w->next; }
+
 static void send_progress(struct watch *w, bool asked)
 {
     struct server *s = w->caller->server;
-    w->caller->front->progress(w->caller, w->id, MIN(mvcc_revision(server_store(s)), w->next - 1), asked);
+    w->caller->front->progress(w->caller, w->id, MIN(mvcc_revision(server_store(s)), next_of(w) - 1), asked);
     w->quiet_since_ms = server_now_ms(s);
 }
 
@@ -40,6 +42,16 @@ static void send_closed(struct caller *c, uint64_t id, int status, const char *m
 
 static struct slice id_key(const uint64_t *id) { return slice_of(id, sizeof *id); }
 
+static void watch_leave_lists(struct watch *w)
+{
+    if (w->live)
+        span_index_remove(&w->caller->server->live_spans, &w->node);
+    w->live = false;
+    list_remove(&w->queue);
+    list_remove(&w->due);
+    list_remove(&w->owed);
+}
+
 void watch_free(struct watch *w)
 {
     LIST_FOR_EACH(node, &w->caller->reads)
@@ -49,8 +61,7 @@ void watch_free(struct watch *w)
             r->watch = NULL;
     }
     list_remove(&w->caller_link);
-    list_remove(&w->queue);
-    w->caller->server->live_count -= w->live;
+    watch_leave_lists(w);
     (void)map_remove(&w->caller->watches_by_id, id_key(&w->id)); /* `w` */
     if (--w->caller->watch_count == 0)
         map_release(&w->caller->watches_by_id);
@@ -63,8 +74,13 @@ static struct watch *find_watch(struct caller *c, uint64_t id) { return map_get(
 /* When it has everything, and not before its beginning. */
 static void watch_join(struct watch *w)
 {
-    if (w->next != mvcc_revision(server_store(w->caller->server)) + 1)
+    struct server *s = w->caller->server;
+    if (next_of(w) != mvcc_revision(server_store(s)) + 1) {
+        if (list_empty(&w->owed))
+            list_push_back(&s->owed, &w->owed);
         return;
+    }
+    list_remove(&w->owed);
     if (!w->joined) {
         w->joined = true;
         send_progress(w, false);
@@ -78,7 +94,7 @@ static void watch_go_live(struct watch *w)
     struct server *s = w->caller->server;
     list_remove(&w->queue);
     list_push_back(&s->live, &w->queue);
-    s->live_count += !w->live;
+    span_index_add(&s->live_spans, &w->node, &w->span);
     w->live = true;
     watch_join(w);
 }
@@ -86,9 +102,8 @@ static void watch_go_live(struct watch *w)
 static void watch_catch_up(struct watch *w)
 {
     struct server *s = w->caller->server;
-    s->live_count -= w->live;
-    w->live = w->joined = false;
-    list_remove(&w->queue);
+    watch_leave_lists(w);
+    w->joined = false;
     list_push_back(&s->pumped_watches, &w->queue);
     loop_defer(&s->env->loop, &s->pump);
 }
@@ -111,6 +126,8 @@ static struct watch *watch_new(struct caller *c, uint64_t id, const struct kv_sp
     if (span->end.size != 0)
         memcpy(bytes + span->key.size, span->end.data, span->end.size);
     list_init(&w->queue);
+    list_init(&w->due);
+    list_init(&w->owed);
     list_push_back(&c->watches, &w->caller_link);
     (void)map_put(&c->watches_by_id, id_key(&w->id), w); /* the ID is not in use */
     c->watch_count++;
@@ -257,13 +274,52 @@ static void send_revision(struct watch *w, struct revision_events *r)
     w->next = r->revision + 1;
 }
 
-static void give(struct watch *w, struct revision_events *r)
+struct finding {
+    struct server *server;
+    int64_t revision;
+    size_t count;
+};
+
+static void on_span_found(struct span_node *n, void *arg)
 {
-    if (w->caller->closing)
+    struct finding *f = arg;
+    struct watch *w = container_of(n, struct watch, node);
+    if (w->next > f->revision || !list_empty(&w->due))
         return;
-    if (w->next <= r->revision)
-        send_revision(w, r);
-    watch_join(w);
+    list_push_back(&f->server->due, &w->due);
+    f->count++;
+}
+
+/* Fills server->due, and returns its length. */
+static size_t find_due(struct server *s, int64_t revision, const struct kv_event *events, size_t n)
+{
+    struct finding f = {s, revision, 0};
+    ASSERT(list_empty(&s->due));
+    for (size_t i = 0; i < n; i++)
+        (void)span_index_find(&s->live_spans, events[i].kv.key, on_span_found, &f); /* the count is for tests */
+    return f.count;
+}
+
+/* Gives the revision to at most `most` watches, and returns their number. */
+static size_t give_due(struct server *s, struct revision_events *r, size_t most)
+{
+    size_t given = 0;
+    for (; given < most && !list_empty(&s->due); given++) {
+        struct watch *w = LIST_FIRST(&s->due, struct watch, due);
+        list_remove(&w->due);
+        if (!w->caller->closing)
+            send_revision(w, r);
+    }
+    if (!list_empty(&s->due))
+        return given;
+    s->given = r->revision;
+    LIST_FOR_EACH(node, &s->owed)
+    {
+        struct watch *w = container_of(node, struct watch, owed);
+        if (!w->caller->closing)
+            watch_join(w);
+    }
+    return given;
 }
 
 /* Of one revision, for live watches that get them later. */
@@ -272,8 +328,6 @@ struct shared_events {
     struct revision_events r;
     struct arena arena;
     struct buf bytes;
-    size_t left; /* the first so many live watches have not been given them; who has goes to the end of the list */
-    bool begun;
 };
 
 static void shared_free(struct server *s, struct shared_events *e)
@@ -285,28 +339,25 @@ static void shared_free(struct server *s, struct shared_events *e)
     mem_free(e);
 }
 
-/* Gives the oldest to a few watches more. */
-static void fan_some(struct server *s, size_t watches)
+/* Gives the oldest to at most `watches` more, and returns their number. */
+static size_t fan_some(struct server *s, size_t watches)
 {
     struct shared_events *e = LIST_FIRST(&s->fanned, struct shared_events, link);
-    if (!e->begun)
-        e->left = s->live_count;
-    e->begun = true;
-    for (; e->left > 0 && !list_empty(&s->live) && watches > 0; e->left--, watches--) {
-        struct watch *w = LIST_FIRST(&s->live, struct watch, queue);
-        list_remove(&w->queue);
-        list_push_back(&s->live, &w->queue);
-        give(w, &e->r);
-    }
-    if (e->left == 0 || list_empty(&s->live))
+    if (list_empty(&s->due))
+        (void)find_due(s, e->r.revision, e->r.events, e->r.count); /* it skips those that have had it */
+    const size_t given = give_due(s, &e->r, watches);
+    if (list_empty(&s->due))
         shared_free(s, e);
+    return given;
 }
 
 void watches_fan(struct deferred *d)
 {
     struct server *s = container_of(d, struct server, fan);
-    if (!list_empty(&s->fanned))
-        fan_some(s, FAN_WATCHES);
+    for (size_t left = FAN_WATCHES; left > 0 && !list_empty(&s->fanned);) {
+        const size_t given = fan_some(s, left);
+        left -= MAX(given, (size_t)1);
+    }
     if (!list_empty(&s->fanned))
         loop_defer(&s->env->loop, &s->fan);
 }
@@ -337,15 +388,14 @@ void watches_release(struct server *s)
 
 void server_events(struct server *s, int64_t revision, const struct kv_event *events, size_t n)
 {
-    if (s->live_count > WATCHES_AT_ONCE || !list_empty(&s->fanned)) {
+    if (!list_empty(&s->fanned) || find_due(s, revision, events, n) > WATCHES_AT_ONCE) {
         share(s, revision, events, n);
         return;
     }
     struct encoded one = {0}, *encoded = n == 1 ? &one : mem_zalloc(n * sizeof encoded[0]);
     struct revision_events r = {events, encoded, n, revision, &s->event_bytes};
     buf_reset(&s->event_bytes);
-    LIST_FOR_EACH(node, &s->live)
-        give(container_of(node, struct watch, queue), &r);
+    (void)give_due(s, &r, SIZE_MAX); /* all of them */
     if (encoded != &one)
         mem_free(encoded);
     if (s->event_bytes.capacity > 4 * STORE_PART_BYTES)
@@ -466,6 +516,6 @@ void server_restored(struct server *s)
         w->next = MAX(w->next, s->revision_seen + 1); /* nothing of it may have been for this one: then `next` stood still */
         watch_catch_up(w);
     }
-    s->revision_seen = mvcc_revision(server_store(s));
+    s->given = s->revision_seen = mvcc_revision(server_store(s));
     watches_judge(s);
 }
