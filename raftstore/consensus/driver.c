@@ -7,8 +7,8 @@
 
 #include "common/mem.h"
 
-#define HEARTBEAT_MS 125
-#define ELECTION_TIMEOUT_MS 300
+#define HEARTBEAT_MS 200 /* below the 300 ms after which members of earlier releases stand */
+#define ELECTION_TIMEOUT_MS 400
 #define INFLIGHT_BYTES (8ull * 1024 * 1024)
 #define APPEND_BYTES (1024ull * 1024)
 #define INFLIGHT_ENTRIES_MIN 16
@@ -474,9 +474,9 @@ void driver_peer_lost(struct driver *d, uint64_t member)
 {
     if (d->close.begun || d->failed || member != consensus_leader(d->consensus))
         return;
-    /* Spread over half a timeout, so that those who lost the same leader do not stand against each other. A witness stands later
+    /* Spread over a third of a timeout, so that those who lost the same leader do not stand against each other. A witness stands later
      * anyway (R23), and should let go of the leader before it is asked for its vote. */
-    unsigned delay = d->options.witness ? 0 : (unsigned)random_below(&d->env->random, d->options.election_timeout_ms / 2 + 1);
+    unsigned delay = d->options.witness ? 0 : (unsigned)random_below(&d->env->random, d->options.election_timeout_ms / 3 + 1);
     consensus_hurry(d->consensus, driver_now_ms(d), delay);
     uint64_t now = driver_now_ms(d), next = consensus_next_timeout_ms(d->consensus);
     loop_timer_start(&d->env->loop, &d->tick, next > now ? next - now : 1);

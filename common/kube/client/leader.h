@@ -11,7 +11,7 @@ struct leader;
 struct leader_options {
     const char *lease;     /* name of the Lease in kube-system */
     const char *identity;  /* unique per process */
-    unsigned lease_ms, renew_ms, retry_ms; /* 0: 5000, 3500, 1000 */
+    unsigned lease_ms, renew_ms, retry_ms; /* 0: 5000, 4500, 1500 */
     void *(*start)(void *arg);
     void (*close)(void *session, void (*closed)(void *arg), void *arg);
     void *arg;
