@@ -48,6 +48,8 @@ struct lane {
     uv_cond_t cond;
     struct list queue;                  /* under the mutex */
     bool stop;                          /* under the mutex */
+    int *removed;                       /* under the mutex: descriptors of removed files, to be closed */
+    size_t removed_count, removed_capacity;
     bool started, bulk;
     struct open_file files[OPEN_FILES]; /* of its thread; most recent first */
     char *bounce;                       /* of its thread: aligned memory */
@@ -203,12 +205,28 @@ static int rename_job(struct lane *l, const struct disk_job *job)
     return settle(l, l->disk->folder_fd);
 }
 
+static void close_in_bulk_lane(struct uv_disk *d, int fd)
+{
+    struct lane *l = &d->lanes[LANE_BULK];
+    uv_mutex_lock(&l->mutex);
+    ARRAY_GROW(l->removed, l->removed_count, l->removed_capacity, 8);
+    l->removed[l->removed_count++] = fd;
+    uv_mutex_unlock(&l->mutex);
+    uv_cond_signal(&l->cond);
+}
+
+/* A file's blocks are freed when its last descriptor is closed. That takes 35 ms for a log segment on a disk with discard, and
+ * a snapshot releases many segments at once, so the log's lane leaves it to another. */
 static int remove_job(struct lane *l, const struct disk_job *job)
 {
     file_forget(l, job->name);
-    if (unlinkat(l->disk->folder_fd, job->name, 0) != 0)
-        return -1;
-    return settle(l, l->disk->folder_fd);
+    const int held = l->bulk ? -1 : openat(l->disk->folder_fd, job->name, O_RDONLY | O_CLOEXEC); /* if it fails, the unlink frees them */
+    const int rv = unlinkat(l->disk->folder_fd, job->name, 0) != 0 ? -1 : settle(l, l->disk->folder_fd);
+    const int error = errno;
+    if (held >= 0)
+        close_in_bulk_lane(l->disk, held);
+    errno = error;
+    return rv;
 }
 
 static int truncate_job(struct lane *l, const struct disk_job *job)
@@ -261,8 +279,15 @@ static void work(void *arg)
         (void)setpriority(PRIO_PROCESS, 0, BULK_NICE); /* of this thread only, on Linux; no right to is no harm */
     uv_mutex_lock(&l->mutex);
     for (;;) {
-        while (list_empty(&l->queue) && !l->stop)
+        while (list_empty(&l->queue) && l->removed_count == 0 && !l->stop)
             uv_cond_wait(&l->cond, &l->mutex);
+        if (l->removed_count > 0) {
+            const int fd = l->removed[--l->removed_count];
+            uv_mutex_unlock(&l->mutex);
+            close(fd);
+            uv_mutex_lock(&l->mutex);
+            continue;
+        }
         if (list_empty(&l->queue))
             break;
         struct disk_job *job = LIST_FIRST(&l->queue, struct disk_job, link);
@@ -429,6 +454,7 @@ static void lane_release(struct lane *l)
     for (size_t i = 0; i < OPEN_FILES; i++)
         file_close(&l->files[i]);
     free(l->bounce);
+    mem_free(l->removed);
     if (!l->started)
         return;
     uv_cond_destroy(&l->cond);

@@ -21,7 +21,7 @@ struct fixture {
     int left;          /* jobs */
     char order[32];    /* letters of the jobs, as they end */
     int status;
-    sem_t told;
+    sem_t told, waits;
     struct timer turn;
 };
 
@@ -159,6 +159,48 @@ static void bulk_blocks_and_the_rest(void **state)
     read_back(f, "bulk", 0, slice_of(bytes, size + rest));
     read_back(f, "bulk", 4000, slice_of(bytes + 4000, 200000));
     mem_free(bytes);
+}
+
+static size_t removed_files_open(const struct fixture *f)
+{
+    size_t count = 0;
+    for (int fd = 0; fd < 256; fd++) {
+        char link[32], target[256] = "";
+        snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+        count += readlink(link, target, sizeof target - 1) > 0 && strstr(target, f->folder) != NULL && strstr(target, "(deleted)") != NULL;
+    }
+    return count;
+}
+
+static int wait_until_told(struct disk_job *job)
+{
+    struct fixture *f = container_of(job, struct job, job)->f;
+    sem_post(&f->waits);
+    return sem_wait(&f->told);
+}
+
+/* Closing the last descriptor frees the blocks, which is slow. */
+static void the_bulk_lane_frees_what_the_log_removes(void **state)
+{
+    struct fixture *f = *state;
+    struct job jobs[4] = {0};
+    assert_ok(sem_init(&f->told, 0, 0));
+    assert_ok(sem_init(&f->waits, 0, 0));
+    submit(f, &jobs[0], 'a', (struct disk_job){.kind = DISK_WORK, .name = "", .bulk = true, .prepare = wait_until_told});
+    assert_ok(sem_wait(&f->waits));
+    submit(f, &jobs[1], 'b', (struct disk_job){.kind = DISK_CREATE, .name = "log", .size = 8192});
+    submit(f, &jobs[2], 'c', (struct disk_job){.kind = DISK_REMOVE, .name = "log"});
+    f->left--; /* so that the loop does not wait for the bulk job */
+    run_all(f);
+    f->left++;
+    const size_t while_busy = removed_files_open(f);
+    assert_ok(sem_post(&f->told));
+    submit(f, &jobs[3], 'd', (struct disk_job){.kind = DISK_WORK, .name = "", .bulk = true});
+    run_all(f);
+    assert_string_equal(f->order, "bcad");
+    assert_int_equal(f->status, 0);
+    assert_int_equal(while_busy, 1);
+    assert_int_equal(removed_files_open(f), 0);
 }
 
 static void stop_loop(struct timer *t) { uv_env_stop(container_of(t, struct fixture, turn)->uv); }
@@ -407,6 +449,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(keeps_the_order_of_a_lane, setup, teardown),
         cmocka_unit_test_setup_teardown(whole_blocks_and_parts_of_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(bulk_blocks_and_the_rest, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_bulk_lane_frees_what_the_log_removes, setup, teardown),
         cmocka_unit_test_setup_teardown(long_turns_are_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(prepares_on_its_thread, setup, teardown),
         cmocka_unit_test_setup_teardown(the_log_does_not_wait_for_bulk, setup, teardown),
