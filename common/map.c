@@ -159,3 +159,13 @@ struct map_entry *map_next(const struct map *m, size_t *at)
     }
     return NULL;
 }
+
+void map_count(struct map *m, struct slice key, bool up)
+{
+    const size_t before = map_counted(m, key);
+    ASSERT(up || before > 0);
+    if (!up && before == 1)
+        (void)map_remove(m, key); /* it exists */
+    else
+        (void)map_put(m, key, (void *)(uintptr_t)(up ? before + 1 : before - 1)); /* the old count */
+}

@@ -25,6 +25,9 @@ void *map_get(const struct map *m, struct slice key);             /* NULL when a
 void *map_put(struct map *m, struct slice key, void *value);      /* returns the value replaced, or NULL */
 void *map_remove(struct map *m, struct slice key);                /* returns the value removed, or NULL */
 void map_release(struct map *m);
+/* For a map of counts, whose values are numbers instead of pointers. A key with a count of 0 is absent. */
+void map_count(struct map *m, struct slice key, bool up);
+static inline size_t map_counted(const struct map *m, struct slice key) { return (uintptr_t)map_get(m, key); }
 
 /* Iteration: `for (size_t i = 0; (e = map_next(m, &i)) != NULL;)`. Removing entries meanwhile is allowed, adding is not. */
 struct map_entry *map_next(const struct map *m, size_t *at);

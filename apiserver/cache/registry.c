@@ -195,11 +195,7 @@ static void count_version(struct registry *r, const struct registry_entry *e, bo
     if (e->hidden)
         return;
     char *key = version_key(slice_str(e->kind->group), slice_str(e->kind->version));
-    const uintptr_t before = (uintptr_t)map_get(&r->versions, slice_str(key)), n = served ? before + 1 : before - 1;
-    if (n == 0)
-        (void)map_remove(&r->versions, slice_str(key)); /* it exists */
-    else
-        (void)map_put(&r->versions, slice_str(key), (void *)n); /* the number itself is the value */
+    map_count(&r->versions, slice_str(key), served);
     mem_free(key);
 }
 

@@ -80,11 +80,7 @@ static void count_names(struct definitions *s, const struct defined *d, bool of_
 {
     for (struct slice rest = slice_str(d->group == NULL ? "" : of_kind ? d->kinds : d->words); rest.size > 0;) {
         char *key = name_key(slice_str(d->group), of_kind, slice_cut(&rest, '\n'));
-        const uintptr_t before = (uintptr_t)map_get(&s->names, slice_str(key)), n = accepted ? before + 1 : before - 1;
-        if (n == 0)
-            (void)map_remove(&s->names, slice_str(key)); /* it exists */
-        else
-            (void)map_put(&s->names, slice_str(key), (void *)n); /* the number itself is the value */
+        map_count(&s->names, slice_str(key), accepted);
         mem_free(key);
     }
 }
@@ -264,7 +260,7 @@ static bool is_taken(const struct requesting *a, struct slice name, bool of_kind
         if (slice_is(a->group, (*k)->group) && slice_is(name, of_kind ? (*k)->name : (*k)->plural))
             return true;
     char *key = name_key(a->group, of_kind, name);
-    const uintptr_t accepted = (uintptr_t)map_get(&a->definitions->names, slice_str(key));
+    const size_t accepted = map_counted(&a->definitions->names, slice_str(key));
     mem_free(key);
     return accepted > occurrences(of_kind ? a->self->kinds : a->self->words, name);
 }

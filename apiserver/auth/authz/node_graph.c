@@ -28,11 +28,7 @@ struct node_graph {
 };
 
 struct node_uses {
-    struct map counts; /* use_key → struct use_count */
-};
-
-struct use_count {
-    size_t pods; /* counts each reference within a pod */
+    struct map counts; /* use_key → the number of references in the node's pods */
 };
 
 /* Adds one pod to the counts (`by` 1) or subtracts it (-1). */
@@ -56,15 +52,7 @@ static void count_use(void *arg, enum pod_use use, struct slice name)
     const struct counting *c = arg;
     struct buf key = {0};
     use_key(use, c->namespace, name, &key);
-    struct use_count *n = map_get(&c->node->counts, buf_slice(&key));
-    if (n == NULL && c->by > 0) {
-        n = NEW(struct use_count);
-        (void)map_put(&c->node->counts, buf_slice(&key), n); /* the key is new */
-    }
-    ASSERT(n != NULL); /* the pod was added earlier */
-    n->pods += (size_t)c->by;
-    if (n->pods == 0)
-        mem_free(map_remove(&c->node->counts, buf_slice(&key)));
+    map_count(&c->node->counts, buf_slice(&key), c->by > 0);
     buf_release(&key);
 }
 
@@ -122,11 +110,9 @@ static void count_pod(struct node_graph *g, const struct cached *pod, int by)
 
 static void forget(struct node_graph *g)
 {
-    struct map_entry *node, *use;
+    struct map_entry *node;
     for (size_t i = 0; (node = map_next(&g->nodes, &i)) != NULL;) {
         struct node_uses *u = node->value;
-        for (size_t k = 0; (use = map_next(&u->counts, &k)) != NULL;)
-            mem_free(use->value);
         map_release(&u->counts);
         mem_free(u);
     }
