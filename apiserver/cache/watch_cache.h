@@ -100,6 +100,8 @@ struct cache_watcher {
     int64_t after;                                         /* the revision it joined behind */
     void (*wake)(struct cache_watcher *w);                 /* something came, or the revision moved */
     void (*lost)(struct cache_watcher *w, int64_t oldest); /* the cache was rebuilt: this watcher must end with 410 */
+    struct sleeper_group *group;                           /* of watch_cache_narrow; NULL: every event wakes it */
+    bool is_asleep;                                        /* it has read everything; `sequence` is then out of date */
 };
 
 /* Waiting for a state: embedded; done runs once, never inside the call: 0, ERR_TIMEOUT (a revision that did not come),
@@ -174,6 +176,9 @@ size_t watch_cache_count_in(const struct watch_cache *c, struct slice namespace)
  * text of a 410 when events after it are gone. */
 int watch_cache_join(struct watch_cache *c, struct cache_watcher *w, int64_t revision, struct err *reterr);
 void watch_cache_leave(struct cache_watcher *w);
+/* From now on the watcher may miss events that the selection does not match, and calls of `wake` without an event. */
+void watch_cache_narrow(struct watch_cache *c, struct cache_watcher *w, const struct selection *s);
+bool watch_cache_has_read_all(const struct watch_cache *c, const struct cache_watcher *w);
 /* The next event of a watcher; NULL when it has seen all. *ret_lost: it fell behind the ring. */
 struct cache_event *watch_cache_next(struct watch_cache *c, struct cache_watcher *w, bool *ret_lost);
 

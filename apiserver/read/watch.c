@@ -283,9 +283,7 @@ static void send_progress(struct watch_stream *w)
 
 static bool caught_up(struct watch_stream *w)
 {
-    bool lost;
-    struct cache_watcher look = w->watcher;
-    return w->live && watch_cache_next(request_cache(w->request), &look, &lost) == NULL && !lost;
+    return w->live && watch_cache_has_read_all(request_cache(w->request), &w->watcher);
 }
 
 static void cut(struct watch_stream *w, const char *text)
@@ -325,6 +323,7 @@ static void go_live(struct watch_stream *w)
         return;
     }
     w->live = true;
+    watch_cache_narrow(request_cache(w->request), &w->watcher, &w->selection);
     flow_leave(w->request); /* what comes now costs as it happens, not as somebody asks */
     /* Who asks was judged, and need not be remembered for as long as the watch lasts. */
     w->request->user = (struct user){0};

@@ -7,6 +7,8 @@
 #include "common/encoding/gzip.h"
 
 #define CM "/api/v1/namespaces/default/configmaps"
+#define PODS "/api/v1/namespaces/default/pods"
+#define POD(name) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"
 
 static int64_t make(struct fixture *f, const char *name, const char *label, const char *value)
 {
@@ -150,6 +152,48 @@ static void test_leaving_a_selection(void **state)
     assert_event(d, &c, 2, "DELETED", "a");
     assert_slice_equal(json_string_at(event(d, &c, 2), "object.data.v"), "after");
     leave(f, &c);
+    json_doc_free(d);
+}
+
+/* Such watchers sleep through events of other objects, and are found by the values of an event's old and new object. */
+static void test_watchers_of_one_value(void **state)
+{
+    static const char *const lines[] = {
+        "GET /api/v1/pods?watch=1&fieldSelector=spec.nodeName%3D",
+        "GET /api/v1/pods?watch=1&fieldSelector=spec.nodeName%3Dn1",
+        "GET /api/v1/pods?watch=1&fieldSelector=metadata.name%3Db",
+        "GET /api/v1/namespaces/default/pods?watch=1",
+        "GET /api/v1/namespaces/kube-system/pods?watch=1&allowWatchBookmarks=true&timeoutSeconds=400",
+    };
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    struct client c[ARRAY_LEN(lines)] = {{.status = 0}};
+    struct json *v;
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+        client_send(f, &c[i], lines[i], NULL, NULL, SLICE(""));
+    assert_int_equal(ask(f, "POST " PODS, POD("a"), d, &v), 201);
+    assert_int_equal(ask(f, "POST " PODS "/a/binding", "{\"metadata\":{\"name\":\"a\"},\"target\":{\"name\":\"n1\"}}", d, &v), 201);
+    assert_int_equal(ask(f, "POST " PODS, POD("b"), d, &v), 201);
+    assert_event(d, &c[0], 0, "ADDED", "a");
+    assert_event(d, &c[0], 1, "DELETED", "a");
+    assert_event(d, &c[0], 2, "ADDED", "b");
+    assert_event(d, &c[1], 0, "ADDED", "a");
+    assert_null(event(d, &c[1], 1));
+    assert_event(d, &c[2], 0, "ADDED", "b");
+    assert_event(d, &c[3], 2, "ADDED", "b");
+    for (int i = 0; i < 120; i++) { /* more than the ring keeps once they are old */
+        char *patch = mem_printf("{\"metadata\":{\"labels\":{\"n\":\"%d\"}}}", i);
+        assert_int_equal(ask(f, "PATCH " PODS "/b", patch, d, &v), 200);
+        mem_free(patch);
+    }
+    direct_run_ms(&f->d, 310000);
+    assert_event(d, &c[4], 0, "BOOKMARK", NULL);
+    assert_true(strtoll(json_string_at(event(d, &c[4], 0), "object.metadata.resourceVersion").data, NULL, 10) >=
+                strtoll(json_string_at(v, "metadata.resourceVersion").data, NULL, 10));
+    assert_int_equal(ask(f, "PATCH " PODS "/a", "{\"metadata\":{\"labels\":{\"n\":\"1\"}}}", d, &v), 200);
+    assert_event(d, &c[1], 1, "MODIFIED", "a");
+    for (size_t i = 0; i < ARRAY_LEN(lines); i++)
+        leave(f, &c[i]);
     json_doc_free(d);
 }
 
@@ -457,6 +501,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_streaming_list, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bookmark_as_table, setup, teardown),
         cmocka_unit_test_setup_teardown(test_leaving_a_selection, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_watchers_of_one_value, setup, teardown),
         cmocka_unit_test_setup_teardown(test_pages_of_a_selection, setup, teardown),
         cmocka_unit_test_setup_teardown(test_one_by_name, setup, teardown),
         cmocka_unit_test_setup_teardown(test_recent_events, setup, teardown),
