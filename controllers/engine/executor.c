@@ -630,6 +630,7 @@ bool executor_is_crowded(const struct executor *e, struct slice key)
 void executor_run(struct executor *e, struct execution *x)
 {
     x->executor = e;
+    x->plan->is_terse = executor_is_crowded(e, slice_str(x->key));
     timer_init(&x->settle, waited_too_long);
     list_init(&x->calls);
     list_init(&x->turn);

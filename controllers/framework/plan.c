@@ -94,6 +94,8 @@ void plan_exact(struct plan *p, const struct object *o)
     a->exact = true;
 }
 
+#define COMBINED "(combined from similar events): "
+
 static struct plan_tally *tally_of(struct plan *p, const char *reason)
 {
     for (size_t i = 0; i < ARRAY_LEN(p->tallies); i++) {
@@ -107,12 +109,16 @@ static struct plan_tally *tally_of(struct plan *p, const char *reason)
 }
 
 /* One event stands for all that are told beyond the first ones: it goes out when they have all ended. */
-static bool told_together(struct plan *p, struct plan_tally *t)
+static bool told_together(struct plan *p, struct plan_tally *t, unsigned own)
 {
-    if (t == NULL || ++t->count <= PLAN_TOLD_MAX + 1)
+    if (t == NULL || ++t->count <= own + 1)
         return false;
-    if (t->rest < p->count)
-        json_set_int(p->doc, p->actions[t->rest].body, "count", t->count - PLAN_TOLD_MAX);
+    if (t->rest >= p->count)
+        return true;
+    struct json *event = p->actions[t->rest].body;
+    json_set_int(p->doc, event, "count", t->count - own);
+    if (t->count == 2) /* the first had its plain text as long as it was alone */
+        json_set_str(p->doc, event, "message", arena_printf(&p->arena, COMBINED "%s", json_string_at(event, "message").data));
     return true;
 }
 
@@ -123,10 +129,11 @@ void plan_tell(struct plan *p, const struct plan_told *told, struct slice name, 
     if (reason == NULL)
         return;
     struct plan_tally *t = tally_of(p, reason);
-    if (told_together(p, t))
+    const unsigned own = p->is_terse && error == NULL ? 0 : PLAN_TOLD_MAX;
+    if (told_together(p, t, own))
         return;
-    bool rest = t != NULL && t->count > PLAN_TOLD_MAX;
-    const char *prefix = rest ? "(combined from similar events): " : "";
+    bool rest = t != NULL && t->count > own;
+    const char *prefix = rest && own > 0 ? COMBINED : "";
     char *text = error == NULL ? arena_printf(&p->arena, "%s%s%.*s", prefix, told->text, told->names ? (int)name.size : 0, name.data)
                                : arena_printf(&p->arena, "%s%s%.*s", prefix, told->failed_text, SLICE_ARGS(plan_error_text(slice_str(error))));
     plan_event(p, told->about, told->component, error == NULL ? "Normal" : "Warning", reason, text, wall_us);

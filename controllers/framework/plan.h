@@ -67,7 +67,7 @@ struct plan_action {
 struct plan_tally {
     const char *reason;
     unsigned count;
-    size_t rest; /* the event that stands for those beyond PLAN_TOLD_MAX */
+    size_t rest; /* the event that stands for those without one of their own */
 };
 
 struct plan {
@@ -77,6 +77,7 @@ struct plan {
     struct plan_action *actions;
     size_t count, capacity;
     struct plan_tally tallies[4]; /* more reasons than these are not counted together */
+    bool is_terse;        /* one event stands for all successes with the same reason */
     bool cut;             /* more was wanted than fits: the key is reconciled again after these */
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
     struct buf failures;  /* of those carried out: why, one a line, as far as PLAN_FAILURES_BYTES_MAX reach */

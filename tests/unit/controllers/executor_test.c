@@ -187,6 +187,27 @@ static void many_requests_are_beside_each_other(void **state)
     plan_free(small.plan);
 }
 
+/* The first 32 plans of a namespace have an event for each pod, and those that wait behind them one for all. */
+static void a_crowded_namespace_gets_fewer_events(void **state)
+{
+    struct fixture *f = *state;
+    struct execution x[34];
+    for (size_t i = 0; i < ARRAY_LEN(x); i++) {
+        x[i] = new_execution(f, "ns/set");
+        create_pods(&x[i], i == 33 ? 1 : 3);
+        executor_run(f->executor, &x[i]);
+    }
+    uv_env_run(f->uv, NULL, NULL);
+    assert_int_equal(count(f, "POST events"), 32 * 3 + 1 + 1);
+    const struct json *three = x[32].plan->actions[3].body, *one = x[33].plan->actions[1].body;
+    assert_int_equal(json_int_at(three, "count", 0), 3);
+    assert_slice_equal(json_string_at(three, "message"), "(combined from similar events): Created pod: new");
+    assert_int_equal(json_int_at(one, "count", 0), 1);
+    assert_slice_equal(json_string_at(one, "message"), "Created pod: new");
+    for (size_t i = 0; i < ARRAY_LEN(x); i++)
+        plan_free(x[i].plan);
+}
+
 /* Pods that are created together become ready together, so their Service's endpoints are written once. */
 static void small_plans_are_not_interleaved(void **state)
 {
@@ -411,6 +432,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         CASE(many_requests_are_beside_each_other),
         CASE(small_plans_are_not_interleaved),
+        CASE(a_crowded_namespace_gets_fewer_events),
         CASE(what_waits_comes_last),
         CASE(nothing_goes_whose_owner_lives),
         CASE(owners_that_are_gone_are_looked_for_once),
