@@ -7,6 +7,7 @@
 #include "common/kube/version.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
+#include "common/uv/uv_siblings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -250,6 +251,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->event_ttl = EVENT_TTL_MS;
     o->compaction_interval = COMPACTION_MS;
     o->fairness = true;
+    o->processes = 1;
     o->worker_threshold = JOB_WEIGHT_MIN;
     o->reads_max = READS_MAX;
     o->mutations_max = MUTATIONS_MAX;
@@ -361,6 +363,10 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .type = FLAG_INT,
          .target = &o->mutations_max,
          .help = "maximum number of writes in flight; 0 means no limit; with priority and fairness, the levels share the sum of this and --max-requests-inflight"},
+        {.name = "processes",
+         .type = FLAG_INT,
+         .target = &o->processes,
+         .help = "number of processes that serve the port, at most 16; each has its own caches, request limits, metrics and audit log file"},
         {.name = "workers",
          .type = FLAG_INT,
          .target = &o->workers,
@@ -437,6 +443,10 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--event-ttl must be at least 1s");
     if (ret->reads_max < 0 || ret->mutations_max < 0 || ret->reads_max > INFLIGHT_MAX || ret->mutations_max > INFLIGHT_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--max-requests-inflight and --max-mutating-requests-inflight must be 0 to %d", INFLIGHT_MAX);
+    if (ret->processes < 1 || ret->processes > UV_SIBLINGS_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--processes must be 1 to %d", UV_SIBLINGS_MAX);
+    if (ret->processes > 1 && slice_has_suffix(slice_str(ret->listen), SLICE(":0")))
+        return err_set(reterr, ERR_BAD_REQUEST, "--processes above 1 needs a fixed port in --listen");
     if (ret->workers < 0 || ret->workers > WORKERS_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--workers must be 0 to %d", WORKERS_MAX);
     if (ret->worker_threshold < 0)

@@ -24,7 +24,7 @@ struct command_line {
     unsigned service_repair_interval, event_ttl, compaction_interval, shutdown_delay; /* ms */
     bool fairness;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */
-    int64_t workers, worker_threshold;
+    int64_t processes, workers, worker_threshold;
     int64_t history_versions;
     enum log_level level;
     struct auth_flags auth;

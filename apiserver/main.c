@@ -13,20 +13,27 @@
 #include "common/uv/uv_loop_calls.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
+#include "common/uv/uv_siblings.h"
 #include "common/zone.h"
 
 #include <stdio.h>
 
 #define FINISH_LOOK_MS 20
 #define FINISH_LOOKS_MAX 250 /* five seconds */
+#define READY_LOOK_MS 50
 
 /* Settings of jemalloc (see the Makefile). With a few arenas the loop seldom waits for a worker's lock. What watches and long lists leave behind goes
  * back to the system also when nothing else happens. */
 const char *malloc_conf = "narenas:4,background_thread:true,max_background_threads:1,dirty_decay_ms:5000";
+int mallctl(const char *name, void *old, size_t *old_size, void *new, size_t new_size) __attribute__((weak));
 
 struct process {
     struct uv_env *uv;
-    struct http_server *http;
+    struct uv_siblings siblings;
+    struct http_server *http; /* NULL: it does not listen yet */
+    struct http_server_options http_options;
+    struct timer listen;
+    struct err failure; /* code 0: none */
     struct health *health; /* may be NULL */
     struct apiserver *api;
     struct store_client *store;
@@ -41,13 +48,26 @@ struct process {
     struct admission_config *admission;
     struct audit *audit;
     struct vault *vault;
-    bool stopping;
+    bool stopping, closed;
     struct timer stop;
     unsigned shutdown_delay; /* ms */
     unsigned finish_looks;
 };
 
-static void vault_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
+/* The other processes would be killed if this one exited first. */
+static void exit_if_last(struct process *p)
+{
+    if (p->closed && p->siblings.running == 0)
+        uv_env_stop(p->uv);
+}
+
+static void vault_closed(void *arg)
+{
+    struct process *p = arg;
+    p->closed = true;
+    exit_if_last(p);
+}
+
 static void store_closed(void *arg) { vault_close(((struct process *)arg)->vault, vault_closed, arg); }
 static void audit_closed(void *arg) { store_client_close(((struct process *)arg)->store, store_closed, arg); }
 static void api_closed(void *arg) { audit_close(((struct process *)arg)->audit, audit_closed, arg); }
@@ -58,6 +78,10 @@ static void http_closed(void *arg) { health_close(((struct process *)arg)->healt
 static void stop(struct timer *t)
 {
     struct process *p = container_of(t, struct process, stop);
+    if (p->http == NULL) {
+        http_closed(p);
+        return;
+    }
     if (http_server_works(p->http) && p->finish_looks < FINISH_LOOKS_MAX) {
         p->finish_looks++;
         loop_timer_start(&uv_env_env(p->uv)->loop, t, FINISH_LOOK_MS);
@@ -66,18 +90,39 @@ static void stop(struct timer *t)
     http_server_close(p->http, http_closed, p);
 }
 
-/* The second one does not wait. */
+/* The second one does not wait. A further process ignores it, because it gets each signal from systemd and from the first. */
 static void on_signal(void *arg)
 {
     struct process *p = arg;
     const bool waits = timer_armed(&p->stop);
-    if (p->stopping && !waits)
+    if (p->stopping && (!waits || p->siblings.number > 0))
         return;
     p->stopping = true;
+    uv_siblings_stop(&p->siblings);
+    loop_timer_stop(&uv_env_env(p->uv)->loop, &p->listen);
     apiserver_leave(p->api);
-    http_server_retire(p->http);
+    if (p->http != NULL)
+        http_server_retire(p->http);
     p->finish_looks = waits ? FINISH_LOOKS_MAX : 0;
     loop_timer_start(&uv_env_env(p->uv)->loop, &p->stop, waits ? 0 : p->shutdown_delay);
+}
+
+static void on_sibling_exit(void *arg)
+{
+    struct process *p = arg;
+    if (!p->stopping)
+        on_signal(p);
+    exit_if_last(p);
+}
+
+/* A further process gets no connections before it is ready, because /readyz could not tell of it. */
+static void listen_when_ready(struct timer *t)
+{
+    struct process *p = container_of(t, struct process, listen);
+    if (!apiserver_ready(p->api))
+        loop_timer_start(&uv_env_env(p->uv)->loop, t, READY_LOOK_MS);
+    else if (http_server_new(p->uv, &p->http_options, &p->http, &p->failure) != 0)
+        on_signal(p);
 }
 
 static bool is_ready(void *arg)
@@ -236,11 +281,16 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .issuer = o->service_account_issuer};
     if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
         return code;
-    struct http_server_options http = {
-        .address = o->listen, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
+    p->http_options = (struct http_server_options){
+        .address = o->listen, .shared = o->processes > 1, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
         .identify = identify, .on_head_only = on_head_only};
     tls_watch_on_change(&p->credentials, trust_anew, p);
-    if ((code = http_server_new(p->uv, &http, &p->http, why)) != 0 || o->listen_http == NULL || o->listen_http[0] == '\0')
+    uv_siblings_start(&p->siblings, p->uv, on_sibling_exit, p);
+    if (p->siblings.number > 0) {
+        listen_when_ready(&p->listen);
+        return 0;
+    }
+    if ((code = http_server_new(p->uv, &p->http_options, &p->http, why)) != 0 || o->listen_http == NULL || o->listen_http[0] == '\0')
         return code;
     const struct health_options health = {.address = o->listen_http, .ready = is_ready, .metrics = loop_metrics, .arg = p};
     return health_new(p->uv, &health, &p->health, why);
@@ -259,9 +309,16 @@ int main(int argc, char **argv)
         return 0;
     }
     timer_init(&p.stop, stop);
+    timer_init(&p.listen, listen_when_ready);
     p.shutdown_delay = o.shutdown_delay;
+    if (code == 0)
+        code = uv_siblings_fork(&p.siblings, (size_t)o.processes, &why);
+    o.audit.process = p.siblings.number;
+    if (p.siblings.number > 0 && mallctl != NULL) /* jemalloc disables it in a child; without it, freed memory returns later */
+        (void)mallctl("background_thread", NULL, NULL, &(bool){true}, sizeof(bool));
     if (code == 0 && (code = start(&p, &o, &why)) == 0) {
-        uv_notify_start(p.uv, is_ready, &p);
+        if (p.siblings.number == 0)
+            uv_notify_start(p.uv, is_ready, &p);
         uv_env_run(p.uv, on_signal, &p);
     }
     if (code != 0) {
@@ -278,5 +335,7 @@ int main(int argc, char **argv)
     buf_release(&p.proxy_ca);
     auth_settings_release(&p.auth);
     admission_config_free(p.admission);
-    return 0;
+    if (p.failure.code != 0)
+        fprintf(stderr, "apiserver: %s\n", p.failure.message);
+    return p.failure.code != 0 || p.siblings.failed;
 }

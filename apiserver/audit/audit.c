@@ -53,12 +53,18 @@ int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], 
 
 static int log_open(struct env *env, const struct audit_flags *f, struct audit_log **ret, struct err *reterr)
 {
-    const char *slash = strrchr(f->path, '/');
-    struct audit_log_options o = {.name = slash == NULL ? f->path : slash + 1,
+    const char *slash = strrchr(f->path, '/'), *given = slash == NULL ? f->path : slash + 1;
+    const char *extension = strrchr(given, '.') == NULL ? given + strlen(given) : strrchr(given, '.');
+    char *name = f->process == 0
+                     ? mem_strdup(given)
+                     : mem_printf("%.*s-process%zu%s", (int)(extension - given), given, f->process + 1, extension);
+    struct audit_log_options o = {.name = name,
                                   .bytes_max = (uint64_t)(f->megabytes_max == 0 ? 100 : f->megabytes_max) * 1024 * 1024,
                                   .files_max = (unsigned)f->files_max,
                                   .age_max_ms = (uint64_t)f->days_max * 86400000};
-    return audit_log_new(env, &o, ret, reterr);
+    const int code = audit_log_new(env, &o, ret, reterr);
+    mem_free(name);
+    return code;
 }
 
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr)

@@ -182,7 +182,7 @@ int http_server_new(struct uv_env *uv, const struct http_server_options *o, stru
     list_init(&s->connections);
     list_init(&s->unused);
     timer_init(&s->look, look);
-    const int fd = s->listen_fd = o->address == NULL ? -1 : uv_listener_open(o->address, &s->port, reterr);
+    const int fd = s->listen_fd = o->address == NULL ? -1 : uv_listener_open(o->address, o->shared, &s->port, reterr);
     if (fd < 0 && o->address != NULL) {
         mem_free(s);
         return fd;

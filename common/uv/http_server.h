@@ -55,6 +55,7 @@ struct http_caller {
 
 struct http_server_options {
     const char *address;    /* numeric "host:port"; port 0 picks one; NULL: only http_server_join */
+    bool shared;            /* other processes listen on the same address */
     struct tls *tls;        /* server certificate; client certificates are asked for and verified against its CA,
                                a caller without one arrives with peer == NULL, one with a bad one is refused with 401.
                                NULL serves plain HTTP */

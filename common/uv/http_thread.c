@@ -408,7 +408,7 @@ int http_thread_new(struct uv_env *uv, const struct http_thread_options *o, stru
     int port;
     struct library mhd;
     const int rv = mhd_load(&mhd, reterr);
-    const int listener = rv != 0 ? rv : uv_listener_open(o->address, &port, reterr);
+    const int listener = rv != 0 ? rv : uv_listener_open(o->address, false, &port, reterr);
     if (listener < 0)
         return listener;
     struct http_thread *t = allocate(uv_env_loop(uv), o);

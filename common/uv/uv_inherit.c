@@ -51,7 +51,7 @@ int uv_inherited_listener(const struct sockaddr *address)
     return -1;
 }
 
-int uv_listener_open(const char *text, int *ret_port, struct err *reterr)
+int uv_listener_open(const char *text, bool shared, int *ret_port, struct err *reterr)
 {
     struct sockaddr_storage address;
     socklen_t size = sizeof address;
@@ -63,6 +63,7 @@ int uv_listener_open(const char *text, int *ret_port, struct err *reterr)
     if (fd < 0) {
         fd = socket(address.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
         if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one) != 0 ||
+            (shared && setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &one, sizeof one) != 0) ||
             bind(fd, (struct sockaddr *)&address, sizeof address) != 0 || listen(fd, BACKLOG) != 0) {
             const int number = errno;
             if (fd >= 0)

@@ -13,7 +13,8 @@ struct sockaddr;
  * caller binds its own. */
 int uv_inherited_listener(const struct sockaddr *address);
 /* Returns a non-blocking socket that listens on the numeric "host:port": an inherited one, or else a new one. Port 0
- * picks one. ERR_BAD_REQUEST, ERR_ADDRESS_IN_USE, ERR_PERMISSION; the message names the address. */
-int uv_listener_open(const char *text, int *ret_port, struct err *reterr);
+ * picks one. ERR_BAD_REQUEST, ERR_ADDRESS_IN_USE, ERR_PERMISSION; the message names the address. Sockets
+ * that are all `shared` can have the same address, and the kernel spreads connections over them. */
+int uv_listener_open(const char *text, bool shared, int *ret_port, struct err *reterr);
 
 #endif
