@@ -15,6 +15,7 @@
 #define AT_ONCE 64
 #define WRITE_MS 50  /* a user's writes come so often */
 #define AGAIN_MS 100 /* after a 404 */
+#define SLOW_WRITE_MS 250
 #define NOISE_BYTES 512
 #define WRITES_MAX 100000
 
@@ -195,6 +196,8 @@ static void written(struct kube_call *call, int status, struct slice body, const
     (void)body;
     s->took_us[s->writes++] = (uint32_t)((clock_monotonic_ns(&s->env->clock) - s->began_ns) / 1000);
     s->writing = false;
+    if (s->took_us[s->writes - 1] >= SLOW_WRITE_MS * 1000) /* with its time, to compare with the masters' logs */
+        log_error(s->env->log, "slow write", "took_ms=%u", s->took_us[s->writes - 1] / 1000);
     if (status != 0 && s->failed++ == 0)
         fprintf(stderr, "%s\n", why->message);
     if (s->over)
