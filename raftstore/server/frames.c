@@ -407,10 +407,12 @@ static void on_leases(struct connection *c, uint64_t id, struct unpack *u)
 {
     int64_t lease = unpack_int(u);
     bool with_keys = unpack_bool(u);
-    if (unpack_done(u))
-        serve_leases(&c->caller, id, lease, with_keys);
-    else
+    if (!unpack_done(u))
         malformed(c, id, "malformed lease request");
+    else if (lease == 0)
+        serve_leases(&c->caller, id, 0, with_keys);
+    else
+        serve_lease(&c->caller, id, lease, with_keys);
 }
 
 static void on_members(struct connection *c, uint64_t id, struct unpack *u)

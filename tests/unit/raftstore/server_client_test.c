@@ -27,6 +27,7 @@ struct node {
     struct server *server; /* NULL: down */
     struct etcd_front *etcd; /* NULL: it does not speak etcd's API */
     size_t applied;        /* entries */
+    bool lags;             /* it applies them only for a linearizable read */
 };
 
 struct cluster {
@@ -104,7 +105,7 @@ static void work(struct deferred *d)
         if (ok)
             k->log[k->log_size++] = bytes_ref(p->data);
         for (int i = 0; i < NODES; i++)
-            if (k->nodes[i].server != NULL)
+            if (k->nodes[i].server != NULL && !k->nodes[i].lags)
                 apply_up(&k->nodes[i]);
         p->done(p, ok ? 0 : ERR_NOT_LEADER, k->log_size);
     }
@@ -126,6 +127,8 @@ static void propose(void *impl, struct proposal *p)
 static void read_index(void *impl, struct read_index *r)
 {
     struct node *node = impl;
+    if (node->lags)
+        apply_up(node);
     list_push_back(&node->cluster->reads, &r->link);
     loop_defer(&node->cluster->env->loop, &node->cluster->work);
 }
@@ -761,6 +764,29 @@ static void watch_of_the_future(void **state)
     wait_for(k, progressed, &now);
     assert_int_equal(now.events, 4);
     close_client(k, c);
+}
+
+static void finish_leases(struct store_call *call, int rv, const struct err *why)
+{
+    finish(call, rv, why);
+    container_of(call, struct call, call)->count = rv == 0 ? (int64_t)call->leases.count : -1;
+}
+
+/* In etcd the leader responds to TimeToLive. */
+static void a_lagging_member_knows_a_new_lease(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *writer = client_of(k, 0, 1), *reader = client_of(k, 2, 1);
+    struct call grant = {.call = {.done = finish}}, read = {.call = {.done = finish_leases}};
+    k->nodes[2].lags = true;
+    store_lease_grant(writer, &grant.call, 77, 60, 0);
+    wait_for(k, is_set, &grant.done);
+    assert_ok(grant.status);
+    store_lease_list(reader, &read.call, 77, false, 0);
+    wait_for(k, is_set, &read.done);
+    assert_int_equal(read.count, 1);
+    close_client(k, writer);
+    close_client(k, reader);
 }
 
 static int fake_space(void *impl, struct disk_space *ret, struct err *reterr UNUSED)
@@ -1666,7 +1692,7 @@ int main(void)
         STORY(big_revision),  STORY(compaction),          STORY(executed_once),  STORY(failover),
         STORY(time_outs),     STORY(about_members),       STORY(garbage),        STORY(snapshots),
         STORY(addition_is_answered_when_committed), STORY(formats_of_clients),
-        STORY(watch_filters), STORY(watch_of_the_future), STORY(disk_floor),     STORY(odd_one_out),
+        STORY(watch_filters), STORY(watch_of_the_future), STORY(a_lagging_member_knows_a_new_lease), STORY(disk_floor),     STORY(odd_one_out),
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
         STORY(codec),         STORY(users),
         STORY(users_and_older_members), STORY(etcd_progress),
