@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Two of three installed masters are lost for good: the third goes on alone with everything, also when the command was cut short, and
 # others join again. What came back of the old ones cannot. Needs root.
+# check-all: lifecycle
 . tests/e2e/lib/lib.sh
 hosts=4
 . tests/e2e/lib/hosts.bash

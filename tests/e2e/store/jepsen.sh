@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A short campaign: four workloads on clusters of three under killed leaders and partitions, one of them through etcd's API, too, each judged
 # valid; the same history with one answer changed is not; an interrupted run leaves nothing. Needs root.
+# check-all: faults
 set -uo pipefail
 cd "$(dirname "$0")/../../.." || exit 1
 bin=${KEELSON_BIN:-$PWD/build/release/bin}
