@@ -89,12 +89,15 @@ void *map_get(const struct map *m, struct slice key)
     return e == NULL ? NULL : e->value;
 }
 
-void *map_put(struct map *m, struct slice key, void *value)
+static void *put(struct map *m, struct slice key, void *value, bool borrows)
 {
     const uint64_t hash = table_hash(key);
     struct map_entry *e = find(m, key, hash);
+    ASSERT(m->size == 0 || m->borrows == borrows);
+    m->borrows = borrows;
     if (e != NULL) {
         void *old = e->value;
+        e->key = borrows ? (char *)(uintptr_t)key.data : e->key;
         e->value = value;
         return old;
     }
@@ -103,10 +106,18 @@ void *map_put(struct map *m, struct slice key, void *value)
     if (m->used == m->capacity)
         replace_table(m);
     const size_t at = find_slot(m->entries, m->slots, m->capacity, key, hash);
-    m->entries[m->used] = (struct map_entry){mem_slice_dup(key), key.size, value, hash};
+    m->entries[m->used] = (struct map_entry){borrows ? (char *)(uintptr_t)key.data : mem_slice_dup(key), key.size, value, hash};
     m->slots[at] = (uint32_t)++m->used;
     m->size++;
     return NULL;
+}
+
+void *map_put(struct map *m, struct slice key, void *value) { return put(m, key, value, false); }
+
+void *map_put_borrowed(struct map *m, struct slice key, void *value)
+{
+    ASSERT(key.data != NULL);
+    return put(m, key, value, true);
 }
 
 void *map_remove(struct map *m, struct slice key)
@@ -115,7 +126,8 @@ void *map_remove(struct map *m, struct slice key)
     if (e == NULL)
         return NULL;
     void *value = e->value;
-    mem_free(e->key);
+    if (!m->borrows)
+        mem_free(e->key);
     *e = (struct map_entry){0};
     m->size--;
     return value;
@@ -124,7 +136,7 @@ void *map_remove(struct map *m, struct slice key)
 void map_release(struct map *m)
 {
     const struct map_entry *e;
-    for (size_t at = 0; (e = map_next(m, &at)) != NULL;)
+    for (size_t at = 0; !m->borrows && (e = map_next(m, &at)) != NULL;)
         mem_free(e->key);
     if (m->before != NULL) {
         mem_free(m->before->entries);

@@ -6,7 +6,7 @@
 #include "common/base.h"
 
 struct map_entry {
-    char *key; /* owned, terminated */
+    char *key; /* owned and terminated, unless the map borrows */
     size_t key_size;
     void *value;
     uint64_t hash;
@@ -19,11 +19,15 @@ struct map {
     size_t used;               /* entries including removed ones */
     size_t capacity;           /* of entries; slots hold twice as many */
     struct map_before *before; /* the table that this one replaces; NULL once all its entries are here */
+    bool borrows;              /* its keys (map_put_borrowed) */
 };
 
 void *map_get(const struct map *m, struct slice key);             /* NULL when absent */
 void *map_put(struct map *m, struct slice key, void *value);      /* returns the value replaced, or NULL */
 void *map_remove(struct map *m, struct slice key);                /* returns the value removed, or NULL */
+/* As map_put, but `key` is not copied. Its bytes must stay until the entry is removed or put again; map_release does not read
+ * them. A map uses only one of the two functions. */
+void *map_put_borrowed(struct map *m, struct slice key, void *value);
 void map_release(struct map *m);
 /* For a map of counts, whose values are numbers instead of pointers. A key with a count of 0 is absent. */
 void map_count(struct map *m, struct slice key, bool up);

@@ -249,7 +249,7 @@ struct object *cache_get(const struct cache *c, struct slice key) { return map_g
 struct object *cache_put(struct cache *c, struct object *o)
 {
     ASSERT(o->place == NULL);
-    struct object *old = map_put(&c->objects, slice_str(o->key), o);
+    struct object *old = map_put_borrowed(&c->objects, slice_str(o->key), o);
     if (!c->indexed)
         return old;
     if (old != NULL && same_sets(old, o) && same_references(c, old, o)) {

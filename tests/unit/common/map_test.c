@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/map.h"
+#include "common/mem.h"
 #include "common/table_hash.h"
 
 #define KEYS 60000
@@ -83,6 +84,21 @@ static void emptied_on_the_way(void **state)
     assert_null(map_get(&m, key_of(&count)));
 }
 
+/* A second put lends other bytes, after which the first ones may go. */
+static void borrowed_keys(void **state)
+{
+    struct map m = {0};
+    char *first = mem_strdup("key"), second[] = "key";
+    size_t at = 0;
+    (void)state;
+    assert_null(map_put_borrowed(&m, slice_str(first), first));
+    mem_free(map_put_borrowed(&m, slice_str(second), second));
+    assert_ptr_equal(map_next(&m, &at)->key, second);
+    assert_null(map_put_borrowed(&m, SLICE("other"), &m));
+    assert_ptr_equal(map_remove(&m, SLICE("key")), second);
+    map_release(&m);
+}
+
 static size_t longest_run(const struct map *m)
 {
     size_t longest = 0;
@@ -119,6 +135,6 @@ static void colliding_keys_need_the_seed(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(any_order), cmocka_unit_test(emptied_on_the_way),
-                                       cmocka_unit_test(colliding_keys_need_the_seed)};
+                                       cmocka_unit_test(borrowed_keys), cmocka_unit_test(colliding_keys_need_the_seed)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
