@@ -160,43 +160,71 @@ void arena_clear(struct arena *arena)
     *arena = (struct arena){0};
 }
 
-#define GROW_BYTES (64 * 1024 * 1024)
-#define GROW_PAGE_BYTES ((uintptr_t)2 * 1024 * 1024)
-#define LARGE_BYTES (4 * 1024 * 1024) /* has a mapping of its own */
-#define PAD_BYTES (128 * 1024)        /* the heap grows by more than is wanted: the allocator's own measure */
+#define HUGE_PAGE_BYTES ((uintptr_t)2 * 1024 * 1024)
+#define LARGE_HEAP_BYTES ((uintptr_t)48 * 1024 * 1024)
+#define LARGE_BYTES (4 * 1024 * 1024)  /* has a mapping of its own */
+#define STEP_BYTES (16 * 1024 * 1024)  /* a large heap grows by so much: only untouched memory gets huge pages at once */
+#define GROW_BYTES (64 * 1024 * 1024)  /* the same during mem_grow */
 
-struct slice mem_grow(bool more)
+/* Of libc's heap, which only the main thread uses. */
+static struct {
+    uintptr_t begin;   /* 0: not known yet */
+    uintptr_t advised; /* the end of the part with huge pages; 0: the heap is small */
+    uintptr_t told;    /* the end of what mem_grow has returned; 0: not growing */
+} heap;
+
+static uintptr_t huge_page_floor(uintptr_t address) { return address & ~(HUGE_PAGE_BYTES - 1); }
+
+static void advise_up_to(uintptr_t end)
 {
-    static uintptr_t begin, known; /* of the heap: what came in big pages; 0: not growing */
-    const uintptr_t end = (uintptr_t)sbrk(0);
-    struct slice fresh = {0};
-    if (begin == 0 && !more)
-        return fresh;
-    if (begin == 0) {
+    if (heap.advised == 0) {
         (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES); /* the allocator stops to adjust these once one of them is set */
         (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
+        (void)mallopt(M_TOP_PAD, STEP_BYTES);
+        heap.advised = end;
+    }
+    const uintptr_t from = heap.advised & ~((uintptr_t)getpagesize() - 1);
+    if (end > heap.advised)
+        (void)madvise((void *)from, end - from, MADV_HUGEPAGE); /* without it the pages are small */
+    heap.advised = end; /* also if the heap has shrunk */
+}
+
+void mem_follow_heap(void)
+{
+    const uintptr_t end = (uintptr_t)sbrk(0);
+    if (heap.begin == 0)
+        heap.begin = end;
+    if (heap.advised != 0 || end > heap.begin + LARGE_HEAP_BYTES)
+        advise_up_to(end);
+}
+
+struct slice mem_grow(void)
+{
+    const uintptr_t end = (uintptr_t)sbrk(0);
+    advise_up_to(end);
+    if (heap.told == 0) {
         (void)mallopt(M_TOP_PAD, GROW_BYTES);
-        begin = known = (end + GROW_PAGE_BYTES - 1) & ~(GROW_PAGE_BYTES - 1);
+        heap.told = huge_page_floor(end + HUGE_PAGE_BYTES - 1);
     }
-    if (end > known) {
-        fresh = slice_of((const void *)known, end - known);
-        (void)madvise((void *)known, end - known, MADV_HUGEPAGE); /* without it the pages are small */
-        known = end & ~(GROW_PAGE_BYTES - 1);
-    }
-    if (more)
-        return fresh;
-    (void)mallopt(M_TOP_PAD, PAD_BYTES);
-    if (known > begin) /* what is freed later is not to be filled up again */
-        (void)madvise((void *)begin, known - begin, MADV_NOHUGEPAGE);
-    begin = 0;
-    return (struct slice){0};
+    if (huge_page_floor(end) <= heap.told)
+        return (struct slice){0};
+    const struct slice fresh = slice_of((const void *)heap.told, huge_page_floor(end) - heap.told);
+    heap.told += fresh.size;
+    return fresh;
+}
+
+void mem_grow_end(void)
+{
+    if (heap.told != 0)
+        (void)mallopt(M_TOP_PAD, STEP_BYTES);
+    heap.told = 0;
 }
 
 /* In steps, between which the heap can grow and be given back. */
 void mem_touch(struct slice fresh)
 {
-    for (size_t at = 0; at < fresh.size; at += GROW_PAGE_BYTES)
-        if (madvise((void *)(uintptr_t)(fresh.data + at), MIN(fresh.size - at, (size_t)GROW_PAGE_BYTES), MADV_POPULATE_WRITE) != 0)
+    for (size_t at = 0; at < fresh.size; at += HUGE_PAGE_BYTES)
+        if (madvise((void *)(uintptr_t)(fresh.data + at), MIN(fresh.size - at, (size_t)HUGE_PAGE_BYTES), MADV_POPULATE_WRITE) != 0)
             return; /* an older kernel: whoever uses it touches it */
 }
 

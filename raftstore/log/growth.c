@@ -9,7 +9,7 @@ static void touch(struct disk_aside *a) { mem_touch(container_of(a, struct growt
 
 void growth_go_on(struct growth *g, struct disk *disk)
 {
-    const struct slice fresh = mem_grow(true);
+    const struct slice fresh = mem_grow();
     if (fresh.size == 0)
         return;
     if (g->aside.begun)
@@ -23,5 +23,5 @@ void growth_end(struct growth *g, struct disk *disk)
 {
     if (g->aside.begun)
         disk_join(disk, &g->aside);
-    (void)mem_grow(false);
+    mem_grow_end();
 }
