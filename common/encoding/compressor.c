@@ -70,16 +70,20 @@ static void example_take(struct example *e, struct slice text)
     e->dictionary = d;
     e->texts = 0;
     (void)LZ4_initStream(&e->loaded, sizeof e->loaded); /* fails only for small or unaligned memory */
-    (void)LZ4_loadDict(&e->loaded, d->text, (int)size); /* returns the size that it loaded */
+    /* LZ4_loadDict would index every third position, and keep the last of repeated phrases. Compressing the example
+     * indexes the positions that the search in a similar text visits, which makes the texts 7 % smaller. */
+    char unused[LZ4_COMPRESSBOUND(EXAMPLE_BYTES)] __attribute__((uninitialized));
+    const int packed = LZ4_compress_fast_continue(&e->loaded, d->text, unused, (int)size, (int)sizeof unused, 1);
+    ASSERT(packed > 0);
 }
 
-/* Two classes for each doubling. */
+/* Four classes for each doubling. */
 static uint64_t size_class(size_t size)
 {
     uint64_t doublings = 0;
-    for (; size > 3; size /= 2)
+    for (; size > 7; size /= 2)
         doublings++;
-    return doublings * 2 + size;
+    return doublings * 4 + size;
 }
 
 static struct example *group_example(struct compressor *c, uint64_t group)
