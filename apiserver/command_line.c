@@ -14,7 +14,6 @@
 
 #define FLAGS_MAX 96
 #define INFLIGHT_MAX 1000000
-#define WORKERS_MAX 32
 
 /* The rows' names are Kubernetes', and so are the defaults. */
 static void authorization_table(struct auth_flags *o, struct flag **at)

@@ -8,6 +8,8 @@
 #include "common/base.h"
 #include "common/env/loop.h"
 
+#define WORKERS_MAX 32 /* threads */
+
 /* Embedded in the caller's struct, which must live until `done`. A job cannot be canceled. */
 struct work {
     /* Runs on any thread. It may use only what the job owns and what nobody changes, and nothing of struct env. */

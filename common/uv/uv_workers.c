@@ -9,7 +9,6 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define THREADS_MAX 32
 #define LOOKUP_THREADS 2 /* DNS lookups share the pool, and may block for seconds */
 #define NICENESS 5       /* when all cores are busy, the loop gets one first */
 
@@ -51,7 +50,7 @@ static void submit(void *impl, struct work *work)
 void uv_env_add_workers(struct uv_env *uv, size_t threads)
 {
     char size[24];
-    threads = MIN(threads > 0 ? threads : uv_available_parallelism(), (size_t)THREADS_MAX);
+    threads = MIN(threads > 0 ? threads : uv_available_parallelism(), (size_t)WORKERS_MAX);
     (void)snprintf(size, sizeof size, "%zu", threads + LOOKUP_THREADS);
     (void)uv_os_setenv("UV_THREADPOOL_SIZE", size); /* libuv's only way to set it; the default is 4 */
     uv_env_env(uv)->workers = (struct workers){submit, uv_env_loop(uv), threads};
