@@ -41,7 +41,8 @@ struct counting {
 static void use_key(enum pod_use use, struct slice namespace, struct slice name, struct buf *out)
 {
     buf_reset(out);
-    buf_printf(out, "%c/", 'a' + (int)use);
+    buf_append_char(out, (char)('a' + (int)use));
+    buf_append_char(out, '/');
     buf_append_slice(out, namespace); /* %.*s would stop at a NUL */
     buf_append_char(out, '/');
     buf_append_slice(out, name);
@@ -75,30 +76,54 @@ static void count_claim(struct counting *c, const struct json *reference)
         count_use(c, NODE_USES_RESOURCE_CLAIM, name);
 }
 
-static void count_resource_claims(struct counting *c, const struct json *pod)
+/* The parts of a pod that name objects. Most pod events change other parts of the status. */
+enum { PART_SPEC, PART_CLAIM_STATUSES, PART_EXTENDED_CLAIM, PARTS };
+
+struct parts {
+    struct bytes *json; /* a reference; NULL: there is no pod, or it has no node */
+    struct slice of[PARTS];
+};
+
+static struct parts parts_of(const struct cached *pod)
 {
-    for (struct json_iterator i = json_iterate(json_at(pod, "spec.resourceClaims")); json_next(&i);)
-        count_claim(c, i.value);
-    for (struct json_iterator i = json_iterate(json_at(pod, "status.resourceClaimStatuses")); json_next(&i);)
-        count_claim(c, i.value);
-    count_claim(c, json_at(pod, "status.extendedResourceClaimStatus"));
+    static const char *const paths[PARTS] = {"spec", "status.resourceClaimStatuses",
+                                             "status.extendedResourceClaimStatus"};
+    struct parts p = {.json = pod == NULL || node_of(pod).size == 0 ? NULL : cached_json(pod)};
+    const int code = p.json == NULL ? 0 : json_pick(bytes_slice(p.json), paths, PARTS, p.of, NULL);
+    ASSERT(code == 0); /* the cache has validated it */
+    return p;
 }
 
-static void count_pod(struct node_graph *g, const struct cached *pod, int by)
+static bool same_parts(const struct parts *a, const struct parts *b)
 {
-    struct slice node = node_of(pod);
+    bool same = true;
+    for (size_t i = 0; i < PARTS; i++)
+        same = same && slice_equal(a->of[i], b->of[i]);
+    return same;
+}
+
+static struct json *parse_part(struct json_doc *d, struct slice text)
+{
     struct json *tree = NULL;
-    if (node.size == 0)
+    const int code = text.size == 0 ? 0 : json_parse(d, text, &tree, NULL);
+    ASSERT(code == 0); /* the cache has validated it */
+    return tree;
+}
+
+static void count_pod(struct node_graph *g, const struct cached *pod, const struct parts *parts, int by)
+{
+    if (parts->json == NULL)
         return;
     struct json_doc *d = json_doc_new();
-    struct bytes *text = cached_json(pod);
-    int code = json_parse(d, bytes_slice(text), &tree, NULL);
-    ASSERT(code == 0); /* the cache has validated it */
-    bytes_unref(text);
+    const struct json *spec = parse_part(d, parts->of[PART_SPEC]);
+    const struct slice node = node_of(pod), account = json_string_at(spec, "serviceAccountName");
     struct counting c = {uses_of(g, node), pod->namespace, by};
-    struct slice account = json_string_at(tree, "spec.serviceAccountName");
-    pod_uses(json_get(tree, "spec"), pod->name, count_use, &c);
-    count_resource_claims(&c, tree);
+    pod_uses(spec, pod->name, count_use, &c);
+    for (struct json_iterator i = json_iterate(json_get(spec, "resourceClaims")); json_next(&i);)
+        count_claim(&c, i.value);
+    for (struct json_iterator i = json_iterate(parse_part(d, parts->of[PART_CLAIM_STATUSES])); json_next(&i);)
+        count_claim(&c, i.value);
+    count_claim(&c, parse_part(d, parts->of[PART_EXTENDED_CLAIM]));
     if (account.size > 0) /* a mirror pod has none, and a node can create one in any namespace */
         count_use(&c, POD_USES_ACCOUNT, account);
     if (c.node->counts.size == 0) {
@@ -106,6 +131,18 @@ static void count_pod(struct node_graph *g, const struct cached *pod, int by)
         mem_free(map_remove(&g->nodes, node));
     }
     json_doc_free(d);
+}
+
+/* Either state may be NULL. */
+static void count_change(struct node_graph *g, const struct cached *before, const struct cached *after)
+{
+    const struct parts was = parts_of(before), is = parts_of(after);
+    if (!same_parts(&was, &is)) {
+        count_pod(g, before, &was, -1);
+        count_pod(g, after, &is, 1);
+    }
+    bytes_unref(was.json);
+    bytes_unref(is.json);
 }
 
 static void forget(struct node_graph *g)
@@ -122,30 +159,10 @@ static void forget(struct node_graph *g)
     g->complete = false;
 }
 
-/* Most pod events change other parts of the status. */
-static bool same_uses(const struct cached *a, const struct cached *b)
-{
-    static const char *const paths[] = {"spec", "status.resourceClaimStatuses", "status.extendedResourceClaimStatus"};
-    struct slice one[ARRAY_LEN(paths)] = {{0}}, other[ARRAY_LEN(paths)] = {{0}};
-    struct bytes *first = cached_json(a), *second = cached_json(b);
-    bool same = json_pick(bytes_slice(first), paths, ARRAY_LEN(paths), one, NULL) == 0 &&
-                json_pick(bytes_slice(second), paths, ARRAY_LEN(paths), other, NULL) == 0;
-    for (size_t i = 0; i < ARRAY_LEN(paths); i++)
-        same = same && slice_equal(one[i], other[i]);
-    bytes_unref(first);
-    bytes_unref(second);
-    return same;
-}
-
 static void follow(struct node_graph *g, const struct cache_event *e)
 {
-    bool counted = g->complete || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0;
-    if (!counted || (e->previous != NULL && !e->is_delete && same_uses(e->previous, e->object)))
-        return;
-    if (e->previous != NULL)
-        count_pod(g, e->previous, -1);
-    if (!e->is_delete)
-        count_pod(g, e->object, 1);
+    if (g->complete || slice_compare(cached_key(e->object), buf_slice(&g->next)) < 0)
+        count_change(g, e->previous, e->is_delete ? NULL : e->object);
 }
 
 static void begin(struct node_graph *g);
@@ -174,7 +191,7 @@ static void count_more(struct deferred *d)
     struct cache_page page;
     watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_PER_BATCH, &page);
     for (size_t i = 0; i < page.count; i++) {
-        count_pod(g, page.objects[i], 1);
+        count_change(g, NULL, page.objects[i]);
         cached_unref(page.objects[i]);
     }
     mem_free(page.objects);

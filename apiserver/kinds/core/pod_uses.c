@@ -4,22 +4,25 @@
 #include "apiserver/kinds/core/pod_uses.h"
 #include "common/buf.h"
 
+#define MEMBER(name) {(name), sizeof(name) - 1}
+
 /* Members that name an object, at any depth: in volumes, projected sources and the environment. */
 static const struct {
-    const char *member, *name;
+    struct slice member;
+    const char *name;
     enum pod_use use;
 } users[] = {
-    {"secret", "secretName", POD_USES_SECRET},
-    {"secret", "name", POD_USES_SECRET},
-    {"secretRef", "name", POD_USES_SECRET},
-    {"secretKeyRef", "name", POD_USES_SECRET},
-    {"nodePublishSecretRef", "name", POD_USES_SECRET},
-    {"azureFile", "secretName", POD_USES_SECRET},
-    {"imagePullSecrets", "name", POD_USES_SECRET},
-    {"configMap", "name", POD_USES_CONFIG_MAP},
-    {"configMapRef", "name", POD_USES_CONFIG_MAP},
-    {"configMapKeyRef", "name", POD_USES_CONFIG_MAP},
-    {"persistentVolumeClaim", "claimName", POD_USES_CLAIM},
+    {MEMBER("secret"), "secretName", POD_USES_SECRET},
+    {MEMBER("secret"), "name", POD_USES_SECRET},
+    {MEMBER("secretRef"), "name", POD_USES_SECRET},
+    {MEMBER("secretKeyRef"), "name", POD_USES_SECRET},
+    {MEMBER("nodePublishSecretRef"), "name", POD_USES_SECRET},
+    {MEMBER("azureFile"), "secretName", POD_USES_SECRET},
+    {MEMBER("imagePullSecrets"), "name", POD_USES_SECRET},
+    {MEMBER("configMap"), "name", POD_USES_CONFIG_MAP},
+    {MEMBER("configMapRef"), "name", POD_USES_CONFIG_MAP},
+    {MEMBER("configMapKeyRef"), "name", POD_USES_CONFIG_MAP},
+    {MEMBER("persistentVolumeClaim"), "claimName", POD_USES_CLAIM},
 };
 
 struct search {
@@ -51,7 +54,7 @@ static void look(const struct search *s, struct slice member, const struct json 
     struct json_iterator i = json_iterate(value);
     bool list = json_type(value) == JSON_ARRAY;
     for (size_t n = 0; n < ARRAY_LEN(users) && !list; n++)
-        if (slice_is(member, users[n].member))
+        if (slice_equal(member, users[n].member))
             report(s, users[n].use, json_string_at(value, users[n].name));
     if (!list && slice_is(member, "volumes"))
         look_at_ephemeral(s, value);
