@@ -30,7 +30,6 @@ void cached_unref(struct cached *o)
     if (o == NULL || --o->references > 0)
         return;
     cached_json_release(o);
-    json_doc_free(o->texts);
     mem_free(o);
 }
 
@@ -138,8 +137,49 @@ void restamp_revision(struct slice json, int64_t revision, struct buf *out)
     buf_append_slice(out, slice_from(json, from + digits.size));
 }
 
-/* A value as selectors compare it: strings without their quotes, read only when they have escapes. */
-static struct slice text_of(struct cached *o, struct slice raw, const char *absent)
+/* --- the index: what an object can be selected by ---
+ *
+ * It is a sequence of texts: the selectable fields, then the key and the value of each label. Behind the object's key
+ * come their offsets, one more than there are texts, and then their bytes. It is a copy, because the JSON may be
+ * compressed. */
+
+static size_t offsets_at(size_t key_size)
+{
+    return (offsetof(struct cached, key) + key_size + sizeof(uint32_t)) & ~(sizeof(uint32_t) - 1);
+}
+
+static uint32_t *offsets_of(const struct cached *o) { return (uint32_t *)((uintptr_t)o + offsets_at(o->key_size)); }
+
+static struct slice text_at(const struct cached *o, size_t index)
+{
+    const uint32_t *offsets = offsets_of(o);
+    return slice_of((const char *)o + offsets[index], offsets[index + 1] - offsets[index]);
+}
+
+struct slice cached_field_at(const struct cached *o, size_t index)
+{
+    ASSERT(index < o->field_count);
+    return text_at(o, index);
+}
+
+struct label cached_label_at(const struct cached *o, size_t index)
+{
+    ASSERT(index < o->label_count);
+    return (struct label){text_at(o, o->field_count + 2 * index), text_at(o, o->field_count + 2 * index + 1)};
+}
+
+struct slice cached_label(const struct cached *o, struct slice key)
+{
+    for (size_t i = 0; i < o->label_count; i++) {
+        const struct label label = cached_label_at(o, i);
+        if (slice_equal(label.key, key))
+            return label.value;
+    }
+    return (struct slice){NULL, 0};
+}
+
+/* A value as selectors compare it: a string without its quotes and escapes. `*d` is created if it is needed. */
+static struct slice text_of(struct json_doc **d, struct slice raw, const char *absent)
 {
     struct json *read;
     if (raw.data == NULL || raw.data[0] == '{' || raw.data[0] == '[' || slice_is(raw, "null"))
@@ -148,9 +188,9 @@ static struct slice text_of(struct cached *o, struct slice raw, const char *abse
         return raw;
     if (memchr(raw.data, '\\', raw.size) == NULL)
         return slice_of(raw.data + 1, raw.size - 2);
-    if (o->texts == NULL)
-        o->texts = json_doc_new();
-    return json_parse(o->texts, raw, &read, NULL) == 0 ? json_string(read) : SLICE("");
+    if (*d == NULL)
+        *d = json_doc_new();
+    return json_parse(*d, raw, &read, NULL) == 0 ? json_string(read) : SLICE("");
 }
 
 static size_t selectable_count(const struct kind *k)
@@ -190,64 +230,68 @@ static uint32_t count_members(struct slice object)
     return n;
 }
 
-/* What the index may copy, at most. */
-static size_t index_bytes(size_t fields, const struct slice *picked)
+#define TEXTS_FEW 64
+
+static size_t selectable_index(const struct kind *k, struct slice label)
 {
-    size_t bytes = picked[PICK_LABELS].size;
+    size_t i = 0;
+    while (k->selectable != NULL && k->selectable[i].label != NULL && !slice_is(label, k->selectable[i].label))
+        i++;
+    return i;
+}
+
+static void read_texts(struct json_doc **d, const struct kind *k, size_t fields, const struct slice *picked,
+                       struct slice *ret)
+{
+    struct slice key, value, *next = ret + fields;
     for (size_t f = 0; f < fields; f++)
-        bytes += picked[PICK_FIELDS + f].data == NULL || picked[PICK_FIELDS + f].data[0] == '{' ||
-                         picked[PICK_FIELDS + f].data[0] == '['
-                     ? 0
-                     : picked[PICK_FIELDS + f].size;
-    return bytes;
-}
-
-static void own(const struct cached *o, struct slice *s, char **at)
-{
-    if (s->data < o->json->data || s->data >= o->json->data + o->json->size)
-        return;
-    memcpy(*at, s->data, s->size);
-    s->data = *at;
-    *at += s->size;
-}
-
-/* The index outlives the bytes that it was made of: they may be compressed. */
-static void own_index(struct cached *o, size_t fields)
-{
-    char *at = o->key + o->key_size + 1;
-    for (uint32_t i = 0; i < o->label_count; i++) {
-        own(o, &o->labels[i].key, &at);
-        own(o, &o->labels[i].value, &at);
+        ret[f] = text_of(d, picked[PICK_FIELDS + f], k->selectable[f].absent);
+    for (size_t f = 0; f < fields; f++) {
+        if (ret[f].size > 0 || k->selectable[f].instead == NULL)
+            continue;
+        const size_t other = selectable_index(k, slice_str(k->selectable[f].instead));
+        ASSERT(other < fields);
+        ret[f] = ret[other];
     }
-    for (size_t f = 0; f < fields; f++)
-        own(o, &o->fields[f], &at);
+    for (size_t at = 0; json_pick_member(picked[PICK_LABELS], &at, &key, &value);) {
+        *next++ = text_of(d, key, NULL);
+        *next++ = text_of(d, value, NULL);
+    }
 }
 
-static void index_object(struct cached *o, const struct kind *k, size_t fields, const struct slice *picked)
+static struct cached *cached_alloc(struct slice key, const struct slice *texts, size_t count)
 {
-    struct slice key, value;
-    size_t at = 0;
-    for (struct label *l = o->labels; json_pick_member(picked[PICK_LABELS], &at, &key, &value); l++)
-        *l = (struct label){text_of(o, key, NULL), text_of(o, value, NULL)};
-    for (size_t f = 0; f < fields; f++)
-        o->fields[f] = text_of(o, picked[PICK_FIELDS + f], k->selectable[f].absent);
-    own_index(o, fields);
-    for (size_t f = 0; f < fields; f++)
-        if (o->fields[f].size == 0 && k->selectable[f].instead != NULL)
-            o->fields[f] = cached_field(k, o, slice_str(k->selectable[f].instead));
-    o->deleting = text_of(o, picked[PICK_DELETED], NULL).size > 0;
-}
-
-static struct cached *cached_alloc(struct slice key, uint32_t labels, size_t fields, size_t text_bytes)
-{
-    struct cached *o =
-        mem_alloc(sizeof *o + labels * sizeof o->labels[0] + fields * sizeof o->fields[0] + key.size + 1 + text_bytes);
-    *o = (struct cached){.references = 1, .label_count = labels, .key_size = key.size};
-    o->labels = (struct label *)(o + 1);
-    o->fields = (struct slice *)(o->labels + labels);
-    o->key = (char *)(o->fields + fields);
+    size_t at = offsets_at(key.size) + (count + 1) * sizeof(uint32_t), size = at;
+    for (size_t i = 0; i < count; i++)
+        size += texts[i].size;
+    ASSERT(size <= UINT32_MAX); /* the store limits keys and values */
+    struct cached *o = mem_alloc(MAX(size, sizeof *o));
+    *o = (struct cached){.references = 1, .key_size = (uint32_t)key.size};
     memcpy(o->key, key.data, key.size);
     o->key[key.size] = '\0';
+    uint32_t *offsets = offsets_of(o);
+    for (size_t i = 0; i < count; at += texts[i++].size) {
+        offsets[i] = (uint32_t)at;
+        memcpy((char *)o + at, texts[i].data, texts[i].size);
+    }
+    offsets[count] = (uint32_t)at;
+    return o;
+}
+
+static struct cached *indexed_new(const struct kind *k, struct slice key, size_t fields, const struct slice *picked)
+{
+    const uint32_t labels = count_members(picked[PICK_LABELS]);
+    const size_t count = fields + 2 * (size_t)labels;
+    struct slice few[TEXTS_FEW], *texts = count <= TEXTS_FEW ? few : mem_alloc(count * sizeof *texts);
+    struct json_doc *unescaped = NULL;
+    read_texts(&unescaped, k, fields, picked, texts);
+    struct cached *o = cached_alloc(key, texts, count);
+    o->label_count = labels;
+    o->field_count = (uint8_t)fields;
+    o->deleting = text_of(&unescaped, picked[PICK_DELETED], NULL).size > 0;
+    json_doc_free(unescaped);
+    if (texts != few)
+        mem_free(texts);
     return o;
 }
 
@@ -282,28 +326,19 @@ int cached_new_converted(const struct kind *k, struct slice key, struct slice va
         bytes_unref(json);
         return err_wrap(reterr, ERR_CORRUPT, "/registry/%s/%.*s", k->storage_prefix, SLICE_ARGS(key));
     }
-    struct cached *o = cached_alloc(key, count_members(picked[PICK_LABELS]), fields, index_bytes(fields, picked));
+    struct cached *o = indexed_new(k, key, fields, picked);
     o->json = json;
-    o->json_size = json->size;
+    o->json_size = (uint32_t)json->size;
     o->revision = revision;
     struct slice rest = cached_key(o);
     if (k->namespaced)
         o->namespace = slice_cut(&rest, '/');
     o->name = rest;
-    index_object(o, k, fields, picked);
     *ret = o;
     return 0;
 }
 
-static struct slice get_label(void *arg, struct slice key)
-{
-    const struct cached *o = arg;
-    for (size_t i = 0; i < o->label_count; i++) {
-        if (slice_equal(o->labels[i].key, key))
-            return o->labels[i].value;
-    }
-    return (struct slice){NULL, 0};
-}
+static struct slice get_label(void *arg, struct slice key) { return cached_label(arg, key); }
 
 struct field_reader {
     const struct kind *kind;
@@ -316,11 +351,8 @@ struct slice cached_field(const struct kind *k, const struct cached *o, struct s
         return o->name;
     if (slice_is(label, "metadata.namespace"))
         return o->namespace.data == NULL ? SLICE("") : o->namespace;
-    for (size_t i = 0; k->selectable != NULL && k->selectable[i].label != NULL; i++) {
-        if (slice_is(label, k->selectable[i].label))
-            return o->fields[i];
-    }
-    return (struct slice){NULL, 0};
+    const size_t index = selectable_index(k, label);
+    return index < o->field_count ? text_at(o, index) : (struct slice){NULL, 0};
 }
 
 static struct slice get_field(void *arg, struct slice key)

@@ -10,7 +10,7 @@
 
 struct packed_json {
     struct dictionary *dictionary;
-    size_t size;
+    uint32_t size;
     char bytes[];
 };
 
@@ -40,7 +40,7 @@ void cached_pack(struct cached *o, struct compressor *c)
     if (packed.size == 0)
         return;
     o->packed = mem_alloc(sizeof *o->packed + packed.size);
-    *o->packed = (struct packed_json){dictionary, packed.size};
+    *o->packed = (struct packed_json){dictionary, (uint32_t)packed.size};
     memcpy(o->packed->bytes, packed.data, packed.size);
     cached_close(o);
 }

@@ -10,6 +10,9 @@
 static struct slice first_key(const struct ordered_block *b) { return cached_key(b->objects[0]); }
 static struct slice last_key(const struct ordered_block *b) { return cached_key(b->objects[b->count - 1]); }
 
+/* Each step of a search misses the CPU's cache. Fetching both objects that the next step may need halves the wait. */
+static void prefetch_key(const struct cached *o) { __builtin_prefetch(o->key); }
+
 /* The last block that begins at or before the key; the first one when none does. */
 static size_t block_of(const struct ordered *o, struct slice key)
 {
@@ -38,6 +41,8 @@ struct ordered_place ordered_find(const struct ordered *o, struct slice key, boo
         p.at = high;
     while (p.at < high) {
         size_t middle = p.at + (high - p.at) / 2;
+        prefetch_key(b->objects[(p.at + middle) / 2]);
+        prefetch_key(b->objects[MIN((middle + 1 + high) / 2, high - 1)]);
         int order = slice_compare(cached_key(b->objects[middle]), key);
         if (order == 0) {
             *ret_found = true;

@@ -102,7 +102,7 @@ void sleepers_wake(struct sleepers *s, const struct cached *o, uint64_t sequence
         key_print(field,
                   field == FIELD_NAME        ? o->name
                   : field == FIELD_NAMESPACE ? o->namespace
-                                             : o->fields[field - FIELD_SELECTABLE],
+                                             : cached_field_at(o, field - FIELD_SELECTABLE),
                   &key);
         group_wake(map_get(&s->groups, buf_slice(&key)), sequence, awake);
     }

@@ -1,6 +1,6 @@
 /*   loading ──page──▶ loading ──last page──▶ live ──store compacted past us──▶ loading
  *
- *   dormant ──somebody waits──▶ loading        live ──unused for DORMANT_AFTER_MS──▶ dormant      (Events only)
+ *   dormant ──somebody waits──▶ loading        live ──unused for DORMANT_AFTER_MS──▶ dormant      (kind.cached_on_demand)
  *
  * Loading lists the prefix page by page at one revision; live follows the store's watch from the next one. Events go into a ring; `sequence` numbers them, so a watcher is one number.
  *
@@ -747,7 +747,7 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
     timer_init(&c->again, again_fire);
     timer_init(&c->pack, pack_fire);
     timer_init(&c->unused, unused_fire);
-    c->on_demand = c->dormant = kinds_stored(k) == &kind_event;
+    c->on_demand = c->dormant = kinds_stored(k)->cached_on_demand;
     c->opened = NEW(struct opened);
     c->opened->loop = &env->loop;
     deferred_init(&c->opened->over, opened_over);

@@ -22,22 +22,24 @@ struct packed_json;
 struct cached {
     uint32_t references;
     uint32_t label_count;
-    struct bytes *json; /* with metadata.resourceVersion spliced in; NULL while it is compressed: cached_json */
-    size_t json_size;
+    struct bytes *json;         /* with metadata.resourceVersion spliced in; NULL while it is compressed: cached_json */
     struct packed_json *packed; /* NULL: it never was */
-    char *key;                  /* "namespace/name", or "name"; behind the struct */
-    size_t key_size;
     int64_t revision;
     struct slice namespace, name; /* into key */
-    bool deleting;                /* has a deletionTimestamp */
-    struct label {
-        struct slice key, value; /* behind the struct, or in `texts` */
-    } * labels;                  /* behind the struct */
-    struct slice
-        *fields; /* values of the kind's selectable fields, in table order; behind the labels, as the labels are */
-    struct json_doc *texts; /* of values that stand in `json` with escapes; NULL: there are none */
+    uint32_t json_size;
+    uint32_t key_size;
+    uint8_t field_count; /* of the kind's selectable fields */
+    bool deleting;       /* has a deletionTimestamp */
+    char key[];          /* "namespace/name", or "name"; terminated. The labels and fields follow (cached.c) */
 };
 static inline struct slice cached_key(const struct cached *o) { return slice_of(o->key, o->key_size); }
+
+struct label {
+    struct slice key, value;
+};
+struct label cached_label_at(const struct cached *o, size_t index);
+struct slice cached_label(const struct cached *o, struct slice key); /* data NULL: it has none with that key */
+struct slice cached_field_at(const struct cached *o, size_t index);  /* by the order of the kind's selectable fields */
 
 struct json *cached_parse(const struct cached *o, struct json_doc *d); /* NULL gives NULL */
 struct cached *cached_ref(struct cached *o);

@@ -31,10 +31,7 @@ static struct watch_cache *cache_of(const struct ip_addresses *s, const struct k
 
 bool ip_address_is_managed(const struct cached *o)
 {
-    for (uint32_t i = 0; i < o->label_count; i++)
-        if (slice_is(o->labels[i].key, IP_MANAGED_BY))
-            return slice_is(o->labels[i].value, IP_ALLOCATOR);
-    return false;
+    return slice_is(cached_label(o, SLICE(IP_MANAGED_BY)), IP_ALLOCATOR);
 }
 
 /* Returns false if the Service has no valid address at that index. */

@@ -66,9 +66,9 @@ static void print_metadata(const struct cached *o, struct buf *out)
     buf_append_str(out, "");
     for (size_t i = 0; i < o->label_count; i++) {
         buf_append_str(out, i == 0 ? ",\"labels\":{" : ",");
-        json_print_string(o->labels[i].key, out);
+        json_print_string(cached_label_at(o, i).key, out);
         buf_append_char(out, ':');
-        json_print_string(o->labels[i].value, out);
+        json_print_string(cached_label_at(o, i).value, out);
     }
     buf_append_str(out, o->label_count > 0 ? "}}" : "}");
 }

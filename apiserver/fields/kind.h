@@ -251,6 +251,7 @@ struct kind {
     bool no_generation;         /* kinds without metadata.generation */
     bool never_stored;          /* a body of subresources only: Binding, Scale */
     bool expires;               /* its objects go some time after their last write (expiry.c): Event */
+    bool cached_on_demand;      /* its cache is filled at the first list or watch, and emptied when unused: Event */
     bool orphans_dependents;    /* a deletion that says nothing leaves them (ReplicationController, Job) */
     bool delete_answers_object; /* an immediate deletion answers with the object instead of a Status */
     /* Seconds an object of this kind needs to end after a DELETE that asks for `asked` (-1: does not say); 0: goes at

@@ -1,7 +1,7 @@
 /* Lends a request to a worker thread for a piece of pure work. Writes, lists and responses call this, and flow/jobs.c
  * decides when a job runs.
  *
- *   request_job ──▶ queued ──▶ start (loop) ──▶ run (worker) ──▶ done (loop)
+ *   request_lend ──▶ queued ──▶ start (loop) ──▶ run (worker) ──▶ done (loop)
  *                      └── the client has left, or the server closes ──▶ the request ends
  *
  * Meanwhile r->x is NULL, so the loop treats the request as answered and leaves it alone. No call of the request may be

@@ -215,10 +215,7 @@ static const struct cached *object_named(struct api_request *r, const struct kin
 static struct slice label_of(struct api_request *r, const struct kind *k, struct slice name, const char *key)
 {
     const struct cached *o = object_named(r, k, name);
-    for (size_t i = 0; o != NULL && i < o->label_count; i++)
-        if (slice_is(o->labels[i].key, key))
-            return o->labels[i].value;
-    return (struct slice){NULL, 0};
+    return o == NULL ? (struct slice){NULL, 0} : cached_label(o, slice_str(key));
 }
 
 static struct slice view_label(const struct admission_view *view, struct slice namespace, const char *key)

@@ -180,5 +180,6 @@ const struct kind kind_event = {
     .row = row,
     .update_creates = true,
     .expires = true,
+    .cached_on_demand = true,
     .no_generation = true,
 };

@@ -20,8 +20,7 @@ static struct cached *object(unsigned number)
 {
     struct cached *o = mem_zalloc(sizeof *o + 16);
     o->references = 1;
-    o->key = (char *)(o + 1);
-    o->key_size = (size_t)snprintf(o->key, 16, "k%05u", number); /* fits */
+    o->key_size = (uint32_t)snprintf(o->key, 16, "k%05u", number); /* fits */
     return o;
 }
 
