@@ -31,7 +31,7 @@ struct driver_options {
     uint64_t member_id;
     struct configuration bootstrap;  /* of a fresh cluster: all members. Empty: this member joins and waits to be sent one */
     unsigned heartbeat_ms, election_timeout_ms; /* 0: 200, 400 */
-    uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: max(64 MiB, half the state) */
+    uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: by the size of the state */
     uint64_t trailing_bytes;         /* kept behind a snapshot for slow followers; 0: 16 MiB */
     uint64_t segment_bytes;          /* of the log; 0: 64 MiB */
     uint64_t cache_bytes;            /* of entries kept in memory; 0: 8 MiB */

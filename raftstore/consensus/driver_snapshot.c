@@ -120,6 +120,17 @@ static void take_over(struct driver *d, const struct snapfile_info *info)
         remove_snapshot(d, old_index, old_term);
 }
 
+/* Between a half and five eighths, by the member's place in the configuration. All members apply the same log, so with the same
+ * share they would take their snapshots at once, and every majority would be slow. */
+static uint64_t share_of_state(const struct driver *d, uint64_t state_bytes)
+{
+    uint64_t index, place = 0;
+    const struct configuration *c = consensus_configuration(d->consensus, &index);
+    while (place + 1 < c->count && c->members[place].id != d->options.member_id)
+        place++;
+    return state_bytes / 2 + (place == 0 ? 0 : state_bytes / 8 * place / (c->count - 1));
+}
+
 /* The current state counts if it has grown: a snapshot of a state that only grows is as long to read as the log that it
  * replaces. */
 uint64_t driver_snapshot_threshold(const struct driver *d)
@@ -127,7 +138,7 @@ uint64_t driver_snapshot_threshold(const struct driver *d)
     const uint64_t state_bytes = d->machine.ops->bytes == NULL ? 0 : d->machine.ops->bytes(d->machine.impl);
     uint64_t bytes = d->options.snapshot_log_bytes;
     if (bytes == 0)
-        bytes = MAX((uint64_t)SNAPSHOT_LOG_BYTES, MAX(state_bytes, d->snapshot.state_bytes) / 2);
+        bytes = MAX((uint64_t)SNAPSHOT_LOG_BYTES, share_of_state(d, MAX(state_bytes, d->snapshot.state_bytes)));
     return bytes + d->snapshot_retry_bytes;
 }
 

@@ -11,6 +11,7 @@
 #define CACHE_BYTES_DEFAULT (8ull * 1024 * 1024)
 #define ZERO_BYTES (1024 * 1024) /* a spare segment is filled in such pieces, so that the log waits for one at most */
 #define SEAL_AFTER_MS 10
+#define REMOVE_PAUSE_MS 1000
 #define AHEAD_BYTES (256 * 1024)
 
 static void kick(struct wal *w);
@@ -224,6 +225,7 @@ static void fail(struct wal *w, const struct err *why, const char *doing)
     err_wrap(&e, e.code, "log: %s", doing);
     w->writer = WAL_FAILED;
     loop_timer_stop(&w->env->loop, &w->seal);
+    loop_timer_stop(&w->env->loop, &w->remove);
     w->options.failed(w->options.arg, &e);
 }
 
@@ -268,14 +270,33 @@ static void segments_drop(struct wal *w, size_t n)
     memmove(w->segments, w->segments + n, w->segment_count * sizeof *w->segments);
 }
 
+/* Removes up to `most` segments that have only released entries. True: there are more. */
+static bool remove_released(struct wal *w, size_t most)
+{
+    size_t n = 0;
+    while (w->current_open && n + 1 < w->segment_count && w->segments[n + 1].first_index <= w->released_index + 1)
+        n++;
+    segments_drop(w, MIN(n, most));
+    return n > most;
+}
+
+/* A snapshot releases a log of half the state's size. Freeing that at once delays the log's syncs by hundreds of
+ * milliseconds on a disk with discard. */
+static void remove_due(struct timer *t)
+{
+    struct wal *w = container_of(t, struct wal, remove);
+    if (remove_released(w, (size_t)MAX(w->options.remove_bytes / w->options.segment_bytes, (uint64_t)1)))
+        loop_timer_start(&w->env->loop, t, REMOVE_PAUSE_MS);
+}
+
 void wal_release(struct wal *w, uint64_t index)
 {
     ASSERT(index <= w->durable_index);
-    size_t n = 0;
     slots_drop(w, index);
-    while (w->current_open && n + 1 < w->segment_count && w->segments[n + 1].first_index <= index + 1)
-        n++;
-    segments_drop(w, n);
+    if (timer_armed(&w->remove)) /* the log grows faster than it is removed */
+        (void)remove_released(w, SIZE_MAX);
+    w->released_index = index;
+    remove_due(&w->remove);
 }
 
 /* The spare segment: created and filled with zeros ahead of use */
@@ -567,6 +588,7 @@ void wal_append(struct wal *w, struct wal_append *a)
 void wal_reset(struct wal *w, uint64_t index, uint64_t term, struct wal_append *a)
 {
     ASSERT(w->writer != WAL_CLOSED);
+    loop_timer_stop(&w->env->loop, &w->remove); /* the reset removes all segments */
     cap(&w->queue, 1);
     cap(&w->writing, 1);
     wal_slots_truncate(w, w->base_index + 1);
@@ -607,6 +629,7 @@ void wal_close(struct wal *w, void (*closed)(void *arg), void *arg)
 {
     ASSERT(w->writer != WAL_CLOSED);
     loop_timer_stop(&w->env->loop, &w->seal);
+    loop_timer_stop(&w->env->loop, &w->remove);
     w->writer = WAL_CLOSED;
     closing_begin(&w->close, closed, arg);
     settle(w);
@@ -652,6 +675,8 @@ struct wal_opening *wal_open_begin(struct env *env, const struct wal_options *o,
     w->options = *o;
     if (w->options.segment_bytes == 0)
         w->options.segment_bytes = SEGMENT_BYTES_DEFAULT;
+    if (w->options.remove_bytes == 0)
+        w->options.remove_bytes = SEGMENT_BYTES_DEFAULT;
     if (w->options.cache_bytes == 0)
         w->options.cache_bytes = CACHE_BYTES_DEFAULT;
     w->options.segment_bytes = (w->options.segment_bytes + WAL_BLOCK_BYTES - 1) / WAL_BLOCK_BYTES * WAL_BLOCK_BYTES;
@@ -662,6 +687,7 @@ struct wal_opening *wal_open_begin(struct env *env, const struct wal_options *o,
     list_init(&w->queue);
     list_init(&w->writing);
     timer_init(&w->seal, seal_due);
+    timer_init(&w->remove, remove_due);
     deferred_init(&w->close_turn, close_turn);
     w->zeros = mem_zalloc(ZERO_BYTES);
     opening->recovery = wal_recover_begin(w, aside);

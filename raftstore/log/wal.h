@@ -18,6 +18,7 @@ struct wal_options {
     uint8_t cluster_id[16];
     uint64_t member_id;
     uint64_t segment_bytes; /* 0 means 64 MiB */
+    uint64_t remove_bytes;  /* of released segments in each second, and one segment at least; 0: 64 MiB */
     uint64_t cache_bytes;   /* of entries kept in memory; 0 means 8 MiB */
     void (*failed)(void *arg, const struct err *why);
     void *arg;
@@ -77,7 +78,7 @@ uint64_t wal_bytes_after(const struct wal *w, uint64_t index); /* of the entries
 /* The number of entries up to `index` that together have at most `bytes`. */
 uint64_t wal_trailing(const struct wal *w, uint64_t index, uint64_t bytes);
 uint64_t wal_segment_count(const struct wal *w);
-void wal_release(struct wal *w, uint64_t index);  /* entries up to `index` are no longer needed; whole segments go */
+void wal_release(struct wal *w, uint64_t index);  /* entries up to `index` are no longer needed; whole segments go, at the rate of remove_bytes */
 /* After an installed snapshot: the log is empty and begins behind `index`. done->done once that is durable. */
 void wal_reset(struct wal *w, uint64_t index, uint64_t term, struct wal_append *done);
 void wal_close(struct wal *w, void (*closed)(void *arg), void *arg);

@@ -83,6 +83,8 @@ struct wal {
     struct wal_spare spare;
     char *zeros;
     struct timer seal;
+    struct timer remove;     /* armed while released segments wait for their removal */
+    uint64_t released_index; /* of the latest wal_release */
     struct deferred close_turn;
     unsigned jobs;                  /* with the disk */
     struct closing close;

@@ -241,6 +241,39 @@ static void cache_reads_from_disk(void **state)
     teardown(&f);
 }
 
+static void released_segments_are_removed_one_by_one(void **state)
+{
+    struct fixture f;
+    (void)state;
+    setup(&f);
+    struct wal_options o = options(&f);
+    o.remove_bytes = 1;
+    assert_ok(open_log(&f, o, 0, 0));
+    for (uint64_t i = 1; i <= 100; i++) {
+        append(&f, i, 1, 1, 3000);
+        run(&f, 200);
+    }
+    const uint64_t all = wal_segment_count(f.wal);
+    assert_true(all > 12);
+    wal_release(f.wal, 40);
+    assert_int_equal(wal_segment_count(f.wal), all - 1);
+    run(&f, 1500);
+    assert_int_equal(wal_segment_count(f.wal), all - 2);
+    wal_release(f.wal, 90); /* the earlier release is completed at once */
+    const uint64_t left = wal_segment_count(f.wal);
+    assert_in_range(left, all / 2, all * 2 / 3);
+    run(&f, 100);
+    close_log(&f); /* with released segments left */
+    assert_ok(open_log(&f, o, 90, 1));
+    check_entry(&f, 91, 1);
+    wal_release(f.wal, 90);
+    run(&f, 1000 * left);
+    assert_in_range(wal_segment_count(f.wal), 1, all / 10 + 2);
+    check_entry(&f, 91, 1);
+    close_log(&f);
+    teardown(&f);
+}
+
 /* Thousands of entries come, go at the front, are cut off at the end, and each of the rest stays what it was. */
 static void long_log(void **state)
 {
@@ -569,7 +602,7 @@ int main(void)
         cmocka_unit_test(torn_tail),      cmocka_unit_test(bit_flip),       cmocka_unit_test(long_zeros),     cmocka_unit_test(short_first_segment),
         cmocka_unit_test(wrong_identity),
         cmocka_unit_test(unknown_format), cmocka_unit_test(full_disk),      cmocka_unit_test(snapshot_voids),
-        cmocka_unit_test(real_disk),
+        cmocka_unit_test(real_disk),      cmocka_unit_test(released_segments_are_removed_one_by_one),
     };
     return RUN_TESTS(tests);
 }
