@@ -110,7 +110,7 @@ static void attach(struct leases *l, struct slice key, int64_t id)
     struct lease *lease = leases_find(l, id);
     if (lease == NULL)
         return; /* checked before the put; history may name one that is gone */
-    l->key_count += map_put(&lease->keys, key, lease) == NULL;
+    l->key_count += map_put_borrowed(&lease->keys, key, lease) == NULL;
     lease->keys_sum += key_hash(key);
     changed(l, lease);
 }

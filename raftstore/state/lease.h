@@ -14,7 +14,7 @@
 struct lease {
     int64_t id;
     uint64_t ttl_ms, expires_ms; /* expires_ms: cluster time */
-    struct map keys;             /* attached; values unused */
+    struct map keys;             /* attached; values unused. They are borrowed from their current versions, which no compaction frees */
     uint64_t keys_sum;           /* of their hashes */
     struct heap_node node;
     struct sum_part part;
@@ -40,7 +40,8 @@ struct lease *leases_find(const struct leases *l, int64_t id); /* NULL: none */
 void leases_renew(struct leases *l, struct lease *lease, uint64_t now_ms);
 void leases_drop(struct leases *l, struct lease *lease); /* its keys are the caller's to delete first */
 
-/* Follows a change of the store: which lease a key hangs on. An event of a key that existed has its `prev`. */
+/* Follows a change of the store: which lease a key hangs on. An event of a key that existed has its `prev`.
+ * An event's key must stay until that key's next event. */
 void leases_follow(struct leases *l, const struct kv_event *events, size_t n);
 /* Attachments anew, from the live keys of a store that was restored. */
 void leases_attach_all(struct leases *l, struct mvcc *m);

@@ -31,7 +31,8 @@ int mvcc_check(const struct kv_txn *txn, struct err *reterr);
 /* Who knows which leases there are. A put under any other is refused, in the branches that are taken only. NULL: all are. */
 void mvcc_set_leases(struct mvcc *m, bool (*lease_known)(void *arg, int64_t lease), void *arg);
 
-/* Applies one transaction; *ret_events are its changes, borrowed until the next one. On an error nothing has changed. */
+/* Applies one transaction; *ret_events are its changes, borrowed until the next one. On an error nothing has changed.
+ * The key of an event, as that of a range, is its version's own: it stays for as long as that version is the current one. */
 int mvcc_apply(struct mvcc *m, const struct kv_txn *txn, struct arena *arena, struct kv_txn_result *ret,
                const struct kv_event **ret_events, size_t *ret_event_count, struct err *reterr);
 

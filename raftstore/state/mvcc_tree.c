@@ -84,11 +84,20 @@ uint64_t tree_live(const struct tree_node *n)
     return live;
 }
 
+/* Each step of a search misses the CPU's cache. Fetching both versions that the next step may need halves the wait. */
+static void prefetch_key(const struct version *v)
+{
+    __builtin_prefetch(v);
+    __builtin_prefetch((const char *)v + 64); /* a key of Kubernetes reaches into the next cache line */
+}
+
 /* Index of the first entry of a leaf that is >= key. Both searches look at the end first: a snapshot's keys come in order. */
 static uint32_t leaf_lower(const struct tree_node *n, struct slice key)
 {
     uint32_t low = 0, high = n->count;
     for (uint32_t mid = high - 1; low < high; mid = (low + high) / 2) {
+        prefetch_key(n->entries[(low + mid) / 2]);
+        prefetch_key(n->entries[MIN((mid + 1 + high) / 2, high - 1)]);
         if (slice_compare(version_key(n->entries[mid]), key) < 0)
             low = mid + 1;
         else
@@ -102,6 +111,8 @@ static uint32_t child_index(const struct tree_node *n, struct slice key)
 {
     uint32_t low = 1, high = n->count;
     for (uint32_t mid = high - 1; low < high; mid = (low + high) / 2) {
+        prefetch_key(n->children[(low + mid) / 2].min);
+        prefetch_key(n->children[MIN((mid + 1 + high) / 2, high - 1)].min);
         if (slice_compare(version_key(n->children[mid].min), key) <= 0)
             low = mid + 1;
         else

@@ -193,21 +193,22 @@ static void a_step_counts_keys(void **state UNUSED)
     const int64_t count = 30;
     const size_t keys = 1000, max = 4000;
     struct leases l;
-    char key[32];
+    struct arena names = {0};
     bool whole = false;
     size_t steps = 0;
     leases_init(&l);
     for (int64_t id = 1; id <= count; id++) {
         assert_ok(leases_grant(&l, id, 10, 1000, NULL));
         for (size_t i = 0; i < keys; i++) {
-            const int size = snprintf(key, sizeof key, "%lld/%zu", (long long)id, i);
-            leases_follow(&l, &(struct kv_event){.kv = {.key = slice_of(key, (size_t)size), .lease = id}}, 1);
+            const char *key = arena_printf(&names, "%lld/%zu", (long long)id, i);
+            leases_follow(&l, &(struct kv_event){.kv = {.key = slice_str(key), .lease = id}}, 1);
         }
     }
     for (; !whole; steps++)
         assert_ok(leases_scrub(&l, max, &whole, NULL));
     assert_true(steps >= (size_t)count * keys / (max + keys));
     leases_release(&l);
+    arena_clear(&names);
 }
 
 int main(void)
