@@ -180,13 +180,17 @@ static void rate_one_by_one(struct cycle *c, size_t place, int32_t *rates)
 /* A rate becomes a score of 0..100: (rate − less) × times ÷ by. */
 static struct rated scale(const struct cycle *c, enum rating rating, const int32_t *rates)
 {
-    int64_t least = INT32_MAX, most = INT32_MIN, have = 0;
-    for (uint32_t i = 0; i < c->table->used; i++) {
-        const int64_t rate = rates[i];
-        most = c->verdicts[i] == 0 ? MAX(most, rate) : most;
-        least = c->verdicts[i] == 0 ? MIN(least, rate) : least;
-        have += c->verdicts[i] != VERDICT_ABSENT && rate > 0;
+    int32_t lowest = INT32_MAX, highest = INT32_MIN;
+    int64_t have = 0;
+    for (uint32_t i = 0; rating != RATING_PERCENT && i < c->table->used; i++) {
+        if (c->verdicts[i] == 0 && (rates[i] > highest || rates[i] < lowest)) {
+            highest = MAX(highest, rates[i]);
+            lowest = MIN(lowest, rates[i]);
+        }
     }
+    for (uint32_t i = 0; rating == RATING_BY_HOW_MANY && i < c->table->used; i++)
+        have += c->verdicts[i] != VERDICT_ABSENT && rates[i] > 0;
+    const int64_t least = lowest, most = highest;
     switch (rating) {
     case RATING_PERCENT: return (struct rated){.rates = rates, .times = 1, .by = 1};
     case RATING_BY_HOW_MANY: return (struct rated){.rates = rates, .times = have, .by = (int64_t)c->snapshot->known};
@@ -210,9 +214,21 @@ static void add_scores(const struct cycle *c, size_t place, const int32_t *rates
     r.weight = plugin_weight(c->pod, place);
     r.reversed = p->rating == RATING_LESS_IS_BETTER;
     c->rated[place] = r;
-    for (uint32_t i = 0; r.by > 0 && i < c->table->used; i++)
-        if (c->verdicts[i] == 0)
-            total[i] += weighted(&r, i);
+    if (r.by <= 0)
+        return;
+    const uint8_t *verdicts = c->verdicts;
+    const uint32_t used = c->table->used;
+    int64_t rate = INT64_MIN; /* most nodes have the rate of the one before, and a score costs a division */
+    int32_t score = 0;
+    for (uint32_t i = 0; i < used; i++) {
+        if (verdicts[i] != 0)
+            continue;
+        if (rates[i] != rate) {
+            rate = rates[i];
+            score = weighted(&r, i);
+        }
+        total[i] += score;
+    }
 }
 
 int32_t cycle_score_by(struct cycle *c, size_t place, const struct node_info *node)
@@ -275,12 +291,13 @@ static int32_t lead(struct cycle *c, const int32_t *scores, uint32_t slot)
 const struct node_info *cycle_best(struct cycle *c, uint64_t random)
 {
     const int32_t *scores = cycle_scores(c);
-    const struct node_info *best = NULL;
-    uint64_t equals = 0;
+    const uint8_t *verdicts = c->verdicts;
+    const uint32_t used = c->table->used;
+    uint32_t equals = 0;
     int32_t most = INT32_MIN, least = INT32_MIN; /* the best score; the lowest score of the leaders */
-    for (uint32_t i = 0; i < c->table->used; i++) {
+    for (uint32_t i = 0; i < used; i++) {
         const int32_t score = scores[i];
-        if (score < least || c->verdicts[i] != 0)
+        if (score < least || verdicts[i] != 0)
             continue;
         if (score > least)
             least = lead(c, scores, i);
@@ -288,13 +305,13 @@ const struct node_info *cycle_best(struct cycle *c, uint64_t random)
             continue;
         equals = score == most ? equals + 1 : 1;
         most = score;
-        /* Reservoir sampling: each of n equals is kept with probability 1/n. */
-        if (equals == 1 || random % equals == 0)
-            best = c->snapshot->by_slot[i];
-        random = random * 6364136223846793005u + 1442695040888963407u;
-        random ^= random >> 33;
     }
-    return best;
+    if (equals == 0)
+        return NULL;
+    uint32_t slot = c->leaders[0]; /* the first with the best score */
+    for (uint64_t skip = random % equals; skip > 0; skip -= scores[slot] == most && verdicts[slot] == 0)
+        slot++;
+    return c->snapshot->by_slot[slot];
 }
 
 void cycle_release(struct cycle *c) { arena_clear(&c->memory); }

@@ -111,6 +111,31 @@ static void change_lists(struct groups *g, const struct pod_group *group,
 
 /* --- groups --- */
 
+static void print_member(const char *name, const struct json *value, struct buf *out)
+{
+    if (value == NULL)
+        return;
+    buf_append_str(out, name);
+    json_print(value, out);
+}
+
+/* What the pods of a group have in common. It is parsed, because a parsed document takes half the memory of a built one. */
+static const struct json *shared_part(const struct json *pod, struct json_doc *d)
+{
+    struct buf text = {0};
+    struct json *part = NULL;
+    buf_append_str(&text, "{\"metadata\":{\"namespace\":");
+    json_print_string(json_string_at(pod, "metadata.namespace"), &text);
+    print_member(",\"labels\":", json_at(pod, "metadata.labels"), &text);
+    buf_append_str(&text, "},\"spec\":{");
+    print_member("\"affinity\":", json_at(pod, "spec.affinity"), &text);
+    buf_append_str(&text, "}}");
+    const int code = json_parse(d, buf_slice(&text), &part, NULL);
+    ASSERT(code == 0); /* it is no deeper than the pod */
+    buf_release(&text);
+    return part;
+}
+
 struct pod_group *groups_find(struct groups *g, const char *key, const struct json *tree)
 {
     struct pod_group *group = map_get(&g->all, slice_str(key));
@@ -119,13 +144,7 @@ struct pod_group *groups_find(struct groups *g, const char *key, const struct js
     group = NEW(struct pod_group);
     group->key = mem_strdup(key);
     group->doc = json_doc_new();
-    struct json *own = json_new_object(group->doc), *meta = json_ensure_object(group->doc, own, "metadata");
-    json_set_string(group->doc, meta, "namespace", json_string_at(tree, "metadata.namespace"));
-    if (json_at(tree, "metadata.labels") != NULL)
-        json_set(group->doc, meta, "labels", json_copy(group->doc, json_at(tree, "metadata.labels")));
-    if (json_at(tree, "spec.affinity") != NULL)
-        json_set(group->doc, json_ensure_object(group->doc, own, "spec"), "affinity",
-                 json_copy(group->doc, json_at(tree, "spec.affinity")));
+    const struct json *own = shared_part(tree, group->doc);
     group->labels = json_at(own, "metadata.labels");
     group->namespace = json_string_at(own, "metadata.namespace");
     group->terms = pod_terms_read(own, group->doc);

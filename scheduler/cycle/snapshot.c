@@ -79,14 +79,6 @@ static void drop_if_unused(struct snapshot *s, struct node_info *n)
     node_free(n);
 }
 
-static const struct json *cordon_taint(struct json_doc *d)
-{
-    struct json *taint = json_new_object(d);
-    json_set_str(d, taint, "key", "node.kubernetes.io/unschedulable");
-    json_set_str(d, taint, "effect", "NoSchedule");
-    return taint;
-}
-
 static size_t read_ports(const struct json *container, struct host_port ports[HOST_PORTS_MAX], size_t n)
 {
     struct json_iterator i = json_iterate(json_get(container, "ports"));
@@ -145,18 +137,19 @@ static uint64_t content_at(const struct object *o, const char *const *paths, siz
 static const char *const node_paths[] = {"metadata.labels", "spec.taints", "spec.unschedulable", "status.allocatable",
                                          "status.images", "status.declaredFeatures"};
 
-/* A tree of these values alone, by the last part of their paths: nodes tell much that nobody asks for here. */
+/* A tree of these values alone, by the last part of their paths: nodes tell much that nobody asks for here.
+ * The cordon's taint is parsed with them, because a parsed document has its exact size and an addition would triple it. */
 static struct json *node_tree(const struct object *node, struct json_doc *d)
 {
     struct slice v[ARRAY_LEN(node_paths)] = {{NULL, 0}};
     struct buf text = {0};
     struct json *tree = NULL;
     (void)json_pick(bytes_slice(node->json), node_paths, ARRAY_LEN(node_paths), v, NULL); /* it was read before */
+    buf_append_str(&text, "{\"cordon\":{\"key\":\"node.kubernetes.io/unschedulable\",\"effect\":\"NoSchedule\"}");
     for (size_t i = 0; i < ARRAY_LEN(node_paths); i++)
         if (v[i].size > 0)
-            buf_printf(&text, "%s\"%s\":%.*s", text.size == 0 ? "{" : ",", strchr(node_paths[i], '.') + 1,
-                       SLICE_ARGS(v[i]));
-    buf_append_str(&text, text.size == 0 ? "{}" : "}");
+            buf_printf(&text, ",\"%s\":%.*s", strchr(node_paths[i], '.') + 1, SLICE_ARGS(v[i]));
+    buf_append_char(&text, '}');
     (void)json_parse(d, buf_slice(&text), &tree, NULL); /* made of JSON */
     buf_release(&text);
     return tree;
@@ -181,7 +174,7 @@ bool snapshot_set_node(struct snapshot *s, struct object *node)
     n->restarts_all = json_has(json_get(tree, "declaredFeatures"), FEATURE_RESTART_ALL);
     n->changed_at = ++s->devices.clock;
     s->known += !before.known;
-    n->cordon = cordon_taint(n->doc);
+    n->cordon = json_get(tree, "cordon");
     n->unschedulable = json_bool(json_get(tree, "unschedulable"), false);
     struct arena memory = {0};
     const struct amounts allocatable = amounts_from_json(&memory, json_get(tree, "allocatable"));
@@ -338,7 +331,7 @@ static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, 
     join_crowds(s, p);
     take(s, p, 1);
     shapes_forget(&s->shapes, n->slot);
-    map_put(&s->placed, slice_str(p->key), p);
+    map_put_borrowed(&s->placed, slice_str(p->key), p);
     return p;
 }
 

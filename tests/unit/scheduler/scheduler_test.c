@@ -64,6 +64,35 @@ static void spreads_an_owners_pods(void **state)
     snapshot_release(&s);
 }
 
+static void each_of_the_best_nodes_wins_a_tie_equally_often(void **state)
+{
+    (void)state;
+    static const char *const cpus[] = {"1", "4", "50m", "4", "2", "4", "1"};
+    struct snapshot s = {0};
+    struct buf winners = {0};
+    char name[8];
+    for (size_t i = 0; i < ARRAY_LEN(cpus); i++) {
+        snprintf(name, sizeof name, "n%zu", i);
+        add_node(&s, name, cpus[i], "", "True");
+    }
+    struct object *o = pod("p", "500m", "");
+    struct json_doc *doc = json_doc_new();
+    struct pod_info info;
+    pod_info_read(&s, &info, o, object_tree(o, doc));
+    for (uint64_t random = 0; random < 6; random++) {
+        struct decision d;
+        schedule_cycle(&s, &info, random, &d);
+        buf_append_str(&winners, d.node);
+        decision_release(&d);
+    }
+    assert_string_equal(winners.data, "n1n3n5n1n3n5");
+    buf_release(&winners);
+    pod_info_release(&info);
+    json_doc_free(doc);
+    object_unref(o);
+    snapshot_release(&s);
+}
+
 static void fills_up_and_says_why_not(void **state)
 {
     (void)state;
@@ -409,6 +438,7 @@ int main(void)
         cmocka_unit_test(one_of_many_nodes_is_found),
         cmocka_unit_test(pods_that_ask_for_other_amounts_are_not_alike),
         cmocka_unit_test(spreads_an_owners_pods),
+        cmocka_unit_test(each_of_the_best_nodes_wins_a_tie_equally_often),
         cmocka_unit_test(fills_up_and_says_why_not),
         cmocka_unit_test(counts_pods_and_frees_their_room),
         cmocka_unit_test(a_node_that_lacks_two_things_counts_once),
