@@ -5,11 +5,16 @@
 #include "common/kube/client/digest.h"
 #include "common/kube/host_names.h"
 #include "common/kube/object.h"
+#include "common/kube/taint.h"
 #include "controllers/framework/digest.h"
 
 #define DELETION_COST "\"controller.kubernetes.io/pod-deletion-cost\""
 #define INDEX_FAILURES "\"batch.kubernetes.io/job-index-failure-count\""
 #define INDEX_IGNORED "\"batch.kubernetes.io/job-index-ignored-failure-count\""
+/* Admission gives these to nearly every pod, and taint eviction assumes them for a pod without tolerations. */
+#define DEFAULT_TOLERATION(taint)                                                                                      \
+    "{\"key\":\"" taint "\",\"operator\":\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300}"
+#define DEFAULT_TOLERATIONS "[" DEFAULT_TOLERATION(TAINT_NOT_READY) "," DEFAULT_TOLERATION(TAINT_UNREACHABLE) "]"
 #define ROOT_CA "\"kube-root-ca.crt\""
 
 /* Only the annotations that controllers read. */
@@ -39,7 +44,7 @@ static void put_metadata(struct slice metadata, struct buf *out)
     for (size_t at = 0; json_pick_member(metadata, &at, &name, &value);) {
         if (slice_is(name, "\"annotations\"")) {
             put_annotations(value, out);
-        } else if (!slice_is(name, "\"managedFields\"")) {
+        } else if (!slice_is(name, "\"managedFields\"") && !slice_is(name, "\"generateName\"")) {
             digest_separate(out);
             buf_append_slice(out, name);
             buf_append_char(out, ':');
@@ -159,7 +164,8 @@ static void put_spec(struct buf *out, const struct slice v[20])
     digest_put(out, "\"nodeName\"", v[0]);
     digest_put(out, "\"hostname\"", v[1]);
     digest_put(out, "\"subdomain\"", v[2]);
-    digest_put(out, "\"tolerations\"", v[3]);
+    if (!slice_is(v[3], DEFAULT_TOLERATIONS))
+        digest_put(out, "\"tolerations\"", v[3]);
     /* Kept while the pod is unscheduled, or if a quota's scope may match it. */
     if (v[0].size <= strlen("\"\"") || has(v[4], "\"namespaces\"") || has(v[4], "\"namespaceSelector\""))
         digest_put(out, "\"affinity\"", v[4]);
@@ -169,6 +175,19 @@ static void put_spec(struct buf *out, const struct slice v[20])
     digest_put(out, "\"resources\"", v[18]);
     digest_put(out, "\"resourceClaims\"", v[19]);
     buf_append_char(out, '}');
+}
+
+/* Nothing if no container has restarted. */
+static void put_restarts(struct buf *out, const char *name, struct slice statuses)
+{
+    static const char *const paths[] = {"restartCount"};
+    struct slice one, count;
+    for (size_t at = 0; json_pick_element(statuses, &at, &one);) {
+        if (json_pick(one, paths, 1, &count, NULL) == 0 && count.size > 0 && !slice_is(count, "0")) {
+            digest_elements(out, name, statuses, paths[0], "\"restartCount\"");
+            return;
+        }
+    }
 }
 
 /* For a failed pod, keeps all that podFailurePolicy needs. */
@@ -188,9 +207,8 @@ static void put_status(struct buf *out, const struct slice v[15])
         digest_put(out, "\"initContainerStatuses\"", v[4]);
     } else {
         put_conditions(out, v[2]);
-        if (v[4].size > 0)
-            digest_elements(out, "\"initContainerStatuses\"", v[4], "restartCount", "\"restartCount\"");
-        digest_elements(out, "\"containerStatuses\"", v[3], "restartCount", "\"restartCount\"");
+        put_restarts(out, "\"initContainerStatuses\"", v[4]);
+        put_restarts(out, "\"containerStatuses\"", v[3]);
     }
     buf_append_char(out, '}');
 }

@@ -6,8 +6,8 @@
 #include "common/base.h"
 #include "common/buf.h"
 
-/* Keeps the metadata without managedFields and most annotations, the node, status, tolerations and claims, and the
- * containers' ports and requests. */
+/* Keeps the metadata without managedFields, generateName and most annotations, the node, status and claims, the
+ * containers' ports and requests, and tolerations other than the default ones. */
 void digest_pod(struct slice json, struct buf *out);
 /* Keeps the metadata, and the data only of the ConfigMaps that this process writes. */
 void digest_config_map(struct slice json, struct buf *out);

@@ -176,14 +176,7 @@ bool resources_is_silent(const struct resources *r, const struct resource *one)
 const struct resource *resources_find(const struct resources *r, const char *name)
 {
     const struct resource *row = resource_find(name);
-    if (row != NULL || r == NULL)
-        return row;
-    if (r->by_name.size > 0)
-        return map_get(&r->by_name, slice_str(name));
-    for (size_t i = 0; i < r->count; i++)
-        if (strcmp(name, r->discovered[i]->name) == 0)
-            return r->discovered[i];
-    return NULL;
+    return row != NULL || r == NULL ? row : map_get(&r->by_name, slice_str(name));
 }
 
 const struct resource *resources_of_kind(const struct resources *r, struct slice api_version, struct slice kind)

@@ -47,7 +47,7 @@ const struct resource *resource_at(size_t index);
 struct resources {
     const struct resource *const *discovered;
     size_t count;
-    struct map by_name; /* the same; empty: they are searched one by one */
+    struct map by_name; /* the same */
     /* Versions of groups whose servers do not answer, so that nobody knows what they have: "\nexample.com/v1\n…"; NULL: none. */
     const char *silent;
     const char *custom_metrics; /* the version of custom.metrics.k8s.io to use; NULL: none is registered */

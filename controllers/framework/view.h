@@ -17,7 +17,7 @@ struct view {
     struct cache *(*cache)(const struct view *v, const char *resource); /* NULL: the resource is not cached */
     /* The resourceVersion up to which the cache has every change. NULL: the caches are always current. */
     uint64_t (*version)(const struct view *v, const char *resource);
-    /* Calls `each` with the discovered resources that have objects of this owner. NULL: any of them may. */
+    /* Calls `each` with the discovered resources that have objects of this owner. */
     void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
     int64_t wall_us;
     struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */

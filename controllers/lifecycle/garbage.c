@@ -58,10 +58,9 @@ static enum standing standing_of(const struct view *v, const struct object *depe
 /* Each resource that may have dependents of this owner. */
 static void each_resource(const struct view *v, const struct object *owner, view_resource_fn *each, void *arg)
 {
-    for (size_t i = 0; i < (v->owning == NULL ? resources_count(v->resources) : resource_count()); i++)
-        each(arg, resources_at(v->resources, i));
-    if (v->owning != NULL)
-        v->owning(v, slice_str(owner->uid), each, arg);
+    for (size_t i = 0; i < resource_count(); i++)
+        each(arg, resource_at(i));
+    v->owning(v, slice_str(owner->uid), each, arg);
 }
 
 struct adding {

@@ -65,10 +65,19 @@ static void add_volumes_of_pod(void *arg, struct object *pod)
     view_owned(a->view, CLAIMS, slice_str(pod->uid), add_volume_of_claim, &a->adder);
 }
 
+/* The cache keeps only the volumes of claims. */
+static bool has_volumes(const struct object *pod)
+{
+    static const char *const paths[] = {"spec.volumes"};
+    struct slice volumes;
+    return json_pick(bytes_slice(pod->json), paths, 1, &volumes, NULL) == 0 && volumes.size > 0;
+}
+
+/* A node's reconcile visits all its pods, so those without claims do not cause one. */
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     struct adding a = {{add, arg}, v};
-    if (pod->node.size == 0)
+    if (pod->node.size == 0 || !has_volumes(pod))
         return;
     add_node_of_pod(&a.adder, pod);
     add_volumes_of_pod(&a, pod);

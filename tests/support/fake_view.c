@@ -14,9 +14,22 @@ static struct cache *cache_of(const struct view *view, const char *resource)
     return resource_at(index)->seen == NULL ? NULL : &v->caches[index];
 }
 
+static void every_discovered_resource(const struct view *v, struct slice owner_uid UNUSED, view_resource_fn *each, void *arg)
+{
+    for (size_t i = resource_count(); i < resources_count(v->resources); i++)
+        each(arg, resources_at(v->resources, i));
+}
+
+void fake_view_discover(struct fake_view *v, const struct resource *const *one)
+{
+    v->resources = (struct resources){.discovered = one, .count = 1};
+    (void)map_put(&v->resources.by_name, slice_str((*one)->name), (void *)(uintptr_t)*one);
+    v->view.resources = &v->resources;
+}
+
 void fake_view_init(struct fake_view *v)
 {
-    *v = (struct fake_view){.view = {.cache = cache_of, .wall_us = 1700000000000000, .impl = v}};
+    *v = (struct fake_view){.view = {.cache = cache_of, .owning = every_discovered_resource, .wall_us = 1700000000000000, .impl = v}};
     v->caches = mem_zalloc(resource_cache_count() * sizeof v->caches[0]);
     for (size_t i = 0; i < resource_cache_count(); i++)
         if (resource_at(i)->seen != NULL)
@@ -25,6 +38,7 @@ void fake_view_init(struct fake_view *v)
 
 void fake_view_release(struct fake_view *v)
 {
+    map_release(&v->resources.by_name);
     for (size_t i = 0; i < resource_cache_count(); i++)
         cache_release(&v->caches[i]);
     mem_free(v->caches);

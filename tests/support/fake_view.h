@@ -9,6 +9,7 @@
 #include "controllers/autoscaling/autoscaling.h"
 #include "controllers/batch/batch.h"
 #include "controllers/controllers.h"
+#include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 #include "controllers/lifecycle/lifecycle.h"
 #include "controllers/network/network.h"
@@ -17,10 +18,12 @@
 
 struct fake_view {
     struct view view;
+    struct resources resources; /* of fake_view_discover */
     struct cache *caches; /* by index of resource_at */
 };
 
 void fake_view_init(struct fake_view *v);
+void fake_view_discover(struct fake_view *v, const struct resource *const *one); /* borrowed */
 void fake_view_release(struct fake_view *v);
 /* Of a test that has nothing else: cmocka's setup and teardown, with the view as the state. */
 int fake_view_setup(void **state);

@@ -779,6 +779,13 @@ static void pods_are_evicted_after_their_toleration(void **state)
     p = fake_view_reconcile(v, &controller_taint_eviction, "ns/mute");
     assert_in_range(p->again_ms, 290000, 290100);
     plan_free(p);
+    add_tolerating(v, "usual", /* the cache omits these */
+                   "{\"key\":\"node.kubernetes.io/not-ready\",\"operator\":\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300},"
+                   "{\"key\":\"node.kubernetes.io/unreachable\",\"operator\":\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300}");
+    assert_null(strstr(view_get(&v->view, "pods", SLICE("ns/usual"))->json->data, "tolerations"));
+    p = fake_view_reconcile(v, &controller_taint_eviction, "ns/usual");
+    assert_in_range(p->again_ms, 290000, 290100);
+    plan_free(p);
 }
 
 #define TOLERATED "{\"key\":\"k\",\"operator\":\"Exists\",\"tolerationSeconds\":3600}"

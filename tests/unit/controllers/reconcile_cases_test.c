@@ -423,7 +423,7 @@ static const struct row rows[] = {
 
 static const struct resource herds = {
     "herds.example.com", "/apis/example.com/v1", "herds", "example.com/v1", "Herd", true, NULL};
-static const struct resources discovered = {.discovered = (const struct resource *const[]){&herds}, .count = 1};
+static const struct resource *const discovered[] = {&herds};
 
 static struct cache *(*built_in_cache)(const struct view *v, const char *resource);
 
@@ -501,7 +501,7 @@ static void play(const struct row *row, struct buf *out)
     fake_view_init(&v);
     built_in_cache = v.view.cache;
     v.view.cache = any_cache;
-    v.view.resources = &discovered;
+    fake_view_discover(&v, discovered);
     v.view.failures = slice_str(row->failures == NULL ? "" : row->failures);
     char *resource = arena_strdup(&arena, slice_str(row->objects[0]));
     struct object *first = object_ref(add_object(&v, resource));

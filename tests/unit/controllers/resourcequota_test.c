@@ -144,7 +144,6 @@ static void counts_custom_resources(void **state)
     static const struct resource widget = {
         "widgets.example.com", "/apis/example.com/v1", "widgets", "example.com/v1", "Widget", true, &metadata};
     const struct resource *const discovered[] = {&widget};
-    const struct resources resources = {.discovered = discovered, .count = 1};
     static const char *const objects[] = {"{\"metadata\":{\"name\":\"a\",\"namespace\":\"ns\",\"uid\":\"a\"}}",
                                           "{\"metadata\":{\"name\":\"b\",\"namespace\":\"other\",\"uid\":\"b\"}}"};
     widgets = (struct cache){.indexed = true};
@@ -156,7 +155,7 @@ static void counts_custom_resources(void **state)
     cache_of_table = v->view.cache;
     v->view.cache = cache_with_widgets;
     v->view.version = version_of_widgets;
-    v->view.resources = &resources;
+    fake_view_discover(v, discovered);
     add_quota(v, "\"hard\":{\"count/widgets.example.com\":\"3\",\"pods\":\"1\"}",
               "\"hard\":{\"count/widgets.example.com\":\"3\"},\"used\":{\"count/widgets.example.com\":\"2\"}");
     widgets_seen = 0; /* what was counted before stays */
