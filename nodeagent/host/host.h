@@ -74,6 +74,14 @@ struct host_stat {
 };
 int host_stat(const char *path, struct host_stat *ret); /* 0, ERR_NOT_FOUND, ERR_PERMISSION or ERR_IO */
 
+/* Of the directory of an unpacked layer (host_linux_layer_sync.c). UNRELIABLE: the host restarted before the layer was synced. */
+enum host_layer_state { HOST_LAYER_SYNCED, HOST_LAYER_UNSYNCED, HOST_LAYER_UNRELIABLE };
+#define HOST_UNSYNCED_ATTRIBUTE "trusted.keelson.unsynced"
+enum host_layer_state host_layer_state(const char *directory);
+/* These two wait for the disk, so only helpers call them. */
+int host_layer_mark_unsynced(const char *directory, struct err *reterr);
+int host_sync_filesystem(const char *directory, struct err *reterr);
+
 /* Creates or replaces a device node with the type, numbers, mode and owner of `st`. */
 int host_device_make(const char *path, const struct host_stat *st, struct err *reterr);
 void host_sockets_remove(const char *directory); /* which may be missing; other files stay */
@@ -226,6 +234,7 @@ int host_shim_main(int argc, char **argv);
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
  *   unpack FILE FOLDER --alone    the same without the layers below; fails as soon as the result would depend on them
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
+ *   sync-layers FOLDER…           syncs unpacked layers, and records that for host_layer_state
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does
  *   system-log DIRECTORY PATH     see host_linux_system_log.c
@@ -252,6 +261,7 @@ int host_helper_main(int argc, char **argv);
 #define HOST_SNAPSHOTS "snapshots" /* exists in the directory of a pod that has had some */
 int host_snapshot_main(int argc, char **argv);
 int host_unpack_main(int argc, char **argv);
+int host_sync_layers_main(int argc, char **argv);
 int host_system_log_main(int argc, char **argv);
 int host_forward_main(int argc, char **argv);
 int host_reclaim_main(int argc, char **argv);

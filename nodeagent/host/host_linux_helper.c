@@ -115,6 +115,7 @@ int host_helper_main(int argc, char **argv)
         {"shim", host_shim_main},
         {"remove", remove_main},
         {"unpack", host_unpack_main},
+        {"sync-layers", host_sync_layers_main},
         {"mount", host_mount_main},
         {"forward", host_forward_main},
         {"reclaim", host_reclaim_main},

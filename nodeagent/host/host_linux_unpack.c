@@ -381,6 +381,7 @@ int host_unpack_main(int argc, char **argv)
     int rv = host_remove_tree(directory, &u.err);
     if (rv == 0)
         rv = host_mkdirs(directory, 0755, &u.err);
+    const bool is_marked = rv == 0 && host_layer_mark_unsynced(directory, NULL) == 0;
     if (rv == 0 && argc == 5)
         rv = lowers_open(&u, argv[3], argv[4]);
     if (rv == 0)
@@ -389,6 +390,8 @@ int host_unpack_main(int argc, char **argv)
         rv = extract_within(&u, directory);
     if (rv == 0)
         input_drain(&u);
+    if (rv == 0 && !is_marked) /* a filesystem without extended attributes */
+        rv = host_sync_filesystem(directory, &u.err);
     if (rv < 0) {
         (void)fprintf(stderr, "%s\n", u.err.message);
         (void)host_remove_tree(directory, NULL); /* frees the space if the disk was too small */

@@ -22,6 +22,7 @@
 #include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/image_pull.h"
+#include "nodeagent/image/image_sync.h"
 
 #define FRESH ".new" /* behind the name of a layer: it is being unpacked */
 #define URLS_MAX 1024
@@ -41,6 +42,7 @@ struct image_store {
     uint64_t discard_count;        /* names what download_discard moves */
     uint64_t pull_count;           /* names their folders */
     struct image_collect *collect; /* NULL: nobody asked for it */
+    struct image_sync *sync;
 };
 
 enum job_state { JOB_PULL_WAIT, JOB_PULLING, JOB_LAYER_WAIT, JOB_UNPACKING, JOB_OVER };
@@ -58,7 +60,6 @@ struct job {
     struct image_ref ref;
     struct arena arena; /* of its texts */
     struct map ahead;   /* digests of the layers that it has unpacked ahead, tried to, or found unpacked */
-    size_t unpack_count; /* running; the job ends after them */
     struct image_pull *pull;
     const char *layout;             /* where the image was found */
     char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
@@ -102,13 +103,16 @@ static void finish(struct job *j, int status)
 {
     j->state = JOB_OVER;
     j->status = status;
+    bool is_unpacking = false; /* the job ends after its last helper */
     LIST_FOR_EACH(at, &j->store->unpacks)
     {
         struct unpack *u = container_of(at, struct unpack, link);
-        if (u->job == j)
-            proc_run_kill(&j->store->env->proc, &u->run);
+        if (u->job != j)
+            continue;
+        is_unpacking = true;
+        proc_run_kill(&j->store->env->proc, &u->run);
     }
-    if (j->unpack_count == 0)
+    if (!is_unpacking)
         loop_defer(&j->store->env->loop, &j->deferred);
 }
 
@@ -334,6 +338,8 @@ static int layer_publish(const struct unpack *u, struct err *reterr)
     char *fresh = mem_printf("%s/%s" FRESH, s->layers, u->layer);
     char *final = mem_printf("%s/%s", s->layers, inherits ? chained_name(u->job) : u->layer);
     const int rv = host_rename(fresh, final, reterr);
+    if (rv == 0)
+        image_sync_soon(s->sync);
     if (rv == 0 && !inherits && u->layout == s->own)
         blob_release(s, u->layer);
     mem_free(fresh);
@@ -348,7 +354,6 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
     struct image_store *s = j->store;
     struct err err;
     list_remove(&u->link);
-    j->unpack_count--;
     int rv = unpack_result(u, status, exit, &err);
     if (rv == 0)
         rv = layer_publish(u, &err);
@@ -388,7 +393,6 @@ static void unpack_start(struct job *j, const char *layout, const char *layer, b
                  is_ahead ? NULL : arena_strdup(&j->arena, buf_slice(&lower))}};
     buf_release(&lower);
     list_push_back(&s->unpacks, &u->link);
-    j->unpack_count++;
     proc_run(&s->env->proc, &u->run);
 }
 
@@ -753,9 +757,28 @@ struct json *image_store_list(struct image_store *s, struct json_doc *d, size_t 
     return images;
 }
 
+/* The next request for a discarded layer unpacks or pulls it again. */
+static void layer_check_synced(struct image_store *s, const char *layer)
+{
+    char *path = mem_printf("%s/%s", s->layers, layer);
+    const enum host_layer_state state = host_layer_state(path);
+    if (state == HOST_LAYER_UNSYNCED)
+        image_sync_soon(s->sync);
+    if (state == HOST_LAYER_UNRELIABLE) {
+        log_warn(s->env->log, "discarding a layer that was not synced before the host restarted", "layer=%s", layer);
+        char *gone = mem_printf("%s" IMAGE_COLLECT_GONE, path);
+        if (host_rename(path, gone, NULL) != 0) /* otherwise the collector removes it */
+            (void)host_remove_tree(path, NULL);
+        mem_free(gone);
+    }
+    mem_free(path);
+}
+
 static void on_layer_left(void *arg, const char *name)
 {
     const size_t size = strlen(name);
+    if (strchr(name, '.') == NULL)
+        layer_check_synced(arg, name);
     char *layer = mem_strdup(name);
     if (size > strlen(FRESH) && strcmp(name + size - strlen(FRESH), FRESH) == 0) {
         layer[size - strlen(FRESH)] = '\0';
@@ -778,6 +801,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->registries_conf = o->registries_conf;
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
     s->providers = o->providers;
+    s->sync = image_sync_new(env, s->layers, s->self, o->sync_ms == 0 ? IMAGE_SYNC_MS : o->sync_ms);
     list_init(&s->jobs);
     list_init(&s->unpacks);
     struct host_facts facts = {0};
@@ -812,6 +836,7 @@ void image_store_free(struct image_store *s)
         return;
     ASSERT(list_empty(&s->jobs));
     image_collect_free(s->collect);
+    image_sync_free(s->sync);
     mem_free(s->root);
     urls_release(s);
     mem_free(s->own);

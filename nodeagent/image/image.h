@@ -37,6 +37,7 @@ struct image_store_options {
     bool insecure_registry; /* pull over plain HTTP or with any certificate */
     const char *registries_conf; /* outlives the store; NULL: skopeo's own */
     unsigned pull_stall_ms; /* 0: IMAGE_PULL_STALL_MS */
+    unsigned sync_ms;       /* from a layer's unpacking to its sync; 0: IMAGE_SYNC_MS */
     struct credential_providers *providers; /* outlives the store; NULL: none */
 };
 

@@ -5,6 +5,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/xattr.h>
 
 #include "common/encoding/base64.h"
 #include "common/mem.h"
@@ -117,6 +118,7 @@ struct fixture {
     struct image_store *images;
     struct proc_run registry;
     struct buf address;
+    unsigned sync_ms;
     int open, status;
 };
 
@@ -190,7 +192,8 @@ static void store_open(struct fixture *f, bool preloaded, unsigned stall_ms)
                                           .preloaded = preloaded ? layout : NULL,
                                           .self = f->self,
                                           .insecure_registry = true,
-                                          .pull_stall_ms = stall_ms};
+                                          .pull_stall_ms = stall_ms,
+                                          .sync_ms = f->sync_ms};
     image_store_free(f->images);
     assert_ok(image_store_new(f->env, &o, &f->images, NULL));
     mem_free(layout);
@@ -425,6 +428,39 @@ static void a_layer_is_stored_and_downloaded_once(void **state)
     shell(f, "[ -e $1/layers/$(cat $1/base)/bin/demo ] && [ -e $1/layers/$(cat $1/small)/d/x ]", NULL);
 }
 
+/* Damages the layer's files as a power loss could, and makes its mark one of an earlier boot. */
+static void crash_host(struct fixture *f, const char *layer)
+{
+    if (host_layer_state(layer) == HOST_LAYER_UNSYNCED)
+        assert_ok(setxattr(layer, HOST_UNSYNCED_ATTRIBUTE, "earlier", strlen("earlier"), XATTR_REPLACE));
+    shell(f, ": >$(echo $1/layers/*/bin/demo)", NULL);
+}
+
+static void a_layer_that_was_not_synced_before_a_crash_is_pulled_again(void **state)
+{
+    struct fixture *f = *state;
+    struct buf layer = {0};
+    struct get g;
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    shell(f, "printf %s $1/layers/*", &layer);
+    store_open(f, false, 0); /* only the agent restarts */
+    assert_int_equal(host_layer_state(layer.data), HOST_LAYER_UNSYNCED);
+    crash_host(f, layer.data);
+    f->sync_ms = 1;
+    store_open(f, false, 0);
+    assert_ok(get(f, &g, "keelson/demo:1", "sesame"));
+    shell(f, "rm -r $1/layers/*" IMAGE_COLLECT_GONE "; [ -s $1/layers/*/bin/demo ]", NULL);
+    for (int i = 0; i < 3000 && host_layer_state(layer.data) != HOST_LAYER_SYNCED; i++)
+        shell(f, "sleep 0.02", NULL);
+    assert_int_equal(host_layer_state(layer.data), HOST_LAYER_SYNCED);
+    crash_host(f, layer.data);
+    store_open(f, false, 0);
+    shell(f, "[ -e $1/layers/*/bin/demo ]", NULL); /* a synced layer is trusted */
+    buf_release(&layer);
+}
+
 static void on_collected(void *arg)
 {
     struct fixture *f = arg;
@@ -496,6 +532,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(layers_are_unpacked_during_the_download, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_with_a_wrong_digest_is_not_unpacked, setup, teardown),
         cmocka_unit_test_setup_teardown(a_layer_is_stored_and_downloaded_once, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_layer_that_was_not_synced_before_a_crash_is_pulled_again, setup, teardown),
         cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
         cmocka_unit_test_setup_teardown(the_store_may_close_during_a_removal, setup, teardown),
     };
