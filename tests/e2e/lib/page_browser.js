@@ -2,7 +2,8 @@
 //   node page_browser.js SERVER TOKEN      KUBECTL: the program; PICTURES: a folder for screenshots
 'use strict';
 const assert = require('node:assert');
-const { execFileSync } = require('node:child_process');
+const { execFileSync, spawnSync } = require('node:child_process');
+const { setTimeout: pause } = require('node:timers/promises');
 const { Browser } = require('../../support/browser.js');
 
 const [server, token] = process.argv.slice(2);
@@ -11,6 +12,15 @@ const step = text => console.log(`  ${text}`);
 
 const row = name => `return [...document.querySelectorAll('.rows-body .row')].find(r => r.querySelector('.c-name').textContent === '${name}')?.innerText`;
 const detail = text => `return document.getElementById('detail').innerText.includes(${JSON.stringify(text)})`;
+
+// `keelson start` returns before the API server listens.
+async function untilReady() {
+  const end = Date.now() + 60000;
+  while (spawnSync(process.env.KUBECTL, ['get', '--raw', '/readyz']).status !== 0) {
+    assert.ok(Date.now() < end, 'the API server is not ready');
+    await pause(50);
+  }
+}
 
 async function story(b) {
   const picture = name => process.env.PICTURES && b.picture(`${process.env.PICTURES}/${name}.png`);
@@ -92,6 +102,7 @@ async function story(b) {
   await b.until('it is told', 'return document.getElementById("live").textContent === "offline"');
   await b.until('the next request for its log fails, too', log('does not respond'));
   execFileSync(process.env.KEELSON, ['start', 'master-1', '--dir', process.env.CLUSTER_DIR], { stdio: 'ignore' });
+  await untilReady();
   kubectl('delete', 'pod', 'large', '--wait');
   await b.until('live again, and as it is now', `return document.getElementById("live").textContent === "live" && !(() => { ${row('large')} })()`);
   await b.until('its log goes on', log('Live.'));
