@@ -266,9 +266,11 @@ static void released_segments_are_removed_one_by_one(void **state)
     close_log(&f); /* with released segments left */
     assert_ok(open_log(&f, o, 90, 1));
     check_entry(&f, 91, 1);
+    append(&f, 101, 1, 1, 3000);
+    run(&f, 200);
     wal_release(f.wal, 90);
     run(&f, 1000 * left);
-    assert_in_range(wal_segment_count(f.wal), 1, all / 10 + 2);
+    assert_in_range(wal_segment_count(f.wal), 1, all / 10 + 3);
     check_entry(&f, 91, 1);
     close_log(&f);
     teardown(&f);
