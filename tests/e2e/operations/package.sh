@@ -34,6 +34,9 @@ trap 'leave; cleanup' EXIT
 on() { nsenter -t "$first" --all --root --wd "$@"; }
 kubectl() { KUBECONFIG=/proc/$first/root/var/lib/keelson/admin.kubeconfig nsenter -t "$first" --net "$kubectl_program" "$@"; }
 is_ready() { kubectl get nodes --no-headers | grep -E '^host-1 +Ready '; }
+has_two_apiservers() { # an ID that does not count
+    [ "$(on pgrep -x apiserver | grep -cvx "${1:-none}")" = 2 ]
+}
 cluster() { # what a new host's owner does first; yes: pods can run
     local out
     out=$(on keelson init --pods 2>&1) || fail "keelson init: $out"
@@ -99,6 +102,15 @@ for suite in "$@"; do
     expect "keelson chaos run" "^faults: 1 injected" "$out"
     expect "systemd has not restarted it" "raftstore +running +[0-9]+ +0" "$(on keelson status)"
     is_gone namespace keelson-chaos || fail "the load is left"
+
+    step "$suite: two API server processes run in the unit's sandbox, and are restarted together"
+    echo 'arguments: {apiserver: [--processes=2]}' >"$root/root/processes.yaml"
+    out=$(on keelson config apply /root/processes.yaml 2>&1) || fail "keelson config apply: $out"
+    until_true 30 "two processes" has_two_apiservers
+    further=$(on pgrep -nx apiserver)
+    on sh -c "kill -9 $further"
+    until_true 30 "two new processes" has_two_apiservers "$further"
+    until_true 30 "they serve" kubectl get configmap kept
 
     step "$suite: after a power cut"
     off
