@@ -10,7 +10,7 @@
 static struct slice first_key(const struct ordered_block *b) { return cached_key(b->objects[0]); }
 static struct slice last_key(const struct ordered_block *b) { return cached_key(b->objects[b->count - 1]); }
 
-/* Each step of a search misses the CPU's cache. Fetching both objects that the next step may need halves the wait. */
+/* Each step of a search misses the CPU's cache. Fetching both objects that the next step may need overlaps the misses. */
 static void prefetch_key(const struct cached *o) { __builtin_prefetch(o->key); }
 
 /* The last block that begins at or before the key; the first one when none does. */

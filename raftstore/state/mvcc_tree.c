@@ -84,7 +84,7 @@ uint64_t tree_live(const struct tree_node *n)
     return live;
 }
 
-/* Each step of a search misses the CPU's cache. Fetching both versions that the next step may need halves the wait. */
+/* Each step of a search misses the CPU's cache. Fetching both versions that the next step may need overlaps the misses. */
 static void prefetch_key(const struct version *v)
 {
     __builtin_prefetch(v);
