@@ -12,7 +12,6 @@
 #define ASK_MS 5000       /* one question to whoever answers */
 #define ASK_AGAIN_MS 500
 #define NAME_BYTES_MAX 96
-#define FILES_MAX 65536
 
 struct rejoin {
     struct env *env;
@@ -177,7 +176,7 @@ static void rename_next(struct rejoin *r)
 static void collect(void *arg, const char *name)
 {
     struct rejoin *r = arg;
-    if ((strncmp(name, "log-", 4) != 0 && strncmp(name, "snap", 4) != 0) || strlen(name) + 16 > NAME_BYTES_MAX || r->file_count == FILES_MAX)
+    if ((strncmp(name, "log-", 4) != 0 && strncmp(name, "snap", 4) != 0) || strlen(name) + 16 > NAME_BYTES_MAX)
         return;
     if (r->file_count == r->file_capacity) {
         r->file_capacity = MAX((size_t)16, r->file_capacity * 2);

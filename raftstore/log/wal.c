@@ -376,11 +376,12 @@ static void header_done(struct disk_job *job, int status, const struct err *why)
     w->current_used = WAL_BLOCK_BYTES;
     w->seal_wanted = false; /* a header proves the last batch of the segment before it */
     w->spare = (struct wal_spare){0};
-    if (w->reset_wanted)
+    const bool was_reset = w->reset_wanted; /* a reset that was queued after this header was made needs its own */
+    if (was_reset)
         segments_drop(w, w->segment_count - 1);
     w->reset_wanted = false;
     struct wal_append *a = LIST_FIRST(&w->queue, struct wal_append, link);
-    if (a != NULL && a->reset) {
+    if (was_reset && a != NULL && a->reset) {
         list_remove(&a->link);
         a->done(a);
     }
@@ -427,6 +428,7 @@ static size_t append_bytes(const struct wal *w, const struct wal_append *a, size
     return bytes;
 }
 
+/* Must count exactly as batch_fill does: an overestimate would stop an entry earlier than the batch. */
 static size_t batch_bytes(const struct wal *w)
 {
     size_t bytes = WAL_BATCH_HEADER_BYTES;
@@ -435,7 +437,7 @@ static size_t batch_bytes(const struct wal *w)
         uint64_t next;
         if (a->reset || bytes >= WAL_BATCH_TARGET_BYTES)
             break;
-        bytes = append_bytes(w, a, bytes + WAL_HARD_STATE_BYTES, &next);
+        bytes = append_bytes(w, a, bytes + (a->hard_state ? WAL_HARD_STATE_BYTES : 0), &next);
     }
     return (bytes + WAL_BLOCK_BYTES - 1) / WAL_BLOCK_BYTES * WAL_BLOCK_BYTES;
 }

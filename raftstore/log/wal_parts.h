@@ -8,7 +8,6 @@
 
 #define WAL_BATCH_TARGET_BYTES (1024 * 1024) /* a batch ends with the entry that reaches it */
 #define WAL_BATCH_BYTES_MAX (WAL_BATCH_TARGET_BYTES + WAL_ENTRY_BYTES_MAX + 2 * WAL_BLOCK_BYTES)
-#define WAL_SEGMENTS_MAX 65536
 
 #define WAL_NOT_WRITTEN UINT64_MAX
 #define WAL_SLOT_BLOCK 512

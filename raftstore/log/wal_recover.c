@@ -26,7 +26,7 @@ struct wal_recovery {
     struct wal *wal;
     struct found *found;
     size_t count, begun;
-    bool overflow, tail_cut;
+    bool tail_cut;
     char *piece;       /* PIECE_BYTES */
     char *bytes;       /* of the segment at work */
     uint64_t capacity; /* of `bytes` */
@@ -43,10 +43,6 @@ static void collect(void *arg, const char *name)
     uint64_t number;
     if (!wal_segment_number(name, &number))
         return;
-    if (r->count == WAL_SEGMENTS_MAX) {
-        r->overflow = true;
-        return;
-    }
     if ((r->count & (r->count - 1)) == 0)
         r->found = mem_realloc(r->found, MAX((size_t)1, r->count * 2) * sizeof *r->found);
     r->found[r->count++] = (struct found){.number = number};
@@ -332,8 +328,6 @@ static void recover(struct disk_aside *a)
     struct wal_recovery *r = container_of(a, struct wal_recovery, aside);
     struct wal *w = r->wal;
     int rv = disk_list(&w->env->disk, collect, r, &r->err);
-    if (rv == 0 && r->overflow)
-        rv = err_set(&r->err, ERR_CORRUPT, "more than %d segments", WAL_SEGMENTS_MAX);
     if (rv == 0 && r->count > 1)
         qsort(r->found, r->count, sizeof *r->found, by_number);
     for (size_t i = 0; rv == 0 && i < r->count; i++)

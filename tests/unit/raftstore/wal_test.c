@@ -540,6 +540,74 @@ static void snapshot_voids(void **state)
     teardown(&f);
 }
 
+/* The seal of a full segment begins the next one. That header does not stand for a reset that arrives meanwhile. */
+static void reset_during_a_rotation(void **state)
+{
+    struct fixture f;
+    (void)state;
+    for (uint64_t after_ms = 0; after_ms < 30; after_ms++) {
+        setup(&f);
+        f.node->disk.latency_min_us = f.node->disk.latency_max_us = 2 * MS;
+        assert_ok(open_log(&f, options(&f), 0, 0));
+        append(&f, 1, 1, 1, 6 * WAL_BLOCK_BYTES); /* with the header, all eight blocks */
+        run(&f, after_ms);
+        struct write *w = NEW(struct write);
+        *w = (struct write){.append.done = write_done, .fixture = &f};
+        list_push_back(&f.writes, &w->link);
+        wal_reset(f.wal, 50, 2, &w->append);
+        append(&f, 51, 2, 1, 10);
+        run(&f, 100);
+        assert_int_equal(f.done, 3);
+        crash(&f);
+        assert_ok(open_log(&f, options(&f), 50, 2));
+        check_entry(&f, 51, 2);
+        close_log(&f);
+        teardown(&f);
+    }
+}
+
+/* The first entry ends just before or after the target size of a batch, and the second does not fit the segment. */
+static void batch_fits_its_segment(void **state)
+{
+    struct fixture f;
+    (void)state;
+    for (size_t less = 72; less <= 112; less += 8) {
+        setup(&f);
+        assert_ok(open_log(&f, options(&f), 0, 0));
+        append(&f, 1, 1, 2, 1024 * 1024 - less);
+        run(&f, 100);
+        close_log(&f);
+        assert_ok(open_log(&f, options(&f), 0, 0));
+        check_entry(&f, 2, 1);
+        close_log(&f);
+        teardown(&f);
+    }
+}
+
+static void created(struct disk_job *job, int status, const struct err *why)
+{
+    (void)job, (void)why;
+    assert_ok(status);
+}
+
+/* Small segments under a large snapshot threshold: nothing limits their number when they are written. */
+static void any_number_of_segments(void **state)
+{
+    struct fixture f;
+    char name[WAL_NAME_MAX];
+    (void)state;
+    setup(&f);
+    for (uint64_t number = 1; number <= 66000; number++) {
+        wal_segment_name(number, name);
+        struct disk_job job = {.kind = DISK_CREATE, .name = name, .done = created};
+        disk_submit(&f.node->env.disk, &job);
+        run(&f, 2);
+    }
+    assert_ok(open_log(&f, options(&f), 0, 0));
+    crash(&f);
+    teardown(&f);
+}
+
 struct real {
     struct uv_env *uv;
     struct wal *wal;
@@ -605,6 +673,7 @@ int main(void)
         cmocka_unit_test(wrong_identity),
         cmocka_unit_test(unknown_format), cmocka_unit_test(full_disk),      cmocka_unit_test(snapshot_voids),
         cmocka_unit_test(real_disk),      cmocka_unit_test(released_segments_are_removed_one_by_one),
+        cmocka_unit_test(reset_during_a_rotation), cmocka_unit_test(batch_fits_its_segment), cmocka_unit_test(any_number_of_segments),
     };
     return RUN_TESTS(tests);
 }
