@@ -80,7 +80,7 @@ int raftstore_backup_open(struct env *env, const char *name, struct raftstore_ba
         return rv;
     struct raftstore_backup b = {.apply = apply_new(&(struct apply_options){0})};
     rv = snapfile_restore(r, apply_machine(b.apply), reterr);
-    if (rv == 0 && apply_index(b.apply) != snapfile_info(r)->index)
+    if (rv == 0 && apply_index(b.apply) > snapfile_info(r)->index) /* less: the last entries were not commands */
         rv = err_set(reterr, ERR_CORRUPT, "snapshot %s: its header and its state have different entry indexes", name);
     if (rv == 0) {
         describe_file(&b, snapfile_info(r));
@@ -100,14 +100,9 @@ void raftstore_backup_release(struct raftstore_backup *b)
 
 int raftstore_backup_check(struct env *env, const char *name, struct err *reterr)
 {
-    struct snapfile_reader *r;
-    struct slice piece;
-    int rv = snapfile_open(env, name, NULL, &r, reterr);
-    if (rv != 0)
-        return rv;
-    while ((rv = snapfile_next(r, &piece, reterr)) == 1)
-        ;
-    snapfile_close(r);
+    struct raftstore_backup b = {0};
+    int rv = raftstore_backup_open(env, name, &b, reterr);
+    raftstore_backup_release(&b);
     return rv;
 }
 

@@ -73,7 +73,7 @@ struct intake;
 /* The same of what came from another store (log/intake.h), out of which it is moved. Its cluster id is zero. ERR_CORRUPT. */
 int raftstore_backup_take(struct intake *t, struct raftstore_backup *ret, struct err *reterr);
 void raftstore_backup_release(struct raftstore_backup *b);
-/* Only the checksums, without building the state. */
+/* Opens and releases it: correct checksums do not prove that a file can be loaded. */
 int raftstore_backup_check(struct env *env, const char *name, struct err *reterr);
 
 /* Makes the empty folder of env's disk one that a member of a new cluster starts with: the state of the backup, the cluster

@@ -9,7 +9,7 @@
 #define SESSION_WINDOW_MAX 8192              /* sequences between the oldest unacknowledged one and the newest */
 #define SESSION_EXPIRY_MS (30u * 60 * 1000)  /* without a write, in cluster time */
 #define SESSION_RESULT_BYTES_MAX (64u * 1024) /* a longer result is remembered only as having happened */
-#define SESSION_BYTES_MAX (8u * 1024 * 1024) /* of all kept results; the longest unused sessions go first */
+#define SESSION_BYTES_MAX (8u * 1024 * 1024) /* of all kept results; the longest unused sessions go first, but never the one that writes */
 
 /* leases, in the replicated state */
 #define LEASES_MAX 1000000

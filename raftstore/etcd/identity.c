@@ -5,6 +5,10 @@
 
 #define USED_MS (SESSION_EXPIRY_MS / 2) /* a session that was idle for longer may be about to expire */
 
+/* The window for writes that return values. The session keeps their results, and a snapshot contains them. This makes
+ * 48 MiB at most: members of earlier releases load only 64 MiB of sessions, leases and users. */
+#define LARGE_WINDOW_MAX 768
+
 static struct etcd_call *of_write(struct etcd_write *w) { return container_of(w, struct etcd_call, write); }
 static struct etcd_identity *of_caller(struct caller *c) { return container_of(c, struct etcd_identity, caller); }
 
@@ -28,16 +32,38 @@ static void send(struct etcd_identity *i, struct etcd_write *w, struct slice bod
     serve_write(&c->caller, 0, &command);
 }
 
-static bool may_send(const struct etcd_identity *i)
+static bool returns_values(const struct kv_op *ops, size_t n)
 {
-    return i->state == IDENTITY_OPEN && i->next - oldest(i) < SESSION_WINDOW_MAX;
+    for (size_t i = 0; i < n; i++)
+        if (ops[i].kind == KV_OP_PUT ? ops[i].put.prev_kv : ops[i].kind != KV_OP_DELETE || ops[i].delete.prev_kv)
+            return true;
+    return false;
+}
+
+static bool result_may_be_large(enum store_command_kind kind, struct slice body)
+{
+    struct unpack u = unpack_of(body);
+    struct arena arena = {0};
+    struct kv_txn txn;
+    const bool large = kind == COMMAND_TXN && txn_decode(&u, &arena, &txn, NULL) == 0 &&
+                       (returns_values(txn.success, txn.success_count) || returns_values(txn.failure, txn.failure_count));
+    arena_clear(&arena);
+    return large;
+}
+
+static bool may_send(const struct etcd_identity *i, enum store_command_kind kind, struct slice body)
+{
+    const uint64_t window = i->next - oldest(i);
+    return i->state == IDENTITY_OPEN && window < SESSION_WINDOW_MAX &&
+           (window < LARGE_WINDOW_MAX || !result_may_be_large(kind, body));
 }
 
 static void send_waiting(struct etcd_identity *i)
 {
-    while (!list_empty(&i->waiting) && may_send(i)) {
-        struct etcd_write *w = LIST_FIRST(&i->waiting, struct etcd_write, link);
+    struct etcd_write *w;
+    while ((w = LIST_FIRST(&i->waiting, struct etcd_write, link)) != NULL && may_send(i, w->kind, buf_slice(&w->body))) {
         struct buf body = w->body;
+        i->waiting_bytes -= body.size;
         w->body = (struct buf){0};
         list_remove(&w->link);
         send(i, w, buf_slice(&body));
@@ -105,10 +131,15 @@ void etcd_write(struct etcd_call *c, enum store_command_kind kind)
     c->write.kind = kind;
     if (i->state == IDENTITY_OPEN && list_empty(&i->in_flight) && now_ms(f) - i->used_ms > USED_MS)
         i->state = IDENTITY_NONE;
-    if (may_send(i) && list_empty(&i->waiting)) {
+    if (list_empty(&i->waiting) && may_send(i, kind, buf_slice(&f->body))) {
         send(i, &c->write, buf_slice(&f->body));
         return;
     }
+    if (i->waiting_bytes + f->body.size > WRITES_BYTES_MAX) {
+        caller_refuse(&c->caller, 0, STORE_TOO_MANY_REQUESTS, "too many writes are waiting on this member");
+        return;
+    }
+    i->waiting_bytes += f->body.size;
     buf_append_slice(&c->write.body, buf_slice(&f->body));
     list_push_back(&i->waiting, &c->write.link);
     open_session(i);
@@ -117,6 +148,7 @@ void etcd_write(struct etcd_call *c, enum store_command_kind kind)
 void identity_settle(struct etcd_identity *i, struct etcd_write *w)
 {
     list_remove(&w->link);
+    i->waiting_bytes -= w->body.size;
     buf_release(&w->body);
     send_waiting(i);
 }

@@ -23,6 +23,7 @@ struct etcd_identity {
     uint64_t next, generation, used_ms;
     struct list in_flight; /* struct etcd_write, by sequence */
     struct list waiting;   /* for the session, or for room in its window */
+    size_t waiting_bytes;
 };
 
 struct etcd_write {

@@ -145,7 +145,7 @@ static int take_lease(struct reading *r, struct slice key, struct slice value, s
 
 static int change_auth(struct reading *r, const struct auth_change *c, struct err *reterr)
 {
-    return auth_apply(&r->into->auth, c, reterr);
+    return auth_import(&r->into->auth, c, reterr);
 }
 
 static int take_permission(struct reading *r, struct slice role, struct slice permission, struct err *reterr)

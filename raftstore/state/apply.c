@@ -16,7 +16,6 @@
 #define SNAPSHOT_PIECE_BYTES (768u * 1024)
 #define COMPACT_VERSIONS_PER_ENTRY 512
 #define HEAD_PREFIX_BYTES 9                     /* format, size of the head */
-#define HEAD_BYTES_MAX (64u * 1024 * 1024)      /* LEASES_MAX and SESSION_BYTES_MAX allow about half of it */
 
 enum scrubbing { SCRUB_KEYS, SCRUB_SESSIONS, SCRUB_LEASES, SCRUB_USERS, SCRUB_ROLES, SCRUB_KINDS };
 
@@ -44,6 +43,10 @@ struct apply *apply_new(const struct apply_options *o)
     a->options = *o;
     a->mvcc = mvcc_new();
     sessions_init(&a->sessions);
+    if (o->session_limits != NULL)
+        a->sessions.limits = *o->session_limits;
+    if (o->piece_bytes == 0)
+        a->options.piece_bytes = SNAPSHOT_PIECE_BYTES;
     leases_init(&a->leases);
     auth_init(&a->auth);
     mvcc_set_leases(a->mvcc, lease_known, a);
@@ -161,6 +164,8 @@ int apply_check(const struct store_command *asked, struct arena *arena, struct e
     const struct store_command *c = &inner;
     if (!command_asked(asked, &user, &inner))
         return refuse_kind(asked, reterr);
+    if (asked->sequence == UINT64_MAX) /* a session records the next one, and a snapshot would omit this result */
+        return err_set(reterr, ERR_INVALID, "the write's sequence number is too large: open a new session");
     struct unpack u = unpack_of(c->body);
     switch (c->kind) {
     case COMMAND_TXN: {
@@ -471,6 +476,7 @@ struct apply_pin {
     struct mvcc_pin *mvcc;
     struct buf head;  /* sessions and leases; may be more than a piece */
     size_t head_read; /* bytes of it */
+    size_t piece_bytes;
 };
 
 static void *apply_pin(void *machine)
@@ -478,6 +484,7 @@ static void *apply_pin(void *machine)
     struct apply *a = machine;
     struct apply_pin *p = NEW(struct apply_pin);
     p->store = a->mvcc;
+    p->piece_bytes = a->options.piece_bytes;
     p->mvcc = mvcc_pin(a->mvcc);
     struct buf *head = &p->head, size = {0};
     buf_append_char(head, a->auth.known ? FORMAT_STATE_AUTH : FORMAT_STATE);
@@ -502,14 +509,14 @@ static int apply_read(void *pin, struct buf *out, bool *ret_last, struct err *re
 {
     struct apply_pin *p = pin;
     (void)reterr; /* memory cannot fail to be read */
-    size_t left = p->head.size - p->head_read, n = MIN(left, (size_t)SNAPSHOT_PIECE_BYTES);
+    size_t left = p->head.size - p->head_read, n = MIN(left, p->piece_bytes);
     if (left > 0) {
         buf_append(out, p->head.data + p->head_read, n);
         p->head_read += n;
         *ret_last = false;
         return 0;
     }
-    mvcc_pin_read(p->mvcc, SNAPSHOT_PIECE_BYTES, out, ret_last);
+    mvcc_pin_read(p->mvcc, p->piece_bytes, out, ret_last);
     return 0;
 }
 
@@ -537,8 +544,10 @@ static struct apply_restore *restore_new(struct mvcc *m)
 
 static void *apply_restore_begin(void *machine)
 {
-    (void)machine; /* untouched until the end */
-    return restore_new(mvcc_new());
+    const struct apply *a = machine; /* untouched until the end */
+    struct apply_restore *r = restore_new(mvcc_new());
+    r->sessions.limits = a->sessions.limits;
+    return r;
 }
 
 /* For whoever frees it where that holds up nobody: a large state takes a second. */
@@ -559,7 +568,9 @@ static void apply_unpin(void *machine, void *pin)
     mem_free(p);
 }
 
-/* Sessions, leases and users: one piece as a rule, more when there are very many. */
+/* Sessions, leases and users: one piece as a rule, more when there are very many. Like the keys, they have no total limit
+ * here: a committed state must load, and one session can hold a whole window of results. Memory grows with the bytes that
+ * arrive, not with the size that the head declares. */
 static int restore_head(struct apply_restore *r, struct slice piece, struct err *reterr)
 {
     if (r->head.size == 0 && (piece.size < HEAD_PREFIX_BYTES || (piece.data[0] != FORMAT_STATE && piece.data[0] != FORMAT_STATE_AUTH)))
@@ -567,7 +578,11 @@ static int restore_head(struct apply_restore *r, struct slice piece, struct err 
                        piece.size == 0 ? 0u : (unsigned)(uint8_t)piece.data[0], FORMAT_STATE_AUTH);
     buf_append_slice(&r->head, piece);
     uint64_t size = be64_at(r->head.data + 1);
-    if (size > HEAD_BYTES_MAX || r->head.size > size)
+#ifdef PLANT_UNLOADABLE_SNAPSHOT
+    if (size > 8 * r->sessions.limits.total_bytes)
+        return err_set(reterr, ERR_CORRUPT, "snapshot of the store: sessions and leases are too large");
+#endif
+    if (r->head.size > size)
         return err_set(reterr, ERR_CORRUPT, "snapshot of the store: invalid size of sessions and leases (%llu bytes)", (unsigned long long)size);
     if (r->head.size < size)
         return 0;

@@ -14,6 +14,7 @@
 
 struct apply;
 struct leases;
+struct session_limits;
 
 /* Called during apply, in this order for each command: its events, then its result. */
 struct apply_options {
@@ -24,6 +25,9 @@ struct apply_options {
     void (*on_entry)(void *arg, uint64_t index); /* after an entry's last command */
     void (*on_restored)(void *arg);              /* a snapshot replaced the state */
     void *arg;
+    /* For the simulation, whose short histories reach only small limits. NULL and 0: the real ones. */
+    const struct session_limits *session_limits;
+    size_t piece_bytes; /* of a snapshot */
 };
 
 struct apply *apply_new(const struct apply_options *o);

@@ -450,16 +450,28 @@ int auth_check(const struct auth_change *c, struct err *reterr)
     return 0;
 }
 
-int auth_apply(struct auth *a, const struct auth_change *c, struct err *reterr)
+static int apply_within(struct auth *a, const struct auth_change *c, unsigned bytes_max, struct err *reterr)
 {
     int status = auth_check(c, reterr);
     a->known = true;
     if (status != 0)
         return status;
-    if (verbs[c->verb].grows && a->bytes > AUTH_BYTES_MAX)
+    if (verbs[c->verb].grows && a->bytes > bytes_max)
         return store_err(reterr, STORE_TOO_MANY_REQUESTS, "users and roles take %u MiB already, and no more is allowed",
-                         AUTH_BYTES_MAX >> 20);
+                         bytes_max >> 20);
     return verbs[c->verb].run(a, c, reterr);
+}
+
+int auth_apply(struct auth *a, const struct auth_change *c, struct err *reterr)
+{
+    return apply_within(a, c, AUTH_BYTES_MAX, reterr);
+}
+
+/* A store exceeds AUTH_BYTES_MAX by its last change, and by passwords that are set later. A password makes the
+ * smallest user about six times as large. */
+int auth_import(struct auth *a, const struct auth_change *c, struct err *reterr)
+{
+    return apply_within(a, c, 8 * AUTH_BYTES_MAX, reterr);
 }
 
 /* --- lists --- */

@@ -75,6 +75,8 @@ void auth_release(struct auth *a);
 int auth_check(const struct auth_change *c, struct err *reterr);
 /* Errors have etcd's texts. The caller authorizes the change first, with auth_allow_root. */
 int auth_apply(struct auth *a, const struct auth_change *c, struct err *reterr);
+/* The same while an etcd snapshot is read. Its limit admits all that a store can have written to one. */
+int auth_import(struct auth *a, const struct auth_change *c, struct err *reterr);
 
 bool auth_key_due(const struct auth *a, uint64_t now_ms);                /* in cluster time */
 void auth_key_change(struct auth *a, struct slice key, uint64_t now_ms); /* only if it is due */

@@ -46,7 +46,7 @@ static uint64_t result_hash(uint64_t sequence, struct slice bytes) { return mvcc
 
 void sessions_init(struct sessions *s)
 {
-    *s = (struct sessions){0};
+    *s = (struct sessions){.limits = {SESSIONS_MAX, SESSION_RESULT_BYTES_MAX, SESSION_BYTES_MAX}};
     list_init(&s->by_use);
 }
 
@@ -109,7 +109,7 @@ static struct session *session_add(struct sessions *s, const uint8_t id[STORE_ID
 /* Keeps the bounds, at the cost of the longest unused sessions; never of `keep`. */
 static void sessions_bound(struct sessions *s, const struct session *keep)
 {
-    while (s->by_id.size > SESSIONS_MAX || s->result_bytes > SESSION_BYTES_MAX) {
+    while (s->by_id.size > s->limits.count || s->result_bytes > s->limits.total_bytes) {
         struct session *first = LIST_FIRST(&s->by_use, struct session, by_use);
         if (first == keep)
             return;
@@ -199,7 +199,7 @@ void session_store(struct sessions *s, struct session *session, uint64_t sequenc
                    bool changed)
 {
     struct buf stub = {0};
-    if (result.size > SESSION_RESULT_BYTES_MAX) {
+    if (result.size > s->limits.result_bytes) {
         if (changed)
             result_error(&stub, revision, ERR_OUTCOME_UNKNOWN, "the write has happened, but its answer was too long to keep");
         else
@@ -285,7 +285,7 @@ static void session_decode(struct sessions *s, struct unpack *u)
     for (; kept > 0 && !u->bad; kept--) {
         uint64_t n = unpack_uint(u);
         struct slice bytes = unpack_bytes(u);
-        u->bad |= n < next || n >= end || bytes.size > SESSION_RESULT_BYTES_MAX;
+        u->bad |= n < next || n >= end || bytes.size > s->limits.result_bytes;
         if (!u->bad)
             result_put(s, session, n, bytes);
         next = n + 1;
@@ -299,7 +299,7 @@ static void session_decode(struct sessions *s, struct unpack *u)
 bool sessions_decode(struct sessions *s, struct unpack *u)
 {
     s->opened = unpack_uint(u);
-    uint64_t n = unpack_below(u, SESSIONS_MAX + 1);
+    uint64_t n = unpack_below(u, s->limits.count + 1);
     for (; n > 0 && !u->bad; n--)
         session_decode(s, u);
     return !u->bad;

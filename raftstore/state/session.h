@@ -11,7 +11,13 @@
 #include "raftstore/api/store_wire.h"
 #include "raftstore/state/state_sum.h"
 
+/* They decide the replicated state, so all members need the same. */
+struct session_limits {
+    size_t count, result_bytes, total_bytes; /* SESSIONS_MAX, SESSION_RESULT_BYTES_MAX, SESSION_BYTES_MAX */
+};
+
 struct sessions {
+    struct session_limits limits;
     struct map by_id;
     struct list by_use;    /* longest unused first */
     uint64_t opened;       /* ever: part of new ids */

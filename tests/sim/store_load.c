@@ -17,6 +17,8 @@
 #include <stdio.h>
 
 #define LOAD_OPS 3
+#define BURST_OPS 48   /* more of a client, which run only in a burst */
+#define BURST_RANGES 8 /* of one transaction, at most */
 #define LOAD_WATCHES 2
 #define LOAD_KEYS 6
 #define FINAL_MS 20000  /* behind a member that is still sent a snapshot in small pieces nothing is answered for 3 s, and then elsewhere */
@@ -24,7 +26,7 @@
 #define ENDPOINTS_MAX STORE_ENDPOINTS_MAX
 
 enum op_kind { OP_PUT, OP_PUTS, OP_COMPARE, OP_DELETE, OP_READ, OP_READ_SERIALIZABLE, OP_READ_PAST, OP_COMPACT, OP_GRANT, OP_LEASE_PUT,
-               OP_KEEPALIVE, OP_REVOKE, OP_FINAL };
+               OP_KEEPALIVE, OP_REVOKE, OP_FINAL, OP_BURST };
 
 struct load;
 struct op {
@@ -53,7 +55,7 @@ struct load {
     struct store_sim *store;
     struct sim_node *host;
     struct store_client *client; /* NULL: between two */
-    struct op ops[LOAD_OPS];
+    struct op ops[LOAD_OPS + BURST_OPS];
     struct watching watches[LOAD_WATCHES];
     int64_t lease, lease_ttl_s; /* 0: none */
 };
@@ -139,6 +141,13 @@ static void check_read(struct op *o)
     check_range(s, &o->span, at, &o->call.range);
 }
 
+static void check_burst(struct op *o)
+{
+    check_written(o);
+    for (size_t i = 1; i < o->call.txn.result_count; i++)
+        check_range(sim_of(o->load), &o->span, o->call.header.revision, &o->call.txn.results[i].range);
+}
+
 /* Those whose time the answer says has begun anew. */
 static void check_lease(struct op *o)
 {
@@ -169,6 +178,7 @@ static void op_succeeded(struct op *o)
     case OP_PUT:
     case OP_PUTS:
     case OP_LEASE_PUT: check_written(o); break;
+    case OP_BURST: check_burst(o); break;
     case OP_COMPARE: check_compared(o); break;
     case OP_DELETE: check_deleted(o); break;
     case OP_READ:
@@ -210,7 +220,7 @@ static void op_done(struct store_call *call, int status, const struct err *why)
     else if (status != ERR_TIMEOUT && status != ERR_OUTCOME_UNKNOWN && status != ERR_UNAVAILABLE && status != ERR_CANCELED &&
              status != ERR_BUSY)
         op_refused(o, status);
-    if (!o->load->store->stopping)
+    if (!o->load->store->stopping && o->kind != OP_BURST)
         op_later(o, 1 + sim_below(s, o->load->store->pause_us));
 }
 
@@ -238,6 +248,17 @@ static void start_puts(struct op *o)
     struct kv_op ops[] = {{.kind = KV_OP_PUT, .put = put}, {.kind = KV_OP_PUT, .put = put}};
     ops[1].put.key = slice_str(other);
     start_txn(o, NULL, ops, o->kind == OP_PUTS ? 2 : 1);
+}
+
+/* A put with a large result, which its session has to keep. */
+static void start_burst(struct op *o)
+{
+    pick_value(o);
+    o->span = (struct kv_span){SLICE("k"), SLICE("m")};
+    struct kv_op ops[1 + BURST_RANGES] = {{.kind = KV_OP_PUT, .put = {.key = slice_str(o->key), .value = slice_str(o->value)}}};
+    for (size_t i = 1; i < ARRAY_LEN(ops); i++)
+        ops[i] = (struct kv_op){.kind = KV_OP_RANGE, .range = {.span = o->span}};
+    start_txn(o, NULL, ops, 2 + sim_below(sim_of(o->load), BURST_RANGES));
 }
 
 static void start_compare(struct op *o)
@@ -327,6 +348,7 @@ static void op_start(struct op *o, enum op_kind kind)
     switch (kind) {
     case OP_PUT:
     case OP_PUTS: start_puts(o); break;
+    case OP_BURST: start_burst(o); break;
     case OP_COMPARE: start_compare(o); break;
     case OP_DELETE: {
         struct kv_op delete = {.kind = KV_OP_DELETE, .delete = {.span = {.key = slice_str(o->key)}}};
@@ -363,6 +385,15 @@ static enum op_kind pick_kind(struct load *l)
     return sim_chance(s, 400) ? OP_LEASE_PUT : OP_KEEPALIVE;
 }
 
+static void burst(struct load *l)
+{
+    for (size_t i = LOAD_OPS + sim_below(sim_of(l), BURST_OPS / 2); i < ARRAY_LEN(l->ops); i++) {
+        l->ops[i].load = l;
+        if (!l->ops[i].busy)
+            op_start(&l->ops[i], OP_BURST);
+    }
+}
+
 static void op_next(struct timer *t)
 {
     struct op *o = container_of(t, struct op, next);
@@ -373,6 +404,8 @@ static void op_next(struct timer *t)
         op_later(o, 10 * MS);
     else
         op_start(o, pick_kind(l));
+    if (l->client != NULL && store_limits_scaled(sim_of(l)) && sim_chance(sim_of(l), 8))
+        burst(l);
     if (sim_chance(sim_of(l), 20))
         l->lease = 0; /* it is left to expire */
 }
@@ -508,7 +541,7 @@ void store_load_start(struct sim *s, size_t clients, uint64_t pause_us)
 static bool all_idle(const struct store_sim *st)
 {
     for (size_t i = 0; i < st->count; i++)
-        for (size_t k = 0; k < LOAD_OPS; k++)
+        for (size_t k = 0; k < LOAD_OPS + BURST_OPS; k++)
             if (st->loads[i].ops[k].busy)
                 return false;
     return true;

@@ -28,6 +28,7 @@ static void on_result(void *arg, const struct store_command *c, struct slice res
 static void on_entry(void *arg, uint64_t index)
 {
     struct sim_node *node = arg;
+    store_check_snapshot(node);
     truth_compacted(node, mvcc_compact_revision(apply_mvcc(node->apply)), mvcc_revision(apply_mvcc(node->apply)));
     check_applied(node, index, wal_term_of(node->driver->wal, index), 0, apply_hash(node->apply));
     if (node->server == NULL)
@@ -60,7 +61,7 @@ static void on_passed(void *arg, uint64_t from, struct slice bytes)
 
 static struct machine store_machine(struct sim_node *n)
 {
-    n->apply = apply_new(&(struct apply_options){
+    n->apply = store_apply_new(n->sim, (struct apply_options){
         .on_events = on_events, .on_result = on_result, .on_entry = on_entry, .on_restored = on_restored, .arg = n});
     struct machine m = apply_machine(n->apply);
     return n->options.witness ? witness_machine(&n->witness, m.ops) : m;

@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "raftstore/api/kv.h"
+#include "raftstore/state/apply.h"
 #include "tests/sim/sim.h"
 
 #define LEASE_TTL_MAX_SIM_S 3
@@ -44,6 +45,7 @@ struct store_truth {
     struct map keys;                  /* key → struct truth_key */
     struct map values;                /* value → revision in which it was written, as a pointer */
     struct map leases;                /* 8 bytes of the id → struct truth_lease */
+    struct map snapshots;             /* 8 bytes of the ID of each file that was loaded */
     struct truth_revision *revisions; /* by revision */
     size_t capacity;
     int64_t newest;                   /* 1: the empty store */
@@ -68,6 +70,11 @@ void check_range(struct sim *s, const struct kv_span *span, int64_t revision, co
 /* Events a watch is given, or with none a progress: all of the truth in (from, revision] within the span, no more, no less. */
 void check_watch(struct sim *s, const struct kv_span *span, int64_t from, int64_t revision, const struct kv_event *events, size_t n);
 bool check_span_holds(const struct kv_span *span, struct slice key);
+
+/* store_snapshot.c */
+bool store_limits_scaled(const struct sim *s);                              /* this history runs with small limits */
+struct apply *store_apply_new(const struct sim *s, struct apply_options o); /* with this history's limits */
+void store_check_snapshot(struct sim_node *n);                              /* its newest snapshot file can be loaded */
 
 struct store_sim;
 struct store_truth *store_sim_truth(struct sim *s); /* NULL before the load began */

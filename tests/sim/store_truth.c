@@ -28,6 +28,7 @@ void truth_release(struct store_truth *t)
     map_release(&t->keys);
     map_release(&t->values);
     map_release(&t->leases);
+    map_release(&t->snapshots);
 }
 
 struct truth_key *truth_key(struct store_truth *t, struct slice key) { return map_get(&t->keys, key); }
