@@ -24,6 +24,8 @@ static int identify(struct disk *disk, const struct begin_options *o, struct ide
     if (known == 1 && o->member_id != 0 && ret->named_id != o->member_id && ret->member_id != o->member_id)
         return err_set(reterr, ERR_IDENTITY, "the data directory belongs to member %016llx, not to %016llx",
                        (unsigned long long)ret->named_id, (unsigned long long)o->member_id);
+    if (known == 1 && o->member_id != 0) /* keelson recover changes the flag to the generated ID, and it must outlast that ID */
+        ret->named_id = o->member_id;
     if (known == 0) {
         *ret = (struct identity){.member_id = o->member_id, .named_id = o->member_id};
         memcpy(ret->cluster_id, o->cluster_id, sizeof o->cluster_id);
@@ -50,6 +52,8 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
     struct identity identity;
     bool known, has_state, founding = o->members->count > 0 && o->join_count == 0;
     int status = identify(disk, o, &identity, &known, &has_state, reterr);
+    if (status == 0 && has_state && identity.member_id == 0)
+        status = err_set(reterr, ERR_IDENTITY, "the data directory has no identity file: specify the ID of its member with --member-id");
     if (status == 0)
         status = check_kind(o, &identity, known, has_state, reterr);
     if (status != 0)

@@ -6,6 +6,7 @@
 #include "common/mem.h"
 #include "raftstore/backup.h"
 #include "raftstore/log/identity.h"
+#include "raftstore/log/set_aside.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/log/wal.h"
 #include "raftstore/log/wal_segment.h"
@@ -17,12 +18,14 @@
 struct listing {
     uint64_t index, term; /* of the newest snapshot; 0: none */
     uint64_t segment;     /* the first one; UINT64_MAX: none */
+    size_t files;         /* snapshots and segments */
 };
 
 static void see_file(void *arg, const char *name)
 {
     struct listing *l = arg;
     uint64_t index, term, number;
+    l->files += snapfile_parse_name(name, &index, &term) || wal_segment_number(name, &number);
     if (snapfile_parse_name(name, &index, &term) && index > l->index) {
         l->index = index;
         l->term = term;
@@ -32,19 +35,21 @@ static void see_file(void *arg, const char *name)
 }
 
 /* The owner stands in the header of each segment. */
-static int read_owner(struct env *env, uint64_t segment, struct raftstore_folder *f, struct err *reterr)
+static int read_owner(struct env *env, const struct listing *l, struct raftstore_folder *f, struct err *reterr)
 {
     char name[WAL_NAME_MAX], block[WAL_BLOCK_BYTES] = {0};
     struct wal_header h;
     struct err why;
     size_t got;
-    wal_segment_name(segment, name);
+    wal_segment_name(l->segment, name);
     int rv = disk_read(&env->disk, name, 0, block, sizeof block, &got, reterr);
     if (rv != 0)
         return rv;
     rv = wal_header_decode(block, &h, &why);
-    if (rv <= 0)
-        return err_set(reterr, rv < 0 ? rv : ERR_CORRUPT, "%s: %s", name, rv < 0 ? why.message : "it was never initialized");
+    if (rv < 0)
+        return err_set(reterr, rv, "%s: %s", name, why.message);
+    if (rv == 0) /* the first segment is blank until the member stores something */
+        return err_set(reterr, l->files == 1 ? ERR_NOT_FOUND : ERR_CORRUPT, "%s: it was never initialized", name);
     memcpy(f->cluster_id, h.cluster_id, STORE_ID_BYTES);
     f->member_id = h.member_id;
     return 0;
@@ -94,44 +99,34 @@ static int take_log(struct wal *w, struct raftstore_folder *f, struct err *reter
     return rv;
 }
 
-static void log_failed(void *arg, const struct err *why)
+static int read_log(struct env *env, struct raftstore_folder *f, struct err *reterr)
 {
-    (void)arg; /* nothing is appended to it */
-    (void)why;
-}
-
-static int read_log(struct env *env, struct raftstore_folder *f, struct wal **ret, struct err *reterr)
-{
-    struct wal_options o = {.member_id = f->member_id, .failed = log_failed};
-    struct wal_state state;
+    struct wal_options o = {.member_id = f->member_id};
+    struct wal *log;
     memcpy(o.cluster_id, f->cluster_id, STORE_ID_BYTES);
-    int rv = wal_open(env, &o, f->state.index, f->state.term, ret, &state, reterr);
+    int rv = wal_open_read_only(env, &o, f->state.index, f->state.term, &log, reterr);
     if (rv != 0)
         return rv;
-    wal_state_release(&state);
-    return take_log(*ret, f, reterr);
+    rv = take_log(log, f, reterr);
+    wal_free(log);
+    return rv;
 }
 
-static int read_all(struct env *env, struct raftstore_folder *f, struct wal **ret_log, struct err *reterr)
+static int read_all(struct env *env, struct raftstore_folder *f, struct err *reterr)
 {
-    struct identity identity = {0};
     struct listing l = {.segment = UINT64_MAX};
-    int rv = identity_load(&env->disk, &identity, reterr);
-    if (rv >= 0)
-        rv = disk_list(&env->disk, see_file, &l, reterr);
+    int rv = disk_list(&env->disk, see_file, &l, reterr);
     if (rv != 0)
         return rv;
-    if (identity.setting_aside)
-        return err_set(reterr, ERR_CORRUPT, "this member's log was damaged, and it had started to rejoin: use another member's data directory");
-    if (identity.witness && l.index > 0)
+    if (f->identity.witness && l.index > 0)
         return err_set(reterr, ERR_IDENTITY, "it belongs to a witness and holds only the end of the log: use another member's data directory");
     if (l.segment == UINT64_MAX)
-        return err_set(reterr, ERR_NOT_FOUND, "it holds no log: it is not the data directory of a member that has run");
-    identity_members_load(&env->disk, &f->members);
-    rv = read_owner(env, l.segment, f, reterr);
+        return err_set(reterr, l.index > 0 && f->identity.damaged > 0 ? ERR_CORRUPT : ERR_NOT_FOUND,
+                       "it holds no log: it is not the data directory of a member that has run");
+    rv = read_owner(env, &l, f, reterr);
     if (rv == 0 && l.index > 0)
         rv = restore_snapshot(env, &l, f, reterr);
-    return rv != 0 ? rv : read_log(env, f, ret_log, reterr);
+    return rv != 0 ? rv : read_log(env, f, reterr);
 }
 
 /* Nobody waits for what entries do. */
@@ -144,29 +139,63 @@ static void no_result(void *arg, const struct store_command *c, struct slice res
 static void no_entry(void *arg, uint64_t index) { (void)arg, (void)index; }
 static void not_restored(void *arg) { (void)arg; }
 
-int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, void (*closed)(void *arg), void *arg, struct err *reterr)
+/* Reads the current files, or those of f->set_aside. ERR_NOT_FOUND: they hold nothing. */
+static int read_files(struct env *env, struct raftstore_folder *f, struct err *reterr)
 {
     static const struct apply_options nobody = {.on_events = no_events, .on_result = no_result, .on_entry = no_entry, .on_restored = not_restored};
-    struct raftstore_folder f = {.state = {.apply = apply_new(&nobody)}};
-    struct wal *log = NULL;
-    int rv = read_all(env, &f, &log, reterr);
-    if (rv == 0 && configuration_member(&f.members, f.member_id) == NULL)
-        rv = err_set(reterr, ERR_IDENTITY, "its member %016llx was removed from the cluster, or had not joined yet",
-                     (unsigned long long)f.member_id);
-    f.last_index = f.state.index;
-    f.state.index = apply_index(f.state.apply);
-    if (rv == 0 && f.state.index == 0)
+    struct env files = *env;
+    struct set_aside view;
+    if (f->set_aside > 0)
+        files.disk = set_aside_view(&view, &env->disk, f->set_aside, f->identity.setting_aside && f->set_aside == f->identity.damaged);
+    identity_members_load(&env->disk, &f->members);
+    f->state.apply = apply_new(&nobody);
+    int rv = read_all(&files, f, reterr);
+    f->last_index = f->state.index;
+    f->state.index = apply_index(f->state.apply);
+    if (rv == 0 && f->state.index == 0)
         rv = err_set(reterr, ERR_NOT_FOUND, "nothing was ever written to it: create a new cluster instead");
-    if (rv == 0) {
-        memcpy(f.state.cluster_id, f.cluster_id, STORE_ID_BYTES);
-        backup_describe(&f.state);
-        *ret = f;
-    } else {
-        raftstore_backup_release(&f.state);
+    return rv == 0 || f->set_aside == 0 ? rv : err_wrap(reterr, rv, "the files " DAMAGED_PREFIX "%u-*, which were set aside", f->set_aside);
+}
+
+static bool is_newer(const struct raftstore_folder *a, const struct raftstore_folder *b)
+{
+    return a->state.term != b->state.term ? a->state.term > b->state.term : a->last_index > b->last_index;
+}
+
+/* A member that has not caught up since it rejoined has more in the files that it set aside. Files that are older than
+ * damaged ones are never used in their place, because that would drop writes in silence. */
+static int read_newest(struct env *env, const struct identity *identity, struct raftstore_folder *newest, struct err *reterr)
+{
+    int rv = err_set(reterr, ERR_NOT_FOUND, "it holds no log");
+    for (unsigned n = identity->damaged + (identity->setting_aside ? 0u : 1u); n > 0 && (rv == 0 || rv == ERR_NOT_FOUND); n--) {
+        struct raftstore_folder f = {.identity = *identity, .set_aside = n > identity->damaged ? 0 : n};
+        rv = read_files(env, &f, reterr);
+        if (rv == 0 && is_newer(&f, newest)) {
+            raftstore_backup_release(&newest->state);
+            *newest = f;
+        } else {
+            raftstore_backup_release(&f.state);
+        }
     }
-    if (log != NULL)
-        wal_close(log, closed, arg);
-    else
-        closed(arg);
-    return rv;
+    return newest->state.apply != NULL ? 0 : rv;
+}
+
+int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, struct err *reterr)
+{
+    struct identity identity = {0};
+    struct raftstore_folder f = {0};
+    int rv = identity_load(&env->disk, &identity, reterr);
+    if (rv >= 0)
+        rv = read_newest(env, &identity, &f, reterr);
+    if (rv != 0)
+        return rv;
+    if (configuration_member(&f.members, f.member_id) == NULL) {
+        raftstore_backup_release(&f.state);
+        return err_set(reterr, ERR_IDENTITY, "its member %016llx was removed from the cluster, or had not joined yet",
+                       (unsigned long long)f.member_id);
+    }
+    memcpy(f.state.cluster_id, f.cluster_id, STORE_ID_BYTES);
+    backup_describe(&f.state);
+    *ret = f;
+    return 0;
 }

@@ -87,15 +87,16 @@ int raftstore_backup_restore(struct raftstore_backup *b, struct env *env, const 
  * majority had it or not. Nothing that was acknowledged and that this member has is left out. */
 struct raftstore_folder {
     uint8_t cluster_id[STORE_ID_BYTES];
-    uint64_t member_id;           /* whose it is */
+    uint64_t member_id;           /* who wrote the log */
+    struct identity identity;     /* its identity file; all zero without one */
+    unsigned set_aside;           /* the state is from the files damaged-<n>-*, which hold the most; 0: from the current ones */
     uint64_t last_index;          /* of its log; the member with the greatest (state.term, last_index) has most */
     struct configuration members; /* the newest one in it */
     struct raftstore_backup state; /* as of the last entry */
 };
 /* Reads env's disk. ERR_CORRUPT, ERR_FORMAT, ERR_IO; ERR_NOT_FOUND: nothing is there; ERR_IDENTITY: it is no member's any more.
- * `closed` follows in any case, perhaps within the call, and then the disk may go. ret->state is to be released, unless there was
- * an error. */
-int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, void (*closed)(void *arg), void *arg, struct err *reterr);
+ * Changes no file. ret->state is to be released, unless there was an error. */
+int raftstore_folder_read(struct env *env, struct raftstore_folder *ret, struct err *reterr);
 
 bool raftstore_ready(const struct raftstore *r); /* there is a leader, which can go on, and this member has caught up with it */
 

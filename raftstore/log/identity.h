@@ -13,7 +13,7 @@
 #define IDENTITY_PART "identity.part"
 #define MEMBERS_NAME "members"
 #define MEMBERS_PART "members.part"
-#define DAMAGED_PREFIX "damaged-" /* damaged-<n>-<name>: set aside, never read, never removed by us */
+#define DAMAGED_PREFIX "damaged-" /* damaged-<n>-<name>: set aside, read only by a recovery, never removed by us */
 #define DAMAGED_MAX 3             /* times; then a person must look */
 
 struct identity {

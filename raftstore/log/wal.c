@@ -605,7 +605,7 @@ void wal_reset(struct wal *w, uint64_t index, uint64_t term, struct wal_append *
     kick(w);
 }
 
-static void wal_free(struct wal *w)
+void wal_free(struct wal *w)
 {
     for (; w->slot_count > 0; w->slot_count--)
         slot_evict(w, wal_slot_at(w, wal_last_index(w)));
@@ -709,7 +709,8 @@ int wal_open_end(struct wal_opening *opening, uint64_t snapshot_index, uint64_t 
         wal_free(w);
         return err_wrap(reterr, rv, "log");
     }
-    spare_ready(w, WAL_BLOCK_BYTES);
+    if (w->writer != WAL_CLOSED)
+        spare_ready(w, WAL_BLOCK_BYTES);
     *ret = w;
     return 0;
 }
@@ -721,6 +722,17 @@ void wal_open_abandon(struct wal_opening *opening)
     wal_recover_abandon(opening->recovery);
     wal_free(opening->wal);
     mem_free(opening);
+}
+
+int wal_open_read_only(struct env *env, const struct wal_options *o, uint64_t snapshot_index, uint64_t snapshot_term,
+                       struct wal **ret, struct err *reterr)
+{
+    struct wal_opening *opening = wal_open_begin(env, o, false);
+    struct wal_state state = {0};
+    opening->wal->writer = WAL_CLOSED;
+    int rv = wal_open_end(opening, snapshot_index, snapshot_term, ret, &state, reterr);
+    wal_state_release(&state);
+    return rv;
 }
 
 int wal_open(struct env *env, const struct wal_options *o, uint64_t snapshot_index, uint64_t snapshot_term,

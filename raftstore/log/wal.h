@@ -46,6 +46,10 @@ struct wal_opening *wal_open_begin(struct env *env, const struct wal_options *o,
 int wal_open_end(struct wal_opening *opening, uint64_t snapshot_index, uint64_t snapshot_term, struct wal **ret,
                  struct wal_state *ret_state, struct err *reterr);
 void wal_open_abandon(struct wal_opening *opening); /* NULL is fine */
+/* Opens a log only for wal_entries, and changes no file. It ends with wal_free instead of wal_close. */
+int wal_open_read_only(struct env *env, const struct wal_options *o, uint64_t snapshot_index, uint64_t snapshot_term,
+                       struct wal **ret, struct err *reterr);
+void wal_free(struct wal *w);
 void wal_state_release(struct wal_state *s);
 
 /* One request to write; embedded in the caller's struct, which stays until done. */

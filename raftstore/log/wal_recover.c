@@ -364,7 +364,7 @@ int wal_recover_end(struct wal_recovery *r, uint64_t snapshot_index, uint64_t sn
     struct wal *w = r->wal;
     disk_join(&w->env->disk, &r->aside);
     int rv = r->rv == 0 ? reconcile(w, snapshot_index, snapshot_term, reterr) : err_set(reterr, r->rv, "%s", r->err.message);
-    for (size_t i = r->begun; rv == 0 && i < r->count; i++)
+    for (size_t i = r->begun; rv == 0 && w->writer != WAL_CLOSED && i < r->count; i++)
         remove_blank(w, r->found[i].number);
     if (rv == 0 && r->begun > 0) {
         w->next_number = r->found[r->begun - 1].number + 1;

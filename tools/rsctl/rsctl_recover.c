@@ -30,7 +30,8 @@ struct recovery {
     struct raftstore_folder folder;
     struct raftstore_options options; /* of the new cluster */
     char *from, *to, *kept;           /* the folder, the new one beside it, what the old one is called afterwards */
-    bool closed, written;
+    struct file_save save;
+    bool written;
     int status;
     struct err why;
     struct uv_env *uv;
@@ -96,23 +97,13 @@ static int look_for_others(struct recovery *y)
 
 /* --- reading --- */
 
-static void folder_closed(void *arg)
-{
-    struct recovery *y = arg;
-    y->closed = true;
-    uv_env_stop(y->uv);
-}
-
 static int read_folder(struct recovery *y)
 {
     struct err err;
     y->uv = uv_env_new("rsctl", LOG_ERROR);
     int status = uv_env_add_disk(y->uv, y->from, &err);
-    if (status == 0) {
-        status = raftstore_folder_read(uv_env_env(y->uv), &y->folder, folder_closed, y, &err);
-        while (!y->closed)
-            uv_env_run(y->uv, NULL, NULL);
-    }
+    if (status == 0)
+        status = raftstore_folder_read(uv_env_env(y->uv), &y->folder, &err);
     uv_env_free(y->uv);
     return status == 0 ? RSCTL_OK : rsctl_complain(status, err.message);
 }
@@ -126,11 +117,15 @@ static void tell_found(struct recovery *y)
         print_id(out, f->cluster_id);
         buf_printf(out, "\",\"term\":%llu,\"index\":%llu,\"revision\":%lld,\"totalKey\":%lld", (unsigned long long)f->state.term,
                    (unsigned long long)f->last_index, (long long)f->state.revision, (long long)f->state.keys);
+        if (f->set_aside > 0)
+            buf_printf(out, ",\"setAside\":%u", f->set_aside);
         return;
     }
     buf_printf(out, "Found: member %016llx, term %llu, entry %llu, revision %lld, %lld keys\n", (unsigned long long)f->member_id,
                (unsigned long long)f->state.term, (unsigned long long)f->last_index, (long long)f->state.revision,
                (long long)f->state.keys);
+    if (f->set_aside > 0)
+        buf_printf(out, "This state is from the files " DAMAGED_PREFIX "%u-*, which the member had set aside. They are intact.\n", f->set_aside);
 }
 
 /* --- writing --- */
@@ -143,6 +138,25 @@ static void folder_written(void *arg, int status, const struct err *why)
     if (status != 0)
         y->why = *why;
     uv_env_stop(y->uv);
+}
+
+static void identity_written(struct file_save *s, int status, const struct err *why)
+{
+    folder_written(container_of(s, struct recovery, save), status, why);
+}
+
+/* A generated member ID is not on the command line: only the identity file has it. */
+static void snapshot_written(void *arg, int status, const struct err *why)
+{
+    struct recovery *y = arg;
+    struct identity identity = {.member_id = y->folder.identity.member_id, .named_id = y->folder.identity.named_id};
+    if (status != 0 || identity.member_id == 0) {
+        folder_written(y, status, why);
+        return;
+    }
+    memcpy(identity.cluster_id, y->options.cluster_id, STORE_ID_BYTES);
+    y->save.done = identity_written;
+    identity_save(&y->save, &uv_env_env(y->uv)->disk, &identity);
 }
 
 int rsctl_remove_folder(const char *folder)
@@ -168,7 +182,7 @@ static int write_folder(struct recovery *y)
     int status = uv_env_add_disk(y->uv, y->to, &y->why);
     if (status == 0)
         status = raftstore_backup_restore(&y->folder.state, uv_env_env(y->uv), &y->options, y->r->flags.bump_revision,
-                                          y->r->flags.mark_compacted, folder_written, y, &y->why);
+                                          y->r->flags.mark_compacted, snapshot_written, y, &y->why);
     while (status == 0 && !y->written)
         uv_env_run(y->uv, NULL, NULL);
     uv_env_free(y->uv);
@@ -221,6 +235,8 @@ static int plan(struct recovery *y)
     struct err err;
     const char *cluster = y->r->flags.cluster_id;
     struct member self = *configuration_member(&y->folder.members, y->folder.member_id);
+    if (y->folder.identity.member_id != 0) /* it differs from the ID in files that were set aside */
+        self.id = y->folder.identity.member_id;
     self.voter = true;
     self.automatic = false;
     self.replaces = 0;
