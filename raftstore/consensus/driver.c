@@ -146,6 +146,15 @@ static void fail_proposals(struct list *list, int status)
     }
 }
 
+/* The first leader after the start, which may be this member, sets the target of catching_up(). */
+static void catch_up_to(struct driver *d, uint64_t index)
+{
+    if (d->catch_up.term != 0)
+        return;
+    d->catch_up.term = consensus_term(d->consensus);
+    d->catch_up.index = index;
+}
+
 /* What was submitted in a leadership that is over may or may not survive. */
 static void check_leadership(struct driver *d)
 {
@@ -157,8 +166,10 @@ static void check_leadership(struct driver *d)
         read_index_fail(d, ERR_NOT_LEADER);
         driver_snapshot_follow(d);
     }
-    if (leads && d->lead_term == 0)
+    if (leads && d->lead_term == 0) {
         d->lead_began_ms = driver_now_ms(d);
+        catch_up_to(d, consensus_last_index(d->consensus));
+    }
     if (leads)
         d->lead_term = consensus_term(d->consensus);
     enum role role = consensus_role(d->consensus);
@@ -444,8 +455,8 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
             rv = consensus_receive(d->consensus, driver_now_ms(d), &m.consensus, &u);
         if (m.consensus.kind != MESSAGE_INSTALL_SNAPSHOT)
             carry_out_checked(d, rv, &u, "message");
-        if (d->catch_up.index == 0)
-            d->catch_up.index = consensus_named_index(d->consensus);
+        if (rv == 0 && m.consensus.kind == MESSAGE_APPEND && m.consensus.append.term == consensus_term(d->consensus))
+            catch_up_to(d, m.consensus.append.leader_commit);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT)
             driver_heard(d, from);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT) { /* who acknowledges after the commit has not heard of it yet; and has room */
@@ -494,12 +505,13 @@ void driver_peer_started(struct driver *d, uint64_t member)
     carry_out_checked(d, rv, &u, "a member's restart");
 }
 
-/* A disk can lose what it said it had: what this member has told its clients before it started may be missing until it has
- * what is committed by then. */
+/* A member starts from its snapshot, and only a leader knows how much of the log is committed. The leader's commit index
+ * alone is not enough: it may have restarted too. An applied entry of its term follows all that was committed earlier. */
 static bool catching_up(const struct driver *d)
 {
-    return d->catch_up.index != 0 ? d->applied < d->catch_up.index
-                                  : clock_monotonic_ms(&d->env->clock) < d->catch_up.until_ms;
+    if (d->catch_up.term == 0)
+        return d->catch_up.restarted;
+    return d->applied_term != d->catch_up.term ? d->applied_term < d->catch_up.term : d->applied < d->catch_up.index;
 }
 
 /* Opening and closing */
@@ -567,8 +579,7 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
         return rv;
     d->last_role = consensus_role(d->consensus);
     d->last_term = consensus_term(d->consensus);
-    if (consensus_last_index(d->consensus) > 0 && consensus_role(d->consensus) != ROLE_LEADER)
-        d->catch_up.until_ms = start.now_ms + d->options.election_timeout_ms;
+    d->catch_up.restarted = d->snapshot.index > 0 || s->entry_count > 0;
     driver_carry_out(d, &u);
     return 0;
 }
@@ -694,6 +705,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .role = consensus_role(d->consensus),
         .log_bytes = d->bytes_since_snapshot,
         .catching_up = catching_up(d),
+        .rewound = d->catch_up.restarted && catching_up(d),
         .witness = d->options.witness,
         .lacking = d->witness.lacking,
         .needed = d->witness.needed,

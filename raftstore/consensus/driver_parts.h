@@ -137,7 +137,8 @@ struct driver {
     uint64_t replay_last; /* of the entries that the log held at the start, when they are many; 0: they are applied again */
     struct growth growth; /* meanwhile */
     struct {
-        uint64_t index, until_ms; /* what a leader first named; 0: none yet, and it is waited for until then */
+        uint64_t term, index; /* of the first leader since the start, and its commit index; term 0: none yet */
+        bool restarted;       /* it started with a snapshot or with entries */
     } catch_up;
     enum role last_role;
     uint64_t last_leader, last_term;

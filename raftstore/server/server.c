@@ -116,6 +116,14 @@ bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
 }
 
 /* The client goes to another of its endpoints, with all that it has under way; a status it may ask for. */
+static void send_away(struct caller *c, uint64_t id, const char *why)
+{
+    if (c->front->refuse != NULL && !c->closing)
+        c->front->refuse(c, ERR_UNAVAILABLE, why);
+    else if (!c->closing) /* part of a front itself */
+        caller_error(c, id, ERR_UNAVAILABLE, why);
+}
+
 bool caller_served(struct caller *c, uint64_t id)
 {
     static const char why[] = "this member is a witness, which holds no state and serves no clients: add the other members' addresses to the endpoints";
@@ -124,10 +132,17 @@ bool caller_served(struct caller *c, uint64_t id)
 #endif
     if (!c->server->options.witness)
         return true;
-    if (c->front->refuse != NULL && !c->closing)
-        c->front->refuse(c, ERR_UNAVAILABLE, why);
-    else if (!c->closing) /* part of a front itself */
-        caller_error(c, id, ERR_UNAVAILABLE, why);
+    send_away(c, id, why);
+    return false;
+}
+
+bool caller_served_locally(struct caller *c, uint64_t id)
+{
+    if (!caller_served(c, id))
+        return false;
+    if (!server_status(c->server).rewound)
+        return true;
+    send_away(c, id, SERVER_REWOUND_TEXT);
     return false;
 }
 

@@ -12,6 +12,8 @@
 #include "raftstore/server/roles.h"
 #include "raftstore/state/apply.h"
 
+#define SERVER_REWOUND_TEXT "this member has restarted and not caught up with a leader, so it may lack acknowledged writes: use another member, or rsctl recover if quorum is permanently lost"
+
 struct server;
 struct tls;
 

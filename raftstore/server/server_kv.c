@@ -318,7 +318,7 @@ static void round_done(struct read_index *round, int status)
     server_finish_close(s);
 }
 
-/* Not on a member that has just started: its disk may have lost what it told this client before. It answers as if asked for the
+/* Not on a member that has just started: its state may be older than what it told this client before. It answers as if asked for the
  * newest state, until it has what was committed. */
 static bool may_answer_now(const struct read *r)
 {
@@ -432,7 +432,7 @@ void serve_hash(struct caller *c, uint64_t id)
 {
     struct server *s = c->server;
     struct mvcc *m = server_store(s);
-    if (!caller_served(c, id) || !caller_admits(c, id, ROLES_ANY) || !caller_root(c, id))
+    if (!caller_served_locally(c, id) || !caller_admits(c, id, ROLES_ANY) || !caller_root(c, id))
         return;
     struct member_hash hash = {.keys = mvcc_hash(m), .compact_revision = mvcc_compact_revision(m), .index = apply_index(s->options.apply),
                                .state = apply_hash(s->options.apply)};

@@ -48,7 +48,7 @@ static void answer(struct caller *c, uint64_t id, int64_t wanted, bool with_keys
 
 void serve_leases(struct caller *c, uint64_t id, int64_t wanted, bool with_keys)
 {
-    if (caller_served(c, id) && caller_admits(c, id, ROLES_ANY))
+    if (caller_served_locally(c, id) && caller_admits(c, id, ROLES_ANY))
         answer(c, id, wanted, with_keys);
 }
 

@@ -159,7 +159,7 @@ static struct snapshot_stream *begin(struct caller *c, uint64_t id, bool for_etc
 void serve_snapshot(struct caller *c, uint64_t id, uint64_t number)
 {
     struct snapshot_stream *t = c->snapshot;
-    if (!caller_served(c, id) || !caller_admits(c, id, ROLE_MAINTENANCE) || !caller_root(c, id)) /* it is every key there is */
+    if (!caller_served_locally(c, id) || !caller_admits(c, id, ROLE_MAINTENANCE) || !caller_root(c, id)) /* it is every key there is */
         return;
     if (number > 0 && (t == NULL || t->working || t->next != number)) {
         caller_error(c, id, ERR_NOT_FOUND, "the snapshot download was canceled, because its connection was lost or idle: start again");
@@ -173,7 +173,7 @@ void serve_snapshot(struct caller *c, uint64_t id, uint64_t number)
 void serve_etcd_snapshot(struct caller *c, uint64_t id)
 {
     struct snapshot_stream *t;
-    if (caller_served(c, id) && caller_admits(c, id, ROLE_MAINTENANCE) && caller_root(c, id) && (t = begin(c, id, true)) != NULL)
+    if (caller_served_locally(c, id) && caller_admits(c, id, ROLE_MAINTENANCE) && caller_root(c, id) && (t = begin(c, id, true)) != NULL)
         ask_part(t, id);
 }
 

@@ -155,7 +155,7 @@ void serve_watch(struct caller *c, const struct watch_request *request)
 {
     int64_t newest = mvcc_revision(server_store(c->server));
     struct err err;
-    if (!caller_served(c, request->id))
+    if (!caller_served_locally(c, request->id))
         return;
     int status = watch_check(c, request->id, &request->span, &err);
     if (status != 0) {

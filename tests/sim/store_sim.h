@@ -46,6 +46,7 @@ struct store_truth {
     struct map values;                /* value → revision in which it was written, as a pointer */
     struct map leases;                /* 8 bytes of the id → struct truth_lease */
     struct map snapshots;             /* 8 bytes of the ID of each file that was loaded */
+    struct map applied;               /* 8 bytes of a member ID → the highest revision it has applied, as a pointer */
     struct truth_revision *revisions; /* by revision */
     size_t capacity;
     int64_t newest;                   /* 1: the empty store */

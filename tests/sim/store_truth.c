@@ -28,6 +28,7 @@ void truth_release(struct store_truth *t)
     map_release(&t->keys);
     map_release(&t->values);
     map_release(&t->leases);
+    map_release(&t->applied);
     map_release(&t->snapshots);
 }
 
@@ -176,12 +177,27 @@ static void first_time(struct sim *s, int64_t revision, const struct kv_event *e
     t->newest = revision;
 }
 
+/* A member that applies a revision again after a restart must know that its state is too old to be served. */
+static void check_rewound(struct sim_node *n, struct store_truth *t, int64_t revision)
+{
+    const struct slice id = slice_of(&n->id, sizeof n->id);
+    const int64_t before = (int64_t)(intptr_t)map_get(&t->applied, id);
+    struct driver_status status;
+    driver_status(n->driver, &status);
+    if (revision > before)
+        map_put(&t->applied, id, (void *)(intptr_t)revision);
+    else if (!status.rewound)
+        sim_violation(n->sim, "member %zu serves revision %lld, but had applied %lld before its restart", n->index,
+                      (long long)revision - 1, (long long)before);
+}
+
 void truth_applied(struct sim_node *n, int64_t revision, const struct kv_event *events, size_t count)
 {
     struct sim *s = n->sim;
     struct store_truth *t = store_sim_truth(s);
     if (t == NULL || s->violation[0] != '\0')
         return;
+    check_rewound(n, t, revision);
     if (revision == t->newest + 1) {
         first_time(s, revision, events, count);
         return;
