@@ -3,16 +3,8 @@
 
 #include "raftstore/begin.h"
 
-static uint64_t new_member_id(struct random *random)
-{
-    uint64_t id = 0;
-    while (id == 0)
-        id = random_u64(random);
-    return id;
-}
-
-/* Who this member is. *ret_known: the folder says so; *ret_state: it holds a log or a snapshot. */
-static int identify(struct disk *disk, const struct begin_options *o, struct identity *ret, bool *ret_known, bool *ret_state,
+/* Who this member is. *ret_known: the folder says so. */
+static int identify(struct disk *disk, const struct begin_options *o, struct identity *ret, bool *ret_known, struct stored_files *ret_files,
                     struct err *reterr)
 {
     int known = identity_load(disk, ret, reterr);
@@ -30,7 +22,7 @@ static int identify(struct disk *disk, const struct begin_options *o, struct ide
         *ret = (struct identity){.member_id = o->member_id, .named_id = o->member_id};
         memcpy(ret->cluster_id, o->cluster_id, sizeof o->cluster_id);
     }
-    return identity_has_state(disk, ret_state, reterr);
+    return identity_stored_files(disk, ret_files, reterr);
 }
 
 /* A folder without an identity is a founding member's. What it holds is of no use to the other kind: a witness's snapshots have no
@@ -46,12 +38,23 @@ static int check_kind(const struct begin_options *o, struct identity *identity, 
                                                            : "the data directory belongs to a member with state: a witness needs its own");
 }
 
+/* The list of members is saved after the log is created, so a restored directory has neither. */
+static bool lost_log(struct disk *disk, struct stored_files files)
+{
+    struct configuration saved = {0};
+    if (!files.log)
+        identity_members_load(disk, &saved);
+    return saved.count > 1;
+}
+
 int begin_look(struct disk *disk, const struct begin_options *o, struct random *random, struct identity *ret, enum begin_how *ret_how,
                struct err *reterr)
 {
     struct identity identity;
-    bool known, has_state, founding = o->members->count > 0 && o->join_count == 0;
-    int status = identify(disk, o, &identity, &known, &has_state, reterr);
+    struct stored_files files = {0};
+    bool known, founding = o->members->count > 0 && o->join_count == 0;
+    int status = identify(disk, o, &identity, &known, &files, reterr);
+    const bool has_state = files.log || files.snapshot;
     if (status == 0 && has_state && identity.member_id == 0)
         status = err_set(reterr, ERR_IDENTITY, "the data directory has no identity file: specify the ID of its member with --member-id");
     if (status == 0)
@@ -60,19 +63,21 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
         return status;
     if (known && (!has_state || identity.setting_aside)) { /* it had begun to */
         *ret_how = BEGIN_JOIN;
+    } else if (lost_log(disk, files)) {
+        status = begin_damaged(&identity, random, &(struct err){.code = ERR_CORRUPT, .message = "the log is missing"}, reterr);
+        *ret_how = BEGIN_JOIN;
     } else if (!has_state && founding && o->existing) { /* it was there, and its folder is not any more */
-        identity.replaces = o->member_id;
-        identity.member_id = new_member_id(random);
+        identity_renew(&identity, random);
         *ret_how = BEGIN_JOIN;
     } else if (!has_state && !founding) {
         if (identity.member_id == 0)
-            identity.member_id = new_member_id(random);
+            identity_renew(&identity, random);
         *ret_how = BEGIN_JOIN;
     } else {
         *ret_how = founding && !known ? BEGIN_FOUND : BEGIN_ON;
     }
     *ret = identity;
-    return 0;
+    return status;
 }
 
 /* What this member has acknowledged may be among what is lost, so it may neither vote nor count again under its id. */
@@ -80,8 +85,7 @@ int begin_damaged(struct identity *identity, struct random *random, const struct
 {
     if (identity->damaged >= DAMAGED_MAX)
         return err_set(reterr, why->code, "%s; the data directory already holds %d damaged logs that were set aside: check the disk, and then empty the directory, so that the member rejoins", why->message, DAMAGED_MAX);
-    identity->replaces = identity->member_id;
-    identity->member_id = new_member_id(random);
+    identity_renew(identity, random);
     identity->damaged++;
     identity->setting_aside = true;
     return 0;

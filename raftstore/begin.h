@@ -2,7 +2,7 @@
  *
  *   folder empty:  named among the founding members ──▶ founds      the cluster exists, or --join ──▶ joins
  *   folder known:  log or snapshot ──▶ goes on                      an identity without them, or not all set aside ──▶ joins
- *   log damaged, as opening it tells ──begin_damaged──▶ joins, under another id */
+ *   log missing, or damaged as opening it tells ──begin_damaged──▶ joins, under another id */
 #ifndef RAFTSTORE_BEGIN_H
 #define RAFTSTORE_BEGIN_H
 

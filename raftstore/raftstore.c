@@ -26,8 +26,7 @@ struct raftstore {
     struct configuration others; /* that it was told of when it joined; its own log says more as soon as it has one */
     struct rejoin *rejoin;       /* while it joins */
     struct file_save save;       /* of the members, for the day when the log can no longer be read */
-    bool saving, save_again, removed;
-    bool was_member;             /* a committed configuration held this member */
+    bool saving, save_again;
     struct apply *apply;         /* of a witness: empty, for the server, which answers about the member */
     struct witness witness;
     struct peer *peer;
@@ -244,21 +243,19 @@ static void save_members(struct raftstore *r)
     identity_members_save(&r->save, &r->env->disk, newest);
 }
 
-static void removed(struct raftstore *r)
+static void on_removed(void *arg)
 {
+    struct raftstore *r = arg;
     struct err why;
-    if (r->removed)
-        return;
-    r->removed = true;
     err_set(&why, ERR_IDENTITY, "this member (%016llx) was removed from the cluster; to add this machine again, start it with an empty data directory and --join", (unsigned long long)r->identity.member_id);
     log_error(r->env->log, "removed from the cluster", "member=%016llx", (unsigned long long)r->identity.member_id);
     r->options.failed(r->options.arg, &why);
 }
 
 /* The members that peers must know: those of both configurations, and while there is none those who added us. */
-static size_t peers_of(struct raftstore *r, struct peer_member out[2 * CONSENSUS_MEMBERS_MAX], uint64_t *ret_index)
+static size_t peers_of(struct raftstore *r, struct peer_member out[2 * CONSENSUS_MEMBERS_MAX], uint64_t *ret_index, uint64_t *ret_committed)
 {
-    const struct configuration *all[] = {driver_newest(r->driver, ret_index), driver_configuration(r->driver, NULL)};
+    const struct configuration *all[] = {driver_newest(r->driver, ret_index), driver_certain(r->driver, ret_committed)};
     size_t n = 0;
     if (all[0]->count == 0)
         all[0] = &r->others;
@@ -273,32 +270,22 @@ static void on_configured(void *arg)
 {
     struct raftstore *r = arg;
     struct peer_member members[2 * CONSENSUS_MEMBERS_MAX];
-    uint64_t index;
+    uint64_t index, committed;
     if (r->driver == NULL || r->close.begun)
         return;
-    size_t n = peers_of(r, members, &index);
+    size_t n = peers_of(r, members, &index, &committed);
     if (r->peer != NULL)
-        peer_configure(r->peer, members, n, index);
+        peer_configure(r->peer, members, n, index, committed);
     save_members(r);
-    /* A snapshot may be older than the change that added this member. */
-    bool is_member = configuration_member(driver_configuration(r->driver, NULL), r->identity.member_id) != NULL;
-    if (r->was_member && !is_member)
-        removed(r);
-    r->was_member |= is_member;
 }
 
-/* Configurations follow each other by index, and an id is never used again: who was in one and is not in a later one is gone. */
-static void on_refused(void *arg, uint64_t member, uint64_t configuration_index, const char *why)
+static void on_refused(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why)
 {
     struct raftstore *r = arg;
-    uint64_t index;
     if (r->driver == NULL || r->close.begun)
         return;
-    const struct configuration *newest = driver_newest(r->driver, &index);
-    if (configuration_index > index && configuration_member(newest, r->identity.member_id) != NULL)
-        removed(r);
-    else
-        log_warn(r->env->log, "a member refused this member's connection", "member=%016llx why=\"%s\"", (unsigned long long)member, why);
+    log_warn(r->env->log, "a member refused this member's connection", "member=%016llx why=\"%s\"", (unsigned long long)member, why);
+    driver_peer_refused(r->driver, member, configuration_index, committed);
 }
 
 static const struct configuration *get_configuration(void *impl, bool newest)
@@ -316,6 +303,7 @@ static bool outpaced(void *impl, uint64_t member) { return driver_outpaced(((str
 static bool in_sync(void *impl, uint64_t member) { return driver_in_sync(((struct raftstore *)impl)->driver, member); }
 static bool can_lose(void *impl, uint64_t member) { return driver_can_lose(((struct raftstore *)impl)->driver, member); }
 static bool live(void *impl, uint64_t member) { return driver_live(((struct raftstore *)impl)->driver, member); }
+static bool was_removed(void *impl, uint64_t member) { return driver_was_removed(((struct raftstore *)impl)->driver, member); }
 static bool settled(void *impl) { return driver_settled(((struct raftstore *)impl)->driver); }
 static bool transferring(void *impl) { return driver_transferring(((struct raftstore *)impl)->driver); }
 static int transfer(void *impl, uint64_t to, struct err *reterr) { return driver_transfer(((struct raftstore *)impl)->driver, to, reterr); }
@@ -374,17 +362,17 @@ static int start_peer(struct raftstore *r, struct err *reterr)
                              .advertised_address = advertised_peer(r), .certificate_name = r->options.peer_name,
                              .tls = r->options.peer_tls, .formats = FORMATS_READ, .on_started = on_started, .on_lost = on_lost, .on_refused = on_refused};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
-    o.member_count = peers_of(r, members, &o.configuration_index);
+    o.member_count = peers_of(r, members, &o.configuration_index, &o.committed_index);
     return peer_new(r->env, &o, on_message, r, &r->peer, reterr);
 }
 
 static int start_driver(struct raftstore *r, bool founder, struct err *reterr)
 {
     static const struct transport_ops ops = {peer_send, peer_window, peer_reads};
-    struct driver_options o = {.member_id = r->identity.member_id, .segment_bytes = r->options.segment_bytes,
+    struct driver_options o = {.member_id = r->identity.member_id, .joined_term = r->identity.joined_term, .segment_bytes = r->options.segment_bytes,
                                .snapshot_log_bytes = r->options.snapshot_log_bytes,
                                .trailing_bytes = r->options.snapshot_log_bytes / 4, .witness = r->options.witness, .failed = on_failed,
-                               .changed = on_changed, .configured = on_configured, .passed = on_passed, .arg = r,
+                               .changed = on_changed, .configured = on_configured, .removed = on_removed, .passed = on_passed, .arg = r,
                                .sync_seconds = metrics_histogram(r->metrics, "etcd_disk_wal_fsync_duration_seconds",
                                                                  "Time until a batch of the log is synced to disk.")};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
@@ -412,7 +400,7 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                .consensus = {.propose = propose, .read_index = read_round, .status = get_status,
                                              .configuration = get_configuration, .propose_configuration = propose_configuration,
                                              .in_sync = in_sync, .outpaced = outpaced, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
-                                             .transferring = transferring, .pass = pass, .formats = formats, .formats_logged = formats_logged, .impl = r}};
+                                             .transferring = transferring, .was_removed = was_removed, .pass = pass, .formats = formats, .formats_logged = formats_logged, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
     o.guests = etcd_front_guests(r->etcd);
@@ -447,12 +435,13 @@ static struct begin_options begin_options(struct raftstore *r)
     return o;
 }
 
-static void joined(void *arg, int status, const struct configuration *members, const struct err *why)
+static void joined(void *arg, int status, const struct identity *identity, const struct configuration *members, const struct err *why)
 {
     struct raftstore *r = arg;
     struct err err = {0};
     r->rejoin = NULL;
     if (status == 0) {
+        r->identity = *identity;
         r->others = *members;
         status = start_driver(r, false, &err);
         why = &err;
@@ -497,7 +486,9 @@ static int begin(struct raftstore *r, struct err *reterr)
 {
     struct begin_options o = begin_options(r);
     enum begin_how how;
-    int status = begin_look(&r->env->disk, &o, &r->env->random, &r->identity, &how, reterr);
+    int status = consensus_check_library(reterr);
+    if (status == 0)
+        status = begin_look(&r->env->disk, &o, &r->env->random, &r->identity, &how, reterr);
     if (status != 0)
         return status;
     if (how == BEGIN_JOIN)

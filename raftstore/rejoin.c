@@ -46,7 +46,7 @@ static void end_turn(struct deferred *d)
     if (closing.begun)
         closing_end(closing);
     else
-        o.done(o.arg, status, &members, &why);
+        o.done(o.arg, status, &o.identity, &members, &why);
 }
 
 static void client_closed(void *arg)
@@ -95,15 +95,48 @@ static bool take_members(struct rejoin *r, const struct store_members_result *m)
     return configuration_member(&r->members, r->options.identity.member_id) != NULL;
 }
 
+static void saved(struct file_save *s, int status, const struct err *why);
+
+/* This directory has none of the votes and entries that the cluster may count on under its ID. */
+static void renew(struct rejoin *r)
+{
+    struct identity *identity = &r->options.identity;
+    identity_renew(identity, &r->env->random);
+    log_warn(r->env->log, "the member ID was used before, and its log is gone: joining under a new ID", "member=%016llx replaces=%016llx",
+             (unsigned long long)identity->member_id, (unsigned long long)identity->replaces);
+    r->busy = true;
+    r->save.done = saved;
+    identity_save(&r->save, &r->env->disk, identity);
+}
+
+static void joined(struct file_save *s, int status, const struct err *why)
+{
+    struct rejoin *r = container_of(s, struct rejoin, save);
+    r->busy = false;
+    r->close.begun ? settle(r) : finish(r, status, why);
+}
+
 static void asked(struct store_call *call, int status, const struct err *why)
 {
     struct rejoin *r = container_of(call, struct rejoin, call);
     if (r->close.begun)
         return; /* the client is being closed, which ends it all */
-    if (status == 0 && take_members(r, &call->members)) {
+    const bool listed = status == 0 && take_members(r, &call->members);
+    bool used = listed ? configuration_member(&r->members, r->options.identity.member_id)->voter : member_refused(why, MEMBER_ID_REMOVED);
+#ifdef PLANT_KEEPS_ID
+    used = used && !listed;
+#endif
+    if (used) {
+        renew(r);
+        return;
+    }
+    if (listed) {
         log_info(r->env->log, r->options.identity.witness ? "added to the cluster as a witness" : "added to the cluster as a learner", "member=%016llx members=%zu",
                  (unsigned long long)r->options.identity.member_id, r->members.count);
-        finish(r, 0, NULL);
+        r->options.identity.joined_term = call->header.term;
+        r->busy = true;
+        r->save.done = joined;
+        identity_joined_save(&r->save, &r->env->disk, &r->options.identity);
         return;
     }
     if (r->asked % 20 == 1)
@@ -130,7 +163,8 @@ static void begin_asking(struct rejoin *r)
     size_t n = 0;
     for (size_t i = 0; i < r->options.endpoint_count && n < STORE_ENDPOINTS_MAX; i++)
         endpoints[n++] = r->options.endpoints[i];
-    r->client = store_client_new(r->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n, .tls = r->options.tls});
+    if (r->client == NULL)
+        r->client = store_client_new(r->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n, .tls = r->options.tls});
     ask(&r->again);
 }
 

@@ -1,6 +1,8 @@
 /* How a member gets into a cluster that exists: a new one, one whose folder is empty, one whose log is damaged.
  *
- *   identity ──saved──▶ aside ──renamed──▶ settled ──saved──▶ asking ──a leader added us──▶ done
+ *   identity ──saved──▶ aside ──renamed──▶ settled ──saved──▶ asking ──a leader added us──▶ joined ──saved──▶ done
+ *      ▲                                                        │
+ *      └──────────── the ID is a voter's, or was removed ───────┘
  *
  * `identity`: the new member id is durable before anything else happens, so a crash anywhere goes on where it stood. `aside`:
  * the files of the member before are renamed, never removed. `asking`: the other members are asked to add this one as a
@@ -25,9 +27,9 @@ struct rejoin_options {
     char endpoints[REJOIN_ENDPOINTS_MAX][MEMBER_TEXT_MAX];  /* client addresses of the others */
     size_t endpoint_count;
     struct tls *tls;            /* borrowed until done; NULL: plain TCP (tests) */
-    /* 0: `members` are those of the cluster, this one among them. Else the disk failed: the process must stop. Called
+    /* 0: `members` are those of the cluster, this one among them as `identity`. Else the disk failed: the process must stop. Called
      * once, in a turn of its own, and not after rejoin_close; the rejoin is gone then. */
-    void (*done)(void *arg, int status, const struct configuration *members, const struct err *why);
+    void (*done)(void *arg, int status, const struct identity *identity, const struct configuration *members, const struct err *why);
     void *arg;
 };
 struct rejoin *rejoin_new(struct env *env, const struct rejoin_options *o);

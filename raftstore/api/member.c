@@ -179,6 +179,12 @@ int member_refuse(enum member_refusal why, struct err *reterr)
     return err_set(reterr, refusals[why].code, "%s", refusals[why].text);
 }
 
+bool member_refused(const struct err *e, enum member_refusal why)
+{
+    struct err expected;
+    return e != NULL && e->code == member_refuse(why, &expected) && strstr(e->message, expected.message) != NULL;
+}
+
 /* "host:port" as the net seam takes it; the seam itself says what is wrong with the parts. */
 static bool good_address(const char *address)
 {

@@ -53,6 +53,7 @@ bool configuration_adjacent(const struct configuration *a, const struct configur
 #define MEMBER_REFUSALS(X)                                                                                               \
     X(MEMBER_NOT_FOUND, ERR_NOT_FOUND, "etcdserver: member not found")                                                   \
     X(MEMBER_ID_EXISTS, ERR_EXISTS, "etcdserver: member ID already exist")                                               \
+    X(MEMBER_ID_REMOVED, ERR_EXISTS, "this member ID was removed from the cluster and cannot be used again")             \
     X(MEMBER_ADDRESS_EXISTS, ERR_EXISTS, "etcdserver: Peer URLs already exists")                                         \
     X(MEMBER_BAD_ADDRESS, ERR_INVALID, "etcdserver: given member URLs are invalid: expected HOST:PORT")                 \
     X(MEMBER_NOT_LEARNER, ERR_INVALID, "etcdserver: can only promote a learner member")                                  \
@@ -77,6 +78,7 @@ enum member_refusal {
 #undef X
 };
 int member_refuse(enum member_refusal why, struct err *reterr); /* the code */
+bool member_refused(const struct err *e, enum member_refusal why); /* is it that one? `e` may be NULL */
 
 /* A new learner. One witness is possible, and another that replaces it. The same id at the same peer address again is no
  * error: what it says of its name and client address is taken over. Who replaces a learner takes its place: that one goes in the same change, and whom it was to replace is inherited. */

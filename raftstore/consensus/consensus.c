@@ -17,17 +17,25 @@
  *   R18 a learner that is asked for its vote gives it as a voter does: who asks counts it, by a promotion that has not reached
  *       it yet (thesis 4.1: requests are served without looking at one's own configuration); and it forgets a silent leader
  *   R19 a refused pre-vote tells the later term it was refused for
- *   R20 an append of an older term is answered here: a rejection, and of nothing we have
+ *   R20 an append or a snapshot of an older term is answered here: a rejection, and of nothing we have
  *   R21 what a former run of a member acknowledged does not count: its disk may have lost it
  *   R22 nobody votes for a log without the newest entry that a leader has named as committed, nor stands with such a log; and
  *       who has just started votes for nobody until a leader has had the time to name one
  *   R23 a witness lets go of a silent leader as others do, and stands a timeout later, when nobody else could be elected
- *   R16 what the core only asserts in its own debug build is asserted here */
+ *   R24 a leader's record of a member follows that member's ID through a change
+ *   R25 a follower that responds is sent new entries at once
+ *   R26 only a candidate is given the results of votes
+ *   R27 the only voter elects itself in a new term
+ *   R28 a member that joined has no part in earlier terms, in which its ID may have been another member's
+ *   R16 what the core only asserts in its own debug build is asserted here
+ *
+ * The rules repair known cases. Against the unknown ones, no update leaves before tally.h has verified it. */
 #include "common/base.h"
 
 #include "raftstore/consensus/consensus.h"
 
 #include "common/mem.h"
+#include "raftstore/consensus/tally.h"
 
 #include <raft.h>
 #include <stdio.h>
@@ -57,7 +65,8 @@ struct raft_progress {
     } snapshot;
 };
 #define PROGRESS_PROBE 0
-#define PROGRESS_NEVER_SENT UINT64_MAX
+#define PROGRESS_PIPELINE 1
+#define PROGRESS_NEVER UINT64_MAX
 
 /* A change of configuration in the log. */
 struct change {
@@ -67,6 +76,11 @@ struct change {
 
 struct consensus {
     struct raft raft;
+    struct tally tally;
+    struct err disagreement;    /* of the two; from then on every update is empty */
+    uint64_t joined_term;       /* R28 */
+    uint64_t *removed;          /* R28: the IDs whose removal was committed since the start */
+    size_t removed_count, removed_capacity;
     uint64_t now_ms;            /* R12 */
     uint64_t term, vote;        /* as last reported */
     uint64_t commit;            /* as last reported; R7 */
@@ -86,6 +100,7 @@ struct consensus {
     struct change *changes;     /* R17: the committed one first, then the uncommitted ones of our log, in order */
     size_t change_count, change_capacity;
     uint64_t changes_version;
+    uint64_t followed_version;  /* that the core and the tally have */
     struct raft_buffer *encoded; /* configurations as the core reads them, of the step at work */
     size_t encoded_count, encoded_capacity;
 };
@@ -188,6 +203,30 @@ static uint64_t term_at(const struct consensus *c, uint64_t index)
     return trail_term(&c->raft.trail, index, &run_start);
 }
 
+/* Upstream's main branch has the number and soname of 0.22.1, but copies the entries that it is given. And the release does not
+ * export raft_version_number. */
+static bool library_borrows_entries(void)
+{
+    struct raft r = {0};
+    struct raft_update update = {0};
+    struct raft_snapshot_metadata metadata = {0};
+    struct raft_entry entry = {.term = 1, .type = RAFT_COMMAND, .batch = &r};
+    struct raft_event start = {.type = RAFT_START, .start = {.term = 1, .metadata = &metadata, .start_index = 1}};
+    struct raft_event submission = {.type = RAFT_SUBMIT, .submit = {.entries = &entry, .n = 1}};
+    if (raft_init(&r, NULL, NULL, 1, "1") != 0)
+        return false;
+    r.tracer = NULL;
+    configuration_to_raft(&(struct configuration){.members = {{.id = 1, .voter = true}}, .count = 1}, &metadata.configuration);
+    bool borrows = raft_step(&r, &start, &update) == 0 && raft_step(&r, &submission, &update) == 0 && update.entries.batch == &entry;
+    raft_close(&r, NULL);
+    return borrows;
+}
+
+int consensus_check_library(struct err *reterr)
+{
+    return library_borrows_entries() ? 0 : err_set(reterr, ERR_INVALID, "the libraft in use is not the release 0.22.1: install that release");
+}
+
 struct consensus *consensus_new(const struct consensus_options *o)
 {
     ASSERT(o->id != 0);
@@ -204,6 +243,8 @@ struct consensus *consensus_new(const struct consensus_options *o)
     raft_set_pre_vote(&c->raft, true);
     c->nothing = bytes_new(slice_of("", 0));
     c->witness = o->witness;
+    c->tally.self = o->id;
+    c->joined_term = o->joined_term;
     return c;
 }
 
@@ -217,6 +258,7 @@ void consensus_free(struct consensus *c)
     mem_free(c->entries);
     mem_free(c->scratch);
     mem_free(c->changes);
+    mem_free(c->removed);
     mem_free(c->encoded);
     mem_free(c);
 }
@@ -377,6 +419,8 @@ static int step(struct consensus *c, struct raft_event *event, const struct entr
     struct raft_update ru = {0};
     event->time = c->now_ms;
     int rv = raft_step(&c->raft, event, &ru);
+    if (c->raft.current_term != c->tally.term)
+        tally_term(&c->tally, c->raft.current_term);
     while (c->encoded_count > 0)
         raft_free(c->encoded[--c->encoded_count].base);
     *ret_entries = rv == 0 && (ru.flags & (RAFT_UPDATE_ENTRIES)) != 0;
@@ -456,6 +500,12 @@ static int submit(struct consensus *c, const struct entry *entries, size_t n, st
 /* R4: the core only adds a no-op when something is uncommitted; we always want one, for reads and changes wait for it. */
 static void lead(struct consensus *c, struct consensus_update *u)
 {
+    /* R27: the core skips the election of the only voter. After a cut log, one term and index could then stand for two entries. */
+    if (c->role == ROLE_FOLLOWER) {
+        ASSERT(u->entry_count == 0 && u->message_count == 0);
+        c->raft.current_term++;
+        c->raft.voted_for = c->raft.id;
+    }
     if (u->entry_count == 0) {
         struct entry noop = {raft_current_term(&c->raft), ENTRY_BARRIER, c->nothing};
         int rv = submit(c, &noop, 1, u);
@@ -489,31 +539,53 @@ static void commit_change(struct consensus *c, struct consensus_update *u)
         configuration_to_raft(&c->changes[1].configuration, &event.configuration.conf);
         (void)step(c, &event, NULL, u, &taken); /* never fails */
     }
+    for (size_t i = 0; i < c->changes[0].configuration.count; i++) {
+        uint64_t id = c->changes[0].configuration.members[i].id;
+        if (configuration_member(&c->changes[1].configuration, id) != NULL)
+            continue;
+        ARRAY_GROW(c->removed, c->removed_count, c->removed_capacity, 4);
+        c->removed[c->removed_count++] = id;
+    }
     c->change_count--;
     c->changes_version++;
     memmove(c->changes, c->changes + 1, c->change_count * sizeof *c->changes);
 }
 
-/* R17: what is committed is known as such, and the core holds the newest and the last committed configuration of our log. */
-static void follow_changes(struct consensus *c, struct consensus_update *u)
+bool consensus_core_has(const struct consensus *c, const struct configuration *configuration)
+{
+    const struct raft_configuration *core = &c->raft.configuration;
+    bool same = core->n == configuration->count;
+    for (size_t i = 0; i < configuration->count && same; i++)
+        same = core->servers[i].id == configuration->members[i].id && (core->servers[i].role == RAFT_VOTER) == configuration->members[i].voter;
+    return same;
+}
+
+/* R17: what is committed is known as such, and the core holds the newest and the last committed configuration of our log. Its
+ * indexes do not tell which ones it holds, so both are set after every change. True: there was one. */
+static bool follow_changes(struct consensus *c, struct consensus_update *u)
 {
     if (c->change_count == 0 || c->raft.snapshot.installing)
-        return;
+        return false;
     while (c->change_count > 1 && c->changes[1].index <= c->raft.commit_index)
         commit_change(c, u);
+    if (c->followed_version == c->changes_version)
+        return false;
+    c->followed_version = c->changes_version;
 #ifdef PLANT_NO_R17
-    return;
+    if (c->tally.quorum > 0) /* after the start */
+        return true;
 #endif
     uint64_t uncommitted = c->change_count > 1 ? newest_change(c)->index : 0;
-    if (c->raft.configuration_committed_index != c->changes[0].index) {
-        core_configuration_set(&c->raft.configuration_committed, &c->changes[0].configuration);
-        c->raft.configuration_committed_index = c->changes[0].index;
-    }
-    if (c->raft.configuration_uncommitted_index != uncommitted) {
-        ASSERT(c->raft.state != RAFT_LEADER || c->raft.configuration.n == newest_change(c)->configuration.count);
-        core_configuration_set(&c->raft.configuration, &newest_change(c)->configuration);
-        c->raft.configuration_uncommitted_index = uncommitted;
-    }
+    core_configuration_set(&c->raft.configuration_committed, &c->changes[0].configuration);
+    c->raft.configuration_committed_index = MAX(c->changes[0].index, (uint64_t)1); /* the core takes the founding one for entry 1 */
+#ifdef PLANT_R17_BY_INDEX
+    if (c->tally.quorum > 0 && c->raft.configuration_uncommitted_index == uncommitted)
+        return true;
+#endif
+    ASSERT(c->raft.state == RAFT_FOLLOWER || consensus_core_has(c, &newest_change(c)->configuration)); /* others count by position */
+    core_configuration_set(&c->raft.configuration, &newest_change(c)->configuration);
+    c->raft.configuration_uncommitted_index = uncommitted;
+    return true;
 }
 
 /* R16: what must hold after every step, whatever came in. */
@@ -525,14 +597,51 @@ static void check_core(const struct consensus *c)
     ASSERT(IMPLIES(!c->raft.snapshot.installing, c->raft.last_stored <= trail_last(&c->raft.trail)));
 }
 
+/* Submits the core's decisions in `u` to the tally. */
+static int verify(struct consensus *c, const struct consensus_update *u, bool reconfigured, struct err *reterr)
+{
+    struct tally *t = &c->tally;
+    const bool leads = role_of(c) == ROLE_LEADER;
+    int rv = 0;
+    if (reconfigured)
+        tally_configure(t, &newest_change(c)->configuration);
+    if (u->entry_count > 0)
+        tally_appended(t, u->entries_index, u->entry_count);
+    if (leads && t->first_own == 0) {
+        if (c->raft.voted_for == c->raft.id)
+            tally_voted(t, c->raft.id);
+        rv = tally_lead(t, c->own_term_index, reterr);
+    }
+    for (unsigned i = 0; leads && reconfigured && rv == 0 && i < c->raft.configuration.n; i++)
+        rv = tally_match(t, c->raft.configuration.servers[i].id, c->raft.leader_state.progress[i].match_index, reterr);
+    if (rv == 0 && !c->raft.snapshot.installing && c->raft.commit_index > c->commit)
+        rv = tally_commit(t, c->raft.commit_index, reterr);
+    for (size_t i = 0; i < u->message_count && rv == 0; i++) {
+        const struct message *m = &u->messages[i];
+        if (m->kind == MESSAGE_APPEND)
+            tally_sent(t, m->to, m->append.prev_index + m->entry_count);
+        else if (m->kind == MESSAGE_APPEND_RESULT && m->append_result.rejected == 0)
+            rv = tally_acknowledge(t, m->append_result.last_index, reterr);
+    }
+    return rv;
+}
+
 static int update_end(struct consensus *c, int rv, struct consensus_update *u)
 {
     enum role role = role_of(c);
     if (role == ROLE_LEADER && c->role != ROLE_LEADER)
         lead(c, u);
-    follow_changes(c, u);
+    const bool reconfigured = follow_changes(c, u);
     role = role_of(c);
     check_core(c);
+    if (c->disagreement.code != 0 || verify(c, u, reconfigured, &c->disagreement) != 0) {
+#ifndef PLANT_NO_TALLY
+        for (size_t i = 0; i < u->entry_count; i++)
+            bytes_unref(u->entries[i].data);
+        *u = (struct consensus_update){.stop = &c->disagreement};
+        return rv;
+#endif
+    }
     u->term = raft_current_term(&c->raft);
     u->vote = raft_voted_for(&c->raft);
     u->hard_state = u->term != c->term || u->vote != c->vote;
@@ -582,6 +691,8 @@ static bool alone(const struct consensus *c)
     return self != NULL && self->voter && configuration_voters(newest) == 1;
 }
 
+static bool lacks_named(const struct consensus *c);
+
 int consensus_start(struct consensus *c, const struct consensus_start *s, struct consensus_update *ret, struct err *reterr)
 {
     ASSERT(c->term == 0 && c->now_ms == 0);
@@ -593,16 +704,18 @@ int consensus_start(struct consensus *c, const struct consensus_start *s, struct
     update_begin(c, s->now_ms, ret);
     struct raft_snapshot_metadata metadata = {
         .index = s->snapshot_index, .term = s->snapshot_term, .configuration_index = s->configuration_index};
-    configuration_to_raft(&s->configuration, &metadata.configuration);
     struct raft_event event = {.type = RAFT_START};
-    bool taken, only = alone(c);
-    /* The core elects a single voter without a new term: after a cut log the same term and index could then stand for two
-     * entries, so it begins in a fresh one. And term 0 means "no state at all" to it, which a configuration is not. */
-    event.start.term = MAX(s->term, (uint64_t)1) + (only ? 1 : 0);
-    event.start.voted_for = only ? 0 : s->vote;
+    bool taken;
+    c->term = MAX(s->term, (uint64_t)1); /* term 0 means "no state at all" to the core */
+    c->vote = s->vote;
+    event.start.term = MAX(c->term, c->joined_term);
+    event.start.voted_for = event.start.term == c->term ? s->vote : 0;
     event.start.metadata = &metadata;
     event.start.start_index = s->entry_count == 0 ? s->snapshot_index + 1 : s->first_index;
-    scratch_fill(c, s->entries, s->entry_count, NULL);
+    /* The core gets its configuration afterwards (R17): it would elect the only voter at once, whatever R27 and R28 say. */
+    scratch_reserve(c, s->entry_count);
+    for (size_t i = 0; i < s->entry_count; i++)
+        c->scratch[i] = (struct raft_entry){.term = s->entries[i].term, .type = RAFT_COMMAND};
     event.start.entries = c->scratch;
     event.start.n_entries = (unsigned)s->entry_count;
     rv = step(c, &event, s->entries, ret, &taken);
@@ -611,11 +724,17 @@ int consensus_start(struct consensus *c, const struct consensus_start *s, struct
     c->scratch_capacity = 0;
     if (rv != 0)
         return err_set(reterr, rv, "cannot start consensus from this log: %s", err_text(rv));
-    c->term = only ? s->term : raft_current_term(&c->raft);
-    c->vote = raft_voted_for(&c->raft);
+    const uint64_t last = event.start.start_index - 1 + s->entry_count;
+    tally_restored(&c->tally, s->snapshot_index);
+    tally_appended(&c->tally, s->snapshot_index + 1, (size_t)(last - s->snapshot_index));
+    tally_stored(&c->tally, last);
     if (trail_last(&c->raft.trail) > 0) /* who never had an entry has lost none */
         c->silent_until_ms = s->now_ms + c->raft.election_timeout;
-    return update_end(c, 0, ret);
+    (void)update_end(c, 0, ret);
+    if (!alone(c) || lacks_named(c))
+        return 0;
+    c->raft.follower_state.randomized_election_timeout = 0;
+    return update_end(c, step(c, &(struct raft_event){.type = RAFT_TIMEOUT}, NULL, ret, &taken), ret);
 }
 
 /* --- what a disk may have lost (R21, R22) --- */
@@ -625,7 +744,7 @@ static void note_named(struct consensus *c, const struct message *m)
 {
     uint64_t index = m->append.prev_index, term = m->append.prev_term, commit = m->append.leader_commit;
     size_t n = commit > index ? (size_t)MIN(commit - index, (uint64_t)m->entry_count) : 0;
-    if (m->append.term < raft_current_term(&c->raft) || index > commit)
+    if (index > commit)
         return;
     if (n > 0) {
         index += n;
@@ -643,7 +762,7 @@ static bool has_named(const struct consensus *c, uint64_t term, uint64_t index)
 #ifdef PLANT_NO_R22
     return true;
 #endif
-    return term > c->named_term || (term == c->named_term && index >= c->named_index);
+    return term >= c->joined_term && (term > c->named_term || (term == c->named_term && index >= c->named_index));
 }
 
 static bool lacks_named(const struct consensus *c)
@@ -681,6 +800,45 @@ static struct raft_progress *progress_of(struct consensus *c, uint64_t member)
     return NULL;
 }
 
+/* R25: the core has a timeout event for each follower's heartbeat. At each one it stops sending new entries to the followers that
+ * have not responded since the previous one, although they were not asked. */
+static int timeout_step(struct consensus *c, struct consensus_update *u)
+{
+    struct raft_event event = {.type = RAFT_TIMEOUT};
+    struct raft_progress before[CONSENSUS_MEMBERS_MAX];
+    const unsigned n = role_of(c) == ROLE_LEADER ? c->raft.configuration.n : 0;
+    bool taken;
+    for (unsigned i = 0; i < n; i++)
+        before[i] = c->raft.leader_state.progress[i];
+    int rv = step(c, &event, NULL, u, &taken);
+    for (unsigned i = 0; i < n && role_of(c) == ROLE_LEADER; i++) {
+        struct raft_progress *p = &c->raft.leader_state.progress[i];
+        if (before[i].state == PROGRESS_PIPELINE && p->state == PROGRESS_PROBE && c->now_ms - p->last_recv < c->raft.election_timeout) {
+            p->state = PROGRESS_PIPELINE;
+            p->next_index = before[i].next_index;
+        }
+    }
+    return rv;
+}
+
+/* R24: the core keeps its records by position, and rearranges them only if the number of members changes. */
+static void progress_rearrange(struct consensus *c, const struct configuration *next)
+{
+    struct raft_progress moved[CONSENSUS_MEMBERS_MAX];
+    const struct raft_progress fresh = {.state = PROGRESS_PROBE, .next_index = trail_last(&c->raft.trail) + 1, .last_send = PROGRESS_NEVER,
+                                        .last_recv = PROGRESS_NEVER, .snapshot.last_send = PROGRESS_NEVER};
+#ifdef PLANT_NO_R24
+    return;
+#endif
+    if (next->count != c->raft.configuration.n)
+        return;
+    for (size_t i = 0; i < next->count; i++) {
+        const struct raft_progress *p = progress_of(c, next->members[i].id);
+        moved[i] = p != NULL ? *p : fresh;
+    }
+    memcpy(c->raft.leader_state.progress, moved, next->count * sizeof *moved);
+}
+
 int consensus_restarted(struct consensus *c, uint64_t now_ms, uint64_t member, struct consensus_update *ret)
 {
     update_begin(c, now_ms, ret);
@@ -694,10 +852,9 @@ int consensus_restarted(struct consensus *c, uint64_t now_ms, uint64_t member, s
     p->match_index = 0;
     p->next_index = c->raft.commit_index + 1; /* so that the first append names the newest committed entry */
     p->snapshot.index = 0;
-    p->last_send = PROGRESS_NEVER_SENT; /* and goes out now */
-    struct raft_event event = {.type = RAFT_TIMEOUT};
-    bool taken;
-    return update_end(c, step(c, &event, NULL, ret, &taken), ret);
+    p->last_send = PROGRESS_NEVER; /* and goes out now */
+    tally_restarted(&c->tally, member);
+    return update_end(c, timeout_step(c, ret), ret);
 }
 
 uint64_t consensus_named_index(const struct consensus *c) { return c->named_index; }
@@ -722,11 +879,9 @@ static void forget_silent_leader(struct consensus *c)
 
 int consensus_tick(struct consensus *c, uint64_t now_ms, struct consensus_update *ret)
 {
-    bool taken;
     update_begin(c, now_ms, ret);
     forget_silent_leader(c);
-    struct raft_event event = {.type = RAFT_TIMEOUT};
-    return update_end(c, step(c, &event, NULL, ret, &taken), ret);
+    return update_end(c, timeout_step(c, ret), ret);
 }
 
 /* R1: the core takes an append that begins before its own compaction point for new entries, and one that begins before
@@ -904,16 +1059,23 @@ static bool append_plausible(const struct message *m)
     return true;
 }
 
-/* R20: the core answers an append of an older term with what it finds on its stack as our last index, and when that append
- * began at the log's beginning with no rejection either. A leader of old that leads again takes that for an acknowledgement
- * of entries we never had. */
-static void refuse_old_append(struct consensus *c, const struct message *m, struct consensus_update *u)
+/* R20: the core answers an append or a snapshot of an older term with what it finds on its stack as our last index, and not always
+ * with a rejection. A leader of old that leads again takes that for an acknowledgement of entries we never had. True: refused. */
+static bool refuse_old(struct consensus *c, const struct message *m, struct consensus_update *u)
 {
+    const bool append = m->kind == MESSAGE_APPEND;
+#ifdef PLANT_OLD_SNAPSHOT
+    if (!append)
+        return false;
+#endif
+    if ((append ? m->append.term : m->install_snapshot.term) >= raft_current_term(&c->raft))
+        return false;
     struct message *answer = message_room(c, u);
     *answer = (struct message){.kind = MESSAGE_APPEND_RESULT, .from = c->raft.id, .to = m->from};
     answer->append_result.term = raft_current_term(&c->raft);
-    answer->append_result.rejected = MAX(m->append.prev_index, (uint64_t)1);
+    answer->append_result.rejected = append ? MAX(m->append.prev_index, (uint64_t)1) : m->install_snapshot.last_index;
     u->message_count++;
+    return true;
 }
 
 /* Only one member can send appends in a term: when we lead in it, or another one is known to, the sender lies. */
@@ -945,38 +1107,108 @@ static int receive_step(struct consensus *c, struct raft_message *rm, struct con
     return rv;
 }
 
-int consensus_receive(struct consensus *c, uint64_t now_ms, const struct message *m, struct consensus_update *ret)
+/* Two logs with the same term at `index` are equal up to there. */
+static void note_shared(struct consensus *c, uint64_t index, uint64_t term, uint64_t leader_commit)
 {
-    char address[ADDRESS_MAX];
-    update_begin(c, now_ms, ret);
-    address_of(m->from, address);
-    if (m->kind == MESSAGE_APPEND) {
-        if (!append_plausible(m) || !append_from_leader(c, m->append.term))
-            return update_end(c, ERR_CORRUPT, ret);
-        note_named(c, m);
-#ifndef PLANT_NO_R20
-        if (m->append.term < raft_current_term(&c->raft)) {
-            refuse_old_append(c, m, ret);
-            return update_end(c, 0, ret);
-        }
-#endif
-        c->waited = false;
-        return update_end(c, append_receive(c, m, address, ret), ret);
-    }
-    struct raft_message rm = {.server_id = m->from, .server_address = address};
-    if (!message_to_raft(c, m, &rm) ||
-        (m->kind == MESSAGE_INSTALL_SNAPSHOT && !append_from_leader(c, m->install_snapshot.term)))
-        return update_end(c, ERR_CORRUPT, ret);
-    if (m->kind == MESSAGE_REQUEST_VOTE && !may_vote(c, m)) {
-        refuse_vote(c, m, ret);
-        return update_end(c, 0, ret);
-    }
-    if (m->kind == MESSAGE_TIMEOUT_NOW && lacks_named(c))
-        return update_end(c, 0, ret); /* meant for who we were before a restart */
-    return update_end(c, receive_step(c, &rm, ret), ret);
+    if (term_at(c, index) == term)
+        tally_followed(&c->tally, index, leader_commit);
 }
 
-static int change_check(const struct consensus *c, const struct entry *e)
+static int receive_append(struct consensus *c, const struct message *m, const char *address, struct consensus_update *u)
+{
+    if (!append_plausible(m) || !append_from_leader(c, m->append.term))
+        return ERR_CORRUPT;
+    if (refuse_old(c, m, u))
+        return 0;
+    note_named(c, m);
+    c->waited = false;
+    int rv = append_receive(c, m, address, u);
+    note_shared(c, m->append.prev_index + m->entry_count, m->entry_count > 0 ? m->entries[m->entry_count - 1].term : m->append.prev_term,
+                m->append.leader_commit);
+    return rv;
+}
+
+static int receive_snapshot(struct consensus *c, const struct message *m, struct raft_message *rm, struct consensus_update *u)
+{
+    if (!append_from_leader(c, m->install_snapshot.term))
+        return ERR_CORRUPT;
+    if (refuse_old(c, m, u))
+        return 0;
+    int rv = receive_step(c, rm, u);
+    note_shared(c, m->install_snapshot.last_index, m->install_snapshot.last_term, 0);
+    return rv;
+}
+
+/* An empty append, which `member` accepts only if it has the entry at `index`. */
+static void ask_for_entry(struct consensus *c, uint64_t member, uint64_t index, struct consensus_update *u)
+{
+    const uint64_t term = term_at(c, index);
+    if (term == 0) /* compacted: it needs a snapshot in any case */
+        return;
+    *message_room(c, u) = (struct message){.kind = MESSAGE_APPEND, .from = c->raft.id, .to = member,
+                                           .append = {c->term, index, term, c->commit}};
+    u->message_count++;
+}
+
+/* Reduces a follower's response to what the tally counts of it. */
+static void count_result(struct consensus *c, uint64_t member, struct raft_append_entries_result *r, struct consensus_update *u)
+{
+    const uint64_t index = r->last_log_index;
+    bool ask;
+    if (r->rejected > 0) {
+        tally_rejected(&c->tally, member, r->rejected);
+        return;
+    }
+    r->last_log_index = tally_acknowledged(&c->tally, member, index, &ask);
+#ifdef PLANT_NO_TALLY
+    r->last_log_index = index, ask = false;
+#endif
+    if (ask)
+        ask_for_entry(c, member, index, u);
+    struct raft_progress *p = progress_of(c, member);
+    if (p != NULL && p->state == PROGRESS_PROBE && p->match_index > 0 && p->match_index == r->last_log_index)
+        p->match_index--; /* R25: the core ends a probe only for a response that raises this index, as this one now does */
+}
+
+static int receive(struct consensus *c, const struct message *m, struct consensus_update *u)
+{
+    char address[ADDRESS_MAX];
+    struct raft_message rm = {.server_id = m->from, .server_address = address_of(m->from, address)};
+    if (m->kind != MESSAGE_APPEND && !message_to_raft(c, m, &rm))
+        return ERR_CORRUPT;
+    switch (m->kind) {
+    case MESSAGE_APPEND: return receive_append(c, m, address, u);
+    case MESSAGE_INSTALL_SNAPSHOT: return receive_snapshot(c, m, &rm, u);
+    case MESSAGE_APPEND_RESULT:
+        if (c->role == ROLE_LEADER && m->append_result.term == c->term)
+            count_result(c, m->from, &rm.append_entries_result, u);
+        break;
+    case MESSAGE_REQUEST_VOTE:
+        if (may_vote(c, m))
+            break;
+        refuse_vote(c, m, u);
+        return 0;
+    case MESSAGE_REQUEST_VOTE_RESULT:
+        if (c->role != ROLE_CANDIDATE) /* R26: the core reads a candidate's part of its union in every role */
+            return 0;
+        if (m->request_vote_result.granted && !m->request_vote_result.pre_vote && m->request_vote_result.term == c->term)
+            tally_voted(&c->tally, m->from);
+        break;
+    case MESSAGE_TIMEOUT_NOW:
+        if (lacks_named(c))
+            return 0; /* meant for who we were before a restart */
+        break;
+    }
+    return receive_step(c, &rm, u);
+}
+
+int consensus_receive(struct consensus *c, uint64_t now_ms, const struct message *m, struct consensus_update *ret)
+{
+    update_begin(c, now_ms, ret);
+    return update_end(c, receive(c, m, ret), ret);
+}
+
+static int submit_change(struct consensus *c, const struct entry *e, struct consensus_update *u)
 {
     struct configuration configuration;
     if (configuration_decode(bytes_slice(e->data), &configuration, NULL) != 0)
@@ -988,7 +1220,12 @@ static int change_check(const struct consensus *c, const struct entry *e)
     if (!consensus_ready(c)) /* R4: Ongaro's mail of July 2015: else two leaders' changes may not overlap */
         return ERR_BUSY;
 #endif
-    return c->change_count > 1 ? ERR_BUSY : 0;
+    if (c->change_count > 1)
+        return ERR_BUSY;
+    progress_rearrange(c, &configuration);
+    int rv = submit(c, e, 1, u);
+    ASSERT(rv == 0); /* all that the core refuses is checked */
+    return rv;
 }
 
 int consensus_submit(struct consensus *c, uint64_t now_ms, const struct entry *entries, size_t n, struct consensus_update *ret)
@@ -1002,11 +1239,8 @@ int consensus_submit(struct consensus *c, uint64_t now_ms, const struct entry *e
     for (size_t i = 0; i < n; i++) {
         ASSERT(entries[i].term == raft_current_term(&c->raft));
         ASSERT(IMPLIES(entries[i].kind == ENTRY_CHANGE, n == 1)); /* R3, for those who receive it */
-        int rv = entries[i].kind == ENTRY_CHANGE ? change_check(c, &entries[i]) : 0;
-        if (rv != 0)
-            return update_end(c, rv, ret);
     }
-    return update_end(c, submit(c, entries, n, ret), ret);
+    return update_end(c, entries[0].kind == ENTRY_CHANGE ? submit_change(c, entries, ret) : submit(c, entries, n, ret), ret);
 }
 
 int consensus_persisted(struct consensus *c, uint64_t now_ms, uint64_t index, struct consensus_update *ret)
@@ -1017,6 +1251,8 @@ int consensus_persisted(struct consensus *c, uint64_t now_ms, uint64_t index, st
         return update_end(c, 0, ret);
     struct raft_event event = {.type = RAFT_PERSISTED_ENTRIES};
     event.persisted_entries.index = index;
+    if (c->disagreement.code == 0)
+        tally_stored(&c->tally, index);
     bool taken;
     return update_end(c, step(c, &event, NULL, ret, &taken), ret);
 }
@@ -1035,6 +1271,7 @@ int consensus_installed(struct consensus *c, uint64_t now_ms, uint64_t index, ui
     c->change_count = 0;
     push_change(c, configuration_index, configuration);
     event.persisted_snapshot.last = true;
+    tally_restored(&c->tally, index);
     bool taken;
     return update_end(c, step(c, &event, NULL, ret, &taken), ret);
 }
@@ -1137,6 +1374,29 @@ const struct configuration *consensus_configuration(const struct consensus *c, u
 const struct configuration *consensus_newest(const struct consensus *c, uint64_t *ret_index)
 {
     return change_out(newest_change(c), ret_index);
+}
+
+const struct configuration *consensus_certain(const struct consensus *c, uint64_t *ret_index)
+{
+    return change_out(&c->changes[c->change_count - MIN(c->change_count, (size_t)2)], ret_index);
+}
+
+bool consensus_was_removed(const struct consensus *c, uint64_t member)
+{
+    for (size_t i = 0; i < c->removed_count; i++)
+        if (c->removed[i] == member)
+            return true;
+    return false;
+}
+
+uint64_t consensus_member_since(const struct consensus *c)
+{
+    for (size_t i = 0; i < c->change_count; i++) {
+        const uint64_t until = i + 1 < c->change_count ? c->changes[i + 1].index : trail_last(&c->raft.trail);
+        if (configuration_member(&c->changes[i].configuration, c->raft.id) != NULL && term_at(c, until) >= c->joined_term) /* R28 */
+            return c->changes[i].index;
+    }
+    return UINT64_MAX;
 }
 
 uint64_t consensus_witness_index(const struct consensus *c) { return c->witness_index; }

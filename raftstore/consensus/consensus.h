@@ -1,6 +1,6 @@
 /* Consensus: libraft 0.22.1's raft_step() behind one interface, and the only file that includes <raft.h>.
  *
- * Pure: an event in, an update out; no I/O, clock or thread. It holds the driver rules (R1-R16, docs/internals/raftstore.md) that
+ * Pure: an event in, an update out; no I/O, clock or thread. It holds the driver rules (docs/internals/raftstore.md) that
  * the core needs: those about messages are applied here, those about the order of actions are asserted here and carried
  * out by driver.c. Entry bytes are opaque and shared by count. Thesis: D. Ongaro, "Consensus: Bridging Theory and
  * Practice", 2014. */
@@ -40,6 +40,7 @@ enum role { ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER };
 /* What a step asks for. Order owed by the driver: term and vote durable before any message of the same update leaves
  * (R5); entries may be written while messages to followers are under way; commit only after. Valid until the next step. */
 struct consensus_update {
+    const struct err *stop;  /* libraft and tally.h disagree: the rest is empty, and the member must stop */
     bool hard_state;         /* term or vote changed: `term`, `vote` */
     uint64_t term, vote;
     struct entry *entries;   /* to append from `entries_index` on, truncating what stands there; references are the driver's,
@@ -58,6 +59,7 @@ struct consensus_options {
     uint64_t id, random_seed;
     unsigned election_timeout_ms, heartbeat_ms;
     bool witness; /* it stands for election one timeout later than others would */
+    uint64_t joined_term; /* in which this member was added (R28); 0: a founder, or unknown */
 };
 
 /* What was found on disk. A founding member has a configuration and nothing else; one that joins has not even that and
@@ -71,6 +73,9 @@ struct consensus_start {
     const struct entry *entries;
     size_t entry_count;
 };
+
+/* Is the libraft that was loaded the one that the rules are written for? */
+int consensus_check_library(struct err *reterr);
 
 struct consensus *consensus_new(const struct consensus_options *o);
 void consensus_free(struct consensus *c);
@@ -131,5 +136,13 @@ uint64_t consensus_witness_index(const struct consensus *c);
 uint64_t consensus_configuration_version(const struct consensus *c);
 /* The newest one in the log, committed or not: the one that counts for elections and commits (thesis 4.1). */
 const struct configuration *consensus_newest(const struct consensus *c, uint64_t *ret_index);
+/* The newest one that the log proves to be committed, also before a leader is heard: a change follows only a committed one. */
+const struct configuration *consensus_certain(const struct consensus *c, uint64_t *ret_index);
+/* The index of the first configuration from the committed one on that has this member; UINT64_MAX: none. */
+uint64_t consensus_member_since(const struct consensus *c);
+/* Was the removal of this ID committed since the start? A leader so knows all removals of its term (R28). */
+bool consensus_was_removed(const struct consensus *c, uint64_t member);
+/* Does libraft count by the IDs and roles of this configuration? */
+bool consensus_core_has(const struct consensus *c, const struct configuration *configuration);
 
 #endif

@@ -22,7 +22,7 @@ void driver_fail(struct driver *d, const struct err *why)
         return;
     d->failed = true;
     loop_timer_stop(&d->env->loop, &d->tick);
-    log_error(d->env->log, "the log failed", "member=%016llx why=\"%s\"", (unsigned long long)d->options.member_id,
+    log_error(d->env->log, why->code == ERR_INTERNAL ? "consensus has stopped" : "the log failed", "member=%016llx why=\"%s\"", (unsigned long long)d->options.member_id,
               why->message);
     d->options.failed(d->options.arg, why);
 }
@@ -189,6 +189,10 @@ static void check_leadership(struct driver *d)
 
 void driver_carry_out(struct driver *d, struct consensus_update *u)
 {
+    if (u->stop != NULL) {
+        driver_fail(d, u->stop);
+        return;
+    }
     if (u->hard_state || u->entry_count > 0)
         write_log(d, u);
 #ifdef PLANT_ACK_BEFORE_SYNC
@@ -271,6 +275,7 @@ void driver_propose(struct driver *d, struct proposal *p)
 {
     bytes_ref(p->data);
     p->index = p->term = 0;
+    p->configuration_version = consensus_configuration_version(d->consensus);
     list_init(&p->link);
     list_push_back(&d->queue, &p->link);
     d->queue_bytes += p->data->size;
@@ -305,6 +310,13 @@ static size_t gather(struct driver *d)
 static void submit_queue(struct driver *d)
 {
     struct consensus_update u;
+#ifndef PLANT_STALE_CHANGE
+    struct proposal *first = LIST_FIRST(&d->queue, struct proposal, link);
+    if (first->change && first->configuration_version != consensus_configuration_version(d->consensus)) {
+        refuse(d, first, ERR_BUSY); /* it would undo what has changed since it was derived */
+        return;
+    }
+#endif
     size_t n = gather(d);
     int rv = consensus_submit(d->consensus, driver_now_ms(d), d->entries, n, &u);
     for (size_t i = 0; i < n; i++) {
@@ -446,6 +458,7 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
     int rv = peer_message_decode(message, from, d->options.member_id, &m, reterr);
     if (rv != 0)
         return rv;
+    d->removal.refuser_count = 0; /* a member still accepts us */
     switch (m.kind) {
     case PEER_CONSENSUS: {
         struct consensus_update u;
@@ -559,6 +572,7 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
         .election_timeout_ms = d->options.election_timeout_ms,
         .heartbeat_ms = d->options.heartbeat_ms,
         .witness = d->options.witness,
+        .joined_term = d->options.joined_term,
     };
     struct consensus_start start = {
         .now_ms = driver_now_ms(d),
@@ -620,6 +634,7 @@ static struct driver *driver_make(struct env *env, const struct driver_options *
     if (o->formats == 0)
         d->options.formats = FORMATS_READ;
     d->average_bytes = 256;
+    d->removal.member_since = UINT64_MAX;
     list_init(&d->writes);
     list_init(&d->queue);
     list_init(&d->waiting);

@@ -29,6 +29,7 @@ struct transport {
 struct driver_options {
     uint8_t cluster_id[16];
     uint64_t member_id;
+    uint64_t joined_term;            /* as of consensus_options */
     struct configuration bootstrap;  /* of a fresh cluster: all members. Empty: this member joins and waits to be sent one */
     unsigned heartbeat_ms, election_timeout_ms; /* 0: 200, 400 */
     uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: by the size of the state */
@@ -43,6 +44,7 @@ struct driver_options {
     void (*failed)(void *arg, const struct err *why); /* the log failed: stop the process, acknowledge nothing more */
     void (*changed)(void *arg);      /* role, leader or term changed */
     void (*configured)(void *arg);   /* the committed or the newest configuration changed. May be NULL */
+    void (*removed)(void *arg);      /* this member's removal is committed; called once. May be NULL */
     /* What another member's server says (driver_pass); borrowed for the call. May be NULL. */
     void (*passed)(void *arg, uint64_t from, struct slice bytes);
     void *arg;
@@ -59,6 +61,10 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
 
 /* The connection to `member` was reset. When it was the leader, an election begins early: pre-vote keeps this harmless. */
 void driver_peer_lost(struct driver *d, uint64_t member);
+
+/* `member` has refused our connection, because its configuration at `index` lacks us. A member of an earlier release does not
+ * say whether that one is `committed`. */
+void driver_peer_refused(struct driver *d, uint64_t member, uint64_t index, bool committed);
 
 /* `member` runs anew: this is the first that is heard of this run of it. The transport brings nothing of an older one any more. */
 void driver_peer_started(struct driver *d, uint64_t member);
@@ -82,7 +88,7 @@ struct proposal {
     bool change;        /* `data` is a configuration (member.h): consensus_submit says what may refuse it */
     void (*done)(struct proposal *p, int status, uint64_t index);
     struct list link;
-    uint64_t index, term; /* of the driver */
+    uint64_t index, term, configuration_version; /* of the driver */
 };
 void driver_propose(struct driver *d, struct proposal *p);
 
@@ -113,12 +119,15 @@ bool driver_leads(const struct driver *d); /* and may read and propose: its own 
  * and removes ids whose successor votes, see driver_member.c; everything else is proposed (`change`). */
 const struct configuration *driver_configuration(const struct driver *d, uint64_t *ret_index); /* committed */
 const struct configuration *driver_newest(const struct driver *d, uint64_t *ret_index);
+const struct configuration *driver_certain(const struct driver *d, uint64_t *ret_index); /* consensus_certain */
+bool driver_was_removed(const struct driver *d, uint64_t member);                        /* consensus_was_removed */
 bool driver_live(struct driver *d, uint64_t member);    /* leader: it has answered within two election timeouts */
 bool driver_settled(const struct driver *d);            /* leader for two election timeouts: who is not live is silent */
 bool driver_in_sync(struct driver *d, uint64_t member); /* leader: it has what was in the log an election timeout ago */
 bool driver_outpaced(struct driver *d, uint64_t member); /* leader: its disk has been much faster than ours for seconds */
 bool driver_can_lose(struct driver *d, uint64_t member); /* leader: without it the live voters are still a quorum of the rest */
-/* Proposes a configuration: a driver_propose whose data is made here. */
+/* Proposes a configuration that was derived from the newest one: a driver_propose whose data is made here. ERR_BUSY if that has
+ * changed before it is submitted. */
 void driver_propose_configuration(struct driver *d, struct proposal *p, const struct configuration *c);
 /* Begins to hand leadership to `to` (0: the live voter that has most). Proposals wait meanwhile. It is over when
  * driver_transferring says so, after an election timeout or two at most; whether it came about, driver_status tells.

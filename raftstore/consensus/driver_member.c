@@ -105,6 +105,13 @@ const struct configuration *driver_newest(const struct driver *d, uint64_t *ret_
     return consensus_newest(d->consensus, ret_index);
 }
 
+const struct configuration *driver_certain(const struct driver *d, uint64_t *ret_index)
+{
+    return consensus_certain(d->consensus, ret_index);
+}
+
+bool driver_was_removed(const struct driver *d, uint64_t member) { return consensus_was_removed(d->consensus, member); }
+
 /* --- formats --- */
 
 static unsigned formats_of(const struct driver *d, uint64_t member)
@@ -236,12 +243,18 @@ bool driver_can_lose(struct driver *d, uint64_t member)
  * successor votes and the rest is a live quorum. False: nothing to do now. *ret_wanted: there will be. */
 static bool next_step(struct driver *d, struct configuration *c, bool *ret_wanted)
 {
-    *c = *consensus_newest(d->consensus, NULL);
+    uint64_t index;
+    *c = *consensus_newest(d->consensus, &index);
     *ret_wanted = false;
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
         *ret_wanted |= m->automatic || m->replaces != 0;
-        if (!m->voter && m->automatic && driver_in_sync(d, m->id))
+        /* The newest change may be its own request to join again, with an empty directory. */
+        bool current = consensus_match(d->consensus, m->id) >= index;
+#ifdef PLANT_PROMOTE_EARLY
+        current = true;
+#endif
+        if (!m->voter && m->automatic && current && driver_in_sync(d, m->id))
             return member_promote(c, m->id, true, NULL) == 0;
         if (m->voter && m->replaces != 0 && m->replaces != d->options.member_id && driver_can_lose(d, m->replaces))
             return member_remove(c, m->replaces, NULL) == 0;
@@ -302,4 +315,5 @@ void driver_follow_configuration(struct driver *d)
     }
     if (d->options.configured != NULL)
         d->options.configured(d->options.arg);
+    driver_removal_follow(d);
 }

@@ -132,6 +132,12 @@ struct driver {
     } witness;
     struct { struct proposal proposal; bool busy; } keeping; /* the change that nobody asked for */
     uint64_t configuration_version; /* last told of */
+    struct {
+        uint64_t member_since;                    /* the lowest consensus_member_since */
+        uint64_t refusers[CONSENSUS_MEMBERS_MAX]; /* members of earlier releases, since the last message */
+        size_t refuser_count;
+        bool reported;
+    } removal;
 
     uint64_t applied, applied_term;
     uint64_t replay_last; /* of the entries that the log held at the start, when they are many; 0: they are applied again */
@@ -185,6 +191,9 @@ void driver_follow_configuration(struct driver *d);
 /* Does `to` read what takes `formats`? If not, our log says once what to do. */
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats);
 bool driver_keep(struct driver *d); /* leader: what it does by itself; true while the pulse must go on for it */
+
+/* driver_removal.c */
+void driver_removal_follow(struct driver *d); /* a configuration has changed */
 
 /* driver_witness.c */
 void driver_witness_message(struct driver *d, uint64_t from, const struct peer_message *m);

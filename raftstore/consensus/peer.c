@@ -31,6 +31,8 @@
 #define REFUSAL_BYTES 10 /* without the text */
 #define REFUSAL_KIND 'R'
 #define REFUSAL_BYTES_MAX 256
+/* Earlier releases send another text, with the index of a configuration that may be uncommitted. */
+#define REFUSAL_TEXT "it is not a member of this cluster's committed configuration"
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_UP, LINK_LEAVING };
 
@@ -66,14 +68,14 @@ struct guest {
 struct peer {
     struct env *env;
     uint8_t cluster_id[16];
-    uint64_t member_id, run, epoch, configuration_index;
+    uint64_t member_id, run, epoch, configuration_index, committed_index;
     char advertised_address[MEMBER_TEXT_MAX], certificate_name[NET_PEER_NAME_MAX];
     struct tls *tls;
     void (*on_message)(void *arg, uint64_t from, struct slice message);
     unsigned formats;
     void (*on_started)(void *arg, uint64_t member);
     void (*on_lost)(void *arg, uint64_t member);
-    void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, const char *why);
+    void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why);
     void *arg;
     struct list links;
     struct list guests;
@@ -187,7 +189,7 @@ static void link_on_read(struct net_conn *c, struct slice bytes)
     memcpy(why, text.data, text.size);
     why[text.size] = '\0';
     if (l->peer->on_refused != NULL && !l->peer->close.begun)
-        l->peer->on_refused(l->peer->arg, l->member, be64_at(frame.data + 2), why);
+        l->peer->on_refused(l->peer->arg, l->member, be64_at(frame.data + 2), slice_is(text, REFUSAL_TEXT), why);
 }
 
 static void link_on_close(struct net_conn *c, const struct err *why)
@@ -322,8 +324,8 @@ static void guest_dismiss(struct guest *g, uint64_t member)
     size_t mark = frame_begin(&out);
     buf_append_char(&out, PEER_FORMAT_1);
     buf_append_char(&out, REFUSAL_KIND);
-    buf_append_be64(&out, g->peer->configuration_index);
-    buf_append_str(&out, "it is not a member of this cluster");
+    buf_append_be64(&out, g->peer->committed_index);
+    buf_append_str(&out, REFUSAL_TEXT);
     frame_end(&out, mark);
     struct slice bytes = buf_slice(&out);
     net_write(&g->peer->env->net, &g->conn, &bytes, 1);
@@ -401,7 +403,7 @@ static void guest_hello(struct guest *g, struct slice hello)
     }
     struct link *known = link_to(p, member, false);
     uint64_t index = be64_at(hello.data + 51);
-    bool knows_more = index > p->configuration_index && member != p->member_id && address[0] != '\0';
+    bool knows_more = index > p->committed_index && member != p->member_id && address[0] != '\0';
     if (known == NULL && !knows_more) {
         guest_dismiss(g, member);
         return;
@@ -563,7 +565,7 @@ static const struct peer_member *member_in(const struct peer_member *members, si
 
 static void keep_or_leave(struct link *l, const struct peer_member *m)
 {
-    if (m == NULL && l->heard_index > l->peer->configuration_index)
+    if (m == NULL && l->heard_index > l->peer->committed_index)
         return;
     if (m == NULL || strcmp(m->address, l->address) != 0)
         link_leave(l);
@@ -571,8 +573,9 @@ static void keep_or_leave(struct link *l, const struct peer_member *m)
         l->heard_index = 0;
 }
 
-void peer_configure(struct peer *p, const struct peer_member *members, size_t n, uint64_t configuration_index)
+void peer_configure(struct peer *p, const struct peer_member *members, size_t n, uint64_t configuration_index, uint64_t committed_index)
 {
+    p->committed_index = committed_index;
     p->configuration_index = configuration_index;
     LIST_FOR_EACH(node, &p->links) {
         struct link *l = container_of(node, struct link, list);
@@ -617,7 +620,7 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
         return err_wrap(reterr, rv, "peers");
     }
     p->listening = true;
-    peer_configure(p, o->members, o->member_count, o->configuration_index);
+    peer_configure(p, o->members, o->member_count, o->configuration_index, o->committed_index);
     *ret = p;
     return 0;
 }

@@ -7,10 +7,10 @@
  * A newer connection of a member replaces its older one: frames of older epochs are dropped (R13). Nothing is queued for a
  * member that is not connected.
  *
- * Members come and go: peer_configure. Who is not in our configuration is let in when it knows a later one (it was added and
- * we have not heard; its hello says where to answer), and is refused otherwise, in a frame before the close:
+ * Members come and go: peer_configure. Who is not in our configuration is let in when it knows one after our committed one (it
+ * was added and we have not heard; its hello says where to answer), and is refused otherwise, in a frame before the close:
  *
- *   format 1 | 'R' | configuration index 8 | text, the rest
+ *   format 1 | 'R' | index of the committed configuration 8 | text, the rest
  *
  * by which a member that was removed learns so (on_refused). */
 #ifndef RAFTSTORE_PEER_H
@@ -34,7 +34,8 @@ struct peer_options {
     const char *listen_address;        /* numeric "host:port" */
     const struct peer_member *members; /* all of them; this one is skipped. Copied */
     size_t member_count;
-    uint64_t configuration_index;      /* of `members` */
+    uint64_t configuration_index;      /* of the newest configuration among `members` */
+    uint64_t committed_index;          /* of the committed one */
     const char *advertised_address;    /* where others reach this member; NULL: listen_address */
     const char *certificate_name;      /* common name or organization of every member's certificate; NULL: any of the authority's */
     struct tls *tls;                   /* certificates of both sides, of one CA; NULL: plain TCP (tests). A reference is taken */
@@ -43,15 +44,15 @@ struct peer_options {
     void (*on_started)(void *arg, uint64_t member);
     /* The connection from `member` broke and no newer one has replaced it: see driver_peer_lost. May be NULL. */
     void (*on_lost)(void *arg, uint64_t member);
-    /* `member` says that we are in none of its configurations, the newest being of `configuration_index`. May be NULL. */
-    void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, const char *why);
+    /* `member` says that we are in none of its configurations: see driver_peer_refused. May be NULL. */
+    void (*on_refused)(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why);
 };
 
 /* ERR_ADDRESS_IN_USE and other errors of net_listen; the message names the address. */
 int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(void *arg, uint64_t from, struct slice message),
              void *arg, struct peer **ret, struct err *reterr);
 /* The members from now on: new ones and new addresses are dialled, others are let go. */
-void peer_configure(struct peer *p, const struct peer_member *members, size_t n, uint64_t configuration_index);
+void peer_configure(struct peer *p, const struct peer_member *members, size_t n, uint64_t configuration_index, uint64_t committed_index);
 struct transport peer_transport(struct peer *p);
 bool peer_connected(const struct peer *p, uint64_t member); /* to send */
 /* Bytes to and from it since this member started, of both connections. */

@@ -11,6 +11,16 @@
 #define MEMBERS_BYTES_MAX (8 + CONFIGURATION_BYTES_MAX + 4)
 #define IDENTITY_MAGIC "KIDENT1"
 #define MEMBERS_MAGIC "KMEMBR1"
+#define JOINED_MAGIC "KJOINT1"
+#define JOINED_BYTES 28
+
+void identity_renew(struct identity *identity, struct random *random)
+{
+    identity->replaces = identity->member_id;
+    identity->member_id = identity->joined_term = 0;
+    while (identity->member_id == 0)
+        identity->member_id = random_u64(random);
+}
 
 /* --- files of a magic word of 8 bytes, the rest, and a checksum over both --- */
 
@@ -33,6 +43,16 @@ static int load_file(struct disk *disk, const char *name, const char magic[8], c
     return 1;
 }
 
+static int load_joined(struct disk *disk, struct identity *identity, struct err *reterr)
+{
+    char bytes[JOINED_BYTES + 1];
+    struct slice body;
+    int rv = load_file(disk, JOINED_NAME, JOINED_MAGIC, bytes, sizeof bytes, &body, reterr);
+    if (rv == 1 && body.size == JOINED_BYTES - 12 && be64_at(body.data) == identity->member_id) /* else of an earlier ID */
+        identity->joined_term = be64_at(body.data + 8);
+    return rv < 0 ? rv : 1;
+}
+
 int identity_load(struct disk *disk, struct identity *ret, struct err *reterr)
 {
     char bytes[IDENTITY_BYTES + 1];
@@ -49,7 +69,7 @@ int identity_load(struct disk *disk, struct identity *ret, struct err *reterr)
                              .member_id = be64_at(body.data + 20), .replaces = be64_at(body.data + 28),
                              .named_id = be64_at(body.data + 36)};
     memcpy(ret->cluster_id, body.data + 4, 16);
-    return ret->member_id != 0 ? 1 : err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " has no member ID");
+    return ret->member_id != 0 ? load_joined(disk, ret, reterr) : err_set(reterr, ERR_CORRUPT, "the file " IDENTITY_NAME " has no member ID");
 }
 
 void identity_members_load(struct disk *disk, struct configuration *ret)
@@ -63,13 +83,14 @@ void identity_members_load(struct disk *disk, struct configuration *ret)
 
 static void see_state(void *arg, const char *name)
 {
-    if (strncmp(name, "log-", 4) == 0 || strncmp(name, "snap-", 5) == 0)
-        *(bool *)arg = true;
+    struct stored_files *files = arg;
+    files->log |= strncmp(name, "log-", 4) == 0;
+    files->snapshot |= strncmp(name, "snap-", 5) == 0;
 }
 
-int identity_has_state(struct disk *disk, bool *ret, struct err *reterr)
+int identity_stored_files(struct disk *disk, struct stored_files *ret, struct err *reterr)
 {
-    *ret = false;
+    *ret = (struct stored_files){0};
     return disk_list(disk, see_state, ret, reterr);
 }
 
@@ -133,6 +154,15 @@ void identity_save(struct file_save *s, struct disk *disk, const struct identity
     buf_append_be64(b, identity->named_id);
     ASSERT(b->size == IDENTITY_BYTES - 4);
     save(s, disk, IDENTITY_NAME, IDENTITY_PART);
+}
+
+void identity_joined_save(struct file_save *s, struct disk *disk, const struct identity *identity)
+{
+    s->bytes = (struct buf){0};
+    buf_append(&s->bytes, JOINED_MAGIC, 8);
+    buf_append_be64(&s->bytes, identity->member_id);
+    buf_append_be64(&s->bytes, identity->joined_term);
+    save(s, disk, JOINED_NAME, JOINED_PART);
 }
 
 void identity_members_save(struct file_save *s, struct disk *disk, const struct configuration *c)

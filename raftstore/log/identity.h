@@ -13,6 +13,8 @@
 #define IDENTITY_PART "identity.part"
 #define MEMBERS_NAME "members"
 #define MEMBERS_PART "members.part"
+#define JOINED_NAME "joined"
+#define JOINED_PART "joined.part"
 #define DAMAGED_PREFIX "damaged-" /* damaged-<n>-<name>: set aside, read only by a recovery, never removed by us */
 #define DAMAGED_MAX 3             /* times; then a person must look */
 
@@ -21,17 +23,23 @@ struct identity {
     uint64_t member_id;
     uint64_t replaces;  /* the id that this folder had before; 0: none */
     uint64_t named_id;  /* of the command line; 0: it named none */
+    uint64_t joined_term; /* in which member_id was added; 0: unknown. In a file of its own, which earlier releases ignore */
     uint8_t damaged;    /* times that the folder's log was set aside */
     bool witness;       /* it keeps the log and no state */
     bool setting_aside; /* files without the prefix are of the member before */
 };
 
+/* Takes a new member ID in place of the current one. */
+void identity_renew(struct identity *identity, struct random *random);
+
 /* 1: read; 0: there is none. ERR_CORRUPT, ERR_FORMAT, ERR_IO. */
 int identity_load(struct disk *disk, struct identity *ret, struct err *reterr);
 /* The configuration last saved; none when it is missing or damaged: it is a hint. */
 void identity_members_load(struct disk *disk, struct configuration *ret);
-/* Is there a log or a snapshot? */
-int identity_has_state(struct disk *disk, bool *ret, struct err *reterr);
+struct stored_files {
+    bool log, snapshot;
+};
+int identity_stored_files(struct disk *disk, struct stored_files *ret, struct err *reterr);
 
 /* Replaces a file as a whole, durably: another name, synced, renamed. Embedded in the caller's struct, which stays until done. */
 struct file_save {
@@ -42,6 +50,7 @@ struct file_save {
     void (*done)(struct file_save *s, int status, const struct err *why);
 };
 void identity_save(struct file_save *s, struct disk *disk, const struct identity *identity);
+void identity_joined_save(struct file_save *s, struct disk *disk, const struct identity *identity);
 void identity_members_save(struct file_save *s, struct disk *disk, const struct configuration *c);
 
 #endif

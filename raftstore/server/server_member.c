@@ -85,6 +85,8 @@ static void proposed(struct proposal *p, int status, uint64_t index)
         call_free(k);
     else if (status == 0)
         call_succeed(k);
+    if (status == 0 && !s->close.begun)
+        members_tick(s); /* the next change has waited for this one */
     server_finish_close(s); /* any other status: the tick looks again at where things stand */
 }
 
@@ -126,6 +128,9 @@ static int witness_checked(const struct member_call *k, const struct configurati
 
 static int add_checked(struct member_call *k, struct configuration *c, struct err *reterr)
 {
+    const struct server_consensus *consensus = &k->server->options.consensus;
+    if (configuration_member(c, k->member.id) == NULL && consensus->was_removed(consensus->impl, k->member.id))
+        return member_refuse(MEMBER_ID_REMOVED, reterr);
     if (!recognise(k, c))
         return ERR_BUSY;
     int rv = k->member.witness ? witness_checked(k, c, reterr) : 0;
@@ -158,22 +163,19 @@ static int change_for(struct member_call *k, struct configuration *c, struct err
     return member_refuse(MEMBER_BAD_TRANSFEREE, reterr);
 }
 
+/* Also a request that changes nothing goes through the log: a deposed leader would judge it by an old configuration. */
 static void propose(struct member_call *k)
 {
     struct server *s = k->server;
-    struct configuration before = *server_configuration(s, true), c = before;
+    struct configuration c = *server_configuration(s, true);
     struct err why;
-    int rv = change_for(k, &c, &why);
+    /* An uncommitted change may be lost, so it is no reason for a response. */
+    int rv = memcmp(&c, server_configuration(s, false), sizeof c) != 0 ? ERR_BUSY : change_for(k, &c, &why);
     if (rv == ERR_BUSY)
         return; /* the tick asks again */
     if (rv != 0) {
         call_refused(k, &why);
         return;
-    }
-    if (memcmp(&c, &before, sizeof c) == 0) { /* a member that asks to be added again */
-        if (memcmp(&c, server_configuration(s, false), sizeof c) == 0)
-            call_succeed(k);
-        return; /* what it wants is in the log, and the tick looks whether it has been committed */
     }
     k->attempts++;
     k->proposing = true;

@@ -78,6 +78,7 @@ static void check_leader(struct sim_node *n)
     t->leaders[t->leader_count++].id = n->id;
     n->sim->elections++;
     n->sim->witnessed += n->options.witness;
+    causes_elected(n);
     check_complete(n);
 }
 
@@ -125,8 +126,11 @@ void check_vote(struct sim_node *n)
 static void note_voters(struct sim_node *n)
 {
     const struct configuration *c = consensus_newest(n->driver->consensus, NULL);
-    for (size_t i = 0; i < c->count; i++)
-        sim_node_of(n->sim, c->members[i].id)->was_voter |= c->members[i].voter;
+    for (size_t i = 0; i < c->count; i++) {
+        struct sim_node *member = c->members[i].voter ? sim_node_of(n->sim, c->members[i].id) : NULL;
+        if (member != NULL)
+            member->was_voter = true;
+    }
 }
 
 void check_node(struct sim_node *n)
@@ -134,6 +138,8 @@ void check_node(struct sim_node *n)
     struct driver *d = n->driver;
     if (!n->up || d == NULL || n->failed)
         return;
+    causes_check(n);
+    aim_observe(n);
     if (consensus_role(d->consensus) == ROLE_LEADER)
         check_leader(n);
     note_voters(n);
@@ -208,6 +214,8 @@ void check_converged(struct sim *s)
     uint64_t hash = sim_node_hash(leader);
     for (size_t i = 0; i < c->count; i++) {
         struct sim_node *n = sim_node_of(s, c->members[i].id);
+        if (n == NULL) /* announced, and never started */
+            continue;
         if (!n->options.witness && sim_node_hash(n) != hash)
             sim_violation(s, "hashes: member %zu differs at the end", n->index);
         for (uint64_t j = wal_first_index(n->driver->wal); j <= wal_last_index(n->driver->wal); j++) {
@@ -222,5 +230,6 @@ void check_release(struct sim *s)
 {
     mem_free(s->truth.entries);
     mem_free(s->truth.leaders);
+    mem_free(s->truth.configurations);
     map_release(&s->truth.log);
 }

@@ -1,4 +1,4 @@
-/* A disk with one writer. Faults permitted: jobs take any time; at a crash the job under way and every write without a
+/* A disk with two writers, for the log and for bulk work. Faults permitted: jobs take any time; at a crash the job under way and every write without a
  * sync behind it is kept, lost, or kept in some of its 512-byte sectors; a creation, renaming or removal under way has
  * happened or not; a counted write may find the disk full. Not permitted: losing or changing what was synced, but for what
  * forget.c asks for (and tests that rot bits do it by hand). */
@@ -26,6 +26,7 @@ struct fake_file {
 struct completion {
     struct sim_event event;
     struct fake_disk *disk;
+    struct fake_lane *lane;
 };
 
 static void apply_bytes(struct buf *to, uint64_t offset, struct slice bytes)
@@ -123,19 +124,26 @@ static int carry_out(struct fake_disk *d, struct disk_job *job)
     return 0;
 }
 
-static void begin_next(struct fake_disk *d);
+static void begin_next(struct fake_disk *d, struct fake_lane *lane);
 
 static void completed(struct sim *s, struct sim_event *e)
 {
     struct completion *c = container_of(e, struct completion, event);
     struct fake_disk *d = c->disk;
-    struct disk_job *job = LIST_FIRST(&d->queue, struct disk_job, link);
+    struct fake_lane *lane = c->lane;
+    struct disk_job *job = LIST_FIRST(&lane->queue, struct disk_job, link);
+    if (job->bulk && d->bulk_stalled_until_us > s->now_us) {
+        sim_schedule(s, e, d->bulk_stalled_until_us - s->now_us);
+        return;
+    }
     mem_free(c);
     list_remove(&job->link);
-    d->busy = false;
+    lane->busy = false;
     job->status = carry_out(d, job);
+    if (job->status == 0 && d->node->driver != NULL)
+        stored_follow(d->node, job);
     sim_trace(s, 6, d->node->index * 16 + job->kind, job->offset + job->bytes.size);
-    begin_next(d);
+    begin_next(d, lane);
     job->done(job, job->status, job->status == 0 ? NULL : &job->err);
 }
 
@@ -145,9 +153,9 @@ static void completion_drop(struct sim *s, struct sim_event *e)
     mem_free(container_of(e, struct completion, event));
 }
 
-static void begin_next(struct fake_disk *d)
+static void begin_next(struct fake_disk *d, struct fake_lane *lane)
 {
-    if (d->busy || list_empty(&d->queue) || d->dead)
+    if (lane->busy || list_empty(&lane->queue) || d->dead)
         return;
     struct completion *c = NEW(struct completion);
     c->event.node = d->node;
@@ -155,7 +163,8 @@ static void begin_next(struct fake_disk *d)
     c->event.run = completed;
     c->event.drop = completion_drop;
     c->disk = d;
-    d->busy = true;
+    c->lane = lane;
+    lane->busy = true;
     sim_schedule(d->sim, &c->event, d->latency_min_us + sim_below(d->sim, d->latency_max_us - d->latency_min_us + 1));
 }
 
@@ -190,8 +199,8 @@ static void submit(void *impl, struct disk_job *job)
         cancel(d, job);
         return;
     }
-    list_push_back(&d->queue, &job->link);
-    begin_next(d);
+    list_push_back(&d->lanes[job->bulk].queue, &job->link);
+    begin_next(d, &d->lanes[job->bulk]);
 }
 
 enum fate { FATE_LOST, FATE_KEPT, FATE_TORN };
@@ -228,14 +237,16 @@ void fake_disk_crash(struct fake_disk *d)
             mem_free(u);
         }
     }
-    if (d->busy)
-        crash_job(d, LIST_FIRST(&d->queue, struct disk_job, link), fate);
     d->dead = true;
-    d->busy = false;
-    while (!list_empty(&d->queue)) {
-        struct disk_job *job = LIST_FIRST(&d->queue, struct disk_job, link);
-        list_remove(&job->link);
-        cancel(d, job);
+    for (struct fake_lane *lane = d->lanes; lane < d->lanes + ARRAY_LEN(d->lanes); lane++) {
+        if (lane->busy)
+            crash_job(d, LIST_FIRST(&lane->queue, struct disk_job, link), fate);
+        lane->busy = false;
+        while (!list_empty(&lane->queue)) {
+            struct disk_job *job = LIST_FIRST(&lane->queue, struct disk_job, link);
+            list_remove(&job->link);
+            cancel(d, job);
+        }
     }
     for (size_t i = 0; (e = map_next(&d->files, &i)) != NULL;) {
         struct fake_file *f = e->value;
@@ -281,7 +292,7 @@ void fake_disk_restart(struct fake_disk *d) { d->dead = false; }
 
 void fake_disk_take(struct fake_disk *d, struct fake_disk *from)
 {
-    ASSERT(d->files.size == 0 && list_empty(&from->queue));
+    ASSERT(d->files.size == 0 && from->dead);
     map_release(&d->files);
     d->files = from->files;
     from->files = (struct map){0};
@@ -347,7 +358,8 @@ static const struct disk_ops ops = {.submit = submit, .read = read_file, .size =
 void fake_disk_init(struct fake_disk *d, struct sim *s, struct sim_node *n)
 {
     *d = (struct fake_disk){.sim = s, .node = n, .latency_min_us = 100, .latency_max_us = 1500};
-    list_init(&d->queue);
+    list_init(&d->lanes[0].queue);
+    list_init(&d->lanes[1].queue);
 }
 
 struct disk fake_disk_disk(struct fake_disk *d) { return (struct disk){&ops, d}; }
@@ -357,6 +369,26 @@ struct buf *fake_disk_bytes(struct fake_disk *d, const char *name)
     struct fake_file *f = file_get(d, name);
     return f == NULL ? NULL : &f->live;
 }
+
+struct slice fake_disk_durable(struct fake_disk *d, const char *name)
+{
+    struct fake_file *f = file_get(d, name);
+    return f == NULL ? (struct slice){0} : buf_slice(&f->durable);
+}
+
+struct removal {
+    struct fake_disk *disk;
+    const char *prefix;
+};
+
+static void remove_matching(void *arg, const char *name)
+{
+    struct removal *r = arg;
+    if (slice_has_prefix(slice_str(name), slice_str(r->prefix)))
+        file_free(map_remove(&r->disk->files, slice_str(name)));
+}
+
+void fake_disk_remove(struct fake_disk *d, const char *prefix) { (void)list(d, remove_matching, &(struct removal){d, prefix}, NULL); }
 
 struct buf *fake_disk_damageable(struct fake_disk *d)
 {

@@ -14,7 +14,10 @@
 struct delivery {
     struct sim_event event;
     struct sim_node *from, *to;
-    uint32_t run; /* of the sender */
+    uint32_t run;                 /* of the sender */
+    uint64_t to_id;
+    uint64_t configuration_index; /* the sender's newest */
+    uint64_t vote_term;           /* of a vote that it grants; else 0 */
     struct bytes *bytes;
 };
 
@@ -54,9 +57,25 @@ static bool meet(struct sim_node *n, const struct sim_node *from, uint32_t run)
     uint32_t *met = &n->runs_met[from->index];
     if (*met > run)
         return false;
+    for (size_t i = from->index + 1; from->retired && i < n->sim->members; i++)
+        if (n->sim->nodes[i].id == from->id && n->runs_met[i] != 0)
+            return false; /* a later run with an empty directory */
     if (*met < run && n->driver != NULL)
         driver_peer_started(n->driver, from->id);
     *met = run;
+    return true;
+}
+
+/* As peer.c refuses a connection, and tells the sender. */
+static bool refused(struct sim *s, const struct delivery *d)
+{
+    uint64_t committed;
+    const struct configuration *newest = driver_newest(d->to->driver, NULL), *certain = driver_certain(d->to->driver, &committed);
+    if (!s->refusing || newest->count == 0 || configuration_member(newest, d->from->id) != NULL ||
+        configuration_member(certain, d->from->id) != NULL || d->configuration_index > committed)
+        return false;
+    if (sim_node_runs(d->from) && d->from->generation == d->run && !s->net.blocked[d->to->index][d->from->index])
+        driver_peer_refused(d->from->driver, d->to->id, committed, true);
     return true;
 }
 
@@ -67,12 +86,13 @@ static void deliver(struct sim *s, struct sim_event *e)
     if (s->options.verbose)
         print(s, d);
     sim_trace(s, 5, d->from->index * 16 + d->to->index, hash_bytes(bytes_slice(d->bytes)));
-    if (d->to->up && d->to->driver != NULL && meet(d->to, d->from, d->run) && driver_receive(d->to->driver, d->from->id, bytes_slice(d->bytes), &why) != 0)
+    d->to->votes[d->from->index] = MAX(d->to->votes[d->from->index], d->vote_term);
+    if (d->to->up && d->to->driver != NULL && d->to->id == d->to_id && !refused(s, d) && meet(d->to, d->from, d->run) && driver_receive(d->to->driver, d->from->id, bytes_slice(d->bytes), &why) != 0)
         sim_violation(s, "member %zu refuses a message of %zu: %s", d->to->index, d->from->index, why.message);
     delivery_drop(s, e);
 }
 
-static void schedule(struct sim *s, struct sim_node *from, struct sim_node *to, struct bytes *bytes)
+static void schedule(struct sim *s, struct sim_node *from, struct sim_node *to, struct bytes *bytes, uint64_t vote_term)
 {
     struct delivery *d = NEW(struct delivery);
     d->event.node = to;
@@ -81,6 +101,10 @@ static void schedule(struct sim *s, struct sim_node *from, struct sim_node *to, 
     d->from = from;
     d->to = to;
     d->run = from->generation;
+    d->to_id = to->id;
+    d->vote_term = vote_term;
+    if (from->driver != NULL)
+        (void)driver_newest(from->driver, &d->configuration_index);
     d->bytes = bytes_ref(bytes);
     uint64_t spread = s->net.delay_max_us - s->net.delay_min_us + 1;
     sim_schedule(s, &d->event, s->net.delay_min_us + sim_below(s, spread));
@@ -107,8 +131,11 @@ static void send(void *impl, uint64_t to_id, struct slice message, bool bulk)
     struct sim_node *from = impl, *to = sim_node_of(from->sim, to_id);
     struct sim *s = from->sim;
     struct peer_message m;
+    uint64_t vote_term = 0;
     (void)bulk;
-    ASSERT(to != NULL && to != from);
+    ASSERT(to != from);
+    if (to == NULL) /* announced, and never started */
+        return;
     if (peer_message_decode(message, from->id, to_id, &m, NULL) != 0) {
         sim_violation(s, "member %zu sends what does not parse", from->index);
         return;
@@ -119,15 +146,19 @@ static void send(void *impl, uint64_t to_id, struct slice message, bool bulk)
     if (m.kind == PEER_COVERED)
         s->covered = MAX(s->covered, m.covered.index);
     if (m.kind == PEER_CONSENSUS && m.consensus.kind == MESSAGE_REQUEST_VOTE_RESULT && m.consensus.request_vote_result.granted &&
-        !m.consensus.request_vote_result.pre_vote)
+        !m.consensus.request_vote_result.pre_vote) {
         check_vote(from);
+        vote_term = m.consensus.request_vote_result.term;
+    }
+    if (m.kind == PEER_CONSENSUS)
+        causes_sent(from, &m.consensus);
     peer_message_release(&m);
     if (s->net.blocked[from->index][to->index] || sim_chance(s, s->net.loss_permille))
         return;
     struct bytes *bytes = bytes_new(message);
-    schedule(s, from, to, bytes);
+    schedule(s, from, to, bytes, vote_term);
     if (sim_chance(s, s->net.copy_permille))
-        schedule(s, from, to, bytes);
+        schedule(s, from, to, bytes, vote_term);
     bytes_unref(bytes);
 }
 

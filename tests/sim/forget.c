@@ -45,6 +45,8 @@ void forget_fault(struct sim *s)
     const struct configuration *c = driver_newest(leader->driver, NULL);
     struct sim_node *n = sim_node_of(s, c->members[sim_below(s, c->count)].id);
     size_t others = 0;
+    if (n == NULL)
+        return;
     for (size_t i = 0; i < c->count; i++)
         others +=
             c->members[i].voter && c->members[i].id != n->id && follows(s, sim_node_of(s, c->members[i].id), leader);
@@ -56,8 +58,10 @@ void forget_fault(struct sim *s)
     memset(s->net.blocked, 0, sizeof s->net.blocked); /* another may lead by the time */
     s->net.loss_permille = 0;
     s->net.delay_max_us = s->net.delay_min_us = 500;
+    s->aiming = false;
     if (forget(s, n))
         until_told(s, n);
+    s->aiming = true;
     s->net = before;
 }
 

@@ -1,7 +1,6 @@
 /* Changes of membership under faults: members are added, removed, lose their folder or find it damaged; leadership moves.
  *
- * A folder is lost only while the configuration is at rest, no change of it waits to be proposed and every voter of it still has
- * its own; and never that of a learner which the only voter is about to promote: more is beyond what
+ * One folder is lost at a time, and only if three voters remain in every configuration that may still take effect: more is beyond what
  * the cluster promises, for the one that is gone would then be half of two voters. A machine whose folder is gone or damaged comes
  * back in another slot of the simulation. With the whole store it does all by itself, as raftstore.c lets it: begin.c, rejoin.c and
  * the server of whoever leads; else, and where a member is new, the simulation asks in its place until it is a learner. What
@@ -14,7 +13,7 @@
 
 #include <stdio.h>
 
-#define ASK_AGAIN_US (200 * MS)
+#define ASK_AGAIN_US (50 * MS)
 #define CONFIGURED_MAX 7
 
 struct join {
@@ -26,22 +25,29 @@ struct join {
 static struct sim_node *leading(struct sim *s)
 {
     struct sim_node *n = sim_leader(s);
-    return n != NULL && n->paused_until_us <= s->now_us && driver_leads(n->driver) ? n : NULL;
+    return sim_node_runs(n) && driver_leads(n->driver) ? n : NULL;
 }
 
-static void proposed(struct proposal *p, int status, uint64_t index)
+static void settle(struct sim_node *n)
 {
-    (void)status, (void)index; /* who asked looks at the configuration */
-    mem_free(p);
+    sim_node_drain(n);
+    check_node(n);
 }
 
-static void propose(struct sim_node *leader, const struct configuration *c)
+static struct member member_of(const struct sim_node *n)
 {
-    struct proposal *p = NEW(struct proposal);
-    p->done = proposed;
-    driver_propose_configuration(leader->driver, p, c);
-    sim_node_drain(leader);
-    check_node(leader);
+    struct member m = {.id = n->id, .automatic = !n->learner, .witness = n->options.witness};
+    snprintf(m.peer_address, sizeof m.peer_address, "sim:%llu", (unsigned long long)n->origin);
+    memcpy(m.client_address, m.peer_address, sizeof m.client_address);
+    return m;
+}
+
+static bool was_added(const struct sim *s, uint64_t id)
+{
+    for (size_t i = 0; i < s->truth.configuration_count; i++)
+        if (configuration_member(&s->truth.configurations[i], id) != NULL)
+            return true;
+    return false;
 }
 
 static void join_drop(struct sim *s, struct sim_event *e)
@@ -54,29 +60,30 @@ static void join_run(struct sim *s, struct sim_event *e)
 {
     struct join *j = container_of(e, struct join, event);
     struct sim_node *leader = leading(s);
-    if (j->node->retired) { /* nobody asks any more */
+    if (j->node->retired || was_added(s, j->node->id)) {
+        j->node->joining = false;
+        sim_node_revive(j->node);
         join_drop(s, e);
         return;
     }
     sim_schedule(s, e, ASK_AGAIN_US);
     if (leader == NULL)
         return;
-    struct configuration c = *driver_newest(leader->driver, NULL);
-    struct member m = {.id = j->node->id, .automatic = true, .witness = j->node->options.witness, .replaces = j->replaces};
-    snprintf(m.peer_address, sizeof m.peer_address, "sim:%llu", (unsigned long long)m.id);
-    if (s->options.store)
-        memcpy(m.client_address, m.peer_address, sizeof m.client_address);
-    if (configuration_member(driver_configuration(leader->driver, NULL), m.id) != NULL) { /* asked and answered: it may be removed again */
-        heap_remove(&s->events, &e->heap);
-        join_drop(s, e);
-    } else if (member_add(&c, &m, NULL) == 0) {
-        propose(leader, &c);
-    }
+    struct member m = member_of(j->node);
+    m.replaces = j->replaces;
+    operator_request(leader, MEMBER_ADD, &m, false);
+    settle(leader);
 }
 
+/* A member opens its log only after it was added. */
 static void join(struct sim *s, struct sim_node *n, uint64_t replaces)
 {
+    if (s->options.store) { /* it asks by itself */
+        sim_node_start(n);
+        return;
+    }
     struct join *j = NEW(struct join);
+    n->joining = true;
     j->node = n;
     j->replaces = replaces;
     j->event.run = join_run;
@@ -91,16 +98,27 @@ static void name_members(struct sim_node *n, const struct configuration *c)
         memcpy(n->begin.join[n->begin.join_count++], c->members[i].client_address, MEMBER_TEXT_MAX);
 }
 
-static void add(struct sim *s, const struct configuration *c)
+/* With the flags that `keelson join` gives it, or without --member-id. */
+static void add(struct sim *s, const struct configuration *c, bool learner, bool witness)
 {
     struct sim_node *n = c->count < CONFIGURED_MAX ? sim_node_add(s) : NULL;
     if (n == NULL)
         return;
-    n->begin.named_id = 0;
+    if (sim_chance(s, 250))
+        n->begin.named_id = 0;
+    n->learner = learner;
+    n->options.witness = witness;
     name_members(n, c);
-    sim_node_start(n);
-    if (!s->options.store) /* else it asks by itself */
-        join(s, n, 0);
+    join(s, n, 0);
+}
+
+static void add_voter(struct sim_node *founder) { add(founder->sim, causes_committed(founder->sim), false, false); }
+static void add_witness(struct sim_node *founder) { add(founder->sim, causes_committed(founder->sim), false, true); }
+
+void membership_grow(struct sim *s, size_t members)
+{
+    for (size_t i = s->members; i < members; i++)
+        sim_later(&s->nodes[0], sim_below(s, sim_chance(s, 500) ? MS : 1000 * MS), s->options.witness && i + 1 == members ? add_witness : add_voter);
 }
 
 static bool change_waits(const struct sim_node *n)
@@ -122,7 +140,9 @@ static bool at_rest(struct sim *s, struct sim_node *leader)
     for (size_t i = 0; i < c->count; i++) {
         struct sim_node *n = sim_node_of(s, c->members[i].id);
         uint64_t index = 0;
-        if (n == NULL || !n->up || n->driver == NULL)
+        if (n == NULL && !c->members[i].voter)
+            continue;
+        if (n == NULL || !n->up || n->driver == NULL || n->removal_asked)
             return false;
         (void)driver_newest(n->driver, &index);
         if (index != newest || change_waits(n) || (s->forgotten > 0 && wal_last_index(n->driver->wal) < consensus_named_index(n->driver->consensus)))
@@ -137,6 +157,10 @@ static struct sim_node *successor(struct sim *s, struct sim_node *old)
     ASSERT(n != NULL); /* looked at before */
     old->retired = true;
     s->lost = old->id;
+    const struct member *m = configuration_member(causes_committed(s), old->id);
+    old->lost_vote = m != NULL && m->voter;
+    n->learner = old->learner && !old->was_voter;
+    aim_moment(n, MOMENT_DIRECTORY_LOST);
     n->origin = old->origin;
     n->options.witness = old->options.witness;
     n->begin.named_id = old->begin.named_id;
@@ -158,14 +182,19 @@ static bool founders_left(const struct sim *s, const struct configuration *c, ui
 static void begin_empty(struct sim *s, struct sim_node *old, const struct configuration *c)
 {
     struct sim_node *n = successor(s, old);
-    n->begin.existing = n->begin.named_id != 0 && founders_left(s, c, old->id) && sim_chance(s, 600);
-    if (!n->begin.existing) {
-        n->begin.named_id = 0;
+    const bool founder = configuration_member(&s->nodes[0].options.bootstrap, n->begin.named_id) != NULL;
+    n->begin.existing = founder && founders_left(s, c, old->id) && sim_chance(s, 600);
+    if (!n->begin.existing)
         name_members(n, c);
+    if (!n->begin.existing && sim_chance(s, 250))
+        n->begin.named_id = 0;
+    if (s->options.store && sim_chance(s, 250)) { /* the identity file stays */
+        n->begin.damaged = old->begin.damaged;
+        fake_disk_take(&n->disk, &old->disk);
+        fake_disk_remove(&n->disk, "log-");
+        fake_disk_remove(&n->disk, "snap");
     }
-    sim_node_start(n);
-    if (!s->options.store)
-        join(s, n, old->id);
+    join(s, n, old->id);
 }
 
 /* The same folder, of which a byte has changed: it finds out, sets everything aside and comes back as another. */
@@ -188,9 +217,7 @@ static void begin_damaged_registers(struct sim *s, struct sim_node *old)
     if (old->up) {
         sim_violation(s, "member %zu starts with a damaged log", old->index);
     } else if (s->violation[0] == '\0') {
-        struct sim_node *n = successor(s, old);
-        sim_node_start(n);
-        join(s, n, old->id);
+        join(s, successor(s, old), old->id);
     }
 }
 
@@ -208,19 +235,25 @@ static bool damage(struct sim *s, struct sim_node *n)
     return true;
 }
 
-/* Voters that are left can go on without it, now and after it was promoted. */
-static bool can_lose(const struct configuration *c, const struct member *m)
+/* Two other voters are left, whatever has been requested. They can go on without it, also after it was promoted. */
+static bool can_lose(struct sim *s, const struct configuration *c, const struct sim_node *lost)
 {
-    size_t voters = configuration_voters(c) + (!m->voter && m->automatic);
-    return (!m->voter && !m->automatic) || voters > 2;
+    size_t others = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct sim_node *n = sim_node_of(s, c->members[i].id);
+        others += c->members[i].voter && n != lost && !n->removal_asked;
+    }
+    return others >= 2 && configuration_member(c, lost->id) != NULL;
 }
 
 static void lose_folder(struct sim *s, struct sim_node *leader, bool all)
 {
     const struct configuration *c = driver_newest(leader->driver, NULL);
     struct sim_node *n = sim_node_of(s, c->members[sim_below(s, c->count)].id);
-    if (!at_rest(s, leader) || !sim_node_free(s) || !can_lose(c, configuration_member(c, n->id)) || n->paused_until_us > s->now_us ||
-        !witness_can_lose(s, c, n))
+    if (s->lost != 0 || !sim_node_runs(n) || !sim_node_free(s) || consensus_term(leader->driver->consensus) < s->truth.leader_term ||
+        !can_lose(s, c, n) || !can_lose(s, causes_committed(s), n))
+        return;
+    if ((s->options.witness || s->forgotten > 0) && (!at_rest(s, leader) || !witness_can_lose(s, c, n)))
         return;
     struct configuration now = *c; /* it may be the leader's own */
     sim_node_crash(n);
@@ -238,56 +271,101 @@ static void lose_folder(struct sim *s, struct sim_node *leader, bool all)
     }
 }
 
-static void remove_one(struct sim *s, struct sim_node *leader)
+/* A learner that is never started. At the address of such a learner, it takes that one's place. */
+static struct member announced(struct sim *s, const struct configuration *c)
 {
-    struct configuration c = *driver_newest(leader->driver, NULL);
-    uint64_t id = c.members[sim_below(s, c.count)].id;
-    if (s->lost != 0)
-        return;
-    if (id == leader->id) { /* a leader hands over first */
-        (void)driver_transfer(leader->driver, 0, NULL);
-        sim_node_drain(leader);
-        check_node(leader);
-    } else if (driver_can_lose(leader->driver, id) && member_remove(&c, id, NULL) == 0) {
+    struct member m = {.id = (1ull << 40) + s->sequence++, .peer_address = "sim:1"};
+    for (size_t i = 0; i < c->count && !s->options.store; i++) /* which the store's server finds out by itself */
+        if (strcmp(c->members[i].peer_address, m.peer_address) == 0)
+            m.replaces = c->members[i].id;
+    return m;
+}
+
+static size_t staying_learners(const struct sim *s)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < s->members; i++)
+        n += s->nodes[i].learner && !s->nodes[i].retired &&
+             !(configuration_member(causes_committed(s), s->nodes[i].id) ?: &(struct member){0})->voter;
+    return n;
+}
+
+/* One of the changes that the API allows, sent to `asked`. */
+static void request(struct sim *s, const struct configuration *c, struct sim_node *asked)
+{
+    struct member m = c->members[sim_below(s, c->count)];
+    struct sim_node *n = sim_node_of(s, m.id);
+    switch (sim_below(s, 5)) {
+    case 0:
+        if (s->lost != 0)
+            return;
+        if (n != NULL)
+            n->removal_asked = true;
         s->removed++;
-        propose(leader, &c);
+        operator_request(asked, MEMBER_REMOVE, &m, sim_chance(s, 300));
+        return;
+    case 1:
+        if (m.id != s->lost)
+            operator_request(asked, MEMBER_PROMOTE, &m, false);
+        return;
+    case 2: /* fake_stream.c goes by the port alone */
+        snprintf(m.client_address, sizeof m.client_address, "h%u%.30s", (unsigned)sim_below(s, 1000), strchr(m.peer_address, ':'));
+        m.peer_address[0] = '\0';
+        if (n != NULL)
+            operator_request(asked, MEMBER_UPDATE, &m, false);
+        return;
+    default:
+        m = announced(s, c);
+        operator_request(asked, MEMBER_ADD, &m, false);
     }
 }
 
-static void transfer(struct sim *s, struct sim_node *leader)
+static void requests(struct sim *s, struct sim_node *leader)
 {
+    const struct configuration c = *driver_newest(leader->driver, NULL);
+    struct sim_node *asked = &s->nodes[sim_below(s, s->members)];
+    if (!s->options.store || !sim_node_runs(asked))
+        asked = leader;
+    const uint64_t count = sim_chance(s, 300) ? 2 + sim_below(s, 2) : 1;
+    if (count > 1)
+        aim_moment(leader, MOMENT_CHANGES_AT_ONCE);
+    for (uint64_t i = 0; i < count; i++)
+        request(s, &c, asked);
+    settle(asked);
+}
+
+/* The machine of a removed member joins again, with an empty directory and its old command line. */
+static void return_removed(struct sim *s, const struct configuration *c)
+{
+    struct sim_node *old = &s->nodes[sim_below(s, s->members)];
+    struct sim_node *n = s->options.store && old->removed && !old->up && c->count < CONFIGURED_MAX ? sim_node_add(s) : NULL;
+    if (n == NULL)
+        return;
+    old->removed = false; /* once */
+    n->origin = old->origin;
+    n->options.witness = old->options.witness;
+    n->begin.named_id = old->begin.named_id;
+    n->removal_asked = true; /* a request may still be on its way */
+    name_members(n, c);
+    sim_node_start(n);
+}
+
+void membership_transfer(struct sim *s)
+{
+    struct sim_node *leader = leading(s);
+    if (leader == NULL)
+        return;
     const struct configuration *c = driver_newest(leader->driver, NULL);
     uint64_t to = sim_chance(s, 500) ? 0 : c->members[sim_below(s, c->count)].id;
     s->transfers += driver_transfer(leader->driver, to, NULL) == 0;
-    sim_node_drain(leader);
-    check_node(leader);
-}
-
-/* The process of a member that was removed stops; the others tell it, which is not simulated. Who leads may be one of an earlier
- * term that knows only earlier configurations: those say nothing about who came later. */
-static void stop_removed(struct sim *s, struct sim_node *leader)
-{
-    uint64_t index;
-    const struct configuration *c = driver_configuration(leader->driver, &index), *newest = driver_newest(leader->driver, NULL);
-    for (size_t i = 0; i < s->members; i++) {
-        struct sim_node *n = &s->nodes[i];
-        if (configuration_member(c, n->id) != NULL)
-            n->member_index = MAX(n->member_index, index + 1);
-        else if (n->member_index != 0 && n->member_index <= index && configuration_member(newest, n->id) == NULL &&
-                 n->begin.rejoin == NULL) /* one that still asks is not told, and asks again */
-            n->retired = true;
-        if (n->retired && n->up && n != leader)
-            sim_node_crash(n);
-    }
+    settle(leader);
 }
 
 void membership_follow(struct sim *s)
 {
-    struct sim_node *leader = leading(s);
-    if (leader != NULL && s->options.store)
-        stop_removed(s, leader);
-    if (leader != NULL && s->lost != 0 && configuration_member(driver_configuration(leader->driver, NULL), s->lost) == NULL)
-        s->lost = 0;
+    const struct sim_node *n = s->lost == 0 ? NULL : sim_node_of(s, s->lost);
+    if (n != NULL && (configuration_member(causes_committed(s), s->lost) == NULL || (!n->retired && n->driver != NULL)))
+        s->lost = 0; /* replaced, or a learner is back under its ID */
 }
 
 void membership_fault(struct sim *s)
@@ -295,12 +373,14 @@ void membership_fault(struct sim *s)
     struct sim_node *leader = leading(s);
     if (leader == NULL)
         return;
-    switch (sim_below(s, 6)) {
-    case 0: add(s, driver_newest(leader->driver, NULL)); break;
-    case 1: remove_one(s, leader); break;
-    case 2:
-    case 3: transfer(s, leader); break;
-    case 4: lose_folder(s, leader, true); break;
-    default: lose_folder(s, leader, false); break;
+    const struct configuration *c = driver_newest(leader->driver, NULL);
+    switch (sim_below(s, 10)) {
+    case 0: add(s, c, staying_learners(s) == 0 && sim_chance(s, 400), false); break;
+    case 1:
+    case 2: membership_transfer(s); break;
+    case 3: lose_folder(s, leader, true); break;
+    case 4: lose_folder(s, leader, false); break;
+    case 5: return_removed(s, c); break;
+    default: requests(s, leader); break;
     }
 }

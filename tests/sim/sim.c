@@ -38,6 +38,32 @@ void sim_schedule(struct sim *s, struct sim_event *e, uint64_t delay_us)
     heap_push(&s->events, &e->heap);
 }
 
+struct later {
+    struct sim_event event;
+    struct sim_node *node;
+    void (*run)(struct sim_node *n);
+};
+
+static void later_drop(struct sim *s, struct sim_event *e)
+{
+    (void)s;
+    mem_free(container_of(e, struct later, event));
+}
+
+static void later_run(struct sim *s, struct sim_event *e)
+{
+    struct later *l = container_of(e, struct later, event);
+    l->run(l->node);
+    later_drop(s, e);
+}
+
+void sim_later(struct sim_node *n, uint64_t delay_us, void (*run)(struct sim_node *n))
+{
+    struct later *l = NEW(struct later);
+    *l = (struct later){.event = {.run = later_run, .drop = later_drop}, .node = n, .run = run};
+    sim_schedule(n->sim, &l->event, delay_us);
+}
+
 void sim_trace(struct sim *s, uint64_t a, uint64_t b, uint64_t c)
 {
     const uint64_t values[] = {s->now_us, a, b, c};
@@ -108,6 +134,7 @@ static void node_init(struct sim *s, struct sim_node *n, size_t index)
     prng_seed(&n->prng, s->options.seed * 31 + index);
     heap_init(&n->loop.timers, timer_earlier);
     list_init(&n->loop.deferred);
+    list_init(&n->requests);
     fake_disk_init(&n->disk, s, n);
     n->log = (struct log){"raftstore", LOG_DEBUG, wall_ms, log_write, n};
     n->env = (struct env){
@@ -151,10 +178,21 @@ struct sim_node *sim_host_add(struct sim *s)
 
 struct sim_node *sim_node_of(struct sim *s, uint64_t id)
 {
-    for (size_t i = 0; i < s->members; i++)
-        if (s->nodes[i].id == id)
-            return &s->nodes[i];
+    for (size_t i = s->members; i > 0; i--)
+        if (s->nodes[i - 1].id == id)
+            return &s->nodes[i - 1];
     return NULL;
+}
+
+bool sim_node_runs(const struct sim_node *n)
+{
+    return n != NULL && n->up && n->driver != NULL && !n->failed && !n->removed && n->paused_until_us <= n->sim->now_us;
+}
+
+void sim_node_revive(struct sim_node *n)
+{
+    if (!n->up && !n->retired && !n->stays_down && !n->joining)
+        sim_node_start(n);
 }
 
 void sim_init(struct sim *s, const struct sim_options *o)
@@ -170,13 +208,11 @@ void sim_init(struct sim *s, const struct sim_options *o)
     struct configuration *c = &s->nodes[0].options.bootstrap;
     for (size_t i = 0; i < s->members; i++) {
         struct member *m = &c->members[c->count++];
-        *m = (struct member){.id = s->nodes[i].id, .voter = true, .witness = o->witness && i + 1 == s->members};
+        *m = (struct member){.id = s->nodes[i].id, .voter = true, .witness = o->witness && i > 0 && i + 1 == s->members};
         s->nodes[i].options.witness = m->witness;
         s->nodes[i].options.formats = o->witness ? FORMATS_READ : 0;
-        if (o->store) {
-            (void)snprintf(m->peer_address, sizeof m->peer_address, "sim:%llu", (unsigned long long)m->id);
-            memcpy(m->client_address, m->peer_address, sizeof m->client_address);
-        }
+        (void)snprintf(m->peer_address, sizeof m->peer_address, "sim:%llu", (unsigned long long)m->id);
+        memcpy(m->client_address, m->peer_address, sizeof m->client_address);
     }
     for (size_t i = 1; i < s->members; i++)
         s->nodes[i].options.bootstrap = *c;
@@ -219,12 +255,18 @@ void sim_node_failed(void *arg, const struct err *why)
     n->failed = true;
     if (n->disk_full && why->code == ERR_NO_SPACE)
         return; /* it stops, and acknowledges nothing more: whoever filled the disk starts it again */
+    if (n->sim->options.stops && why->code == ERR_INTERNAL) {
+        n->sim->stopped++;
+        sim_later(n, 0, swarm_crash);
+        return;
+    }
     sim_violation(n->sim, "member %zu failed: %s", n->index, why->message);
 }
 
 int sim_node_open(struct sim_node *n, struct err *reterr)
 {
     const struct sim_kind *kind = n->sim->kind;
+    causes_opened(n);
     int rv = driver_new(&n->env, &n->options, kind->machine(n), fake_net_transport(n), &n->driver, reterr);
     if (rv == 0 && kind->front != NULL)
         rv = kind->front(n, reterr);
@@ -265,6 +307,7 @@ void sim_node_start(struct sim_node *n)
     ASSERT(!n->up);
     const struct sim_kind *kind = n->sim->kind;
     n->options.failed = sim_node_failed;
+    n->options.removed = causes_removed;
     n->options.changed = kind->changed;
     n->options.passed = kind->passed;
     n->options.arg = n;
@@ -305,6 +348,8 @@ void sim_node_crash(struct sim_node *n)
     n->sim->crashes++;
     const struct sim_kind *kind = n->sim->kind;
     fake_disk_crash(&n->disk);
+    stored_read(n);
+    operator_disconnect(n);
     if (kind->front_close != NULL)
         kind->front_close(n);
     if (n->driver != NULL)
@@ -421,6 +466,8 @@ bool sim_converged(struct sim *s)
     (void)consensus_configuration(leader->driver->consensus, &committed);
     for (size_t i = 0; i < c->count; i++) {
         struct sim_node *n = sim_node_of(s, c->members[i].id);
+        if (n == NULL && !c->members[i].voter && c->members[i].id != s->lost)
+            continue; /* announced, and never started */
         if (n == NULL || !n->up || n->driver == NULL || c->members[i].automatic || c->members[i].replaces != 0 || n->driver->applied != leader->driver->applied ||
             n->driver->applied < s->truth.acknowledged || wal_last_index(n->driver->wal) != n->driver->applied ||
             n->driver->incoming.state == INCOMING_INSTALL)
@@ -597,6 +644,7 @@ void sim_release(struct sim *s)
     }
     for (size_t i = 0; i < s->members; i++) {
         fake_disk_release(&s->nodes[i].disk);
+        mem_free(s->nodes[i].durable.terms);
         heap_release(&s->nodes[i].loop.timers);
     }
     ASSERT(list_empty(&s->streams));

@@ -7,12 +7,13 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "common/map.h"
+#include "raftstore/api/store_wire.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/driver_parts.h"
 #include "raftstore/state/witness.h"
 #include "tests/sim/register_machine.h"
 
-#define SIM_MEMBERS_MAX 16 /* that ever were; 5 at the beginning at most */
+#define SIM_MEMBERS_MAX 24 /* that ever were; 5 at the beginning at most */
 #define SIM_CLIENTS_MAX 8
 #define SIM_HOSTS_MAX (SIM_MEMBERS_MAX + SIM_CLIENTS_MAX)
 #define MS 1000ull /* virtual time is in microseconds */
@@ -35,8 +36,12 @@ struct fake_disk {
     struct sim *sim;
     struct sim_node *node;
     struct map files;      /* name → struct fake_file */
-    struct list queue;     /* jobs accepted; the first is being carried out */
-    bool busy, dead;
+    struct fake_lane {
+        struct list queue; /* jobs accepted; the first is being carried out */
+        bool busy;
+    } lanes[2];            /* the threads of the log and of bulk work */
+    bool dead;
+    uint64_t bulk_stalled_until_us;
     uint64_t latency_min_us, latency_max_us;
     uint64_t writes_until_full; /* counted fault: 0 none */
 };
@@ -49,6 +54,50 @@ void fake_disk_take(struct fake_disk *f, struct fake_disk *from); /* all its fil
 bool fake_disk_forget(struct fake_disk *f); /* while it is down: the last batch with entries, as if never written; false: there is none */
 struct buf *fake_disk_damageable(struct fake_disk *f); /* the first segment of a log, as it will be read; NULL: none */
 struct buf *fake_disk_bytes(struct fake_disk *f, const char *name); /* for tests that damage them; NULL: no such file */
+struct slice fake_disk_durable(struct fake_disk *f, const char *name); /* what a crash cannot take; empty: no such file */
+void fake_disk_remove(struct fake_disk *f, const char *prefix);        /* while it is down: all files whose name begins so */
+
+/* stored.c: what a member's disk holds durably, read from its bytes */
+struct stored {
+    uint64_t *terms; /* by index, from base + 1 to last */
+    size_t capacity;
+    uint64_t base, last, snapshot, term, vote;
+    uint64_t segment, offset, nonce; /* where the next batch is expected */
+    uint64_t forgotten;              /* up to here the disk may have lost synced entries (forget.c) */
+};
+void stored_follow(struct sim_node *n, const struct disk_job *job); /* that job is done */
+void stored_read(struct sim_node *n);                               /* everything, after a crash */
+bool stored_holds(const struct sim_node *n, uint64_t index, uint64_t term); /* term 0: any */
+
+/* aim.c: the rare states. Each is counted, and faults are aimed at it. */
+#define SIM_MOMENTS(X)                                                  \
+    X(MOMENT_CHANGE_PROPOSED, "a leader has an uncommitted change")     \
+    X(MOMENT_CHANGE_RECEIVED, "a follower has an uncommitted change")   \
+    X(MOMENT_CHANGE_OVERWRITTEN, "a change is overwritten")             \
+    X(MOMENT_CHANGES_AT_ONCE, "several changes are requested at once")  \
+    X(MOMENT_MEMBERS_MOVED, "a change of equal size moves members")     \
+    X(MOMENT_SECOND_VOTER, "a cluster grows from one voter")            \
+    X(MOMENT_SNAPSHOT_WRITE, "a snapshot is being written")             \
+    X(MOMENT_SNAPSHOT_TRANSFER, "a snapshot is in transfer")            \
+    X(MOMENT_SNAPSHOT_VERIFY, "a snapshot is being verified")           \
+    X(MOMENT_SNAPSHOT_OUTDATED, "the term ends during a verification")  \
+    X(MOMENT_SNAPSHOT_INSTALL, "a snapshot is being installed")         \
+    X(MOMENT_TRUNCATION, "a log is truncated")                          \
+    X(MOMENT_TRANSFER, "leadership is being transferred")               \
+    X(MOMENT_ELECTED, "a member has just been elected")                 \
+    X(MOMENT_FIRST_APPEND, "the first append after a start")            \
+    X(MOMENT_DIRECTORY_LOST, "a member has lost its directory")         \
+    X(MOMENT_REMOVED, "a member learns of its removal")                 \
+    X(MOMENT_MAJORITY_ONLY, "a bare majority has made progress")
+enum sim_moment {
+#define X(name, text) name,
+    SIM_MOMENTS(X)
+#undef X
+    MOMENT_COUNT
+};
+void aim_configure(struct sim *s);
+void aim_moment(struct sim_node *n, enum sim_moment moment);
+void aim_observe(struct sim_node *n); /* after each of its events */
 
 /* fake_net.c */
 struct fake_net {
@@ -80,7 +129,21 @@ struct sim_node {
     bool was_voter; /* in some log */
     uint32_t runs_met[SIM_MEMBERS_MAX]; /* generation of each member that it last heard from; 0: of none */
     bool damaged; /* its folder is: it must not start */
-    uint64_t member_index; /* the latest committed configuration that held it, by index, and one; 0: none yet */
+    bool removal_asked; /* by the operator: it may take effect at any later time */
+    bool removed;       /* it has learned of its removal, and stops */
+    bool joining;       /* membership.c asks in its place */
+    bool stays_down;    /* majority.c */
+    bool lost_vote;     /* it was a committed voter when it lost its directory */
+    bool learner;       /* it joins with --learner */
+    struct stored durable;
+    struct logged { /* causes.c: its log after the last event, durable or not */
+        uint64_t last, last_term, change_index, change_term;
+        struct configuration configuration; /* the newest */
+        bool known, appended;               /* in this run */
+    } logged;
+    uint64_t votes[SIM_MEMBERS_MAX]; /* the last term in which each member's vote has reached it */
+    uint32_t moments;                /* aim.c: a bit for each that lasts */
+    struct list requests;            /* operator.c: those that it is working on */
     uint32_t generation;
     uint64_t paused_until_us;
     struct env env;
@@ -134,6 +197,9 @@ struct sim_truth {
     uint64_t acknowledged;        /* highest index of an acknowledged write */
     struct { uint64_t term, id; } *leaders;
     size_t leader_count, leader_capacity;
+    uint64_t commit, commit_term, leader_term; /* the highest */
+    struct configuration *configurations;      /* the committed ones, in order */
+    size_t configuration_count, configuration_capacity;
     struct map log;               /* (index, term) → what stands there, from appends on the wire */
 };
 
@@ -163,6 +229,7 @@ struct sim_options {
     bool verbose;
     bool store;           /* the real store behind the driver, and real clients */
     bool witness;         /* the last of the first members is one: witness.c */
+    bool stops;           /* libraft is known to be wrong: a member that the tally stops is started again */
 };
 
 struct sim {
@@ -191,6 +258,11 @@ struct sim {
     uint64_t events_run, acknowledged_writes, reads, installs, snapshots, crashes, elections;
     uint64_t forgotten; /* times that a disk had lied */
     uint64_t added, removed, transfers, wiped, damaged, promoted, cut_off;
+    uint64_t stopped; /* by the tally */
+    uint64_t moments[MOMENT_COUNT];
+    unsigned aim_permille[MOMENT_COUNT];
+    bool aiming;
+    bool refusing; /* members refuse those that are in none of their configurations, as peer.c does */
     char violation[512];
 };
 
@@ -199,6 +271,7 @@ void sim_release(struct sim *s);
 uint64_t sim_below(struct sim *s, uint64_t bound);
 bool sim_chance(struct sim *s, unsigned permille);
 void sim_schedule(struct sim *s, struct sim_event *e, uint64_t delay_us);
+void sim_later(struct sim_node *n, uint64_t delay_us, void (*run)(struct sim_node *n)); /* whatever becomes of `n` */
 void sim_trace(struct sim *s, uint64_t a, uint64_t b, uint64_t c);
 void sim_violation(struct sim *s, const char *format, ...) PRINTF_ARGS(2, 3); /* the first one is kept */
 void sim_node_start(struct sim_node *n);
@@ -206,7 +279,9 @@ int sim_node_open(struct sim_node *n, struct err *reterr); /* its log, and what 
 void sim_node_failed(void *node, const struct err *why);
 struct sim_node *sim_node_add(struct sim *s); /* one that joins, not started; NULL: no slot is left */
 bool sim_node_free(const struct sim *s);
-struct sim_node *sim_node_of(struct sim *s, uint64_t id);
+struct sim_node *sim_node_of(struct sim *s, uint64_t id); /* the last that had this ID */
+bool sim_node_runs(const struct sim_node *n);            /* with an open log, and is not paused */
+void sim_node_revive(struct sim_node *n);                /* starts it if it is down and may return */
 void sim_node_crash(struct sim_node *n);
 struct sim_node *sim_host_add(struct sim *s); /* a machine for a client, up */
 uint64_t sim_node_hash(struct sim_node *n);
@@ -229,7 +304,24 @@ uint64_t check_floor(struct sim *s, unsigned key);
 void check_write_done(struct sim *s, struct sim_client *c, uint64_t index);
 void check_read_done(struct sim *s, struct sim_client *c, uint64_t value, uint64_t index);
 
+/* causes.c */
+void causes_check(struct sim_node *n);                            /* after each of its events */
+void causes_elected(struct sim_node *n);
+void causes_sent(struct sim_node *from, const struct message *m);
+void causes_opened(struct sim_node *n);                           /* its log */
+void causes_removed(void *node);                                  /* it says so */
+const struct configuration *causes_committed(const struct sim *s);
+
+/* operator.c: a request for a membership change; if it is acknowledged, it must take effect. The caller drains `n`. */
+void operator_request(struct sim_node *n, enum member_verb verb, const struct member *m, bool force);
+void operator_disconnect(struct sim_node *n); /* it crashes */
+
+/* majority.c */
+void majority_check(struct sim *s);
+
 /* membership.c */
+void membership_grow(struct sim *s, size_t members); /* more join the founder, each at its own time */
+void membership_transfer(struct sim *s);
 void membership_fault(struct sim *s);
 void membership_follow(struct sim *s);
 
@@ -258,6 +350,7 @@ bool store_load_lease_ended(struct sim *s, int64_t id); /* its key was deleted *
 
 /* swarm.c and scenarios: run a whole history */
 void swarm_run(struct sim *s);
+void swarm_crash(struct sim_node *n); /* and starts it again after a while */
 void scenario_start(struct sim *s, uint64_t snapshot_log_bytes, uint64_t trailing_bytes);
 struct sim_node *scenario_elect(struct sim *s); /* NULL: nobody, which is a violation */
 void scenario_converge(struct sim *s, uint64_t within_ms);

@@ -483,9 +483,10 @@ static void client_begin(struct load *l)
     size_t n = 0;
     if (c == NULL || c->count == 0)
         c = &s->nodes[0].options.bootstrap;
-    for (size_t i = 0; i < c->count && n < ENDPOINTS_MAX; i++, n++) {
+    for (size_t i = 0; i < c->count && n < ENDPOINTS_MAX; i++) {
         (void)snprintf(texts[n], sizeof texts[n], "%.*s", STORE_TEXT_MAX - 1, c->members[i].client_address);
         endpoints[n] = texts[n];
+        n += texts[n][0] != '\0'; /* a member that was only announced has none */
     }
     l->client = store_client_new(&l->host->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n});
 }

@@ -84,10 +84,15 @@ static void propose_configuration(void *impl, struct proposal *p, const struct c
 static bool in_sync(void *impl, uint64_t member) { return driver_in_sync(driver_of(impl), member); }
 static bool can_lose(void *impl, uint64_t member) { return driver_can_lose(driver_of(impl), member); }
 static bool live(void *impl, uint64_t member) { return driver_live(driver_of(impl), member); }
+static bool was_removed(void *impl, uint64_t member) { return driver_was_removed(driver_of(impl), member); }
 static bool settled(void *impl) { return driver_settled(driver_of(impl)); }
 static int transfer(void *impl, uint64_t to, struct err *reterr) { return driver_transfer(driver_of(impl), to, reterr); }
 static bool transferring(void *impl) { return driver_transferring(driver_of(impl)); }
 static bool pass(void *impl, uint64_t to, struct slice bytes, bool bulk) { return driver_pass(driver_of(impl), to, bytes, bulk); }
+static unsigned formats(void *impl, uint64_t member)
+{
+    return member == 0 ? driver_formats(driver_of(impl)) : fake_net_transport(impl).ops->formats(impl, member);
+}
 
 /* --- how it begins: begin.c and rejoin.c, as raftstore.c uses them --- */
 
@@ -99,15 +104,18 @@ static void address_of(const struct sim_node *n, char address[STORE_TEXT_MAX])
 static void take_identity(struct sim_node *n)
 {
     n->id = n->options.member_id = n->begin.identity.member_id;
+    n->options.joined_term = n->begin.identity.joined_term;
     sim_trace(n->sim, 9, n->index, n->id);
 }
 
-static void joined(void *arg, int status, const struct configuration *members, const struct err *why)
+static void joined(void *arg, int status, const struct identity *identity, const struct configuration *members, const struct err *why)
 {
     struct sim_node *n = arg;
     struct err e;
     (void)members; /* fake_net finds them by itself */
     n->begin.rejoin = NULL;
+    n->begin.identity = *identity;
+    take_identity(n);
     n->damaged = false; /* set aside: from now on it must start */
     if (status != 0)
         sim_node_failed(n, why);
@@ -131,7 +139,7 @@ static void join(struct sim_node *n)
     struct begin_options begin = begin_options(n, address);
     struct rejoin_options *o = NEW(struct rejoin_options);
     take_identity(n);
-    *o = (struct rejoin_options){.identity = n->begin.identity, .automatic = true, .peer_address = n->begin.address,
+    *o = (struct rejoin_options){.identity = n->begin.identity, .automatic = !n->learner, .peer_address = n->begin.address,
                                  .client_address = n->begin.address, .done = joined, .arg = n};
     (void)snprintf(n->begin.address, sizeof n->begin.address, "%s", address);
     begin_endpoints(&n->env.disk, &begin, &n->begin.identity, o);
@@ -175,7 +183,7 @@ static int store_front(struct sim_node *n, struct err *reterr)
         .scrub_every_ms = 200, .scrub_step_bytes = 400, /* several passes, most of them while writing goes on */
         .consensus = {.propose = propose, .read_index = read_round, .status = get_status, .configuration = configuration,
                       .propose_configuration = propose_configuration, .in_sync = in_sync, .can_lose = can_lose, .live = live,
-                      .settled = settled, .transfer = transfer, .transferring = transferring, .pass = pass, .impl = n}};
+                      .was_removed = was_removed, .formats = formats, .settled = settled, .transfer = transfer, .transferring = transferring, .pass = pass, .impl = n}};
     address_of(n, address);
     memcpy(o.cluster_id, n->options.cluster_id, sizeof o.cluster_id);
     return server_new(&n->env, &o, &n->server, reterr);

@@ -6,43 +6,22 @@
 #include "common/mem.h"
 
 #define FAULTS_MS 6000
+#define LONG_FAULTS_MS 60000 /* in one history of thirty */
 #define HEAL_MS 20000
-
-struct fault_event {
-    struct sim_event event;
-    size_t member;
-};
 
 struct swarm {
     unsigned crash_permille, cut_permille, pause_permille, slow_permille, member_permille;
     uint64_t every_us;
 };
 
-static void restart_run(struct sim *s, struct sim_event *e)
+void swarm_crash(struct sim_node *n)
 {
-    struct sim_node *n = &s->nodes[container_of(e, struct fault_event, event)->member];
-    mem_free(container_of(e, struct fault_event, event));
-    if (!n->up && !n->retired)
-        sim_node_start(n);
-}
-
-static void fault_free(struct sim *s, struct sim_event *e)
-{
-    (void)s;
-    mem_free(container_of(e, struct fault_event, event));
-}
-
-static void crash(struct sim *s)
-{
-    struct sim_node *n = &s->nodes[sim_below(s, s->members)];
-    if (!n->up || n->paused_until_us > s->now_us)
+    struct sim *s = n->sim;
+    if (!n->up)
         return;
+    n->paused_until_us = 0;
     sim_node_crash(n);
-    struct fault_event *e = NEW(struct fault_event);
-    e->member = n->index;
-    e->event.run = restart_run;
-    e->event.drop = fault_free;
-    sim_schedule(s, &e->event, sim_below(s, sim_chance(s, 500) ? 50 * MS : 1500 * MS));
+    sim_later(n, sim_below(s, sim_chance(s, 500) ? 50 * MS : 1500 * MS), sim_node_revive);
 }
 
 static void cut(struct sim *s)
@@ -64,7 +43,7 @@ static void cut(struct sim *s)
 static void fault(struct sim *s, const struct swarm *w)
 {
     if (sim_chance(s, w->crash_permille))
-        crash(s);
+        swarm_crash(&s->nodes[sim_below(s, s->members)]);
     if (sim_chance(s, w->cut_permille))
         cut(s);
     if (sim_chance(s, w->pause_permille))
@@ -92,16 +71,13 @@ static void calm(struct sim *s)
     for (size_t i = 0; i < s->members; i++) {
         struct sim_node *n = &s->nodes[i];
         n->disk.latency_max_us = 1500;
-        n->paused_until_us = 0;
+        n->paused_until_us = n->disk.bulk_stalled_until_us = 0;
         if (n->disk_full && !n->failed)
             n->disk.writes_until_full = 0;
-        if (!n->up && !n->retired)
-            sim_node_start(n);
+        if (n->up && n->failed)
+            sim_node_crash(n);
     }
-}
-
-static void calm_hosts(struct sim *s)
-{
+    s->aiming = false;
     for (size_t i = 0; i < s->host_count; i++)
         s->hosts[i].paused_until_us = 0;
 }
@@ -130,12 +106,22 @@ static void configure(struct sim *s, struct swarm *w)
         o->piece_bytes = 100 + sim_below(s, 2000);
     }
     if (!s->options.fixed && sim_chance(s, 700))
-        w->member_permille = (unsigned)sim_below(s, 500);
+        w->member_permille = (unsigned)sim_below(s, 900);
+    if (sim_chance(s, 400)) { /* aimed faults need a cluster that gets as far as the rare states */
+        w->crash_permille /= 8;
+        w->cut_permille /= 8;
+        w->pause_permille /= 8;
+    }
+    aim_configure(s);
+    s->refusing = true;
 }
 
 void swarm_run(struct sim *s)
 {
     struct swarm w;
+    const size_t members = s->members;
+    if (!s->options.fixed && sim_chance(s, 400)) /* as `keelson init` and `keelson join` build it */
+        s->members = s->nodes[0].options.bootstrap.count = 1;
     configure(s, &w);
     if (s->options.store && sim_chance(s, 300))
         s->keep_revisions = 20 + (int64_t)sim_below(s, 200);
@@ -149,7 +135,8 @@ void swarm_run(struct sim *s)
         store_load_start(s, MIN(clients, (size_t)4), pause_us * 4);
     else
         sim_clients_start(s, clients, pause_us);
-    uint64_t end = s->now_us + FAULTS_MS * MS;
+    membership_grow(s, members);
+    uint64_t end = s->now_us + (sim_chance(s, 33) ? LONG_FAULTS_MS : FAULTS_MS) * MS;
     while (s->now_us < end && s->violation[0] == '\0') {
         sim_run_until(s, MIN(end, s->now_us + 1 + sim_below(s, 2 * w.every_us)));
         if (s->violation[0] == '\0')
@@ -158,7 +145,10 @@ void swarm_run(struct sim *s)
     if (s->violation[0] != '\0')
         return;
     calm(s);
-    calm_hosts(s);
+    if (sim_chance(s, 500))
+        majority_check(s);
+    for (size_t i = 0; i < s->members; i++)
+        sim_node_revive(&s->nodes[i]);
     if (s->violation[0] != '\0')
         return;
     sim_run_until(s, s->now_us + 1500 * MS);

@@ -77,6 +77,8 @@ bool witness_can_lose(struct sim *s, const struct configuration *c, const struct
         return true;
     for (size_t i = 0; i < c->count; i++) {
         const struct sim_node *n = sim_node_of(s, c->members[i].id);
+        if (n == NULL) /* announced, and never started */
+            continue;
         if (n->options.witness && n->driver->incoming.state != INCOMING_IDLE)
             return false;
         if (n->options.witness)

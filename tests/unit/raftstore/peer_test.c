@@ -42,12 +42,13 @@ static void on_lost(void *arg, uint64_t member)
     ((struct world *)arg)->lost++;
 }
 
-static void on_refused(void *arg, uint64_t member, uint64_t configuration_index, const char *why)
+static void on_refused(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why)
 {
     struct world *w = arg;
     assert_int_equal(member, 1);
     assert_non_null(strstr(why, "not a member"));
     w->refusals++;
+    assert_true(committed);
     w->refused_index = configuration_index;
 }
 
@@ -193,7 +194,7 @@ static void start_configured(struct world *w, size_t i, size_t count, uint64_t i
 {
     static const struct peer_member members[] = {{1, "127.0.0.1:21100"}, {2, "127.0.0.1:21101"}, {3, "127.0.0.1:21102"}};
     struct peer_options o = {.member_id = i + 1, .listen_address = members[i].address, .members = members, .member_count = count,
-                             .configuration_index = index, .on_lost = on_lost, .on_refused = on_refused};
+                             .configuration_index = index, .committed_index = index, .on_lost = on_lost, .on_refused = on_refused};
     struct err e;
     memset(o.cluster_id, 7, sizeof o.cluster_id);
     assert_ok(peer_new(uv_env_env(w->uv), &o, on_message, w, &w->peers[i], &e));
@@ -222,7 +223,7 @@ static void members_come_and_go(void **state)
     send_many(&w, 0, 3, 1);
     wait_for(&w, got_wanted);
     w.refusals = 0;
-    peer_configure(w.peers[0], two, 2, 12);
+    peer_configure(w.peers[0], two, 2, 15, 12);
     wait_for(&w, third_is_gone);
     assert_int_equal(w.refused_index, 12);
     close_peer(&w, 0);
