@@ -666,7 +666,7 @@ static void put_state(struct raftstore *r, const struct driver_status *d, struct
 }
 
 /* Keys are for whoever may be a client; over a plain connection nobody can tell, so a flag has to say so. */
-static void serve_keys(struct raftstore *r, bool up, bool rewound, struct http_exchange *x)
+static void serve_keys(struct raftstore *r, bool up, bool catching_up, struct http_exchange *x)
 {
     static const struct http_header json = {{"Content-Type", 12}, {"application/json", 16}};
     struct buf out = {0};
@@ -675,8 +675,8 @@ static void serve_keys(struct raftstore *r, bool up, bool rewound, struct http_e
         status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("the member is starting or stopping"), 0);
     else if (r->options.witness)
         status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is a witness and holds no keys: use another member"), 0);
-    else if (rewound)
-        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE(SERVER_REWOUND_TEXT), 0);
+    else if (catching_up)
+        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE(SERVER_CATCHING_UP_TEXT), 0);
     else if (server_quarantined(r->server))
         status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is quarantined: use another member"), 0);
     else if (r->options.http_tls && x->request.peer == NULL)
@@ -730,7 +730,7 @@ void raftstore_http(void *core, struct http_exchange *x)
     if (up)
         driver_status(r->driver, &d);
     if (http_keys_path(path)) {
-        serve_keys(r, up, d.rewound, x);
+        serve_keys(r, up, d.catching_up, x);
         return;
     }
     if (slice_is(path, "/healthz") || slice_is(path, "/livez")) {

@@ -146,15 +146,6 @@ static void fail_proposals(struct list *list, int status)
     }
 }
 
-/* The first leader after the start, which may be this member, sets the target of catching_up(). */
-static void catch_up_to(struct driver *d, uint64_t index)
-{
-    if (d->catch_up.term != 0)
-        return;
-    d->catch_up.term = consensus_term(d->consensus);
-    d->catch_up.index = index;
-}
-
 /* What was submitted in a leadership that is over may or may not survive. */
 static void check_leadership(struct driver *d)
 {
@@ -166,10 +157,8 @@ static void check_leadership(struct driver *d)
         read_index_fail(d, ERR_NOT_LEADER);
         driver_snapshot_follow(d);
     }
-    if (leads && d->lead_term == 0) {
+    if (leads && d->lead_term == 0)
         d->lead_began_ms = driver_now_ms(d);
-        catch_up_to(d, consensus_last_index(d->consensus));
-    }
     if (leads)
         d->lead_term = consensus_term(d->consensus);
     enum role role = consensus_role(d->consensus);
@@ -185,6 +174,22 @@ static void check_leadership(struct driver *d)
     d->last_term = term;
     if (d->options.changed != NULL)
         d->options.changed(d->options.arg);
+}
+
+static void catch_up_done(struct read_index *r, int status)
+{
+    container_of(r, struct driver, catch_up_read)->catch_up = status == 0 ? CATCH_UP_DONE : CATCH_UP_WAITING;
+}
+
+/* A member starts from its snapshot, and cannot tell what it had applied before: the commit index is not stored, and entries
+ * are applied before they are durable here. Once a linearizable read has completed, it has all of that again. */
+static void catch_up(struct driver *d)
+{
+    if (d->catch_up != CATCH_UP_WAITING || consensus_leader(d->consensus) == 0)
+        return;
+    d->catch_up = CATCH_UP_READING;
+    d->catch_up_read = (struct read_index){.done = catch_up_done};
+    driver_read_index(d, &d->catch_up_read);
 }
 
 void driver_carry_out(struct driver *d, struct consensus_update *u)
@@ -210,6 +215,7 @@ void driver_carry_out(struct driver *d, struct consensus_update *u)
     if (d->close.begun || d->failed)
         return;
     driver_follow_configuration(d);
+    catch_up(d);
     if (d->transfer.to != 0)
         loop_defer(&d->env->loop, &d->turn);
     if (consensus_commit_index(d->consensus) > d->applied)
@@ -468,8 +474,6 @@ int driver_receive(struct driver *d, uint64_t from, struct slice message, struct
             rv = consensus_receive(d->consensus, driver_now_ms(d), &m.consensus, &u);
         if (m.consensus.kind != MESSAGE_INSTALL_SNAPSHOT)
             carry_out_checked(d, rv, &u, "message");
-        if (rv == 0 && m.consensus.kind == MESSAGE_APPEND && m.consensus.append.term == consensus_term(d->consensus))
-            catch_up_to(d, m.consensus.append.leader_commit);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT)
             driver_heard(d, from);
         if (m.consensus.kind == MESSAGE_APPEND_RESULT) { /* who acknowledges after the commit has not heard of it yet; and has room */
@@ -516,15 +520,6 @@ void driver_peer_started(struct driver *d, uint64_t member)
         *c = (struct contact){.member = member, .heard_ms = c->heard_ms};
     int rv = consensus_restarted(d->consensus, driver_now_ms(d), member, &u);
     carry_out_checked(d, rv, &u, "a member's restart");
-}
-
-/* A member starts from its snapshot, and only a leader knows how much of the log is committed. The leader's commit index
- * alone is not enough: it may have restarted too. An applied entry of its term follows all that was committed earlier. */
-static bool catching_up(const struct driver *d)
-{
-    if (d->catch_up.term == 0)
-        return d->catch_up.restarted;
-    return d->applied_term != d->catch_up.term ? d->applied_term < d->catch_up.term : d->applied < d->catch_up.index;
 }
 
 /* Opening and closing */
@@ -593,7 +588,6 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
         return rv;
     d->last_role = consensus_role(d->consensus);
     d->last_term = consensus_term(d->consensus);
-    d->catch_up.restarted = d->snapshot.index > 0 || s->entry_count > 0;
     driver_carry_out(d, &u);
     return 0;
 }
@@ -719,8 +713,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .snapshot_index = d->snapshot.index,
         .role = consensus_role(d->consensus),
         .log_bytes = d->bytes_since_snapshot,
-        .catching_up = catching_up(d),
-        .rewound = d->catch_up.restarted && catching_up(d),
+        .catching_up = d->catch_up != CATCH_UP_DONE,
         .witness = d->options.witness,
         .lacking = d->witness.lacking,
         .needed = d->witness.needed,

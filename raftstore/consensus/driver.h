@@ -107,7 +107,6 @@ struct driver_status {
     enum role role;
     uint64_t log_bytes;
     bool catching_up; /* just started, and without what was committed then, or not told yet what that was */
-    bool rewound;     /* catching up after a restart: its state may be older than what it has served before */
     bool witness;     /* keeps the log alone: it may lead, and even then takes no proposals */
     uint64_t lacking; /* of a witness: the member that lacks most of what its log holds; 0: none */
     uint64_t needed;  /* the member without which nobody can go on; 0: none, as far as this one has heard */

@@ -142,10 +142,8 @@ struct driver {
     uint64_t applied, applied_term;
     uint64_t replay_last; /* of the entries that the log held at the start, when they are many; 0: they are applied again */
     struct growth growth; /* meanwhile */
-    struct {
-        uint64_t term, index; /* of the first leader since the start, and its commit index; term 0: none yet */
-        bool restarted;       /* it started with a snapshot or with entries */
-    } catch_up;
+    enum { CATCH_UP_WAITING, CATCH_UP_READING, CATCH_UP_DONE } catch_up; /* after the start; it waits for a leader */
+    struct read_index catch_up_read;
     enum role last_role;
     uint64_t last_leader, last_term;
 

@@ -140,9 +140,9 @@ bool caller_served_locally(struct caller *c, uint64_t id)
 {
     if (!caller_served(c, id))
         return false;
-    if (!server_status(c->server).rewound)
+    if (!server_status(c->server).catching_up)
         return true;
-    send_away(c, id, SERVER_REWOUND_TEXT);
+    send_away(c, id, SERVER_CATCHING_UP_TEXT);
     return false;
 }
 

@@ -12,7 +12,7 @@
 #include "raftstore/server/roles.h"
 #include "raftstore/state/apply.h"
 
-#define SERVER_REWOUND_TEXT "this member has restarted and not caught up with a leader, so it may lack acknowledged writes: use another member, or rsctl recover if quorum is permanently lost"
+#define SERVER_CATCHING_UP_TEXT "this member has not caught up with a leader since it started, so it may lack acknowledged writes: use another member, or rsctl recover if quorum is permanently lost"
 
 struct server;
 struct tls;

@@ -168,7 +168,7 @@ void caller_refuse(struct caller *c, uint64_t id, enum store_error cause, const 
 bool caller_admits(struct caller *c, uint64_t id, unsigned rights);
 /* False: this member keeps no state, and the client has been told to ask another one. */
 bool caller_served(struct caller *c, uint64_t id);
-/* The same for a request that reads the state without asking the leader: a member that is rewound refuses it too. */
+/* The same for a request that reads the state without asking the leader: a member that is catching up refuses it too. */
 bool caller_served_locally(struct caller *c, uint64_t id);
 void server_finish_close(struct server *s); /* calls closed once nothing is left */
 

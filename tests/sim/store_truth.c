@@ -186,7 +186,7 @@ static void check_rewound(struct sim_node *n, struct store_truth *t, int64_t rev
     driver_status(n->driver, &status);
     if (revision > before)
         map_put(&t->applied, id, (void *)(intptr_t)revision);
-    else if (!status.rewound)
+    else if (!status.catching_up)
         sim_violation(n->sim, "member %zu serves revision %lld, but had applied %lld before its restart", n->index,
                       (long long)revision - 1, (long long)before);
 }
