@@ -45,8 +45,9 @@ static bool result_may_be_large(enum store_command_kind kind, struct slice body)
     struct unpack u = unpack_of(body);
     struct arena arena = {0};
     struct kv_txn txn;
-    const bool large = kind == COMMAND_TXN && txn_decode(&u, &arena, &txn, NULL) == 0 &&
-                       (returns_values(txn.success, txn.success_count) || returns_values(txn.failure, txn.failure_count));
+    const bool large =
+        kind == COMMAND_TXN && txn_decode(&u, &arena, &txn, NULL) == 0 &&
+        (returns_values(txn.success, txn.success_count) || returns_values(txn.failure, txn.failure_count));
     arena_clear(&arena);
     return large;
 }
@@ -61,7 +62,11 @@ static bool may_send(const struct etcd_identity *i, enum store_command_kind kind
 static void send_waiting(struct etcd_identity *i)
 {
     struct etcd_write *w;
-    while ((w = LIST_FIRST(&i->waiting, struct etcd_write, link)) != NULL && may_send(i, w->kind, buf_slice(&w->body))) {
+    if (i->sending) /* a refused write settles inside send(), and the recursion would be as deep as the queue is long */
+        return;
+    i->sending = true;
+    while ((w = LIST_FIRST(&i->waiting, struct etcd_write, link)) != NULL &&
+           may_send(i, w->kind, buf_slice(&w->body))) {
         struct buf body = w->body;
         i->waiting_bytes -= body.size;
         w->body = (struct buf){0};
@@ -69,6 +74,7 @@ static void send_waiting(struct etcd_identity *i)
         send(i, w, buf_slice(&body));
         buf_release(&body);
     }
+    i->sending = false;
 }
 
 static void open_session(struct etcd_identity *i)
@@ -136,7 +142,7 @@ void etcd_write(struct etcd_call *c, enum store_command_kind kind)
         return;
     }
     if (i->waiting_bytes + f->body.size > WRITES_BYTES_MAX) {
-        caller_refuse(&c->caller, 0, STORE_TOO_MANY_REQUESTS, "too many writes are waiting on this member");
+        etcd_fail(c, ERR_BUSY, store_error_row(STORE_TOO_MANY_REQUESTS)->text);
         return;
     }
     i->waiting_bytes += f->body.size;

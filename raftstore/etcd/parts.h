@@ -24,6 +24,7 @@ struct etcd_identity {
     struct list in_flight; /* struct etcd_write, by sequence */
     struct list waiting;   /* for the session, or for room in its window */
     size_t waiting_bytes;
+    bool sending;
 };
 
 struct etcd_write {

@@ -17,7 +17,8 @@ static const char *stored_name(const struct set_aside *view, const char *name, c
     return view->unfinished && disk_size(view->disk, prefixed, &size, &why) == ERR_NOT_FOUND ? name : prefixed;
 }
 
-static int view_read(void *impl, const char *name, uint64_t offset, void *bytes, size_t size, size_t *ret_size, struct err *reterr)
+static int view_read(void *impl, const char *name, uint64_t offset, void *bytes, size_t size, size_t *ret_size,
+                     struct err *reterr)
 {
     const struct set_aside *view = impl;
     char prefixed[NAME_BYTES_MAX];

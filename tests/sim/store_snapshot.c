@@ -39,7 +39,8 @@ void store_check_snapshot(struct sim_node *n)
     struct store_truth *t = store_sim_truth(n->sim);
     const struct snapfile_info *info = &n->driver->snapshot;
     struct err why;
-    if (t == NULL || info->index == 0 || map_put(&t->snapshots, slice_of(&info->file_id, sizeof info->file_id), t) != NULL)
+    if (t == NULL || info->index == 0 ||
+        map_put(&t->snapshots, slice_of(&info->file_id, sizeof info->file_id), t) != NULL)
         return;
     if (load(n, info, &why) != 0)
         sim_violation(n->sim, "member %zu wrote a snapshot that cannot be loaded: %s", n->index, why.message);
