@@ -251,6 +251,9 @@ $(B)/unit/http_records_test: LDLIBS += -lgnutls
 $(B)/sim: $(SIM_OBJECTS) $(B)/libraftstore.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
+$(B)/explore: $(call objects,$(wildcard tests/explore/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
+	$(if $(V),,@echo "  LD $@";) $(LINK)
+
 # The scheduler's cycle without an API: tests/bench/cycle.c.
 $(B)/bench_cycle: $(B)/tests/bench/cycle.o $(LIBS)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka
