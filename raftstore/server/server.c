@@ -245,6 +245,7 @@ int server_new(struct env *env, const struct server_options *o, struct server **
     for (size_t i = 0; i < ARRAY_LEN(lists); i++)
         list_init(lists[i]);
     s->env = env;
+    s->next_link_id = random_u64(&env->random) >> 2; /* the leader's response to an earlier run must not match */
     s->options = *o;
     if (o->formats == 0)
         s->options.formats = FORMATS_READ;
