@@ -107,6 +107,10 @@ const struct configuration *driver_newest(const struct driver *d, uint64_t *ret_
 
 const struct configuration *driver_certain(const struct driver *d, uint64_t *ret_index)
 {
+#ifdef PLANT_UNCOMMITTED_REMOVAL
+    (void)consensus_newest(d->consensus, ret_index);
+    return consensus_configuration(d->consensus, NULL);
+#endif
     return consensus_certain(d->consensus, ret_index);
 }
 

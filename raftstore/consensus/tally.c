@@ -134,7 +134,8 @@ int tally_lead(struct tally *t, uint64_t first_own, struct err *reterr)
     for (size_t i = 0; i < t->count; i++)
         votes += t->members[i].voter && t->members[i].voted;
     if (votes < t->quorum)
-        return err_set(reterr, ERR_INTERNAL, "libraft would lead term %" PRIu64 " with %zu votes; the quorum is %zu", t->term, votes, t->quorum);
+        return err_set(reterr, ERR_INTERNAL, "libraft would lead term %" PRIu64 " with %zu votes; the quorum is %zu",
+                       t->term, votes, t->quorum);
     t->first_own = first_own;
     return 0;
 }
@@ -145,10 +146,13 @@ static int commit_as_leader(const struct tally *t, uint64_t index, struct err *r
     for (size_t i = 0; i < t->count; i++)
         copies += t->members[i].voter && stored_by(t, &t->members[i]) >= index;
     if (copies < t->quorum)
-        return err_set(reterr, ERR_INTERNAL, "libraft would commit entry %" PRIu64 " with %zu copies; the quorum is %zu", index, copies, t->quorum);
+        return err_set(reterr, ERR_INTERNAL,
+                       "libraft would commit entry %" PRIu64 " with %zu copies; the quorum is %zu", index, copies,
+                       t->quorum);
     /* Another leader may still replace such an entry (thesis 3.6.2), unless this is the only voter. */
     if (index < t->first_own && t->quorum > 1)
-        return err_set(reterr, ERR_INTERNAL, "libraft would commit entry %" PRIu64 " of an earlier term by its copies", index);
+        return err_set(reterr, ERR_INTERNAL, "libraft would commit entry %" PRIu64 " of an earlier term by its copies",
+                       index);
     return 0;
 }
 
@@ -160,7 +164,8 @@ int tally_commit(struct tally *t, uint64_t index, struct err *reterr)
     if (t->first_own != 0)
         rv = commit_as_leader(t, index, reterr);
     else if (index > MIN(t->shared, t->told_commit))
-        rv = err_set(reterr, ERR_INTERNAL, "libraft would commit entry %" PRIu64 ", which the leader has not committed", index);
+        rv = err_set(reterr, ERR_INTERNAL, "libraft would commit entry %" PRIu64 ", which the leader has not committed",
+                     index);
     if (rv == 0)
         t->commit = index;
     return rv;
@@ -171,7 +176,9 @@ int tally_acknowledge(const struct tally *t, uint64_t index, struct err *reterr)
     const uint64_t shared = MAX(t->shared, t->commit), limit = MIN(t->stored, shared);
     if (index <= limit)
         return 0;
-    return err_set(reterr, ERR_INTERNAL, "libraft would acknowledge entry %" PRIu64 "; the leader's log is stored up to %" PRIu64, index, limit);
+    return err_set(reterr, ERR_INTERNAL,
+                   "libraft would acknowledge entry %" PRIu64 "; the leader's log is stored up to %" PRIu64, index,
+                   limit);
 }
 
 int tally_match(struct tally *t, uint64_t member, uint64_t index, struct err *reterr)
@@ -179,5 +186,7 @@ int tally_match(struct tally *t, uint64_t member, uint64_t index, struct err *re
     const struct tally_member *m = find(t, member);
     if (m != NULL && index <= stored_by(t, m))
         return 0;
-    return err_set(reterr, ERR_INTERNAL, "libraft counts entry %" PRIu64 " for member %016" PRIx64 ", which has not acknowledged it", index, member);
+    return err_set(reterr, ERR_INTERNAL,
+                   "libraft counts entry %" PRIu64 " for member %016" PRIx64 ", which has not acknowledged it", index,
+                   member);
 }

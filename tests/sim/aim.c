@@ -90,7 +90,8 @@ void aim_observe(struct sim_node *n)
                          (uint32_t)(d->writer != NULL) << MOMENT_SNAPSHOT_WRITE |
                          (uint32_t)(d->incoming.state == INCOMING_STAGING) << MOMENT_SNAPSHOT_TRANSFER |
                          (uint32_t)verifying << MOMENT_SNAPSHOT_VERIFY |
-                         (uint32_t)(verifying && d->incoming.term < consensus_term(d->consensus)) << MOMENT_SNAPSHOT_OUTDATED |
+                         (uint32_t)(verifying && d->incoming.term < consensus_term(d->consensus))
+                             << MOMENT_SNAPSHOT_OUTDATED |
                          (uint32_t)(d->incoming.state == INCOMING_INSTALL) << MOMENT_SNAPSHOT_INSTALL |
                          (uint32_t)(d->transfer.to != 0) << MOMENT_TRANSFER;
     for (uint32_t begun = now & ~n->moments; begun != 0; begun &= begun - 1)

@@ -12,7 +12,8 @@
 const struct configuration *causes_committed(const struct sim *s)
 {
     const struct sim_truth *t = &s->truth;
-    return t->configuration_count == 0 ? &s->nodes[0].options.bootstrap : &t->configurations[t->configuration_count - 1];
+    return t->configuration_count == 0 ? &s->nodes[0].options.bootstrap
+                                       : &t->configurations[t->configuration_count - 1];
 }
 
 /* --- the newest configuration in a log --- */
@@ -73,14 +74,16 @@ static void follow_log(struct sim_node *n)
 static bool has_stored(const struct sim *s, uint64_t id, uint64_t index, uint64_t term, uint64_t leader_term)
 {
     for (const struct sim_node *n = s->nodes; n < s->nodes + s->members; n++)
-        if (n->id == id && (stored_holds(n, index, term) || index <= n->durable.forgotten || n->durable.term > leader_term))
+        if (n->id == id &&
+            (stored_holds(n, index, term) || index <= n->durable.forgotten || n->durable.term > leader_term))
             return true;
     return false;
 }
 
 static bool same_member(const struct member *a, const struct member *b)
 {
-    return a->voter == b->voter && strcmp(a->peer_address, b->peer_address) == 0 && strcmp(a->client_address, b->client_address) == 0;
+    return a->voter == b->voter && strcmp(a->peer_address, b->peer_address) == 0 &&
+           strcmp(a->client_address, b->client_address) == 0;
 }
 
 /* A change concerns one machine. One that was derived from an older configuration undoes another. */
@@ -94,7 +97,8 @@ static void check_change(struct sim_node *leader, const struct configuration *fr
             if (other != NULL && same_member(m, other))
                 continue;
             if (machine != NULL && strcmp(machine, m->peer_address) != 0)
-                sim_violation(leader->sim, "a committed change undoes another: it changes %s and %s", machine, m->peer_address);
+                sim_violation(leader->sim, "a committed change undoes another: it changes %s and %s", machine,
+                              m->peer_address);
             machine = m->peer_address;
         }
     if (from->count == to->count && to->count > 1 && from->members[to->count - 2].id != to->members[to->count - 2].id)
@@ -117,7 +121,8 @@ static void check_commit(struct sim_node *n)
     for (size_t i = 0; i < c->count; i++)
         copies += c->members[i].voter && has_stored(s, c->members[i].id, commit, t->commit_term, UINT64_MAX);
     if (copies <= configuration_voters(c) / 2)
-        sim_violation(s, "member %zu commits index %" PRIu64 ", which is durable on %zu of %zu voters", n->index, commit, copies, configuration_voters(c));
+        sim_violation(s, "member %zu commits index %" PRIu64 ", which is durable on %zu of %zu voters", n->index,
+                      commit, copies, configuration_voters(c));
     for (uint64_t i = MAX(t->commit + 1, wal_first_index(n->driver->wal)); i <= commit; i++) {
         if (!change_at(n->driver->wal, i, &changed))
             continue;
@@ -134,8 +139,11 @@ static void check_records(struct sim_node *leader)
     const struct configuration *c = &leader->logged.configuration;
     for (size_t i = 0; i < c->count; i++) {
         const uint64_t id = c->members[i].id, match = consensus_match(consensus, id);
-        if (match > 0 && !has_stored(leader->sim, id, match, wal_term_of(leader->driver->wal, match), consensus_term(consensus)))
-            sim_violation(leader->sim, "leader %zu counts index %" PRIu64 " for member ID %" PRIu64 ", which has not stored it", leader->index, match, id);
+        if (match > 0 &&
+            !has_stored(leader->sim, id, match, wal_term_of(leader->driver->wal, match), consensus_term(consensus)))
+            sim_violation(leader->sim,
+                          "leader %zu counts index %" PRIu64 " for member ID %" PRIu64 ", which has not stored it",
+                          leader->index, match, id);
     }
 }
 
@@ -151,7 +159,9 @@ void causes_check(struct sim_node *n)
     check_commit(n); /* by the configuration before this event, which may have submitted the next change as well */
     follow_log(n);
     if (!n->sim->options.stops && !consensus_core_has(consensus, &n->logged.configuration))
-        sim_violation(n->sim, "libraft's configuration in member %zu is not that of index %" PRIu64 ", the newest in its log", n->index, n->logged.change_index);
+        sim_violation(n->sim,
+                      "libraft's configuration in member %zu is not that of index %" PRIu64 ", the newest in its log",
+                      n->index, n->logged.change_index);
     if (consensus_role(consensus) == ROLE_LEADER)
         check_records(n);
 }
@@ -171,7 +181,8 @@ void causes_elected(struct sim_node *n)
         votes += voted && c->members[i].voter;
     }
     if (votes <= configuration_voters(c) / 2)
-        sim_violation(s, "member %zu leads term %" PRIu64 " with %zu votes of %zu", n->index, term, votes, configuration_voters(c));
+        sim_violation(s, "member %zu leads term %" PRIu64 " with %zu votes of %zu", n->index, term, votes,
+                      configuration_voters(c));
     s->truth.leader_term = MAX(s->truth.leader_term, term);
     aim_moment(n, MOMENT_ELECTED);
 }
@@ -188,9 +199,10 @@ void causes_sent(struct sim_node *from, const struct message *m)
         check_vote_stored(from, m->request_vote.term, from->id);
     if (m->kind == MESSAGE_REQUEST_VOTE_RESULT && m->request_vote_result.granted && !m->request_vote_result.pre_vote)
         check_vote_stored(from, m->request_vote_result.term, m->to);
-    if (m->kind == MESSAGE_APPEND_RESULT && m->append_result.rejected == 0 && m->append_result.term >= from->durable.term &&
-        !stored_holds(from, m->append_result.last_index, 0))
-        sim_violation(from->sim, "member %zu acknowledges index %" PRIu64 ", which is not on its disk", from->index, m->append_result.last_index);
+    if (m->kind == MESSAGE_APPEND_RESULT && m->append_result.rejected == 0 &&
+        m->append_result.term >= from->durable.term && !stored_holds(from, m->append_result.last_index, 0))
+        sim_violation(from->sim, "member %zu acknowledges index %" PRIu64 ", which is not on its disk", from->index,
+                      m->append_result.last_index);
 }
 
 /* --- identities --- */
@@ -206,7 +218,8 @@ void causes_opened(struct sim_node *n)
     const struct member *m = configuration_member(causes_committed(s), n->id);
     for (size_t i = 0; i < n->index && !n->damaged && n->id == s->lost; i++)
         if (s->nodes[i].id == n->id && s->nodes[i].lost_vote && m != NULL && m->voter)
-            sim_violation(s, "member %zu is a voter with the ID of member %zu, but without its log and its votes", n->index, i);
+            sim_violation(s, "member %zu is a voter with the ID of member %zu, but without its log and its votes",
+                          n->index, i);
 }
 
 static void exit_removed(struct sim_node *n)

@@ -361,8 +361,33 @@ void membership_transfer(struct sim *s)
     settle(leader);
 }
 
+static bool names_a_voter(const struct sim_node *n, const struct configuration *c)
+{
+    const struct configuration *founders = &n->sim->nodes[0].options.bootstrap;
+    for (const struct member *m = c->members; m < c->members + c->count; m++) {
+        bool named = configuration_member(founders, m->id) != NULL;
+        for (size_t i = 0; i < n->begin.join_count; i++)
+            named |= strstr(n->begin.join[i], strchr(m->peer_address, ':')) != NULL;
+        if (named && m->voter && !m->witness && m->id != n->sim->lost)
+            return true;
+    }
+    return false;
+}
+
+/* The operator corrects a --join whose members have all been removed. */
+static void redirect(struct sim_node *n)
+{
+    if (n->begin.rejoin == NULL || names_a_voter(n, causes_committed(n->sim)) || leading(n->sim) == NULL)
+        return;
+    n->begin.join_count = 0;
+    name_members(n, causes_committed(n->sim));
+    swarm_crash(n);
+}
+
 void membership_follow(struct sim *s)
 {
+    for (size_t i = 0; i < s->members; i++)
+        redirect(&s->nodes[i]);
     const struct sim_node *n = s->lost == 0 ? NULL : sim_node_of(s, s->lost);
     if (n != NULL && (configuration_member(causes_committed(s), s->lost) == NULL || (!n->retired && n->driver != NULL)))
         s->lost = 0; /* replaced, or a learner is back under its ID */

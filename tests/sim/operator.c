@@ -39,7 +39,8 @@ static void acknowledged(const struct request *r)
     for (size_t i = r->first_later; i < s->truth.configuration_count; i++)
         held |= holds(r, &s->truth.configurations[i]);
     if (!held)
-        sim_violation(s, "member %zu acknowledges change %d of member ID %" PRIu64 ", which is not committed", r->node->index, (int)r->verb, r->member.id);
+        sim_violation(s, "member %zu acknowledges change %d of member ID %" PRIu64 ", which is not committed",
+                      r->node->index, (int)r->verb, r->member.id);
 }
 
 /* --- through the server --- */
@@ -60,7 +61,9 @@ static void on_refuse(struct caller *c, int status, const char *message) { on_er
 static void ask_server(struct request *r, bool force)
 {
     static const struct caller_front front = {.error = on_error, .members = on_members, .refuse = on_refuse};
-    const struct member_request request = {.verb = r->verb, .id = r->member.id, .force = force,
+    const struct member_request request = {.verb = r->verb,
+                                           .id = r->member.id,
+                                           .force = force,
                                            .peer_address = slice_str(r->member.peer_address),
                                            .client_address = slice_str(r->member.client_address)};
     list_push_back(&r->node->requests, &r->link);
@@ -70,7 +73,8 @@ static void ask_server(struct request *r, bool force)
 
 void operator_disconnect(struct sim_node *n)
 {
-    LIST_FOR_EACH(node, &n->requests) {
+    LIST_FOR_EACH(node, &n->requests)
+    {
         struct request *r = container_of(node, struct request, link);
         list_remove(&r->link);
         caller_end(&r->caller);
@@ -105,7 +109,11 @@ void operator_request(struct sim_node *n, enum member_verb verb, const struct me
 {
     struct configuration c = *driver_newest(n->driver, NULL);
     struct request *r = NEW(struct request);
-    *r = (struct request){.node = n, .verb = verb, .member = *m, .first_later = n->sim->truth.configuration_count, .proposal.done = proposed};
+    *r = (struct request){.node = n,
+                          .verb = verb,
+                          .member = *m,
+                          .first_later = n->sim->truth.configuration_count,
+                          .proposal.done = proposed};
     r->held_before = holds(r, causes_committed(n->sim));
     if (n->server != NULL)
         ask_server(r, force);

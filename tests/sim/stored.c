@@ -43,7 +43,8 @@ static void read_file(void *node, const char *name)
     struct wal_record record;
     uint64_t number, term;
     const struct slice bytes = fake_disk_durable(&n->disk, name);
-    if (name[0] == 's' && snapfile_parse_name(name, &number, &term) && bytes.size == fake_disk_bytes(&n->disk, name)->size)
+    if (name[0] == 's' && snapfile_parse_name(name, &number, &term) &&
+        bytes.size == fake_disk_bytes(&n->disk, name)->size)
         d->snapshot = MAX(d->snapshot, number);
     if (!wal_segment_number(name, &number) || bytes.size < WAL_BLOCK_BYTES)
         return;
