@@ -196,6 +196,7 @@ static void run_tick(struct timer *t)
     loop_timer_start(&s->env->loop, &s->tick, s->ticks_early ? SERVER_TICK_MS * 3 / 2 : SERVER_TICK_MS);
     s->ticks_early = false;
     s->ticked_ms = server_now_ms(s);
+    server_clock_tick(s);
     frames_tick(s->frames);
     space_tick(s);
     reports_tick(s);

@@ -4,22 +4,42 @@
  * so never ahead of whoever made it. Our own need no such count, our clock goes on: else the time that each entry takes to commit
  * would be lost, and under steady writes the cluster's clock would nearly stand.
  * A new leader that has not applied all that others have stamped does not know how late they are. Its clock stands until then: it
- * could be ahead of theirs, and end early what they have renewed. */
+ * could be ahead of theirs, and end early what they have renewed.
+ *
+ * Time in which no client could renew a lease is left out: while this member knew no leader, and while its process did not run.
+ * A member that was cut off alone is therefore behind until it applies the next entry, which can only lengthen a lease. */
 #include "common/base.h"
 
 #include "raftstore/server/server_internal.h"
 
-static void clock_set(struct server *s, uint64_t cluster_ms)
+#define STALL_MS 1000 /* without a tick: the process was frozen, or has just started */
+
+void server_clock_tick(struct server *s)
 {
-    s->clock.cluster_ms = cluster_ms;
-    s->clock.own_ms = server_now_ms(s);
+    const uint64_t now = server_now_ms(s), elapsed = now - s->clock.own_ms;
+    const bool stalled = elapsed >= STALL_MS;
+    const uint64_t counted = stalled || s->leaderless_ms != 0 ? 0 : elapsed;
+    s->clock.cluster_ms += counted;
+    s->clock.serving_ms = stalled || server_leaderless(s) ? 0 : s->clock.serving_ms + counted;
+    s->clock.own_ms = now;
 }
 
-static uint64_t clock_now(struct server *s) { return s->clock.cluster_ms + (server_now_ms(s) - s->clock.own_ms); }
+static void clock_set(struct server *s, uint64_t cluster_ms)
+{
+    server_clock_tick(s);
+    s->clock.cluster_ms = cluster_ms;
+}
+
+static uint64_t clock_now(struct server *s)
+{
+    server_clock_tick(s);
+    return s->clock.cluster_ms;
+}
 
 void server_clock_changed(struct server *s)
 {
     struct driver_status d = server_status(s);
+    server_clock_tick(s); /* before server_note_leader, so the elapsed time counts for the previous state */
 #ifdef PLANT_LEASE_LONGER
     clock_set(s, apply_cluster_time_ms(s->options.apply));
 #endif

@@ -120,6 +120,7 @@ struct server {
     struct {
         uint64_t cluster_ms, own_ms; /* it was this cluster time, then by our own clock */
         uint64_t term, after;        /* in which we lead, and the last entry that others may have stamped; term 0: none */
+        uint64_t serving_ms;         /* counted since we last started, were frozen, or had lacked a leader for LEADERLESS_MS */
         bool stood;                  /* we have stamped while it stood */
     } clock;
     uint64_t leaderless_ms;     /* since when no leader is known; 0: one is */
@@ -211,6 +212,7 @@ void links_forget(struct server *s); /* it closes */
 /* server_clock.c */
 uint64_t server_cluster_time_ms(struct server *s);          /* what the next entry would be stamped with here */
 uint64_t server_clock_stamp(struct server *s);              /* the same, of an entry that is proposed now */
+void server_clock_tick(struct server *s);
 void server_clock_changed(struct server *s);                /* role or term, or it begins */
 void server_clock_follow(struct server *s, uint64_t index); /* the entry was applied; 0: a snapshot, or the beginning */
 

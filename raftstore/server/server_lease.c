@@ -4,6 +4,19 @@
 #include "raftstore/server/server_internal.h"
 #include "raftstore/state/lease.h"
 
+#define LEASE_GRACE_MS 3000u
+
+/* After an outage, holders need time to reconnect. Removes their leases from `due`, and returns the number left. */
+static size_t spare_after_outage(struct server *s, int64_t *due, size_t n)
+{
+    const uint64_t serving_ms = s->clock.serving_ms;
+    size_t left = 0;
+    for (size_t i = 0; i < n; i++)
+        if (serving_ms >= LEASE_GRACE_MS || serving_ms >= leases_find(apply_leases(s->options.apply), due[i])->ttl_ms)
+            due[left++] = due[i];
+    return left;
+}
+
 /* Proposed again at the next tick while it is not applied: a lease that is gone is not ended twice. */
 void leases_tick(struct server *s)
 {
@@ -11,6 +24,7 @@ void leases_tick(struct server *s)
     if (!server_leads(s))
         return;
     size_t n = leases_due(apply_leases(s->options.apply), server_cluster_time_ms(s), due, ARRAY_LEN(due));
+    n = spare_after_outage(s, due, n);
     if (n == 0)
         return;
     struct buf body = {0}, command = {0};

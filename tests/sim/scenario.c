@@ -11,6 +11,7 @@
  * witness_needs        the same, when the witness has dropped that: everybody waits for the one who has it, and says so (witness.c)
  * witness_wiped        the witness loses its folder over and over, and a member dies as soon as it is back
  * lease_handover       a lease while leadership moves on and on, over the whole store (scenario_store.c)
+ * lease_outage         leases while the members are partitioned, frozen or killed for longer than their TTL
  * lease_under_writes   a lease while others write without a pause
  * rights               what a user may is taken away and given back, while members die (users.c)
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
@@ -327,6 +328,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"witness_needs", scenario_witness_needs},
         {"witness_wiped", scenario_witness_wiped},
         {"lease_handover", scenario_lease_handover},
+        {"lease_outage", scenario_lease_outage},
         {"lease_under_writes", scenario_lease_under_writes},
         {"rights", scenario_rights},
     };

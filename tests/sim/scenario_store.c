@@ -5,6 +5,7 @@
 
 #define POWER_LOSSES 20
 #define LEASE_S 2
+#define OUTAGE_MS 12000
 #define LEASE_LATE_MS 1000 /* what the moves may cost it; each stops its clock for some ms only */
 
 /* All lose their power at the first acknowledgement that they have given since they came up; what was not synced may be lost.
@@ -91,4 +92,55 @@ void scenario_lease_under_writes(struct sim *s)
     store_load_quiet(s);
     if (s->acknowledged_writes < 12)
         sim_violation(s, "the scenario did not come about: hardly anything was written");
+}
+
+enum outage { OUTAGE_PARTITION, OUTAGE_FOLLOWERS_FROZEN, OUTAGE_ALL_FROZEN, OUTAGE_FOLLOWERS_KILLED, OUTAGE_ALL_KILLED, OUTAGES_END };
+
+static void run_outage(struct sim *s, enum outage kind)
+{
+    const struct sim_node *spared = kind == OUTAGE_FOLLOWERS_FROZEN || kind == OUTAGE_FOLLOWERS_KILLED ? sim_leader(s) : NULL;
+    const uint64_t end = s->now_us + OUTAGE_MS * MS;
+    for (size_t i = 0; i < s->members; i++) {
+        if (&s->nodes[i] == spared)
+            continue;
+        for (size_t j = 0; j < s->members; j++)
+            s->net.blocked[i][j] = kind == OUTAGE_PARTITION && i != j;
+        if (kind == OUTAGE_FOLLOWERS_FROZEN || kind == OUTAGE_ALL_FROZEN)
+            s->nodes[i].paused_until_us = end;
+        else if (kind != OUTAGE_PARTITION)
+            sim_node_crash(&s->nodes[i]);
+    }
+    sim_run_until(s, end);
+    memset(s->net.blocked, 0, sizeof s->net.blocked);
+    for (size_t i = 0; i < s->members && s->violation[0] == '\0'; i++)
+        if (!s->nodes[i].up)
+            sim_node_start(&s->nodes[i]);
+    (void)scenario_elect(s);
+}
+
+static void expect_lease(struct sim *s, int64_t lease, enum outage kind, uint64_t healed_us, uint64_t after_ms, bool ended)
+{
+    sim_run_until(s, healed_us + after_ms * MS);
+    if (lease == 0 || store_load_lease_ended(s, lease) != ended)
+        sim_violation(s, "lease %lld %s %llu ms after outage %d", (long long)lease, ended ? "still exists" : "is gone",
+                      (unsigned long long)after_ms, (int)kind);
+}
+
+/* An outage does not use up a lease, and the holder of a nearly expired lease gets time to reconnect. Both expire afterwards. */
+void scenario_lease_outage(struct sim *s)
+{
+    if (lease_begin(s, 1) == 0)
+        return;
+    for (enum outage kind = 0; kind < OUTAGES_END && s->violation[0] == '\0'; kind++) {
+        const int64_t nearly_expired = store_load_lease(s, LEASE_S);
+        sim_run_until(s, s->now_us + 1000 * MS);
+        const int64_t fresh = store_load_lease(s, 8);
+        sim_run_until(s, s->now_us + 300 * MS); /* every member applies it, so the next leader has no entry to set its clock by */
+        run_outage(s, kind);
+        const uint64_t healed_us = s->now_us;
+        expect_lease(s, nearly_expired, kind, healed_us, 1200, false);
+        expect_lease(s, nearly_expired, kind, healed_us, 5000, true);
+        expect_lease(s, fresh, kind, healed_us, 6000, false);
+        expect_lease(s, fresh, kind, healed_us, 11000, true);
+    }
 }

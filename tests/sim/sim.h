@@ -356,6 +356,7 @@ struct sim_node *scenario_elect(struct sim *s); /* NULL: nobody, which is a viol
 void scenario_converge(struct sim *s, uint64_t within_ms);
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
+void scenario_lease_outage(struct sim *s);
 void scenario_lease_under_writes(struct sim *s);
 bool scenario_run(struct sim *s, const char *name); /* false: no such scenario */
 
