@@ -25,10 +25,22 @@ static void ask_member(struct etcd_call *c, struct member_request request)
     serve_member(&c->caller, 0, &request);
 }
 
+/* Fails the call if the repeated field has several URLs, because a member has only one peer address. */
+static bool check_peer_urls(struct etcd_call *c, struct slice message, unsigned number)
+{
+    struct proto_field f;
+    size_t count = 0;
+    for (struct proto_reader r = proto_reader(message); proto_next(&r, &f);)
+        count += f.number == number;
+    if (count > 1)
+        grpc_finish(&c->grpc, GRPC_INVALID_ARGUMENT, SLICE("a member has one peer address: give only one peer URL"));
+    return count <= 1;
+}
+
 void etcd_member_add(struct etcd_call *c, struct slice message)
 {
     struct etcd_fields fields;
-    if (etcd_take_fields(c, message, &fields))
+    if (etcd_take_fields(c, message, &fields) && check_peer_urls(c, message, 1))
         ask_member(c, (struct member_request){.verb = MEMBER_ADD,
                                               .id = random_u64(&etcd_of(c)->env->random) | 1,
                                               .peer_address = address_of(fields.text[1]),
@@ -41,7 +53,7 @@ void etcd_member_add(struct etcd_call *c, struct slice message)
 static void about_member(struct etcd_call *c, struct slice message, enum member_verb verb)
 {
     struct etcd_fields fields;
-    if (etcd_take_fields(c, message, &fields))
+    if (etcd_take_fields(c, message, &fields) && (verb != MEMBER_UPDATE || check_peer_urls(c, message, 2)))
         ask_member(
             c, (struct member_request){.verb = verb,
                                        .id = fields.number[1],
@@ -98,6 +110,8 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
     proto_put_uint(out, 5, d->commit_index);
     proto_put_uint(out, 6, d->term);
     proto_put_uint(out, 7, d->applied_index);
+    if (d->leader == 0)
+        proto_put_bytes(out, 8, slice_str(store_error_row(STORE_NO_LEADER)->text));
     proto_put_uint(out, 9, m->state_bytes);
     proto_put_uint(out, 10, m->learner);
     etcd_response_end(c, mark);
