@@ -88,6 +88,7 @@ static void receive_welcome(struct store_client *c, struct unpack *u)
     c->state = CLIENT_READY;
     c->failures = 0;
     calls_ready(c);
+    leader_connected(c);
     watches_ready(c);
 }
 
@@ -185,6 +186,7 @@ static void on_close(struct net_conn *net, const struct err *why)
         client_finish_close(c);
         return;
     }
+    leader_endpoint_failed(c);
     c->failures = MAX(c->failures, (size_t)1);
     if (!c->pinned)
         c->endpoint = (c->endpoint + 1) % c->endpoint_count;
@@ -194,6 +196,8 @@ static void on_close(struct net_conn *net, const struct err *why)
 
 static unsigned connect_timeout_ms(const struct store_client *c)
 {
+    if (c->connect_timeout_ms != 0)
+        return c->connect_timeout_ms;
     size_t rounds = MIN(c->failures / c->endpoint_count, (size_t)3);
     return MIN(CLIENT_CONNECT_MS << rounds, CLIENT_CONNECT_MAX_MS);
 }
@@ -246,10 +250,12 @@ struct store_client *store_client_new(struct env *env, const struct store_client
     c->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     c->calls_max = o->calls_max != 0 ? o->calls_max : CLIENT_CALLS_MAX;
     c->formats = o->formats != 0 ? o->formats : FORMATS_READ;
+    c->connect_timeout_ms = o->connect_timeout_ms;
     c->codec = o->codec;
     c->user = mem_strdup(o->user);
     c->password = mem_strdup(o->user == NULL ? NULL : o->password == NULL ? "" : o->password);
     c->next_id = c->next_sequence = 1;
+    leader_init(c);
     timer_init(&c->retry, start_connecting);
     timer_init(&c->tick, run_tick);
     deferred_init(&c->flush, run_flush);
@@ -289,6 +295,7 @@ void store_client_close(struct store_client *c, void (*closed)(void *arg), void 
     closing_begin(&c->close, closed, arg);
     loop_timer_stop(&c->env->loop, &c->retry);
     loop_timer_stop(&c->env->loop, &c->tick);
+    loop_timer_stop(&c->env->loop, &c->leader.poll);
     calls_cancel_all(c);
     watches_cancel_all(c);
     client_hang_up(c, ERR_CANCELED, "closed");

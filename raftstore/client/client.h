@@ -48,6 +48,7 @@ struct store_client_options {
     const struct store_codec *codec; /* borrowed; NULL: values are stored as they are */
     /* The user to log in as if authentication is enabled (docs/etcd.md). NULL: the user in the certificate. */
     const char *user, *password;
+    unsigned connect_timeout_ms; /* of each attempt; 0: 800, doubled after each round without a connection */
 };
 
 /* `env` must outlive it. */
@@ -72,6 +73,12 @@ struct store_status_result {
     uint64_t needed; /* the member that writes are waiting for, because only it has the latest entries; 0: none */
     enum { STORE_FOLLOWER, STORE_CANDIDATE, STORE_LEADER } role;
 };
+
+/* False: the member gets no new entries, so its state may be old. */
+static inline bool store_status_has_leader(const struct store_status_result *s)
+{
+    return s->leader != 0 && s->needed == 0;
+}
 
 struct store_hashkv_result {
     uint64_t hash; /* of keys and events at header.revision: equal on all members at a revision */
@@ -193,6 +200,9 @@ struct store_watch_options {
     bool prev_kv;
     bool no_put, no_delete; /* filters such events out; a revision without other events is not delivered */
     unsigned progress_ms;   /* maximum interval of `on_progress` while there are no events; 0: never */
+    /* A watch on a cut-off member is silent. With this option the client, with all its calls and watches, leaves a
+     * member that has had no leader for three election timeouts. It costs the client one status request a second. */
+    bool require_leader;
 };
 
 /* A watch. The caller embeds it in a struct that stays valid until on_closed. The library resumes it after a
@@ -204,6 +214,10 @@ struct store_watch {
     void (*on_progress)(struct store_watch *w, int64_t revision);
     /* ERR_COMPACTED (with compact_revision: the oldest readable one), ERR_CANCELED. */
     void (*on_closed)(struct store_watch *w, int status, int64_t compact_revision, const struct err *why);
+    /* With `require_leader`; may be NULL. False: no endpoint has responded with a leader for three seconds, so events
+     * may be outstanding. The watch stays open and the client keeps searching. True follows when it has found one;
+     * the missed events may come before or after that call. */
+    void (*on_leader)(struct store_watch *w, bool reachable);
     void *data;
     void *impl;
 };

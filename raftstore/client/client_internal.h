@@ -45,6 +45,7 @@ struct client_watch {
     struct store_client *client;
     struct store_watch *watch;
     struct list link;        /* in client->watches, or client->ended_watches */
+    struct list leader_link; /* in a list of client->leader, or self-linked */
     uint64_t id;
     struct kv_span span;     /* behind the struct */
     int64_t next;            /* first revision wanted; 0: from whatever comes next */
@@ -53,6 +54,15 @@ struct client_watch {
     struct arena arena;      /* of a revision that comes in several frames */
     struct kv_event *events;
     size_t event_count, event_capacity;
+};
+
+struct client_leader {
+    enum { LEADER_PRESENT, LEADER_MISSING, LEADER_SEARCHING, LEADER_UNREACHABLE } state;
+    struct list served, stalled; /* watches that require a leader; stalled: on_leader has reported its loss */
+    uint64_t missing_ms, connected_ms; /* since when */
+    unsigned failed;             /* a bit for each endpoint that had no leader or no connection during the search */
+    struct timer poll;
+    struct store_call call;
 };
 
 enum client_state { CLIENT_WAITING, CLIENT_CONNECTING, CLIENT_GREETING, CLIENT_READY, CLIENT_HANGING_UP };
@@ -66,7 +76,7 @@ struct store_client {
     bool pinned;
     struct tls *tls;
     size_t calls_max, call_count;
-    unsigned formats;
+    unsigned formats, connect_timeout_ms;
     const struct store_codec *codec; /* NULL: none */
     char *user, *password;           /* NULL: none */
     enum client_state state;
@@ -86,6 +96,7 @@ struct store_client {
     uint8_t cluster_id[STORE_ID_BYTES];
     uint64_t member_id;
     struct err last; /* why there is no connection */
+    struct client_leader leader;
     struct closing close;
 };
 
@@ -110,6 +121,12 @@ void codec_open_txn(const struct store_codec *codec, struct kv_txn_result *r, st
 struct kv_txn codec_seal(const struct store_client *c, const struct kv_txn *txn, struct arena *arena);
 const char *codec_refusal(const struct store_codec *codec, const struct kv_txn *txn); /* NULL: it can be sealed */
 bool codec_is_ready(const struct store_codec *codec, struct slice payload);           /* for all values of a frame */
+
+/* client_leader.c */
+void leader_init(struct store_client *c);
+void leader_require(struct client_watch *w); /* until its leader_link is removed */
+void leader_connected(struct store_client *c);
+void leader_endpoint_failed(struct store_client *c); /* the current one */
 
 /* client_watch.c */
 void watches_ready(struct store_client *c);

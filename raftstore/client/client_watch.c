@@ -81,12 +81,15 @@ void store_watch_start(struct store_client *c, struct store_watch *watch, const 
     w->no_delete = o->no_delete;
     w->progress_ms = o->progress_ms;
     watch->impl = w;
+    list_init(&w->leader_link);
     list_push_back(c->close.begun ? &c->ended_watches : &c->watches, &w->link);
     if (c->close.begun) {
         loop_defer(&c->env->loop, &c->end);
         return;
     }
     (void)map_put(&c->watches_by_id, id_key(&w->id), w); /* the ID is new */
+    if (o->require_leader)
+        leader_require(w);
     if (c->state == CLIENT_READY)
         send_start(w);
 }
@@ -97,6 +100,7 @@ static void watch_done(struct client_watch *w, int status, int64_t compact_revis
     struct err why;
     err_set(&why, status, "%s", message);
     list_remove(&w->link);
+    list_remove(&w->leader_link);
     forget_id(w);
     forget_parts(w);
     mem_free(w);
@@ -107,6 +111,7 @@ static void watch_done(struct client_watch *w, int status, int64_t compact_revis
 static void end_later(struct client_watch *w)
 {
     list_remove(&w->link);
+    list_remove(&w->leader_link);
     forget_id(w);
     list_push_back(&w->client->ended_watches, &w->link);
     loop_defer(&w->client->env->loop, &w->client->end);

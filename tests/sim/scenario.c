@@ -13,6 +13,7 @@
  * lease_handover       a lease while leadership moves on and on, over the whole store (scenario_store.c)
  * lease_outage         leases while the members are partitioned, frozen or killed for longer than their TTL
  * lease_under_writes   a lease while others write without a pause
+ * watch_leader         a watch that requires a leader, through an election, a partition and an outage (scenario_watch.c)
  * rights               what a user may is taken away and given back, while members die (users.c)
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
  * unsettled_change     R4: a new leader changes the membership while an older leader's change is about (Ongaro, July 2015) */
@@ -330,6 +331,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"lease_handover", scenario_lease_handover},
         {"lease_outage", scenario_lease_outage},
         {"lease_under_writes", scenario_lease_under_writes},
+        {"watch_leader", scenario_watch_leader},
         {"rights", scenario_rights},
     };
     for (size_t i = 0; i < ARRAY_LEN(scenarios); i++) {
