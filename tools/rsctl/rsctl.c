@@ -6,6 +6,7 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -34,13 +35,15 @@ const struct rsctl_verb rsctl_verbs[] = {
     {"del", "KEY [END]", "delete keys", rsctl_del, "kind namespace prefix from-key prev-kv range", "  rsctl del greeting\n  rsctl del --prefix old/\n  rsctl del -k leases -n kube-node-lease n1\n", "simple json fields", 0},
     {"txn", "", "run a transaction from standard input: comparisons, then the operations on success and on failure", rsctl_txn, "interactive",
      "  printf 'version(\"lock\") = \"0\"\\n\\nput lock me\\n\\nget lock\\n\\n' | rsctl txn\n", "simple json fields", 0},
-    {"watch", "KEY [END]", "print changes as they happen", rsctl_watch, "kind namespace all-namespaces pretty prefix from-key rev prev-kv progress-notify print-value-only",
+    {"watch", "KEY [END] [-- CMD…]", "print changes as they happen, and run CMD for each", rsctl_watch, "kind namespace all-namespaces pretty prefix from-key rev prev-kv progress-notify print-value-only",
      "  rsctl watch --prefix /registry/pods/ -w lines\n  rsctl watch -k pods --all-namespaces\n  rsctl watch greeting --rev 7 -w json\n", "simple json fields lines", 0},
     {"compact", "REVISION", "discard the history before a revision", rsctl_compact, "physical", "  rsctl compact 1000\n", "simple json", 0},
     {"compaction", "REVISION", "alias of compact", rsctl_compact, "physical", "  rsctl compaction 1000\n", "simple json", 0},
     {"endpoint", "status|health|hashkv", "show the status, health or hash of each member in --endpoints", rsctl_endpoint, "cluster", "  rsctl endpoint status --cluster -w table\n", "simple json fields table", 0},
     {"member", "list|add NAME|promote ID|remove ID|update ID", "list or change the members of the cluster", rsctl_member,
      "consistency peer-urls client-urls learner force", "  rsctl member list\n  rsctl member add m4 --peer-urls 10.0.0.4:2380\n", "simple json fields table", 0},
+    {"alarm", "list|disarm", "show the alarms of each member in --endpoints; disarm fails while one lasts", rsctl_alarm, "cluster", "  rsctl alarm list --cluster\n", "simple json", 0},
+    {"defrag", "", "only check that the members respond, for scripts of etcdctl: the store needs no defragmentation", rsctl_defrag, "cluster", "  rsctl defrag --cluster\n", "simple", 0},
     {"move-leader", "ID", "transfer leadership to another voter", rsctl_move_leader, "", "  rsctl move-leader 00000000000000a2\n", "simple json", 0},
     {"lease", "grant TTL|revoke ID|timetolive ID|keep-alive ID|list", "manage leases, whose keys are deleted unless the lease is renewed", rsctl_lease, "keys once",
      "  rsctl lease grant 60\n  rsctl lease timetolive 32695410dcc0ca06 --keys\n", "simple json fields", 0},
@@ -98,6 +101,10 @@ static int run_line(struct rsctl *r, char *line)
         return RSCTL_OK;
     if (verb == NULL || verb->run == run_shell)
         return rsctl_usage("unknown command \"%s\"", words[0]);
+    for (size_t i = 1; i < n && verb->own_words == 0; i++)
+        if (strncmp(words[i], "--", 2) == 0)
+            rsctl_warn("%s is taken as an argument: give flags to rsctl shell itself", words[i]);
+    r->trailing_count = 0;
     r->arguments = words + 1;
     r->argument_count = n - 1;
     int code = verb->run(r);
@@ -152,15 +159,28 @@ static void print_help(const struct flag *flags)
     buf_release(&usage);
 }
 
-int rsctl_usage(const char *format, ...)
+static PRINTF_ARGS(1, 0) void print_message(const char *format, va_list args)
 {
     char text[ERR_MESSAGE_MAX];
+    vsnprintf(text, sizeof text, format, args);
+    fprintf(stderr, "rsctl: %s\n", text);
+}
+
+int rsctl_usage(const char *format, ...)
+{
     va_list args;
     va_start(args, format);
-    vsnprintf(text, sizeof text, format, args);
+    print_message(format, args);
     va_end(args);
-    fprintf(stderr, "rsctl: %s\n", text);
     return RSCTL_USAGE;
+}
+
+void rsctl_note(const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    print_message(format, args);
+    va_end(args);
 }
 
 int rsctl_exit_of(int status)
@@ -186,9 +206,10 @@ void rsctl_flush(struct rsctl *r)
     if (r->out.size == 0)
         return; /* and no bytes either */
     if (fwrite(r->out.data, 1, r->out.size, stdout) != r->out.size || fflush(stdout) != 0) {
-        if (r->exit_code == RSCTL_OK) /* once */
+        const bool reader_left = errno == EPIPE; /* as `head` does */
+        if (r->exit_code == RSCTL_OK && !reader_left) /* once */
             fprintf(stderr, "rsctl: cannot write to standard output\n");
-        r->exit_code = RSCTL_ERROR;
+        r->exit_code = reader_left ? RSCTL_PIPE : RSCTL_ERROR;
     }
     buf_reset(&r->out);
 }
@@ -205,13 +226,36 @@ bool rsctl_read_input(struct buf *out, size_t bytes_max)
     return out->size <= bytes_max && !ferror(stdin);
 }
 
+static struct store_client *client_new(struct rsctl *r, const char *const *endpoints, size_t n, bool pinned)
+{
+    return store_client_new(r->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n, .pinned = pinned, .tls = r->tls,
+                                                                   .user = r->user, .password = r->password,
+                                                                   .connect_timeout_ms = r->flags.dial_timeout_ms});
+}
+
 struct store_client *rsctl_client(struct rsctl *r)
 {
-    struct store_client_options o = {.endpoints = r->endpoints, .endpoint_count = r->endpoint_count, .tls = r->tls,
-                                      .user = r->user, .password = r->password};
     if (r->client == NULL)
-        r->client = store_client_new(r->env, &o);
+        r->client = client_new(r, r->endpoints, r->endpoint_count, false);
     return r->client;
+}
+
+struct store_client *rsctl_pinned_client(struct rsctl *r, const char *address) { return client_new(r, &address, 1, true); }
+
+struct pause {
+    struct timer timer;
+    struct uv_env *uv;
+};
+
+static void pause_over(struct timer *t) { uv_env_stop(container_of(t, struct pause, timer)->uv); }
+
+void rsctl_pause(struct rsctl *r, uint64_t delay_ms)
+{
+    struct pause p = {.uv = r->uv};
+    timer_init(&p.timer, pause_over);
+    loop_timer_start(&r->env->loop, &p.timer, delay_ms);
+    uv_env_run(r->uv, NULL, NULL);
+    loop_timer_stop(&r->env->loop, &p.timer);
 }
 
 static void call_done(struct store_call *call, int status, const struct err *why)
@@ -221,7 +265,7 @@ static void call_done(struct store_call *call, int status, const struct err *why
     c->status = status;
     if (why != NULL)
         c->why = *why;
-    if (status == 0)
+    if (status == 0 && c->print != NULL)
         c->print(c->r, call);
     uv_env_stop(c->r->uv);
 }
@@ -243,16 +287,10 @@ int rsctl_finish(struct rsctl_call *c)
     return c->status == 0 ? RSCTL_OK : rsctl_complain(c->status, c->why.message);
 }
 
-static void reached(struct rsctl *r, struct store_call *call)
-{
-    (void)r;
-    (void)call;
-}
-
 int rsctl_reach(struct rsctl *r)
 {
     struct rsctl_call c;
-    rsctl_call_init(&c, r, reached);
+    rsctl_call_init(&c, r, NULL);
     store_member_list(rsctl_client(r), &c.call, true, r->flags.timeout_ms); /* serializable: a watch needs no leader either */
     return rsctl_finish(&c);
 }
@@ -319,10 +357,29 @@ static void client_closed(void *arg)
 
 static const char default_endpoints[] = "127.0.0.1:2379";
 
+/* etcdctl's variables often describe another store, such as the etcd that is being replaced, so they are not used. */
+static void hint_at_variable(const char *name, const char *flag, bool has_own)
+{
+    char variable[32];
+    (void)snprintf(variable, sizeof variable, "ETCDCTL_%s", name);
+    if (!has_own && given(getenv(variable)))
+        rsctl_warn("%s is ignored: set RSCTL_%s or --%s", variable, name, flag);
+}
+
 static int run_verb(struct rsctl *r, const struct rsctl_verb *verb)
 {
-    if (r->flags.endpoints == default_endpoints && !given(r->flags.ca) && !given(r->flags.cert) && !given(r->flags.key))
+    const bool has_endpoints = r->flags.endpoints != default_endpoints;
+    if (!has_endpoints && !given(r->flags.ca) && !given(r->flags.cert) && !given(r->flags.key))
         rsctl_use_host(r);
+    if (!rsctl_has_word("version completion recover", verb->name)) {
+        hint_at_variable("ENDPOINTS", "endpoints", has_endpoints);
+        hint_at_variable("CACERT", "cacert", given(r->flags.ca));
+        hint_at_variable("CERT", "cert", given(r->flags.cert));
+        hint_at_variable("KEY", "key", given(r->flags.key));
+        hint_at_variable("USER", "user", given(r->flags.user));
+    }
+    if (r->flags.dial_timeout_ms != 0 && rsctl_has_word("alarm defrag import export", verb->name))
+        rsctl_warn("--dial-timeout has no effect on %s: use --command-timeout", verb->name);
     int code = parse_format(r, verb);
     if (code == RSCTL_OK)
         code = rsctl_parse_endpoints(r);
@@ -365,6 +422,7 @@ static int run_command(struct rsctl *r, int argc, char **argv, const struct flag
     } else {
         r->arguments = parsed.arguments + 1;
         r->argument_count = parsed.argument_count - 1;
+        r->trailing_count = MIN(rsctl_trailing_count(all, argc, argv), r->argument_count);
         code = rsctl_read_lease(&r->flags);
         if (code == RSCTL_OK)
             code = run_verb(r, verb);

@@ -15,7 +15,7 @@
 /* One endpoint and what it answered. */
 struct endpoint {
     const char *address;
-    struct rsctl_call call;
+    struct rsctl_call call, status; /* status: accompanies a hash */
     struct store_client *client;
     bool closed;
     uint64_t began_ns, took_ns;
@@ -49,8 +49,10 @@ static void ask_all(struct rsctl *r, struct endpoint *all, endpoint_ask *ask)
         e->address = r->endpoints[i];
         e->began_ns = clock_monotonic_ns(&r->env->clock);
         rsctl_call_init(&e->call, r, remember);
-        e->client = store_client_new(r->env, &(struct store_client_options){
-            .endpoints = &r->endpoints[i], .endpoint_count = 1, .pinned = true, .tls = r->tls, .user = r->user, .password = r->password});
+        e->client = rsctl_pinned_client(r, e->address);
+        rsctl_call_init(&e->status, r, NULL);
+        if (ask == store_hashkv) /* the member responds in order */
+            store_status(e->client, &e->status.call, r->flags.timeout_ms);
         ask(e->client, &e->call.call, r->flags.timeout_ms);
     }
     for (size_t i = 0; i < r->endpoint_count; i++)
@@ -99,6 +101,8 @@ static void status_json(struct rsctl *r, const struct endpoint *e, bool first)
         buf_append_str(&r->out, ",\"isWitness\":true");
     if (s->needed != 0)
         buf_printf(&r->out, ",\"needs\":%llu", (unsigned long long)s->needed);
+    if (s->leader == 0)
+        buf_printf(&r->out, ",\"errors\":[\"%s\"]", store_error_row(STORE_NO_LEADER)->text);
     buf_append_str(&r->out, "}}");
 }
 
@@ -114,6 +118,8 @@ static void status_fields(struct rsctl *r, const struct endpoint *e)
         buf_append_str(&r->out, "\"IsWitness\" : true\n");
     if (s->needed != 0)
         buf_printf(&r->out, "\"Needs\" : %llu\n", (unsigned long long)s->needed);
+    if (s->leader == 0)
+        buf_printf(&r->out, "\"Errors\" : [%s]\n", store_error_row(STORE_NO_LEADER)->text);
     buf_printf(&r->out, "\"Endpoint\" : \"%s\"\n\n", e->address);
 }
 
@@ -178,6 +184,8 @@ static int run_hashkv(struct rsctl *r, struct endpoint *all)
         struct arena a = {0};
         if (all[i].call.status != 0)
             continue;
+        if (all[i].status.status == 0 && !store_status_has_leader(&all[i].status.call.status))
+            rsctl_warn("%s has no leader, so its data may be old", all[i].address);
         if (r->format == RSCTL_JSON) {
             buf_printf(&r->out, "%s{\"Endpoint\":\"%s\",\"HashKV\":{\"header\":", t.row_count == 0 ? "[" : ",", all[i].address);
             print_header_json(&r->out, &call->header);
@@ -273,11 +281,11 @@ int rsctl_endpoint(struct rsctl *r)
 static void members_json(struct rsctl *r, const struct store_call *call)
 {
     buf_append_str(&r->out, "{\"header\":");
-    print_header_json(&r->out, &call->header);
+    (r->flags.hex ? print_header_json_hex : print_header_json)(&r->out, &call->header);
     buf_append_str(&r->out, ",\"members\":[");
     for (size_t i = 0; i < call->members.count; i++) {
         const struct store_member *m = &call->members.members[i];
-        buf_printf(&r->out, "%s{\"ID\":%llu,\"name\":", i > 0 ? "," : "", (unsigned long long)m->id);
+        buf_printf(&r->out, r->flags.hex ? "%s{\"ID\":\"%llx\",\"name\":" : "%s{\"ID\":%llu,\"name\":", i > 0 ? "," : "", (unsigned long long)m->id);
         json_print_string(m->name, &r->out);
         buf_append_str(&r->out, ",\"peerURLs\":[");
         json_print_string(m->peer_address, &r->out);
@@ -397,6 +405,8 @@ static int run_list(struct rsctl *r)
     struct rsctl_call call;
     bool serializable;
     int code = rsctl_serializable(&r->flags, &serializable);
+    if (code == RSCTL_OK && serializable)
+        code = rsctl_choose_serializable(r);
     if (code != RSCTL_OK)
         return code;
     rsctl_call_init(&call, r, print_members);
@@ -439,6 +449,8 @@ static int run_update(struct rsctl *r)
     return change(r, print_updated);
 }
 
+static bool is_list(const char *urls) { return urls != NULL && strchr(urls, ',') != NULL; }
+
 int rsctl_member(struct rsctl *r)
 {
     static const struct {
@@ -453,6 +465,8 @@ int rsctl_member(struct rsctl *r)
             continue;
         if (verbs[i].id && !parse_member_id(r->arguments[1], &r->member.id))
             return rsctl_usage("bad member ID arg (\"%s\"), expecting ID in Hex", r->arguments[1]);
+        if ((verbs[i].run == run_add || verbs[i].run == run_update) && (is_list(r->flags.peer_urls) || is_list(r->flags.client_urls)))
+            return rsctl_usage("a member has one peer address and one client address: give only one URL each in --peer-urls and --client-urls");
         return verbs[i].run(r);
     }
     return rsctl_usage("member requires one of list, add NAME --peer-urls HOST:PORT, promote ID, remove ID, update ID --peer-urls HOST:PORT");

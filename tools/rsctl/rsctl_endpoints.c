@@ -102,8 +102,11 @@ static void take_members(struct rsctl *r, struct store_call *call)
 int rsctl_endpoints_of_cluster(struct rsctl *r)
 {
     struct rsctl_call call;
+    int code = rsctl_choose_serializable(r);
+    if (code != RSCTL_OK)
+        return code;
     rsctl_call_init(&call, r, take_members);
     store_member_list(rsctl_client(r), &call.call, true, r->flags.timeout_ms); /* also when there is no leader to ask */
-    int code = rsctl_finish(&call);
+    code = rsctl_finish(&call);
     return code == RSCTL_OK && r->endpoint_count == 0 ? rsctl_complain(ERR_UNAVAILABLE, "no member has published its client address: specify the addresses with --endpoints") : code;
 }

@@ -139,6 +139,23 @@ static bool may_fail_over(const struct call *c)
             c->grpc.code == GRPC_DEADLINE_EXCEEDED);
 }
 
+static void try_first(struct rsctl *r, size_t i)
+{
+    const char *responded = r->endpoints[i];
+    r->endpoints[i] = r->endpoints[0];
+    r->endpoints[0] = responded;
+}
+
+int rsctl_ask_endpoint(struct rsctl *r, const char *address, const char *method, struct buf *response,
+                       struct err *reterr)
+{
+    struct call c = {.r = r, .grpc = {.method = method, .request = SLICE(""), .timeout_ms = r->flags.timeout_ms}};
+    if (run(&c, address) != 0)
+        return err_set(reterr, c.status, "%s", c.why.message);
+    *response = c.grpc.response;
+    return 0;
+}
+
 int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, struct buf *response, struct err *reterr)
 {
     struct call c = {.r = r, .grpc = {.method = method, .request = request, .timeout_ms = r->flags.timeout_ms}};
@@ -148,9 +165,7 @@ int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, st
             *response = c.grpc.response;
         if (may_fail_over(&c))
             continue;
-        const char *responded = r->endpoints[i]; /* tried first from now on */
-        r->endpoints[i] = r->endpoints[0];
-        r->endpoints[0] = responded;
+        try_first(r, i);
         break;
     }
     return c.status == 0 ? 0 : err_set(reterr, c.status, "%s", c.why.message);
@@ -226,8 +241,10 @@ static int receive(struct call *c, const char *part)
         if (c->status == 0 && fsync(c->file) != 0)
             c->status = err_set_errno(&c->why, errno, "cannot write %s", part);
         close(c->file);
-        if (!may_fail_over(c))
-            break;
+        if (may_fail_over(c))
+            continue;
+        try_first(c->r, i);
+        break;
     }
     return c->status;
 }

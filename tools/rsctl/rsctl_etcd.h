@@ -34,10 +34,13 @@ int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char
 /* Logs in as --user and sets r->token, for the header "token"; NULL without --user. Prints any error, and returns an
  * exit code. */
 int rsctl_authenticate(struct rsctl *r);
-/* Makes a unary call to the first endpoint that responds. Returns 0, or the last endpoint's error. */
+/* Makes a unary call with an empty request to one endpoint. */
+int rsctl_ask_endpoint(struct rsctl *r, const char *address, const char *method, struct buf *response,
+                       struct err *reterr);
+/* Makes a unary call to the first endpoint that responds, which becomes r->endpoints[0]. Returns 0, or the last endpoint's error. */
 int rsctl_ask_etcd(struct rsctl *r, const char *method, struct slice request, struct buf *response, struct err *reterr);
 /* Downloads a snapshot to `path`, which exists only if it is complete, synced and verified. Prints any error, and
- * returns an exit code. */
+ * returns an exit code. The source becomes r->endpoints[0]. */
 int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes);
 
 /* rsctl_snapshot.c: creates the data directory of a member that starts with this state; it must not exist. Prints

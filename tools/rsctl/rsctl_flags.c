@@ -18,9 +18,10 @@ void rsctl_flag_table(struct rsctl_flags *f, struct flag out[RSCTL_FLAGS_MAX])
         {"key", FLAG_TEXT, &f->key, "private key of --cert", 0, "RSCTL_KEY"},
         {"user", FLAG_TEXT, &f->user, "NAME[:PASSWORD] to log in with if authentication is enabled; default: the user in the certificate", 0, "RSCTL_USER"},
         {"command-timeout", FLAG_MS, &f->timeout_ms, "timeout of one request, including failover", 0, NULL},
+        {"dial-timeout", FLAG_MS, &f->dial_timeout_ms, "timeout of one attempt to connect; default: 800ms, and more after each failed round", 0, NULL},
         {"write-out", FLAG_TEXT, &f->write_out, "output format; the default is simple, or lines for watch on a terminal", 'w', NULL},
-        {"hex", FLAG_BOOL, &f->hex, "print bytes as \\x..", 0, NULL},
-        {"kind", FLAG_TEXT, &f->kind, "select Kubernetes objects of this kind (plural, singular or short name) instead of a KEY: one by NAME, or all", 'k', NULL},
+        {"hex", FLAG_BOOL, &f->hex, "print bytes as \\x.., and the IDs of member -w json in hexadecimal", 0, NULL},
+        {"kind", FLAG_TEXT, &f->kind, "select Kubernetes objects of this kind (plural, singular, short name or PLURAL.GROUP) instead of a KEY: one by NAME, or all", 'k', NULL},
         {"namespace", FLAG_TEXT, &f->object_namespace, "with --kind: namespace of the objects; default: default", 'n', NULL},
         {"all-namespaces", FLAG_BOOL, &f->all_namespaces, "with --kind: select objects in all namespaces", 'A', NULL},
         {"pretty", FLAG_BOOL, &f->pretty, "indent JSON values; this is the default on a terminal", 0, NULL},
@@ -51,12 +52,12 @@ void rsctl_flag_table(struct rsctl_flags *f, struct flag out[RSCTL_FLAGS_MAX])
         {"duration", FLAG_MS, &f->duration_ms, "check perf: duration of the check, from 1s to 10m", 0, NULL},
         {"auto-compact", FLAG_BOOL, &f->auto_compact, "check perf: compact the history afterwards", 0, NULL},
         {"interval", FLAG_MS, &f->interval_ms, "top: time between updates", 0, NULL},
-        {"cluster", FLAG_BOOL, &f->cluster, "endpoint: use all members of the cluster, not only those in --endpoints", 0, NULL},
+        {"cluster", FLAG_BOOL, &f->cluster, "endpoint, alarm, defrag: use all members of the cluster, not only those in --endpoints", 0, NULL},
         {"peer-urls", FLAG_TEXT, &f->peer_urls, "member add, update: HOST:PORT for other members", 0, NULL},
         {"client-urls", FLAG_TEXT, &f->client_urls, "member add, update: HOST:PORT for clients", 0, NULL},
         {"learner", FLAG_BOOL, &f->learner, "member add: keep the member a learner until it is promoted manually", 0, NULL},
         {"force", FLAG_BOOL, &f->force, "member remove: remove it even if too few responding voters remain for a quorum", 0, NULL},
-        {"range", FLAG_BOOL, &f->range, "del: treat END as the end of a range (the default)", 0, NULL},
+        {"range", FLAG_BOOL, &f->range, "del: delete from KEY up to END without a warning", 0, NULL},
         {"interactive", FLAG_BOOL, &f->interactive, "txn: prompt for input on a terminal", 'i', NULL},
         {"depth", FLAG_INT, &f->depth, "tree: number of levels to show; 0 shows all", 0, NULL},
         {"data-dir", FLAG_TEXT, &f->data_dir, "snapshot restore: data directory to create; import: parent of the members' data directories; recover: the surviving data directory", 0, NULL},
@@ -87,7 +88,7 @@ bool rsctl_has_word(const char *words, const char *name)
 
 bool rsctl_flag_applies(const struct rsctl_verb *verb, const char *name)
 {
-    return rsctl_has_word("endpoints cacert cert key user command-timeout write-out hex", name) || (strcmp(verb->flags, "*") == 0 && strchr(name, ':') == NULL) ||
+    return rsctl_has_word("endpoints cacert cert key user command-timeout dial-timeout write-out hex", name) || (strcmp(verb->flags, "*") == 0 && strchr(name, ':') == NULL) ||
            rsctl_has_word(verb->flags, name);
 }
 
@@ -118,28 +119,87 @@ int rsctl_read_lease(struct rsctl_flags *f)
     return rsctl_usage("--lease is \"%s\", but must be a lease ID in hexadecimal", f->lease_text);
 }
 
+/* The flag that a word names, by its name or its letter; NULL: none. */
+static const struct flag *flag_of(const struct flag *all, const char *word)
+{
+    if (word[0] != '-')
+        return NULL;
+    struct slice rest = slice_str(word + (word[1] == '-' ? 2 : 1)), name = slice_cut(&rest, '=');
+    for (const struct flag *f = all; f->name != NULL; f++)
+        if (slice_is(name, rsctl_flag_name(f)) || (name.size == 1 && name.data[0] == f->letter))
+            return f;
+    return NULL;
+}
+
+/* Does the value of this flag stand in the next word? */
+static bool takes_next(const struct flag *all, const char *word)
+{
+    const struct flag *f = flag_of(all, word);
+    return f != NULL && f->type != FLAG_BOOL && strchr(word, '=') == NULL;
+}
+
+/* The flag of a word such as -wjson; NULL: the word has another form. */
+static const struct flag *joined_flag(const struct flag *all, const char *word)
+{
+    if (word[0] != '-' || flag_of(all, word) != NULL)
+        return NULL;
+    const struct flag *f = flag_of(all, (const char[]){'-', word[1], '\0'});
+    return f != NULL && f->type != FLAG_BOOL ? f : NULL;
+}
+
+/* As flags_parse by `own`, but a value may be joined to its flag's letter. */
+static int parse_words(const struct flag *own, const struct flag *all, int argc, char **argv, char *(*lookup)(const char *name),
+                       struct flags_result *ret, struct err *reterr)
+{
+    struct arena a = {0};
+    char **words = arena_alloc(&a, (size_t)argc * 2 * sizeof words[0]);
+    bool ended = false, is_value = true; /* argv[0] is no flag either */
+    int n = 0;
+    for (int i = 0; i < argc; i++) {
+        const struct flag *joined = ended || is_value ? NULL : joined_flag(all, argv[i]);
+        if (joined != NULL)
+            words[n++] = arena_printf(&a, "-%c", joined->letter);
+        words[n++] = argv[i] + (joined != NULL ? 2 : 0);
+        ended |= !is_value && strcmp(argv[i], "--") == 0;
+        is_value = !is_value && takes_next(own, argv[i]);
+    }
+    int code = flags_parse(own, n, words, lookup, ret, reterr);
+    arena_clear(&a);
+    return code;
+}
+
+size_t rsctl_trailing_count(const struct flag *all, int argc, char **argv)
+{
+    for (int i = 1; i < argc; i += 1 + takes_next(all, argv[i]))
+        if (strcmp(argv[i], "--") == 0)
+            return (size_t)(argc - i - 1);
+    return 0;
+}
+
+const char *rsctl_foreign_flag(const char *names, int argc, char **argv)
+{
+    struct rsctl_flags unused;
+    struct flag all[RSCTL_FLAGS_MAX];
+    rsctl_flag_table(&unused, all);
+    for (int i = 1; i < argc && strcmp(argv[i], "--") != 0; i += 1 + takes_next(all, argv[i])) {
+        const struct flag *joined = joined_flag(all, argv[i]), *f = joined != NULL ? joined : flag_of(all, argv[i]);
+        if (f != NULL && !rsctl_has_word(names, f->name))
+            return argv[i];
+    }
+    return NULL;
+}
+
 int rsctl_parse_flags(struct rsctl_flags *f, int argc, char **argv, const char ***ret_arguments, size_t *ret_count)
 {
     struct flag flags[RSCTL_FLAGS_MAX];
     struct flags_result parsed;
     struct err err;
     rsctl_flag_table(f, flags);
-    if (flags_parse(flags, argc, argv, NULL, &parsed, &err) != 0)
+    if (parse_words(flags, flags, argc, argv, NULL, &parsed, &err) != 0)
         return rsctl_usage("%s", err.message);
     *ret_arguments = parsed.arguments;
     *ret_count = parsed.argument_count;
     return rsctl_read_lease(f);
-}
-
-/* Does the value of this flag stand in the next word? */
-static bool takes_next(const struct flag *all, const char *word)
-{
-    if (strchr(word, '=') != NULL)
-        return false;
-    for (const struct flag *f = all; f->name != NULL; f++)
-        if (word[1] == '-' ? strcmp(word + 2, rsctl_flag_name(f)) == 0 : f->letter != '\0' && word[1] == f->letter && word[2] == '\0')
-            return f->type != FLAG_BOOL;
-    return false;
 }
 
 /* Where the `nth` (from 0) word that is no flag stands, by the flags of a table; argc: there is none. */
@@ -172,7 +232,7 @@ int rsctl_parse_command(const struct rsctl_verb *verb, const struct flag *all, i
         words[n++] = argv[i];
         ended |= strcmp(argv[i], end) == 0;
     }
-    int code = flags_parse(own, n, words, getenv, ret, &err);
+    int code = parse_words(own, all, n, words, getenv, ret, &err);
     mem_free(words);
     if (code == 0)
         return RSCTL_OK;
@@ -197,6 +257,12 @@ static struct slice prefix_end(struct slice prefix, struct buf *scratch)
 
 int rsctl_span(const struct rsctl_flags *f, const char *const *arguments, size_t n, struct buf *scratch, struct kv_span *ret)
 {
+    const struct slice bytes[] = {slice_str(n > 0 ? arguments[0] : ""), slice_str(n > 1 ? arguments[1] : "")};
+    return rsctl_span_of(f, bytes, n, scratch, ret);
+}
+
+int rsctl_span_of(const struct rsctl_flags *f, const struct slice arguments[2], size_t n, struct buf *scratch, struct kv_span *ret)
+{
     bool all = f->prefix || f->from_key;
     if (n < 1 || n > 2)
         return rsctl_usage("expected a KEY and an optional END, got %zu arguments", n);
@@ -204,12 +270,12 @@ int rsctl_span(const struct rsctl_flags *f, const char *const *arguments, size_t
         return rsctl_usage("--prefix and --from-key are mutually exclusive");
     if (n == 2 && all)
         return rsctl_usage("END cannot be combined with --prefix or --from-key");
-    struct slice key = slice_str(arguments[0]);
+    struct slice key = arguments[0];
     if (key.size == 0 && !all)
         return rsctl_usage("the KEY is empty: add --prefix or --from-key to select all keys");
     *ret = (struct kv_span){.key = key.size == 0 ? slice_of("\0", 1) : key};
     if (n == 2)
-        ret->end = slice_str(arguments[1]);
+        ret->end = arguments[1];
     else if (f->from_key || (f->prefix && key.size == 0))
         ret->end = slice_of("\0", 1);
     else if (f->prefix)

@@ -179,6 +179,11 @@ int rsctl_target(const struct rsctl_flags *f, const char *const *arguments, size
         return rsctl_span(f, arguments, n, &ret->end, &ret->span);
     if (rsctl_kind_find(f->kind, &k, &err) != 0)
         return rsctl_usage("%s", err.message);
+    return rsctl_kind_target(f, k, arguments, n, ret);
+}
+
+int rsctl_kind_target(const struct rsctl_flags *f, const struct rsctl_kind *k, const char *const *arguments, size_t n, struct rsctl_target *ret)
+{
     int code = check_kind(f, k, n);
     if (code == RSCTL_OK)
         code = kind_key(f, k, n == 1 ? arguments[0] : NULL, &ret->key);

@@ -27,6 +27,9 @@ struct rsctl_target {
     struct buf key, end;
 };
 int rsctl_target(const struct rsctl_flags *f, const char *const *arguments, size_t n, struct rsctl_target *ret); /* an rsctl_exit */
+int rsctl_kind_target(const struct rsctl_flags *f, const struct rsctl_kind *k, const char *const *arguments, size_t n, struct rsctl_target *ret);
+/* rsctl_custom.c: as rsctl_target, but it looks custom resources up in the store. */
+int rsctl_resolve(struct rsctl *r, const struct rsctl_flags *f, const char *const *arguments, size_t n, struct rsctl_target *ret);
 void rsctl_target_release(struct rsctl_target *t);
 
 #endif

@@ -3,8 +3,13 @@
 
 #include "tools/rsctl/rsctl_kinds.h"
 
+#include "common/encoding/json.h"
+
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
+
+#define RANGE_PAUSE_MS 2000
 
 static void print_get(struct rsctl *r, struct store_call *call) { print_range(r, &call->header, &call->range); }
 
@@ -13,9 +18,11 @@ int rsctl_get(struct rsctl *r)
     struct rsctl_target target = {0};
     struct kv_range range;
     struct rsctl_call call;
-    int code = rsctl_target(&r->flags, r->arguments, r->argument_count, &target);
+    int code = rsctl_resolve(r, &r->flags, r->arguments, r->argument_count, &target);
     if (code == RSCTL_OK)
         code = rsctl_range(&r->flags, target.span, &range);
+    if (code == RSCTL_OK && range.serializable)
+        code = rsctl_choose_serializable(r);
     if (code == RSCTL_OK) {
         rsctl_call_init(&call, r, print_get);
         store_range(rsctl_client(r), &call.call, &range, r->flags.timeout_ms);
@@ -35,6 +42,18 @@ static int run_op(struct rsctl *r, const struct kv_op *op, void (*print)(struct 
     return rsctl_finish(&call);
 }
 
+/* Other values below /registry are protobuf, encrypted, or plain names. */
+void rsctl_check_put(const struct kv_put *put)
+{
+    struct json *parsed;
+    if (!slice_has_prefix(put->key, SLICE("/registry/")) || !slice_has_prefix(put->value, SLICE("{")))
+        return;
+    struct json_doc *d = json_doc_new();
+    if (json_parse(d, put->value, &parsed, NULL) != 0)
+        rsctl_warn("the value for %.*s is not valid JSON, so API servers cannot read it", SLICE_ARGS(put->key));
+    json_doc_free(d);
+}
+
 int rsctl_put(struct rsctl *r)
 {
     struct buf value = {0};
@@ -47,6 +66,10 @@ int rsctl_put(struct rsctl *r)
     op.put = (struct kv_put){.key = slice_str(r->arguments[0]), .value = given ? slice_str(r->arguments[1]) : buf_slice(&value),
                              .lease = r->flags.lease, .prev_kv = r->flags.prev_kv, .ignore_value = r->flags.ignore_value,
                              .ignore_lease = r->flags.ignore_lease};
+    if (!given && !r->flags.ignore_value && value.size == 0)
+        rsctl_warn("standard input is empty, so %.200s gets an empty value; rsctl history lists its earlier revisions. Give \"\" as VALUE if you mean that",
+                   r->arguments[0]);
+    rsctl_check_put(&op.put);
     int code = run_op(r, &op, print_put_call);
     buf_release(&value);
     return code;
@@ -54,13 +77,27 @@ int rsctl_put(struct rsctl *r)
 
 static void print_del_call(struct rsctl *r, struct store_call *call) { print_del(r, &call->header, &call->txn.results[0]); }
 
+int rsctl_check_del(struct rsctl *r, const struct rsctl_flags *f, const char *const *arguments, size_t n)
+{
+    if (f->kind != NULL && n == 0)
+        return rsctl_usage("del --kind requires a NAME: to delete all objects of a kind, use del --prefix with their keys' prefix");
+    if (n != 2 || f->range)
+        return RSCTL_OK;
+    const bool attended = isatty(STDERR_FILENO) == 1;
+    rsctl_warn("deleting every key from \"%.150s\" up to \"%.150s\", not two keys; %sadd --range if you mean that", arguments[0], arguments[1],
+               attended ? "press Ctrl-C now to cancel, or " : "");
+    if (attended)
+        rsctl_pause(r, RANGE_PAUSE_MS);
+    return RSCTL_OK;
+}
+
 int rsctl_del(struct rsctl *r)
 {
     struct rsctl_target target = {0};
-    if (r->flags.kind != NULL && r->argument_count == 0)
-        return rsctl_usage("del --kind requires a NAME: to delete all objects of a kind, use del --prefix with their keys' prefix");
-    int code = rsctl_target(&r->flags, r->arguments, r->argument_count, &target);
+    int code = rsctl_resolve(r, &r->flags, r->arguments, r->argument_count, &target);
     const struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = target.span, .prev_kv = r->flags.prev_kv}};
+    if (code == RSCTL_OK)
+        code = rsctl_check_del(r, &r->flags, r->arguments, r->argument_count);
     if (code == RSCTL_OK)
         code = run_op(r, &op, print_del_call);
     rsctl_target_release(&target);

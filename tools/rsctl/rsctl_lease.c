@@ -1,7 +1,6 @@
 /* rsctl lease: grant, revoke, timetolive, list, keep-alive. Ids are hexadecimal, as etcdctl's. */
 #include "common/base.h"
 
-#include "common/uv/uv_env.h"
 #include "tools/rsctl/rsctl.h"
 
 static void begin_json(struct rsctl *r, struct store_call *call)
@@ -138,35 +137,55 @@ static int run_grant(struct rsctl *r)
     return rsctl_finish(&call);
 }
 
-struct pause {
-    struct timer timer;
-    struct uv_env *uv;
-};
-
-static void pause_over(struct timer *t) { uv_env_stop(container_of(t, struct pause, timer)->uv); }
-
-static void wait_ms(struct rsctl *r, uint64_t delay_ms)
+/* Retries until `expiry_ms`, after which the lease may be gone and the caller's script must learn of that. */
+static int renew(struct rsctl *r, int64_t id, uint64_t expiry_ms)
 {
-    struct pause p = {.uv = r->uv};
-    timer_init(&p.timer, pause_over);
-    loop_timer_start(&r->env->loop, &p.timer, delay_ms);
-    uv_env_run(r->uv, NULL, NULL);
-    loop_timer_stop(&r->env->loop, &p.timer);
+    unsigned timeout_ms = r->flags.timeout_ms;
+    for (bool first = true;; first = false) {
+        struct rsctl_call call;
+        rsctl_call_init(&call, r, print_keep_alive);
+        store_lease_keepalive(rsctl_client(r), &call.call, &id, 1, timeout_ms);
+        rsctl_wait(&call);
+        const uint64_t now = clock_monotonic_ms(&r->env->clock);
+        if ((call.status != ERR_TIMEOUT && call.status != ERR_OUTCOME_UNKNOWN) || now >= expiry_ms)
+            return rsctl_finish(&call);
+        if (first)
+            rsctl_warn("lease %016llx was not renewed, retrying for %llu s: %s", (unsigned long long)id,
+                       (unsigned long long)(expiry_ms - now + 999) / 1000, call.why.message);
+        timeout_ms = (unsigned)MIN(expiry_ms - now, (uint64_t)RSCTL_TIMEOUT_MS);
+    }
 }
 
 /* Renews at a third of the time to live, until the lease is gone. */
 static int run_keep_alive(struct rsctl *r, int64_t id)
 {
-    for (;;) {
-        struct rsctl_call call;
-        rsctl_call_init(&call, r, print_keep_alive);
-        store_lease_keepalive(rsctl_client(r), &call.call, &id, 1, r->flags.timeout_ms);
-        int rv = rsctl_finish(&call);
+    for (uint64_t expiry_ms = 0;;) {
+        int rv = renew(r, id, expiry_ms);
         rsctl_flush(r);
+        if (rv == RSCTL_OK && r->flags.once && r->lease_ttl_s == 0) {
+            rsctl_note("%s", store_error_row(STORE_LEASE_NOT_FOUND)->text);
+            return RSCTL_CONNECTION; /* etcdctl's code */
+        }
         if (rv != RSCTL_OK || r->flags.once || r->lease_ttl_s == 0)
             return rv;
-        wait_ms(r, (uint64_t)r->lease_ttl_s * 1000 / 3 + 1);
+        expiry_ms = clock_monotonic_ms(&r->env->clock) + (uint64_t)r->lease_ttl_s * 1000;
+        rsctl_pause(r, (uint64_t)r->lease_ttl_s * 1000 / 3 + 1);
     }
+}
+
+static int run_list(struct rsctl *r)
+{
+    struct rsctl_call call;
+    struct kv_header chosen;
+    int code = rsctl_choose_current(r, &chosen);
+    if (code != RSCTL_OK)
+        return code;
+    rsctl_call_init(&call, r, print_list);
+    store_lease_list(rsctl_client(r), &call.call, 0, false, r->flags.timeout_ms);
+    code = rsctl_finish(&call);
+    if (code == RSCTL_OK)
+        rsctl_check_source(&chosen, &call.call.header);
+    return code;
 }
 
 static int run_with_id(struct rsctl *r, const char *what)
@@ -190,12 +209,8 @@ static int run_with_id(struct rsctl *r, const char *what)
 int rsctl_lease(struct rsctl *r)
 {
     const char *what = r->argument_count > 0 ? r->arguments[0] : "";
-    if (strcmp(what, "list") == 0 && r->argument_count == 1) {
-        struct rsctl_call call;
-        rsctl_call_init(&call, r, print_list);
-        store_lease_list(rsctl_client(r), &call.call, 0, false, r->flags.timeout_ms);
-        return rsctl_finish(&call);
-    }
+    if (strcmp(what, "list") == 0 && r->argument_count == 1)
+        return run_list(r);
     if (r->argument_count != 2)
         return rsctl_usage("lease requires grant TTL, revoke ID, timetolive ID, keep-alive ID or list");
     if (strcmp(what, "grant") == 0)

@@ -8,16 +8,12 @@
 #include "common/mem.h"
 #include "tools/rsctl/rsctl_session.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <unistd.h>
 
 #define GRACE_MS 5000
-
-extern char **environ;
 
 struct command {
     struct proc_watch watch;
@@ -61,34 +57,16 @@ static void session_changed(struct session *s)
     }
 }
 
-/* Ours, and where the lock is, so that what CMD writes can be made to depend on it. */
-static char **environment(struct arena *a, const struct session *s)
+/* CMD learns where the lock is, so that what it writes can be made to depend on it. */
+static int command_start(struct command *c, const char *const *words, size_t n)
 {
-    size_t n = 0;
-    while (environ[n] != NULL)
-        n++;
-    char **out = arena_alloc(a, (n + 3) * sizeof out[0]);
-    out[0] = arena_printf(a, "RSCTL_LOCK_KEY=%.*s", SLICE_ARGS(buf_slice(&s->key)));
-    out[1] = arena_printf(a, "RSCTL_LOCK_REV=%" PRId64, s->create_revision);
-    memcpy(out + 2, environ, n * sizeof environ[0]);
-    return out;
-}
-
-/* In our process group and with our streams, so that a terminal is its own. */
-static int command_start(struct command *c, const char **argv)
-{
-    posix_spawnattr_t attributes;
+    const struct session *s = c->session;
     struct arena a = {0};
-    sigset_t defaults;
-    sigemptyset(&defaults);
-    sigaddset(&defaults, SIGPIPE); /* which this process ignores */
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigdefault(&attributes, &defaults);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGDEF);
-    int rv = posix_spawnp(&c->pid, argv[0], NULL, &attributes, (char *const *)argv, environment(&a, c->session));
-    posix_spawnattr_destroy(&attributes);
+    char *variables[] = {arena_printf(&a, "RSCTL_LOCK_KEY=%.*s", SLICE_ARGS(buf_slice(&s->key))),
+                         arena_printf(&a, "RSCTL_LOCK_REV=%" PRId64, s->create_revision), NULL};
+    int code = rsctl_spawn(s->r, words, n, variables, &c->pid);
     arena_clear(&a);
-    return rv;
+    return code;
 }
 
 /* As shells have it: 128 and the signal's number. */
@@ -98,16 +76,9 @@ static int run_command(struct session *s, const char *const *words, size_t n)
 {
     struct command c = {.session = s};
     struct rsctl *r = s->r;
-    const char **argv = mem_zalloc((n + 1) * sizeof argv[0]);
-    memcpy(argv, words, n * sizeof argv[0]);
-    if (r->env->proc.ops == NULL) /* in a shell it may be there */
-        uv_env_add_proc(r->uv);
-    int rv = command_start(&c, argv);
-    mem_free(argv);
-    if (rv != 0) {
-        fprintf(stderr, "rsctl: cannot start %s: %s\n", words[0], strerror(rv));
-        return rv == ENOENT ? 127 : 126; /* as shells have it */
-    }
+    int code = command_start(&c, words, n);
+    if (code != RSCTL_OK)
+        return code;
     timer_init(&c.kill, command_kill);
     c.watch = (struct proc_watch){.pid = c.pid, .exited = command_ended};
     c.signals = s->signals;
@@ -249,7 +220,7 @@ static int follow(struct listener *l)
     if (code != RSCTL_OK)
         return code;
     l->closed = false;
-    store_watch_start(rsctl_client(l->r), &l->watch, &(struct store_watch_options){.span = l->span, .start_revision = l->read_revision + 1});
+    store_watch_start(rsctl_client(l->r), &l->watch, &(struct store_watch_options){.span = l->span, .start_revision = l->read_revision + 1, .require_leader = true});
     while (!l->closed && !l->stop && code == RSCTL_OK) {
         uv_env_run(l->r->uv, listen_signal, l);
         if (l->stale && !l->stop)
@@ -266,7 +237,7 @@ static int follow(struct listener *l)
 
 static int listen_to(struct rsctl *r)
 {
-    struct listener l = {.watch = {.on_events = listen_events, .on_closed = listen_closed}, .r = r};
+    struct listener l = {.watch = {.on_events = listen_events, .on_closed = listen_closed, .on_leader = rsctl_report_leader}, .r = r};
     int code = RSCTL_OK;
     r->verb_data = &l;
     buf_printf(&l.key, "%s/", r->arguments[0]);

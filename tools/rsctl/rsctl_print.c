@@ -112,6 +112,13 @@ void print_header_json(struct buf *out, const struct kv_header *h)
                (unsigned long long)h->term);
 }
 
+void print_header_json_hex(struct buf *out, const struct kv_header *h)
+{
+    buf_printf(out, "{\"cluster_id\":\"%llx\",\"member_id\":\"%llx\",\"revision\":%lld,\"raft_term\":%llu}",
+               (unsigned long long)short_cluster_id(h), (unsigned long long)h->member_id, (long long)h->revision,
+               (unsigned long long)h->term);
+}
+
 void print_header_fields(struct buf *out, const struct kv_header *h)
 {
     buf_printf(out, "\"ClusterID\" : %llu\n\"MemberID\" : %llu\n\"Revision\" : %lld\n\"RaftTerm\" : %llu\n",

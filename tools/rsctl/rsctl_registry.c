@@ -208,6 +208,7 @@ struct history {
     struct buf value; /* before the event at work */
     bool live;        /* there was one */
     bool closed, stopped;
+    struct kv_header chosen;
     size_t printed;
     int64_t oldest;   /* readable, when the watch says that it is not the first */
     int status;
@@ -248,9 +249,10 @@ static void history_events(struct store_watch *w, int64_t revision, const struct
 static void history_progress(struct store_watch *w, int64_t revision)
 {
     struct history *h = container_of(w, struct history, watch);
-    (void)revision;
-    if (!h->stopped)
-        store_watch_stop(h->r->client, w);
+    if (h->stopped)
+        return;
+    rsctl_check_source(&h->chosen, &(struct kv_header){.member_id = h->chosen.member_id, .revision = revision});
+    store_watch_stop(h->r->client, w);
     h->stopped = true;
 }
 
@@ -287,7 +289,8 @@ static int history_base(struct history *h, struct slice key)
     struct rsctl_call call;
     rsctl_call_init(&call, h->r, print_base);
     h->r->verb_data = h;
-    store_range(rsctl_client(h->r), &call.call, &(struct kv_range){.span = {.key = key}, .revision = h->oldest}, h->r->flags.timeout_ms);
+    store_range(rsctl_client(h->r), &call.call, &(struct kv_range){.span = {.key = key}, .revision = h->oldest, .serializable = h->chosen.member_id == 0},
+                h->r->flags.timeout_ms);
     return rsctl_finish(&call);
 }
 
@@ -297,10 +300,10 @@ int rsctl_history(struct rsctl *r)
     struct rsctl_target target = {0};
     if (r->argument_count != 1 || r->arguments[0][0] == '\0')
         return rsctl_usage("history requires a KEY, or --kind and a NAME");
-    int code = rsctl_target(&r->flags, r->arguments, 1, &target);
+    int code = rsctl_resolve(r, &r->flags, r->arguments, 1, &target);
     struct slice key = target.span.key;
     if (code == RSCTL_OK)
-        code = rsctl_reach(r);
+        code = rsctl_choose_current(r, &h.chosen);
     if (code != RSCTL_OK) {
         rsctl_target_release(&target);
         return code;

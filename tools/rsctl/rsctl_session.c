@@ -264,7 +264,7 @@ static int await_deletion(struct session *s)
 {
     struct deletion d = {.watch = {.on_events = deletion_events, .on_closed = deletion_closed}, .s = s};
     store_watch_start(rsctl_client(s->r), &d.watch,
-                      &(struct store_watch_options){.span = {.key = buf_slice(&s->ahead)}, .start_revision = s->read_revision + 1});
+                      &(struct store_watch_options){.span = {.key = buf_slice(&s->ahead)}, .start_revision = s->read_revision + 1, .require_leader = true});
     while (!d.closed) {
         session_run(s);
         if (session_ended(s))

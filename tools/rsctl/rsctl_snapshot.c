@@ -45,6 +45,7 @@ struct save {
     struct place place;
     char *part;
     struct rsctl_call call;
+    struct kv_header chosen;
     struct disk_job job;
     bool job_done, interrupted, last;
     struct buf bytes;
@@ -120,6 +121,8 @@ static int receive(struct save *s)
     int code = RSCTL_OK;
     for (uint64_t number = 0; code == RSCTL_OK && !s->last; number++) {
         code = fetch(s, number);
+        if (code == RSCTL_OK && number == 0)
+            rsctl_check_source(&s->chosen, &s->call.call.header);
         if (code == RSCTL_OK)
             code = write_part(s);
         if (code == RSCTL_OK && terminal)
@@ -156,6 +159,8 @@ static int run_save(struct rsctl *r)
     struct save s = {.r = r};
     struct buf part = {0};
     int code = place_open(r, r->arguments[1], &s.place);
+    if (code == RSCTL_OK)
+        code = rsctl_choose_current(r, &s.chosen);
     if (code == RSCTL_OK) {
         buf_printf(&part, "%s.part", s.place.name);
         s.part = part.data;

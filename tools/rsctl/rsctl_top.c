@@ -85,11 +85,9 @@ static struct seat *seat_of(struct top *t, const char *address)
     }
     if (open == NULL)
         return NULL; /* those that left are not gone yet: in the next round */
-    const char *endpoint = open->address;
     *open = (struct seat){.top = t};
     (void)snprintf(open->address, sizeof open->address, "%s", address);
-    open->client = store_client_new(t->r->env, &(struct store_client_options){.endpoints = &endpoint, .endpoint_count = 1, .pinned = true, .tls = t->r->tls,
-                                                                             .user = t->r->user, .password = t->r->password});
+    open->client = rsctl_pinned_client(t->r, open->address);
     return open;
 }
 
@@ -163,6 +161,17 @@ static void keep_members(struct rsctl *r, struct store_call *call)
     }
 }
 
+/* If only some members have a leader, a linearizable read moves the client to one of them, whose list is current. */
+static bool is_split(const struct top_view *v)
+{
+    bool with = false, without = false;
+    for (size_t i = 0; i < v->count; i++) {
+        with |= v->members[i].state == TOP_ANSWERS && v->members[i].status.leader != 0;
+        without |= v->members[i].state == TOP_ANSWERS && v->members[i].status.leader == 0;
+    }
+    return with && without;
+}
+
 /* Who is there: by the list; else as it was; else the endpoints. */
 static void find_members(struct top *t)
 {
@@ -172,7 +181,7 @@ static void find_members(struct top *t)
     bool canceled = false;
     v->count = 0;
     rsctl_call_init(&c, t->r, keep_members);
-    store_member_list(rsctl_client(t->r), &c.call, true, round_ms(t));
+    store_member_list(rsctl_client(t->r), &c.call, !is_split(last), round_ms(t));
     while (!c.done) {
         run(t);
         if (!c.done && t->stop && !canceled)
