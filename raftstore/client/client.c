@@ -88,8 +88,8 @@ static void receive_welcome(struct store_client *c, struct unpack *u)
     c->state = CLIENT_READY;
     c->failures = 0;
     calls_ready(c);
-    leader_connected(c);
     watches_ready(c);
+    leader_connected(c); /* last: the status of a member that refuses the watches must not count */
 }
 
 static void receive_refusal(struct store_client *c, struct unpack *u)
@@ -101,6 +101,7 @@ static void receive_refusal(struct store_client *c, struct unpack *u)
     if (n > 0)
         memcpy(text, why.data, n);
     text[n] = '\0';
+    c->refusals += c->state == CLIENT_READY;
     client_hang_up(c, u->bad || code >= 0 || code < ERR_TLS ? ERR_CORRUPT : (int)code, text);
     if (c->user != NULL && c->last.code == ERR_PERMISSION) { /* all members know the same users */
         const struct err refusal = c->last;
@@ -191,6 +192,10 @@ static void on_close(struct net_conn *net, const struct err *why)
     if (!c->pinned)
         c->endpoint = (c->endpoint + 1) % c->endpoint_count;
     bool all_tried = c->failures % c->endpoint_count == 0, long_gone = c->failures / c->endpoint_count > CLIENT_ROUNDS_QUICK;
+    if (c->refusals >= c->endpoint_count) {
+        all_tried = true;
+        c->refusals = 0;
+    }
     loop_timer_start(&c->env->loop, &c->retry, !all_tried ? 0 : long_gone ? CLIENT_RETRY_MAX_MS : CLIENT_RETRY_MS);
 }
 

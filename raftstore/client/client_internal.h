@@ -73,6 +73,7 @@ struct store_client {
     struct env *env;
     char *endpoints[STORE_ENDPOINTS_MAX];
     size_t endpoint_count, endpoint, failures; /* failures: in a row, of connecting */
+    size_t refusals; /* after a welcome, which resets `failures`; a round of them also causes a pause */
     bool pinned;
     struct tls *tls;
     size_t calls_max, call_count;

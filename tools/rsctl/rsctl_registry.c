@@ -207,7 +207,8 @@ struct history {
     struct rsctl *r;
     struct buf value; /* before the event at work */
     bool live;        /* there was one */
-    bool closed, stopped;
+    struct timer silence; /* the client retries a watch for ever */
+    bool closed, stopped, timed_out;
     struct kv_header chosen;
     size_t printed;
     int64_t oldest;   /* readable, when the watch says that it is not the first */
@@ -239,11 +240,24 @@ static void print_event(struct history *h, int64_t revision, const struct kv_eve
     buf_release(&time);
 }
 
+static void history_silent(struct timer *t)
+{
+    struct history *h = container_of(t, struct history, silence);
+    h->timed_out = !h->stopped;
+    store_watch_stop(h->r->client, &h->watch);
+}
+
+static void history_expect(struct history *h)
+{
+    loop_timer_start(&h->r->env->loop, &h->silence, h->r->flags.timeout_ms != 0 ? h->r->flags.timeout_ms : RSCTL_TIMEOUT_MS);
+}
+
 static void history_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct history *h = container_of(w, struct history, watch);
     for (size_t i = 0; i < n; i++)
         print_event(h, revision, &events[i]);
+    history_expect(h);
 }
 
 static void history_progress(struct store_watch *w, int64_t revision)
@@ -264,12 +278,17 @@ static void history_closed(struct store_watch *w, int status, int64_t compact_re
     h->oldest = compact_revision;
     if (why != NULL)
         h->why = *why;
+    if (h->timed_out)
+        h->status = err_set(&h->why, ERR_TIMEOUT, "no member served the history in time; a restarted member first needs a leader");
+    loop_timer_stop(&h->r->env->loop, &h->silence);
     uv_env_stop(h->r->uv);
 }
 
 static void history_watch(struct history *h, struct slice key, int64_t from)
 {
     h->closed = false;
+    timer_init(&h->silence, history_silent);
+    history_expect(h);
     store_watch_start(rsctl_client(h->r), &h->watch, &(struct store_watch_options){.span = {.key = key}, .start_revision = from});
     while (!h->closed)
         uv_env_run(h->r->uv, NULL, NULL);

@@ -173,4 +173,10 @@ stop 3
     each_refused 2 ""
 ) || exit 1
 is "without a majority the rest can be read" 4 "$(rs get b --consistency s --print-value-only --endpoints 127.0.0.1:24111)"
+stop 1
+start 1
+responds() { rs endpoint status --endpoints 127.0.0.1:24111 >/dev/null 2>&1; }
+until_true 20 "member 1 restarts" responds
+rs history b --command-timeout 500ms >/dev/null 2>"$dir/err"
+is "history on a restarted member without a quorum" "2 1" "$? $(grep -c "first needs a leader" "$dir/err")"
 ok "endpoints that do not answer"
