@@ -86,6 +86,15 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     return 0;
 }
 
+static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *arg)
+{
+    struct http2_stream *s = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    (void)arg;
+    if (s != NULL && (frame->hd.type == NGHTTP2_DATA || frame->hd.type == NGHTTP2_HEADERS))
+        s->received_all = (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) != 0;
+    return 0;
+}
+
 static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, void *arg)
 {
     struct http2_stream *s = nghttp2_session_get_stream_user_data(session, id);
@@ -94,9 +103,11 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t code, 
     if (s == NULL)
         return 0;
     list_remove(&s->link);
-    int rv = code == NGHTTP2_NO_ERROR ? 0
-                                      : err_set(&err, code == NGHTTP2_REFUSED_STREAM ? ERR_BUSY : ERR_UNAVAILABLE,
-                                                "the request was reset: %s", nghttp2_http2_strerror(code));
+    /* A reset may also carry NO_ERROR. Only END_STREAM completes a response. */
+    const bool complete = code == NGHTTP2_NO_ERROR && s->received_all;
+    int rv = complete ? 0
+                      : err_set(&err, code == NGHTTP2_REFUSED_STREAM ? ERR_BUSY : ERR_UNAVAILABLE,
+                                "the request was reset: %s", nghttp2_http2_strerror(code));
     s->done(s, rv, rv == 0 ? NULL : &err);
     return 0;
 }
@@ -159,6 +170,7 @@ static void *session_new(struct http2 *h)
     ASSERT(rv == 0); /* fails only when out of memory, like the calls below */
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
+    nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     rv = nghttp2_option_new(&options);
     ASSERT(rv == 0);
@@ -202,6 +214,7 @@ void http2_request(struct http2 *h, struct http2_stream *s)
             (nghttp2_nv){(uint8_t *)name.data, (uint8_t *)value.data, name.size, value.size, NGHTTP2_NV_FLAG_NONE};
     }
     s->sent = s->header_bytes = 0;
+    s->received_all = false;
     list_push_back(&h->streams, &s->link);
     s->id = nghttp2_submit_request(h->session, NULL, pairs, s->header_count,
                                    s->body.size == 0 && !s->goes_on ? NULL : &body, s);

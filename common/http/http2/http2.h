@@ -49,6 +49,7 @@ struct http2_stream {
 
     struct list link; /* this and what follows is of http2.c */
     size_t sent, header_bytes;
+    bool received_all;
     int32_t id;
 };
 

@@ -173,6 +173,17 @@ static int on_frame_sent(nghttp2_session *session, const nghttp2_frame *frame, v
     return go_on(arg);
 }
 
+/* Without a reset, the client would wait forever for headers or trailers that nghttp2 has dropped. */
+static int on_frame_not_sent(nghttp2_session *session, const nghttp2_frame *frame, int error, void *arg)
+{
+    struct http2_exchange *x = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
+    if (x != NULL && frame->hd.type == NGHTTP2_HEADERS && error == NGHTTP2_ERR_FRAME_SIZE_ERROR) {
+        http2_hit(arg, HTTP2_LIMIT_HEADER_BYTES);
+        http2_reset(x, NGHTTP2_INTERNAL_ERROR);
+    }
+    return 0;
+}
+
 /* Bypasses nghttp2, because a failed session sends nothing more, and a full connection would delay the frame. */
 static void say_goaway(struct http2_serving *s)
 {
@@ -383,6 +394,8 @@ static void *session_new(struct http2_serving *s)
     /* Go's clients send header values untrimmed, and its servers accept them. */
     nghttp2_option_set_no_rfc9113_leading_and_trailing_ws_validation(options, 1);
     nghttp2_option_set_no_auto_window_update(options, 1);
+    /* nghttp2 applies this to a generous estimate, and the largest proxied response head must fit. */
+    nghttp2_option_set_max_send_header_block_length(options, (size_t)2 * HTTP2_HEADER_BYTES_MAX);
     nghttp2_option_set_no_auto_ping_ack(options, 1);
     nghttp2_option_set_max_outbound_ack(options, HTTP2_UNREAD_ACKS_MAX);
     nghttp2_option_set_max_continuations(options, HTTP2_CONTINUATIONS_MAX);
@@ -393,6 +406,7 @@ static void *session_new(struct http2_serving *s)
     nghttp2_session_callbacks_set_send_callback(callbacks, send_bytes);
     nghttp2_session_callbacks_set_send_data_callback(callbacks, send_data);
     nghttp2_session_callbacks_set_on_frame_send_callback(callbacks, on_frame_sent);
+    nghttp2_session_callbacks_set_on_frame_not_send_callback(callbacks, on_frame_not_sent);
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks, on_begin);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks, on_frame);

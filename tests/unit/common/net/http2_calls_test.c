@@ -2,6 +2,7 @@
 #include "tests/test.h"
 
 #include "common/uv/http_server.h"
+#include "common/http/http2/http2.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
@@ -276,6 +277,58 @@ static void the_end_of_a_server_is_told(void **state)
     assert_int_equal(reads->status, ERR_CONNECT); /* asked again, of nobody */
 }
 
+static const struct asked *respond_with_header(struct fixture *f, size_t size)
+{
+    const struct asked *a = begin(f, 0, "POST", "/later", "x");
+    char *value = memset(mem_alloc(size), 'v', size);
+    until_waiting(f);
+    http_respond(f->waiting, 200, &(struct http_header){SLICE("X"), slice_of(value, size)}, 1, SLICE("x"), NULL);
+    f->waiting = NULL;
+    mem_free(value);
+    until(f, a);
+    return a;
+}
+
+static void large_headers_arrive_or_reset_the_stream(void **state)
+{
+    assert_ok(respond_with_header(*state, HTTP2_HEADER_BYTES_MAX - 64)->status);
+    assert_int_equal(respond_with_header(*state, (size_t)4 * HTTP2_HEADER_BYTES_MAX)->status, ERR_EOF);
+}
+
+static void ignore_connect(UNUSED void *impl, UNUSED struct net_conn *c, UNUSED const struct net_connect_options *o) {}
+static void ignore_write(UNUSED struct net_conn *c, UNUSED const struct slice *parts, UNUSED size_t n) {}
+static void ignore_closed(UNUSED struct http2 *h, UNUSED const struct err *why) {}
+static void ignore_header(UNUSED struct http2_stream *s, UNUSED struct slice name, UNUSED struct slice value) {}
+static void ignore_data(UNUSED struct http2_stream *s, UNUSED struct slice bytes) {}
+static void keep_status(struct http2_stream *s, int status, UNUSED const struct err *why) { *(int *)s->data = status; }
+
+/* The server sends SETTINGS, the status 200, `data`, and RST_STREAM with NO_ERROR, while the request is still open. */
+static int status_after_reset(const struct fixture *f, struct slice data)
+{
+    static const struct net_ops ops = {.connect = ignore_connect, .write = ignore_write};
+    int status = 1;
+    struct env env = *f->env;
+    struct http2 h = {.closed = ignore_closed};
+    struct http2_stream s = {
+        .goes_on = true, .on_header = ignore_header, .on_data = ignore_data, .done = keep_status, .data = &status};
+    env.net.ops = &ops;
+    http2_connect(&h, &env, &(struct net_connect_options){.tls = NULL});
+    h.conn.callbacks->on_open(&h.conn);
+    http2_request(&h, &s);
+    h.flush.run(&h.flush);
+    h.conn.callbacks->on_read(&h.conn, SLICE("\0\0\0\4\0\0\0\0\0\0\0\1\1\4\0\0\0\1\x88"));
+    h.conn.callbacks->on_read(&h.conn, data);
+    h.conn.callbacks->on_read(&h.conn, SLICE("\0\0\4\3\0\0\0\0\1\0\0\0\0"));
+    h.conn.callbacks->on_close(&h.conn, &(struct err){.code = ERR_EOF});
+    return status;
+}
+
+static void only_end_stream_completes_a_response(void **state)
+{
+    assert_ok(status_after_reset(*state, SLICE("\0\0\1\0\1\0\0\0\1x")));
+    assert_int_equal(status_after_reset(*state, SLICE("\0\0\1\0\0\0\0\0\1x")), ERR_UNAVAILABLE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -285,6 +338,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(silence_ends_the_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(a_farewell_loses_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(the_end_of_a_server_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(only_end_stream_completes_a_response, setup, teardown),
+        cmocka_unit_test_setup_teardown(large_headers_arrive_or_reset_the_stream, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
