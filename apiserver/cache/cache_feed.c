@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/cache_feed.h"
+#include "apiserver/cache/stored.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
 
@@ -28,16 +29,14 @@ static void texts_free(struct cache_feed *f)
     f->originals = f->converted = NULL;
 }
 
-/* The converted objects are in the order that begin() collected. Unreadable ones are omitted, as the cache omits
- * corrupt objects. */
+/* The converted objects are in the order that begin() collected. Unreadable ones stay empty, so that the cache
+ * records them as damaged. */
 static void put_in(struct cache_feed *f, struct feed_batch *b)
 {
     size_t n = 0, at = 0, requested = 0;
     for (size_t i = 0; i < b->count; i++) {
         struct kv_event e = b->events[i];
-        if (!e.is_delete && e.kv.value.size == 0)
-            continue;
-        if (!e.is_delete) {
+        if (!e.is_delete && e.kv.value.size > 0) {
             e.kv.value = buf_slice(&f->originals[at++]);
             if (requested < f->conversion.count && f->texts[requested].data == e.kv.value.data)
                 e.kv.value = buf_slice(&f->converted[requested++]);
@@ -95,7 +94,6 @@ static void begin(struct cache_feed *f, struct feed_batch *b)
             continue;
         struct buf *original = &f->originals[f->original_count];
         if (convert_for_webhook(f->kind, kv->value, original, &own, NULL) != 0) {
-            log_error(f->env->log, "unreadable object in the store", "key=%.*s", SLICE_ARGS(kv->key));
             buf_release(original);
             kv->value.size = 0;
             continue;
@@ -136,6 +134,18 @@ void feed_init(struct cache_feed *f)
     timer_init(&f->retry, retry);
 }
 
+/* Empty for a deletion, and for a damaged object, which would make the webhook fail its whole batch. */
+static struct slice normalized(const struct kind *k, const struct kv *kv, struct arena *memory)
+{
+    const struct slice key = slice_from(kv->key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
+    struct buf normal = {0};
+    if (stored_normalize(k, key, kv->value, &normal, NULL) != 0)
+        return SLICE("");
+    const struct slice copy = arena_slice(memory, buf_slice(&normal));
+    buf_release(&normal);
+    return copy;
+}
+
 void feed_add(struct cache_feed *f, const struct feed_batch *like)
 {
     struct feed_batch *b = NEW(struct feed_batch);
@@ -146,7 +156,7 @@ void feed_add(struct cache_feed *f, const struct feed_batch *like)
         const struct kv *kv = &like->events[i].kv;
         b->events[i] = (struct kv_event){.is_delete = like->events[i].is_delete, .kv = *kv};
         b->events[i].kv.key.data = arena_dup(&b->memory, kv->key.data, kv->key.size);
-        b->events[i].kv.value.data = kv->value.size == 0 ? NULL : arena_dup(&b->memory, kv->value.data, kv->value.size);
+        b->events[i].kv.value = normalized(f->kind, kv, &b->memory);
         b->bytes += kv->key.size + kv->value.size + sizeof *b->events;
     }
     f->bytes += b->bytes;

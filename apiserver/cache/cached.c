@@ -1,6 +1,7 @@
 /* Ingest of one object: splicing the revision in, indexing labels and selectable fields, and matching selections. */
 #include "common/base.h"
 
+#include "apiserver/cache/stored.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/names.h"
@@ -298,16 +299,20 @@ static struct cached *indexed_new(const struct kind *k, struct slice key, size_t
 int cached_new(const struct kind *k, struct slice key, struct slice value, int64_t revision, bool is_json, struct cached **ret,
                struct err *reterr)
 {
-    struct buf converted = {0};
-    if (!convert_reads(k))
-        return cached_new_converted(k, key, value, revision, is_json, ret, reterr);
-    int code = convert_bytes(k, value, &converted, reterr);
+    struct buf normal = {0}, converted = {0};
+    int code = is_json ? 0 : stored_normalize(k, key, value, &normal, reterr);
+    struct slice json = is_json ? value : buf_slice(&normal);
+    if (code == 0 && convert_reads(k)) {
+        code = convert_bytes(k, json, &converted, reterr);
+        json = buf_slice(&converted);
+    }
     if (code == 0)
-        code = cached_new_converted(k, key, buf_slice(&converted), revision, true, ret, reterr);
-    else
-        code = err_wrap(reterr, ERR_CORRUPT, "/registry/%s/%.*s", k->storage_prefix, SLICE_ARGS(key));
+        code = cached_new_converted(k, key, json, revision, true, ret, reterr);
+    if (code == 0)
+        (*ret)->verbatim = is_json || slice_equal(value, buf_slice(&normal));
+    buf_release(&normal);
     buf_release(&converted);
-    return code;
+    return code == 0 ? 0 : ERR_CORRUPT;
 }
 
 int cached_new_converted(const struct kind *k, struct slice key, struct slice value, int64_t revision, bool is_json,

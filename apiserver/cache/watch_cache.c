@@ -12,6 +12,7 @@
 #include "apiserver/cache/cache_feed.h"
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/sleepers.h"
+#include "apiserver/cache/stored.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/kinds.h"
@@ -58,6 +59,7 @@ struct watch_cache {
     int64_t revision; /* everything up to it is in */
     int64_t changed;  /* of the newest event, or of the initial list */
     struct ordered objects;
+    struct map damaged;
     uint64_t changes;
     struct written written[WRITTEN_KEPT];
     size_t written_next;
@@ -284,6 +286,8 @@ static void push_event(struct watch_cache *c, struct cache_event *e)
 static void clear(struct watch_cache *c)
 {
     ordered_clear(&c->objects);
+    MAP_RELEASE_WITH(&c->damaged, bytes_unref);
+    c->damaged = (struct map){0};
     c->changes++;
     c->packed = c->head; /* in vain now */
     while (c->tail < c->head)
@@ -311,8 +315,18 @@ static bool was_written(const struct watch_cache *c, struct slice stored)
     const struct written w = sum_of(stored);
     for (size_t i = 0; i < WRITTEN_KEPT; i++)
         if (c->written[i].size == w.size && c->written[i].sum == w.sum)
-            return true;
+            return w.size > 0; /* an unused slot matches the empty value */
     return false;
+}
+
+const struct map *watch_cache_damaged(const struct watch_cache *c) { return &c->damaged; }
+
+bool watch_cache_has_checked(const struct watch_cache *c, struct slice key, int64_t revision)
+{
+    bool found;
+    struct ordered_place p = ordered_find(&c->objects, key, &found);
+    const struct cached *o = found ? ordered_next(&c->objects, &p) : NULL;
+    return o != NULL && o->revision == revision && o->verbatim;
 }
 
 /* A stored value that cannot be read must not stop the rest; it is logged and left out. */
@@ -324,7 +338,11 @@ static struct cached *ingest(struct watch_cache *c, const struct kv *kv)
         c->feed != NULL ? cached_new_converted : cached_new;
     if (make(c->kind, key_of(c, kv->key), kv->value, kv->mod_revision, was_written(c, kv->value), &o, &why) == 0)
         return o;
-    log_error(c->env->log, "unreadable object in the store", "key=%.*s why=\"%s\"", SLICE_ARGS(kv->key), why.message);
+    const struct slice key = key_of(c, kv->key);
+    char *text = stored_key_text(c->kind, key);
+    log_error(c->env->log, "unreadable object in the store", "key=%s why=\"%s\"", text, why.message);
+    mem_free(text);
+    bytes_unref(map_put(&c->damaged, key, bytes_new(key)));
     return NULL;
 }
 
@@ -361,7 +379,10 @@ static void moved(struct watch_cache *c)
 static struct cache_event *apply_event(struct watch_cache *c, const struct kv_event *e)
 {
     struct cache_event *event = NULL;
-    if (e->is_delete) {
+    if (c->damaged.size > 0)
+        bytes_unref(map_remove(&c->damaged, key_of(c, e->kv.key)));
+    struct cached *o = e->is_delete ? NULL : ingest(c, &e->kv);
+    if (o == NULL) { /* watchers must agree with lists, which omit a damaged object */
         struct cached *old = remove_object(c, key_of(c, e->kv.key)), *last = NULL;
         if (old == NULL)
             return NULL;
@@ -377,9 +398,6 @@ static struct cache_event *apply_event(struct watch_cache *c, const struct kv_ev
         *event =
             (struct cache_event){.object = last == NULL ? cached_ref(old) : last, .previous = old, .is_delete = true};
     } else {
-        struct cached *o = ingest(c, &e->kv);
-        if (o == NULL)
-            return NULL;
         event = NEW(struct cache_event);
         event->object = cached_ref(o);
         event->previous = put_object(c, o);

@@ -11,6 +11,7 @@
 #include "common/buf.h"
 #include "common/env/env.h"
 #include "common/kube/selector.h"
+#include "common/map.h"
 #include "raftstore/api/client.h"
 
 struct watch_cache;
@@ -30,6 +31,7 @@ struct cached {
     uint32_t key_size;
     uint8_t field_count; /* of the kind's selectable fields */
     bool deleting;       /* has a deletionTimestamp */
+    bool verbatim;       /* the stored bytes needed no normalizing */
     char key[];          /* "namespace/name", or "name"; terminated. The labels and fields follow (cached.c) */
 };
 static inline struct slice cached_key(const struct cached *o) { return slice_of(o->key, o->key_size); }
@@ -51,7 +53,7 @@ void cached_pack(struct cached *o, struct compressor *c); /* compresses them, if
 void cached_close(struct cached *o);                      /* lets go of `json` when it has them compressed, too */
 void cached_json_release(struct cached *o);
 /* From stored bytes (no resourceVersion), which become what `k` says when it is another version of what is stored.
- * ERR_CORRUPT when they are no object. `is_json`: so much is known of them. One reference. */
+ * ERR_CORRUPT when they are no object. `is_json`: they need no stored_normalize. One reference. */
 int cached_new(const struct kind *k, struct slice key, struct slice value, int64_t revision, bool is_json, struct cached **ret,
                struct err *reterr);
 /* From bytes that are an object of `k` already. */
@@ -151,6 +153,10 @@ void watch_cache_wait_cancel(struct cache_wait *w); /* no done after it */
 /* Borrowed; NULL. What this, watch_cache_page and watch_cache_list give has its `json` until the caller returns to the
  * loop; later, cached_json. */
 struct cached *watch_cache_get(const struct watch_cache *c, struct slice key);
+/* True if the stored bytes of this revision are known to be readable as they are. */
+bool watch_cache_has_checked(const struct watch_cache *c, struct slice key, int64_t revision);
+/* The keys whose values cannot be read, and which the cache therefore omits. Each maps to itself as `struct bytes`. */
+const struct map *watch_cache_damaged(const struct watch_cache *c);
 void watch_cache_wrote(struct watch_cache *c, struct slice stored); /* JSON that the caller has made and is about to store */
 /* The revision of the newest event, or of the initial list: the objects held now are those of every revision from here
  * to watch_cache_revision. */

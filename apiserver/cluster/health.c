@@ -7,6 +7,7 @@
 #include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/request/damaged.h"
 #include "apiserver/request/request.h"
 
 #define STORE_SILENCE_MS 10000
@@ -222,6 +223,10 @@ static void answer_slis(struct api_request *r)
 
 bool health_answer(struct api_request *r, struct slice path)
 {
+    if (slice_is(path, "/debug/damaged-objects")) {
+        damaged_respond(r);
+        return true;
+    }
     if (slice_is(path, "/metrics/slis")) {
         answer_slis(r);
         return true;

@@ -9,6 +9,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/read.h"
+#include "apiserver/request/damaged.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/subresource.h"
@@ -392,6 +393,8 @@ static void page_from_cache(struct api_request *r, int64_t revision, size_t limi
     struct list_stream *l = r->list;
     struct cache_page page;
     watch_cache_select(request_cache(r), &l->selection, buf_slice(&l->start), limit, &page);
+    if (l->start.size == 0)
+        damaged_warn_all(r, &l->selection);
     l->revision = revision;
     l->objects = page.objects;
     l->count = page.count;
@@ -503,9 +506,13 @@ static bool page_take(struct api_request *r, const struct kv_range_result *range
     for (; i < range->kv_count && (l->limit == 0 || l->count < (size_t)l->limit); i++) {
         const struct kv *kv = &range->kvs[i];
         struct cached *o;
-        if (kv->key.size < prefix ||
-            (r->route.kind->webhook != NULL ? cached_new_converted : cached_new)(r->route.kind, slice_from(kv->key, prefix), kv->value, kv->mod_revision, false, &o, NULL) != 0)
-            continue; /* the cache has logged it */
+        if (kv->key.size < prefix)
+            continue;
+        if ((r->route.kind->webhook != NULL ? cached_new_converted : cached_new)(r->route.kind, slice_from(kv->key, prefix), kv->value, kv->mod_revision, false, &o, NULL) != 0) {
+            if (selector_required(&l->selection.fields, "metadata.name") == NULL) /* the user may not see other names */
+                damaged_warn(r, slice_from(kv->key, prefix));
+            continue;
+        }
         if (selection_matches(&l->selection, r->route.kind, o))
             l->objects[l->count++] = o;
         else

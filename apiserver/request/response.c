@@ -1,6 +1,7 @@
 /* Builds the headers and the body of a response, and hands it to the exchange. */
 #include "common/base.h"
 
+#include "apiserver/request/damaged.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/gzip.h"
@@ -351,7 +352,11 @@ bool request_found(struct api_request *r, const struct store_call *call, int sta
         request_fail(r);
         return false;
     }
-    return true;
+    struct kv *kv = &call->range.kvs[0];
+    if (damaged_check(r, kv->key, kv->mod_revision, &kv->value) == 0)
+        return true;
+    request_fail(r);
+    return false;
 }
 
 void request_fail_wait(struct api_request *r, int status)

@@ -18,6 +18,7 @@
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/explain/explain.h"
 #include "apiserver/fields/convert.h"
+#include "apiserver/request/damaged.h"
 #include "apiserver/verbs/admission/object_warnings.h"
 #include "apiserver/verbs/admission/unserved.h"
 #include "apiserver/write/device_rights.h"
@@ -559,6 +560,7 @@ struct stage {
  * stage never returns STAGE_DONE, because a callback continues the write. */
 static const struct stage stages[] = {
     {.run = prepare},
+    {.run = write_check_guards},
     {.run = change, .weight = weight_of_change},
     {.run = mutate, .weight = weight_of_mutation, .prefetch = mutations_prefetch},
     {.run = webhooks_call},
@@ -577,6 +579,7 @@ static const struct stage stages[] = {
 
 /* For a connection, or an object that is not stored. */
 static const struct stage connection_stages[] = {
+    {.run = write_check_guards},
     {.run = mutate, .weight = weight_of_mutation, .prefetch = mutations_prefetch},
     {.run = webhooks_call},
     {.run = evaluate_policies, .weight = weight_of_policies, .prefetch = policies_prefetch},
@@ -728,6 +731,10 @@ static void decide_on_converted(struct api_request *r, const struct kv *objects,
 void write_decide(struct api_request *r, struct slice old, int64_t revision)
 {
     struct write *w = r->write;
+    if (revision != 0 && !w->from_cache && damaged_check(r, buf_slice(&w->key), revision, &old) != 0) {
+        write_damaged_target(r, revision);
+        return;
+    }
     buf_reset(&w->old);
     if (r->route.kind->versions != NULL)
         buf_append_slice(&w->old, old);

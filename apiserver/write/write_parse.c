@@ -147,6 +147,8 @@ static void check_propagation(struct api_request *r, const struct json *options)
     }
 }
 
+#define IGNORE_READ_ERROR "ignoreStoreReadErrorWithClusterBreakingPotential"
+
 static int delete_options_rest(struct api_request *r, const struct json *options)
 {
     struct write *w = r->write;
@@ -156,6 +158,7 @@ static int delete_options_rest(struct api_request *r, const struct json *options
         w->options.grace_seconds = 1;
     w->options.cascades = json_type(json_get(options, "orphanDependents")) == JSON_BOOL &&
                           !json_bool_at(options, "orphanDependents", true);
+    w->ignores_read_error = json_bool_at(options, IGNORE_READ_ERROR, false);
     w->options.uid = json_string_at(options, "preconditions.uid");
     w->options.resource_version = json_string_at(options, "preconditions.resourceVersion");
     check_propagation(r, options);
@@ -180,6 +183,8 @@ static int parse_delete(struct api_request *r)
         options = json_new_object(r->doc);
         if (request_query(r, "propagationPolicy", &text))
             json_set_string(r->doc, options, "propagationPolicy", buf_slice(&text));
+        if (request_query(r, IGNORE_READ_ERROR, &text))
+            json_set_bool(r->doc, options, IGNORE_READ_ERROR, query_bool(request_http(r)->query, IGNORE_READ_ERROR));
         if (request_query(r, "orphanDependents", &text))
             json_set_bool(r->doc, options, "orphanDependents", query_bool(request_http(r)->query, "orphanDependents"));
         if (request_query(r, "dryRun", &text)) {

@@ -91,6 +91,7 @@ struct write {
     const char *options_kind;               /* the kind of its body: "v1 PodExecOptions" */
     const struct kind *unstored;            /* WRITE_UNSTORED: the kind of result.draft */
     enum patch_type patch;
+    bool ignores_read_error; /* a deletion that may remove a damaged object */
     struct delete_options options;
     struct buf manager; /* of managedFields: the query's fieldManager, or the first word of User-Agent */
     bool force;         /* of an apply */
@@ -293,5 +294,10 @@ int owners_check(struct api_request *r, const struct json *object, const struct 
 int evict_decide(struct api_request *r, const struct json *pod);
 /* The budgets' cache; NULL while no such kind is served. */
 struct watch_cache *evict_cache(const struct api_request *r);
+
+/* write_damaged.c */
+/* The stored object is unreadable, as r->failure says. Fails the request, or deletes the object if it asks for that. */
+void write_damaged_target(struct api_request *r, int64_t revision);
+enum stage_end write_check_guards(struct api_request *r); /* refuses if admission depends on a damaged object */
 
 #endif

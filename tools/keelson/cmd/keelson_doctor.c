@@ -375,6 +375,20 @@ static void server_certificates(struct doctor *d)
         serving_check(d->api, d->c, report_problem, d);
 }
 
+static void damaged_objects(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    const struct json *report = ask(d, doc, "/debug/damaged-objects"), *keys = json_get(report, "keys");
+    const int64_t more = json_int_at(report, "count", 0) - (int64_t)json_size(keys);
+    struct json_iterator i = json_iterate(keys);
+    while (json_next(&i))
+        doctor_report(d, "rsctl history KEY shows earlier versions; restore one with rsctl put, or use rsctl del",
+                      "the stored object %.*s is corrupt, so lists omit it", SLICE_ARGS(json_string(i.value)));
+    if (more > 0)
+        (void)printf("and %lld more objects\n", (long long)more);
+    json_doc_free(doc);
+}
+
 static void pods(struct doctor *d)
 {
     struct json_doc *doc = json_doc_new();
@@ -416,6 +430,7 @@ static const struct {
     {cluster, DOCTOR_CLUSTER},
     {pod_networks, DOCTOR_ALL},
     {server_certificates, DOCTOR_ALL},
+    {damaged_objects, DOCTOR_ALL},
     {pods, DOCTOR_ALL},
     {doctor_release, DOCTOR_ALL},
 };

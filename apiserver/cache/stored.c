@@ -1,0 +1,82 @@
+/* See stored.h. Validation rules are not applied, because earlier releases stored objects that break today's. */
+#include "common/base.h"
+
+#include "apiserver/cache/stored.h"
+#include "apiserver/fields/schema.h"
+#include "apiserver/kinds/kinds.h"
+
+#define KEY_TEXT_BYTES_MAX 512
+
+static int check_identity(const struct kind *k, struct slice key, const struct json *object, struct err *reterr)
+{
+    const struct slice namespace = k->namespaced ? slice_cut(&key, '/') : SLICE("");
+    char version[API_VERSION_MAX];
+    if (key.size == 0 || memchr(key.data, '/', key.size) != NULL || memchr(key.data, '\0', key.size) != NULL ||
+        (k->namespaced && namespace.size == 0))
+        return err_set(reterr, ERR_CORRUPT, "the key is not that of an object");
+    if (!slice_equal(key, json_string_at(object, "metadata.name")) ||
+        !slice_equal(namespace, json_string_at(object, "metadata.namespace")))
+        return err_set(reterr, ERR_CORRUPT, "its name or namespace differs from its key");
+    if (k->versions == NULL && (!slice_is(json_string_at(object, "kind"), k->name) ||
+                                !slice_is(json_string_at(object, "apiVersion"), kinds_api_version(k, version))))
+        return err_set(reterr, ERR_CORRUPT, "its kind or apiVersion differs from its key");
+    return 0;
+}
+
+/* The schema of a custom resource may have changed, so only its metadata must decode. */
+static int decode_custom(struct json_doc *d, struct json **object, struct err *reterr)
+{
+    const struct type *type = schema_field(kind_namespace.type, SLICE("metadata"))->object;
+    struct json *metadata;
+    *object = json_last_of_each(d, *object, false);
+    return schema_decode(d, type, json_get(*object, "metadata"), NULL, &metadata, reterr);
+}
+
+static int decode_built_in(const struct kind *k, struct json_doc *d, struct json **object, struct err *reterr)
+{
+    struct json *canonical;
+    struct strict unknown = {.count = 0};
+    int code = schema_settle(d, k->type, NULL, *object, &canonical, reterr);
+    if (code != 0 || json_same(*object, canonical))
+        return code;
+    *object = json_last_of_each(d, *object, true);
+    code = schema_decode(d, k->type, *object, &unknown, &canonical, reterr);
+    if (code == 0 && unknown.count == 0) /* the fields of a newer release must not be dropped */
+        code = schema_settle(d, k->type, NULL, *object, object, reterr);
+    strict_release(&unknown);
+    return code;
+}
+
+int stored_normalize(const struct kind *k, struct slice key, struct slice value, struct buf *out, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = NULL;
+    k = kinds_stored(k);
+    int code =
+        value.size == 0 ? err_set(reterr, ERR_CORRUPT, "the value is empty") : json_parse(d, value, &object, reterr);
+    if (code == 0 && json_type(json_get(object, "metadata")) != JSON_OBJECT)
+        code = err_set(reterr, ERR_CORRUPT, "it has no metadata");
+    if (code == 0)
+        code = k->versions != NULL ? decode_custom(d, &object, reterr) : decode_built_in(k, d, &object, reterr);
+    if (code == 0)
+        code = check_identity(k, key, object, reterr);
+    if (code == 0) {
+        (void)json_remove(json_get(object, "metadata"), "resourceVersion"); /* usually absent */
+        json_print(object, out);
+    }
+    json_doc_free(d);
+    return code == 0 ? 0 : ERR_CORRUPT;
+}
+
+char *stored_key_text(const struct kind *k, struct slice key)
+{
+    struct buf text = {0};
+    buf_printf(&text, "/registry/%s/", k->storage_prefix);
+    for (size_t i = 0; i < key.size && i < KEY_TEXT_BYTES_MAX; i++) {
+        const unsigned char c = (unsigned char)key.data[i];
+        buf_printf(&text, c > ' ' && c <= '~' && c != '\\' ? "%c" : "\\x%02x", c);
+    }
+    char *copy = mem_strdup(text.data);
+    buf_release(&text);
+    return copy;
+}

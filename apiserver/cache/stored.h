@@ -1,0 +1,14 @@
+/* Checks a value from the store before anything else reads it. The watch cache and direct reads call it. Pure. */
+#ifndef APISERVER_STORED_H
+#define APISERVER_STORED_H
+
+#include "apiserver/fields/kind.h"
+
+/* `key` is "namespace/name" or "name". Appends the object as the API server stores it: without white space, repeated
+ * members or a resourceVersion. ERR_CORRUPT if it does not decode as `k`, or if its name differs from its key. */
+int stored_normalize(const struct kind *k, struct slice key, struct slice value, struct buf *out, struct err *reterr);
+
+/* The full key in printable ASCII, shortened if it is very long. The caller frees it. */
+char *stored_key_text(const struct kind *k, struct slice key);
+
+#endif

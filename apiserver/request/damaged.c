@@ -1,0 +1,73 @@
+/* See damaged.h. */
+#include "common/base.h"
+
+#include "apiserver/cache/stored.h"
+#include "apiserver/request/damaged.h"
+
+#define REPORTED_KEYS_MAX 100
+
+int damaged_check(struct api_request *r, struct slice key, int64_t revision, struct slice *value)
+{
+    const struct kind *k = r->route.kind;
+    const struct watch_cache *cache = r->entry->stored->cache;
+    struct buf normal = {0};
+    struct err why;
+    key = slice_from(key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
+    if (cache != NULL && watch_cache_has_checked(cache, key, revision))
+        return 0;
+    if (stored_normalize(k, key, *value, &normal, &why) != 0) {
+        char *text = stored_key_text(k, key);
+        const int code =
+            failure_set(&r->failure, ERR_CORRUPT, "the stored object %s is corrupt: %s", text, why.message);
+        mem_free(text);
+        return code;
+    }
+    *value = json_string(json_new_string(r->doc, buf_slice(&normal)));
+    buf_release(&normal);
+    return 0;
+}
+
+void damaged_warn(struct api_request *r, struct slice key)
+{
+    char *text = stored_key_text(r->route.kind, key);
+    strict_note(&r->notes, mem_printf("the stored object %s is corrupt and was omitted; run keelson doctor", text));
+    mem_free(text);
+}
+
+void damaged_warn_all(struct api_request *r, const struct selection *s)
+{
+    const struct map *all = watch_cache_damaged(request_cache(r));
+    const char *only = selector_required(&s->fields, "metadata.name"); /* the user may not see other names */
+    const struct map_entry *e;
+    for (size_t at = 0; r->notes.dropped == 0 && (e = map_next(all, &at)) != NULL;) {
+        struct slice name = bytes_slice(e->value);
+        const struct slice namespace = r->route.kind->namespaced ? slice_cut(&name, '/') : SLICE("");
+        if ((s->namespace.size == 0 || slice_equal(namespace, s->namespace)) && (only == NULL || slice_is(name, only)))
+            damaged_warn(r, bytes_slice(e->value));
+    }
+}
+
+void damaged_respond(struct api_request *r)
+{
+    struct buf out = {0};
+    size_t count = 0, listed = 0;
+    buf_append_str(&out, "{\"keys\":[");
+    LIST_FOR_EACH(node, registry_entries(r->api->registry))
+    {
+        const struct registry_entry *entry = container_of(node, struct registry_entry, link);
+        if (entry->cache == NULL || entry->cache_closing || entry->stored != entry)
+            continue;
+        const struct map *all = watch_cache_damaged(entry->cache);
+        const struct map_entry *e;
+        count += all->size;
+        for (size_t at = 0; listed < REPORTED_KEYS_MAX && (e = map_next(all, &at)) != NULL; listed++) {
+            char *text = stored_key_text(entry->kind, bytes_slice(e->value));
+            buf_append_str(&out, listed > 0 ? "," : "");
+            json_print_string(slice_str(text), &out);
+            mem_free(text);
+        }
+    }
+    buf_printf(&out, "],\"count\":%zu}\n", count);
+    request_answer(r, 200, "application/json", buf_slice(&out));
+    buf_release(&out);
+}

@@ -1,0 +1,104 @@
+/* Writes that meet a damaged object: as their target, or as a part of admission. write.c calls it. */
+#include "common/base.h"
+
+#include "apiserver/auth/auth.h"
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/cache/stored.h"
+#include "apiserver/write/write_parts.h"
+
+static void respond_deleted(struct api_request *r)
+{
+    struct buf text = {0};
+    status_deleted(r->route.kind, buf_slice(&r->write->name), SLICE(""), &text);
+    request_answer(r, 200, "application/json", buf_slice(&text));
+    buf_release(&text);
+}
+
+static void deleted(struct api_request *r, struct store_call *call, int status, const struct err *why)
+{
+    if (status != 0)
+        request_fail_store(r, status, why);
+    else if (call->txn.succeeded)
+        respond_deleted(r);
+    else if (write_tries_again(r)) /* it may have been repaired */
+        write_load_from_store(r);
+}
+
+static int check_unsafe_delete(struct api_request *r)
+{
+    const struct delete_options *o = &r->write->options;
+    struct ruling ruling = {.brief = true};
+    failure_release(&r->failure);
+    if (o->uid.size > 0 || o->resource_version.size > 0)
+        return failure_set(&r->failure, ERR_BAD_REQUEST, "a corrupt object cannot be deleted with preconditions");
+    const int code = authorize_verb(r->api->authorizer, &r->user, &r->route, &r->x->request,
+                                    "unsafe-delete-ignore-read-errors", &ruling, &r->failure);
+    ruling_release(&ruling);
+    return code;
+}
+
+void write_damaged_target(struct api_request *r, int64_t revision)
+{
+    const struct write *w = r->write;
+    const struct kv_span span = {buf_slice(&w->key), {NULL, 0}};
+    struct kv_compare same = {.span = span, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = revision};
+    struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = span}};
+    const struct kv_txn txn = {.compares = &same, .compare_count = 1, .success = &op, .success_count = 1};
+    if (!w->ignores_read_error || w->collection || w->evicting || check_unsafe_delete(r) != 0)
+        request_fail(r);
+    else if (w->dry_run)
+        respond_deleted(r);
+    else
+        store_txn(r->api->store, &request_op(r, deleted)->call, &txn, STORE_TIMEOUT_MS);
+}
+
+/* The cluster must keep running, and an administrator must be able to repair it. */
+static bool is_exempt(const struct api_request *r, const struct kind *guard)
+{
+    const struct kind *k = r->route.kind;
+    const bool is_component = slice_has_prefix(r->user.name, SLICE("system:")) &&
+                              !slice_has_prefix(r->user.name, SLICE("system:serviceaccount:"));
+    if (k == &kind_pod && r->write->creating)
+        return false;
+    if (guard->namespaced && r->write->kind == WRITE_DELETE)
+        return true;
+    return is_component || k == &kind_lease || k->never_stored || strcmp(k->group, "admissionregistration.k8s.io") == 0;
+}
+
+static bool applies(const struct api_request *r, const struct kind *guard, struct slice key)
+{
+    if (!guard->namespaced && guard != &kind_namespace)
+        return true;
+    return r->route.kind->namespaced && slice_equal(slice_cut(&key, '/'), r->route.namespace);
+}
+
+enum stage_end write_check_guards(struct api_request *r)
+{
+    static const struct kind *const guards[] = {
+        &kind_namespace,
+        &kind_resourcequota,
+        &kind_limitrange,
+        &kind_mutatingwebhookconfiguration,
+        &kind_validatingwebhookconfiguration,
+        &kind_mutatingadmissionpolicy,
+        &kind_mutatingadmissionpolicybinding,
+        &kind_validatingadmissionpolicy,
+        &kind_validatingadmissionpolicybinding,
+    };
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        const struct map *all = watch_cache_damaged(api_cache_of(r->api, guards[i]));
+        const struct map_entry *e;
+        if (all->size == 0 || is_exempt(r, guards[i]))
+            continue;
+        for (size_t at = 0; (e = map_next(all, &at)) != NULL;) {
+            if (!applies(r, guards[i], bytes_slice(e->value)))
+                continue;
+            char *text = stored_key_text(guards[i], bytes_slice(e->value));
+            failure_set(&r->failure, ERR_CORRUPT,
+                        "admission needs the stored object %s, which is corrupt; repair or delete it", text);
+            mem_free(text);
+            return STAGE_REFUSED;
+        }
+    }
+    return STAGE_DONE;
+}

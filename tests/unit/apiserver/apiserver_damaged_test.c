@@ -1,0 +1,217 @@
+/* Values that were put into the store by hand: damaged ones are reported, and valid ones are served in any layout.
+ * SEED in the environment chooses other objects and other damage. */
+#include "tests/support/api/api_fixture.h"
+
+#include "apiserver/kinds/kinds.h"
+
+#define UNSAFE "{\"ignoreStoreReadErrorWithClusterBreakingPotential\":true}"
+#define MAPS "/api/v1/namespaces/default/configmaps"
+#define REPORT "/debug/damaged-objects"
+#define ANY_STATUS 0
+
+static const char *const formats[] = {
+    "application/json", "application/yaml", "application/vnd.kubernetes.protobuf,application/json",
+    "application/json;as=Table;v=v1;g=meta.k8s.io", "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"};
+static unsigned seed = 1;
+
+static size_t below(size_t n) { return (size_t)rand_r(&seed) % n; }
+
+static void put(struct fixture *f, const char *key, struct slice value)
+{
+    direct_put(&f->d, slice_str(key), value);
+    direct_run_ms(&f->d, 100);
+}
+
+/* `wanted` must be in the body or in a warning. */
+static void expect(struct fixture *f, const char *method, const char *path, const char *body, int status,
+                   const char *wanted)
+{
+    char *line = mem_printf("%s %s", method, path);
+    const char *type = strcmp(method, "PATCH") == 0 ? "application/merge-patch+json" : NULL;
+    const bool all_formats = strcmp(method, "GET") == 0 && slice_has_suffix(slice_str(path), SLICE("/x"));
+    for (size_t i = 0; i < (all_formats ? ARRAY_LEN(formats) : 1); i++) {
+        struct client c = {.status = 0};
+        client_send(f, &c, line, formats[i], type, slice_str(body));
+        assert_true(c.answered);
+        buf_append_slice(&c.answer, buf_slice(&c.all_warnings));
+        if ((status != ANY_STATUS && c.status != status) ||
+            memmem(c.answer.data, c.answer.size, wanted, strlen(wanted)) == NULL)
+            fail_msg("%s as %s: wanted %d %s, got %d %s", line, formats[i], status, wanted, c.status, c.answer.data);
+        client_release(&c);
+    }
+    mem_free(line);
+}
+
+static struct json *generate(struct json_doc *d, const struct type *t, unsigned depth);
+
+static struct json *generate_value(struct json_doc *d, const struct field *f, unsigned depth)
+{
+    switch (below(8) == 0 ? FIELD_RAW : f->type) {
+    case FIELD_OBJECT: return generate(d, f->object, depth + 1);
+    case FIELD_STRING: return json_new_str(d, below(2) == 0 ? "" : f->one_of != NULL ? f->one_of[0] : "a/%s\n");
+    case FIELD_BOOL: return json_new_bool(d, below(2) == 0);
+    case FIELD_INT32:
+    case FIELD_INT64:
+    case FIELD_QUANTITY:
+    case FIELD_INT_OR_STRING: return json_new_int(d, ((int64_t)below(3) - 1) * INT32_MAX);
+    default: return json_new_null(d);
+    }
+}
+
+/* An object that decodes, but that validation would hardly accept. */
+static struct json *generate(struct json_doc *d, const struct type *t, unsigned depth)
+{
+    struct json *object = json_new_object(d);
+    for (const struct field *f = type_fields(t); f->name != NULL && depth < 6; f++) {
+        if ((f->flags & FIELD_INLINE) != 0 || below(4) == 0)
+            continue;
+        struct json *value = generate_value(d, f, depth);
+        struct json *outer = f->shape == FIELD_LIST ? json_new_array(d) : json_new_object(d);
+        if (f->shape == FIELD_LIST)
+            json_append(outer, value);
+        else if (f->shape == FIELD_MAP)
+            json_set(d, outer, "k", value);
+        json_set(d, object, f->name, f->shape == FIELD_ONE ? value : outer);
+    }
+    return object;
+}
+
+enum damage { INTACT, TRUNCATED, EMPTY, BINARY, NO_OBJECT, WRONG_TYPE, WRONG_NAME, DAMAGES };
+
+static void store(struct fixture *f, const struct kind *k, const char *key, enum damage damage)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object = generate(d, k->type, 0), *metadata = json_new_object(d);
+    char version[API_VERSION_MAX];
+    struct buf text = {0};
+    json_set_str(d, object, "apiVersion", kinds_api_version(k, version));
+    json_set_str(d, object, "kind", k->name);
+    json_set_str(d, metadata, "name", damage == WRONG_NAME ? "y" : "x");
+    json_set_str(d, metadata, "namespace", k->namespaced ? "default" : "");
+    if (damage == WRONG_TYPE)
+        json_set_int(d, metadata, "finalizers", 1);
+    json_set(d, object, "metadata", metadata);
+    (below(2) == 0 ? json_print : json_print_pretty)(damage == NO_OBJECT ? json_new_array(d) : object, &text);
+    if (damage == BINARY)
+        text.data[below(text.size)] = '\xff';
+    put(f, key, slice_of(text.data, damage == EMPTY ? 0 : damage == TRUNCATED ? below(text.size - 1) : text.size));
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+static void damage_kind(struct fixture *f, const struct kind *k)
+{
+    char version[API_VERSION_MAX];
+    char *key = mem_printf("/registry/%s/%sx", k->storage_prefix, k->namespaced ? "default/" : "");
+    char *list = mem_printf("/api%s/%s/%s%s", k->group[0] == '\0' ? "" : "s", kinds_api_version(k, version),
+                            k->namespaced ? "namespaces/default/" : "", k->plural);
+    char *one = mem_printf("%s/x", list);
+    for (enum damage damage = TRUNCATED; damage < DAMAGES; damage++) {
+        store(f, k, key, INTACT);
+        expect(f, "GET", one, "", 200, "");
+        expect(f, "PATCH", one, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", ANY_STATUS, "");
+        expect(f, "DELETE", one, "{\"dryRun\":[\"All\"]}", ANY_STATUS, "");
+        store(f, k, key, damage);
+        expect(f, "GET", one, "", 500, key);
+        expect(f, "GET", list, "", 200, key);
+        expect(f, "GET", REPORT, "", 200, key);
+        expect(f, "PATCH", one, "{}", 500, key);
+        expect(f, "DELETE", one, "", 500, key);
+        expect(f, "DELETE", one, UNSAFE, 200, "Success");
+        expect(f, "GET", one, "", 404, "");
+        expect(f, "GET", REPORT, "", 200, "\"count\":0");
+    }
+    mem_free(key);
+    mem_free(list);
+    mem_free(one);
+}
+
+static void every_kind(void **state)
+{
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
+        if (!(*k)->never_stored && (*k)->stored_as == NULL && kinds_has_verb((*k)->verbs, "watch"))
+            damage_kind(*state, *k);
+}
+
+static void custom_resource(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
+           "{\"metadata\":{\"name\":\"ws.a.example\"},\"spec\":{\"group\":\"a.example\",\"scope\":\"Cluster\","
+           "\"names\":{\"plural\":\"ws\",\"kind\":\"W\"},\"versions\":[{\"name\":\"v1\",\"served\":true,"
+           "\"storage\":true,\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]}}",
+           201, "");
+    direct_run_ms(&f->d, 2000);
+    damage_kind(f, &(struct kind){.group = "a.example",
+                                  .version = "v1",
+                                  .name = "W",
+                                  .plural = "ws",
+                                  .storage_prefix = "a.example/ws",
+                                  .type = kind_pod.type});
+}
+
+static void watchers_see_edits_and_damage(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {.status = 0};
+    client_send(f, &c, "GET " MAPS "?watch=1&timeoutSeconds=2", NULL, NULL, SLICE(""));
+    put(f, "/registry/configmaps/default/x",
+        SLICE(" {\"data\": {\"k\": \"new\"}, \"newer\": 1, \"metadata\" :\n{\"resourceVersion\": \"stale\", "
+              "\"name\": \"x\", \"namespace\": \"default\"}, \"apiVersion\": \"v1\", \"kind\": \"ConfigMap\"}\n"));
+    assert_non_null(strstr(c.answer.data, "{\"k\":\"new\"},\"newer\":1"));
+    assert_null(strstr(c.answer.data, "stale"));
+    expect(f, "PATCH", MAPS "/x", "{\"data\":{\"l\":\"m\"}}", 200, "\"k\":\"new\",\"l\":\"m\"");
+    put(f, "/registry/configmaps/default/x", SLICE("{"));
+    assert_non_null(strstr(c.answer.data, "DELETED"));
+    expect(f, "GET", MAPS, "", 200, "\"items\":[]");
+    put(f, "/registry/configmaps/", SLICE("{\"metadata\":{}}"));
+    put(f, "/registry/configmaps/\xff\n", SLICE("{\"metadata\":{}}"));
+    expect(f, "GET", REPORT, "", 200, "\"count\":3");
+    direct_run_ms(&f->d, 5000);
+    assert_true(c.ended);
+    client_release(&c);
+}
+
+static void damaged_guards_refuse(void **state)
+{
+    static const char *const guards[][2] = {
+        {"/registry/resourcequotas/default/x", "/api/v1/namespaces/default/resourcequotas/x"},
+        {"/registry/validatingwebhookconfigurations/x",
+         "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/x"},
+        {"/registry/validatingadmissionpolicies/x",
+         "/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicies/x"},
+    };
+    const char *body = "{\"metadata\":{\"generateName\":\"a\"}}";
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        put(*state, guards[i][0], SLICE("{"));
+        expect(*state, "POST", MAPS, body, 500, guards[i][0]);
+        expect(*state, "DELETE", guards[i][1], UNSAFE, 200, "");
+        expect(*state, "POST", MAPS, body, 201, "");
+    }
+    put(*state, "/registry/namespaces/default", SLICE("{"));
+    expect(*state, "POST", MAPS, body, 500, "/registry/namespaces/default");
+    expect(*state, "POST", "/api/v1/namespaces/kube-system/configmaps", body, 201, "");
+}
+
+static void the_report_needs_permission(void **state)
+{
+    struct client c = {.peer = {.common_name = "user"}};
+    client_send(*state, &c, "GET " REPORT, NULL, NULL, SLICE(""));
+    assert_int_equal(c.status, 403);
+    client_release(&c);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(every_kind, setup, teardown),
+        cmocka_unit_test_setup_teardown(custom_resource, setup, teardown),
+        cmocka_unit_test_setup_teardown(watchers_see_edits_and_damage, setup, teardown),
+        cmocka_unit_test_setup_teardown(damaged_guards_refuse, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_report_needs_permission, setup, teardown),
+    };
+    const char *chosen = getenv("SEED");
+    if (chosen != NULL)
+        seed = (unsigned)strtoul(chosen, NULL, 10);
+    return RUN_TESTS(tests);
+}
