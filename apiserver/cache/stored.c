@@ -32,18 +32,42 @@ static int decode_custom(struct json_doc *d, struct json **object, struct err *r
     return schema_decode(d, type, json_get(*object, "metadata"), NULL, &metadata, reterr);
 }
 
+/* Decoding drops the fields of a newer release, which clients must still get during an upgrade. */
+static void keep_unknown(struct json_doc *d, const struct type *t, const struct json *from, struct json *to)
+{
+    struct json_iterator i = json_iterate(from);
+    while (json_type(to) == JSON_OBJECT && json_next(&i)) {
+        const struct field *f = schema_field(t, i.key);
+        if (f == NULL || f->since == SINCE_DISABLED) {
+            json_add_slice(d, to, i.key, json_share(d, i.value));
+            continue;
+        }
+        if (f->type != FIELD_OBJECT)
+            continue;
+        struct json *decoded = json_get_slice(to, i.key);
+        struct json_iterator old = json_iterate(i.value), now = json_iterate(decoded);
+        if (f->shape == FIELD_ONE)
+            keep_unknown(d, f->object, i.value, decoded);
+        while (f->shape != FIELD_ONE && json_next(&old) && json_next(&now))
+            keep_unknown(d, f->object, old.value, f->shape == FIELD_MAP ? json_get_slice(decoded, old.key) : now.value);
+    }
+}
+
 static int decode_built_in(const struct kind *k, struct json_doc *d, struct json **object, struct err *reterr)
 {
     struct json *canonical;
-    struct strict unknown = {.count = 0};
+    char version[API_VERSION_MAX];
+    if (json_get(*object, "kind") == NULL)
+        json_set_str(d, *object, "kind", k->name);
+    if (json_get(*object, "apiVersion") == NULL)
+        json_set_str(d, *object, "apiVersion", kinds_api_version(k, version));
     int code = schema_settle(d, k->type, NULL, *object, &canonical, reterr);
     if (code != 0 || json_same(*object, canonical))
         return code;
-    *object = json_last_of_each(d, *object, true);
-    code = schema_decode(d, k->type, *object, &unknown, &canonical, reterr);
-    if (code == 0 && unknown.count == 0) /* the fields of a newer release must not be dropped */
-        code = schema_settle(d, k->type, NULL, *object, object, reterr);
-    strict_release(&unknown);
+    const struct json *edited = json_last_of_each(d, *object, true);
+    code = schema_settle(d, k->type, NULL, edited, object, reterr);
+    if (code == 0)
+        keep_unknown(d, k->type, edited, *object);
     return code;
 }
 

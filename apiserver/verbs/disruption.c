@@ -40,7 +40,7 @@ static void say_insufficient(struct json_doc *d, struct json *budget, int64_t no
     json_set_str(d, made, "type", "DisruptionAllowed");
     json_set_str(d, made, "status", "False");
     json_set_int(d, made, "observedGeneration", json_int_at(budget, "status.observedGeneration", 0));
-    if (slice_is(json_string_at(old, "status"), "False"))
+    if (slice_is(json_string_at(old, "status"), "False") && json_get(old, "lastTransitionTime") != NULL)
         json_set(d, made, "lastTransitionTime", json_copy(d, json_get(old, "lastTransitionTime")));
     else
         json_set_str(d, made, "lastTransitionTime", now);

@@ -173,7 +173,8 @@ static struct json *flatten(struct json_doc *d, const struct json *metric, bool 
 {
     const struct shape *s = shape_of(metric);
     struct json *flat = json_new_object(d);
-    json_set(d, flat, "type", json_copy(d, json_get(metric, "type")));
+    if (json_get(metric, "type") != NULL)
+        json_set(d, flat, "type", json_copy(d, json_get(metric, "type")));
     if (s == NULL)
         return flat;
     struct json *member = json_ensure_object(d, flat, s->member);

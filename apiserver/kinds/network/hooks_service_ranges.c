@@ -139,7 +139,8 @@ static void keep_addresses(struct json_doc *d, struct json *spec, const struct j
         return;
     }
     json_set_string(d, spec, "clusterIP", address);
-    json_set(d, spec, "clusterIPs", json_copy(d, before));
+    if (before != NULL)
+        json_set(d, spec, "clusterIPs", json_copy(d, before));
 }
 
 void prepare_service_update(struct json_doc *d, struct json *o, const struct json *old)

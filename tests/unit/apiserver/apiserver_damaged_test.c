@@ -12,7 +12,7 @@
 static const char *const formats[] = {
     "application/json", "application/yaml", "application/vnd.kubernetes.protobuf,application/json",
     "application/json;as=Table;v=v1;g=meta.k8s.io", "application/json;as=PartialObjectMetadata;v=v1;g=meta.k8s.io"};
-static unsigned seed = 1;
+static unsigned seed = 2;
 
 static size_t below(size_t n) { return (size_t)rand_r(&seed) % n; }
 
@@ -107,11 +107,11 @@ static void damage_kind(struct fixture *f, const struct kind *k)
                             k->namespaced ? "namespaces/default/" : "", k->plural);
     char *one = mem_printf("%s/x", list);
     for (enum damage damage = TRUNCATED; damage < DAMAGES; damage++) {
-        store(f, k, key, INTACT);
+        store(f, kinds_stored(k), key, INTACT);
         expect(f, "GET", one, "", 200, "");
         expect(f, "PATCH", one, "{\"metadata\":{\"labels\":{\"a\":\"b\"}}}", ANY_STATUS, "");
         expect(f, "DELETE", one, "{\"dryRun\":[\"All\"]}", ANY_STATUS, "");
-        store(f, k, key, damage);
+        store(f, kinds_stored(k), key, damage);
         expect(f, "GET", one, "", 500, key);
         expect(f, "GET", list, "", 200, key);
         expect(f, "GET", REPORT, "", 200, key);
@@ -129,7 +129,7 @@ static void damage_kind(struct fixture *f, const struct kind *k)
 static void every_kind(void **state)
 {
     for (const struct kind *const *k = kinds_all(); *k != NULL; k++)
-        if (!(*k)->never_stored && (*k)->stored_as == NULL && kinds_has_verb((*k)->verbs, "watch"))
+        if (!(*k)->never_stored && kinds_has_verb((*k)->verbs, "watch"))
             damage_kind(*state, *k);
 }
 
