@@ -193,6 +193,35 @@ static void damaged_guards_refuse(void **state)
     expect(*state, "POST", "/api/v1/namespaces/kube-system/configmaps", body, 201, "");
 }
 
+static void a_server_starts_with_its_own_objects_damaged(void **state)
+{
+    static const char *const keys[] = {
+        "/registry/namespaces/default",
+        "/registry/namespaces/kube-system",
+        "/registry/clusterroles/view",
+        "/registry/clusterrolebindings/cluster-admin",
+        "/registry/flowschemas/catch-all",
+        "/registry/prioritylevelconfigurations/catch-all",
+        "/registry/priorityclasses/system-node-critical",
+        "/registry/services/specs/default/kubernetes",
+        "/registry/servicecidrs/kubernetes",
+        "/registry/release",
+    };
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++) {
+        bool closed = false;
+        put(f, keys[i], SLICE("{"));
+        apiserver_close(f->api, on_closed, &closed);
+        direct_run_ms(&f->d, 100);
+        assert_true(closed);
+        assert_ok(apiserver_new(&f->d.env, &(struct apiserver_options){.store = (struct store_client *)&f->d}, &f->api,
+                                NULL));
+        direct_run_ms(&f->d, 5000);
+        if (!apiserver_ready(f->api))
+            fail_msg("not ready with a damaged %s", keys[i]);
+    }
+}
+
 static void the_report_needs_permission(void **state)
 {
     struct client c = {.peer = {.common_name = "user"}};
@@ -208,6 +237,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(custom_resource, setup, teardown),
         cmocka_unit_test_setup_teardown(watchers_see_edits_and_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_guards_refuse, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_server_starts_with_its_own_objects_damaged, setup, teardown),
         cmocka_unit_test_setup_teardown(the_report_needs_permission, setup, teardown),
     };
     const char *chosen = getenv("SEED");
