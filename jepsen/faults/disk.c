@@ -7,6 +7,8 @@
  *   sync-error    what must be on the disk on return fails with EIO: syncs, and writes to files opened with O_DSYNC
  *   slow N        each write and each sync takes N ms longer
  *   torn          the first half of the next write reaches the disk, then the process is killed; happens once
+ *   hold-write T  a write that contains the text T does not begin until the control file changes
+ *   hold-read T   a read that contains it does not return until then; both create the file NEMESIS_CONTROL.held when they wait
  * It keeps no state and calls the kernel directly, so it may be used from any thread. */
 #include "common/base.h"
 
@@ -21,20 +23,25 @@
 #include <unistd.h>
 
 #define SLOW_MS_MAX 60000
+#define CONTROL_BYTES 64
 
 enum what { WHAT_NONE, WHAT_FULL, WHAT_READ_ONLY, WHAT_WRITE_ERROR, WHAT_SYNC_ERROR, WHAT_SLOW, WHAT_TORN };
+
+static void control_read(char text[CONTROL_BYTES])
+{
+    const char *path = getenv("NEMESIS_CONTROL");
+    int fd = path == NULL ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
+    ssize_t n = fd < 0 ? 0 : read(fd, text, CONTROL_BYTES - 1);
+    if (fd >= 0)
+        (void)close(fd);
+    text[n > 0 ? n : 0] = '\0';
+}
 
 static enum what control(unsigned *ret_ms)
 {
     static const char *const words[] = {"", "full", "read-only", "write-error", "sync-error", "slow", "torn"};
-    const char *path = getenv("NEMESIS_CONTROL");
-    char text[64], word[16] = "";
-    int fd = path == NULL ? -1 : (int)syscall(SYS_openat, AT_FDCWD, path, O_RDONLY | O_CLOEXEC, 0);
-    if (fd < 0)
-        return WHAT_NONE;
-    ssize_t n = read(fd, text, sizeof text - 1);
-    (void)close(fd);
-    text[n > 0 ? n : 0] = '\0';
+    char text[CONTROL_BYTES], word[16] = "";
+    control_read(text);
     *ret_ms = 0;
     if (sscanf(text, "%15s %u", word, ret_ms) < 1)
         return WHAT_NONE;
@@ -66,6 +73,25 @@ static void wait_ms(unsigned ms)
     struct timespec left = {ms / 1000, (long)(ms % 1000) * 1000000};
     while (nanosleep(&left, &left) != 0 && errno == EINTR) {
     }
+}
+
+static bool is_held(const char *mode, int fd, const void *bytes, size_t size)
+{
+    char text[CONTROL_BYTES], word[16], wanted[CONTROL_BYTES];
+    control_read(text);
+    return sscanf(text, "%15s %63s", word, wanted) == 2 && strcmp(word, mode) == 0 && concerns(fd) &&
+           memmem(bytes, size, wanted, strlen(wanted)) != NULL;
+}
+
+static void hold(const char *mode, int fd, const void *bytes, size_t size)
+{
+    char path[4096];
+    if (!is_held(mode, fd, bytes, size))
+        return;
+    (void)snprintf(path, sizeof path, "%s.held", getenv("NEMESIS_CONTROL"));
+    (void)close((int)syscall(SYS_openat, AT_FDCWD, path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+    while (is_held(mode, fd, bytes, size))
+        wait_ms(20);
 }
 
 static int fail(int number)
@@ -129,10 +155,21 @@ static int before_change(bool concerned, bool grows)
 
 ssize_t pwrite64(int fd, const void *bytes, size_t size, off64_t offset)
 {
+    hold("hold-write", fd, bytes, size);
     return before_write(fd, bytes, size, offset) != 0 ? -1 : syscall(SYS_pwrite64, fd, bytes, size, offset);
 }
 
 ssize_t pwrite(int fd, const void *bytes, size_t size, off_t offset) { return pwrite64(fd, bytes, size, offset); }
+
+ssize_t pread64(int fd, void *bytes, size_t size, off64_t offset)
+{
+    ssize_t n = syscall(SYS_pread64, fd, bytes, size, offset);
+    if (n > 0)
+        hold("hold-read", fd, bytes, (size_t)n);
+    return n;
+}
+
+ssize_t pread(int fd, void *bytes, size_t size, off_t offset) { return pread64(fd, bytes, size, offset); }
 
 int fsync(int fd) { return before_sync(fd) != 0 ? -1 : (int)syscall(SYS_fsync, fd); }
 
