@@ -54,10 +54,10 @@ undo_table() { # host, table
     inside "$1" nft "add table inet $2; delete table inet $2" && disarm "$1" "$2"
 }
 
-links_apply() { # table, nft's condition for dropping a packet (default: always)
+links_apply() { # table, nft's condition for dropping a packet (default: always), the enforcers in order (default: by name)
     local name ports spared from to
     ports=$(ssh_ports)
-    for name in $(enforcers); do
+    for name in ${3:-$(enforcers)}; do
         # Without neighbor discovery, ssh over IPv6 would fail too.
         spared="tcp dport { $ports } accept; tcp sport { $ports } accept; icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept;"
         [ -z "${self[$name]}" ] || spared+=" meta skgid $observer_gid accept;"
