@@ -53,7 +53,7 @@ bool configuration_adjacent(const struct configuration *a, const struct configur
 #define MEMBER_REFUSALS(X)                                                                                               \
     X(MEMBER_NOT_FOUND, ERR_NOT_FOUND, "etcdserver: member not found")                                                   \
     X(MEMBER_ID_EXISTS, ERR_EXISTS, "etcdserver: member ID already exist")                                               \
-    X(MEMBER_ID_REMOVED, ERR_EXISTS, "this member ID was removed from the cluster and cannot be used again")             \
+    X(MEMBER_ID_REMOVED, ERR_EXISTS, "etcdserver: member ID already exist: it was removed, and is never reused")         \
     X(MEMBER_ADDRESS_EXISTS, ERR_EXISTS, "etcdserver: Peer URLs already exists")                                         \
     X(MEMBER_BAD_ADDRESS, ERR_INVALID, "etcdserver: given member URLs are invalid: expected HOST:PORT")                 \
     X(MEMBER_NOT_LEARNER, ERR_INVALID, "etcdserver: can only promote a learner member")                                  \

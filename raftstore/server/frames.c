@@ -2,6 +2,7 @@
 
 #include "raftstore/server/frames.h"
 
+#include "raftstore/server/server.h"
 #include "common/mem.h"
 #include "common/encoding/wire/frame.h"
 #include "raftstore/server/store_api.h"
@@ -300,7 +301,8 @@ static void refuse(struct caller *caller, int status, const char *message)
     pack_int(&c->out, status);
     pack_bytes(&c->out, slice_str(message));
     conn_frame_end(c, mark);
-    log_warn(c->frames->options.env->log, "refused a client", "address=%s why=\"%s\"", c->net.peer.address, message);
+    if (strcmp(message, SERVER_CATCHING_UP_TEXT) != 0) /* usual after a start, and every client repeats it */
+        log_warn(c->frames->options.env->log, "refused a client", "address=%s why=\"%s\"", c->net.peer.address, message);
     conn_close(c, true);
 }
 

@@ -286,7 +286,7 @@ static void drive(struct member_call *k)
     struct server *s = k->server;
     if (k->proposing)
         return;
-    if (k->deadline_ms < server_now_ms(s)) {
+    if (k->deadline_ms < server_now_ms(s) || (server_status(s).leader == 0 && server_leaderless(s))) { /* the client tries another member */
         call_fail(k, ERR_UNAVAILABLE, "no leader accepted the membership change in time; list the members to see whether it happened");
         return;
     }
