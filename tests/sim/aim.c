@@ -7,10 +7,16 @@
 void aim_configure(struct sim *s)
 {
     for (size_t i = 0; i < MOMENT_COUNT; i++)
-        s->aim_permille[i] = sim_chance(s, 300) ? (unsigned)sim_below(s, 600) : 0;
+        s->aim_permille[i] = sim_chance(s, 300) ? (unsigned)sim_below(s, 900) : 0;
     /* Every crash brings these about again, and the cluster would never get any further. */
-    s->aim_permille[MOMENT_FIRST_APPEND] /= 3;
-    s->aim_permille[MOMENT_SNAPSHOT_WRITE] /= 3;
+    s->aim_permille[MOMENT_FIRST_APPEND] /= 8;
+    s->aim_permille[MOMENT_SNAPSHOT_WRITE] /= 8;
+    s->aim_permille[MOMENT_ELECTED] /= 3;
+    s->aim_permille[MOMENT_CHANGE_RECEIVED] /= 3;
+    /* The shortest moments, which a fault at a random time hardly ever hits. */
+    s->aim_permille[MOMENT_CHANGE_PROPOSED] = (unsigned)sim_below(s, 1000);
+    s->aim_permille[MOMENT_SNAPSHOT_VERIFY] = (unsigned)sim_below(s, 1000);
+    s->interleave_permille = sim_chance(s, 400) ? (unsigned)sim_below(s, 500) : 0;
     s->aiming = true;
 }
 
@@ -21,7 +27,8 @@ static uint32_t draw_victims(struct sim_node *n)
     const struct sim_node *leader = sim_leader(s);
     switch (sim_below(s, 7)) {
     case 0:
-    case 1: return 1u << n->index;
+    case 1:
+    case 5: return 1u << n->index;
     case 2: return 1u << (leader == NULL ? n : leader)->index;
     case 3: return ~(1u << n->index);
     case 4: return UINT32_MAX;
@@ -43,27 +50,35 @@ static void cut_off(struct sim_node *n, uint32_t side, uint64_t for_us)
     sim_later(n, for_us, reconnect);
 }
 
+static void crash_while_aiming(struct sim_node *n)
+{
+    if (n->sim->aiming)
+        swarm_crash(n);
+}
+
 static void strike(struct sim_node *n)
 {
-    enum { CRASH, CUT, PAUSE, STALL, TRANSFER };
-    static const int faults[] = {CRASH, CRASH, CRASH, CUT, CUT, PAUSE, STALL, STALL, TRANSFER};
+    enum { CRASH, CUT, CUT_AND_CRASH, PAUSE, TRANSFER };
+    static const int faults[] = {CRASH, CRASH, CUT, CUT_AND_CRASH, CUT_AND_CRASH, PAUSE, TRANSFER};
     struct sim *s = n->sim;
     if (!s->aiming)
         return;
     const uint32_t victims = draw_victims(n);
     const int fault = faults[sim_below(s, ARRAY_LEN(faults))];
     const uint64_t for_us = sim_below(s, 2000 * MS);
+    if (sim_chance(s, 500)) /* work on a snapshot outlasts the fault */
+        n->disk.bulk_stalled_until_us = s->now_us + for_us + sim_below(s, 500 * MS);
     for (struct sim_node *v = s->nodes; v < s->nodes + s->members; v++) {
         if ((victims >> v->index & 1) == 0)
             continue;
         if (fault == CRASH)
             swarm_crash(v);
-        else if (fault == CUT)
+        else if (fault == CUT || fault == CUT_AND_CRASH)
             cut_off(v, victims, for_us);
         else if (fault == PAUSE)
             v->paused_until_us = s->now_us + for_us;
-        else if (fault == STALL)
-            v->disk.bulk_stalled_until_us = s->now_us + for_us;
+        if (fault == CUT_AND_CRASH)
+            sim_later(v, sim_below(s, 200 * MS), crash_while_aiming);
     }
     if (fault == TRANSFER && !s->options.fixed)
         membership_transfer(s);
@@ -76,7 +91,7 @@ void aim_moment(struct sim_node *n, enum sim_moment moment)
     struct sim *s = n->sim;
     s->moments[moment]++;
     if (s->aiming && sim_chance(s, s->aim_permille[moment]))
-        sim_later(n, sim_chance(s, 600) ? 0 : sim_below(s, 4 * MS), strike);
+        sim_later(n, sim_chance(s, 750) ? 0 : sim_below(s, 4 * MS), strike);
 }
 
 void aim_observe(struct sim_node *n)

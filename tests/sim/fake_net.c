@@ -83,6 +83,10 @@ static void deliver(struct sim *s, struct sim_event *e)
 {
     struct delivery *d = container_of(e, struct delivery, event);
     struct err why;
+    if (s->aiming && s->net.blocked[d->from->index][d->to->index]) { /* an aimed cut comes just after the send */
+        delivery_drop(s, e);
+        return;
+    }
     if (s->options.verbose)
         print(s, d);
     sim_trace(s, 5, d->from->index * 16 + d->to->index, hash_bytes(bytes_slice(d->bytes)));

@@ -45,7 +45,7 @@ void forget_fault(struct sim *s)
     const struct configuration *c = driver_newest(leader->driver, NULL);
     struct sim_node *n = sim_node_of(s, c->members[sim_below(s, c->count)].id);
     size_t others = 0;
-    if (n == NULL)
+    if (n == NULL || n->removal_asked) /* the leader tells a removed member nothing */
         return;
     for (size_t i = 0; i < c->count; i++)
         others +=

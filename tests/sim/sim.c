@@ -222,6 +222,12 @@ void sim_init(struct sim *s, const struct sim_options *o)
 
 /* Members */
 
+static void resume(struct sim_node *n)
+{
+    sim_node_drain(n);
+    check_node(n);
+}
+
 void sim_node_drain(struct sim_node *n)
 {
     while (!list_empty(&n->loop.deferred)) {
@@ -232,6 +238,10 @@ void sim_node_drain(struct sim_node *n)
             struct deferred *d = LIST_FIRST(&turn, struct deferred, link);
             list_remove(&d->link);
             d->run(d);
+        }
+        if (n->sim->aiming && n->up && n->driver != NULL && !list_empty(&n->loop.deferred) && sim_chance(n->sim, n->sim->interleave_permille)) {
+            sim_later(n, sim_below(n->sim, 2 * MS), resume);
+            return;
         }
     }
 }

@@ -261,6 +261,7 @@ struct sim {
     uint64_t stopped; /* by the tally */
     uint64_t moments[MOMENT_COUNT];
     unsigned aim_permille[MOMENT_COUNT];
+    unsigned interleave_permille; /* how often I/O comes between two iterations of a member's deferred work */
     bool aiming;
     bool refusing; /* members refuse those that are in none of their configurations, as peer.c does */
     char violation[512];

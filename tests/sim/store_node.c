@@ -116,7 +116,7 @@ static void joined(void *arg, int status, const struct identity *identity, const
     n->begin.rejoin = NULL;
     n->begin.identity = *identity;
     take_identity(n);
-    n->damaged = false; /* set aside: from now on it must start */
+    n->damaged &= status != 0; /* set aside: from now on it must start */
     if (status != 0)
         sim_node_failed(n, why);
     else if (sim_node_open(n, &e) != 0)

@@ -127,10 +127,19 @@ void swarm_run(struct sim *s)
         s->keep_revisions = 20 + (int64_t)sim_below(s, 200);
     if (s->options.store && s->options.seed / 7 % 4 == 0) /* not drawn: the other histories stay as they are */
         s->pending_bytes = 64 + s->options.seed * 7919 % 2048;
-    for (size_t i = 0; i < s->members; i++)
-        sim_node_start(&s->nodes[i]);
     uint64_t pause_us = 1 + sim_below(s, 40 * MS);
     size_t clients = 1 + sim_below(s, SIM_CLIENTS_MAX);
+    if (!s->options.fixed && sim_chance(s, 750)) { /* requests are most of a history's cost: this buys more faults */
+        clients = 1;
+        pause_us = 20 * MS + 2 * pause_us;
+        w.every_us /= 2;
+        for (size_t i = 0; i < s->members; i++) {
+            s->nodes[i].options.snapshot_log_bytes /= 8;
+            s->nodes[i].options.trailing_bytes = 1 + s->nodes[i].options.trailing_bytes / 16;
+        }
+    }
+    for (size_t i = 0; i < s->members; i++)
+        sim_node_start(&s->nodes[i]);
     if (s->options.store)
         store_load_start(s, MIN(clients, (size_t)4), pause_us * 4);
     else

@@ -37,5 +37,28 @@ lose() { # pattern of the files that member 2 loses, the members that then start
 both() { lose '*' 3 2 && ok "an empty directory, while the third member catches up"; }
 alone() { lose '*' 2 && ok "an empty directory, while the third member is down"; }
 log() { lose 'log-*' 3 2 && ok "a lost log with an intact identity file"; }
-[ $# -gt 0 ] || set -- both alone log
+has_snapshot() { compgen -G "$dir/m2/snap-*" >/dev/null; }
+snapshot() {
+    local store_flags=("${store_flags[@]}" --snapshot-log-bytes 1m)
+    found
+    grow
+    fill 1 32
+    until_true 30 "member 2 takes a snapshot" has_snapshot
+    crash 2
+    rm "$dir"/m2/log-*
+    launch 2
+    until_true 60 "member 2 votes under a new ID" is_replaced
+    ok "a lost log with an intact snapshot"
+}
+removed() {
+    found
+    grow
+    crash 2
+    at 1 member remove "$(first_id 2)" >/dev/null || fail "member remove"
+    rm -r "$dir/m2"
+    launch 2
+    until_true 60 "member 2 votes under a new ID" is_replaced
+    ok "a removed member that joins again with its old flags"
+}
+[ $# -gt 0 ] || set -- both alone log snapshot removed
 for variant in "$@"; do $variant; done

@@ -437,6 +437,144 @@ static void witness_stands_last(void **state)
     }
 }
 
+/* R17: after a start, one append replaces the last change and commits the one before it. */
+static void overwritten_change_after_a_start(void **state)
+{
+    struct fixture f;
+    struct configuration three = {.members = {{.id = 1, .voter = true}, {.id = 2, .voter = true}, {.id = 3}}, .count = 3}, two = three;
+    (void)state;
+    two.count = 2;
+    struct entry log[] = {{2, ENTRY_BARRIER, NULL}, {2, ENTRY_CHANGE, encoded(&two)}, {2, ENTRY_CHANGE, encoded(&three)}};
+    struct consensus_start start = {.configuration = {.members = {{.id = 1, .voter = true}}, .count = 1}, .term = 2, .first_index = 1,
+                                    .entries = log, .entry_count = ARRAY_LEN(log)};
+    fixture_start(&f, &start);
+    assert_int_equal(consensus_certain(f.c, NULL)->count, 2);
+    assert_ok(receive(&f, 3, 2, 2, 1, 3, 3, 0, NULL));
+    persist(&f, 3);
+    tick(&f, 3000);
+    assert_int_equal(consensus_role(f.c), ROLE_CANDIDATE);
+    assert_true(asks(&f, 2));
+    bytes_unref(log[1].data);
+    bytes_unref(log[2].data);
+    fixture_end(&f);
+}
+
+static void deliver(struct fixture *f, uint64_t now_ms, struct message m)
+{
+    drop_entries(f);
+    assert_ok(consensus_receive(f->c, now_ms, &m, &f->u));
+    assert_null(f->u.stop);
+}
+
+/* R20 */
+static void old_snapshot_is_rejected(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.term = 9});
+    deliver(&f, 1010, (struct message){.kind = MESSAGE_INSTALL_SNAPSHOT, .from = 2, .install_snapshot = {7, 50, 7, 0}});
+    assert_false(f.u.install);
+    assert_int_equal(result_of(&f)->append_result.rejected, 50);
+    assert_int_equal(result_of(&f)->append_result.last_index, 0);
+    fixture_end(&f);
+}
+
+/* Leads term 5 from 2000 ms on, and has stored its no-op at index 2. */
+static void fixture_lead(struct fixture *f)
+{
+    fixture_start(f, &(struct consensus_start){.term = 4, .first_index = 1, .entries = &(struct entry){4, ENTRY_COMMAND, NULL}, .entry_count = 1});
+    tick(f, 2000);
+    for (int round = 0; round < 2; round++)
+        deliver(f, 2000, (struct message){.kind = MESSAGE_REQUEST_VOTE_RESULT, .from = 2,
+                                          .request_vote_result = {.term = 5, .granted = true, .pre_vote = round == 0}});
+    assert_int_equal(consensus_role(f->c), ROLE_LEADER);
+    persist(f, 2);
+}
+
+static void false_acknowledgement_is_ignored(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_lead(&f);
+    answer(&f, 1, 0);
+    answer(&f, 0, 0x7ffc12345678);
+    answer(&f, 0, 2);
+    assert_null(f.u.stop);
+    assert_int_equal(consensus_match(f.c, 2), 0);
+    assert_int_equal(append_of(&f)->append.prev_index, 2); /* asks whether it is true */
+    answer(&f, 0, 2);
+    assert_int_equal(consensus_commit_index(f.c), 2);
+    fixture_end(&f);
+}
+
+static bool write_is_sent_at_once(struct fixture *f)
+{
+    drop_entries(f);
+    assert_ok(consensus_submit(f->c, 0, &(struct entry){5, ENTRY_COMMAND, f->data}, 1, &f->u));
+    return append_of(f) != NULL && append_of(f)->to == 2 && append_of(f)->entry_count == 1;
+}
+
+/* R25: member 3 is down, and its heartbeats fall between those of member 2. */
+static void quiet_follower_gets_entries_at_once(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_lead(&f);
+    answer(&f, 0, 2);
+    tick(&f, 2010);
+    tick(&f, 2020);
+    assert_true(write_is_sent_at_once(&f));
+    answer(&f, 0, 3);
+    tick(&f, 2300);
+    tick(&f, 2400); /* silent for an election timeout, it is probed */
+    answer(&f, 0, 3);
+    assert_true(write_is_sent_at_once(&f));
+    fixture_end(&f);
+}
+
+/* R26 */
+static void late_vote_result_changes_nothing(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.term = 4});
+    deliver(&f, 1010, (struct message){.kind = MESSAGE_REQUEST_VOTE_RESULT, .from = 3, .request_vote_result = {.term = 5, .pre_vote = true}});
+    assert_int_equal(consensus_term(f.c), 4);
+    fixture_end(&f);
+}
+
+/* R27 */
+static void deposed_single_voter_begins_a_term(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.configuration = {.members = {{.id = 1, .voter = true}}, .count = 1}, .term = 2});
+    persist(&f, 1);
+    answer(&f, 1, 0);
+    assert_int_equal(consensus_role(f.c), ROLE_FOLLOWER);
+    tick(&f, 3000);
+    assert_int_equal(consensus_role(f.c), ROLE_LEADER);
+    assert_int_equal(consensus_term(f.c), 6);
+    fixture_end(&f);
+}
+
+/* R28: it restarts in the middle of the history in which another member had its ID. */
+static void joined_member_ignores_earlier_terms(void **state)
+{
+    struct consensus_start start = {.now_ms = 1000, .snapshot_index = 4, .snapshot_term = 3,
+                                    .configuration = {.members = {{.id = 1, .voter = true}}, .count = 1}};
+    struct fixture f = {.c = consensus_new(&(struct consensus_options){.id = 1, .election_timeout_ms = 300, .heartbeat_ms = 50, .joined_term = 7})};
+    (void)state;
+    assert_ok(consensus_start(f.c, &start, &f.u, NULL));
+    assert_true(f.u.hard_state && f.u.term == 7);
+    tick(&f, 3000);
+    assert_int_equal(consensus_role(f.c), ROLE_FOLLOWER);
+    assert_int_equal(consensus_member_since(f.c), UINT64_MAX);
+    assert_false(gets_vote(&f, 3000, 8, 6, 50));
+    assert_true(gets_vote(&f, 3000, 8, 7, 50));
+    fixture_end(&f);
+}
+
 static void implausible_is_refused(void **state)
 {
     struct fixture f;
@@ -506,6 +644,10 @@ int main(void)
         cmocka_unit_test(named_entry_is_wanted_of_candidates), cmocka_unit_test(no_vote_right_after_the_start),
         cmocka_unit_test(not_leader),           cmocka_unit_test(bad_configurations),
         cmocka_unit_test(witness_stands_last),
+        cmocka_unit_test(overwritten_change_after_a_start), cmocka_unit_test(old_snapshot_is_rejected),
+        cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
+        cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
+        cmocka_unit_test(joined_member_ignores_earlier_terms),
     };
     return RUN_TESTS(tests);
 }

@@ -100,6 +100,11 @@ static void work(struct deferred *d)
     LIST_FOR_EACH(node, &proposals)
     {
         struct proposal *p = container_of(node, struct proposal, link);
+        if (p->change) {
+            list_remove(node);
+            p->done(p, 0, 0);
+            continue;
+        }
         list_remove(node);
         bool ok = k->leader >= 0 && k->log_size < ARRAY_LEN(k->log);
         if (ok)
@@ -122,6 +127,14 @@ static void propose(void *impl, struct proposal *p)
     struct node *node = impl;
     list_push_back(&node->cluster->proposals, &p->link);
     loop_defer(&node->cluster->env->loop, &node->cluster->work);
+}
+
+/* The tests set the configuration themselves. */
+static void propose_configuration(void *impl, struct proposal *p, const struct configuration *c)
+{
+    assert_int_equal(c->count, ((struct node *)impl)->cluster->members.count);
+    p->change = true;
+    propose(impl, p);
 }
 
 static void read_index(void *impl, struct read_index *r)
@@ -202,7 +215,7 @@ static void start_node(struct cluster *k, int at)
                                .consensus = {.propose = propose,
                                              .read_index = read_index,
                                              .status = status,
-                                             .configuration = configuration,
+                                             .configuration = configuration, .propose_configuration = propose_configuration,
                                              .pass = pass,
                                              .formats = k->formats == 0 ? NULL : formats,
                                              .impl = node}};
