@@ -16,6 +16,7 @@
 #include "apiserver/flow/shares.h"
 #include "apiserver/proxy/proxy.h"
 #include "apiserver/read/read.h"
+#include "apiserver/request/damaged.h"
 #include "apiserver/request/request.h"
 #include "apiserver/ui/ui.h"
 #include "apiserver/write/write.h"
@@ -140,6 +141,10 @@ static void resource_request(struct api_request *r)
     bool defined = route->kind == NULL || r->entry->custom != NULL; /* and may have changed meanwhile */
     if (!known && defined && definitions_may_have(r, resource_request))
         return;
+    if (route->kind == NULL && damaged_check_crd(r) != 0) {
+        request_fail(r);
+        return;
+    }
     if (!known && !registry_serves(r->api->registry, route->group, route->version)) {
         not_found_path(r);
         return;

@@ -114,7 +114,9 @@ static void on_changed(void *arg, struct object *old, struct object *new)
      * has another UID than its static pod. */
     if (old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0)) {
         struct pod_worker *w = agent_worker(a, old->uid);
-        if (w != NULL)
+        if (w != NULL && new == NULL && !old->deleting)
+            absent_pods_add(a->absent, old->uid);
+        else if (w != NULL)
             pod_worker_gone(w);
         pod_admission_gone(a->admission, old->uid);
     }
@@ -211,6 +213,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     struct informer_options pods = {.path = "/api/v1/pods", .field_selector = selector, .changed = on_changed,
                                     .synced = on_synced, .arg = a};
     a->admission = pod_admission_new(a);
+    a->absent = absent_pods_new(a);
     a->pods = informer_new(a->client, &pods);
     mem_free(selector);
     struct static_pods_options static_pods = {.agent = a,
@@ -301,6 +304,7 @@ enum close_step {
     CLOSE_FORWARDS,
     CLOSE_SYSTEM_LOGS,
     CLOSE_INFORMER,
+    CLOSE_ABSENT,
     CLOSE_ADMISSION,
     CLOSE_RECLAIM,
     CLOSE_REPORT,
@@ -337,6 +341,7 @@ static void close_next(void *arg)
     case CLOSE_FORWARDS: forward_close(a, close_next); break;
     case CLOSE_SYSTEM_LOGS: system_logs_close(a->system_logs, close_next, a); break;
     case CLOSE_INFORMER: informer_close(a->pods, close_next, a); break;
+    case CLOSE_ABSENT: absent_pods_close(a->absent, close_next, a); break;
     case CLOSE_ADMISSION: {
         struct pod_admission *admission = a->admission;
         a->admission = NULL;

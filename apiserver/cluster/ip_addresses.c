@@ -55,7 +55,7 @@ static bool is_stale(const struct ip_addresses *s, const struct cached *o, struc
     for (size_t i = 0; i < IP_FAMILIES; i++)
         if (cluster_ip(service, i, text) && slice_is(o->name, text))
             return false;
-    return true;
+    return service != NULL || watch_cache_damaged(cache_of(s, &kind_service))->size == 0;
 }
 
 static void delete_if_stale(struct ip_addresses *s, const struct cached *o, struct json_doc *d)

@@ -392,9 +392,11 @@ static void page_from_cache(struct api_request *r, int64_t revision, size_t limi
 {
     struct list_stream *l = r->list;
     struct cache_page page;
+    if (l->start.size == 0 && damaged_check_list(r, &l->selection) != 0) {
+        request_fail(r);
+        return;
+    }
     watch_cache_select(request_cache(r), &l->selection, buf_slice(&l->start), limit, &page);
-    if (l->start.size == 0)
-        damaged_warn_all(r, &l->selection);
     l->revision = revision;
     l->objects = page.objects;
     l->count = page.count;

@@ -237,6 +237,12 @@ static void finding_next(struct repair *p)
 {
     while (p->next < p->finding_count) {
         const struct claim_finding *f = &p->findings[p->next];
+        /* Without a readable owner, the key may belong to a corrupt Service. */
+        if (f->fault == CLAIM_LEAKED && f->object == SIZE_MAX &&
+            watch_cache_damaged(api_cache_of(p->api, &kind_service))->size > 0) {
+            p->next++;
+            continue;
+        }
         if (f->fault == CLAIM_LEAKED && f->rounds < CLAIM_LEAK_ROUNDS) {
             log_warn(p->api->env->log, "found an orphaned Service allocation", "key=%s rounds=%zu", f->claim.key,
                      f->rounds);

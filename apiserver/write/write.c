@@ -568,6 +568,7 @@ static const struct stage stages[] = {
     {.run = admit_writer},
     {.run = evaluate_policies, .weight = weight_of_policies, .prefetch = policies_prefetch},
     {.run = warn, .weight = weight_of_warnings},
+    {.run = write_check_holders},
     {.run = finish_admission},
     {.run = find_validating_webhooks, .weight = weight_of_webhooks},
     {.run = webhooks_call},

@@ -5,6 +5,7 @@
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/cache/stored.h"
 #include "apiserver/write/write_parts.h"
+#include "common/kube/fields.h"
 
 static void respond_deleted(struct api_request *r)
 {
@@ -72,6 +73,29 @@ static bool applies(const struct api_request *r, const struct kind *guard, struc
     return r->route.kind->namespaced && slice_equal(slice_cut(&key, '/'), r->route.namespace);
 }
 
+static bool has_damaged(const struct api_request *r, const struct kind *k)
+{
+    return watch_cache_damaged(api_cache_of(r->api, k))->size > 0;
+}
+
+/* Sets r->failure and returns true if a damaged object of `k` matters. */
+static bool refuse_for(struct api_request *r, const struct kind *k,
+                       bool (*matters)(const struct api_request *r, const struct kind *k, struct slice key))
+{
+    const struct map *all = watch_cache_damaged(api_cache_of(r->api, k));
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(all, &at)) != NULL;) {
+        if (!matters(r, k, bytes_slice(e->value)))
+            continue;
+        char *text = stored_key_text(k, bytes_slice(e->value));
+        failure_set(&r->failure, ERR_CORRUPT,
+                    "admission needs the stored object %s, which is corrupt; repair or delete it", text);
+        mem_free(text);
+        return true;
+    }
+    return false;
+}
+
 enum stage_end write_check_guards(struct api_request *r)
 {
     static const struct kind *const guards[] = {
@@ -85,20 +109,45 @@ enum stage_end write_check_guards(struct api_request *r)
         &kind_validatingadmissionpolicy,
         &kind_validatingadmissionpolicybinding,
     };
-    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
-        const struct map *all = watch_cache_damaged(api_cache_of(r->api, guards[i]));
-        const struct map_entry *e;
-        if (all->size == 0 || is_exempt(r, guards[i]))
-            continue;
-        for (size_t at = 0; (e = map_next(all, &at)) != NULL;) {
-            if (!applies(r, guards[i], bytes_slice(e->value)))
-                continue;
-            char *text = stored_key_text(guards[i], bytes_slice(e->value));
-            failure_set(&r->failure, ERR_CORRUPT,
-                        "admission needs the stored object %s, which is corrupt; repair or delete it", text);
-            mem_free(text);
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++)
+        if (has_damaged(r, guards[i]) && !is_exempt(r, guards[i]) && refuse_for(r, guards[i], applies))
             return STAGE_REFUSED;
-        }
-    }
     return STAGE_DONE;
+}
+
+static bool anywhere(const struct api_request *r, const struct kind *holder, struct slice key)
+{
+    (void)r;
+    (void)holder;
+    (void)key;
+    return true;
+}
+
+static bool assigns(const struct write *w, const char *path)
+{
+    const struct json *old = json_at(w->tree, path), *now = json_at(w->result.object, path);
+    return json_size(now) > 0 && (old == NULL || !json_same(old, now));
+}
+
+static bool unprotects_claim(const struct write *w)
+{
+    static const char finalizer[] = "kubernetes.io/pvc-protection";
+    return json_has(json_at(w->tree, "metadata.finalizers"), finalizer) &&
+           !json_has(json_at(w->result.object, "metadata.finalizers"), finalizer);
+}
+
+enum stage_end write_check_holders(struct api_request *r)
+{
+    const struct kind *k = r->route.kind;
+    const struct write *w = r->write;
+    bool refused = false;
+    if (w->kind == WRITE_DELETE || w->creating)
+        return STAGE_DONE;
+    if (k == &kind_persistentvolumeclaim)
+        refused = unprotects_claim(w) && refuse_for(r, &kind_pod, applies);
+    else if (k == &kind_service)
+        refused = assigns(w, "status.loadBalancer.ingress") && refuse_for(r, k, anywhere);
+    else if (k == &kind_node)
+        refused = assigns(w, "spec.podCIDRs") && refuse_for(r, k, anywhere);
+    return refused ? STAGE_REFUSED : STAGE_DONE;
 }

@@ -299,5 +299,7 @@ struct watch_cache *evict_cache(const struct api_request *r);
 /* The stored object is unreadable, as r->failure says. Fails the request, or deletes the object if it asks for that. */
 void write_damaged_target(struct api_request *r, int64_t revision);
 enum stage_end write_check_guards(struct api_request *r); /* refuses if admission depends on a damaged object */
+/* Refuses to release or assign what a damaged object may hold, which the client could not see in its lists. */
+enum stage_end write_check_holders(struct api_request *r);
 
 #endif

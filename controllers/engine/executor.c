@@ -407,8 +407,9 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
         action_end(c, status, body, why);
         return;
     }
-    bool lives =
-        status == 0 && object_new(body, &o, NULL) == 0 && (owner->uid == NULL || strcmp(o->uid, owner->uid) == 0);
+    /* Only another UID proves a deletion. An object that was edited in the store may have none. */
+    bool lives = status == 0 && (owner->uid == NULL || object_new(body, &o, NULL) != 0 || o->uid[0] == '\0' ||
+                                 strcmp(o->uid, owner->uid) == 0);
     object_unref(o);
     if (lives) {
         advance(call_end(c)); /* nothing to be done */

@@ -9,6 +9,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/attachment.h"
 #include "common/kube/fields.h"
+#include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
@@ -374,6 +375,21 @@ static bool is_ours(const struct object *attachment)
     return slice_has_prefix(attachment->name, SLICE("csi-")) && attachment->name.size == strlen("csi-") + 64;
 }
 
+/* Without its Node or its PersistentVolume a mounted volume looks unused, and caches also lack corrupt objects. */
+static void detach(const struct look *l, const struct object *attachment, struct slice volume)
+{
+    const char *const resources[] = {"nodes", VOLUMES};
+    const struct slice names[] = {l->node, volume};
+    struct plan_owner *missing = arena_alloc(&l->plan->arena, ARRAY_LEN(names) * sizeof *missing);
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (names[i].size > 0 && view_get(l->v, resources[i], names[i]) == NULL)
+            missing[count++].path =
+                resource_path(&l->plan->arena, resource_find(resources[i]), (struct slice){0}, names[i], NULL);
+    plan_delete(l->plan, ATTACHMENTS, (struct slice){0}, attachment->name, attachment->uid);
+    plan_if_gone(l->plan, missing, count);
+}
+
 static void judge(void *arg, struct object *attachment)
 {
     struct look *l = arg;
@@ -391,7 +407,7 @@ static void judge(void *arg, struct object *attachment)
     if (want != NULL || (is_mounted && !is_overdue(l, attachment, tree)))
         keep_attached(l, tree, want, name);
     else
-        plan_delete(l->plan, ATTACHMENTS, (struct slice){0}, attachment->name, attachment->uid);
+        detach(l, attachment, json_string_at(tree, "spec.source.persistentVolumeName"));
 }
 
 static bool is_out_of_service(const struct json *node)

@@ -7,6 +7,7 @@
 #include "common/kube/client/informer.h"
 #include "common/list.h"
 #include "common/map.h"
+#include "nodeagent/node/absent_pods.h"
 #include "nodeagent/node/cgroup_node.h"
 #include "nodeagent/worker/events.h"
 #include "nodeagent/node/evictor.h"
@@ -47,6 +48,7 @@ struct nodeagent {
     void (*report_closed)(void *arg); /* set while closing waits for version_run */
     char *runtime_program, *runtime_version, *runtime_handlers; /* of its own */
     struct informer *pods;
+    struct absent_pods *absent;
     struct pod_admission *admission; /* NULL once it is closed */
     struct static_pods *static_pods;
     struct volume_reclaim *reclaim;

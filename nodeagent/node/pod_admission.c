@@ -103,14 +103,14 @@ static struct json *node_as_read(const struct pod_admission *m, struct json_doc 
     return node;
 }
 
-/* The scheduler reuses a pod's resources once the API shows the pod as terminated, whichever client has set that. */
+/* The scheduler reuses the resources of a pod that the API omits, or that any client has marked as terminated. */
 static bool is_active(const struct pod_admission *m, const struct pod_worker *w, struct arena *arena)
 {
     if (pod_worker_is_over(w))
         return false;
     const struct pod *p = pod_worker_pod(w);
     const struct object *o = informer_get(m->a->pods, slice_str(arena_printf(arena, "%s/%s", p->namespace, p->name)));
-    return p->is_static || o == NULL || !o->ended;
+    return p->is_static || (o != NULL && !o->ended);
 }
 
 static struct pod_admission_verdict evaluate(struct pod_admission *m, const struct pod *p, const struct json *object,

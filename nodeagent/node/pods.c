@@ -108,7 +108,7 @@ void agent_pods_known(struct nodeagent *a)
     for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;)
         if (pod_worker_pod(e->value) == NULL) {
             orphans++;
-            pod_worker_gone(e->value);
+            absent_pods_add(a->absent, pod_worker_uid(e->value));
         }
     log_info(a->env->log, "listed the pods of this node", "pods=%zu orphans=%zu", a->workers.size - orphans, orphans);
 }

@@ -1413,6 +1413,13 @@ void pod_worker_devices_changed(struct pod_worker *w)
     wake(w);
 }
 
+bool pod_worker_name(const struct pod_worker *w, const char **ret_namespace, const char **ret_name)
+{
+    *ret_namespace = w->pod != NULL ? w->pod->namespace : w->found_namespace;
+    *ret_name = w->pod != NULL ? w->pod->name : w->found_name;
+    return *ret_name != NULL;
+}
+
 void pod_worker_gone(struct pod_worker *w)
 {
     if (w->pod == NULL && w->found_sandbox) {

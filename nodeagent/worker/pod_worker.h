@@ -37,6 +37,8 @@ struct pod_worker_options {
 
 struct pod_worker *pod_worker_new(const struct pod_worker_options *o, const char *uid);
 const char *pod_worker_uid(const struct pod_worker *w);
+/* False if the worker has neither a pod nor a recovered sandbox. */
+bool pod_worker_name(const struct pod_worker *w, const char **ret_namespace, const char **ret_name);
 
 void pod_worker_found(struct pod_worker *w, const struct runtime_found *f); /* before the first update or gone */
 void pod_worker_update(struct pod_worker *w, struct pod *p);                /* takes `p` */

@@ -148,6 +148,8 @@ static void custom_resource(void **state)
                                   .plural = "ws",
                                   .storage_prefix = "a.example/ws",
                                   .type = kind_pod.type});
+    put(f, "/registry/apiextensions.k8s.io/customresourcedefinitions/ws.a.example", SLICE("{"));
+    expect(f, "GET", "/apis/a.example/v1/ws/x", "", 500, "ws.a.example is corrupt");
 }
 
 static void watchers_see_edits_and_damage(void **state)
@@ -222,6 +224,43 @@ static void a_server_starts_with_its_own_objects_damaged(void **state)
     }
 }
 
+#define SERVICES "/api/v1/namespaces/default/services"
+#define SERVICE(spec) "{\"metadata\":{\"name\":\"b\"},\"spec\":{\"type\":\"LoadBalancer\"," spec "}}"
+#define REPAIR_ROUNDS_MS (5 * 180000)
+
+static void a_damaged_service_keeps_its_addresses(void **state)
+{
+    struct fixture *f = *state;
+    const char *key = "/registry/services/specs/kube-system/b";
+    const char *same_ip = SERVICE("\"clusterIP\":\"10.96.0.77\",\"ports\":[{\"port\":1}]");
+    const char *ingress = "{\"status\":{\"loadBalancer\":{\"ingress\":[{\"ip\":\"192.0.2.1\"}]}}}";
+    expect(f, "POST", "/api/v1/namespaces/kube-system/services",
+           SERVICE("\"clusterIP\":\"10.96.0.77\",\"ports\":[{\"port\":1,\"nodePort\":30077}]"), 201, "");
+    put(f, key, SLICE("{"));
+    direct_run_ms(&f->d, REPAIR_ROUNDS_MS);
+    expect(f, "POST", SERVICES, same_ip, 422, "already allocated");
+    expect(f, "POST", SERVICES, SERVICE("\"ports\":[{\"port\":1,\"nodePort\":30077}]"), 422, "already allocated");
+    expect(f, "GET", "/apis/networking.k8s.io/v1/ipaddresses/10.96.0.77", "", 200, "");
+    expect(f, "POST", SERVICES, SERVICE("\"ports\":[{\"port\":1}]"), 201, "");
+    expect(f, "PATCH", SERVICES "/b/status", ingress, 500, key);
+    expect(f, "DELETE", "/api/v1/namespaces/kube-system/services/b", UNSAFE, 200, "");
+    expect(f, "PATCH", SERVICES "/b/status", ingress, 200, "");
+    direct_run_ms(&f->d, REPAIR_ROUNDS_MS);
+    expect(f, "POST", "/api/v1/namespaces/kube-system/services", same_ip, 201, "");
+}
+
+static void a_damaged_node_keeps_its_pod_cidr(void **state)
+{
+    const char *cidr = "{\"spec\":{\"podCIDR\":\"10.1.0.0/24\",\"podCIDRs\":[\"10.1.0.0/24\"]}}";
+    put(*state, "/registry/minions/x", SLICE("{"));
+    expect(*state, "POST", "/api/v1/nodes", "{\"metadata\":{\"name\":\"b\"}}", 201, "");
+    expect(*state, "PATCH", "/api/v1/nodes/b", cidr, 500, "/registry/minions/x");
+    expect(*state, "GET", "/api/v1/nodes?fieldSelector=metadata.name=x", "", 500, "/registry/minions/x");
+    expect(*state, "GET", "/api/v1/nodes?fieldSelector=metadata.name=b", "", 200, "");
+    expect(*state, "DELETE", "/api/v1/nodes/x", UNSAFE, 200, "");
+    expect(*state, "PATCH", "/api/v1/nodes/b", cidr, 200, "");
+}
+
 static void the_report_needs_permission(void **state)
 {
     struct client c = {.peer = {.common_name = "user"}};
@@ -238,6 +277,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(watchers_see_edits_and_damage, setup, teardown),
         cmocka_unit_test_setup_teardown(damaged_guards_refuse, setup, teardown),
         cmocka_unit_test_setup_teardown(a_server_starts_with_its_own_objects_damaged, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_service_keeps_its_addresses, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_node_keeps_its_pod_cidr, setup, teardown),
         cmocka_unit_test_setup_teardown(the_report_needs_permission, setup, teardown),
     };
     const char *chosen = getenv("SEED");

@@ -131,6 +131,18 @@ static void what_is_attached_is_listed(void **state)
     plan_free(p);
 }
 
+static void a_missing_node_or_volume_is_confirmed(void **state)
+{
+    add_attachment(*state, "n", "\"attached\":true");
+    struct plan *p = reconcile(*state, "n");
+    const struct plan_action *a = fake_plan_find(p, PLAN_DELETE, 0);
+    assert_non_null(a);
+    assert_int_equal(a->owner_count, 2);
+    assert_string_equal(a->owners[0].path, "/api/v1/nodes/n");
+    assert_string_equal(a->owners[1].path, "/api/v1/persistentvolumes/pv");
+    plan_free(p);
+}
+
 static void a_node_is_waited_for(void **state)
 {
     static const struct {
@@ -260,6 +272,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_first_pod_attaches, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(others_are_not_attached, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(what_is_attached_is_listed, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(a_missing_node_or_volume_is_confirmed, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_node_is_waited_for, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_silent_node_has_six_minutes, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_node_that_is_gone_has_nothing, fake_view_setup, fake_view_teardown),
