@@ -3,6 +3,7 @@
 
 #include "apiserver/cache/cache_feed.h"
 #include "apiserver/cache/stored.h"
+#include "apiserver/cache/stored_scan.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/limits.h"
 
@@ -139,6 +140,8 @@ static struct slice normalized(const struct kind *k, const struct kv *kv, struct
 {
     const struct slice key = slice_from(kv->key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
     struct buf normal = {0};
+    if (stored_is_normal(k, key, kv->value))
+        return arena_slice(memory, kv->value);
     if (stored_normalize(k, key, kv->value, &normal, NULL) != 0)
         return SLICE("");
     const struct slice copy = arena_slice(memory, buf_slice(&normal));

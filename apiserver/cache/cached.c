@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/stored.h"
+#include "apiserver/cache/stored_scan.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/names.h"
@@ -300,6 +301,7 @@ int cached_new(const struct kind *k, struct slice key, struct slice value, int64
                struct err *reterr)
 {
     struct buf normal = {0}, converted = {0};
+    is_json = is_json || stored_is_normal(k, key, value);
     int code = is_json ? 0 : stored_normalize(k, key, value, &normal, reterr);
     struct slice json = is_json ? value : buf_slice(&normal);
     if (code == 0 && convert_reads(k)) {

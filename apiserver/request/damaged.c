@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/stored.h"
+#include "apiserver/cache/stored_scan.h"
 #include "apiserver/request/damaged.h"
 
 #define REPORTED_KEYS_MAX 100
@@ -21,7 +22,7 @@ int damaged_check(struct api_request *r, struct slice key, int64_t revision, str
     struct buf normal = {0};
     struct err why;
     key = slice_from(key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
-    if (cache != NULL && watch_cache_has_checked(cache, key, revision))
+    if ((cache != NULL && watch_cache_has_checked(cache, key, revision)) || stored_is_normal(k, key, *value))
         return 0;
     if (stored_normalize(k, key, *value, &normal, &why) != 0)
         return fail_corrupt(r, k, key, why.message);

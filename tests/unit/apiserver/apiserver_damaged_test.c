@@ -2,7 +2,11 @@
  * SEED in the environment chooses other objects and other damage. */
 #include "tests/support/api/api_fixture.h"
 
+#include "apiserver/cache/stored.h"
+#include "apiserver/cache/stored_scan.h"
 #include "apiserver/kinds/kinds.h"
+#include "apiserver/request/server.h"
+#include "common/encoding/json_scan.h"
 
 #define UNSAFE "{\"ignoreStoreReadErrorWithClusterBreakingPotential\":true}"
 #define MAPS "/api/v1/namespaces/default/configmaps"
@@ -78,7 +82,7 @@ static struct json *generate(struct json_doc *d, const struct type *t, unsigned 
 
 enum damage { INTACT, TRUNCATED, EMPTY, BINARY, NO_OBJECT, WRONG_TYPE, WRONG_NAME, DAMAGES };
 
-static void store(struct fixture *f, const struct kind *k, const char *key, enum damage damage)
+static struct buf generate_text(const struct kind *k, enum damage damage)
 {
     struct json_doc *d = json_doc_new();
     struct json *object = generate(d, k->type, 0), *metadata = json_new_object(d);
@@ -94,9 +98,15 @@ static void store(struct fixture *f, const struct kind *k, const char *key, enum
     (below(2) == 0 ? json_print : json_print_pretty)(damage == NO_OBJECT ? json_new_array(d) : object, &text);
     if (damage == BINARY)
         text.data[below(text.size)] = '\xff';
+    json_doc_free(d);
+    return text;
+}
+
+static void store(struct fixture *f, const struct kind *k, const char *key, enum damage damage)
+{
+    struct buf text = generate_text(k, damage);
     put(f, key, slice_of(text.data, damage == EMPTY ? 0 : damage == TRUNCATED ? below(text.size - 1) : text.size));
     buf_release(&text);
-    json_doc_free(d);
 }
 
 static void damage_kind(struct fixture *f, const struct kind *k)
@@ -133,15 +143,20 @@ static void every_kind(void **state)
             damage_kind(*state, *k);
 }
 
-static void custom_resource(void **state)
+static void define_custom_resource(struct fixture *f)
 {
-    struct fixture *f = *state;
     expect(f, "POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
            "{\"metadata\":{\"name\":\"ws.a.example\"},\"spec\":{\"group\":\"a.example\",\"scope\":\"Cluster\","
            "\"names\":{\"plural\":\"ws\",\"kind\":\"W\"},\"versions\":[{\"name\":\"v1\",\"served\":true,"
            "\"storage\":true,\"schema\":{\"openAPIV3Schema\":{\"type\":\"object\"}}}]}}",
            201, "");
     direct_run_ms(&f->d, 2000);
+}
+
+static void custom_resource(void **state)
+{
+    struct fixture *f = *state;
+    define_custom_resource(f);
     damage_kind(f, &(struct kind){.group = "a.example",
                                   .version = "v1",
                                   .name = "W",
@@ -261,6 +276,91 @@ static void a_damaged_node_keeps_its_pod_cidr(void **state)
     expect(*state, "PATCH", "/api/v1/nodes/b", cidr, 200, "");
 }
 
+/* Returns how many edits of `text` the fast path accepts. */
+static size_t compare_edits(const struct kind *k, struct slice key, struct slice text, size_t count)
+{
+    static const char *const pieces[] = {"",
+                                         "",
+                                         "\"",
+                                         "\\",
+                                         ",",
+                                         "{",
+                                         "}",
+                                         "[]",
+                                         "{}",
+                                         "0",
+                                         "9",
+                                         "-",
+                                         "null",
+                                         "false",
+                                         "\"\"",
+                                         " ",
+                                         "\n",
+                                         "\xff",
+                                         "\xc3\xa9",
+                                         "=",
+                                         "a",
+                                         "\"a\":1,",
+                                         "\"resourceVersion\":\"1\","};
+    size_t accepted = 0;
+    for (size_t i = 0; i < count; i++) {
+        struct buf edited = {0}, normal = {0};
+        const size_t from = below(text.size), near = from + below(3);
+        const size_t to = from > 0 && text.data[from - 1] == ':' ? json_skip(text, from) : MIN(near, text.size);
+        buf_printf(&edited, "%.*s%s%.*s", (int)from, text.data, pieces[below(ARRAY_LEN(pieces))],
+                   SLICE_ARGS(slice_from(text, to)));
+        if (stored_is_normal(k, key, buf_slice(&edited))) {
+            accepted++;
+            assert_ok(stored_normalize(k, key, buf_slice(&edited), &normal, NULL));
+            assert_string_equal(edited.data, normal.data);
+        }
+        buf_release(&edited);
+        buf_release(&normal);
+    }
+    return accepted;
+}
+
+static void compare_created(struct fixture *f, const char *group, const char *plural, const char *line,
+                            const char *body)
+{
+    const struct kind *k = registry_find(f->api->registry, slice_str(group), SLICE("v1"), slice_str(plural))->kind;
+    const struct slice key = k->namespaced ? SLICE("default/x") : SLICE("x");
+    struct client c = {.status = 0};
+    struct buf text = {0};
+    client_send(f, &c, line, NULL, NULL, slice_str(body));
+    assert_int_equal(c.status, 201);
+    unsplice_revision(slice_of(c.answer.data, c.answer.size - 1), &text); /* without the newline */
+    if (!stored_is_normal(k, key, buf_slice(&text)))
+        fail_msg("the fast path refuses %s", text.data);
+    assert_true(compare_edits(k, key, buf_slice(&text), 10000) > 0);
+    buf_release(&text);
+    client_release(&c);
+}
+
+static void the_fast_path_agrees_with_decoding(void **state)
+{
+    size_t accepted = 0;
+    define_custom_resource(*state);
+    compare_created(*state, "", "pods", "POST /api/v1/namespaces/default/pods",
+                    "{\"metadata\":{\"name\":\"x\",\"labels\":{\"a\":\"\",\"b\":\"c\"}},\"spec\":{\"containers\":[{"
+                    "\"name\":\"c\",\"image\":\"i\",\"resources\":{\"limits\":{\"cpu\":\"100m\"}}}]}}");
+    compare_created(*state, "", "configmaps", "POST " MAPS,
+                    "{\"metadata\":{\"name\":\"x\"},\"binaryData\":{\"a\":\"YWJjZA==\"}}");
+    compare_created(*state, "a.example", "ws", "POST /apis/a.example/v1/ws",
+                    "{\"apiVersion\":\"a.example/v1\",\"kind\":\"W\",\"metadata\":{\"name\":\"x\"}}");
+    for (const struct kind *const *k = kinds_all(); *k != NULL; k++) {
+        if ((*k)->never_stored || !kinds_has_verb((*k)->verbs, "watch"))
+            continue;
+        const struct slice key = (*k)->namespaced ? SLICE("default/x") : SLICE("x");
+        struct buf text = generate_text(kinds_stored(*k), INTACT), normal = {0};
+        assert_ok(stored_normalize(*k, key, buf_slice(&text), &normal, NULL));
+        accepted += compare_edits(*k, key, buf_slice(&normal), 1000);
+        buf_release(&text);
+        buf_release(&normal);
+    }
+    assert_true(accepted > 0);
+}
+
 static void the_report_needs_permission(void **state)
 {
     struct client c = {.peer = {.common_name = "user"}};
@@ -279,6 +379,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_server_starts_with_its_own_objects_damaged, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_service_keeps_its_addresses, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_node_keeps_its_pod_cidr, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_fast_path_agrees_with_decoding, setup, teardown),
         cmocka_unit_test_setup_teardown(the_report_needs_permission, setup, teardown),
     };
     const char *chosen = getenv("SEED");
