@@ -138,7 +138,7 @@ void feed_init(struct cache_feed *f)
 /* Empty for a deletion, and for a damaged object, which would make the webhook fail its whole batch. */
 static struct slice normalized(const struct kind *k, const struct kv *kv, struct arena *memory)
 {
-    const struct slice key = slice_from(kv->key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
+    const struct slice key = stored_short_key(k, kv->key);
     struct buf normal = {0};
     if (stored_is_normal(k, key, kv->value))
         return arena_slice(memory, kv->value);

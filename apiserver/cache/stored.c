@@ -92,6 +92,11 @@ int stored_normalize(const struct kind *k, struct slice key, struct slice value,
     return code == 0 ? 0 : ERR_CORRUPT;
 }
 
+struct slice stored_short_key(const struct kind *k, struct slice full)
+{
+    return slice_from(full, MIN(full.size, strlen("/registry/") + strlen(k->storage_prefix) + 1));
+}
+
 char *stored_key_text(const struct kind *k, struct slice key)
 {
     struct buf text = {0};

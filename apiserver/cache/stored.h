@@ -8,6 +8,9 @@
  * members or a resourceVersion. ERR_CORRUPT if it does not decode as `k`, or if its name differs from its key. */
 int stored_normalize(const struct kind *k, struct slice key, struct slice value, struct buf *out, struct err *reterr);
 
+/* What follows the prefix of `k` in a key of the store. */
+struct slice stored_short_key(const struct kind *k, struct slice full);
+
 /* The full key in printable ASCII, shortened if it is very long. The caller frees it. */
 char *stored_key_text(const struct kind *k, struct slice key);
 

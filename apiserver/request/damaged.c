@@ -5,8 +5,6 @@
 #include "apiserver/cache/stored_scan.h"
 #include "apiserver/request/damaged.h"
 
-#define REPORTED_KEYS_MAX 100
-
 static int fail_corrupt(struct api_request *r, const struct kind *k, struct slice key, const char *detail)
 {
     char *text = stored_key_text(k, key);
@@ -21,7 +19,7 @@ int damaged_check(struct api_request *r, struct slice key, int64_t revision, str
     const struct watch_cache *cache = r->entry->stored->cache;
     struct buf normal = {0};
     struct err why;
-    key = slice_from(key, strlen("/registry/") + strlen(k->storage_prefix) + 1);
+    key = stored_short_key(k, key);
     if ((cache != NULL && watch_cache_has_checked(cache, key, revision)) || stored_is_normal(k, key, *value))
         return 0;
     if (stored_normalize(k, key, *value, &normal, &why) != 0)
@@ -63,29 +61,4 @@ int damaged_check_list(struct api_request *r, const struct selection *s)
         damaged_warn(r, bytes_slice(e->value));
     }
     return 0;
-}
-
-void damaged_respond(struct api_request *r)
-{
-    struct buf out = {0};
-    size_t count = 0, listed = 0;
-    buf_append_str(&out, "{\"keys\":[");
-    LIST_FOR_EACH(node, registry_entries(r->api->registry))
-    {
-        const struct registry_entry *entry = container_of(node, struct registry_entry, link);
-        if (entry->cache == NULL || entry->cache_closing || entry->stored != entry)
-            continue;
-        const struct map *all = watch_cache_damaged(entry->cache);
-        const struct map_entry *e;
-        count += all->size;
-        for (size_t at = 0; listed < REPORTED_KEYS_MAX && (e = map_next(all, &at)) != NULL; listed++) {
-            char *text = stored_key_text(entry->kind, bytes_slice(e->value));
-            buf_append_str(&out, listed > 0 ? "," : "");
-            json_print_string(slice_str(text), &out);
-            mem_free(text);
-        }
-    }
-    buf_printf(&out, "],\"count\":%zu}\n", count);
-    request_answer(r, 200, "application/json", buf_slice(&out));
-    buf_release(&out);
 }

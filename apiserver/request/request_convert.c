@@ -1,6 +1,7 @@
 /* Converts objects that a request has read from the store to the version that it asks for. */
 #include "common/base.h"
 
+#include "apiserver/cache/stored.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/request/request.h"
 #include "common/mem.h"
@@ -59,6 +60,21 @@ static int add(struct converting *t, const struct kv *stored, struct err *reterr
     return code;
 }
 
+/* A corrupt object stays empty, because it would make the webhook fail the whole page. */
+static int add_listed(struct converting *t, struct kv stored, struct err *reterr)
+{
+    const struct kind *k = t->conversion.to;
+    struct buf normal = {0};
+    if (stored_normalize(k, stored_short_key(k, stored.key), stored.value, &normal, NULL) != 0) {
+        t->objects[t->count++] = (struct kv){.key = arena_slice(&t->memory, stored.key), .value = SLICE("")};
+        return 0;
+    }
+    stored.value = buf_slice(&normal);
+    const int code = add(t, &stored, reterr);
+    buf_release(&normal);
+    return code;
+}
+
 void request_convert(struct api_request *r, const struct kv *stored, size_t count, request_converted_fn *then)
 {
     struct err why;
@@ -78,7 +94,7 @@ void request_convert(struct api_request *r, const struct kv *stored, size_t coun
                                         .done = converted,
                                         .data = r};
     for (size_t i = 0; code == 0 && i < count; i++)
-        code = add(t, &stored[i], &why);
+        code = r->route.verb == ROUTE_LIST ? add_listed(t, stored[i], &why) : add(t, &stored[i], &why);
     if (code != 0 || t->conversion.count == 0) {
         finish(t, code, &why);
         return;

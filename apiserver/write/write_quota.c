@@ -9,6 +9,7 @@
  * In parallel they would only conflict with each other. */
 #include "common/base.h"
 
+#include "apiserver/cache/stored.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/fields.h"
 #include "common/kube/quota.h"
@@ -80,7 +81,9 @@ static void learn(struct quota_queue *q, const struct kv_range_result *seen)
     for (; q->count < seen->kv_count; q->count++) {
         struct quota *one = &q->quotas[q->count];
         buf_append_slice(&one->key, seen->kvs[q->count].key);
-        buf_append_slice(&one->bytes, seen->kvs[q->count].value);
+        /* The bytes of a corrupt one stay empty, and decide() refuses the write. */
+        (void)stored_normalize(&kind_resourcequota, stored_short_key(&kind_resourcequota, buf_slice(&one->key)),
+                               seen->kvs[q->count].value, &one->bytes, NULL);
         one->revision = seen->kvs[q->count].mod_revision;
     }
     q->fresh = true;
@@ -290,6 +293,9 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
     for (size_t i = 0; i < q->count && code == 0; i++) {
         struct err why;
         buf_reset(&q->quotas[i].charged);
+        if (q->quotas[i].bytes.size == 0)
+            return failure_set(&r->failure, ERR_CORRUPT,
+                               "a ResourceQuota of this namespace is corrupt; run keelson doctor");
         if (json_parse(r->doc, buf_slice(&q->quotas[i].bytes), &trees[i], &why) != 0)
             return failure_from(&r->failure, &why);
         bounds[i] = bounds_of(r, c, trees[i]);

@@ -118,17 +118,21 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
     struct json *volume = NULL;
     const struct json *claim = p->claim;
     struct slice policy = json_string_at(p->class, "reclaimPolicy");
+    struct buf hostname = {0};
+    json_print_string(hostname_of(node), &hostname); /* a label that was edited in the store may be any text */
     char *text = arena_printf(
         &p->plan->arena,
-        "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"%s\",\"annotations\":{"
+        "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"\",\"annotations\":{"
         "\"" PROVISIONED_BY "\":\"" LOCAL_PATH_PROVISIONER "\"},\"finalizers\":[\"" VOLUME_PROTECTION "\","
         "\"" LOCAL_PATH_PROVISIONER "\"]},\"spec\":{\"volumeMode\":\"Filesystem\",\"hostPath\":{"
         "\"type\":\"DirectoryOrCreate\"},\"claimRef\":{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\"},"
         "\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":\"" HOSTNAME "\","
-        "\"operator\":\"In\",\"values\":[\"%.*s\"]}]}]}}}}",
-        name, SLICE_ARGS(hostname_of(node)));
+        "\"operator\":\"In\",\"values\":[%s]}]}]}}}}",
+        hostname.data);
+    buf_release(&hostname);
     int rv = json_parse(d, slice_str(text), &volume, NULL);
-    ASSERT(rv == 0); /* names and labels have nothing that JSON escapes */
+    ASSERT(rv == 0);
+    json_set_str(d, json_get(volume, "metadata"), "name", name);
     const struct slice id = volume_annotation(object_tree(node, d), HOST_VOLUMES_ID_ANNOTATION);
     if (id.size > 0)
         json_set_string(d, json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION, id);

@@ -152,13 +152,17 @@ static struct object *named(const struct placed_pod *p)
 {
     struct slice name = slice_str(p->key), namespace = slice_cut(&name, '/');
     struct object *ret = NULL;
-    char *text =
-        mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"namespace\":\"%.*s\",\"name\":\"%.*s\","
-                   "\"uid\":\"%s\",\"resourceVersion\":\"%" PRIu64 "\",\"generation\":%" PRId64 "}}",
-                   SLICE_ARGS(namespace), SLICE_ARGS(name), p->uid, p->version, p->generation);
-    const int rv = object_new(slice_str(text), &ret, NULL);
-    ASSERT(rv == 0); /* none of them has a character that JSON escapes */
-    mem_free(text);
+    struct buf text = {0};
+    buf_append_str(&text, "{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"namespace\":");
+    json_print_string(namespace, &text);
+    buf_append_str(&text, ",\"name\":");
+    json_print_string(name, &text);
+    buf_append_str(&text, ",\"uid\":");
+    json_print_string(slice_str(p->uid), &text);
+    buf_printf(&text, ",\"resourceVersion\":\"%" PRIu64 "\",\"generation\":%" PRId64 "}}", p->version, p->generation);
+    const int rv = object_new(buf_slice(&text), &ret, NULL);
+    ASSERT(rv == 0); /* object_new has accepted these values before */
+    buf_release(&text);
     return ret;
 }
 

@@ -29,3 +29,7 @@ expect "its ReplicaSet is not collected" "web-" "$(kubectl get replicasets)"
 step "the unsafe deletion"
 kubectl delete --raw "/apis/apps/v1/namespaces/default/deployments/web?ignoreStoreReadErrorWithClusterBreakingPotential=true" >/dev/null || fail "delete"
 until_output 20 "nothing is reported" '"count":0' kubectl get --raw /debug/damaged-objects
+
+step "a kind that is not cached"
+rsctl put /registry/events/default/x '{}' >/dev/null || fail "rsctl put"
+expect "keelson doctor" "/registry/events/default/x is corrupt" "$(keelson doctor 2>&1)"

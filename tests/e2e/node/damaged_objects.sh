@@ -51,7 +51,8 @@ metadata: {name: owned, ownerReferences: [{apiVersion: a.example/v1, kind: Widge
 YAML
 volume=$(kubectl get pvc data-web-0 -o 'jsonpath={.spec.volumeName}')
 scratch=$(find "$CLUSTER_DIR" -type d -path '*/volumes/*' -name scratch -print -quit)
-[ -n "$scratch" ] && touch "$scratch/kept" || fail "no emptyDir"
+[ -n "$scratch" ] || fail "no emptyDir"
+touch "$scratch/kept"
 
 state() {
     kubectl get pods,pvc,pv,widgets,endpointslices -o 'jsonpath={range .items[*]}{.metadata.uid} {.metadata.deletionTimestamp} {.status.phase} {..startedAt}{"\n"}{end}' &&
@@ -64,7 +65,8 @@ controllers_react() {
     until_true 20 "the controllers react" kubectl get serviceaccount default -n "round-$round"
 }
 edit() { # key below /registry, filter…
-    value=$(rsctl get "/registry/$1" --print-value-only) && [ -n "$value" ] || fail "no $1"
+    value=$(rsctl get "/registry/$1" --print-value-only)
+    [ -n "$value" ] || fail "no $1"
     "${@:2}" <<<"$value" | rsctl put "/registry/$1" &>/dev/null || fail "rsctl put"
     controllers_react
 }
@@ -97,7 +99,7 @@ step "the node agent restarts while the pod is corrupt"
 edit "$pod" head -c 100
 log=$CLUSTER_DIR/logs/node-1.nodeagent.log
 kill_agent
-until_output 20 "it keeps the pod" "deletion is not confirmed" sed -n '/orphans=1/,$p' "$log"
+until_output 20 "it keeps the pod" "deletion is not confirmed" sed '1,/orphans=1/d' "$log"
 repair "$pod"
 until_true 10 "nothing is lost" is_unchanged
 
@@ -110,7 +112,8 @@ until_true 20 "the node removes the pod" test ! -e "$scratch"
 until_true 30 "the volume is reclaimed" is_gone pv "$volume"
 
 step "objects that decode but are invalid"
-kubectl run plain --image=keelson/demo:1 --port=8080 --labels=app=web >/dev/null && kubectl wait --for=condition=Ready pod/plain >/dev/null || fail "run"
+kubectl run plain --image=keelson/demo:1 --port=8080 --labels=app=web >/dev/null || fail "run"
+kubectl wait --for=condition=Ready pod/plain >/dev/null || fail "run"
 # Times and quantities are kept, because other text would not decode.
 # shellcheck disable=SC2016
 strings='def strings($to): walk(if type == "string" and (test("^([0-9]+[A-Za-z]*|20.*Z)$") | not) then $to else . end);'
@@ -124,6 +127,17 @@ for key in "${watched[@]/web-0/plain}"; do
         repair "$key"
     done
 done
+
+step "a volume for a node with an invalid label"
+edit minions/node-1 jq '.metadata.labels["kubernetes.io/hostname"] = "a\"b"'
+kubectl create -f - >/dev/null <<'YAML' || fail "create"
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: late, annotations: {volume.kubernetes.io/selected-node: node-1}}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}
+YAML
+until_output 20 "it is attempted" "Provisioning(Failed|Succeeded)" kubectl get events --field-selector involvedObject.name=late
+repair minions/node-1
 kubectl run last --image=keelson/demo:1 >/dev/null || fail "run"
 until_true 30 "a new pod runs" running run=last 1
 all_run

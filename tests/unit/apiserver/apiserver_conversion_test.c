@@ -82,6 +82,7 @@ static int convert(void *arg, const struct http_call *c, struct buf *out)
 }
 
 #define V1 "/apis/example.com/v1/namespaces/default/tabs"
+#define KEYS "/registry/example.com/tabs/default/"
 #define V2 "/apis/example.com/v2/namespaces/default/tabs"
 #define FAILED                                                                                                         \
     "conversion webhook for example.com/v1, Kind=Tab failed: Post \\'https://10.0.0.9/convert?timeout=30s\\': "
@@ -310,12 +311,17 @@ static void a_page_comes_from_the_history(void **state)
     define(f, &http);
     expect(f, "POST " V1, TAB("v1", "a", ",'one':'x'"), 201, "");
     expect(f, "POST " V1, TAB("v1", "b", ",'one':'old'"), 201, "");
+    direct_put(&f->d, SLICE(KEYS "c"), SLICE("{"));
+    direct_put(&f->d, SLICE(KEYS "d"), SLICE("{\"metadata\":[]}"));
     client_send(f, &c, "GET " V2 "?limit=1", "application/json", NULL, SLICE(""));
     assert_ok(json_parse(d, buf_slice(&c.answer), &page, NULL));
     expect(f, "PATCH " V1 "/b", "{'one':'new'}", 200, "");
     direct_run_ms(&f->d, 100);
     char *next = mem_printf("GET " V2 "?limit=1&continue=%s", json_string_at(page, "metadata.continue").data);
     expect(f, next, "", 200, "'two':'old'");
+    mem_free(next);
+    next = mem_printf("GET " V2 "?limit=9&continue=%s", json_string_at(page, "metadata.continue").data);
+    expect(f, next, "", 200, "'two':'old'"); /* without the corrupt ones */
     mem_free(next);
     json_doc_free(d);
     client_release(&c);

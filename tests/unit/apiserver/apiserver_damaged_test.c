@@ -116,6 +116,7 @@ static void damage_kind(struct fixture *f, const struct kind *k)
     char *list = mem_printf("/api%s/%s/%s%s", k->group[0] == '\0' ? "" : "s", kinds_api_version(k, version),
                             k->namespaced ? "namespaces/default/" : "", k->plural);
     char *one = mem_printf("%s/x", list);
+    char *changes = mem_printf("/keelson.io/v1/changes%s?limit=3", one);
     for (enum damage damage = TRUNCATED; damage < DAMAGES; damage++) {
         store(f, kinds_stored(k), key, INTACT);
         expect(f, "GET", one, "", 200, "");
@@ -125,6 +126,7 @@ static void damage_kind(struct fixture *f, const struct kind *k)
         expect(f, "GET", one, "", 500, key);
         expect(f, "GET", list, "", 200, key);
         expect(f, "GET", REPORT, "", 200, key);
+        expect(f, "GET", changes, "", 200, "");
         expect(f, "PATCH", one, "{}", 500, key);
         expect(f, "DELETE", one, "", 500, key);
         expect(f, "DELETE", one, UNSAFE, 200, "Success");
@@ -134,6 +136,7 @@ static void damage_kind(struct fixture *f, const struct kind *k)
     mem_free(key);
     mem_free(list);
     mem_free(one);
+    mem_free(changes);
 }
 
 static void every_kind(void **state)
@@ -361,6 +364,50 @@ static void the_fast_path_agrees_with_decoding(void **state)
     assert_true(accepted > 0);
 }
 
+static void uncached_kinds_are_reported(void **state)
+{
+    struct fixture *f = *state;
+    struct json_doc *d = json_doc_new();
+    struct arena memory = {0};
+    struct json *page = NULL;
+    size_t found = 0, pages = 0;
+    define_custom_resource(f);
+    put(f, "/registry/a.example/ws/x", SLICE("{"));
+    for (int i = 0; i < 450; i++)
+        direct_put(&f->d, slice_str(arena_printf(&memory, "/registry/events/default/%d", i)), SLICE("{"));
+    do {
+        struct client c = {.status = 0};
+        client_send(f, &c,
+                    arena_printf(&memory, "GET " REPORT "?continue=%s",
+                                 page == NULL ? "" : json_string_at(page, "continue").data),
+                    NULL, NULL, SLICE(""));
+        assert_ok(json_parse(d, buf_slice(&c.answer), &page, NULL));
+        found += json_size(json_get(page, "keys"));
+        client_release(&c);
+        assert_true(++pages < 10);
+    } while (json_string_at(page, "continue").size > 0);
+    assert_int_equal(found, 451);
+    expect(f, "GET", REPORT "?continue=x", "", 400, "");
+    arena_clear(&memory);
+    json_doc_free(d);
+}
+
+/* The guards exempt components, so their writes reach the quotas in the store. */
+static void a_damaged_quota_is_not_charged(void **state)
+{
+    struct fixture *f = *state;
+    put(f, "/registry/resourcequotas/default/full",
+        SLICE("{\"metadata\":{\"name\":\"full\",\"namespace\":\"default\"},\"spec\":{\"hard\":{\"configmaps\":\"0\"}},"
+              "\"status\":{\"hard\":{\"configmaps\":\"0\"},\"used\":{\"configmaps\":\"0\"}}}"));
+    for (enum damage damage = TRUNCATED; damage < DAMAGES; damage++) {
+        struct client c = {.peer = {.common_name = "system:kube-controller-manager"}};
+        store(f, &kind_resourcequota, "/registry/resourcequotas/default/damaged", damage);
+        client_send(f, &c, "POST " MAPS, NULL, NULL, SLICE("{\"metadata\":{\"name\":\"kube-root-ca.crt\"}}"));
+        assert_non_null(strstr(c.answer.data, "ResourceQuota of this namespace is corrupt"));
+        client_release(&c);
+    }
+}
+
 static void the_report_needs_permission(void **state)
 {
     struct client c = {.peer = {.common_name = "user"}};
@@ -380,6 +427,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_damaged_service_keeps_its_addresses, setup, teardown),
         cmocka_unit_test_setup_teardown(a_damaged_node_keeps_its_pod_cidr, setup, teardown),
         cmocka_unit_test_setup_teardown(the_fast_path_agrees_with_decoding, setup, teardown),
+        cmocka_unit_test_setup_teardown(uncached_kinds_are_reported, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_damaged_quota_is_not_charged, setup, teardown),
         cmocka_unit_test_setup_teardown(the_report_needs_permission, setup, teardown),
     };
     const char *chosen = getenv("SEED");

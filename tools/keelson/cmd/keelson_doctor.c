@@ -375,10 +375,14 @@ static void server_certificates(struct doctor *d)
         serving_check(d->api, d->c, report_problem, d);
 }
 
-static void damaged_objects(struct doctor *d)
+#define DAMAGED_PATH "/debug/damaged-objects"
+#define DAMAGED_PAGES_MAX 10000
+
+/* Replaces `path` with that of the next page, or empties it. False if the request failed. */
+static bool damaged_page(struct doctor *d, struct buf *path)
 {
     struct json_doc *doc = json_doc_new();
-    const struct json *report = ask(d, doc, "/debug/damaged-objects"), *keys = json_get(report, "keys");
+    const struct json *report = ask(d, doc, path->data), *keys = json_get(report, "keys");
     const int64_t more = json_int_at(report, "count", 0) - (int64_t)json_size(keys);
     struct json_iterator i = json_iterate(keys);
     while (json_next(&i))
@@ -386,7 +390,25 @@ static void damaged_objects(struct doctor *d)
                       "the stored object %.*s is corrupt, so lists omit it", SLICE_ARGS(json_string(i.value)));
     if (more > 0)
         (void)printf("and %lld more objects\n", (long long)more);
+    const struct slice next = json_string_at(report, "continue");
+    const bool responded = report != NULL;
+    buf_reset(path);
+    if (next.size > 0)
+        buf_printf(path, DAMAGED_PATH "?continue=%.*s", SLICE_ARGS(next));
     json_doc_free(doc);
+    return responded;
+}
+
+static void damaged_objects(struct doctor *d)
+{
+    struct buf path = {0};
+    bool complete = true;
+    buf_append_str(&path, DAMAGED_PATH);
+    for (size_t page = 0; path.size > 0 && page < DAMAGED_PAGES_MAX; page++)
+        complete = damaged_page(d, &path) || page == 0; /* a node may not ask, and an older server has no such path */
+    if (!complete || path.size > 0)
+        (void)printf("not all stored objects were checked for corruption\n");
+    buf_release(&path);
 }
 
 static void pods(struct doctor *d)
