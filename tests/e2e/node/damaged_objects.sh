@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: api
+# check-all: node
 # A corrupt object in the store destroys no other data, and neither it nor an invalid one stops a component. Needs root.
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
