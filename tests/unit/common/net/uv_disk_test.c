@@ -406,7 +406,7 @@ static void a_snapshot_is_taken_while_the_store_changes(void **state)
 {
     struct fixture *f = *state;
     uint8_t client[STORE_ID_BYTES];
-    struct apply_options options = {on_events, on_result, on_entry, on_restored, client};
+    struct apply_options options = {.on_events = on_events, .on_result = on_result, .on_entry = on_entry, .on_restored = on_restored, .arg = client};
     struct apply *a = apply_new(&options), *b = apply_new(&options);
     struct machine m = apply_machine(a), other = apply_machine(b);
     struct buf entry = {0};
