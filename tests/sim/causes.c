@@ -210,10 +210,7 @@ void causes_sent(struct sim_node *from, const struct message *m)
 void causes_opened(struct sim_node *n)
 {
     struct sim *s = n->sim;
-    const uint64_t last = n->durable.last;
     stored_read(n);
-    if (s->forgotten > 0 && n->durable.last != last)
-        n->durable.forgotten = MAX(n->durable.forgotten, last);
     n->logged.known = n->logged.appended = false;
     const struct member *m = configuration_member(causes_committed(s), n->id);
     for (size_t i = 0; i < n->index && !n->damaged && n->id == s->lost; i++)

@@ -16,6 +16,8 @@ static bool forget(struct sim *s, struct sim_node *n)
     sim_node_crash(n);
     bool lost = fake_disk_forget(&n->disk);
     s->forgotten += lost;
+    if (lost)
+        n->durable.forgotten = MAX(n->durable.forgotten, n->durable.last);
     sim_node_start(n);
     return lost && s->violation[0] == '\0';
 }
