@@ -101,7 +101,7 @@ static bool is_entry(struct slice entry)
 /* An entry that was committed is applied, whatever its commands ask for, and every member does the same with it. */
 static void apply_entries(struct slice in)
 {
-    static const struct apply_options options = {ignore_events, ignore_result, ignore_entry, ignore_restored, NULL};
+    static const struct apply_options options = {.on_events = ignore_events, .on_result = ignore_result, .on_entry = ignore_entry, .on_restored = ignore_restored};
     struct apply *a = apply_new(&options), *b = apply_new(&options);
     struct machine m = apply_machine(a), n = apply_machine(b);
     struct buf open = {0};

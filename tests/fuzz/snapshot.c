@@ -44,7 +44,7 @@ static void ignore_restored(void *arg) { (void)arg; }
 
 static struct apply *machine_new(uint8_t *session)
 {
-    return apply_new(&(struct apply_options){ignore_events, keep_session, ignore_entry, ignore_restored, session});
+    return apply_new(&(struct apply_options){.on_events = ignore_events, .on_result = keep_session, .on_entry = ignore_entry, .on_restored = ignore_restored, .arg = session});
 }
 
 static int restore_from(struct world *w, const char *name, struct machine m, struct snapfile_info *ret)
