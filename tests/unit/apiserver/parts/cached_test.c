@@ -11,7 +11,8 @@ static struct cached *pod_with(const char *key, size_t labels)
 {
     struct buf text = {0};
     struct cached *o = NULL;
-    buf_append_str(&text, "{\"metadata\":{\"labels\":{\"empty\":\"\",\"a\\/b\":\"\\u0078\"");
+    buf_printf(&text, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"ns\",", key + strlen("ns/"));
+    buf_append_str(&text, "\"labels\":{\"empty\":\"\",\"a\\/b\":\"\\u0078\"");
     for (size_t i = 0; i < labels; i++)
         buf_printf(&text, ",\"key-%zu\":\"value-%zu\"", i, i);
     buf_append_str(&text, "}},\"spec\":{\"nodeName\":\"n\\\"1\"},\"status\":{\"phase\":\"Running\"}}");
