@@ -295,7 +295,7 @@ static uint32_t observe(struct running *r, uint32_t parent, struct input input)
 {
     const struct configuration newest = configuration_of(r->view.memory.entries[r->view.memory.last].roster);
     struct buf key = {0};
-    if (!consensus_installing(r->consensus) && !consensus_core_has(r->consensus, &newest))
+    if (r->violation == NULL && !consensus_installing(r->consensus) && !consensus_core_has(r->consensus, &newest))
         r->violation = "libraft's configuration is not the newest in the log";
     r->view.leads = consensus_role(r->consensus) == ROLE_LEADER;
     r->view.commit = (uint8_t)consensus_commit_index(r->consensus);

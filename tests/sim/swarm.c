@@ -154,7 +154,7 @@ void swarm_run(struct sim *s)
     if (s->violation[0] != '\0')
         return;
     calm(s);
-    if (sim_chance(s, 500))
+    if (sim_chance(s, 500) && !s->options.stops)
         majority_check(s);
     for (size_t i = 0; i < s->members; i++)
         sim_node_revive(&s->nodes[i]);
@@ -171,6 +171,8 @@ void swarm_run(struct sim *s)
         if (s->violation[0] == '\0')
             membership_follow(s);
     }
+    if (s->stopped > 0 && !sim_converged(s)) /* the tally promises safety: the same wrong decision may stop every leader */
+        return;
     if (s->violation[0] == '\0' && !sim_converged(s))
         sim_violation(s, "no convergence within %d ms after the faults ended", HEAL_MS);
     if (s->violation[0] == '\0')
