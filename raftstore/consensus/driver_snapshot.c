@@ -281,6 +281,12 @@ void driver_snapshot_send_end(struct driver *d, struct snapshot_send *s)
         remove_snapshot(d, index, term);
 }
 
+static bool readable(struct driver *d, uint64_t to)
+{
+    unsigned state = d->machine.ops->state_formats == NULL ? 0 : d->machine.ops->state_formats(d->machine.impl);
+    return driver_reads(d, to, MAX(state, configuration_formats(&d->snapshot.configuration)));
+}
+
 /* False: no room for it now. Without bytes it is an offer. */
 static bool send_piece(struct driver *d, struct snapshot_send *s, struct slice bytes)
 {
@@ -293,7 +299,7 @@ static bool send_piece(struct driver *d, struct snapshot_send *s, struct slice b
     m.piece.file_bytes = s->info.file_bytes;
     m.piece.offset = s->sent;
     m.piece.bytes = bytes;
-    return driver_send(d, s->to, &m, true);
+    return readable(d, s->to) && driver_send(d, s->to, &m, true); /* it may have been rolled back since the offer */
 }
 
 /* On the bulk thread: the file may have to come from the disk. */
@@ -332,12 +338,6 @@ static void piece_read(struct disk_job *job, int status, const struct err *why)
         s->sent += job->size;
         send_more(d, s);
     }
-}
-
-static bool readable(struct driver *d, uint64_t to)
-{
-    unsigned state = d->machine.ops->state_formats == NULL ? 0 : d->machine.ops->state_formats(d->machine.impl);
-    return driver_reads(d, to, MAX(state, configuration_formats(&d->snapshot.configuration)));
 }
 
 /* For a witness: the snapshot that we have, without its state. */
