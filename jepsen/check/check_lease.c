@@ -4,7 +4,7 @@
  * A lease lives at least its ttl from the moment its last acknowledged renewal was sent; nothing but a revocation may end it before:
  *   early-expiry   its key is read as gone, or a renewal is told so, within that time
  * and at most its ttl and `late_ms` from the moment when the last renewal ended, times in which the store answered nobody left out
- * (cluster time stands without a leader):
+ * (cluster time stands without a leader). After an outage its holder gets GRACE_NS or the ttl to renew it; etcd gives the whole ttl:
  *   late-expiry    its key is still read then. A renewal with an unknown outcome may happen at any time: such a lease is not judged late. */
 #include "common/base.h"
 
@@ -15,6 +15,8 @@
 #define NS_PER_MS 1000000
 /* A leader that is paused again and again leaves many short times without an answer. */
 #define SILENCE_NS (100 * (int64_t)NS_PER_MS) /* between two answers: from there on the store counts as not there */
+#define OUTAGE_NS (800 * (int64_t)NS_PER_MS)  /* a silence that is no ordinary election */
+#define GRACE_NS (3000 * (int64_t)NS_PER_MS)
 
 struct lease {
     int64_t id, ttl_ns, key;
@@ -84,10 +86,11 @@ static void note_renewal(struct lease *l, const struct attempt *a)
     l->last_end_ns = MAX(l->last_end_ns, a->done->time_ns);
 }
 
-/* How long between the two times the store answered nobody. */
-static int64_t silent_ns(const struct leases *s, int64_t from, int64_t to)
+/* When the lease must be gone, by the store's silences up to `to`. */
+static int64_t deadline_ns(const struct leases *s, const struct lease *l, int64_t to)
 {
-    int64_t silent = 0, before = from;
+    const int64_t from = l->last_end_ns, late = (int64_t)s->options->late_ms * NS_PER_MS;
+    int64_t deadline = from + l->ttl_ns + late, before = from;
     size_t low = 0, high = s->answer_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
@@ -99,10 +102,12 @@ static int64_t silent_ns(const struct leases *s, int64_t from, int64_t to)
     for (size_t i = low; i <= s->answer_count && before < to; i++) {
         int64_t next = i == s->answer_count ? to : MIN(s->answers[i], to);
         if (next - before > SILENCE_NS)
-            silent += next - before;
+            deadline += next - before;
+        if (next - before >= OUTAGE_NS && deadline >= next)
+            deadline = MAX(deadline, next + MIN(l->ttl_ns, GRACE_NS) + late);
         before = next;
     }
-    return silent;
+    return deadline;
 }
 
 static void anomaly(struct leases *s, const char *name, const struct lease *l, const struct attempt *a, const char *what, int64_t by_ns)
@@ -126,9 +131,9 @@ static void seen_there(struct leases *s, const struct lease *l, const struct att
     int64_t due = l->last_end_ns + l->ttl_ns, late = (int64_t)s->options->late_ms * NS_PER_MS;
     if (l->unsure || l->last_ok_sent_ns == INT64_MIN || a->invoke->time_ns <= due + late)
         return;
-    late += silent_ns(s, l->last_end_ns, a->invoke->time_ns);
-    if (a->invoke->time_ns > due + late)
-        anomaly(s, "late-expiry", l, a, "still there, too late", a->invoke->time_ns - due - late);
+    const int64_t deadline = deadline_ns(s, l, a->invoke->time_ns);
+    if (a->invoke->time_ns > deadline)
+        anomaly(s, "late-expiry", l, a, "still there, too late", a->invoke->time_ns - deadline);
 }
 
 static void look_at(struct leases *s, const struct attempt *a)

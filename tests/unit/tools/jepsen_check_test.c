@@ -207,6 +207,10 @@ static void leases(void **state)
          SEEN(1280, 1290) SEEN(1370, 1380)},
         /* the store was silent for longer than that */
         {NULL, VERDICT_VALID, LEASE IT(1600, 0, read, [7 nil]) OT(1610, 0, read, [7 true])},
+        /* an outage gives its holder the TTL again, and no more: only the last read is late */
+        {"late-expiry", VERDICT_INVALID, LEASE SEEN(110, 120) SEEN(200, 210) SEEN(290, 300) SEEN(380, 390)
+         SEEN(2000, 2010) SEEN(2090, 2100) SEEN(2180, 2190) SEEN(2270, 2280) SEEN(2360, 2370) SEEN(2450, 2460) SEEN(2540, 2550) SEEN(2630, 2640)
+         SEEN(2720, 2730) SEEN(2810, 2820) SEEN(2900, 2910) SEEN(2990, 3000) SEEN(3080, 3090) SEEN(3170, 3180) SEEN(3260, 3270) SEEN(3350, 3360)},
         /* revoked */
         {NULL, VERDICT_VALID, LEASE IT(40, 0, revoke, [1]) UT(50, 0, revoke, [1]) IT(60, 1, read, [7 nil]) OT(70, 1, read, [7 false])},
         /* a renewal that may come at any time */
