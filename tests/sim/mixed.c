@@ -52,6 +52,8 @@ static bool newer_is_written(struct sim *s, const struct sim_node *last)
  * as soon as the others use it. */
 static bool switch_without(struct sim *s, struct sim_node *last)
 {
+    sim_node_crash(last);
+    (void)scenario_elect(s); /* one of the others must lead */
     uint64_t end = s->now_us + 5000 * MS;
     restart(s, last, NEWER);
     while (s->violation[0] == '\0' && !newer_is_written(s, last) && sim_step(s, end)) {

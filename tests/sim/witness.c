@@ -43,12 +43,22 @@ static bool covered_by_snapshot(struct sim *s, uint64_t index)
     return false;
 }
 
+/* The successor of a lost directory has the same ID until it has joined. */
+static const struct sim_node *fullest_with(const struct sim *s, uint64_t id)
+{
+    const struct sim_node *fullest = NULL;
+    for (const struct sim_node *n = s->nodes; n < s->nodes + s->members; n++)
+        if (n->id == id && (fullest == NULL || n->stored > fullest->stored))
+            fullest = n;
+    return fullest;
+}
+
 static void check_dropped(struct sim_node *witness, uint64_t index)
 {
     struct sim *s = witness->sim;
     const struct configuration *c = newest_committed(s);
     for (size_t i = 0; i < c->count; i++) {
-        const struct sim_node *n = sim_node_of(s, c->members[i].id);
+        const struct sim_node *n = fullest_with(s, c->members[i].id);
         if (c->members[i].voter && !c->members[i].witness && n->stored < index && !covered_by_snapshot(s, index))
             sim_violation(s,
                           "witness %zu has dropped the log up to %llu, member %zu has it up to %llu, and no snapshot "

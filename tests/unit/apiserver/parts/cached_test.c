@@ -14,7 +14,7 @@ static struct cached *pod_with(const char *key, size_t labels)
     buf_printf(&text, "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"ns\",", key + strlen("ns/"));
     buf_append_str(&text, "\"labels\":{\"empty\":\"\",\"a\\/b\":\"\\u0078\"");
     for (size_t i = 0; i < labels; i++)
-        buf_printf(&text, ",\"key-%zu\":\"value-%zu\"", i, i);
+        buf_printf(&text, ",\"key-%04zu\":\"value-%zu\"", i, i);
     buf_append_str(&text, "}},\"spec\":{\"nodeName\":\"n\\\"1\"},\"status\":{\"phase\":\"Running\"}}");
     assert_ok(cached_new(&kind_pod, slice_str(key), buf_slice(&text), 7, false, &o, NULL));
     buf_release(&text);
@@ -30,7 +30,7 @@ static void check_index(const struct cached *o, size_t labels)
     assert_non_null(cached_label(o, SLICE("empty")).data);
     assert_null(cached_label(o, SLICE("absent")).data);
     for (size_t i = 0; i < labels; i++) {
-        (void)snprintf(key, sizeof key, "key-%zu", i);
+        (void)snprintf(key, sizeof key, "key-%04zu", i);
         (void)snprintf(value, sizeof value, "value-%zu", i);
         assert_slice_equal(cached_label_at(o, i + 2).key, key);
         assert_slice_equal(cached_label_at(o, i + 2).value, value);
