@@ -3,6 +3,7 @@
 # again one, two or all of them are killed, or lose their power: nothing unsynced reaches the disk any more. After each time every
 # acknowledged write is there, no log is taken for damaged, the file system is sound; at the end all states have one hash.
 #   ROUNDS=60 tests/e2e/store/disk_loops.sh        default 6; needs root for the file systems. Ports 26001-26023.
+#   SLOW_MS=20 delays the disks, so that every kill and power loss finds writes that are not synced yet.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
 # In a mount namespace of its own: another that is made meanwhile would hold our file systems, and one without power stays without.
@@ -39,8 +40,12 @@ cluster=0123456789abcdef0123456789abcd26
 members=00000000000000d1=127.0.0.1:26001,00000000000000d2=127.0.0.1:26002,00000000000000d3=127.0.0.1:26003
 clients=00000000000000d1=127.0.0.1:26011,00000000000000d2=127.0.0.1:26012,00000000000000d3=127.0.0.1:26013
 start() { # number
-    local i=$1
-    (exec "$bin/raftstore" --member-id 00000000000000d$i --cluster-id $cluster --members $members --clients $clients \
+    local i=$1 slow=()
+    if [ -n "${SLOW_MS:-}" ]; then
+        echo "slow $SLOW_MS" >"$dir/control$i"
+        slow=("LD_PRELOAD=$PWD/build/release/faults/disk.so" "NEMESIS_FOLDER=$dir/disk$i/data" "NEMESIS_CONTROL=$dir/control$i")
+    fi
+    (exec env "${slow[@]}" "$bin/raftstore" --member-id 00000000000000d$i --cluster-id $cluster --members $members --clients $clients \
         --listen-peer 127.0.0.1:2600$i --listen-client 127.0.0.1:2601$i --listen-http 127.0.0.1:2602$i --data "$dir/disk$i/data" \
         --ca "$dir/ca.crt" --cert "$dir/member.crt" --key "$dir/member.key" --segment-bytes 1m --snapshot-log-bytes 4m) \
         >>"$dir/m$i.log" 2>&1 &
