@@ -27,6 +27,7 @@
  *   R26 only a candidate is given the results of votes
  *   R27 the only voter elects itself in a new term
  *   R28 a member that joined has no part in earlier terms, in which its ID may have been another member's
+ *   R29 a candidate whose election times out asks for pre-votes again
  *   R16 what the core only asserts in its own debug build is asserted here
  *
  * The rules repair known cases. Against the unknown ones, no update leaves before tally.h has verified it. */
@@ -881,6 +882,11 @@ int consensus_tick(struct consensus *c, uint64_t now_ms, struct consensus_update
 {
     update_begin(c, now_ms, ret);
     forget_silent_leader(c);
+    /* R29: one that cannot win would go on voting for itself in each new term, in step with the one that could. */
+    if (role_of(c) == ROLE_CANDIDATE && c->now_ms >= raft_timeout(&c->raft)) {
+        c->raft.candidate_state.in_pre_vote = true;
+        c->raft.candidate_state.disrupt_leader = false;
+    }
     return update_end(c, timeout_step(c, ret), ret);
 }
 

@@ -575,6 +575,21 @@ static void joined_member_ignores_earlier_terms(void **state)
     fixture_end(&f);
 }
 
+/* R29 */
+static void failed_election_returns_to_pre_vote(void **state)
+{
+    struct fixture f;
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.term = 4});
+    tick(&f, 2000);
+    deliver(&f, 2000, (struct message){.kind = MESSAGE_REQUEST_VOTE_RESULT, .from = 3, .request_vote_result = {.term = 5, .granted = true, .pre_vote = true}});
+    tick(&f, 3000);
+    assert_int_equal(consensus_term(f.c), 5);
+    assert_true(asks(&f, 2) && f.u.messages[0].request_vote.pre_vote);
+    assert_true(gets_vote(&f, 3010, 6, 4, 9));
+    fixture_end(&f);
+}
+
 static void implausible_is_refused(void **state)
 {
     struct fixture f;
@@ -647,7 +662,7 @@ int main(void)
         cmocka_unit_test(overwritten_change_after_a_start), cmocka_unit_test(old_snapshot_is_rejected),
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
-        cmocka_unit_test(joined_member_ignores_earlier_terms),
+        cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
     };
     return RUN_TESTS(tests);
 }
