@@ -1,9 +1,11 @@
 // Sends concurrent gRPC transactions to a store without TLS. Each gets the key "large" and puts the key "small".
-//   node txn_burst.js HOST:PORT COUNT PID…
-// The processes are paused until the member has read all requests. Prints the number of successful transactions.
+//   node txn_burst.js HOST:PORT COUNT CONTROL
+// The logs are held through CONTROL (jepsen/faults/disk.c) until the member has read all requests. Pausing the
+// followers instead would race with the leader's timeout. Prints the number of successful transactions.
+const fs = require('node:fs');
 const http2 = require('node:http2');
 
-const [address, count, ...paused] = process.argv.slice(2);
+const [address, count, control] = process.argv.slice(2);
 const CALLS_PER_CONNECTION = 100;
 
 /** A protobuf field of fewer than 128 bytes. */
@@ -27,10 +29,10 @@ async function main() {
   const connections = Array.from({ length: Math.ceil(count / CALLS_PER_CONNECTION) }, () => http2.connect(`http://${address}`));
   const roundTrip = () => Promise.all(connections.map(c => call(c, 'Maintenance/Status', Buffer.alloc(0))));
   await roundTrip();
-  for (const pid of paused) process.kill(Number(pid), 'SIGSTOP');
+  fs.writeFileSync(control, 'hold-write KBAT\n'); // the magic of every batch
   const calls = Array.from({ length: Number(count) }, (_, i) => call(connections[i % connections.length], 'KV/Txn', txn));
   await roundTrip();
-  for (const pid of paused) process.kill(Number(pid), 'SIGCONT');
+  fs.rmSync(control);
   console.log(String((await Promise.all(calls)).filter(Boolean).length));
   for (const connection of connections) connection.close();
 }
