@@ -1,7 +1,7 @@
 // Sends concurrent gRPC transactions to a store without TLS. Each gets the key "large" and puts the key "small".
 //   node txn_burst.js HOST:PORT COUNT CONTROL
-// The logs are held through CONTROL (jepsen/faults/disk.c) until the member has read all requests. Pausing the
-// followers instead would race with the leader's timeout. Prints the number of successful transactions.
+// The log is held through CONTROL (jepsen/faults/disk.c) until the member has read all requests.
+// Prints the number of successful transactions.
 const fs = require('node:fs');
 const http2 = require('node:http2');
 
@@ -19,6 +19,7 @@ const txn = Buffer.concat([field(2, field(1, field(1, 'large'))), field(2, field
 function call(connection, method, message) {
   return new Promise(resolve => {
     const stream = connection.request({ ':method': 'POST', ':path': `/etcdserverpb.${method}`, 'content-type': 'application/grpc', te: 'trailers' });
+    stream.on('response', headers => headers['grpc-message'] && console.error(headers['grpc-message']));
     stream.on('trailers', trailers => resolve(trailers['grpc-status'] === '0'));
     stream.on('close', () => resolve(false));
     stream.resume().end(Buffer.concat([Buffer.from([0, 0, 0, 0, message.length]), message]));
