@@ -39,7 +39,7 @@ enum store_frame {
     STORE_RANGE_PART = 66, /* request id, count, kvs: more follows */
     STORE_RESULT = 67,     /* request id, term, result */
     STORE_EVENTS = 68,     /* watch id, revision, end of revision?, count, events */
-    STORE_PROGRESS = 69,   /* watch id, revision, answer to STORE_WATCH_ASK? */
+    STORE_PROGRESS = 69,   /* watch id (0: all that are synced), revision, answer to STORE_WATCH_ASK? */
     STORE_CLOSED = 70,     /* watch id, status, oldest readable revision, message */
     STORE_REFUSED = 71,    /* status, message: of the connection; it is closed */
     STORE_VERDICT = 73,    /* state differs?; between members, to one that reported */

@@ -228,5 +228,8 @@ void store_watch_stop(struct store_client *c, struct store_watch *w); /* on_clos
 void store_watches_stop(struct store_client *c);
 /* Requests one call of on_progress, with a revision not older than any state acknowledged before this call. */
 void store_watch_progress(struct store_client *c, struct store_watch *w);
+/* A revision up to which all events have been delivered, or 0. In `done` of a range it is usually that range's revision,
+ * which saves a store_watch_progress. Members of earlier releases do not report it. */
+int64_t store_watch_revision(const struct store_watch *w);
 
 #endif

@@ -50,6 +50,7 @@ struct client_watch {
     struct kv_span span;     /* behind the struct */
     int64_t next;            /* first revision wanted; 0: from whatever comes next */
     bool prev_kv, no_put, no_delete, synced;
+    bool joined;             /* it has caught up on the present connection */
     unsigned progress_ms, asks;
     struct arena arena;      /* of a revision that comes in several frames */
     struct kv_event *events;
@@ -89,6 +90,7 @@ struct store_client {
     struct deferred flush, end;
     struct list calls, writes, ended, watches, ended_watches;
     struct map watches_by_id; /* those of `watches` */
+    int64_t watched;          /* all joined watches have their events up to this revision */
     struct map calls_by_id;
     uint64_t next_id;
     enum session_state session;

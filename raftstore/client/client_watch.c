@@ -53,6 +53,8 @@ void watches_ready(struct store_client *c)
     LIST_FOR_EACH(node, &c->watches)
     {
         struct client_watch *w = container_of(node, struct client_watch, link);
+        w->next = w->joined ? MAX(w->next, c->watched + 1) : w->next;
+        w->joined = false;
         forget_parts(w);
         forget_id(w);
         w->id = c->next_id++;
@@ -61,6 +63,7 @@ void watches_ready(struct store_client *c)
         for (unsigned i = 0; i < w->asks; i++)
             send_id(w, STORE_WATCH_ASK);
     }
+    c->watched = 0;
 }
 
 void store_watch_start(struct store_client *c, struct store_watch *watch, const struct store_watch_options *o)
@@ -110,6 +113,7 @@ static void watch_done(struct client_watch *w, int status, int64_t compact_revis
 
 static void end_later(struct client_watch *w)
 {
+    w->joined = false; /* its events are dropped from now on */
     list_remove(&w->link);
     list_remove(&w->leader_link);
     forget_id(w);
@@ -139,6 +143,12 @@ void store_watch_progress(struct store_client *c, struct store_watch *watch)
     w->asks++;
     if (c->state == CLIENT_READY)
         send_id(w, STORE_WATCH_ASK);
+}
+
+int64_t store_watch_revision(const struct store_watch *watch)
+{
+    const struct client_watch *w = watch->impl;
+    return w != NULL && w->joined ? w->client->watched : 0;
 }
 
 void watches_cancel_all(struct store_client *c)
@@ -217,13 +227,22 @@ static bool receive_progress(struct client_watch *w, struct unpack *u)
     if (!unpack_done(u))
         return false;
     bool first = !w->synced, news = revision >= w->next - 1; /* a member behind the one before has nothing to say */
-    w->synced = true;
+    w->synced = w->joined = true;
     w->next = MAX(w->next, revision + 1);
     if (answer && w->asks > 0)
         w->asks--;
     if (w->watch->on_progress != NULL && (first || answer || news))
         w->watch->on_progress(w->watch, revision);
     return true;
+}
+
+static bool receive_watched(struct store_client *c, struct unpack *u)
+{
+    const int64_t revision = unpack_int(u);
+    const bool ok = !unpack_bool(u) && unpack_done(u) && revision < INT64_MAX;
+    if (ok)
+        c->watched = revision;
+    return ok;
 }
 
 static bool receive_closed(struct client_watch *w, struct unpack *u)
@@ -243,10 +262,13 @@ static bool receive_closed(struct client_watch *w, struct unpack *u)
 
 void watch_frame(struct store_client *c, enum store_frame type, struct unpack *u, struct slice payload)
 {
-    struct client_watch *w = find_watch(c, unpack_uint(u));
+    const uint64_t id = unpack_uint(u);
+    struct client_watch *w = find_watch(c, id);
     bool ok = true;
     (void)payload;
-    if (w != NULL && type == STORE_EVENTS)
+    if (id == 0 && type == STORE_PROGRESS)
+        ok = receive_watched(c, u);
+    else if (w != NULL && type == STORE_EVENTS)
         ok = receive_events(w, u);
     else if (w != NULL && type == STORE_PROGRESS)
         ok = receive_progress(w, u);

@@ -28,6 +28,7 @@ struct connection {
     struct list link;       /* in frames->connections */
     struct list dirty;      /* in frames->dirty while `out` holds something; awaited ones first */
     uint64_t heard_ms;
+    int64_t watched;        /* last reported for all its watches; INT64_MAX: never, because one has had the ID 0 */
     unsigned formats;       /* that its client reads */
     size_t unsent_max;      /* above it the client counts as too slow; see too_slow */
     bool open, welcomed;
@@ -175,9 +176,17 @@ static void put_written(struct caller *caller, uint64_t id, const struct kv_head
     conn_frame_end(c, mark);
 }
 
+static void put_progress(struct caller *caller, uint64_t watch, int64_t revision, bool asked);
+
+/* The progress of all watches comes first, so one read shows an API server that all its caches are current. */
 static void put_range(struct caller *caller, uint64_t id, const struct kv_header *h, const struct kv_range_result *last)
 {
     struct connection *c = of_caller(caller);
+    const int64_t watched = caller_watched(caller);
+    if (watched > c->watched) {
+        c->watched = watched;
+        put_progress(caller, 0, watched, false);
+    }
     size_t mark = answer_begin(c, id, h, RESULT_RANGE);
     range_result_encode(&c->out, last);
     conn_frame_end(c, mark);
@@ -453,6 +462,8 @@ static void on_watch(struct connection *c, struct unpack *u)
     w.prev_kv = unpack_bool(u);
     w.progress_ms = unpack_below(u, UINT32_MAX);
     w.filters = (unsigned)unpack_below(u, WATCH_FILTERS_END);
+    if (w.id == 0)
+        c->watched = INT64_MAX;
     if (unpack_done(u))
         serve_watch(&c->caller, &w);
     else

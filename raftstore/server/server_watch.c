@@ -190,6 +190,12 @@ void serve_watch_ask(struct caller *c, uint64_t id)
         read_ask(w);
 }
 
+int64_t caller_watched(struct caller *c)
+{
+    const struct server *s = c->server;
+    return c->watch_count > 0 && list_empty(&s->pumped_watches) ? s->given : 0;
+}
+
 /* --- events --- */
 
 struct encoded {

@@ -207,6 +207,8 @@ static void op_refused(struct op *o, int status)
         sim_violation(sim_of(l), "operation %d was answered with \"%s\"", (int)o->kind, err_text(status));
 }
 
+static void watch_progress(struct store_watch *watch, int64_t revision);
+
 static void op_done(struct store_call *call, int status, const struct err *why)
 {
     struct op *o = container_of(call, struct op, call);
@@ -214,6 +216,9 @@ static void op_done(struct store_call *call, int status, const struct err *why)
     (void)why;
     o->busy = false;
     o->answered = status == 0;
+    for (struct watching *w = o->load->watches; w < o->load->watches + LOAD_WATCHES; w++)
+        if (w->running && store_watch_revision(&w->watch) > 0)
+            watch_progress(&w->watch, store_watch_revision(&w->watch));
     sim_trace(s, 9, o->load->host->index * 16 + o->kind, (uint64_t)(int64_t)status);
     if (status == 0)
         op_succeeded(o);
