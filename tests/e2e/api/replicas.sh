@@ -37,6 +37,7 @@ first=$(revision)
 watch() { # file of events: one connection after the other, each at the next apiserver, from the last revision seen
     local last=$first at=0
     while [ ! -e "$work/over" ] || [ "$at" -lt "$(cat "$work/over")" ]; do
+        [ "$SECONDS" -lt 600 ] || fail "the watch stays at revision $at: $(tail -n 3 "$1.errors")"
         curl -A tests -gsSN -m 20 --cacert "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" \
             "https://${servers[$((turn++ % 3))]}$maps?watch=true&$selected&allowWatchBookmarks=true&timeoutSeconds=1&resourceVersion=$last" \
             >"$work/frames" 2>/dev/null
@@ -46,12 +47,18 @@ watch() { # file of events: one connection after the other, each at the next api
         grep -v '^BOOKMARK' "$work/part" >>"$1"
         [ ! -s "$work/part" ] || last=$(tail -n 1 "$work/part" | cut -d ' ' -f 3)
         at=$last
+        echo "$at" >>"$1.revisions"
         echo >>"$1.connections"
     done
 }
 : >"$work/events"
 watch "$work/events" &
 watcher=$!
+revision_at() { # server
+    curl -fgsS -m 10 --cacert "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" "https://$1$maps?limit=1" |
+        jq -er .metadata.resourceVersion >"$work/started"
+}
+watch_has_passed() { [ -e "$work/over" ] || [ "$(tail -n 1 "$work/events.revisions")" -ge "$(cat "$work/started")" ]; }
 killer() {
     local i=0 pid
     while [ ! -e "$work/over" ]; do
@@ -61,7 +68,8 @@ killer() {
         timeout 10 tail --pid="$pid" -s 0.05 -f /dev/null
         keelson start "master-$i" >/dev/null || echo "cannot start master-$i"
         echo "$i" >>"$work/kills"
-        read -rt 3 <> <(:) || true # an apiserver knows nothing of before its start: two others must
+        until_true 60 "master-$i" revision_at "${servers[i - 1]}"
+        until_true 60 "the watch" watch_has_passed # an apiserver knows nothing of before its start: two others must
     done
 }
 : >"$work/kills"
