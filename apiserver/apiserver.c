@@ -101,6 +101,7 @@ static void finish_close(struct deferred *d)
     masters_free(a->masters);
     release_free(a->release_record);
     service_cidrs_free(a->service_cidrs);
+    service_networks_extend(&a->service_networks, NULL);
     ip_addresses_free(a->ip_addresses);
     identity_free(a->identity);
     flow_status_free(a->flow_status);
@@ -179,6 +180,8 @@ static void metrics_make(struct apiserver *a)
         .conflicts = metrics_counter(m, "apiserver_write_conflicts_total",
                                      "Transactions that were retried after a conflict."),
         .webhooks = metrics_counter(m, "apiserver_webhook_calls_total", "Calls to admission webhooks."),
+        .restarts = metrics_counter(m, "apiserver_stale_decisions_total",
+                                    "Requests that were decided again, because a cached object had changed."),
     };
     limits_register(&a->count.limits, m);
 }

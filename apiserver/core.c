@@ -26,15 +26,8 @@
 
 #include <stdio.h>
 
-static void request_release(struct deferred *d)
+static void handlers_free(struct api_request *r)
 {
-    struct api_request *r = container_of(d, struct api_request, over);
-    struct apiserver *a = r->api;
-    audit_over(r);
-    list_remove(&r->link);
-    a->request_count--;
-    fair_leave(&r->share);
-    write_free(r->write);
     list_free(r->list);
     watch_stream_free(r->watch);
     log_free(r->log);
@@ -45,6 +38,30 @@ static void request_release(struct deferred *d)
     blockers_free(r->blockers);
     changes_free(r->changes);
     metadata_free(r->metadata);
+    r->list = NULL;
+    r->watch = NULL;
+    r->log = NULL;
+    r->connection = NULL;
+    r->proxy = NULL;
+    r->components = NULL;
+    r->usages = NULL;
+    r->blockers = NULL;
+    r->changes = NULL;
+    r->metadata = NULL;
+    request_drop_held(r);
+}
+
+static void request_release(struct deferred *d)
+{
+    struct api_request *r = container_of(d, struct api_request, over);
+    struct apiserver *a = r->api;
+    audit_over(r);
+    list_remove(&r->link);
+    a->request_count--;
+    fair_leave(&r->share);
+    write_free(r->write);
+    handlers_free(r);
+    basis_release(&r->basis);
     gzip_free(r->gzip);
     mem_free(r->pretty);
     failure_release(&r->failure);
@@ -138,9 +155,6 @@ static void resource_request(struct api_request *r)
         route->kind != NULL && !hidden && *route->kind->plural != '\0' && (route->subresource.size == 0 || route->sub != NULL) &&
         (!route->nested || route->kind->namespaced) &&
         (route->name.size == 0 || route->namespace.size > 0 || !route->kind->namespaced);
-    bool defined = route->kind == NULL || r->entry->custom != NULL; /* and may have changed meanwhile */
-    if (!known && defined && definitions_may_have(r, resource_request))
-        return;
     if (route->kind == NULL && damaged_check_crd(r) != 0) {
         request_fail(r);
         return;
@@ -253,14 +267,49 @@ static bool timeout_is_invalid(const struct api_request *r)
     return invalid && r->route.verb != ROUTE_WATCH && !flow_lasts(&r->route);
 }
 
-static void serve(struct api_request *r)
+/* As in Kubernetes, these are served from memory while the store is unreachable, so old rights may allow them. */
+static bool accepts_old_state(const struct api_request *r)
 {
-    const struct extension *e = slice_is(r->user.name, SELF_USER) ? NULL : extensions_find(r->api, r->x->request.path);
-    if (r->head_only && !is_read(&r->x->request)) /* it was allowed only after its body had been dropped */
-        request_fail_crowded(r, LIMIT_BODY_SHARE);
-    else if (timeout_is_invalid(r))
-        request_fail_with(r, ERR_BAD_REQUEST, "invalid timeout specified in the request URL - use a duration such as 30s");
-    else if (e != NULL)
+    const struct route *o = &r->route;
+    struct buf version = {0};
+    if (!o->is_resource || o->kind == &kind_componentstatus)
+        return true;
+    const bool any = (o->verb == ROUTE_GET || o->verb == ROUTE_LIST) && o->kind != NULL && o->subresource.size == 0 &&
+                     o->about == ABOUT_NOTHING && r->x->request.query.size > 0 &&
+                     request_query(r, "resourceVersion", &version) && strcmp(version.data, "0") == 0;
+    buf_release(&version);
+    return any;
+}
+
+/* True if the handler has no effect before its transaction or its response, which both confirm the basis. */
+static bool confirms_later(const struct route *o)
+{
+    return o->kind != NULL && o->about == ABOUT_NOTHING &&
+           (route_reads(o) ? o->verb == ROUTE_GET && o->sub == NULL && !o->kind->never_stored : true);
+}
+
+/* Brings the CRDs and APIServices that decide the route up to their caches, and adds them to the basis. */
+static void consult_routes(struct api_request *r)
+{
+    const struct slice path = r->x->request.path;
+    const bool is_built_in = r->entry != NULL && r->entry->custom == NULL;
+    if (is_built_in ? r->entry->begin != usages_begin
+                    : !r->route.is_resource && !slice_has_prefix(path, SLICE("/apis")) && !slice_has_prefix(path, SLICE("/openapi")))
+        return;
+    definitions_consult(r);
+    if (r->entry == NULL || r->entry->custom == NULL)
+        extensions_consult(r);
+}
+
+static const struct extension *extension_of(const struct api_request *r)
+{
+    return slice_is(r->user.name, SELF_USER) ? NULL : extensions_find(r->api, r->x->request.path);
+}
+
+static void dispatch(struct api_request *r)
+{
+    const struct extension *e = extension_of(r);
+    if (e != NULL)
         extension_begin(r, e);
     else if (negotiate(r) != 0)
         request_fail(r);
@@ -270,46 +319,44 @@ static void serve(struct api_request *r)
         members_begin(r);
     else if (r->route.is_resource)
         resource_request(r);
-    else if (!definitions_may_have(r, discover))
+    else
         discover(r);
 }
 
-static int authorize_request(struct api_request *r, bool *ret_unsure)
+static void serve(struct api_request *r)
+{
+    consult_routes(r);
+    if (r->head_only && !is_read(&r->x->request)) /* it was allowed only after its body had been dropped */
+        request_fail_crowded(r, LIMIT_BODY_SHARE);
+    else if (timeout_is_invalid(r))
+        request_fail_with(r, ERR_BAD_REQUEST, "invalid timeout specified in the request URL - use a duration such as 30s");
+    else if (r->basis.count == 0 || (confirms_later(&r->route) && extension_of(r) == NULL))
+        dispatch(r);
+    else
+        request_confirm(r, dispatch);
+}
+
+static int authorize_request(struct api_request *r)
 {
     struct ruling ruling = {.brief = r->audit == NULL};
     int code = authorize(r->api->authorizer, &r->user, &r->route, &r->x->request, &ruling, &r->failure);
-    *ret_unsure = ruling.unsure;
     r->pod_network = ruling.pod_network;
     audit_decided(r, code == 0, buf_slice(&ruling.reason));
     ruling_release(&ruling);
     return code;
 }
 
-static void authorize_again(struct api_request *r, int status)
-{
-    bool unsure;
-    if (status != 0)
-        request_fail_wait(r, status);
-    else if (authorize_request(r, &unsure) != 0)
-        request_fail(r);
-    else
-        serve(r);
-}
-
-/* A node hears of its new pod through one replica and may ask another one for what the pod uses: nobody is refused
- * because our cache is behind. */
 static void decide(struct api_request *r)
 {
-    bool unsure = false;
-    r->excused_ms = clock_monotonic_ms(&r->api->env->clock) - r->began_ms;
-    if (authorize_request(r, &unsure) == 0) {
-        serve(r);
-    } else if (unsure) {
-        failure_release(&r->failure);
-        request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], authorize_again);
-    } else {
+    if (r->restarts == 0)
+        r->excused_ms = clock_monotonic_ms(&r->api->env->clock) - r->began_ms;
+    if (authorize_request(r) != 0) {
         request_fail(r);
+        return;
     }
+    if (r->basis.count > 0 && !r->pod_network && accepts_old_state(r))
+        r->basis.count = 0;
+    serve(r);
 }
 
 static struct share_holder holder_of(const struct api_request *r, bool authenticated)
@@ -326,35 +373,48 @@ static bool take_share(struct api_request *r, bool authenticated)
     return fair_take(pool, h.name, exempt ? FAIR_EXEMPT : h.percent, &r->share);
 }
 
+static void refuse_credential(struct api_request *r)
+{
+    audit_received(r);
+    request_fail(r);
+}
+
 static void authenticate(struct api_request *r)
 {
     int code = authn_request(r);
     const bool authenticated = code == 0;
-    if (code == 0 || r->asked.missing == NULL)
+    if (authenticated)
         audit_received(r);
-    if (code == 0 && (code = impersonate(r)) == 0)
+    if (authenticated && (code = impersonate(r)) == 0)
         audit_acts_as(r);
-    if ((code == 0 || r->asked.missing != NULL) && !take_share(r, authenticated)) {
+    if ((code == 0 || r->asked.missing != NULL || r->basis.count > 0) && !take_share(r, authenticated)) {
         failure_release(&r->failure);
         request_fail_crowded(r, flow_lasts(&r->route) ? LIMIT_NODE_STREAMS : LIMIT_REQUESTS);
     } else if (code == 0) {
         flow_enter(r, decide);
+    } else if (!authenticated && r->asked.missing == NULL) {
+        request_confirm(r, refuse_credential); /* first, because the audit policy depends on the user */
     } else {
         request_fail(r);
     }
 }
 
-/* Nothing was done yet: whoever refuses has only looked. */
+/* Nothing was done yet, except by a deletecollection, which continues where it was. */
 static void begin_again(struct answer_wait *w)
 {
     struct api_request *r = container_of(w, struct api_request, answer_wait);
-    ASSERT(r->ops == 0);
+    ASSERT(r->ops == 0 && !r->streaming);
+    failure_release(&r->failure);
     strict_release(&r->strict);
     strict_release(&r->notes);
-    write_free(r->write);
-    r->write = NULL;
+    write_interrupt(r);
+    handlers_free(r);
+    r->x->drained = NULL;
+    r->basis.count = 0;
     r->asked.missing = NULL;
     r->detached = NULL;
+    r->accept = (struct accepted){0};
+    memset(&r->cache, 0, sizeof r->cache);
     route_parse(&r->x->request, &r->route);
     request_find_kind(r);
     authenticate(r);
@@ -363,11 +423,10 @@ static void begin_again(struct answer_wait *w)
 /* An anonymous caller's body is read only for a write that RBAC grants to everybody. */
 static enum http_caller_trust anonymous_trust(struct api_request *r)
 {
-    bool unsure;
     if (is_read(&r->x->request))
         return HTTP_CALLER_REFUSED;
     route_parse(&r->x->request, &r->route);
-    if (authorize_request(r, &unsure) == 0)
+    if (authorize_request(r) == 0)
         return HTTP_CALLER_ANONYMOUS;
     return r->asked.missing != NULL ? HTTP_CALLER_PENDING : HTTP_CALLER_REFUSED;
 }
@@ -378,13 +437,14 @@ void api_identify(struct apiserver *a, const struct http_request *head, struct h
     struct api_request r = {.api = a, .x = &x, .doc = json_doc_new()};
     const int code = a->closing ? ERR_UNAVAILABLE : authn_request(&r);
     if (code != 0)
-        ret->trust = r.asked.missing != NULL ? HTTP_CALLER_PENDING : HTTP_CALLER_REFUSED;
+        ret->trust = r.asked.missing != NULL || r.basis.count > 0 ? HTTP_CALLER_PENDING : HTTP_CALLER_REFUSED;
     else
         ret->trust = slice_is(r.user.name, "system:anonymous") ? anonymous_trust(&r) : HTTP_CALLER_AUTHENTICATED;
     const struct share_holder h = holder_of(&r, code == 0 && ret->trust != HTTP_CALLER_PENDING);
     ret->percent = h.percent;
     (void)snprintf(ret->name, sizeof ret->name, "%.*s", SLICE_ARGS(h.name)); /* longer names share by their prefix */
     failure_release(&r.failure);
+    basis_release(&r.basis);
     asked_release(&r.asked);
     browser_token_release(&r.browser_token);
     json_doc_free(r.doc);

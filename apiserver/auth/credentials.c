@@ -43,7 +43,7 @@ static int of_bootstrap(const struct token_question *q, struct user *ret, struct
     if (q->settings == NULL || !q->settings->bootstrap_tokens || !q->is_ours || !bootstrap_token_shaped(q->token))
         return ERR_NOT_FOUND;
     char *name = mem_printf("bootstrap-token-%.*s", BOOTSTRAP_ID_SIZE, q->token.data);
-    const struct json *secret = api_find_tree(r->api, r->doc, &kind_secret, SLICE("kube-system"), slice_str(name));
+    const struct json *secret = request_find_tree(r, &kind_secret, SLICE("kube-system"), slice_str(name));
     mem_free(name);
     return bootstrap_token_user(secret, q->token, clock_wall_ms(&r->api->env->clock) * 1000, r->doc, ret, why);
 }
@@ -75,6 +75,7 @@ static void user_finish(struct api_request *r, struct user *u)
     if (!user_in_group(u, SLICE("system:authenticated")))
         user_add_group(u, r->doc, SLICE("system:authenticated"));
     u->asked = &r->asked;
+    u->basis = &r->basis;
 }
 
 int authn_token(struct api_request *r, struct slice token, const struct json *audiences, struct user *ret,
@@ -120,16 +121,6 @@ static bool may_be_anonymous(const struct apiserver *a, struct slice path)
            (json_size(file->anonymous_conditions) == 0 || json_find(file->anonymous_conditions, "path", path) != NULL);
 }
 
-/* A token is valid while its ServiceAccount and bound object exist, so these caches must be synced. */
-static bool knows_accounts(const struct apiserver *a)
-{
-    static const struct kind *const kinds[] = {&kind_serviceaccount, &kind_secret, &kind_pod, &kind_node};
-    bool known = true;
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        known &= watch_cache_synced(a->caches[kinds_index(kinds[i])]);
-    return known;
-}
-
 int authn_request(struct api_request *r)
 {
     const struct http_request *q = &r->x->request;
@@ -147,13 +138,11 @@ int authn_request(struct api_request *r)
     if (named && q->remote_address != NULL) /* copied: the write may outlive the connection */
         r->user.address = json_string(json_new_str(r->doc, q->remote_address));
     r->user.asked = &r->asked;
+    r->user.basis = &r->basis;
     if (named)
         return 0;
     if (token.size > 0 && !r->browser_token.bad && authn_token(r, token, NULL, &r->user, &why) == 0)
         return 0;
-    if (token.size > 0 && !r->browser_token.bad && !knows_accounts(r->api))
-        return failure_set(&r->failure, ERR_UNAVAILABLE,
-                           "this apiserver is starting and has not loaded the ServiceAccounts yet; try again");
     /* A proxy's certificate is not a credential by itself. */
     bool bad = token.size > 0 || r->browser_token.bad || (q->peer != NULL && q->peer->proxy != NULL);
     return !bad && may_be_anonymous(r->api, q->path) ? 0 : failure_set(&r->failure, ERR_UNAUTHORIZED, "Unauthorized");

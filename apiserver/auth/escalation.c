@@ -202,7 +202,7 @@ int escalation_check(struct api_request *r, const struct json *object, const str
         return 0;
     struct grants g = {.r = r, .namespace = namespace};
     const struct json *rules =
-        role ? json_get(object, "rules") : rbac_role_rules(r->api->authorizer->rbac, kind, namespace, ref);
+        role ? json_get(object, "rules") : rbac_role_rules(r->api->authorizer->rbac, &r->basis, kind, namespace, ref);
     if (!role && rules == NULL)
         return failure_not_found(&r->failure, slice_is(kind, "Role") ? &kind_role : &kind_clusterrole, ref);
     if (json_get(object, "aggregationRule") != NULL ||

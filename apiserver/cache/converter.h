@@ -16,6 +16,7 @@ struct conversion {
     const struct slice *objects; /* JSON, borrowed until done */
     size_t count;                /* at least one */
     struct buf *converted;       /* `count` buffers of the caller, filled in canonical form if the status is 0 */
+    struct basis *basis;         /* of the request that it is for; NULL: none */
     void (*done)(struct conversion *c, int status, const struct err *why);
     void *data;
 };

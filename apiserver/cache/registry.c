@@ -121,6 +121,7 @@ void registry_free_entry(struct registry_entry *e)
     if (e->custom != NULL && e->stored != e)
         registry_unref(e->stored);
     list_remove(&e->link);
+    cached_unref(e->definition);
     custom_kinds_unref(e->custom);
     mem_free(e);
 }
@@ -135,6 +136,7 @@ void registry_free(struct registry *r)
     while (!list_empty(&r->entries)) {
         struct registry_entry *e = container_of(r->entries.next, struct registry_entry, link);
         list_remove(&e->link);
+        cached_unref(e->definition);
         custom_kinds_unref(e->custom);
         mem_free(e);
     }
@@ -208,6 +210,7 @@ static void undefine(struct registry *r, struct slice definition)
         path_of(e->kind, &path);
         (void)map_remove(&r->by_path, buf_slice(&path)); /* it exists */
         count_version(r, e, false);
+        e->is_replaced = true;
         if (e->cache != NULL)
             watch_cache_cut(e->cache);
         registry_unref(e);
@@ -239,6 +242,15 @@ void registry_define(struct registry *r, struct slice definition, struct custom_
     }
     r->stale = true;
     r->changes++;
+}
+
+void registry_set_definition(struct registry *r, struct cached *crd)
+{
+    const struct defined *d = map_get(&r->definitions, crd->name);
+    for (size_t i = 0; d != NULL && i < d->count; i++) {
+        cached_unref(d->entries[i]->definition);
+        d->entries[i]->definition = cached_ref(crd);
+    }
 }
 
 void registry_serve_up_to(struct registry *r, unsigned minor)

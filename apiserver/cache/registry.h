@@ -18,6 +18,8 @@ struct registry_entry {
     unsigned references;
     const struct kind *kind;
     struct custom_kinds *custom;   /* the owner of `kind`; NULL: it is built in */
+    struct cached *definition;     /* its CRD as last seen; NULL: it is built in */
+    bool is_replaced;              /* its CRD has changed or is gone */
     struct registry_entry *stored; /* the entry of the storage version, usually this one */
     struct watch_cache *cache;     /* NULL: not requested yet, or the kind is not stored */
     bool cache_closing;
@@ -45,6 +47,7 @@ void registry_free_entry(struct registry_entry *e);
 
 /* Replaces the kinds of the named CRD. Takes `kinds`; NULL removes them. Watchers of the old kinds must list again. */
 void registry_define(struct registry *r, struct slice definition, struct custom_kinds *kinds, bool ending);
+void registry_set_definition(struct registry *r, struct cached *crd); /* after each change of a CRD */
 
 /* Hides the built-in kinds that came after this minor version of Kubernetes. */
 void registry_serve_up_to(struct registry *r, unsigned minor);

@@ -4,9 +4,10 @@
  *
  * Loading lists the prefix page by page at one revision; live follows the store's watch from the next one. Events go into a ring; `sequence` numbers them, so a watcher is one number.
  *
+ * A new list is collected beside the objects, and replaces them in one step.
+ *
  * Freshness: a linearizable read of the store tells revision R; the watch's progress tells that all events up to P were
- * delivered. The cache may answer when its revision is R or more; both are asked at once and the progress again if need
- * be. */
+ * delivered. The cache may answer when its revision is R or more. The read usually brings P along; else P is asked for. */
 #include "common/base.h"
 
 #include "apiserver/cache/cache_feed.h"
@@ -56,10 +57,13 @@ struct watch_cache {
     char *prefix, *prefix_end; /* "/registry/pods/", "/registry/pods0" */
     bool live;                 /* the watch is on; objects are whole */
     bool watching;             /* on_closed is due */
-    int64_t revision; /* everything up to it is in */
+    int64_t revision; /* everything up to it is in; 0: the objects are unknown */
+    int64_t asked_for; /* the revision that progress was last requested for */
+    struct kv_span span;
     int64_t changed;  /* of the newest event, or of the initial list */
-    struct ordered objects;
-    struct map damaged;
+    struct ordered objects, listed; /* listed: so far, while loading */
+    struct map damaged, listed_damaged;
+    int64_t damaged_changed; /* the revision at which `damaged` last changed */
     uint64_t changes;
     struct written written[WRITTEN_KEPT];
     size_t written_next;
@@ -105,6 +109,7 @@ static void ask_fresh(struct watch_cache *c);
 bool watch_cache_asks(const struct watch_cache *c) { return c->fresh_in_flight; }
 bool watch_cache_synced(const struct watch_cache *c) { return c->live; }
 int64_t watch_cache_revision(const struct watch_cache *c) { return c->revision; }
+struct kv_span watch_cache_span(const struct watch_cache *c) { return c->span; }
 int64_t watch_cache_changed(const struct watch_cache *c) { return c->changed; }
 uint64_t watch_cache_changes(const struct watch_cache *c) { return c->changes; }
 size_t watch_cache_count(const struct watch_cache *c) { return c->objects.count; }
@@ -139,11 +144,26 @@ static struct cached *open_object(const struct watch_cache *c, struct cached *o)
     return o;
 }
 
-struct cached *watch_cache_get(const struct watch_cache *c, struct slice key)
+static struct cached *find(const struct watch_cache *c, struct slice key)
 {
     bool found;
     struct ordered_place p = ordered_find(&c->objects, key, &found);
-    return found ? open_object(c, ordered_next(&c->objects, &p)) : NULL;
+    return found ? ordered_next(&c->objects, &p) : NULL;
+}
+
+enum cache_result watch_cache_get(const struct watch_cache *c, struct slice key, struct cached **ret)
+{
+    struct cached *o = c->revision == 0 ? NULL : find(c, key);
+    *ret = o == NULL ? NULL : open_object(c, o);
+    return c->revision == 0 ? CACHE_UNKNOWN : o == NULL ? CACHE_ABSENT : CACHE_FOUND;
+}
+
+bool watch_cache_key_changed(const struct watch_cache *c, struct slice key, int64_t revision, int64_t as_of)
+{
+    if (as_of >= c->changed)
+        return false;
+    const struct cached *o = find(c, key);
+    return as_of < c->damaged_changed || revision != (o == NULL ? 0 : o->revision);
 }
 
 /* Takes the reference of `o`; returns the object replaced, or NULL, as a reference of the caller's. */
@@ -191,6 +211,16 @@ static size_t held_by(const struct cache_event *e)
 static struct cache_event **ring_slot(const struct watch_cache *c, uint64_t sequence)
 {
     return &c->ring[sequence & (c->ring_capacity - 1)];
+}
+
+bool watch_cache_range_changed(const struct watch_cache *c, struct slice namespace, int64_t as_of)
+{
+    if (as_of < c->floor || as_of < c->damaged_changed)
+        return true;
+    for (uint64_t i = c->head; i > c->tail && (*ring_slot(c, i - 1))->revision > as_of; i--)
+        if (namespace.size == 0 || slice_equal((*ring_slot(c, i - 1))->object->namespace, namespace))
+            return true;
+    return false;
 }
 
 /* Most resources hardly ever change, and there may be a thousand of them. */
@@ -283,6 +313,13 @@ static void push_event(struct watch_cache *c, struct cache_event *e)
         loop_timer_start(&c->env->loop, &c->pack, PACK_AFTER_MS);
 }
 
+static void clear_listed(struct watch_cache *c)
+{
+    ordered_clear(&c->listed);
+    MAP_RELEASE_WITH(&c->listed_damaged, bytes_unref);
+    c->listed_damaged = (struct map){0};
+}
+
 static void clear(struct watch_cache *c)
 {
     ordered_clear(&c->objects);
@@ -296,7 +333,7 @@ static void clear(struct watch_cache *c)
 
 static struct slice key_of(const struct watch_cache *c, struct slice key)
 {
-    return slice_from(key, MIN(strlen(c->prefix), key.size));
+    return slice_from(key, MIN(c->span.key.size, key.size));
 }
 
 static struct written sum_of(struct slice stored)
@@ -323,14 +360,12 @@ const struct map *watch_cache_damaged(const struct watch_cache *c) { return &c->
 
 bool watch_cache_has_checked(const struct watch_cache *c, struct slice key, int64_t revision)
 {
-    bool found;
-    struct ordered_place p = ordered_find(&c->objects, key, &found);
-    const struct cached *o = found ? ordered_next(&c->objects, &p) : NULL;
+    const struct cached *o = find(c, key);
     return o != NULL && o->revision == revision && o->verbatim;
 }
 
 /* A stored value that cannot be read must not stop the rest; it is logged and left out. */
-static struct cached *ingest(struct watch_cache *c, const struct kv *kv)
+static struct cached *ingest(struct watch_cache *c, const struct kv *kv, struct map *damaged)
 {
     struct cached *o;
     struct err why;
@@ -342,7 +377,7 @@ static struct cached *ingest(struct watch_cache *c, const struct kv *kv)
     char *text = stored_key_text(c->kind, key);
     log_error(c->env->log, "unreadable object in the store", "key=%s why=\"%s\"", text, why.message);
     mem_free(text);
-    bytes_unref(map_put(&c->damaged, key, bytes_new(key)));
+    bytes_unref(map_put(damaged, key, bytes_new(key)));
     return NULL;
 }
 
@@ -379,9 +414,13 @@ static void moved(struct watch_cache *c)
 static struct cache_event *apply_event(struct watch_cache *c, const struct kv_event *e)
 {
     struct cache_event *event = NULL;
-    if (c->damaged.size > 0)
-        bytes_unref(map_remove(&c->damaged, key_of(c, e->kv.key)));
-    struct cached *o = e->is_delete ? NULL : ingest(c, &e->kv);
+    struct bytes *was_damaged = c->damaged.size > 0 ? map_remove(&c->damaged, key_of(c, e->kv.key)) : NULL;
+    struct cached *o = e->is_delete ? NULL : ingest(c, &e->kv, &c->damaged);
+    if (was_damaged != NULL || (o == NULL && !e->is_delete)) {
+        c->damaged_changed = e->kv.mod_revision;
+        c->changes++;
+        bytes_unref(was_damaged);
+    }
     if (o == NULL) { /* watchers must agree with lists, which omit a damaged object */
         struct cached *old = remove_object(c, key_of(c, e->kv.key)), *last = NULL;
         if (old == NULL)
@@ -436,6 +475,7 @@ static void on_events(struct store_watch *w, int64_t revision, const struct kv_e
 static void on_progress(struct store_watch *w, int64_t revision)
 {
     struct watch_cache *c = w->data;
+    c->asked_for = 0;
     if (c->close.begun || c->overrun || !c->live)
         return;
     if (c->feed != NULL && !feed_is_idle(c->feed)) { /* it has not come so far yet */
@@ -447,6 +487,19 @@ static void on_progress(struct store_watch *w, int64_t revision)
     moved(c);
     if (!list_empty(&c->waiting) && !timer_armed(&c->again))
         loop_timer_start(&c->env->loop, &c->again, PROGRESS_AGAIN_MS);
+}
+
+bool watch_cache_reach(struct watch_cache *c, int64_t revision)
+{
+    if (c->revision >= revision || !c->live || c->overrun || c->close.begun)
+        return c->revision >= revision;
+    if (c->feed == NULL || feed_is_idle(c->feed))
+        c->revision = MAX(c->revision, store_watch_revision(&c->watch));
+    if (c->revision < revision && c->asked_for != revision) {
+        c->asked_for = revision;
+        store_watch_progress(c->store, &c->watch);
+    }
+    return c->revision >= revision;
 }
 
 static void again_fire(struct timer *t)
@@ -474,6 +527,7 @@ static void finish_close(struct watch_cache *c)
     if (!c->close.begun || c->watching || c->fetches > 0 || (c->feed != NULL && !feed_is_idle(c->feed)))
         return;
     clear(c);
+    clear_listed(c);
     mem_free(c->feed);
     loop_undefer(&c->env->loop, &c->opened->over);
     opened_over(&c->opened->over);
@@ -516,13 +570,18 @@ static void start_watch(struct watch_cache *c)
     c->watch =
         (struct store_watch){.on_events = on_events, .on_progress = on_progress, .on_closed = on_closed, .data = c};
     struct store_watch_options o = {
-        .span = {slice_str(c->prefix), slice_str(c->prefix_end)},
+        .span = c->span,
         .start_revision = c->page_revision + 1,
         .progress_ms = STORE_PROGRESS_MS,
     };
+    clear(c);
+    c->objects = c->listed;
+    c->damaged = c->listed_damaged;
+    c->listed = (struct ordered){0};
+    c->listed_damaged = (struct map){0};
     c->watching = true;
     c->live = true;
-    c->revision = c->floor = c->changed = c->page_revision;
+    c->revision = c->floor = c->changed = c->damaged_changed = c->page_revision;
     store_watch_start(c->store, &c->watch, &o);
     log_info(c->env->log, "cache synced", "resource=%s objects=%zu revision=%" PRId64, c->kind->plural, c->objects.count,
              c->revision);
@@ -545,11 +604,16 @@ static void fetch_page(struct watch_cache *c);
 static void take(struct watch_cache *c, const struct kv *kvs, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
-        struct cached *o = ingest(c, &kvs[i]);
+        struct cached *o = ingest(c, &kvs[i], &c->listed_damaged);
         if (o == NULL)
             continue;
+        struct cached *old = find(c, cached_key(o));
+        if (old != NULL && old->revision == o->revision && old->json_size == o->json_size) { /* both lists share it */
+            cached_unref(o);
+            o = cached_ref(old);
+        }
         pack_object(c, o);
-        cached_unref(put_object(c, o));
+        cached_unref(ordered_put(&c->listed, o));
     }
 }
 
@@ -655,9 +719,8 @@ static void fresh_done(struct watch_cache *c, struct store_call *call, int statu
         list_remove(&w->link);
         list_push_back(&c->waiting, &w->link);
     }
-    release_waits(c);
-    if (!list_empty(&c->waiting) && c->live)
-        store_watch_progress(c->store, &c->watch);
+    if (status == 0 && watch_cache_reach(c, call->header.revision))
+        release_waits(c);
     if (!list_empty(&c->wanting))
         ask_fresh(c);
 }
@@ -703,7 +766,7 @@ static void fetch_page(struct watch_cache *c)
 /* `revision` 0: the newest. */
 static void load_at(struct watch_cache *c, int64_t revision)
 {
-    clear(c);
+    clear_listed(c);
     c->overrun = false;
     c->page_revision = revision;
     buf_reset(&c->page_key);
@@ -734,6 +797,7 @@ static void unused_fire(struct timer *t)
     if (!c->dormant) {
         c->counted = c->objects.count;
         c->dormant = true;
+        c->revision = 0;
         c->live = false;
         store_watch_stop(c->store, &c->watch);
     }
@@ -754,6 +818,7 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
     c->kind = k;
     c->prefix = mem_printf("/registry/%s/", k->storage_prefix);
     c->prefix_end = mem_printf("/registry/%s0", k->storage_prefix); /* '0' follows '/' */
+    c->span = (struct kv_span){slice_str(c->prefix), slice_str(c->prefix_end)};
     c->ring_capacity = RING_BEGIN;
     c->ring = mem_zalloc(RING_BEGIN * sizeof(struct cache_event *));
     list_init(&c->watchers);
@@ -822,9 +887,8 @@ void watch_cache_wait(struct watch_cache *c, struct cache_wait *w, int64_t revis
     wait_init(c, w, timeout_ms);
     w->revision = revision;
     list_push_back(&c->waiting, &w->link);
-    release_waits(c);
-    if (!list_empty(&w->link) && c->live)
-        store_watch_progress(c->store, &c->watch);
+    if (watch_cache_reach(c, revision))
+        release_waits(c);
 }
 
 static void ask_fresh(struct watch_cache *c)
@@ -862,6 +926,8 @@ static size_t span_of(const struct watch_cache *c, const struct selection *s, st
     size_t count = c->objects.count;
     const char *name = selector_required(&s->fields, "metadata.name");
     *ret = (struct ordered_place){0, 0};
+    if (count == 0)
+        return 0;
     if (s->namespace.size > 0) {
         buf_append_slice(&bound, s->namespace);
         buf_append_char(&bound, '/');
@@ -899,10 +965,14 @@ static size_t begin_at(const struct watch_cache *c, struct slice start, struct o
     return most - MIN(most, passed - before);
 }
 
-void watch_cache_select(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
+bool watch_cache_select(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
                         struct cache_page *ret)
 {
     struct ordered_place at;
+    if (c->revision == 0) {
+        *ret = (struct cache_page){.count = 0};
+        return false;
+    }
     size_t most = span_of(c, s, &at);
     if (start.size > 0)
         most = begin_at(c, start, &at, most);
@@ -918,22 +988,23 @@ void watch_cache_select(const struct watch_cache *c, const struct selection *s, 
             ret->objects[ret->count++] = cached_ref(o);
         }
     }
+    return true;
 }
 
-void watch_cache_page(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
+bool watch_cache_page(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
                       struct cache_page *ret)
 {
-    watch_cache_select(c, s, start, limit, ret);
+    const bool known = watch_cache_select(c, s, start, limit, ret);
     for (size_t i = 0; i < ret->count; i++)
         open_object(c, ret->objects[i]);
+    return known;
 }
 
-size_t watch_cache_list(const struct watch_cache *c, const struct selection *s, struct cached ***ret)
+void cache_page_release(struct cache_page *page)
 {
-    struct cache_page page;
-    watch_cache_page(c, s, (struct slice){NULL, 0}, 0, &page);
-    *ret = page.objects;
-    return page.count;
+    for (size_t i = 0; i < page->count; i++)
+        cached_unref(page->objects[i]);
+    mem_free(page->objects);
 }
 
 int watch_cache_join(struct watch_cache *c, struct cache_watcher *w, int64_t revision, struct err *reterr)

@@ -131,7 +131,14 @@ void watch_cache_cut(struct watch_cache *c); /* all who watch have to list again
 /* Is it being asked how fresh the cache is? Who waits now is served together with others. */
 bool watch_cache_asks(const struct watch_cache *c);
 bool watch_cache_synced(const struct watch_cache *c);
+/* The revision of its content; 0: it has not been loaded. It keeps its content while it lists again. */
 int64_t watch_cache_revision(const struct watch_cache *c);
+/* True if it has reached `revision`, which the store has. Otherwise it asks the store for its progress. */
+bool watch_cache_reach(struct watch_cache *c, int64_t revision);
+struct kv_span watch_cache_span(const struct watch_cache *c); /* its keys in the store */
+/* May the object (`revision` 0: its absence) or the namespace (empty: all) differ from what it was at `as_of`? */
+bool watch_cache_key_changed(const struct watch_cache *c, struct slice key, int64_t revision, int64_t as_of);
+bool watch_cache_range_changed(const struct watch_cache *c, struct slice namespace, int64_t as_of);
 uint64_t watch_cache_changes(const struct watch_cache *c); /* grows whenever an object comes, changes or goes */
 
 /* Events are a third of all writes, and are rarely read. Their cache is therefore filled when somebody waits for it, and
@@ -150,9 +157,13 @@ void watch_cache_wait(struct watch_cache *c, struct cache_wait *w, int64_t revis
 void watch_cache_wait_fresh(struct watch_cache *c, struct cache_wait *w);
 void watch_cache_wait_cancel(struct cache_wait *w); /* no done after it */
 
-/* Borrowed; NULL. What this, watch_cache_page and watch_cache_list give has its `json` until the caller returns to the
- * loop; later, cached_json. */
-struct cached *watch_cache_get(const struct watch_cache *c, struct slice key);
+/* A result holds for watch_cache_revision, which may be old. A request therefore reads through its basis (basis.h),
+ * unless it has waited for the revision that it needs. */
+enum cache_result { CACHE_UNKNOWN, CACHE_ABSENT, CACHE_FOUND };
+
+/* *ret is borrowed, or NULL. What this and watch_cache_page give has its `json` until the caller returns to the loop;
+ * later, cached_json. */
+MUST_USE enum cache_result watch_cache_get(const struct watch_cache *c, struct slice key, struct cached **ret);
 /* True if the stored bytes of this revision are known to be readable as they are. */
 bool watch_cache_has_checked(const struct watch_cache *c, struct slice key, int64_t revision);
 /* The keys whose values cannot be read, and which the cache therefore omits. Each maps to itself as `struct bytes`. */
@@ -169,14 +180,14 @@ struct cache_page {
     const struct cached *next; /* where the next page begins; borrowed; NULL: there is none */
     size_t rest;               /* objects from there on, whether selected or not */
 };
-/* From the key `start` on (empty: the first), at most `limit` (0: all). */
-void watch_cache_page(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
-                      struct cache_page *ret);
+void cache_page_release(struct cache_page *page);
+/* From the key `start` on (empty: the first), at most `limit` (0: all). False: they are unknown, and the page is empty. */
+MUST_USE bool watch_cache_page(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
+                               struct cache_page *ret);
 /* The same for many objects, which are read one by one: `json` may be NULL. */
-void watch_cache_select(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
-                        struct cache_page *ret);
-/* All of them; as watch_cache_page, without bounds. */
-size_t watch_cache_list(const struct watch_cache *c, const struct selection *s, struct cached ***ret);
+MUST_USE bool watch_cache_select(const struct watch_cache *c, const struct selection *s, struct slice start, size_t limit,
+                                 struct cache_page *ret);
+/* For metrics and estimates: 0 may mean unknown. */
 size_t watch_cache_count(const struct watch_cache *c);
 size_t watch_cache_count_in(const struct watch_cache *c, struct slice namespace); /* empty: all */
 

@@ -71,9 +71,10 @@ static const struct cached *find(const struct apiserver *a, const struct bootstr
         buf_printf(&key, "%.*s/", SLICE_ARGS(route.namespace));
     buf_append_str(&key, o->name);
     const struct watch_cache *c = a->caches[kinds_index(route.kind)];
-    const struct cached *found = watch_cache_synced(c) ? watch_cache_get(c, buf_slice(&key)) : NULL;
+    struct cached *found;
+    const enum cache_result result = watch_cache_get(c, buf_slice(&key), &found);
     buf_release(&key);
-    return found;
+    return result == CACHE_FOUND ? found : NULL; /* the store decides the create that follows */
 }
 
 static bool tells(const struct cached *o, const char *authority)

@@ -41,6 +41,8 @@ void masters_service_address(const struct apiserver *a, char ret[IP_TEXT_MAX]); 
  * has changed. */
 void service_cidrs_start(struct apiserver *a);
 void service_cidrs_wake(struct apiserver *a);
+void service_cidrs_consult(
+    struct api_request *r); /* gives the allocator the cached ranges, and adds them to the basis */
 void service_cidrs_stop(struct apiserver *a);
 void service_cidrs_free(struct service_cidrs *s);
 void ip_addresses_start(struct apiserver *a);
@@ -69,9 +71,11 @@ void policy_status_free(struct policy_status *s);
 void definitions_start(struct apiserver *a);
 void definitions_stop(struct apiserver *a);
 void definitions_free(struct definitions *s);
-/* True if another replica may just have created a CRD for the requested resource. `after` is then called once the CRD cache
- * is current. False: there is nothing to wait for. */
-bool definitions_may_have(struct api_request *r, void (*after)(struct api_request *r));
+/* Finds the request's kind among the cached CRDs, and adds its CRD to the basis, or all of them if it has none. */
+void definitions_consult(struct api_request *r);
+/* The served kinds, as registry_kinds. A caller that finds none adds all CRDs to the basis with definitions_missed. */
+const struct kind *const *definitions_kinds(struct apiserver *a);
+void definitions_missed(struct api_request *r);
 /* All CRDs up to this revision are served; 0 while changes are being applied. */
 int64_t definitions_served(const struct apiserver *a);
 
@@ -80,6 +84,7 @@ void extensions_start(struct apiserver *a);
 void extensions_stop(struct apiserver *a);
 void extensions_free(struct extensions *s);
 void extensions_print_metrics(const struct apiserver *a, struct buf *out);
+void extensions_consult(struct api_request *r); /* serves the cached APIServices, and adds them to the basis */
 /* The server of a path, borrowed; NULL: this server. */
 const struct extension *extensions_find(const struct apiserver *a, struct slice path);
 /* All servers, the highest priority first, borrowed: at most EXTENSIONS_MAX. */

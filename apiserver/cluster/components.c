@@ -242,11 +242,14 @@ static void probe_start(struct components *c, struct component *x, struct slice 
 static void add_leader(struct components *c, const char *component, const char *lease)
 {
     struct json_doc *d = json_doc_new();
-    const struct json *tree = api_find_tree(c->api, d, &kind_lease, SLICE("kube-system"), slice_str(lease));
+    struct basis read = {.count = 0}; /* not the request's, which must also report a store that is down */
+    const struct json *tree = cached_parse(api_find(c->api, &read, &kind_lease, SLICE("kube-system"), slice_str(lease)), d);
     struct component *x = add(c);
     int64_t renewed, now_us = clock_wall_ms(&c->api->env->clock) * 1000;
     (void)snprintf(x->name, sizeof x->name, "%s", component); /* fits */
-    if (json_string_at(tree, "spec.holderIdentity").size == 0 ||
+    if (basis_has_unknown(&read)) {
+        (void)snprintf(x->error, sizeof x->error, "this apiserver has not loaded the Leases yet"); /* fits */
+    } else if (json_string_at(tree, "spec.holderIdentity").size == 0 ||
         time_parse(json_string_at(tree, "spec.renewTime"), &renewed) != 0) {
         (void)snprintf(x->error, sizeof x->error, "Lease kube-system/%s has no holder", lease); /* fits */
     } else {
@@ -258,6 +261,7 @@ static void add_leader(struct components *c, const char *component, const char *
             (void)snprintf(x->error, sizeof x->error, "Lease kube-system/%s was last renewed %" PRId64 "s ago", lease,
                            age); /* fits */
     }
+    basis_release(&read);
     json_doc_free(d);
 }
 

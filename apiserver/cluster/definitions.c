@@ -146,7 +146,7 @@ static void serve(struct definitions *s, struct slice name, struct defined *d, c
     d->version = version;
 }
 
-static void see(struct definitions *s, const struct cached *o)
+static void see(struct definitions *s, struct cached *o)
 {
     struct defined *d = map_get(&s->defined, o->name);
     if (d == NULL) {
@@ -166,6 +166,7 @@ static void see(struct definitions *s, const struct cached *o)
         take_names(s, d, tree);
         serve(s, o->name, d, tree);
     }
+    registry_set_definition(s->api->registry, o);
     bytes_unref(json);
     json_doc_free(doc);
     d->revision = o->revision;
@@ -187,18 +188,16 @@ static void scan(struct definitions *s)
     struct cache_page page;
     struct map_entry *e;
     s->round++;
-    watch_cache_select(cache_of(s), &all, (struct slice){NULL, 0}, 0, &page);
-    for (size_t i = 0; i < page.count; i++) {
+    if (!watch_cache_select(cache_of(s), &all, (struct slice){NULL, 0}, 0, &page))
+        return;
+    for (size_t i = 0; i < page.count; i++)
         see(s, page.objects[i]);
-        cached_unref(page.objects[i]);
-    }
-    mem_free(page.objects);
+    cache_page_release(&page);
     for (size_t i = 0; (e = map_next(&s->defined, &i)) != NULL;)
         if (((const struct defined *)e->value)->round != s->round)
             forget(s, e->value);
     watch_cache_leave(&s->changes);
-    const int code = watch_cache_join(cache_of(s), &s->changes, watch_cache_revision(cache_of(s)), NULL);
-    ASSERT(code == 0); /* it is synced */
+    (void)watch_cache_join(cache_of(s), &s->changes, watch_cache_revision(cache_of(s)), NULL); /* else it scans again */
 }
 
 /* Looks only at the CRDs that have changed. False: it is not known which have. */
@@ -207,9 +206,10 @@ static bool follow(struct definitions *s)
     const struct cache_event *e;
     bool lost = list_empty(&s->changes.link);
     while (!lost && (e = watch_cache_next(cache_of(s), &s->changes, &lost)) != NULL) {
-        const struct cached *now = watch_cache_get(cache_of(s), cached_key(e->object));
+        struct cached *now;
         struct defined *d = map_get(&s->defined, e->object->name);
-        if (now != NULL)
+        if (watch_cache_get(cache_of(s), cached_key(e->object), &now) ==
+            CACHE_FOUND) /* it has events, so it is loaded */
             see(s, now);
         else if (d != NULL)
             forget(s, d);
@@ -221,7 +221,7 @@ static bool follow(struct definitions *s)
 static void catch_up(struct definitions *s)
 {
     uint64_t changes = watch_cache_changes(cache_of(s));
-    if (changes == s->seen || !watch_cache_synced(cache_of(s)))
+    if (changes == s->seen || watch_cache_revision(cache_of(s)) == 0)
         return;
     s->seen = changes;
     if (!follow(s))
@@ -391,9 +391,8 @@ static void clean(struct definitions *s, const struct cached *o, struct defined 
         watch_cache_wait_fresh(api_cache(s->api, e), &s->fresh);
         return;
     }
-    if (e != NULL)
-        watch_cache_select(e->cache, &all, (struct slice){NULL, 0}, 0, &page);
-    if (page.count == 0) {
+    const bool known = e == NULL || watch_cache_select(e->cache, &all, (struct slice){NULL, 0}, 0, &page);
+    if (known && page.count == 0) {
         send_finalizers(s, o, doc, tree);
         move_to(&s->due, d);
     } else if (delete_some(s, e->kind, &page)) {
@@ -401,9 +400,7 @@ static void clean(struct definitions *s, const struct cached *o, struct defined 
     } else {
         linger(s, d);
     }
-    for (size_t i = 0; i < page.count; i++)
-        cached_unref(page.objects[i]);
-    mem_free(page.objects);
+    cache_page_release(&page);
     stop_cleaning(s);
 }
 
@@ -446,9 +443,10 @@ static bool step(struct definitions *s)
     if (d == NULL)
         return false;
     s->cleans_next = !cleans;
-    const struct cached *o = watch_cache_get(cache_of(s), slice_str(d->name));
+    struct cached *o;
+    const enum cache_result result = watch_cache_get(cache_of(s), slice_str(d->name), &o);
     struct json_doc *doc = json_doc_new();
-    ASSERT(o != NULL); /* it has caught up */
+    ASSERT(result == CACHE_FOUND); /* it has caught up */
     (cleans ? clean : reconcile)(s, o, d, doc, cached_parse(o, doc));
     json_doc_free(doc);
     return true;
@@ -489,28 +487,29 @@ static void called(struct self_call *call, int http_status, struct slice body)
     reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
 }
 
-/* ---- requests that ask for what is not known ---- */
+/* ---- for requests ---- */
 
-static void looked(struct api_request *r, int status)
+const struct kind *const *definitions_kinds(struct apiserver *a)
 {
-    if (status == 0) /* otherwise the current cache is used */
-        catch_up(r->api->definitions);
-    request_find_kind(r);
-    r->after_look(r);
+    catch_up(a->definitions);
+    return registry_kinds(a->registry);
 }
 
-bool definitions_may_have(struct api_request *r, void (*after)(struct api_request *r))
+void definitions_missed(struct api_request *r)
 {
-    struct watch_cache *c = cache_of(r->api->definitions);
-    struct slice path = r->x->request.path;
-    bool asks = slice_has_prefix(path, SLICE("/apis")) || slice_has_prefix(path, SLICE("/openapi")) ||
-                r->route.about == ABOUT_ALL;
-    if (r->looked || !asks || !watch_cache_synced(c))
-        return false;
-    r->looked = true;
-    r->after_look = after;
-    request_wait_fresh(r, c, looked);
-    return true;
+    basis_range(&r->basis, cache_of(r->api->definitions), SLICE(""), BASIS_WIDE);
+}
+
+void definitions_consult(struct api_request *r)
+{
+    struct definitions *s = r->api->definitions;
+    catch_up(s);
+    if (r->entry == NULL || r->entry->is_replaced)
+        request_find_kind(r);
+    if (r->entry == NULL)
+        definitions_missed(r);
+    else if (r->entry->custom != NULL)
+        basis_object(&r->basis, cache_of(s), r->entry->definition);
 }
 
 int64_t definitions_served(const struct apiserver *a)

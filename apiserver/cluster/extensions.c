@@ -151,19 +151,22 @@ static void forget_gone(struct extensions *s)
 static void see_all(struct extensions *s)
 {
     struct selection all = {.namespace = {NULL, 0}};
-    struct cached **list;
+    struct cache_page page;
     uint64_t changes = watch_cache_changes(cache_of(s));
-    if (changes == s->seen || !watch_cache_synced(cache_of(s)))
+    if (changes == s->seen || !watch_cache_page(cache_of(s), &all, SLICE(""), 0, &page))
         return;
     s->seen = changes;
     s->round++;
-    size_t n = watch_cache_list(cache_of(s), &all, &list);
-    for (size_t i = 0; i < n; i++) {
-        see(s, list[i]);
-        cached_unref(list[i]);
-    }
-    mem_free(list);
+    for (size_t i = 0; i < page.count; i++)
+        see(s, page.objects[i]);
+    cache_page_release(&page);
     forget_gone(s);
+}
+
+void extensions_consult(struct api_request *r)
+{
+    see_all(r->api->extensions);
+    basis_range(&r->basis, cache_of(r->api->extensions), SLICE(""), BASIS_WIDE);
 }
 
 const struct extension *extensions_find(const struct apiserver *a, struct slice path)
@@ -310,7 +313,7 @@ static void check_availability(struct probed *t)
         verdict_set(&t->verdict, "FailedDiscoveryCheck",
                     "cannot load the APIService's caBundle or this apiserver's proxy client certificate");
     } else if (!extension_address(t->all->api, &t->e, t->address, &v)) {
-        t->verdict = v;
+        t->verdict = v.reason == NULL ? t->verdict : v;
         t->due_ms = 0;
     } else if (t->next != ASKS_NOTHING) {
         ask(t, t->next);
@@ -324,11 +327,12 @@ static void check_availability(struct probed *t)
 static void write_condition(struct probed *t)
 {
     struct extensions *s = t->all;
-    const struct cached *o = watch_cache_get(cache_of(s), slice_str(t->e.name));
+    struct cached *o;
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL, *conditions = NULL;
     char version[24];
-    if (o != NULL && t->verdict.reason != NULL && !s->call.open && s->api->bootstrapped &&
+    if (t->verdict.reason != NULL && !s->call.open && s->api->bootstrapped &&
+        watch_cache_get(cache_of(s), slice_str(t->e.name), &o) == CACHE_FOUND &&
         json_parse(d, bytes_slice(o->json), &tree, NULL) == 0)
         conditions = verdict_conditions(d, tree, &t->verdict, clock_wall_ms(&s->api->env->clock));
     if (conditions != NULL) {

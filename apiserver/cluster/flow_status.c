@@ -75,8 +75,10 @@ static bool mend(struct flow_status *s, const struct cached *o)
     struct json *schema = NULL, *condition = NULL;
     if (json_parse(d, bytes_slice(o->json), &schema, NULL) == 0) { /* else the cache has logged it */
         struct slice level = json_string_at(schema, "spec.priorityLevelConfiguration.name");
-        bool there = watch_cache_get(cache_of(s, &kind_prioritylevelconfiguration), level) != NULL;
-        condition = condition_wanted(d, schema, there, clock_wall_ms(&s->api->env->clock));
+        struct cached *found;
+        const enum cache_result result = watch_cache_get(cache_of(s, &kind_prioritylevelconfiguration), level, &found);
+        if (result != CACHE_UNKNOWN)
+            condition = condition_wanted(d, schema, result == CACHE_FOUND, clock_wall_ms(&s->api->env->clock));
     }
     if (condition != NULL) {
         buf_reset(&s->call.path);
@@ -95,7 +97,7 @@ static void look(struct deferred *deferred)
 {
     struct flow_status *s = container_of(deferred, struct flow_status, reconciler.pass);
     struct selection all = {.namespace = {NULL, 0}};
-    struct cached **list;
+    struct cache_page page;
     bool writing = false;
     if (s->call.open || !s->api->bootstrapped)
         return;
@@ -106,12 +108,11 @@ static void look(struct deferred *deferred)
     uint64_t levels = watch_cache_changes(cache_of(s, &kind_prioritylevelconfiguration));
     if (schemas == s->schemas_seen && levels == s->levels_seen)
         return;
-    size_t n = watch_cache_list(cache_of(s, &kind_flowschema), &all, &list);
-    for (size_t i = 0; i < n; i++) {
-        writing = writing || mend(s, list[i]);
-        cached_unref(list[i]);
-    }
-    mem_free(list);
+    if (!watch_cache_page(cache_of(s, &kind_flowschema), &all, SLICE(""), 0, &page))
+        return;
+    for (size_t i = 0; i < page.count && !writing; i++)
+        writing = mend(s, page.objects[i]);
+    cache_page_release(&page);
     if (writing)
         return;
     s->schemas_seen = schemas;

@@ -61,10 +61,12 @@ static bool has_expired(const struct cached *o, int64_t wall_ms)
 /* One after each renewal. */
 static void delete_expired(struct identity *s)
 {
-    struct cached **list;
+    struct cache_page page;
     const struct selection system = {.namespace = SLICE("kube-system")};
-    const size_t count = watch_cache_list(s->api->caches[kinds_index(&kind_lease)], &system, &list);
-    for (size_t i = 0; i < count; i++) {
+    if (!watch_cache_page(api_cache_of(s->api, &kind_lease), &system, SLICE(""), 0, &page))
+        return;
+    struct cached **list = page.objects;
+    for (size_t i = 0; i < page.count; i++) {
         if (!s->deleting && slice_has_prefix(list[i]->name, SLICE("apiserver-")) &&
             has_expired(list[i], clock_wall_ms(&s->api->env->clock))) {
             s->deleting = true;
@@ -73,9 +75,8 @@ static void delete_expired(struct identity *s)
             buf_reset(&s->call.body);
             buf_printf(&s->call.body, "{\"preconditions\":{\"resourceVersion\":\"%" PRId64 "\"}}", list[i]->revision);
         }
-        cached_unref(list[i]);
     }
-    mem_free(list);
+    cache_page_release(&page);
     s->call.query = s->call.content_type = NULL;
     if (s->deleting)
         self_send(&s->call, "DELETE");

@@ -49,13 +49,18 @@ static bool is_stale(const struct ip_addresses *s, const struct cached *o, struc
     if (!ip_address_is_managed(o) || o->revision > watch_cache_revision(cache_of(s, &kind_service)))
         return false;
     const struct json *parent = json_at(cached_parse(o, d), "spec.parentRef");
-    const struct json *service =
-        api_find_tree(s->api, d, &kind_service, json_string_at(parent, "namespace"), json_string_at(parent, "name"));
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(json_string_at(parent, "namespace")),
+                           SLICE_ARGS(json_string_at(parent, "name")));
+    struct cached *found;
+    const enum cache_result result = watch_cache_get(cache_of(s, &kind_service), slice_str(key), &found);
+    const struct json *service = cached_parse(found, d);
+    mem_free(key);
     char text[IP_TEXT_MAX];
     for (size_t i = 0; i < IP_FAMILIES; i++)
         if (cluster_ip(service, i, text) && slice_is(o->name, text))
             return false;
-    return service != NULL || watch_cache_damaged(cache_of(s, &kind_service))->size == 0;
+    return result == CACHE_FOUND ||
+           (result == CACHE_ABSENT && watch_cache_damaged(cache_of(s, &kind_service))->size == 0);
 }
 
 static void delete_if_stale(struct ip_addresses *s, const struct cached *o, struct json_doc *d)
@@ -70,8 +75,9 @@ static void delete_if_stale(struct ip_addresses *s, const struct cached *o, stru
 static void create_if_missing(struct ip_addresses *s, const struct cached *service, struct json_doc *d)
 {
     char text[IP_TEXT_MAX];
+    struct cached *address;
     if (!cluster_ip(cached_parse(service, d), s->family, text) ||
-        watch_cache_get(cache_of(s, &kind_ipaddress), slice_str(text)) != NULL)
+        watch_cache_get(cache_of(s, &kind_ipaddress), slice_str(text), &address) != CACHE_ABSENT)
         return;
     buf_append_str(&s->call.path, COLLECTION);
     ip_address_print(&(struct service_address){slice_str(text), service->namespace, service->name}, NULL, 0,
@@ -83,8 +89,8 @@ static void create_if_missing(struct ip_addresses *s, const struct cached *servi
 static bool step(struct ip_addresses *s)
 {
     struct cache_page page;
-    watch_cache_page(cache_of(s, s->walking), &(struct selection){0}, buf_slice(&s->next), 1, &page);
-    if (page.count == 0) {
+    if (!watch_cache_page(cache_of(s, s->walking), &(struct selection){0}, buf_slice(&s->next), 1, &page) ||
+        page.count == 0) {
         mem_free(page.objects);
         return false;
     }

@@ -124,8 +124,9 @@ static const struct json *current(struct masters *m, const struct kind *k, struc
 {
     struct json *tree = NULL;
     const struct watch_cache *c = m->api->caches[kinds_index(k)];
-    struct cached *o = watch_cache_get(c, SLICE("default/kubernetes"));
-    if (o == NULL || json_parse(d, bytes_slice(o->json), &tree, NULL) != 0)
+    struct cached *o;
+    /* If it is unknown, the caller writes it, which changes nothing if it is right. */
+    if (watch_cache_get(c, SLICE("default/kubernetes"), &o) != CACHE_FOUND || json_parse(d, bytes_slice(o->json), &tree, NULL) != 0)
         return NULL;
     return tree;
 }
@@ -215,7 +216,8 @@ static void write_endpoints(struct masters *m)
 static void write_service(struct masters *m)
 {
     const struct watch_cache *c = m->api->caches[kinds_index(&kind_service)];
-    if (!watch_cache_synced(c) || watch_cache_get(c, SLICE("default/kubernetes")) != NULL) {
+    struct cached *service;
+    if (watch_cache_get(c, SLICE("default/kubernetes"), &service) != CACHE_ABSENT) {
         write_endpoints(m);
         return;
     }

@@ -70,7 +70,8 @@ static void look(struct deferred *deferred)
         struct cache_page page;
         if (s->next.size == 0)
             s->seen = watch_cache_changes(cache);
-        watch_cache_page(cache, &(struct selection){.namespace = {NULL, 0}}, buf_slice(&s->next), 1, &page);
+        if (!watch_cache_page(cache, &(struct selection){.namespace = {NULL, 0}}, buf_slice(&s->next), 1, &page))
+            return;
         buf_reset(&s->next);
         if (page.next != NULL)
             buf_append_slice(&s->next, cached_key(page.next));

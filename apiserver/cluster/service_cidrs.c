@@ -6,6 +6,7 @@
 #include "apiserver/cluster/reconciler.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
+#include "common/kube/fields.h"
 #include "common/kube/condition.h"
 #include "common/mem.h"
 
@@ -46,9 +47,9 @@ static struct json *flag_ranges(const struct service_networks *n, struct json_do
 }
 
 /* Returns true if it has begun a write, as the following functions do. */
-static bool ensure_default(struct service_cidrs *s, struct json_doc *d)
+static bool ensure_default(struct service_cidrs *s, struct json_doc *d, const struct json *objects)
 {
-    struct json *object = cached_parse(watch_cache_get(cache_of(s, &kind_servicecidr), SLICE(DEFAULT_NAME)), d);
+    struct json *object = json_find(objects, "metadata.name", SLICE(DEFAULT_NAME));
     struct json *wanted = flag_ranges(&s->api->service_networks, d);
     const struct json *stored = json_at(object, "spec.cidrs");
     if (object == NULL) {
@@ -80,8 +81,8 @@ static bool ensure_default(struct service_cidrs *s, struct json_doc *d)
 static bool is_needed(const struct service_cidrs *s, const struct json *object)
 {
     struct cache_page page;
-    bool needed = false;
-    watch_cache_select(cache_of(s, &kind_ipaddress), &(struct selection){0}, (struct slice){0}, 0, &page);
+    bool needed =
+        !watch_cache_select(cache_of(s, &kind_ipaddress), &(struct selection){0}, (struct slice){0}, 0, &page);
     for (struct json_iterator i = json_iterate(json_at(object, "spec.cidrs")); json_next(&i);) {
         struct ip_range range;
         struct ip address;
@@ -90,9 +91,7 @@ static bool is_needed(const struct service_cidrs *s, const struct json *object)
                      ip_address_is_managed(page.objects[at]) &&
                      !service_networks_offer(&s->api->service_networks, &address);
     }
-    for (size_t at = 0; at < page.count; at++)
-        cached_unref(page.objects[at]);
-    mem_free(page.objects);
+    cache_page_release(&page);
     return needed;
 }
 
@@ -132,6 +131,27 @@ static bool maintain(struct service_cidrs *s, struct json_doc *d, struct json *o
     return clock_wall_ms(&s->api->env->clock) - deleted_us / 1000 >= GRACE_MS && set_finalizer(s, d, object, false);
 }
 
+/* Gives the allocator the ranges of all cached ServiceCIDRs, and returns these objects. */
+static struct json *take_ranges(struct apiserver *a, const struct cache_page *all, struct json_doc *d)
+{
+    struct json *objects = json_new_array(d);
+    for (size_t i = 0; i < all->count; i++)
+        json_append(objects, json_copy(d, cached_parse(all->objects[i], d)));
+    service_networks_extend(&a->service_networks, objects);
+    a->service_cidr_changes = watch_cache_changes(api_cache_of(a, &kind_servicecidr));
+    return objects;
+}
+
+void service_cidrs_consult(struct api_request *r)
+{
+    struct watch_cache *cache = api_cache_of(r->api, &kind_servicecidr);
+    struct cache_page all;
+    basis_list(&r->basis, cache, &(struct selection){0}, &all);
+    if (r->api->service_cidr_changes != watch_cache_changes(cache))
+        (void)take_ranges(r->api, &all, r->doc); /* pass() maintains the objects */
+    cache_page_release(&all);
+}
+
 static void pass(struct deferred *deferred)
 {
     struct service_cidrs *s = container_of(deferred, struct service_cidrs, reconciler.pass);
@@ -140,21 +160,17 @@ static void pass(struct deferred *deferred)
         reconciler_wake_after(&s->reconciler, CACHE_RETRY_MS);
         return;
     }
-    if (s->seen == watch_cache_changes(cache))
+    struct cache_page all;
+    if (s->seen == watch_cache_changes(cache) || !watch_cache_select(cache, &(struct selection){0}, SLICE(""), 0, &all))
         return;
     struct json_doc *d = json_doc_new();
-    struct json *objects = json_new_array(d);
-    struct cached **list;
+    struct json *objects = take_ranges(s->api, &all, d);
     bool terminating = false;
-    const size_t count = watch_cache_list(cache, &(struct selection){0}, &list);
-    for (size_t i = 0; i < count; i++) {
-        json_append(objects, json_copy(d, cached_parse(list[i], d)));
-        terminating |= list[i]->deleting;
-        cached_unref(list[i]);
-    }
-    mem_free(list);
-    service_networks_extend(&s->api->service_networks, objects);
-    bool busy = s->call.open || !release_serves(&s->api->release, kind_servicecidr.since) || ensure_default(s, d);
+    for (size_t i = 0; i < all.count; i++)
+        terminating |= all.objects[i]->deleting;
+    cache_page_release(&all);
+    bool busy =
+        s->call.open || !release_serves(&s->api->release, kind_servicecidr.since) || ensure_default(s, d, objects);
     for (struct json_iterator i = json_iterate(objects); !busy && json_next(&i);)
         busy = maintain(s, d, i.value);
     json_doc_free(d);
@@ -198,7 +214,6 @@ void service_cidrs_free(struct service_cidrs *s)
 {
     if (s == NULL)
         return;
-    service_networks_extend(&s->api->service_networks, NULL);
     self_release(&s->call);
     mem_free(s);
 }

@@ -252,10 +252,10 @@ static bool is_unresponsive(const struct json *node)
 static bool find_agent(struct apiserver *a, struct slice name, char ret_address[POD_TARGET_ADDRESS_MAX])
 {
     static const char *const paths[] = {"status.addresses", "status.daemonEndpoints", "status.conditions"};
-    const struct cached *node = watch_cache_get(a->caches[kinds_index(&kind_node)], name);
+    struct cached *node;
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    bool found = node != NULL &&
+    bool found = watch_cache_get(api_cache_of(a, &kind_node), name, &node) == CACHE_FOUND && /* it was waited for */
                  json_parse_paths(d, bytes_slice(node->json), paths, ARRAY_LEN(paths), &tree, NULL) == 0 &&
                  !is_unresponsive(tree) && pod_target_agent(tree, ret_address);
     json_doc_free(d);
@@ -315,7 +315,7 @@ static void dispatch_calls(struct apiserver *a)
 static void select_all(struct usages *u, const struct kind *measured, const struct selection *s)
 {
     struct cache_page page;
-    watch_cache_select(u->api->caches[kinds_index(measured)], s, (struct slice){NULL, 0}, 0, &page);
+    basis_list(&u->request->basis, api_cache_of(u->api, measured), s, &page);
     u->subjects = mem_zalloc(MAX(page.count, (size_t)1) * sizeof *u->subjects);
     for (; u->count < page.count; u->count++)
         u->subjects[u->count].object = page.objects[u->count];
@@ -324,7 +324,7 @@ static void select_all(struct usages *u, const struct kind *measured, const stru
 
 static void select_one(struct usages *u, const struct kind *measured)
 {
-    struct cached *o = api_find(u->api, measured, u->request->route.namespace, u->request->route.name);
+    struct cached *o = request_find(u->request, measured, u->request->route.namespace, u->request->route.name);
     if (o != NULL) {
         u->subjects = mem_zalloc(sizeof *u->subjects);
         u->subjects[u->count++].object = cached_ref(o);
@@ -347,15 +347,11 @@ static const struct kind *measured_by(const struct kind *metrics)
     return metrics == &kind_nodemetrics ? &kind_node : &kind_pod;
 }
 
-static void begin(struct api_request *r, int status)
+static void begin(struct api_request *r)
 {
     const struct kind *measured = measured_by(r->route.kind);
     struct apiserver *a = r->api;
     struct selection s = {0};
-    if (status != 0) {
-        request_fail_wait(r, status);
-        return;
-    }
     if (request_selection(r, &s) != 0) {
         request_fail(r);
         return;
@@ -380,5 +376,7 @@ static void begin(struct api_request *r, int status)
 
 void usages_begin(struct api_request *r)
 {
-    request_wait(r, r->api->caches[kinds_index(measured_by(r->route.kind))], 0, AGENT_MS, begin);
+    basis_range(&r->basis, api_cache_of(r->api, &kind_node), SLICE(""), BASIS_WIDE);
+    basis_range(&r->basis, api_cache_of(r->api, measured_by(r->route.kind)), r->route.namespace, BASIS_WIDE);
+    request_confirm(r, begin); /* before the node agents are called */
 }

@@ -340,7 +340,7 @@ static struct slice unresponsive_node(const struct blockers *b)
     struct slice name = json_string_at(b->object, "spec.nodeName");
     const struct cached *node = kinds_stored(b->request->route.kind) != &kind_pod || name.size == 0
                                     ? NULL
-                                    : watch_cache_get(b->request->api->caches[kinds_index(&kind_node)], name);
+                                    : request_find(b->request, &kind_node, SLICE(""), name);
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
     if (node != NULL)

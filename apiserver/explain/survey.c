@@ -20,8 +20,7 @@ static void next_kind(struct survey *s)
     bool late = clock_monotonic_ms(&a->env->clock) - s->began_ms > SURVEY_MS_MAX;
     s->cut |= s->at < s->found && (late || s->seen >= SURVEY_OBJECTS_MAX);
     if (s->at < s->found && !s->cut)
-        watch_cache_wait(api_cache(a, s->kinds[s->at]), &s->wait, 0,
-                         SURVEY_MS_MAX); /* any synced cache is new enough */
+        watch_cache_wait(api_cache(a, s->kinds[s->at]), &s->wait, s->request->basis.floor, SURVEY_MS_MAX);
     else
         s->done(s);
 }
@@ -57,10 +56,8 @@ static void filled(struct cache_wait *w, int status)
     struct survey *s = w->data;
     struct selection of = {.namespace = s->namespace};
     struct cache_page page = {.count = 0};
-    if (status != 0)
+    if (status != 0 || !watch_cache_select(s->kinds[s->at]->cache, &of, SLICE(""), 0, &page))
         s->cut = true;
-    else
-        watch_cache_select(s->kinds[s->at]->cache, &of, (struct slice){NULL, 0}, 0, &page);
     s->objects = page.objects;
     s->object_count = page.count;
     s->object_next = 0;
@@ -112,6 +109,7 @@ static void count_next(struct survey *s)
     struct kv_txn txn = {.success = ops, .success_count = n};
     struct store_op *op = request_op(s->request, counted);
     op->call.data = s;
+    op->is_current = true;
     store_txn(s->request->api->store, &op->call, &txn, STORE_TIMEOUT_MS);
     arena_clear(&memory);
 }

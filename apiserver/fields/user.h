@@ -9,6 +9,7 @@
 #define USER_GROUPS_MAX 512
 
 struct asked;
+struct basis;
 
 struct user {
     struct slice name, uid;
@@ -17,6 +18,7 @@ struct user {
     size_t group_count;
     const struct json *extra; /* an object of lists of strings; NULL: none */
     struct asked *asked;      /* the request's webhook responses (request/asked.h); NULL: webhooks are not called */
+    struct basis *basis;      /* of the request (cache/basis.h), which gets what the authorizers read */
 };
 
 /* The list is allocated in `d`. Copies of a user share it, so only one copy may add groups. Groups beyond

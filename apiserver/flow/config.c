@@ -94,15 +94,11 @@ static struct json *all_of(struct flow *f, const struct watch_cache *stored_obje
 {
     struct selection everything = {.namespace = {NULL, 0}};
     struct json *all = json_new_array(f->doc), *must = NULL;
-    struct cached **list;
-    size_t n = watch_cache_list(stored_objects, &everything, &list);
-    for (size_t i = 0; i < n; i++) {
-        struct json *one = NULL;
-        if (json_parse(f->doc, bytes_slice(list[i]->json), &one, NULL) == 0) /* else the cache has logged it */
-            json_append(all, one);
-        cached_unref(list[i]);
-    }
-    mem_free(list);
+    struct cache_page page;
+    const bool known = watch_cache_select(stored_objects, &everything, SLICE(""), 0, &page);
+    for (size_t i = 0; known && i < page.count; i++) /* until they are, the mandatory ones decide who gets a 429 */
+        json_append(all, cached_parse(page.objects[i], f->doc));
+    cache_page_release(&page);
     int code = json_parse(f->doc, slice_str(mandatory), &must, NULL);
     ASSERT(code == 0);
     struct json_iterator i = json_iterate(must);

@@ -94,7 +94,7 @@ static void ask(struct converting *t)
         finish(t, err_set(&t->why, ERR_CANCELED, "the apiserver is shutting down"));
         return;
     }
-    if (webhook_server_find(t->api, c->from->webhook, TIMEOUT_S, &t->server, &why) != 0) {
+    if (webhook_server_find(t->api, c->basis, c->from->webhook, TIMEOUT_S, &t->server, &why) != 0) {
         finish(t, failed(t, &why));
         return;
     }

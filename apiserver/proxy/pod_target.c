@@ -97,7 +97,7 @@ int pod_target_node_ip(struct api_request *r, const struct json *node, struct sl
 int pod_target_node(struct api_request *r, const struct json *pod, char ret_address[POD_TARGET_ADDRESS_MAX])
 {
     struct slice name = json_string_at(pod, "spec.nodeName"), ip;
-    struct cached *node = watch_cache_get(r->api->caches[kinds_index(&kind_node)], name);
+    struct cached *node = request_find(r, &kind_node, SLICE(""), name);
     struct json *tree = NULL;
     char port[16];
     int agent_port;

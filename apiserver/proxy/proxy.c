@@ -440,8 +440,8 @@ static void endpoints_ready(struct api_request *r, int status)
                           SLICE_ARGS(p->name.name), err_text(status));
         return;
     }
-    size_t n = service_slices(r->api, r->doc, r->route.namespace, p->name.name, &slices);
-    bool ready = service_choose_pod(r->api, slices, n, p->service_port, &ip, &port);
+    size_t n = service_slices(r->api, &r->basis, r->doc, r->route.namespace, p->name.name, &slices);
+    bool ready = service_choose_pod(r, slices, n, p->service_port, &ip, &port);
     mem_free(slices);
     if (ready)
         ask_at(p, ip, port);

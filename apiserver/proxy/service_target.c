@@ -10,24 +10,20 @@
 
 #define POD_CHECKS_MAX 100 /* endpoints whose pod is looked up for one request */
 
-size_t service_slices(const struct apiserver *a, struct json_doc *d, struct slice namespace, struct slice name,
-                      const struct json ***ret)
+size_t service_slices(const struct apiserver *a, struct basis *b, struct json_doc *d, struct slice namespace,
+                      struct slice name, const struct json ***ret)
 {
     struct selection s = {.namespace = namespace};
     struct buf label = {0};
-    struct cached **found = NULL;
-    size_t n = 0, count = 0;
+    struct cache_page page = {.count = 0};
     buf_printf(&label, "kubernetes.io/service-name=%.*s", SLICE_ARGS(name));
     if (selector_parse_labels(buf_slice(&label), &s.labels, NULL) == 0) /* otherwise no slice can have this label */
-        n = watch_cache_list(a->caches[kinds_index(&kind_endpoint_slice)], &s, &found);
-    *ret = mem_alloc((n + 1) * sizeof **ret);
-    for (size_t i = 0; i < n; i++) {
-        struct json *tree = NULL;
-        if (json_parse(d, bytes_slice(found[i]->json), &tree, NULL) == 0) /* validated when it was stored */
-            (*ret)[count++] = tree;
-        cached_unref(found[i]);
-    }
-    mem_free(found);
+        basis_list(b, api_cache_of(a, &kind_endpoint_slice), &s, &page);
+    const size_t count = page.count;
+    *ret = mem_alloc((count + 1) * sizeof **ret);
+    for (size_t i = 0; i < count; i++)
+        (*ret)[i] = cached_parse(page.objects[i], d);
+    cache_page_release(&page);
     selection_release(&s);
     buf_release(&label);
     return count;
@@ -57,12 +53,12 @@ struct candidate {
     int port;
 };
 
-static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
+static bool is_pod_address(struct api_request *r, const struct candidate *c)
 {
     static const char *const paths[] = {"status.podIPs", "status.podIP"};
     struct json_doc *d = json_doc_new();
     struct json *tree = NULL;
-    const struct cached *pod = api_find(a, &kind_pod, c->namespace, json_string_at(c->target, "name"));
+    const struct cached *pod = request_find(r, &kind_pod, c->namespace, json_string_at(c->target, "name"));
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
     bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip) ||
@@ -71,7 +67,7 @@ static bool is_pod_address(const struct apiserver *a, const struct candidate *c)
     return found;
 }
 
-bool service_choose_pod(const struct apiserver *a, const struct json *const *slices, size_t n, struct slice port,
+bool service_choose_pod(struct api_request *r, const struct json *const *slices, size_t n, struct slice port,
                         struct slice *ret_ip, int *ret_port)
 {
     size_t count = 0, capacity = 1;
@@ -88,8 +84,8 @@ bool service_choose_pod(const struct apiserver *a, const struct json *const *sli
         }
     }
     for (size_t checks = 0; !found && count > 0 && checks < POD_CHECKS_MAX; checks++) {
-        struct candidate *c = &all[random_below(&a->env->random, count)];
-        found = is_pod_address(a, c);
+        struct candidate *c = &all[random_below(&r->api->env->random, count)];
+        found = is_pod_address(r, c);
         if (found) {
             *ret_ip = c->ip;
             *ret_port = c->port;
@@ -105,12 +101,16 @@ bool extension_address(const struct apiserver *a, const struct extension *e, cha
 {
     char number[16];
     struct json_doc *d = json_doc_new();
-    const struct json *service = api_find_tree(a, d, &kind_service, slice_str(e->namespace), slice_str(e->service));
+    struct basis read = {.count = 0};
+    const struct json *service =
+        cached_parse(api_find(a, &read, &kind_service, slice_str(e->namespace), slice_str(e->service)), d);
     const struct json **slices;
     struct slice port, ip;
     int at;
-    size_t n = service_slices(a, d, slice_str(e->namespace), slice_str(e->service), &slices);
-    bool found = extension_check_endpoints(e, service, slices, n, &port, ret);
+    size_t n = service_slices(a, &read, d, slice_str(e->namespace), slice_str(e->service), &slices);
+    ret->reason = NULL;
+    bool found = !basis_has_unknown(&read) && extension_check_endpoints(e, service, slices, n, &port, ret);
+    basis_release(&read);
     if (found) {
         (void)service_choose(&a->env->random, slices, n, port, &ip, &at); /* there is at least one */
         found = proxy_is_address(ip);

@@ -11,12 +11,13 @@
 #include <stdio.h>
 #include <string.h>
 
-static int find_endpoint(struct apiserver *a, const struct json *where, struct webhook_server *s, struct err *reterr)
+static int find_endpoint(struct apiserver *a, struct basis *b, const struct json *where, struct webhook_server *s,
+                         struct err *reterr)
 {
     struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port, ip;
     char wanted[16];
     struct json_doc *d = json_doc_new();
-    const struct json *service = api_find_tree(a, d, &kind_service, namespace, name);
+    const struct json *service = cached_parse(api_find(a, b, &kind_service, namespace, name), d);
     const struct json **slices = NULL;
     int number, code = 0;
     (void)snprintf(wanted, sizeof wanted, "%d", (int)json_int_at(where, "port", 443)); /* fits */
@@ -29,7 +30,7 @@ static int find_endpoint(struct apiserver *a, const struct json *where, struct w
                        json_string_at(service, "spec.externalName").data, wanted); /* fits */
     else if (code == 0)
         code = proxy_service_port(service, slice_str(wanted), &port, reterr);
-    size_t n = code != 0 || named ? 0 : service_slices(a, d, namespace, name, &slices);
+    size_t n = code != 0 || named ? 0 : service_slices(a, b, d, namespace, name, &slices);
     if (code == 0 && !named && service_choose(&a->env->random, slices, n, port, &ip, &number) == 0)
         code = err_set(reterr, ERR_UNAVAILABLE, "no endpoints available for service \"%.*s\"", SLICE_ARGS(name));
     if (code == 0 && !named)
@@ -51,8 +52,8 @@ static void append_url(struct buf *out, struct slice url)
             buf_append_char(out, url.data[i]);
 }
 
-int webhook_server_find(struct apiserver *a, const struct json *client, unsigned timeout_s, struct webhook_server *ret,
-                        struct err *reterr)
+int webhook_server_find(struct apiserver *a, struct basis *basis, const struct json *client, unsigned timeout_s,
+                        struct webhook_server *ret, struct err *reterr)
 {
     const struct json *service = json_get(client, "service");
     struct slice path = json_string_at(service, "path"), url = json_string_at(client, "url");
@@ -66,7 +67,14 @@ int webhook_server_find(struct apiserver *a, const struct json *client, unsigned
     buf_printf(&ret->url, "?timeout=%us", timeout_s);
     if (base64_decode(json_string_at(client, "caBundle"), &ret->ca_bundle) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "its caBundle is not valid base64");
-    return service == NULL ? 0 : find_endpoint(a, service, ret, reterr);
+    struct basis read = {.count = 0};
+    int code = service == NULL ? 0 : find_endpoint(a, &read, service, ret, reterr);
+    if (basis_has_unknown(&read))
+        code = err_set(reterr, ERR_UNAVAILABLE, "this apiserver has not loaded the Services and their endpoints yet");
+    for (size_t i = 0; code != 0 && basis != NULL && i < read.count; i++)
+        basis_add(basis, read.reads[i]);
+    basis_release(&read);
+    return code;
 }
 
 void webhook_server_call(struct webhook_server *s, struct slice body, unsigned timeout_s, struct http_call *ret)

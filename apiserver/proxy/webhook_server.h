@@ -14,8 +14,9 @@ struct webhook_server {
 };
 
 /* For a Service, chooses one of its ready endpoints. The URL is set even after an error. */
-int webhook_server_find(struct apiserver *a, const struct json *client, unsigned timeout_s, struct webhook_server *ret,
-                        struct err *reterr);
+/* If its Service has no endpoint, `basis` (may be NULL) gets the reads that showed this. */
+int webhook_server_find(struct apiserver *a, struct basis *basis, const struct json *client, unsigned timeout_s,
+                        struct webhook_server *ret, struct err *reterr);
 /* Prepares a POST of JSON. `s` must stay valid until the call completes. */
 void webhook_server_call(struct webhook_server *s, struct slice body, unsigned timeout_s, struct http_call *ret);
 /* The reason for a failed call in the wording of Go's client, because users search for these messages. */

@@ -273,11 +273,11 @@ static void filled(struct api_request *r, int status)
     }
     k->whole = k->since > 0 && watch_cache_join(c, &k->watcher, k->since, NULL) == 0;
     if (!k->whole) {
-        watch_cache_select(c, &everything, (struct slice){NULL, 0}, 0, &page);
+        const bool known = watch_cache_select(c, &everything, (struct slice){NULL, 0}, 0, &page);
         k->initial = page.objects;
         k->initial_count = page.count;
         int code = watch_cache_join(c, &k->watcher, watch_cache_revision(c), NULL);
-        ASSERT(code == 0); /* it is synced */
+        ASSERT(known && code == 0); /* it is synced */
         send_revision(k, "BEGIN", k->watcher.after);
     }
     wake(&k->watcher);
@@ -301,8 +301,9 @@ static void wait_for_next(struct metadata_stream *s)
 static int64_t known_since(const struct metadata_stream *s, struct slice definition)
 {
     const struct apiserver *a = s->request->api;
-    const struct cached *o = watch_cache_get(a->caches[kinds_index(&kind_customresourcedefinition)], definition);
-    return o != NULL && o->revision <= s->since ? s->since : 0;
+    struct cached *o;
+    const bool found = watch_cache_get(api_cache_of(a, &kind_customresourcedefinition), definition, &o) == CACHE_FOUND;
+    return found && o->revision <= s->since ? s->since : 0;
 }
 
 static void see(void *arg, struct slice definition, struct registry_entry *stored)
@@ -390,10 +391,6 @@ static void begin(struct api_request *r)
     struct metadata_stream *s = r->metadata;
     const struct watch_cache *definitions = r->api->caches[kinds_index(&kind_customresourcedefinition)];
     struct loop *loop = &r->api->env->loop;
-    if (r->wait.status != 0) {
-        request_fail_wait(r, r->wait.status);
-        return;
-    }
     s->least = watch_cache_revision(definitions);
     if (s->since > s->least)
         s->since = 0; /* the store was restored to an older revision */
@@ -454,6 +451,6 @@ void metadata_begin(struct api_request *r)
     metric_add(r->api->count.watches, 1);
     if (parameters(r, s) != 0)
         request_fail(r);
-    else if (!definitions_may_have(r, begin))
-        request_fail_with(r, ERR_UNAVAILABLE, "the CRDs are not loaded yet");
+    else
+        request_confirm(r, begin);
 }

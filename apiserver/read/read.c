@@ -74,8 +74,8 @@ static void get_cached(struct api_request *r, int status)
 {
     struct buf key = {0};
     cache_key(r, &key);
-    struct cached *o = status == 0 ? watch_cache_get(request_cache(r), buf_slice(&key)) : NULL;
-    if (o == NULL)
+    struct cached *o;
+    if (status != 0 || watch_cache_get(request_cache(r), buf_slice(&key), &o) != CACHE_FOUND)
         get_from_store(r); /* the store knows better, also about what is not there */
     else
         request_answer_cached(r, o->json);
@@ -396,7 +396,10 @@ static void page_from_cache(struct api_request *r, int64_t revision, size_t limi
         request_fail(r);
         return;
     }
-    watch_cache_select(request_cache(r), &l->selection, buf_slice(&l->start), limit, &page);
+    if (!watch_cache_select(request_cache(r), &l->selection, buf_slice(&l->start), limit, &page)) {
+        request_fail_wait(r, ERR_UNAVAILABLE);
+        return;
+    }
     l->revision = revision;
     l->objects = page.objects;
     l->count = page.count;

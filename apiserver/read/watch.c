@@ -432,7 +432,8 @@ static bool begin_stream(struct watch_stream *w)
 static void select_initial(struct watch_stream *w, const struct watch_cache *c)
 {
     struct cache_page all;
-    watch_cache_select(c, &w->selection, (struct slice){NULL, 0}, 0, &all);
+    const bool known = watch_cache_select(c, &w->selection, (struct slice){NULL, 0}, 0, &all);
+    ASSERT(known); /* it was waited for */
     w->initial = all.objects;
     w->initial_count = all.count;
 }

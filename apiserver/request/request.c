@@ -146,6 +146,8 @@ static void op_done(struct store_call *call, int status, const struct err *why)
         return;
     }
     r->ops--;
+    if (status == 0 && op->is_current && r->basis.floor == 0)
+        r->basis.floor = call->header.revision;
     if (r->x != NULL)
         op->done(r, call, status, why);
     else
@@ -205,10 +207,22 @@ void request_wait(struct api_request *r, struct watch_cache *c, int64_t revision
     watch_cache_wait(c, &r->wait, revision, timeout_ms);
 }
 
+static void fresh_done(struct cache_wait *w, int status)
+{
+    struct api_request *r = w->data;
+    if (status == 0)
+        r->basis.floor = w->revision;
+    wait_done(w, status);
+}
+
 void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*after)(struct api_request *, int))
 {
+    if (r->basis.floor > 0) {
+        request_wait(r, c, r->basis.floor, FRESH_WAIT_MS, after);
+        return;
+    }
     r->after_wait = after;
-    r->wait.done = wait_done;
+    r->wait.done = fresh_done;
     r->wait.data = r;
     watch_cache_wait_fresh(c, &r->wait);
 }
@@ -276,7 +290,9 @@ void request_get(struct api_request *r, struct slice name,
     struct buf key = {0};
     request_key(r, name, &key);
     struct kv_range range = {.span = {buf_slice(&key), {NULL, 0}}};
-    store_range(r->api->store, &request_op(r, done)->call, &range, STORE_TIMEOUT_MS);
+    struct store_op *op = request_op(r, done);
+    op->is_current = true;
+    store_range(r->api->store, &op->call, &range, STORE_TIMEOUT_MS);
     buf_release(&key);
 }
 
@@ -287,23 +303,26 @@ struct watch_cache *api_cache_of(const struct apiserver *a, const struct kind *k
     return registry_find(a->registry, slice_str(k->group), slice_str(k->version), slice_str(k->plural))->cache;
 }
 
-struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name)
+struct cached *api_find(const struct apiserver *a, struct basis *b, const struct kind *k, struct slice namespace,
+                        struct slice name)
 {
     struct buf key = {0};
-    if (k->namespaced) {
-        buf_append_slice(&key, namespace);
-        buf_append_char(&key, '/');
-    }
+    if (!k->namespaced)
+        return basis_get(b, api_cache_of(a, k), name);
+    buf_append_slice(&key, namespace);
+    buf_append_char(&key, '/');
     buf_append_slice(&key, name);
-    struct cached *o = watch_cache_get(api_cache_of(a, k), buf_slice(&key));
+    struct cached *o = basis_get(b, api_cache_of(a, k), buf_slice(&key));
     buf_release(&key);
     return o;
 }
 
-struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
-                           struct slice name)
+struct cached *request_find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
 {
-    const struct cached *o = api_find(a, k, namespace, name);
-    struct json *tree = NULL;
-    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
+    return api_find(r->api, &r->basis, k, namespace, name);
+}
+
+struct json *request_find_tree(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
+{
+    return cached_parse(request_find(r, k, namespace, name), r->doc);
 }

@@ -2,6 +2,7 @@
 #ifndef APISERVER_REQUEST_H
 #define APISERVER_REQUEST_H
 
+#include "apiserver/cache/basis.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/fields/schema.h"
@@ -27,6 +28,7 @@ struct store_op {
     struct list link;
     struct deferred over; /* the library owns the call's arena until done has returned */
     uint64_t began_ms;
+    bool is_current; /* its response has the store's current revision */
 };
 
 struct write;
@@ -52,8 +54,11 @@ struct api_request {
     struct list link;
     struct route route;
     struct registry_entry *entry; /* of route.kind; NULL: there is none */
-    bool looked;                  /* definitions of other replicas were waited for */
-    void (*after_look)(struct api_request *r);
+    struct basis basis;           /* what its decisions have read from caches */
+    bool is_final;                /* it has had an effect, so it responds without a confirmation and never restarts */
+    unsigned restarts;
+    void (*after_confirm)(struct api_request *r);
+    struct reply *held; /* a response that waits for its confirmation, or NULL */
     struct user user;
     const char *impersonation; /* the verb of the constrained mode that gave `user`; NULL: none */
     struct asked asked;             /* what others were asked about it */
@@ -105,10 +110,11 @@ void request_set_kind(struct api_request *r, const struct kind *k); /* a built-i
 struct watch_cache *api_cache(struct apiserver *a, struct registry_entry *e); /* begins when somebody asks for it */
 /* The cache of a built-in kind, or of a served one whose cache has begun. */
 struct watch_cache *api_cache_of(const struct apiserver *a, const struct kind *k);
-/* An object of such a kind from this replica's cache, or NULL. A kind that is not namespaced ignores `namespace`. */
-struct cached *api_find(const struct apiserver *a, const struct kind *k, struct slice namespace, struct slice name);
-struct json *api_find_tree(const struct apiserver *a, struct json_doc *d, const struct kind *k, struct slice namespace,
-                           struct slice name);
+/* An object of such a kind, as basis_get. A kind that is not namespaced ignores `namespace`. */
+struct cached *api_find(const struct apiserver *a, struct basis *b, const struct kind *k, struct slice namespace,
+                        struct slice name);
+struct cached *request_find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name);
+struct json *request_find_tree(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name);
 void api_op_end(struct apiserver *a); /* of one that `ops_open` counts; the last one lets a closing server finish */
 struct watch_cache *request_cache(const struct api_request *r); /* in the version asked for */
 struct watch_cache *
@@ -136,11 +142,17 @@ struct store_op *own_op(struct apiserver *a,
                         void (*own)(struct apiserver *, struct store_call *, int, const struct err *));
 void request_wait(struct api_request *r, struct watch_cache *c, int64_t revision, uint64_t timeout_ms,
                   void (*after)(struct api_request *, int));
+/* Until the cache has everything that was acknowledged before the request arrived. */
 void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*after)(struct api_request *, int));
+
+/* confirm.c. Calls `next`, perhaps at once, if the request's basis is current. Otherwise the request starts again, or
+ * fails with 503. */
+void request_confirm(struct api_request *r, void (*next)(struct api_request *r));
+bool request_is_confirmed(struct api_request *r); /* true: request_confirm would continue at once */
 
 /* namespace/name of the route as the cache and, with its prefix, the store know it. */
 void request_key(const struct api_request *r, struct slice name, struct buf *out);
-/* Reads the object of the route's kind and namespace from the store. */
+/* Reads the object of the route's kind and namespace from the store, whose revision also confirms the basis. */
 void request_get(struct api_request *r, struct slice name,
                  void (*done)(struct api_request *r, struct store_call *call, int status, const struct err *why));
 void store_key(const struct kind *k, struct slice namespace, struct slice name, struct buf *out);

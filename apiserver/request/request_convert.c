@@ -89,6 +89,7 @@ void request_convert(struct api_request *r, const struct kv *stored, size_t coun
     t->sent = arena_alloc(&t->memory, count * sizeof *t->sent);
     t->places = arena_alloc(&t->memory, count * sizeof *t->places);
     t->conversion = (struct conversion){.to = r->route.kind,
+                                        .basis = &r->basis,
                                         .objects = t->sent,
                                         .converted = arena_alloc(&t->memory, count * sizeof(struct buf)),
                                         .done = converted,

@@ -199,7 +199,7 @@ static void send_whole(struct api_request *r, int status, const char *content_ty
     request_settle(r);
 }
 
-/* A response that a job encodes. */
+/* A response that waits for its confirmation, or that a job encodes. */
 struct reply {
     int status;
     char *content_type;
@@ -231,12 +231,19 @@ static void reply_free(void *data)
     mem_free(p);
 }
 
-static void response(struct api_request *r, int status, const char *content_type, struct slice body,
-                     struct bytes *shared)
+static struct reply *reply_new(int status, const char *content_type, struct slice body, struct bytes *shared)
+{
+    struct reply *p = NEW(struct reply);
+    *p = (struct reply){.status = status,
+                        .content_type = mem_strdup(content_type),
+                        .body = shared != NULL ? bytes_ref(shared) : bytes_new(body)};
+    return p;
+}
+
+static void respond_now(struct api_request *r, int status, const char *content_type, struct slice body,
+                        struct bytes *shared)
 {
     static const struct job_ops ops = {.run = reply_encode, .done = reply_send, .release = reply_free};
-    if (r->x == NULL)
-        return;
     counts_responded(r, status);
     r->api->hooks->responded(r, status, body);
     struct encoding e = {.protobuf = r->accept.protobuf && strcmp(content_type, "application/json") == 0,
@@ -244,11 +251,8 @@ static void response(struct api_request *r, int status, const char *content_type
                          .gzip = takes_gzip(r)};
     const size_t weight = weight_of(&e, body.size);
     if (r->cache.location == NULL && request_wants_job(r, weight)) { /* a location is only borrowed */
-        struct reply *p = NEW(struct reply);
-        *p = (struct reply){.status = status,
-                            .content_type = mem_strdup(content_type),
-                            .encoding = e,
-                            .body = shared != NULL ? bytes_ref(shared) : bytes_new(body)};
+        struct reply *p = reply_new(status, content_type, body, shared);
+        p->encoding = e;
         request_lend(r, &ops, p, weight);
         return;
     }
@@ -256,6 +260,36 @@ static void response(struct api_request *r, int status, const char *content_type
     body = encode(&e, body, &out);
     send_whole(r, status, content_type, &e, body, shared);
     buf_release(&out);
+}
+
+void request_drop_held(struct api_request *r)
+{
+    if (r->held != NULL)
+        reply_free(r->held);
+    r->held = NULL;
+}
+
+static void respond_held(struct api_request *r)
+{
+    const struct reply *p = r->held;
+    respond_now(r, p->status, p->content_type, bytes_slice(p->body), p->body);
+}
+
+/* No response rests on a cache that lags or is not loaded, except one that tells the client to try again. */
+static void response(struct api_request *r, int status, const char *content_type, struct slice body,
+                     struct bytes *shared)
+{
+    if (r->x == NULL)
+        return;
+    if (r->is_final || status == 429 || status == 503 || (r->held == NULL && request_is_confirmed(r))) {
+        respond_now(r, status, content_type, body, shared);
+    } else if (r->held == NULL) {
+        if (r->cache.location != NULL) /* it is only borrowed */
+            r->cache.location = arena_strdup(&r->basis.memory, slice_str(r->cache.location));
+        r->held = reply_new(status, content_type, body, shared);
+        watch_cache_wait_cancel(&r->wait);
+        request_confirm(r, respond_held);
+    }
 }
 
 void request_answer(struct api_request *r, int status, const char *content_type, struct slice body)
@@ -336,6 +370,7 @@ void request_fail_store(struct api_request *r, int status, const struct err *why
     case ERR_CANCELED: status = ERR_UNAVAILABLE; break;
     default: break;
     }
+    r->is_final = true; /* a write may have happened */
     failure_set(&r->failure, status, "the store request failed: %s", why == NULL ? err_text(status) : why->message);
     request_fail(r);
 }
@@ -384,6 +419,7 @@ void request_begin_stream(struct api_request *r, const char *content_type)
     r->api->hooks->stream_began(r, 200);
     headers_make(r, content_type, &h);
     r->streaming = true;
+    basis_release(&r->basis); /* a watch lasts long */
     http_begin(r->x, 200, h.list, h.count);
     headers_release(&h);
 }

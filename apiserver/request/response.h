@@ -20,8 +20,9 @@ void request_answer_object(struct api_request *r, int status, const struct kind 
                            int64_t revision);
 /* The same for an object as the cache of the route's kind has it. */
 void request_answer_cached(struct api_request *r, struct bytes *json);
-void request_abort(struct api_request *r); /* the server is closing; also of a stream */
-void request_fail(struct api_request *r);  /* from r->failure */
+void request_drop_held(struct api_request *r); /* frees the response that waited for its confirmation, if any */
+void request_abort(struct api_request *r);     /* the server is closing; also of a stream */
+void request_fail(struct api_request *r);      /* from r->failure */
 int request_fail_with(struct api_request *r, int code, const char *format, ...) PRINTF_ARGS(3, 4);
 /* 429. Nothing was done, so the client may repeat the request in a second. */
 void request_fail_crowded(struct api_request *r, enum limit which);

@@ -38,7 +38,7 @@ struct api_hooks {
     void (*release_seats)(struct api_request *r); /* may be repeated */
     bool (*wants_job)(struct api_request *r, size_t weight);
     void (*queue_job)(struct api_request *r, size_t weight);
-    /* Authenticates and authorizes a request again, after the webhook response that it lacked has arrived. */
+    /* Starts a request again: the webhook response that it lacked has arrived, or its basis has changed. */
     void (*restart)(struct answer_wait *w);
 
     void (*handle)(struct apiserver *a, struct http_exchange *x); /* api_handle */
@@ -47,7 +47,7 @@ struct api_hooks {
 };
 
 struct api_metrics {
-    struct metric *seconds, *watches, *watch_events, *watch_cuts, *store_seconds, *conflicts, *webhooks;
+    struct metric *seconds, *watches, *watch_events, *watch_cuts, *store_seconds, *conflicts, *webhooks, *restarts;
     struct limit_metrics limits;
 };
 
@@ -60,6 +60,7 @@ struct apiserver {
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
+    uint64_t service_cidr_changes;      /* of the cache that its further ranges came from */
     const struct jwt_key *token_key;    /* NULL: no tokens */
     const struct auth_settings *auth;   /* NULL: the defaults */
     struct auth_servers *auth_servers;  /* external token issuers and authorization webhooks */

@@ -148,7 +148,10 @@ static void count_event(struct repair *p, struct json_doc *d, struct json *event
     buf_printf(&name, "%.*s.%016" PRIx64, SLICE_ARGS(json_string_at(event, "involvedObject.name")), hash);
     json_set_string(d, meta, "name", buf_slice(&name));
     watch_cache_demand(api_cache_of(p->api, &kind_event), 0); /* for the next rounds, if it is empty now */
-    const struct json *before = api_find_tree(p->api, d, &kind_event, json_string_at(meta, "namespace"), buf_slice(&name));
+    struct basis unchecked = {.count = 0}; /* a miss only restarts the count */
+    const struct json *before =
+        cached_parse(api_find(p->api, &unchecked, &kind_event, json_string_at(meta, "namespace"), buf_slice(&name)), d);
+    basis_release(&unchecked);
     if (before != NULL) {
         json_set_int(d, event, "count", saturate_int32(json_int_at(before, "count", 0) + 1));
         json_set_string(d, event, "firstTimestamp", json_string_at(before, "firstTimestamp"));
@@ -286,7 +289,12 @@ static void compare_some(struct deferred *d)
 static void begin_comparing(struct repair *p, const struct kv_range_result *range)
 {
     const struct selection everything = {.namespace = {NULL, 0}};
+    const struct watch_cache *services = api_cache_of(p->api, &kind_service);
     struct cache_page page;
+    if (!watch_cache_synced(services) || !watch_cache_select(services, &everything, SLICE(""), 0, &page)) {
+        round_over(p);
+        return;
+    }
     p->key_count = range->kv_count;
     p->keys = arena_alloc(&p->arena, (range->kv_count + 1) * sizeof *p->keys);
     for (size_t i = 0; i < range->kv_count; i++)
@@ -294,7 +302,6 @@ static void begin_comparing(struct repair *p, const struct kv_range_result *rang
             (struct claim_key){.key = arena_slice(&p->arena, slice_from(range->kvs[i].key, strlen(CLAIM_KEYS))),
                                .value = arena_slice(&p->arena, range->kvs[i].value),
                                .revision = range->kvs[i].mod_revision};
-    watch_cache_select(p->api->caches[kinds_index(&kind_service)], &everything, (struct slice){NULL, 0}, 0, &page);
     p->objects = page.objects;
     p->object_count = page.count;
     p->comparison = claims_comparison_new(&kind_service, &p->api->service_networks, p->keys, p->key_count, &p->leaks, MENDS_MAX);

@@ -12,10 +12,9 @@
 bool mutations_possible(const struct api_request *r)
 {
     const struct kind *k = r->route.kind;
-    return snapshot_of(view_snapshot(r), &kind_mutatingadmissionpolicybinding)->count > 0 &&
-           r->write->result.draft != NULL && r->write->unstored != k && k != &kind_mutatingadmissionpolicy &&
-           k != &kind_mutatingadmissionpolicybinding && k != &kind_validatingadmissionpolicy &&
-           k != &kind_validatingadmissionpolicybinding &&
+    return r->write->result.draft != NULL && view_has(r, &kind_mutatingadmissionpolicybinding) &&
+           r->write->unstored != k && k != &kind_mutatingadmissionpolicy && k != &kind_mutatingadmissionpolicybinding &&
+           k != &kind_validatingadmissionpolicy && k != &kind_validatingadmissionpolicybinding &&
            admission_plugin_runs(r->api->plugins, "MutatingAdmissionPolicy");
 }
 
@@ -62,6 +61,8 @@ size_t mutations_list(struct api_request *r, struct invocation **ret)
                                   json_string_at(bindings[i], "spec.policyName"));
         if (!policy_matches(&q, l.next.policy, l.next.binding, &l.next.as))
             continue;
+        admission_uses(view, &kind_mutatingadmissionpolicy, l.next.policy);
+        admission_uses(view, &kind_mutatingadmissionpolicybinding, l.next.binding);
         const char *why = policy_each_params(&q, l.next.policy, l.next.binding, add, &l);
         if (why != NULL)
             fail(r, &q, &l.next, why);

@@ -3,6 +3,7 @@
  * permission on the owner's finalizers. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/write/write_parts.h"
@@ -20,17 +21,18 @@ static bool may_delete(const struct api_request *r)
     return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
 }
 
-static const struct kind *kind_of(const struct api_request *r, const struct json *owner)
+static const struct kind *kind_of(struct api_request *r, const struct json *owner)
 {
     struct slice version = json_string_at(owner, "apiVersion"), group = slice_cut(&version, '/');
     if (version.data == NULL) {
         version = group;
         group = SLICE("");
     }
-    for (const struct kind *const *k = registry_kinds(r->api->registry); *k != NULL; k++)
+    for (const struct kind *const *k = definitions_kinds(r->api); *k != NULL; k++)
         if (slice_is(group, (*k)->group) && slice_is(version, (*k)->version) &&
             slice_is(json_string_at(owner, "kind"), (*k)->name))
             return *k;
+    definitions_missed(r);
     return NULL;
 }
 

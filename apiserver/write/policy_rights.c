@@ -2,18 +2,21 @@
  * therefore be allowed to read them. write.c calls this. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/verbs/release.h"
 #include "apiserver/write/write_parts.h"
 
 /* NULL: it is not served, so it could be any kind. */
-static const struct kind *kind_of(const struct api_request *r, const struct json *param_kind)
+static const struct kind *kind_of(struct api_request *r, const struct json *param_kind)
 {
     char version[API_VERSION_MAX];
-    const struct kind *const *k = registry_kinds(r->api->registry);
+    const struct kind *const *k = definitions_kinds(r->api);
     while (*k != NULL && !(slice_is(json_string_at(param_kind, "kind"), (*k)->name) &&
                            slice_is(json_string_at(param_kind, "apiVersion"), kinds_api_version(*k, version))))
         k++;
+    if (*k == NULL)
+        definitions_missed(r);
     return *k;
 }
 
@@ -40,8 +43,7 @@ static void check_binding(struct api_request *r, const struct kind *of_policy, c
     const struct json *ref = json_at(binding, "spec.paramRef");
     if (ref == NULL || !(is_new(binding, old, "spec.paramRef") || is_new(binding, old, "spec.policyName")))
         return;
-    const struct json *policy =
-        api_find_tree(r->api, r->doc, of_policy, SLICE(""), json_string_at(binding, "spec.policyName"));
+    const struct json *policy = request_find_tree(r, of_policy, SLICE(""), json_string_at(binding, "spec.policyName"));
     const struct kind *k = kind_of(r, json_at(policy, "spec.paramKind"));
     const struct slice name = json_string_at(ref, "name");
     const char *verb = name.size > 0 ? "get" : "list";

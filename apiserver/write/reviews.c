@@ -102,7 +102,8 @@ static void spec_attributes(struct api_request *r, const struct json *o, struct 
 static void spec_user(struct api_request *r, const struct json *o, struct user *ret)
 {
     *ret = (struct user){
-        .name = text_at(o, "spec.user"), .uid = text_at(o, "spec.uid"), .extra = json_at(o, "spec.extra"), .asked = &r->asked};
+        .name = text_at(o, "spec.user"), .uid = text_at(o, "spec.uid"), .extra = json_at(o, "spec.extra"), .asked = &r->asked,
+        .basis = &r->basis};
     struct json_iterator i = json_iterate(json_at(o, "spec.groups"));
     while (json_next(&i))
         user_add_group(ret, r->doc, json_string(i.value));
@@ -117,7 +118,7 @@ static int access_review(struct api_request *r, struct json *o)
 {
     struct attributes a;
     struct user named, *u = &r->user;
-    struct ruling ruling = {.unsure = false};
+    struct ruling ruling = {.brief = false};
     spec_attributes(r, o, &a);
     if (r->route.kind != &kind_selfsubjectaccessreview) {
         u = &named;

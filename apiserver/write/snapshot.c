@@ -26,7 +26,6 @@ struct parsed {
 
 struct snapshot {
     unsigned references;
-    const struct watch_cache *caches[ARRAY_LEN(kinds)];
     uint64_t changes; /* of all of them */
     struct snapshot_kind of[ARRAY_LEN(kinds)];
     struct expressions *expressions;
@@ -55,10 +54,13 @@ static struct parsed *parse(struct cached *o, const struct snapshot_kind *before
     return p;
 }
 
-static void read_kind(const struct watch_cache *c, const struct snapshot_kind *before, struct snapshot_kind *ret)
+static void read_kind(struct watch_cache *c, const struct snapshot_kind *before, struct snapshot_kind *ret)
 {
     struct cache_page page;
-    watch_cache_select(c, &(struct selection){.namespace = {NULL, 0}}, (struct slice){NULL, 0}, 0, &page);
+    ret->cache = c;
+    if (!watch_cache_select(c, &(struct selection){.namespace = {NULL, 0}}, SLICE(""), 0, &page))
+        return;
+    ret->as_of = watch_cache_revision(c);
     ret->trees = mem_alloc(page.count * sizeof(struct json *));
     for (; ret->count < page.count; ret->count++) {
         struct cached *o = page.objects[ret->count];
@@ -74,7 +76,7 @@ static uint64_t changes_of(const struct snapshot *s)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        sum += watch_cache_changes(s->caches[i]);
+        sum += watch_cache_changes(s->of[i].cache);
     return sum;
 }
 
@@ -86,8 +88,8 @@ struct snapshot *snapshot_current(struct apiserver *a)
         return old;
     struct snapshot *s = a->snapshot = snapshot_ref(NEW(struct snapshot));
     for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        s->caches[i] = a->caches[kinds_index(kinds[i])];
-        read_kind(s->caches[i], old == NULL ? NULL : &old->of[i], &s->of[i]);
+        s->of[i].bit = 1U << i;
+        read_kind(a->caches[kinds_index(kinds[i])], old == NULL ? NULL : &old->of[i], &s->of[i]);
     }
     s->changes = changes_of(s);
     s->expressions = keeps_programs ? expressions_ref(old->expressions) : expressions_new();
@@ -125,6 +127,12 @@ const struct json *snapshot_get(const struct snapshot_kind *all, struct slice na
 {
     const struct parsed *p = map_get(&all->by_name, name);
     return p == NULL ? NULL : p->tree;
+}
+
+int64_t snapshot_revision(const struct snapshot_kind *all, struct slice name)
+{
+    const struct parsed *p = map_get(&all->by_name, name);
+    return p == NULL ? 0 : p->source->revision;
 }
 
 struct expressions *snapshot_expressions(const struct snapshot *s) { return s->expressions; }

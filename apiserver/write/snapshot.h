@@ -10,12 +10,16 @@
 struct apiserver;
 struct expressions;
 struct snapshot;
+struct watch_cache;
 
 /* The objects of one kind, ordered by name. */
 struct snapshot_kind {
     size_t count;
     const struct json **trees;
     struct map by_name;
+    struct watch_cache *cache;
+    int64_t as_of; /* the cache's revision; 0: the objects are unknown */
+    unsigned bit;  /* distinct for each kind */
 };
 
 struct snapshot *snapshot_current(struct apiserver *a); /* borrowed until the next call */
@@ -24,6 +28,7 @@ void snapshot_unref(struct snapshot *s); /* accepts NULL */
 
 const struct snapshot_kind *snapshot_of(const struct snapshot *s, const struct kind *k); /* NULL: not such a kind */
 const struct json *snapshot_get(const struct snapshot_kind *all, struct slice name);     /* NULL: there is none */
+int64_t snapshot_revision(const struct snapshot_kind *all, struct slice name);           /* 0: there is none */
 struct expressions *snapshot_expressions(const struct snapshot *s);
 
 #endif

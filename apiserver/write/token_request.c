@@ -43,7 +43,7 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
     if (k == NULL)
         return failure_set(&r->failure, ERR_BAD_REQUEST, "cannot bind token to object of type %s%.*s, Kind=%.*s",
                            core ? "/" : "", SLICE_ARGS(version), SLICE_ARGS(kind));
-    const struct json *object = api_find_tree(r->api, r->doc, k, r->route.namespace, name);
+    const struct json *object = request_find_tree(r, k, r->route.namespace, name);
     if (object == NULL)
         return failure_not_found(&r->failure, k, name);
     if (uid.size > 0 && !slice_equal(uid, json_string_at(object, "metadata.uid")))
@@ -58,7 +58,7 @@ static int bind_token(struct api_request *r, const struct json *ref, struct json
                              "the pod runs as another service account");
     add_about(r->doc, own, k == &kind_pod ? "pod" : k == &kind_secret ? "secret" : "node", object);
     const struct json *host =
-        k == &kind_pod && node.size > 0 ? api_find_tree(r->api, r->doc, &kind_node, r->route.namespace, node) : NULL;
+        k == &kind_pod && node.size > 0 ? request_find_tree(r, &kind_node, r->route.namespace, node) : NULL;
     if (host != NULL)
         add_about(r->doc, own, "node", host);
     return 0;
@@ -136,7 +136,7 @@ static void token_admitted(struct api_request *r)
     struct json *o = unstored_object(r);
     struct err why;
     struct buf out = {0};
-    const struct json *account = api_find_tree(r->api, r->doc, &kind_serviceaccount, r->route.namespace, r->route.name);
+    const struct json *account = request_find_tree(r, &kind_serviceaccount, r->route.namespace, r->route.name);
     int code = account == NULL ? failure_not_found(&r->failure, &kind_serviceaccount, r->route.name)
                                : token_issue(r, account, o);
     if (code == 0 && schema_decode(r->doc, kind_tokenrequest.type, o, NULL, &o, &why) != 0)
@@ -164,31 +164,13 @@ static void token_admit(struct api_request *r)
     unstored_admit(r, token_admitted);
 }
 
-static void token_again(struct api_request *r, int status)
-{
-    if (status != 0) {
-        request_fail_wait(r, status);
-        return;
-    }
-    view_refresh(r);
-    if (node_restriction_token(r, unstored_object(r)) != 0)
-        request_fail(r);
-    else
-        token_admit(r);
-}
-
-/* A node may request a token for a pod that is not in this cache yet, so a denial is checked again with a fresh
- * cache. */
 void token_begin(struct api_request *r)
 {
     if (r->api->token_key == NULL) {
         request_fail_with(r, ERR_UNAVAILABLE,
                           "this apiserver cannot issue tokens: it has no --service-account-key-file");
-    } else if (unstored_parse(r, &kind_tokenrequest) != 0) {
+    } else if (unstored_parse(r, &kind_tokenrequest) != 0 || node_restriction_token(r, unstored_object(r)) != 0) {
         request_fail(r);
-    } else if (node_restriction_token(r, unstored_object(r)) != 0) {
-        failure_release(&r->failure);
-        request_wait_fresh(r, r->api->caches[kinds_index(&kind_pod)], token_again);
     } else {
         token_admit(r);
     }

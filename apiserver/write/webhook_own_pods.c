@@ -18,7 +18,7 @@ static const struct json *pod_of(struct api_request *r)
         return NULL;
     if (w->tree != NULL || w->kind != WRITE_CONNECT)
         return w->tree != NULL ? w->tree : w->result.draft != NULL ? w->result.draft : w->result.object;
-    return api_find_tree(r->api, r->doc, &kind_pod, r->route.namespace, r->route.name);
+    return request_find_tree(r, &kind_pod, r->route.namespace, r->route.name);
 }
 
 static bool selects(const struct json *service, const struct json *pod)
@@ -37,7 +37,7 @@ static bool selects(const struct json *service, const struct json *pod)
 static bool has_ready_endpoint(struct api_request *r, struct slice namespace, struct slice name)
 {
     const struct json **slices = NULL;
-    size_t n = service_slices(r->api, r->doc, namespace, name, &slices);
+    size_t n = service_slices(r->api, &r->basis, r->doc, namespace, name, &slices);
     bool ready = false;
     for (size_t i = 0; i < n; i++) {
         struct json_iterator e = json_iterate(json_get(slices[i], "endpoints"));
@@ -76,7 +76,7 @@ bool webhook_spares_own_pod(struct api_request *r, const struct json *webhook)
     const struct json *pod = where == NULL || !slice_equal(namespace, r->route.namespace) ? NULL : pod_of(r);
     if (pod == NULL)
         return false;
-    const struct json *service = api_find_tree(r->api, r->doc, &kind_service, namespace, name);
+    const struct json *service = request_find_tree(r, &kind_service, namespace, name);
     if (!selects(service, pod) || has_ready_endpoint(r, namespace, name))
         return false;
     report_skip(r, json_string_at(webhook, "name"), namespace, name);

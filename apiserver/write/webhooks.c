@@ -31,6 +31,7 @@
 
 struct hook {
     const struct json *config;           /* one of `webhooks`, or the spec of a policy */
+    const struct json *configuration;    /* that has this webhook */
     const struct invocation *invocation; /* NULL: it is a webhook */
     bool called;
     size_t seen; /* the object's change count after its response */
@@ -64,6 +65,11 @@ struct hook_call {
     struct buf body;
     uint64_t began_ms;
 };
+
+static const struct kind *kind_of(bool mutating)
+{
+    return mutating ? &kind_mutatingwebhookconfiguration : &kind_validatingwebhookconfiguration;
+}
 
 static struct slice name_of(const struct hook *h) { return json_string_at(h->config, "name"); }
 static bool tolerates_failure(const struct hook *h)
@@ -193,7 +199,7 @@ static void call(struct api_request *r, const struct review *q, struct hook *h, 
     h->called = true;
     h->seen = r->write->hooks->made.changes;
     unsigned timeout_s = (unsigned)json_int_at(h->config, "timeoutSeconds", 10);
-    if (webhook_server_find(r->api, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
+    if (webhook_server_find(r->api, &r->basis, json_get(h->config, "clientConfig"), timeout_s, &c->server, &why) != 0 ||
         webhook_users_apply(users_of(r), &c->server, &why) != 0) {
         struct buf text = {0};
         buf_append_str(&text, "failed to call webhook: ");
@@ -262,7 +268,7 @@ static bool wanted(struct api_request *r, const struct review *q, const struct h
 static void list_hooks(struct api_request *r, bool mutating, bool policies, bool webhooks)
 {
     struct write *w = r->write;
-    const struct kind *k = mutating ? &kind_mutatingwebhookconfiguration : &kind_validatingwebhookconfiguration;
+    const struct kind *k = kind_of(mutating);
     const struct json *const *configs = NULL;
     struct invocation *invocations = NULL;
     const size_t first = policies ? mutations_list(r, &invocations) : 0;
@@ -279,7 +285,7 @@ static void list_hooks(struct api_request *r, bool mutating, bool policies, bool
     for (size_t i = 0; i < n; i++) {
         struct json_iterator each = json_iterate(json_get(configs[i], "webhooks"));
         while (json_next(&each) && w->hooks->count < first + HOOKS_MAX)
-            w->hooks->list[w->hooks->count++].config = each.value;
+            w->hooks->list[w->hooks->count++] = (struct hook){.config = each.value, .configuration = configs[i]};
     }
 }
 
@@ -302,6 +308,7 @@ static bool matches(const struct hooks *all, const struct review *q, const struc
 static void make_due(struct write *w, struct hook *h, const struct kind *as, const struct review *q)
 {
     struct hooks *all = w->hooks;
+    admission_uses(&w->view, kind_of(all->mutating), h->configuration);
     ARENA_GROW(&w->memory, all->due, all->due_count, all->due_capacity, 1);
     all->due[all->due_count++] = (struct due){h, as, *q};
 }
@@ -376,9 +383,8 @@ static bool is_of_a_leader(const struct api_request *r)
 
 bool webhooks_exist(const struct api_request *r, bool mutating)
 {
-    const struct kind *k = mutating ? &kind_mutatingwebhookconfiguration : &kind_validatingwebhookconfiguration;
-    return snapshot_of(view_snapshot(r), k)->count > 0 && strcmp(r->route.kind->group, k->group) != 0 &&
-           !is_of_a_leader(r) &&
+    const struct kind *k = kind_of(mutating);
+    return !is_of_a_leader(r) && view_has(r, k) && strcmp(r->route.kind->group, k->group) != 0 &&
            admission_plugin_runs(r->api->plugins, mutating ? "MutatingAdmissionWebhook" : "ValidatingAdmissionWebhook");
 }
 
@@ -415,6 +421,10 @@ enum stage_end webhooks_call(struct api_request *r)
 {
     struct write *w = r->write;
     struct hooks *all = w->hooks;
+    if (basis_has_unknown(&r->basis)) { /* a webhook must not see a request that may not be meant for it */
+        request_confirm(r, write_repeat);
+        return STAGE_WAITS;
+    }
     for (size_t i = 0; i < all->due_count && r->failure.code == 0; i++)
         call(r, &all->due[i].review, all->due[i].hook, all->due[i].as);
     w->stage--;

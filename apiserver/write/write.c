@@ -16,6 +16,7 @@
 #include "apiserver/audit/audit.h"
 #include "apiserver/auth/auth.h"
 #include "apiserver/auth/authz/authz.h"
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/explain/explain.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/request/damaged.h"
@@ -58,6 +59,16 @@ void write_free(struct write *w)
     mem_free(w);
 }
 
+void write_interrupt(struct api_request *r)
+{
+    if (r->write != NULL && r->write->target_next > 0) {
+        versions_release(&r->write->versions); /* its CRD may have changed */
+        return;
+    }
+    write_free(r->write);
+    r->write = NULL;
+}
+
 static void facts_make(struct api_request *r)
 {
     struct verb_facts *v = &r->write->facts;
@@ -83,6 +94,7 @@ static void facts_make(struct api_request *r)
     };
     if (r->write->claims != NULL) {
         struct service_networks *n = &r->write->claims->networks;
+        service_cidrs_consult(r);
         *n = r->api->service_networks;
         n->more = arena_dup(&r->write->memory, n->more, n->more_count * sizeof *n->more);
         r->write->allocator = (struct allocator){.networks = n,
@@ -112,7 +124,9 @@ void write_load_from_store(struct api_request *r)
 {
     struct kv_range range = {.span = {buf_slice(&r->write->key), {NULL, 0}}};
     r->write->from_cache = false;
-    store_range(r->api->store, &request_op(r, load_done)->call, &range, STORE_TIMEOUT_MS);
+    struct store_op *op = request_op(r, load_done);
+    op->is_current = true;
+    store_range(r->api->store, &op->call, &range, STORE_TIMEOUT_MS);
 }
 
 void write_load_fresh(struct api_request *r, int status)
@@ -120,7 +134,7 @@ void write_load_fresh(struct api_request *r, int status)
     if (status != 0)
         request_fail_wait(r, status);
     else
-        write_load_from_store(r);
+        request_confirm(r, write_load_from_store);
 }
 
 struct slice write_cache_key(const struct api_request *r)
@@ -133,8 +147,10 @@ void write_load(struct api_request *r)
     struct watch_cache *c = stored_cache(r);
     /* The cache has converted and defaulted a custom resource, which is no start for another version. */
     const bool fits = kind_hub(r->route.kind) == kinds_stored(r->route.kind);
-    struct cached *o = fits && watch_cache_synced(c) ? watch_cache_get(c, write_cache_key(r)) : NULL;
-    if (o == NULL) {
+    struct cached *o;
+    /* A dry run has no transaction that would show the object to be stale. */
+    if (!fits || r->write->dry_run || !watch_cache_synced(c) ||
+        watch_cache_get(c, write_cache_key(r), &o) != CACHE_FOUND) {
         write_load_from_store(r);
         return;
     }
@@ -249,7 +265,7 @@ void write_response(struct api_request *r, int64_t revision)
     }
 }
 
-void write_fail_namespace(struct api_request *r, bool terminating)
+static void fail_namespace(struct api_request *r, bool terminating)
 {
     if (!terminating) {
         failure_not_found(&r->failure, &kind_namespace, r->route.namespace);
@@ -308,14 +324,6 @@ static int check_writer(struct api_request *r, const struct json *old)
         code = escalation_check(r, now, old);
     code = code == 0 ? policy_rights_check(r, now, old) : code;
     return code == 0 ? owners_check(r, now, old) : code;
-}
-
-static bool namespace_is_going(const struct api_request *r)
-{
-    if (!r->route.kind->namespaced)
-        return false;
-    struct cached *namespace = watch_cache_get(r->api->caches[kinds_index(&kind_namespace)], r->route.namespace);
-    return namespace != NULL && namespace->deleting;
 }
 
 static bool is_new(const struct write *w) { return !w->exists; }
@@ -388,6 +396,7 @@ static enum stage_end miss(struct api_request *r)
 static enum stage_end prepare(struct api_request *r)
 {
     struct write *w = r->write;
+    view_forget(r);
     facts_make(r);
     strict_release(&r->strict);
     strict_release(&r->notes);
@@ -492,9 +501,12 @@ static enum stage_end finish_admission(struct api_request *r)
     if (!w->creating)
         return STAGE_DONE;
     take_created_name(r);
-    if (!namespace_is_going(r))
+    if (!r->route.kind->namespaced)
         return STAGE_DONE;
-    write_fail_namespace(r, true);
+    const struct cached *namespace = request_find(r, &kind_namespace, SLICE(""), r->route.namespace);
+    if (namespace != NULL ? !namespace->deleting : write_namespace_is_damaged(r))
+        return STAGE_DONE;
+    fail_namespace(r, namespace != NULL);
     return STAGE_OVER;
 }
 
@@ -546,7 +558,7 @@ static enum stage_end commit(struct api_request *r)
 
 static enum stage_end connect(struct api_request *r)
 {
-    r->write->connect(r);
+    request_confirm(r, r->write->connect);
     return STAGE_OVER;
 }
 
@@ -643,13 +655,8 @@ static void row_run(struct api_request *r, void *data)
  * webhook's response that has arrived meanwhile. The request then starts again. */
 static bool restarts(struct api_request *r)
 {
-    const struct kind *k = r->route.kind;
-    const bool outdated =
-        r->entry->custom != NULL &&
-        registry_find(r->api->registry, slice_str(k->group), slice_str(k->version), slice_str(k->plural)) != r->entry;
-    if (!outdated && !(r->failure.code != 0 && r->asked.missing != NULL && r->asked.missing->here))
+    if (!r->entry->is_replaced && !(r->failure.code != 0 && r->asked.missing != NULL && r->asked.missing->here))
         return false;
-    failure_release(&r->failure);
     r->api->hooks->restart(&r->answer_wait);
     return true;
 }
@@ -778,7 +785,7 @@ static void begin_parsed(struct api_request *r)
     if (r->route.kind == &kind_binding)
         redirect_binding(r);
     if (w->collection) {
-        request_wait_fresh(r, request_cache(r), collection_begin);
+        request_confirm(r, collection_begin);
         return;
     }
     if (w->kind == WRITE_CREATE) {
@@ -802,8 +809,14 @@ static void parse_done(struct api_request *r, void *data)
 void write_begin(struct api_request *r)
 {
     static const struct job_ops ops = {.start = parse_start, .run = parse_run, .done = parse_done};
+    if (r->write != NULL) { /* a deletecollection that was authorized again */
+        r->write->authorized_reads = r->basis.count;
+        write_load(r);
+        return;
+    }
     struct write *w = NEW(struct write);
     r->write = w;
+    w->authorized_reads = r->basis.count;
     w->body_bytes = r->x->request.body.size;
     view_make(r);
     if (r->route.kind->claim != NULL)

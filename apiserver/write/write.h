@@ -11,6 +11,7 @@ struct unserved_events;
 struct write;
 
 void write_begin(struct api_request *r);
+void write_interrupt(struct api_request *r); /* before the request starts again */
 void write_free(struct write *w);
 void review_begin(struct api_request *r); /* TokenReviews and access reviews, which are not stored */
 void token_begin(struct api_request *r);  /* POST serviceaccounts/NAME/token */

@@ -6,9 +6,9 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
-static bool namespace_lives(const struct api_request *r)
+static bool namespace_lives(struct api_request *r)
 {
-    struct cached *namespace = watch_cache_get(r->api->caches[kinds_index(&kind_namespace)], r->route.namespace);
+    struct cached *namespace = request_find(r, &kind_namespace, SLICE(""), r->route.namespace);
     return namespace != NULL && !namespace->deleting;
 }
 
@@ -16,7 +16,7 @@ static bool namespace_lives(const struct api_request *r)
 void account_find(struct api_request *r, struct verb_facts *v)
 {
     const struct slice name = admission_account_name(r->write->body);
-    v->account = api_find_tree(r->api, r->doc, &kind_serviceaccount, r->route.namespace, name);
+    v->account = request_find_tree(r, &kind_serviceaccount, r->route.namespace, name);
     v->mounts_tokens = r->api->token_key != NULL && namespace_lives(r);
 }
 

@@ -13,10 +13,10 @@ static struct slice address_of(const char *key)
     return slice_str(strncmp(key, ADDRESS_KEYS, strlen(ADDRESS_KEYS)) == 0 ? key + strlen(ADDRESS_KEYS) : "");
 }
 
-static const struct cached *find_ip_address(const struct api_request *r, const char *key)
+static const struct cached *find_ip_address(struct api_request *r, const char *key)
 {
     const struct slice address = address_of(key);
-    return address.size == 0 ? NULL : watch_cache_get(r->api->caches[kinds_index(&kind_ipaddress)], address);
+    return address.size == 0 ? NULL : request_find(r, &kind_ipaddress, SLICE(""), address);
 }
 
 struct address_check {

@@ -16,9 +16,12 @@ void collection_next(struct api_request *r)
         buf_append_slice(&w->name, o->name);
         store_key(r->route.kind, o->namespace, o->name, &w->key);
         w->attempts = 0;
+        r->is_final = false;
+        r->restarts = 0;
         write_load(r);
         return;
     }
+    r->is_final = true;
     struct buf out = {0};
     char version[API_VERSION_MAX];
     buf_printf(&out, "{\"kind\":\"%s%s\",\"apiVersion\":\"%s\",\"metadata\":{\"resourceVersion\":\"%lld\"",
@@ -45,7 +48,8 @@ void collection_next(struct api_request *r)
 static void collection_page(struct write *w, struct watch_cache *c)
 {
     struct cache_page page;
-    watch_cache_select(c, &w->selection, buf_slice(&w->start), (size_t)w->limit, &page);
+    const bool known = watch_cache_select(c, &w->selection, buf_slice(&w->start), (size_t)w->limit, &page);
+    ASSERT(known); /* it was waited for */
     w->targets = page.objects;
     w->target_count = page.count;
     if (page.next == NULL)
@@ -55,7 +59,7 @@ static void collection_page(struct write *w, struct watch_cache *c)
         w->remaining = (int64_t)page.rest;
 }
 
-void collection_begin(struct api_request *r, int status)
+static void collection_listed(struct api_request *r, int status)
 {
     struct write *w = r->write;
     struct watch_cache *c = request_cache(r);
@@ -73,3 +77,5 @@ void collection_begin(struct api_request *r, int status)
     request_fail_with(r, ERR_TOO_LARGE, "a deletecollection deletes at most %zu objects; use a narrower selector",
                       r->api->delete_collection_max);
 }
+
+void collection_begin(struct api_request *r) { request_wait_fresh(r, request_cache(r), collection_listed); }

@@ -126,51 +126,21 @@ static bool object_lost(struct api_request *r, const struct kv_range_result *see
 
 static const struct write_condition condition_object = {NULL, object_join, object_lost};
 
-/* --- the namespace of a new object --- */
-
-static void namespace_join(struct api_request *r, struct write_txn *t)
-{
-    struct buf key = {0};
-    if (!r->write->creating || !r->route.kind->namespaced)
-        return;
-    store_key(&kind_namespace, (struct slice){NULL, 0}, r->route.namespace, &key);
-    txn_compare(t, (struct kv_compare){.span = {arena_slice(&t->memory, buf_slice(&key)), {NULL, 0}},
-                                       .target = KV_COMPARE_CREATE,
-                                       .result = KV_GREATER,
-                                       .number = 0});
-    buf_release(&key);
-}
-
-/* It reads nothing, and is the cause if no other condition is. */
-static bool namespace_lost(struct api_request *r, const struct kv_range_result *seen)
-{
-    (void)seen;
-    if (!r->write->creating || !r->route.kind->namespaced)
-        return false;
-    write_fail_namespace(r, false);
-    return true;
-}
-
-static const struct write_condition condition_namespace = {NULL, namespace_join, namespace_lost};
-
 /* --- the transaction --- */
 
-static const struct write_condition *const conditions[] = {&condition_object,   &condition_claims, &condition_budget,
-                                                           &condition_quota,    &condition_leader, &condition_decision,
-                                                           &condition_namespace};
+static const struct write_condition *const conditions[] = {&condition_object, &condition_claims, &condition_budget,
+                                                           &condition_quota,  &condition_leader, &condition_decision,
+                                                           &condition_guards};
 _Static_assert(ARRAY_LEN(conditions) <= CONDITIONS_MAX, "each may ask a question");
 
 static void lost(struct api_request *r, const struct store_call *call)
 {
     struct write *w = r->write;
-    for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
-        size_t look = w->looks[i];
-        if (conditions[i]->lost(r, look == 0 ? NULL : &call->txn.results[look - 1].range))
-            return;
-    }
-    w->from_cache = false; /* the state has changed back since the comparison */
-    if (write_tries_again(r))
-        write_load_from_store(r);
+    bool found = false;
+    r->basis.floor = MAX(r->basis.floor, call->header.revision);
+    for (size_t i = 0; i < ARRAY_LEN(conditions) && !found; i++)
+        found = conditions[i]->lost(r, w->looks[i] == 0 ? NULL : &call->txn.results[w->looks[i] - 1].range);
+    ASSERT(found);
 }
 
 /* A dry run responds with the revision that it read. */
@@ -183,6 +153,7 @@ static void committed(struct api_request *r, struct store_call *call, int status
     } else if (!call->txn.succeeded) {
         lost(r, call);
     } else {
+        r->is_final = true;
         quota_paid(r, call->header.revision);
         unserved_events_record(r);
         write_response(r, r->write->dry_run ? r->write->revision : call->header.revision);
@@ -206,6 +177,9 @@ void write_commit(struct api_request *r)
     t.txn.compares = t.compares;
     t.txn.success = t.done;
     t.txn.failure = t.look;
-    store_txn(r->api->store, &request_op(r, committed)->call, &t.txn, STORE_TIMEOUT_MS);
+    if (t.unconfirmed)
+        request_confirm(r, write_commit);
+    else
+        store_txn(r->api->store, &request_op(r, committed)->call, &t.txn, STORE_TIMEOUT_MS);
     arena_clear(&t.memory);
 }

@@ -55,17 +55,6 @@ static const char *kind_of(const struct api_request *r)
     return kinds[i].kind;
 }
 
-/* False if the cluster has no policy bindings and no webhooks. */
-static bool has_admission_rules(const struct api_request *r)
-{
-    const struct kind *const kinds[] = {&kind_validatingadmissionpolicybinding, &kind_validatingwebhookconfiguration,
-                                        &kind_mutatingwebhookconfiguration};
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++)
-        if (watch_cache_count(r->api->caches[kinds_index(kinds[i])]) > 0)
-            return true;
-    return false;
-}
-
 /* A WebSocket begins with a GET, but exec, attach and port-forward do more than read. */
 static int authorize_stream(struct api_request *r)
 {
@@ -86,10 +75,6 @@ void admit_connection(struct api_request *r, void (*next)(struct api_request *r)
 {
     if (authorize_stream(r) != 0) {
         request_fail(r);
-        return;
-    }
-    if (!has_admission_rules(r)) {
-        next(r);
         return;
     }
     struct write *w = NEW(struct write);

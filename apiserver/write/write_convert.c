@@ -35,6 +35,7 @@ bool conversion_waits(struct api_request *r)
     struct wanted *wanted = NEW(struct wanted);
     wanted->object = buf_slice(&vs->wanted);
     wanted->conversion = (struct conversion){.from = vs->from,
+                                             .basis = &r->basis,
                                              .to = vs->to,
                                              .objects = &wanted->object,
                                              .count = 1,

@@ -38,19 +38,29 @@ static int check_unsafe_delete(struct api_request *r)
     return code;
 }
 
-void write_damaged_target(struct api_request *r, int64_t revision)
+static void delete_target(struct api_request *r)
 {
     const struct write *w = r->write;
     const struct kv_span span = {buf_slice(&w->key), {NULL, 0}};
-    struct kv_compare same = {.span = span, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = revision};
+    struct kv_compare same = {.span = span, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = w->revision};
     struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = span}};
     const struct kv_txn txn = {.compares = &same, .compare_count = 1, .success = &op, .success_count = 1};
+    store_txn(r->api->store, &request_op(r, deleted)->call, &txn, STORE_TIMEOUT_MS);
+}
+
+void write_damaged_target(struct api_request *r, int64_t revision)
+{
+    struct write *w = r->write;
+    w->revision = revision;
     if (!w->ignores_read_error || w->collection || w->evicting || check_unsafe_delete(r) != 0)
         request_fail(r);
-    else if (w->dry_run)
-        respond_deleted(r);
     else
-        store_txn(r->api->store, &request_op(r, deleted)->call, &txn, STORE_TIMEOUT_MS);
+        request_confirm(r, w->dry_run ? respond_deleted : delete_target);
+}
+
+bool write_namespace_is_damaged(const struct api_request *r)
+{
+    return map_get(watch_cache_damaged(api_cache_of(r->api, &kind_namespace)), r->route.namespace) != NULL;
 }
 
 /* The cluster must keep running, and an administrator must be able to repair it. */
@@ -91,6 +101,7 @@ static bool refuse_for(struct api_request *r, const struct kind *k,
         failure_set(&r->failure, ERR_CORRUPT,
                     "admission needs the stored object %s, which is corrupt; repair or delete it", text);
         mem_free(text);
+        basis_range(&r->basis, api_cache_of(r->api, k), SLICE(""), BASIS_WIDE);
         return true;
     }
     return false;

@@ -50,16 +50,15 @@ int evict_decide(struct api_request *r, const struct json *pod)
 {
     struct watch_cache *c = evict_cache(r);
     struct selection all = {.namespace = r->route.namespace};
-    struct cached **found = NULL;
+    struct cache_page page;
     buf_reset(&r->write->budget.key);
     buf_reset(&r->write->budget.bytes);
     if (c == NULL)
         return 0;
-    size_t n = watch_cache_list(c, &all, &found);
-    int code = spend(r, pod, found, n);
-    for (size_t i = 0; i < n; i++)
-        cached_unref(found[i]);
-    mem_free(found);
+    const bool known = watch_cache_select(c, &all, SLICE(""), 0, &page);
+    ASSERT(known); /* it was waited for */
+    int code = spend(r, pod, page.objects, page.count);
+    cache_page_release(&page);
     return code;
 }
 

@@ -43,9 +43,11 @@ static bool still_leads(const struct leading *l, struct slice lease)
 /* The Lease's revision in the cache; -1, which matches nothing, if the sender does not hold it there. */
 static int64_t cached_revision(const struct api_request *r, const struct leading *l)
 {
-    struct cached *lease = api_find(r->api, &kind_lease, l->namespace, l->name);
+    const struct watch_cache *leases = api_cache_of(r->api, &kind_lease);
+    struct cached *lease;
     int64_t revision = -1;
-    if (lease == NULL)
+    if (watch_cache_get(leases, slice_from(buf_slice(&l->key), watch_cache_span(leases).key.size), &lease) !=
+        CACHE_FOUND)
         return revision;
     struct bytes *json = cached_json(lease);
     if (still_leads(l, bytes_slice(json)))

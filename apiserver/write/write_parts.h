@@ -79,6 +79,8 @@ struct write {
     struct map lookups, opened;      /* write_view.c */
     struct registry_entry *lacks;    /* a kind of policy parameters whose cache is not loaded, or NULL */
     bool loading_failed;
+    size_t authorized_reads;   /* the part of the request's basis that all attempts share */
+    unsigned snapshot_reads;   /* a bit for each kind of the snapshot that is in the basis */
     struct quota_queue *quota; /* the queue that it is in, or NULL */
     struct list turn;
     struct api_request *turn_of;
@@ -140,8 +142,6 @@ void write_load_fresh(struct api_request *r, int status);
 /* The object's key in its kind's cache; borrows w->key. */
 struct slice write_cache_key(const struct api_request *r);
 void write_response(struct api_request *r, int64_t revision);
-/* Fails a create because its namespace is missing or `terminating`. */
-void write_fail_namespace(struct api_request *r, bool terminating);
 
 /* Restart at the current stage, at the reserve stage, or at the first stage with the same old object. */
 void write_repeat(struct api_request *r);
@@ -177,8 +177,9 @@ struct write_txn {
     struct kv_op *done;
     struct kv_op look[CONDITIONS_MAX]; /* one read for each condition, which runs if the transaction fails */
     struct kv_txn txn;
-    size_t capacity; /* capacity of `compares` and `done` */
-    bool dry_run;    /* compares and reads the same, but writes nothing */
+    size_t capacity;  /* capacity of `compares` and `done` */
+    bool dry_run;     /* compares and reads the same, but writes nothing */
+    bool unconfirmed; /* it does not compare a part of the basis, which must be confirmed first */
 };
 void txn_compare(struct write_txn *t, struct kv_compare compare);
 void txn_do(struct write_txn *t, struct kv_op op);
@@ -192,8 +193,8 @@ struct write_condition {
      * cause, and the request has failed or restarts at an earlier stage. */
     bool (*lost)(struct api_request *r, const struct kv_range_result *seen);
 };
-extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_leader,
-    condition_quota;
+extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_guards,
+    condition_leader, condition_quota;
 
 /* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
 void decision_take(struct api_request *r);
@@ -246,6 +247,9 @@ void view_refresh(struct api_request *r);  /* the view shows the caches as they 
 void view_prefetch(struct api_request *r); /* before a job */
 void view_release(struct write *w);
 const struct snapshot *view_snapshot(const struct api_request *r);
+/* False if there is no object of this kind of the snapshot. The write then rests on that. */
+bool view_has(const struct api_request *r, const struct kind *k);
+void view_forget(struct api_request *r); /* a new attempt does not rest on what the earlier ones have read */
 /* True if the stage has lacked the objects of a kind: its failure is void, and it is repeated once they are loaded. */
 bool view_waits(struct api_request *r);
 
@@ -263,9 +267,8 @@ void token_note(struct api_request *r);
 /* write_classes.c: fills v->classes for an object that may name a class. */
 void classes_find(struct api_request *r, struct verb_facts *v);
 
-/* write_collection.c: the first is a callback for request_wait_fresh. The second deletes the next object of a
- * deletecollection, or responds. */
-void collection_begin(struct api_request *r, int status);
+/* write_collection.c: the first lists the objects of a deletecollection. The second deletes the next one, or responds. */
+void collection_begin(struct api_request *r);
 void collection_next(struct api_request *r);
 
 /* write_unstored.c. Begins the write of an object of kind `k` that is not stored, and parses the body. Sets the failure. */
@@ -299,6 +302,7 @@ struct watch_cache *evict_cache(const struct api_request *r);
 /* The stored object is unreadable, as r->failure says. Fails the request, or deletes the object if it asks for that. */
 void write_damaged_target(struct api_request *r, int64_t revision);
 enum stage_end write_check_guards(struct api_request *r); /* refuses if admission depends on a damaged object */
+bool write_namespace_is_damaged(const struct api_request *r);
 /* Refuses to release or assign what a damaged object may hold, which the client could not see in its lists. */
 enum stage_end write_check_holders(struct api_request *r);
 

@@ -1,5 +1,5 @@
 /* ResourceQuota admission, as a stage of a write. Added usage is charged to the namespace's quotas in the transaction
- * that writes the object, on condition that they have not changed. The last free unit is thus granted only once across
+ * that writes the object, on condition that no quota of the namespace has been added or changed. The last free unit is thus granted only once across
  * all replicas, and a failed write is charged nothing.
  *
  *   free ──a write needs a charge──▶ held ──transaction completes──▶ held by the next write, or free
@@ -32,7 +32,8 @@ struct quota_queue {
     struct list waiting; /* of struct write's `turn` */
     struct quota *quotas;
     size_t count;
-    bool fresh; /* the quotas came from the store or from this replica's own transaction */
+    int64_t as_of; /* `quotas` has every addition and change up to this revision */
+    bool fresh;    /* the quotas came from the store or from this replica's own transaction */
     struct deferred next;
 };
 
@@ -59,8 +60,11 @@ static void forget(struct quota_queue *q)
 static void learn_from_cache(struct quota_queue *q)
 {
     struct selection of = {.namespace = slice_str(q->namespace)};
-    struct cached **found;
-    size_t n = watch_cache_list(q->api->caches[kinds_index(&kind_resourcequota)], &of, &found);
+    const struct watch_cache *c = api_cache_of(q->api, &kind_resourcequota);
+    struct cache_page page;
+    q->as_of = watch_cache_page(c, &of, SLICE(""), 0, &page) ? watch_cache_revision(c) : 0;
+    struct cached **found = page.objects;
+    const size_t n = page.count;
     forget(q);
     q->quotas = mem_zalloc((n + 1) * sizeof *q->quotas);
     for (; q->count < n; q->count++) {
@@ -68,9 +72,8 @@ static void learn_from_cache(struct quota_queue *q)
         store_key(&kind_resourcequota, found[q->count]->namespace, found[q->count]->name, &one->key);
         unsplice_revision(bytes_slice(found[q->count]->json), &one->bytes);
         one->revision = found[q->count]->revision;
-        cached_unref(found[q->count]);
     }
-    mem_free(found);
+    cache_page_release(&page);
     q->fresh = false;
 }
 
@@ -85,6 +88,7 @@ static void learn(struct quota_queue *q, const struct kv_range_result *seen)
         (void)stored_normalize(&kind_resourcequota, stored_short_key(&kind_resourcequota, buf_slice(&one->key)),
                                seen->kvs[q->count].value, &one->bytes, NULL);
         one->revision = seen->kvs[q->count].mod_revision;
+        q->as_of = MAX(q->as_of, one->revision);
     }
     q->fresh = true;
 }
@@ -321,19 +325,18 @@ static bool is_counted(const struct api_request *r)
     return w->creating || (k->update_uses_quota != NULL && k->update_uses_quota(sub));
 }
 
-static bool has_quotas(const struct api_request *r)
+/* Charges change quotas all the time, so only their absence goes into the basis. */
+static bool has_quotas(struct api_request *r)
 {
-    const struct watch_cache *c = r->api->caches[kinds_index(&kind_resourcequota)];
-    struct selection of = {.namespace = r->route.namespace};
-    struct cache_page page;
-    if (watch_cache_count(c) == 0)
-        return false;
-    watch_cache_select(c, &of, (struct slice){NULL, 0}, 1, &page);
-    for (size_t i = 0; i < page.count; i++)
-        cached_unref(page.objects[i]);
-    mem_free(page.objects);
-    return page.count > 0;
+    struct watch_cache *c = api_cache_of(r->api, &kind_resourcequota);
+    if (watch_cache_count(c) > 0 && watch_cache_count_in(c, r->route.namespace) > 0)
+        return true;
+    basis_range(&r->basis, c, r->route.namespace, BASIS_RANGE);
+    return false;
 }
+
+/* After some conflicts a write compares only the quotas that it charges, so that changes of others cannot starve it. */
+static bool compares_all(const struct write *w) { return w->quota_attempts < BASIS_LOSSES_MAX; }
 
 static void loaded(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {
@@ -403,6 +406,8 @@ enum stage_end quota_reserve(struct api_request *r)
         return STAGE_DONE;
     if (!take_turn(r))
         return STAGE_WAITS;
+    if (w->dry_run && !w->quota->fresh) /* it may have no transaction */
+        return load(r);
     if (charge(r) == 0)
         return STAGE_DONE;
     if (!w->quota->fresh) { /* a rejection must be confirmed by the store */
@@ -427,6 +432,8 @@ void quota_paid(struct api_request *r, int64_t revision)
         one->charged = (struct buf){0};
         one->revision = revision;
     }
+    if (compares_all(r->write))
+        q->as_of = revision;
     quota_leave(r->write);
 }
 
@@ -435,14 +442,19 @@ void quota_paid(struct api_request *r, int64_t revision)
 static size_t quota_size(const struct api_request *r)
 {
     const struct quota_queue *q = held(r);
-    return q == NULL ? 0 : q->count;
+    return q == NULL ? 0 : q->count + 1;
 }
 
 static void quota_join(struct api_request *r, struct write_txn *t)
 {
     const struct quota_queue *q = held(r);
-    bool any = false;
-    for (size_t i = 0; i < quota_size(r); i++) {
+    if (q == NULL)
+        return;
+    const struct kv_range all = range_of(&t->memory, q->namespace);
+    if (compares_all(r->write))
+        txn_compare(t, (struct kv_compare){
+                           .span = all.span, .target = KV_COMPARE_MOD, .result = KV_LESS, .number = q->as_of + 1});
+    for (size_t i = 0; i < q->count; i++) {
         const struct quota *one = &q->quotas[i];
         struct slice key = buf_slice(&one->key);
         if (one->charged.size == 0)
@@ -451,16 +463,17 @@ static void quota_join(struct api_request *r, struct write_txn *t)
             t, (struct kv_compare){
                    .span = {key, {NULL, 0}}, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = one->revision});
         txn_do(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = key, .value = buf_slice(&one->charged)}});
-        any = true;
     }
-    if (any)
-        txn_look(t, range_of(&t->memory, q->namespace));
+    txn_look(t, all);
 }
 
-/* Has a charged quota changed or been deleted? */
+/* Has a compared quota been added or changed, or a charged one been deleted? */
 static bool has_changed(const struct quota_queue *q, const struct kv_range_result *seen)
 {
     size_t same = 0, charged = 0;
+    for (size_t k = 0; k < seen->kv_count && compares_all(q->holder->write); k++)
+        if (seen->kvs[k].mod_revision > q->as_of)
+            return true;
     for (size_t i = 0; i < q->count; i++) {
         charged += q->quotas[i].charged.size > 0;
         for (size_t k = 0; k < seen->kv_count && q->quotas[i].charged.size > 0; k++)

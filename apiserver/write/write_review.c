@@ -187,7 +187,7 @@ void review_make(struct api_request *r, struct review *ret)
 
 bool policies_possible(const struct api_request *r)
 {
-    return snapshot_of(view_snapshot(r), &kind_validatingadmissionpolicybinding)->count > 0 &&
+    return view_has(r, &kind_validatingadmissionpolicybinding) &&
            r->write->unstored != r->route.kind && /* Kubernetes exempts reviews from policies, but not from webhooks */
            admission_plugin_runs(r->api->plugins, "ValidatingAdmissionPolicy");
 }

@@ -2,9 +2,10 @@
  *
  * The admission configuration comes from a snapshot. Every other lookup is made once, on the loop, and keeps references
  * to its objects until view_refresh. view_prefetch makes the usual ones before a job starts. For any other, the worker
- * waits for the loop. Trees and lists live as long as the write. */
+ * waits for the loop. Trees and lists live as long as the write. What is read goes into the request's basis. */
 #include "common/base.h"
 
+#include "apiserver/cluster/cluster.h"
 #include "apiserver/write/admission_config.h"
 #include "apiserver/write/snapshot.h"
 #include "apiserver/write/write_parts.h"
@@ -25,7 +26,7 @@ struct lookup {
 struct opened {
     struct api_request *request;
     struct slice group, version, name; /* borrowed until it is made */
-    struct registry_entry *entry;      /* a reference, because its CRD may be deleted; NULL: it is not served */
+    struct registry_entry *entry;      /* the basis keeps it; NULL: it is not served */
     bool loaded;
 };
 
@@ -39,16 +40,19 @@ static void open_on_loop(void *arg)
 {
     struct opened *o = arg;
     struct apiserver *a = o->request->api;
-    const struct kind *const *k = registry_kinds(a->registry);
+    const struct kind *const *k = definitions_kinds(a);
     while (*k != NULL &&
            !(slice_is(o->name, (*k)->name) && slice_is(o->group, (*k)->group) && slice_is(o->version, (*k)->version)))
         k++;
     struct registry_entry *e =
         *k == NULL ? NULL : registry_find(a->registry, o->group, o->version, slice_str((*k)->plural));
+    if (e == NULL)
+        definitions_missed(o->request);
     if (e == NULL || api_cache(a, e) == NULL)
         return;
-    o->entry = registry_ref(e);
-    o->loaded = watch_cache_synced(e->cache);
+    basis_keep(&o->request->basis, e);
+    o->entry = e;
+    o->loaded = watch_cache_revision(e->cache) > 0;
 }
 
 static const struct kind *view_open(const struct admission_view *view, struct slice group, struct slice version,
@@ -73,8 +77,11 @@ static const struct kind *view_open(const struct admission_view *view, struct sl
 
 static void loaded(struct api_request *r, int status)
 {
-    r->write->loading_failed = status != 0; /* the policy's failurePolicy then decides */
-    write_repeat(r);
+    r->write->loading_failed = status != 0;
+    if (status != 0 && watch_cache_trouble(r->write->lacks->cache) == NULL)
+        request_fail_wait(r, status);
+    else
+        write_repeat(r); /* if the conversion webhook fails, the policy's failurePolicy decides */
 }
 
 bool view_waits(struct api_request *r)
@@ -86,7 +93,7 @@ bool view_waits(struct api_request *r)
     return true;
 }
 
-static const struct watch_cache *cache_of(const struct lookup *l)
+static struct watch_cache *cache_of(const struct lookup *l)
 {
     const struct api_request *r = l->request;
     const struct map_entry *e;
@@ -115,19 +122,18 @@ static void look_up_on_loop(void *arg)
 {
     struct lookup *l = arg;
     struct arena *memory = &l->request->write->memory;
-    const struct watch_cache *c = cache_of(l);
+    struct basis *basis = &l->request->basis;
+    struct watch_cache *c = cache_of(l);
     struct cache_page page = {.count = 0};
     struct buf key = {0};
     struct cached *one = NULL;
-    if (watch_cache_count(c) == 0)
-        return;
     if (l->is_list) {
-        watch_cache_select(c, &(struct selection){.namespace = l->namespace}, (struct slice){NULL, 0}, 0, &page);
+        basis_list(basis, c, &(struct selection){.namespace = l->namespace}, &page);
     } else {
         buf_append_slice(&key, l->namespace);
         buf_append_str(&key, l->kind->namespaced ? "/" : "");
         buf_append_slice(&key, l->name);
-        one = watch_cache_get(c, buf_slice(&key));
+        one = basis_get(basis, c, buf_slice(&key));
         buf_release(&key);
     }
     l->objects = arena_alloc(memory, (page.count + 1) * sizeof(struct cached *));
@@ -176,10 +182,41 @@ static const struct json *const *trees_of(struct lookup *l)
 
 const struct snapshot *view_snapshot(const struct api_request *r) { return r->write->snapshots->snapshot; }
 
+/* The range covers additions and changes. Of many policies, few have an effect, so view_uses covers deletions. */
+static const struct snapshot_kind *read_snapshot(struct api_request *r, const struct kind *k)
+{
+    const struct snapshot_kind *all = snapshot_of(view_snapshot(r), k);
+    if (all != NULL && !(r->write->snapshot_reads & all->bit)) {
+        r->write->snapshot_reads |= all->bit;
+        basis_add(&r->basis, (struct basis_read){.cache = all->cache, .as_of = all->as_of, .type = BASIS_RANGE});
+    }
+    return all;
+}
+
+bool view_has(const struct api_request *r, const struct kind *k)
+{
+    return read_snapshot(r->write->view.impl, k)->count > 0;
+}
+
+static void view_uses(const struct admission_view *view, const struct kind *k, const struct json *object)
+{
+    struct api_request *r = view->impl;
+    const struct slice name = json_string_at(object, "metadata.name");
+    for (const struct kept_snapshot *s = r->write->snapshots; s != NULL; s = s->before) {
+        const struct snapshot_kind *all = snapshot_of(s->snapshot, k);
+        if (snapshot_get(all, name) == object) {
+            basis_add(&r->basis,
+                      (struct basis_read){all->cache, name, all->as_of, snapshot_revision(all, name), BASIS_OBJECT});
+            return;
+        }
+    }
+    PANIC("%s %.*s is in no snapshot of the write", k->name, SLICE_ARGS(name));
+}
+
 static const struct json *view_get(const struct admission_view *view, const struct kind *k, struct slice namespace,
                                    struct slice name)
 {
-    const struct snapshot_kind *all = snapshot_of(view_snapshot(view->impl), k);
+    const struct snapshot_kind *all = read_snapshot(view->impl, k);
     if (all != NULL)
         return snapshot_get(all, name);
     struct lookup *l = look_up(view->impl, k, false, namespace, name);
@@ -189,15 +226,18 @@ static const struct json *view_get(const struct admission_view *view, const stru
 static size_t view_list(const struct admission_view *view, const struct kind *k, struct slice namespace,
                         const char *having, const struct json *const **ret)
 {
-    const struct snapshot_kind *all = snapshot_of(view_snapshot(view->impl), k);
+    const struct snapshot_kind *all = read_snapshot(view->impl, k);
     if (all != NULL) {
         *ret = all->trees;
         return all->count;
     }
     struct api_request *r = view->impl;
     *ret = NULL;
-    if (r->job == NULL && watch_cache_count(api_cache_of(r->api, k)) == 0)
+    struct watch_cache *c = r->job == NULL && r->write->opened.size == 0 ? api_cache_of(r->api, k) : NULL;
+    if (c != NULL && watch_cache_count(c) == 0) {
+        basis_range(&r->basis, c, k->namespaced ? namespace : SLICE(""), BASIS_RANGE);
         return 0;
+    }
     struct lookup *l = look_up(r, k, true, namespace, slice_str(having == NULL ? "" : having));
     *ret = trees_of(l);
     return l->count;
@@ -207,7 +247,7 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
 static const struct cached *object_named(struct api_request *r, const struct kind *k, struct slice name)
 {
     if (r->job == NULL)
-        return watch_cache_get(api_cache_of(r->api, k), name);
+        return request_find(r, k, SLICE(""), name);
     const struct lookup *l = look_up(r, k, false, SLICE(""), name);
     return l->count == 0 ? NULL : l->objects[0];
 }
@@ -249,16 +289,10 @@ static void lookup_release(struct lookup *l)
     }
 }
 
-static void opened_free(struct opened *o)
-{
-    registry_unref(o->entry);
-    mem_free(o);
-}
-
 static void forget_lookups(struct write *w)
 {
     MAP_RELEASE_WITH(&w->lookups, lookup_release);
-    MAP_RELEASE_WITH(&w->opened, opened_free);
+    MAP_RELEASE_WITH(&w->opened, mem_free);
     w->lookups = w->opened = (struct map){0};
     w->lacks = NULL;
 }
@@ -273,6 +307,13 @@ void view_refresh(struct api_request *r)
     struct kept_snapshot *kept = arena_alloc(&w->memory, sizeof *kept);
     *kept = (struct kept_snapshot){snapshot_ref(now), w->snapshots};
     w->snapshots = kept;
+}
+
+void view_forget(struct api_request *r)
+{
+    ASSERT(r->write->lookups.size == 0 && r->basis.count >= r->write->authorized_reads);
+    r->basis.count = r->write->authorized_reads;
+    r->write->snapshot_reads = 0;
 }
 
 void view_release(struct write *w)
@@ -292,6 +333,7 @@ void view_make(struct api_request *r)
                                              .label = view_label,
                                              .node_label = view_node_label,
                                              .open = view_open,
+                                             .uses = view_uses,
                                              .impl = r};
     view_refresh(r);
 }

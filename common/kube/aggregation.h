@@ -13,4 +13,13 @@
  * that it selects, never its own `rules`, which may be stale. */
 struct json *aggregation_rules(struct json_doc *d, const struct json *const *roles, size_t count, size_t which);
 
+/* A role that a rule comes through, as an index into `roles`. */
+struct aggregation_source {
+    size_t role;
+    const struct aggregation_source *selected_by; /* NULL: it is `which` */
+};
+/* The same, with the source of each rule, all in `d`. */
+struct json *aggregation_trace(struct json_doc *d, const struct json *const *roles, size_t count, size_t which,
+                               const struct aggregation_source **ret_sources);
+
 #endif

@@ -35,14 +35,14 @@ static bool deleted_long_ago(const struct api_request *r, const struct json *obj
 }
 
 /* The object `kind` called `name` exists with this uid and is not gone. */
-static bool lives(const struct api_request *r, const struct kind *k, struct slice namespace, const struct json *about)
+static bool lives(struct api_request *r, const struct kind *k, struct slice namespace, const struct json *about)
 {
     struct slice uid = json_string_at(about, "uid");
-    const struct json *tree = api_find_tree(r->api, r->doc, k, namespace, json_string_at(about, "name"));
+    const struct json *tree = request_find_tree(r, k, namespace, json_string_at(about, "name"));
     return uid.size > 0 && slice_equal(json_string_at(tree, "metadata.uid"), uid) && !deleted_long_ago(r, tree);
 }
 
-static int check_bound(const struct api_request *r, const struct json *own, struct err *reterr)
+static int check_bound(struct api_request *r, const struct json *own, struct err *reterr)
 {
     static const struct {
         const char *name;
@@ -61,7 +61,7 @@ static int check_bound(const struct api_request *r, const struct json *own, stru
     return 0;
 }
 
-static int check_claims(const struct api_request *r, const struct json *claims, const struct json *audiences,
+static int check_claims(struct api_request *r, const struct json *claims, const struct json *audiences,
                         struct err *reterr)
 {
     int64_t now = clock_wall_ms(&r->api->env->clock) / 1000;

@@ -308,7 +308,8 @@ int impersonate(struct api_request *r)
     const struct http_request *q = &r->x->request;
     struct user wanted = {.name = http_header_get(q->headers, q->header_count, "Impersonate-User"),
                           .uid = http_header_get(q->headers, q->header_count, "Impersonate-Uid"),
-                          .asked = &r->asked};
+                          .asked = &r->asked,
+                          .basis = &r->basis};
     r->impersonation = NULL;
     int code = read_groups_and_extra(r, &wanted);
     if (code != 0 || (wanted.name.size == 0 && has_only_name(&wanted)))

@@ -13,7 +13,7 @@
 
 static const struct json *find(struct api_request *r, const struct kind *k, struct slice namespace, struct slice name)
 {
-    const struct cached *o = api_find(r->api, k, namespace, name);
+    const struct cached *o = request_find(r, k, namespace, name);
     struct json *tree = NULL;
     return o != NULL && !o->deleting && json_parse(r->doc, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
 }

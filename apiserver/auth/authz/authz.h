@@ -63,7 +63,6 @@ enum decision {
 /* The details of a decision. Zero-initialised; released after use. */
 struct ruling {
     struct buf reason, error;
-    bool unsure;      /* a newer pod cache may change the decision */
     bool pod_network; /* the caller may read only that part of pods (fields/print/pod_network.h) */
     bool brief;       /* input: the reason for an approval is not needed */
 };

@@ -5,6 +5,7 @@
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/authz/node_authz.h"
 #include "apiserver/auth/authz/rbac.h"
+#include "apiserver/cache/basis.h"
 
 void ruling_reason(struct ruling *r, struct slice reason)
 {
@@ -22,12 +23,11 @@ static enum decision by_node(const struct authorizer *z, const struct user *u, c
                              struct ruling *r)
 {
     struct buf why = {0};
-    enum node_response response = node_authz(z->nodes, u, a, &why);
-    r->unsure |= response == NODE_UNSURE;
-    if (response != NODE_YES)
+    const bool allowed = node_authz(z->nodes, u, a, &why);
+    if (!allowed)
         ruling_reason(r, buf_slice(&why));
     buf_release(&why);
-    return response == NODE_YES ? DECISION_YES : DECISION_NONE;
+    return allowed ? DECISION_YES : DECISION_NONE;
 }
 
 /* The fixed table replaces the default bindings with which Kubernetes authorizes its system users. */
@@ -132,11 +132,15 @@ enum decision modes_decide(const struct authorizer *z, const struct user *u, con
     /* This holds for all modes, so that an administrator can repair them. */
     if (user_in_group(u, SLICE("system:masters")))
         return DECISION_YES;
+    const size_t first_read = u->basis->count;
     for (size_t i = 0; i < z->modes.count; i++) {
+        const size_t own_read = u->basis->count;
         struct ruling one = {.brief = r->brief};
         const struct mode *m = &z->modes.of[i];
         const enum decision decision =
             m->webhook != NULL ? access_webhook_decide(m->webhook, u, a, &one) : m->type->decide(z, u, a, &one);
+        if (decision == DECISION_YES) /* the earlier modes that read caches can only allow it too */
+            basis_forget(u->basis, first_read, own_read);
         if (decision != DECISION_NONE) { /* only the deciding mode gives the reason and the error */
             buf_reset(&r->reason);
             buf_reset(&r->error);
@@ -144,7 +148,6 @@ enum decision modes_decide(const struct authorizer *z, const struct user *u, con
         ruling_reason(r, buf_slice(&one.reason));
         if (one.error.size > 0)
             buf_printf(&r->error, "%s%s", r->error.size > 0 ? ", " : "", one.error.data);
-        r->unsure |= one.unsure;
         ruling_release(&one);
         if (decision != DECISION_NONE)
             return decision;

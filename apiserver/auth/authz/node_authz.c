@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_authz.h"
+#include "apiserver/cache/basis.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/encoding/json.h"
 #include "common/kube/host_names.h"
@@ -13,53 +14,61 @@ struct question {
     const struct node_authz *z;
     struct slice node;
     const struct attributes *a;
+    struct basis *basis;
 };
 
-static enum node_response no(struct buf *why, const char *text)
+static bool no(struct buf *why, const char *text)
 {
     if (why != NULL)
         buf_append_str(why, text);
-    return NODE_NO;
+    return false;
 }
 
-static enum node_response related(const struct question *q, bool found, struct buf *why)
+static bool related(const struct question *q, bool found, struct buf *why)
 {
     if (found)
-        return NODE_YES;
+        return true;
     if (why != NULL)
         buf_printf(why, "no relationship found between node '%.*s' and this object", SLICE_ARGS(q->node));
-    return NODE_UNSURE;
+    return false;
 }
 
-static enum node_response used(const struct question *q, enum pod_use use, struct buf *why)
+/* Returns `found`, which the graph has derived from the pods of `namespace` (empty: all). */
+static bool by_pods(const struct question *q, struct slice namespace, bool found)
+{
+    if (!found && !node_graph_complete(q->z->graph))
+        basis_range(q->basis, q->z->pods, SLICE(""), BASIS_INCOMPLETE);
+    else
+        basis_range(q->basis, q->z->pods, namespace, BASIS_WIDE);
+    return found;
+}
+
+static bool uses(const struct question *q, enum pod_use use, struct slice namespace, struct slice name)
+{
+    return by_pods(q, namespace, node_graph_uses(q->z->graph, q->node, use, namespace, name));
+}
+
+static bool used(const struct question *q, enum pod_use use, struct buf *why)
 {
     if (q->a->namespace.size == 0)
         return no(why, "can only read namespaced object of this type");
     if (q->a->name.size == 0)
         return no(why, "No Object name found");
-    return related(q, node_graph_uses(q->z->graph, q->node, use, q->a->namespace, q->a->name), why);
+    return related(q, uses(q, use, q->a->namespace, q->a->name), why);
 }
 
-static enum node_response used_config_map(const struct question *q, struct buf *why)
-{
-    return used(q, POD_USES_CONFIG_MAP, why);
-}
-static enum node_response used_claim(const struct question *q, struct buf *why) { return used(q, POD_USES_CLAIM, why); }
-static enum node_response used_account(const struct question *q, struct buf *why)
-{
-    return used(q, POD_USES_ACCOUNT, why);
-}
+static bool used_config_map(const struct question *q, struct buf *why) { return used(q, POD_USES_CONFIG_MAP, why); }
+static bool used_claim(const struct question *q, struct buf *why) { return used(q, POD_USES_CLAIM, why); }
+static bool used_account(const struct question *q, struct buf *why) { return used(q, POD_USES_ACCOUNT, why); }
 
-static enum node_response used_resource_claim(const struct question *q, struct buf *why)
+static bool used_resource_claim(const struct question *q, struct buf *why)
 {
     return used(q, NODE_USES_RESOURCE_CLAIM, why);
 }
 
-static struct json *tree_of(struct json_doc *d, const struct watch_cache *c, struct slice key)
+static struct json *tree_of(const struct question *q, struct json_doc *d, struct watch_cache *c, struct slice key)
 {
-    struct json *tree = NULL;
-    const struct cached *o = watch_cache_get(c, key);
-    return o != NULL && json_parse(d, bytes_slice(o->json), &tree, NULL) == 0 ? tree : NULL;
+    return cached_parse(basis_get(q->basis, c, key), d);
 }
 
 /* --- through a claim's volume --- */
@@ -95,122 +104,113 @@ static bool claim_needs_secret(void *arg, struct slice namespace, struct slice n
     const struct volume_search *s = arg;
     struct buf key = {0};
     buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
-    struct slice volume = json_string_at(tree_of(s->doc, s->q->z->claims, buf_slice(&key)), "spec.volumeName");
+    struct slice volume = json_string_at(tree_of(s->q, s->doc, s->q->z->claims, buf_slice(&key)), "spec.volumeName");
     buf_release(&key);
     return volume.size > 0 &&
-           names_secret(json_get(tree_of(s->doc, s->q->z->volumes, volume), "spec"), namespace, s->q->a);
+           names_secret(json_get(tree_of(s->q, s->doc, s->q->z->volumes, volume), "spec"), namespace, s->q->a);
 }
 
-static enum node_response used_secret(const struct question *q, struct buf *why)
+static bool used_secret(const struct question *q, struct buf *why)
 {
-    enum node_response response = used(q, POD_USES_SECRET, NULL);
-    if (response == NODE_UNSURE) {
-        struct volume_search s = {q, json_doc_new()};
-        bool found = node_graph_any(q->z->graph, q->node, POD_USES_CLAIM, claim_needs_secret, &s);
-        json_doc_free(s.doc);
-        return related(q, found, why);
-    }
-    return response == NODE_NO ? used(q, POD_USES_SECRET, why) : response;
+    if (q->a->namespace.size == 0 || q->a->name.size == 0)
+        return used(q, POD_USES_SECRET, why);
+    if (used(q, POD_USES_SECRET, NULL))
+        return true;
+    struct volume_search s = {q, json_doc_new()};
+    const bool found = node_graph_any(q->z->graph, q->node, POD_USES_CLAIM, claim_needs_secret, &s);
+    json_doc_free(s.doc);
+    return related(q, by_pods(q, SLICE(""), found), why);
 }
 
 /* A local-path directory of this node, which its agent removes. */
 static bool is_own_directory(const struct question *q)
 {
-    const struct cached *volume = watch_cache_get(q->z->volumes, q->a->name);
+    const struct cached *volume = basis_get(q->basis, q->z->volumes, q->a->name);
     return volume != NULL && slice_equal(cached_field(&kind_persistentvolume, volume, SLICE("spec.nodeName")), q->node);
 }
 
-static enum node_response own_directory(const struct question *q, struct buf *why)
+static bool own_directory(const struct question *q, struct buf *why)
 {
     if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
-        return NODE_YES;
+        return true;
     if (q->a->name.size == 0)
         return no(why, "can only list/watch persistentvolumes with spec.nodeName field selector");
     return related(q, is_own_directory(q), why);
 }
 
-static enum node_response used_volume(const struct question *q, struct buf *why)
+static bool used_volume(const struct question *q, struct buf *why)
 {
     if (is_own_directory(q))
-        return NODE_YES;
+        return true;
     struct json_doc *d = json_doc_new();
-    const struct json *claim = json_at(tree_of(d, q->z->volumes, q->a->name), "spec.claimRef");
-    bool found = claim != NULL && node_graph_uses(q->z->graph, q->node, POD_USES_CLAIM,
-                                                  json_string_at(claim, "namespace"), json_string_at(claim, "name"));
+    const struct json *claim = json_at(tree_of(q, d, q->z->volumes, q->a->name), "spec.claimRef");
+    bool found =
+        claim != NULL && uses(q, POD_USES_CLAIM, json_string_at(claim, "namespace"), json_string_at(claim, "name"));
     json_doc_free(d);
     return related(q, found, why);
 }
 
-static enum node_response names_node(const struct question *q, const struct watch_cache *c, struct buf *why)
+static bool names_node(const struct question *q, struct watch_cache *c, struct buf *why)
 {
     struct json_doc *d = json_doc_new();
-    bool own = slice_equal(json_string_at(tree_of(d, c, q->a->name), "spec.nodeName"), q->node);
+    bool own = slice_equal(json_string_at(tree_of(q, d, c, q->a->name), "spec.nodeName"), q->node);
     json_doc_free(d);
     return related(q, own, why);
 }
 
-static enum node_response own_attachment(const struct question *q, struct buf *why)
-{
-    return names_node(q, q->z->attachments, why);
-}
+static bool own_attachment(const struct question *q, struct buf *why) { return names_node(q, q->z->attachments, why); }
 
-static enum node_response own_slice(const struct question *q, struct buf *why)
-{
-    return names_node(q, q->z->slices, why);
-}
+static bool own_slice(const struct question *q, struct buf *why) { return names_node(q, q->z->slices, why); }
 
-static enum node_response selects_own_slices(const struct question *q, struct buf *why)
+static bool selects_own_slices(const struct question *q, struct buf *why)
 {
-    return slice_equal(q->a->selected_node, q->node)
-               ? NODE_YES
-               : no(why, "can only list/watch/deletecollection resourceslices with nodeName field selector");
+    return slice_equal(q->a->selected_node, q->node) ||
+           no(why, "can only list/watch/deletecollection resourceslices with nodeName field selector");
 }
 
 /* --- pods, and what has the node's name --- */
 
-static enum node_response own_pod(const struct question *q, struct buf *why)
+static bool own_pod(const struct question *q, struct buf *why)
 {
     struct buf key = {0};
     if (q->a->selected_node.size > 0 && slice_equal(q->a->selected_node, q->node))
-        return NODE_YES;
+        return true;
     if (q->a->name.size == 0 || q->a->namespace.size == 0)
         return no(why, "can only list/watch pods with spec.nodeName field selector");
     buf_printf(&key, "%.*s/%.*s", SLICE_ARGS(q->a->namespace), SLICE_ARGS(q->a->name));
-    const struct cached *pod = watch_cache_get(q->z->pods, buf_slice(&key));
+    const struct cached *pod = basis_get(q->basis, q->z->pods, buf_slice(&key));
     buf_release(&key);
     return related(q, pod != NULL && slice_equal(cached_field(&kind_pod, pod, SLICE("spec.nodeName")), q->node), why);
 }
 
-static enum node_response own_node(const struct question *q, struct buf *why)
+static bool own_node(const struct question *q, struct buf *why)
 {
     if (slice_equal(q->a->name, q->node))
-        return NODE_YES;
+        return true;
     if (why != NULL)
         buf_printf(why, "node '%.*s' cannot read %s%.*s%s, only its own Node object", SLICE_ARGS(q->node),
                    q->a->name.size == 0 ? "all nodes" : "'", SLICE_ARGS(q->a->name), q->a->name.size == 0 ? "" : "'");
-    return NODE_NO;
+    return false;
 }
 
-static enum node_response own_lease(const struct question *q, struct buf *why)
+static bool own_lease(const struct question *q, struct buf *why)
 {
     if (!slice_is(q->a->namespace, LEASES_NAMESPACE))
         return no(why, "can only access leases in the \"" LEASES_NAMESPACE "\" system namespace");
     /* A create has no name yet. Admission checks it. */
-    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
-               ? NODE_YES
-               : no(why, "can only access node lease with the same name as the requesting node");
+    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node) ||
+           no(why, "can only access node lease with the same name as the requesting node");
 }
 
-static enum node_response own_csi_node(const struct question *q, struct buf *why)
+static bool own_csi_node(const struct question *q, struct buf *why)
 {
-    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node)
-               ? NODE_YES
-               : no(why, "can only access CSINode with the same name as the requesting node");
+    return slice_is(q->a->verb, "create") || slice_equal(q->a->name, q->node) ||
+           no(why, "can only access CSINode with the same name as the requesting node");
 }
 
 static const struct row {
     const char *group, *resource, *subresource, *verbs;
-    enum node_response (*condition)(const struct question *q, struct buf *why); /* a further condition; NULL: none */
+    bool (*condition)(const struct question *q, struct buf *why); /* a further condition; NULL: none */
 } rows[] = {
     {"", "secrets", "", READ, used_secret},
     {"", "configmaps", "", READ, used_config_map},
@@ -273,20 +273,19 @@ static bool has_verb(const char *verbs, struct slice verb)
     return false;
 }
 
-enum node_response node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
-                              struct buf *why)
+bool node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a, struct buf *why)
 {
-    struct question q = {.z = z, .a = a};
+    struct question q = {.z = z, .a = a, .basis = u->basis};
     if (a->is_resource && netproxy_identity(u, &q.node) && slice_is(a->verb, "patch") && a->group.size == 0 &&
         slice_is(a->resource, "nodes") && a->subresource.size == 0 && slice_equal(a->name, q.node))
-        return NODE_YES;
+        return true;
     if (!a->is_resource || !node_identity(u, &q.node))
-        return NODE_NO;
+        return false;
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct row *row = &rows[i];
         if (slice_is(a->group, row->group) && slice_is(a->resource, row->resource) &&
             slice_is(a->subresource, row->subresource) && has_verb(row->verbs, a->verb))
-            return row->condition == NULL ? NODE_YES : row->condition(&q, why);
+            return row->condition == NULL || row->condition(&q, why);
     }
-    return NODE_NO;
+    return false;
 }

@@ -11,7 +11,7 @@
 
 struct node_authz {
     struct node_graph *graph;
-    const struct watch_cache *pods, *claims, *volumes, *attachments, *slices; /* borrowed */
+    struct watch_cache *pods, *claims, *volumes, *attachments, *slices; /* borrowed */
 };
 
 /* The node of the user system:node:NAME in the group system:nodes. False: the user is not a node. */
@@ -19,13 +19,7 @@ bool node_identity(const struct user *u, struct slice *ret_name);
 /* The same for the netproxy of a node (common/kube/host_names.h), which may patch two annotations of that Node. */
 bool netproxy_identity(const struct user *u, struct slice *ret_node);
 
-enum node_response {
-    NODE_NO,     /* also if the user is not a node */
-    NODE_UNSURE, /* no cached pod of the node uses the object; a newer cache may differ */
-    NODE_YES,
-};
 /* `why` (may be NULL) gets Kubernetes' reason for a denial, if there is one. */
-enum node_response node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a,
-                              struct buf *why);
+bool node_authz(const struct node_authz *z, const struct user *u, const struct attributes *a, struct buf *why);
 
 #endif

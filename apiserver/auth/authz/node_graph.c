@@ -189,12 +189,11 @@ static void count_more(struct deferred *d)
     struct node_graph *g = container_of(d, struct node_graph, more);
     struct selection all = {.namespace = {NULL, 0}};
     struct cache_page page;
-    watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_PER_BATCH, &page);
-    for (size_t i = 0; i < page.count; i++) {
+    const bool known = watch_cache_select(g->pods, &all, buf_slice(&g->next), PODS_PER_BATCH, &page);
+    ASSERT(known); /* the watcher has joined */
+    for (size_t i = 0; i < page.count; i++)
         count_change(g, NULL, page.objects[i]);
-        cached_unref(page.objects[i]);
-    }
-    mem_free(page.objects);
+    cache_page_release(&page);
     buf_reset(&g->next);
     g->complete = page.next == NULL;
     if (!g->complete) {

@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/auth/remote/parsed_cache.h"
+#include "apiserver/cache/basis.h"
 #include "apiserver/auth/authz/rbac.h"
 #include "apiserver/fields/lookup.h"
 #include "common/encoding/json.h"
@@ -13,13 +14,23 @@
 struct binding {
     const struct json *object;
     struct slice namespace; /* empty: cluster-wide */
+    const struct cached *source;
+};
+
+struct role {
+    const struct json *rules; /* NULL: it does not exist */
+    struct watch_cache *cache;
+    struct cached *const *among;
+    size_t index;
+    bool is_aggregated;
+    const struct aggregation_source *sources; /* of each rule, if it is aggregated */
 };
 
 struct rbac {
     struct parsed_cache roles, cluster_roles, role_bindings, cluster_role_bindings;
     struct json *no_rules;
     struct json_doc *doc;        /* of `no_rules` and `aggregated` */
-    struct map aggregated;       /* name of a ClusterRole → the rules that it aggregates */
+    struct map aggregated;       /* name of a ClusterRole → struct role */
     uint64_t aggregated_changes; /* of the ClusterRoles' cache, when `doc` was created */
 };
 
@@ -58,32 +69,77 @@ void rbac_free(struct rbac *r)
 }
 
 /* The stored rules of an aggregated role may lag behind. This uses the current rules of the roles that it selects. */
-static const struct json *aggregated_rules(struct rbac *r, struct parsed_list roles, size_t which, struct slice name)
+static struct role aggregated(struct rbac *r, struct parsed_list roles, struct role role, struct slice name)
 {
-    struct json *rules = map_get(&r->aggregated, name);
-    if (rules == NULL) {
-        rules = aggregation_rules(r->doc, roles.trees, roles.count, which);
-        (void)map_put(&r->aggregated, name, rules); /* the key is new */
+    struct role *known = map_get(&r->aggregated, name);
+    if (known == NULL) {
+        role.is_aggregated = true;
+        role.rules = aggregation_trace(r->doc, roles.trees, roles.count, role.index, &role.sources);
+        known = memcpy(json_doc_alloc(r->doc, sizeof role), &role, sizeof role);
+        (void)map_put(&r->aggregated, name, known); /* the key is new */
     }
-    return rules;
+    return *known;
 }
 
-const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
+static struct role role_find(struct rbac *r, struct slice kind, struct slice namespace, struct slice name)
 {
     const bool local = slice_is(kind, "Role");
     if (local ? namespace.size == 0 : !slice_is(kind, "ClusterRole"))
-        return NULL;
+        return (struct role){.rules = NULL};
     if (r->aggregated_changes != watch_cache_changes(r->cluster_roles.cache))
         aggregated_reset(r);
-    const struct parsed_list roles =
-        local ? parsed_cache_list(&r->roles, namespace) : parsed_cache_list(&r->cluster_roles, SLICE(""));
-    const size_t which = parsed_list_find(roles, name);
-    if (which == roles.count)
-        return NULL;
-    if (json_get(roles.trees[which], "aggregationRule") != NULL)
-        return aggregated_rules(r, roles, which, name);
-    const struct json *rules = json_get(roles.trees[which], "rules");
-    return rules != NULL ? rules : r->no_rules;
+    struct parsed_cache *from = local ? &r->roles : &r->cluster_roles;
+    const struct parsed_list roles = parsed_cache_list(from, local ? namespace : SLICE(""));
+    struct role role = {.cache = from->cache, .among = roles.sources, .index = parsed_list_find(roles, name)};
+    if (role.index == roles.count)
+        return role;
+    if (!local && json_get(roles.trees[role.index], "aggregationRule") != NULL)
+        return aggregated(r, roles, role, name);
+    const struct json *rules = json_get(roles.trees[role.index], "rules");
+    role.rules = rules != NULL ? rules : r->no_rules;
+    return role;
+}
+
+static void rest_on_rule(struct basis *b, const struct role *role, size_t rule)
+{
+    if (!role->is_aggregated) {
+        basis_object(b, role->cache, role->among[role->index]);
+        return;
+    }
+    for (const struct aggregation_source *s = &role->sources[rule]; s != NULL; s = s->selected_by)
+        basis_object(b, role->cache, role->among[s->role]);
+}
+
+static void rest_on_role(struct basis *b, const struct role *role)
+{
+    for (size_t i = 0; i < json_size(role->rules) && (i == 0 || role->is_aggregated); i++)
+        rest_on_rule(b, role, i);
+}
+
+static void rest_on_binding(const struct rbac *r, struct basis *b, const struct binding *binding)
+{
+    basis_object(b, binding->namespace.size == 0 ? r->cluster_role_bindings.cache : r->role_bindings.cache,
+                 binding->source);
+}
+
+/* A user lacks a right until an object is added or changed. */
+static void rest_on_absence(const struct rbac *r, struct basis *b, struct slice namespace)
+{
+    basis_range(b, r->cluster_role_bindings.cache, SLICE(""), BASIS_RANGE);
+    basis_range(b, r->cluster_roles.cache, SLICE(""), BASIS_RANGE);
+    if (namespace.size == 0)
+        return;
+    basis_range(b, r->role_bindings.cache, namespace, BASIS_RANGE);
+    basis_range(b, r->roles.cache, namespace, BASIS_RANGE);
+}
+
+const struct json *rbac_role_rules(struct rbac *r, struct basis *basis, struct slice kind, struct slice namespace,
+                                   struct slice name)
+{
+    const struct role role = role_find(r, kind, namespace, name);
+    rest_on_absence(r, basis, namespace);
+    rest_on_role(basis, &role);
+    return role.rules;
 }
 
 /* "pods", "pods/log", "*", "*\/log". */
@@ -177,9 +233,10 @@ static struct user_bindings bindings_of(struct rbac *r, const struct user *u, st
 static bool bindings_next(struct user_bindings *i)
 {
     for (i->subject = NULL; i->subject == NULL && i->at < i->cluster.count + i->local.count; i->at++) {
-        i->binding = i->at < i->cluster.count
-                         ? (struct binding){i->cluster.trees[i->at], SLICE("")}
-                         : (struct binding){i->local.trees[i->at - i->cluster.count], i->namespace};
+        const bool local = i->at >= i->cluster.count;
+        const struct parsed_list *list = local ? &i->local : &i->cluster;
+        const size_t at = local ? i->at - i->cluster.count : i->at;
+        i->binding = (struct binding){list->trees[at], local ? i->namespace : SLICE(""), list->sources[at]};
         i->subject = binding_subject(&i->binding, i->user);
         if (i->subject != NULL &&
             json_get(json_at(i->binding.object, "metadata.annotations"), HOST_OLDER_RELEASES_ANNOTATION) != NULL)
@@ -188,10 +245,10 @@ static bool bindings_next(struct user_bindings *i)
     return i->subject != NULL;
 }
 
-static const struct json *binding_rules(struct rbac *r, const struct binding *b)
+static struct role role_of(struct rbac *r, const struct binding *b)
 {
-    return rbac_role_rules(r, json_string_at(b->object, "roleRef.kind"), b->namespace,
-                           json_string_at(b->object, "roleRef.name"));
+    return role_find(r, json_string_at(b->object, "roleRef.kind"), b->namespace,
+                     json_string_at(b->object, "roleRef.name"));
 }
 
 static void explain(const struct binding *b, const struct json *subject, struct buf *out)
@@ -213,15 +270,19 @@ bool rbac_allows(struct rbac *r, const struct user *u, const struct attributes *
 {
     struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
     while (bindings_next(&b)) {
-        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
+        const struct role role = role_of(r, &b.binding);
+        struct json_iterator i = json_iterate(role.rules);
         while (json_next(&i)) {
             if (!rbac_rule_allows(i.value, a))
                 continue;
             if (reason != NULL)
                 explain(&b.binding, b.subject, reason);
+            rest_on_binding(r, u->basis, &b.binding);
+            rest_on_rule(u->basis, &role, i.position - 1);
             return true;
         }
     }
+    rest_on_absence(r, u->basis, b.namespace);
     return false;
 }
 
@@ -229,7 +290,7 @@ void rbac_dangling(struct rbac *r, const struct user *u, const struct attributes
 {
     struct user_bindings b = bindings_of(r, u, a->is_resource ? a->namespace : SLICE(""));
     while (bindings_next(&b)) {
-        if (binding_rules(r, &b.binding) != NULL)
+        if (role_of(r, &b.binding).rules != NULL)
             continue;
         bool role = slice_is(json_string_at(b.binding.object, "roleRef.kind"), "Role");
         buf_printf(out, "%s%s.rbac.authorization.k8s.io \"%.*s\" not found", out->size == 0 ? "RBAC: " : ", ",
@@ -241,8 +302,12 @@ void rbac_rules(struct rbac *r, const struct user *u, struct slice namespace,
                 void (*rule)(void *arg, const struct json *policy_rule), void *arg)
 {
     struct user_bindings b = bindings_of(r, u, namespace);
+    rest_on_absence(r, u->basis, namespace);
     while (bindings_next(&b)) {
-        struct json_iterator i = json_iterate(binding_rules(r, &b.binding));
+        const struct role role = role_of(r, &b.binding);
+        rest_on_binding(r, u->basis, &b.binding);
+        rest_on_role(u->basis, &role);
+        struct json_iterator i = json_iterate(role.rules);
         while (json_next(&i))
             rule(arg, i.value);
     }

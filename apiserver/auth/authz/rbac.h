@@ -1,5 +1,6 @@
 /* RBAC over the watch caches of its four kinds: a decision reads the cluster-wide objects and those of one
- * namespace (parsed_cache.h). Purely additive: whoever no binding allows is not allowed. */
+ * namespace (parsed_cache.h). Purely additive: whoever no binding allows is not allowed. What a decision rests on
+ * goes into the user's basis. */
 #ifndef APISERVER_RBAC_H
 #define APISERVER_RBAC_H
 
@@ -11,7 +12,7 @@
 struct rbac;
 
 struct rbac_caches {
-    const struct watch_cache *roles, *cluster_roles, *role_bindings, *cluster_role_bindings; /* borrowed */
+    struct watch_cache *roles, *cluster_roles, *role_bindings, *cluster_role_bindings; /* borrowed */
 };
 
 struct rbac *rbac_new(const struct rbac_caches *caches);
@@ -30,6 +31,6 @@ void rbac_rules(struct rbac *r, const struct user *u, struct slice namespace,
                 void (*rule)(void *arg, const struct json *policy_rule), void *arg);
 
 /* The rules of a role by its reference; NULL when it does not exist. */
-const struct json *rbac_role_rules(struct rbac *r, struct slice kind, struct slice namespace, struct slice name);
+const struct json *rbac_role_rules(struct rbac *r, struct basis *basis, struct slice kind, struct slice namespace, struct slice name);
 
 #endif

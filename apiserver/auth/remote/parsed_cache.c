@@ -40,7 +40,8 @@ static const struct json *parse(struct json_doc *d, const struct cached *o)
 static void namespace_update(struct parsed_namespace *n, const struct watch_cache *cache, struct slice namespace)
 {
     struct cache_page page;
-    watch_cache_select(cache, &(struct selection){.namespace = namespace}, (struct slice){NULL, 0}, 0, &page);
+    const bool known = watch_cache_select(cache, &(struct selection){.namespace = namespace}, SLICE(""), 0, &page);
+    ASSERT(known); /* it has objects */
     struct parsed_namespace next = {.changes = watch_cache_changes(cache),
                                     .count = page.count,
                                     .sources = page.objects,
@@ -85,10 +86,10 @@ struct parsed_list parsed_cache_list(struct parsed_cache *c, struct slice namesp
     namespace = namespace.size == 0 ? SLICE("") : namespace;
     struct parsed_namespace *n = map_get(&c->namespaces, namespace);
     if (n != NULL && n->changes == watch_cache_changes(c->cache))
-        return (struct parsed_list){n->trees, n->count};
+        return (struct parsed_list){n->trees, n->sources, n->count};
     if (watch_cache_count_in(c->cache, namespace) == 0) { /* clients choose the names: they must not fill the map */
         drop(c, namespace);
-        return (struct parsed_list){NULL, 0};
+        return (struct parsed_list){.count = 0};
     }
     if (n == NULL) {
         if (c->namespaces.size >= c->sweep_at)
@@ -97,7 +98,7 @@ struct parsed_list parsed_cache_list(struct parsed_cache *c, struct slice namesp
         (void)map_put(&c->namespaces, namespace, n); /* the key is new */
     }
     namespace_update(n, c->cache, namespace);
-    return (struct parsed_list){n->trees, n->count};
+    return (struct parsed_list){n->trees, n->sources, n->count};
 }
 
 size_t parsed_list_find(struct parsed_list list, struct slice name)
@@ -105,7 +106,7 @@ size_t parsed_list_find(struct parsed_list list, struct slice name)
     size_t low = 0, high = list.count;
     while (low < high) {
         const size_t middle = low + (high - low) / 2;
-        const int order = slice_compare(json_string_at(list.trees[middle], "metadata.name"), name);
+        const int order = slice_compare(list.sources[middle]->name, name);
         if (order == 0)
             return middle;
         if (order < 0)

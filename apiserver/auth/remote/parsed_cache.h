@@ -10,7 +10,7 @@
 
 /* Zero-initialised but for `cache`, which is borrowed. */
 struct parsed_cache {
-    const struct watch_cache *cache;
+    struct watch_cache *cache;
     struct map namespaces; /* name → struct parsed_namespace */
     size_t sweep_at;       /* size of `namespaces` at which the emptied ones are dropped */
 };
@@ -18,10 +18,12 @@ struct parsed_cache {
 /* Sorted by name. Valid until the watch cache changes. */
 struct parsed_list {
     const struct json *const *trees;
+    struct cached *const *sources;
     size_t count;
 };
 
-/* `namespace` is empty for a cluster-scoped kind, and only then. */
+/* `namespace` is empty for a cluster-scoped kind, and only then. The list is empty if it is unknown, so the caller adds
+ * what it uses to its basis (cache/basis.h). */
 struct parsed_list parsed_cache_list(struct parsed_cache *c, struct slice namespace);
 /* The index of the object with this name; list.count if there is none. */
 size_t parsed_list_find(struct parsed_list list, struct slice name);

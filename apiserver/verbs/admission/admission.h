@@ -23,8 +23,18 @@ struct admission_view {
      * served, or its objects are not loaded. The function may be NULL. */
     const struct kind *(*open)(const struct admission_view *view, struct slice group, struct slice version,
                                struct slice kind);
+    /* See admission_uses. The function may be NULL. */
+    void (*uses)(const struct admission_view *view, const struct kind *k, const struct json *object);
     void *impl;
 };
+
+/* A policy, binding, webhook configuration, PriorityClass or RuntimeClass of the view has an effect on the write, which
+ * is therefore admitted again if that object is deleted first. `object` may be NULL. */
+static inline void admission_uses(const struct admission_view *view, const struct kind *k, const struct json *object)
+{
+    if (object != NULL && view->uses != NULL)
+        view->uses(view, k, object);
+}
 
 /* One object that is being written. */
 struct admission {

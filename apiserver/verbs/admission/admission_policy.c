@@ -79,6 +79,8 @@ static void log_failure(const struct bound *b, struct slice message)
 
 static void object_to(const struct bound *b, struct slice reason, struct slice message)
 {
+    admission_uses(b->q->view, &kind_validatingadmissionpolicy, b->policy);
+    admission_uses(b->q->view, &kind_validatingadmissionpolicybinding, b->binding);
     if (acts(b, "Audit") && b->remarks->all != NULL)
         log_failure(b, message);
     if (acts(b, "Warn") && b->notes != NULL)

@@ -43,6 +43,7 @@ int admission_priority_change(const struct admission *a, struct failure *f)
     struct slice name = json_string_at(spec, "priorityClassName");
     const struct json *class =
         name.size == 0 ? default_class(view) : view->get(view, &kind_priorityclass, (struct slice){NULL, 0}, name);
+    admission_uses(view, &kind_priorityclass, class);
     if (name.size > 0 && class == NULL)
         return admission_forbid(a, f, "no PriorityClass with name %.*s was found", SLICE_ARGS(name));
     if (name.size == 0 && class != NULL)

@@ -13,6 +13,7 @@ static int find(const struct admission *a, const struct json **ret, struct failu
     if (name.size == 0 || view == NULL)
         return 0;
     *ret = view->get(view, &kind_runtimeclass, (struct slice){NULL, 0}, name);
+    admission_uses(view, &kind_runtimeclass, *ret);
     if (*ret == NULL)
         return admission_forbid(a, f, "pod rejected: RuntimeClass \"%.*s\" not found", SLICE_ARGS(name));
     return 0;

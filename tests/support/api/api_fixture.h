@@ -23,6 +23,7 @@ struct client {
     size_t warning_count;
     struct buf all_warnings; /* one a line */
     bool answered, ended, clean;
+    bool without_certificate;
 };
 
 struct fixture {
@@ -157,7 +158,7 @@ static void client_hand(struct apiserver *api, struct client *c, const char *lin
     buf_append_slice(&c->path, slice_cut(&rest, '?'));
     buf_append_slice(&c->query, rest);
     buf_append_slice(&c->body, body);
-    if (c->peer.common_name[0] == '\0') {
+    if (c->peer.common_name[0] == '\0' && !c->without_certificate) {
         memcpy(c->peer.common_name, "admin", 6);
         memcpy(c->peer.organizations[0], "system:masters", 15);
         c->peer.organization_count = 1;

@@ -1,7 +1,7 @@
 /* The store's client library over an in-process mvcc, and an env with virtual time, for tests of what stands on the
  * store. Included by one test; its functions take the place of raftstore/client/client.c in that binary. Faults:
  * `compact_watches` ends every watch with ERR_COMPACTED as a compaction would, `rivals` are writers that come first,
- * `mute` stops all watches. */
+ * `mute` stops all watches, and direct_hold delays the watches and lists of one prefix. */
 #ifndef TESTS_UNIT_DIRECT_STORE_H
 #define TESTS_UNIT_DIRECT_STORE_H
 
@@ -30,6 +30,10 @@ struct direct {
     const char *silent;  /* the member that does not answer; NULL: all do */
     size_t rivals;       /* so many transactions find that what they compare was written just before them */
     bool mute;           /* watches tell nothing any more, and never of what happens meanwhile */
+    const char *muted;   /* only those below this prefix; NULL: all */
+    const char *held;    /* direct_hold; NULL: nothing */
+    struct list parked;  /* the deferred calls that it delays */
+    bool old_release;    /* as a member that does not report progress with each read */
     uint64_t state_bytes; /* that the store tells of */
     size_t member_count; /* at 10.0.0.1:2379, 10.0.0.2:2379, …; 0: the store does not tell */
 };
@@ -120,6 +124,7 @@ static void direct_init(struct direct *d)
     list_init(&d->deferred);
     list_init(&d->watches);
     list_init(&d->leases);
+    list_init(&d->parked);
     prng_seed(&d->prng, 7);
     d->log =
         (struct log){.component = "test", .level = LOG_WARN, .wall_ms = direct_wall, .write = direct_log, .impl = d};
@@ -174,10 +179,21 @@ static bool direct_in_span(const struct kv_span *s, struct slice key)
            (slice_equal(s->end, slice_of("\0", 1)) || slice_compare(key, s->end) < 0);
 }
 
+static bool direct_parks(struct direct *d, struct slice key, struct deferred *x)
+{
+    const bool held = d->held != NULL && slice_has_prefix(key, slice_str(d->held));
+    if (held)
+        list_push_back(&d->parked, &x->link);
+    return held;
+}
+
+static bool direct_is_mute(const struct direct_watch *w)
+{
+    return w->d->mute && (w->d->muted == NULL || slice_has_prefix(w->span.key, slice_str(w->d->muted)));
+}
+
 static void direct_publish(struct direct *d, const struct kv_event *events, size_t n, int64_t revision)
 {
-    if (d->mute)
-        return;
     struct kv_event *mine = mem_alloc(MAX(n, (size_t)1) * sizeof *mine);
     LIST_FOR_EACH(node, &d->watches)
     {
@@ -187,25 +203,34 @@ static void direct_publish(struct direct *d, const struct kv_event *events, size
             if (direct_in_span(&w->span, events[i].kv.key) && revision >= w->next)
                 mine[k++] = events[i];
         }
-        if (k > 0)
+        if (k > 0 && !direct_is_mute(w))
             w->watch->on_events(w->watch, revision, mine, k);
     }
     mem_free(mine);
 }
 
 /* A hand in the store: nobody was asked. */
-static UNUSED void direct_put(struct direct *d, struct slice key, struct slice value)
+static void direct_apply(struct direct *d, struct kv_op op)
 {
     struct arena a = {0};
     struct kv_txn_result result;
     const struct kv_event *events = NULL;
     size_t n = 0;
-    const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = key, .value = value}};
     int status =
-        mvcc_apply(d->mvcc, &(struct kv_txn){.success = &put, .success_count = 1}, &a, &result, &events, &n, NULL);
+        mvcc_apply(d->mvcc, &(struct kv_txn){.success = &op, .success_count = 1}, &a, &result, &events, &n, NULL);
     ASSERT(status == 0);
     direct_publish(d, events, n, mvcc_revision(d->mvcc));
     arena_clear(&a);
+}
+
+static UNUSED void direct_put(struct direct *d, struct slice key, struct slice value)
+{
+    direct_apply(d, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = key, .value = value}});
+}
+
+static UNUSED void direct_delete(struct direct *d, struct slice key)
+{
+    direct_apply(d, (struct kv_op){.kind = KV_OP_DELETE, .delete = {.span = {.key = key}}});
 }
 
 /* What hangs on it goes with it, in one transaction. */
@@ -264,6 +289,8 @@ static void direct_run(struct deferred *x)
     struct store_call *call = c->call;
     struct err why = {0};
     int status = 0;
+    if (c->range.limit > 0 && direct_parks(c->d, c->range.span.key, x))
+        return;
     if (c->canceled) {
         status = err_set(&why, ERR_CANCELED, "canceled");
     } else if (c->is_members) {
@@ -457,6 +484,8 @@ static void direct_watch_begin(struct deferred *x)
     struct kv_event *events = NULL;
     size_t n = 0;
     int64_t next = 0, now = mvcc_revision(w->d->mvcc);
+    if (direct_parks(w->d, w->span.key, x))
+        return;
     if (w->next <= now &&
         mvcc_events(w->d->mvcc, &w->span, w->next, now, SIZE_MAX, &arena, &events, &n, &next, NULL) == 0) {
         for (size_t i = 0; i < n;) {
@@ -500,8 +529,39 @@ void store_watch_progress(struct store_client *client, struct store_watch *watch
 {
     struct direct_watch *w = watch->impl;
     (void)client;
-    if (!list_empty(&w->link) && !w->d->mute)
+    if (!list_empty(&w->link) && !direct_is_mute(w))
         loop_defer(&w->d->env.loop, &w->progress);
+}
+
+int64_t store_watch_revision(const struct store_watch *watch)
+{
+    const struct direct_watch *w = watch->impl;
+    return list_empty(&w->link) || direct_is_mute(w) || w->d->old_release ? 0 : mvcc_revision(w->d->mvcc);
+}
+
+/* Until direct_resume, watches below the prefix get nothing, and pages of lists there wait. `compacts` also ends these
+ * watches, so that their caches list again. */
+UNUSED static void direct_hold(struct direct *d, const char *prefix, bool compacts)
+{
+    d->held = prefix;
+    LIST_FOR_EACH(node, &d->watches)
+    {
+        struct direct_watch *w = container_of(node, struct direct_watch, link);
+        if (!direct_parks(d, w->span.key, &w->start))
+            continue;
+        list_remove(&w->link);
+        loop_undefer(&d->env.loop, &w->progress);
+        w->next = mvcc_revision(d->mvcc) + 1;
+        w->stop_status = ERR_COMPACTED;
+        if (compacts)
+            loop_defer(&d->env.loop, &w->stop);
+    }
+}
+
+UNUSED static void direct_resume(struct direct *d)
+{
+    d->held = NULL;
+    list_splice(&d->deferred, &d->parked);
 }
 
 UNUSED static void direct_compact_watches(struct direct *d)

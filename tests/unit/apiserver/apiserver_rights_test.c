@@ -3,6 +3,7 @@
 #define FIXTURE_TOKENS true
 #include "apiserver/auth/authz/authz.h"
 #include "apiserver/auth/authz/rbac.h"
+#include "apiserver/cache/basis.h"
 #include "tests/support/api/api_expect.h"
 
 #include "apiserver/request/request.h"
@@ -131,16 +132,18 @@ static void a_change_parses_only_the_changed_role(void **state)
 {
     struct fixture *f = *state;
     struct rbac *rbac = f->api->authorizer->rbac;
+    struct basis read = {.count = 0};
     EXPECT(f, CREATE(ROLES, ROLE("a", RULE("''", "'pods'", "'list'"))),
            CREATE(ROLES, ROLE("c", RULE("''", "'pods'", "'list'"))),
            CREATE(BINDINGS, BINDING("a", "Role", "a", "alice")), {"alice GET " NS "/pods", "", 200, ""});
-    const struct json *role = rbac_role_rules(rbac, SLICE("Role"), SLICE("default"), SLICE("c"));
-    const struct json *view = rbac_role_rules(rbac, SLICE("ClusterRole"), SLICE(""), SLICE("view"));
+    const struct json *role = rbac_role_rules(rbac, &read, SLICE("Role"), SLICE("default"), SLICE("c"));
+    const struct json *view = rbac_role_rules(rbac, &read, SLICE("ClusterRole"), SLICE(""), SLICE("view"));
     EXPECT(f, CREATE(ROLES, NAMED("b")), {"PATCH " ROLES "/a", "{'rules':null}", 200, ""},
            {"alice GET " NS "/pods", "", 403, ""}, {"DELETE " ROLES "/a", "", 200, ""},
            {"alice GET " NS "/pods", "", 403, "not found"});
-    assert_ptr_equal(rbac_role_rules(rbac, SLICE("Role"), SLICE("default"), SLICE("c")), role);
-    assert_ptr_equal(rbac_role_rules(rbac, SLICE("ClusterRole"), SLICE(""), SLICE("view")), view);
+    assert_ptr_equal(rbac_role_rules(rbac, &read, SLICE("Role"), SLICE("default"), SLICE("c")), role);
+    assert_ptr_equal(rbac_role_rules(rbac, &read, SLICE("ClusterRole"), SLICE(""), SLICE("view")), view);
+    basis_release(&read);
 }
 
 static void bindings_of_many_namespaces_come_and_go(void **state)

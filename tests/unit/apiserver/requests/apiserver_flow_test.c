@@ -82,6 +82,7 @@ static int setup_unfair(void **state)
 static void hold(struct fixture *f)
 {
     f->d.mute = true;
+    f->d.muted = "/registry/configmaps/";
     assert_int_equal(ask(f, "POST " MAPS, "{\"metadata\":{\"name\":\"unheard-of\"}}", NULL, NULL), 201);
 }
 

@@ -226,7 +226,8 @@ static void policies_change(void **state)
     expect(*state, "DELETE " POLICIES "/p", "", 200, "");
     expect(*state, "POST " MAPS, "{'metadata':{'name':'c'}}", 201, ""); /* which replaces the snapshot */
     release_all();
-    assert_answer(&running, 422, "denied request");
+    assert_answer(&running, 201, ""); /* the old snapshot denied it, so it was admitted again */
+    expect(*state, "GET /metrics", "", 200, "apiserver_stale_decisions_total 1\n");
     assert_answer(&queued, 201, "");
 }
 

@@ -64,6 +64,7 @@ static void renewed_at_the_same_time(void **state)
     direct_put(&f->d, key, slice_str(text));
     direct_run_ms(&f->d, 10);
     f->d.mute = true;
+    f->d.muted = "/registry/leases/";
     direct_put(&f->d, key, slice_str(text));
     assert_int_equal(make_pod(f, "kube-system/boss " FIRST, "a"), 201);
     (void)snprintf(text, sizeof text, lease, SECOND);

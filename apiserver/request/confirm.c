@@ -1,0 +1,61 @@
+/* Confirms the basis of a request (cache/basis.h) against the store. Every response passes here, and handlers call it
+ * before they stream or have an effect outside a transaction.
+ *
+ *   read the store's revision ──▶ wait until the caches have it ──▶ compare ──same──▶ continue
+ *                                                                      └──changed──▶ the request starts again
+ *
+ * The revision stays for the next start, whose reads are thus confirmed at once, however often objects change. */
+#include "common/base.h"
+
+#include "apiserver/request/request.h"
+
+#define RESTARTS_MAX 64 /* each cache causes BASIS_LOSSES_MAX, and more only together with other conflicts */
+
+static void fail_unconfirmed(struct api_request *r, const char *why)
+{
+    failure_release(&r->failure);
+    memset(&r->cache, 0, sizeof r->cache); /* the headers of a held response */
+    r->failure.retry_after_seconds = 1;
+    request_fail_with(r, ERR_UNAVAILABLE, "this apiserver cannot decide the request yet: %s", why);
+}
+
+static void restart(struct api_request *r, int status)
+{
+    (void)status; /* the new start has its own confirmation */
+    if (r->ops > 0 || ++r->restarts > RESTARTS_MAX)
+        fail_unconfirmed(r, "the objects that it depends on have changed");
+    else
+        r->api->hooks->restart(&r->answer_wait);
+}
+
+static void caught_up(struct api_request *r, int status)
+{
+    if (status == ERR_TIMEOUT)
+        limit_hit(&r->api->count.limits, LIMIT_FRESH_WAIT);
+    if (status != 0)
+        fail_unconfirmed(r, "its caches are not known to be current");
+    else
+        request_confirm(r, r->after_confirm);
+}
+
+bool request_is_confirmed(struct api_request *r)
+{
+    struct watch_cache *c;
+    return r->basis.count == 0 || basis_check(&r->basis, &c) == BASIS_HOLDS;
+}
+
+void request_confirm(struct api_request *r, void (*next)(struct api_request *r))
+{
+    struct watch_cache *c;
+    r->after_confirm = next;
+    switch (basis_check(&r->basis, &c)) {
+    case BASIS_HOLDS: next(r); break;
+    case BASIS_BEHIND: request_wait_fresh(r, c, caught_up); break;
+    case BASIS_CHANGED:
+        basis_count_losses(&r->basis);
+        metric_add(r->api->count.restarts, 1);
+        request_wait(r, c, 0, FRESH_WAIT_MS, restart); /* the callers still use what a restart frees */
+        break;
+    case BASIS_UNAVAILABLE: fail_unconfirmed(r, "it is still indexing the pods"); break;
+    }
+}
