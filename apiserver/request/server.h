@@ -114,6 +114,7 @@ struct apiserver {
     uint64_t store_seen_ms;
     int64_t store_revision;   /* at the last probe */
     struct probe *probe_call; /* in flight, or NULL */
+    bool store_lost;          /* no member with a leader is reachable, so the caches may miss changes */
     bool closing, leaving;
     struct list usage_readers; /* usage.c: requests that still have agents to call, served round robin */
     size_t usage_asks;         /* their calls in flight */
