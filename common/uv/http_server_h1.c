@@ -103,7 +103,9 @@ static struct buf *put_head(struct h1 *h, int status, const struct http_header *
     put_status(out, status);
     put_header(out, SLICE("Date"), http_server_date(s));
     for (size_t i = 0; i < n; i++)
-        if (length == NULL || !http_header_is(&headers[i], "Content-Length"))
+        if (slice_equal(headers[i].value, SLICE("close")) && http_header_is(&headers[i], "Connection"))
+            h->keeps = false;
+        else if (length == NULL || !http_header_is(&headers[i], "Content-Length"))
             put_header(out, headers[i].name, headers[i].value);
     if (length != NULL)
         put_header(out, SLICE("Content-Length"), slice_str(length));

@@ -64,6 +64,21 @@ static bool is_of_connections(struct slice name)
     return false;
 }
 
+/* Sends the first GOAWAY, or the second. */
+static void send_goaway(struct h2 *h, uint64_t now_ms)
+{
+    h->retire_ms = h->retires ? UINT64_MAX : now_ms + RETIRE_AFTER_MS;
+    h->retires = true;
+    http2_serving_retire(&h->serving);
+}
+
+static void h2_retire(struct connection *c)
+{
+    struct h2 *h = c->speaker;
+    if (!h->retires)
+        send_goaway(h, clock_monotonic_ms(&c->server->env->clock));
+}
+
 static void response(struct stream *s, int status, const struct http_header *headers, size_t n, const char *length,
                      bool end)
 {
@@ -82,6 +97,8 @@ static void response(struct stream *s, int status, const struct http_header *hea
         bytes += headers[i].name.size;
     buf_reserve(&names, bytes); /* it does not move below */
     for (size_t i = 0; i < n; i++) {
+        if (slice_equal(headers[i].value, SLICE("close")) && http_header_is(&headers[i], "Connection"))
+            h2_retire(connection_of(s)); /* what this header means in HTTP/2 */
         if (is_of_connections(headers[i].name) || (length != NULL && http_header_is(&headers[i], "Content-Length")))
             continue;
         char *name = names.data + names.size;
@@ -405,18 +422,8 @@ static void h2_look(struct connection *c, uint64_t now_ms)
     LIST_FOR_EACH(at, &h->streams)
     look_at(container_of(at, struct stream, link), now_ms);
     http2_serving_look(&h->serving, now_ms);
-    if (h->retire_ms > now_ms)
-        return;
-    h->retire_ms = h->retires ? UINT64_MAX : now_ms + RETIRE_AFTER_MS;
-    h->retires = true;
-    http2_serving_retire(&h->serving);
-}
-
-static void h2_retire(struct connection *c)
-{
-    struct h2 *h = c->speaker;
-    h->retire_ms = h->retires ? h->retire_ms : 0;
-    h2_look(c, clock_monotonic_ms(&c->server->env->clock));
+    if (h->retire_ms <= now_ms)
+        send_goaway(h, now_ms);
 }
 
 static bool h2_works(const struct connection *c)
