@@ -8,6 +8,7 @@
 #include "apiserver/auth/servers.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/health.h"
+#include "apiserver/cluster/store_monitor.h"
 #include "apiserver/core.h"
 #include "apiserver/discovery/discovery.h"
 #include "apiserver/encryption/vault.h"
@@ -22,8 +23,6 @@
 #include "common/mem.h"
 #include "apiserver/cluster/release.h"
 #include "common/crypto/tls.h"
-
-#define PROBE_MS 2000
 
 bool apiserver_ready(const struct apiserver *a) { return health_ready(a); }
 
@@ -48,56 +47,13 @@ void apiserver_trust(struct apiserver *a, const char *client_ca, const char *pro
 
 void apiserver_leave(struct apiserver *a) { a->leaving = true; }
 
-struct probe {
-    struct store_call call;
-    struct apiserver *api;
-    struct deferred over;
-    bool done;
-};
-
-static void probe_over(struct deferred *d)
-{
-    struct probe *p = container_of(d, struct probe, over);
-    struct apiserver *a = p->api;
-    a->probe_call = NULL;
-    mem_free(p);
-    api_op_end(a);
-}
-
-static void probe_done(struct store_call *call, int status, const struct err *why)
-{
-    struct probe *p = container_of(call, struct probe, call);
-    (void)why; /* silence is what counts: apiserver_ready */
-    p->done = true;
-    if (status == 0) {
-        p->api->store_seen_ms = clock_monotonic_ms(&p->api->env->clock);
-        p->api->store_revision = call->header.revision;
-    }
-    loop_defer(&p->api->env->loop, &p->over);
-}
-
-static void probe_fire(struct timer *t)
-{
-    struct apiserver *a = container_of(t, struct apiserver, probe);
-    loop_timer_start(&a->env->loop, &a->probe, PROBE_MS);
-    if (a->probe_call != NULL)
-        return;
-    struct probe *p = NEW(struct probe);
-    struct kv_range range = {.span = {SLICE("/registry/"), {NULL, 0}}, .count_only = true};
-    p->api = a;
-    p->call.done = probe_done;
-    deferred_init(&p->over, probe_over);
-    a->probe_call = p;
-    a->ops_open++;
-    store_range(a->store, &p->call, &range, PROBE_MS);
-}
-
 static void finish_close(struct deferred *d)
 {
     struct apiserver *a = container_of(d, struct apiserver, finish);
     if (a->caches_open > 0 || a->ops_open > 0 || a->request_count > 0 || auth_open(a))
         return;
     bootstrap_free(a->bootstrap);
+    store_monitor_free(a->store_monitor);
     masters_free(a->masters);
     release_free(a->release_record);
     service_cidrs_free(a->service_cidrs);
@@ -258,7 +214,6 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     list_init(&a->metadata_streams);
     a->converter = (struct converter){start_conversion, a};
     deferred_init(&a->finish, finish_close);
-    timer_init(&a->probe, probe_fire);
     metrics_make(a);
     a->audit = o->audit;
     a->vault = o->vault;
@@ -280,7 +235,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
                                                  .mutations_max = o->mutations_max == 0 ? MUTATIONS_MAX : o->mutations_max});
     auth_make(a, o->auth);
     a->openapi = openapi_cache_new(env);
-    loop_timer_start(&env->loop, &a->probe, 0);
+    store_monitor_start(a, watches_end_lost);
     definitions_start(a);
     extensions_start(a);
     compaction_start(a, o->compaction_ms, o->history_versions);
@@ -295,9 +250,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     ASSERT(!a->closing);
     a->closing = true;
     closing_begin(&a->close, closed, arg);
-    loop_timer_stop(&a->env->loop, &a->probe);
-    if (a->probe_call != NULL && !a->probe_call->done)
-        store_cancel(a->store, &a->probe_call->call);
+    store_monitor_stop(a);
     bootstrap_stop(a);
     masters_stop(a);
     release_stop(a);

@@ -10,12 +10,7 @@
 #include "apiserver/request/damaged.h"
 #include "apiserver/request/request.h"
 
-#define STORE_SILENCE_MS 10000
-
-static bool store_responds(const struct apiserver *a)
-{
-    return clock_monotonic_ms(&a->env->clock) - a->store_seen_ms < STORE_SILENCE_MS;
-}
+static bool store_responds(const struct apiserver *a) { return a->store_revision > 0 && !a->store_lost; }
 
 static bool is_missing(const struct watch_cache *c)
 {

@@ -272,9 +272,6 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         again(m);
         return;
     }
-    a->store_seen_ms = now; /* a beat that succeeds replaces the probe of the store */
-    a->store_revision = call->header.revision;
-    loop_timer_start(&a->env->loop, &a->probe, MASTER_BEAT_MS + MASTER_EARLY_MS);
     const struct kv_range_result *all = &call->txn.results[1].range;
     for (size_t i = 0; i < m->seen_count; i++)
         m->seen[i].stored = false;

@@ -19,9 +19,14 @@ int list_options_invalid(struct api_request *r, const char *field,
 
 /* watch.c */
 void watch_begin(struct api_request *r);
+void watch_stream_end(struct watch_stream *w); /* of a stream that has begun */
 void watch_stream_free(struct watch_stream *w);
 void watch_frames_make(struct apiserver *a);
 void watch_frames_free(struct apiserver *a);
+
+/* watch_lost.c: for watches and metadata streams, while the store is lost. */
+bool watch_refuse_if_lost(struct api_request *r); /* true: it has responded */
+bool watches_end_lost(struct apiserver *a);       /* false: some remain for the next call */
 
 /* metadata.c: the metadata of all custom resources, in one stream. */
 void metadata_begin(struct api_request *r);

@@ -219,6 +219,18 @@ static void finish(struct watch_stream *w)
     request_end_stream(w->request, true);
 }
 
+/* Initial events are not in the order of their revisions, so a client must not resume after only some of them. A
+ * watch-list client knows that from the missing bookmark. */
+void watch_stream_end(struct watch_stream *w)
+{
+    if (w->initial_next < w->initial_count && !w->tells_end) {
+        struct failure f = {0};
+        failure_set(&f, ERR_EXPIRED, "the watch ended before all existing objects were sent; list again");
+        send_error(w, &f);
+    }
+    finish(w);
+}
+
 /* An empty list of what is watched, for clients that build lists from watches without knowing the kind. */
 static void append_blueprint(struct watch_stream *w, struct buf *out)
 {
@@ -454,6 +466,8 @@ static void begin(struct api_request *r, int status)
     struct watch_stream *w = r->watch;
     struct watch_cache *c = request_cache(r);
     struct loop *loop = &r->api->env->loop;
+    if (watch_refuse_if_lost(r))
+        return;
     if (status == ERR_TIMEOUT && watch_cache_synced(c) && w->revision > watch_cache_revision(c)) {
         end_too_new(w, watch_cache_revision(c));
         return;
@@ -548,6 +562,8 @@ void watch_begin(struct api_request *r)
         request_fail(r);
         return;
     }
+    if (watch_refuse_if_lost(r))
+        return;
     watch_cache_demand(c, w->from_now ? 0 : w->revision);
     if (w->from_now && w->revision == 0 && !any)
         request_wait_fresh(r, c, begin);

@@ -138,7 +138,7 @@ static void op_done(struct store_call *call, int status, const struct err *why)
     list_remove(&op->link);
     loop_defer(&a->env->loop, &op->over);
     metric_observe_ms(a->count.store_seconds, now - op->began_ms);
-    if (status == 0)
+    if (status == 0 && r != NULL && r->write != NULL) /* some other calls succeed without a quorum */
         a->store_seen_ms = now;
     if (r == NULL) {
         if (!a->closing)

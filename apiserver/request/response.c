@@ -102,6 +102,9 @@ static void headers_make(struct api_request *r, const char *content_type, struct
         json_print_string(slice_str(r->route.kind->deprecated), &h->deprecated);
         header_add(h, "Warning", buf_slice(&h->deprecated));
     }
+    /* The client's next connection may reach another server. Health checks are meant for this one. */
+    if (r->api->store_lost && (r->route.is_resource || r->route.about == ABOUT_ALL))
+        header_add(h, "Connection", SLICE("close"));
     warnings_make(r, h);
 }
 

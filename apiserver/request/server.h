@@ -110,11 +110,10 @@ struct apiserver {
     struct openapi_cache *openapi;
     bool bootstrapped;
     struct vault *vault; /* NULL: nothing is encrypted */
-    struct timer probe;  /* checks that the store responds */
-    uint64_t store_seen_ms;
-    int64_t store_revision;   /* at the last probe */
-    struct probe *probe_call; /* in flight, or NULL */
-    bool store_lost;          /* no member with a leader is reachable, so the caches may miss changes */
+    struct store_monitor *store_monitor;
+    uint64_t store_seen_ms; /* when a quorum last responded */
+    int64_t store_revision; /* at the last probe; 0: none has succeeded */
+    bool store_lost;        /* no member with a leader is reachable, so the caches may miss changes */
     bool closing, leaving;
     struct list usage_readers; /* usage.c: requests that still have agents to call, served round robin */
     size_t usage_asks;         /* their calls in flight */

@@ -34,6 +34,7 @@ struct direct {
     const char *held;    /* direct_hold; NULL: nothing */
     struct list parked;  /* the deferred calls that it delays */
     bool old_release;    /* as a member that does not report progress with each read */
+    bool leaderless;     /* reads and transactions fail */
     uint64_t state_bytes; /* that the store tells of */
     size_t member_count; /* at 10.0.0.1:2379, 10.0.0.2:2379, …; 0: the store does not tell */
 };
@@ -305,6 +306,8 @@ static void direct_run(struct deferred *x)
         call->status.state_bytes = c->d->state_bytes;
         if (c->fails)
             status = err_set(&why, ERR_TIMEOUT, "connection refused");
+    } else if (c->d->leaderless) {
+        status = err_set(&why, ERR_TIMEOUT, "no leader");
     } else if (c->lease_s > 0) {
         direct_lease_begin(c);
     } else if (c->compact > 0) {

@@ -1,0 +1,96 @@
+/* Probes the store with a linearizable read, which needs both directions of the connection, a leader and a quorum. A
+ * member without a leader refuses it, and the store's client then moves to the next member with all its watches.
+ *
+ *   present ──no probe or write has succeeded for LOST_MS──▶ lost ──a probe succeeds──▶ present
+ *
+ * The client's `on_leader` would be too late, because it waits for the timeouts of all silent endpoints. */
+#include "common/base.h"
+
+#include "apiserver/cluster/store_monitor.h"
+#include "apiserver/request/request.h"
+#include "common/env/beat.h"
+
+#define PROBE_MS 1000 /* shares its wakeup with the client's ping */
+#define LOST_MS 4400  /* leaves time to end all watches within five seconds */
+
+struct store_monitor {
+    struct apiserver *api;
+    bool (*on_lost)(struct apiserver *a);
+    struct timer tick;
+    struct deferred notify;
+    struct store_call probe;
+    bool probing;
+};
+
+static void notify(struct deferred *d)
+{
+    struct store_monitor *m = container_of(d, struct store_monitor, notify);
+    if (m->api->store_lost && !m->on_lost(m->api))
+        loop_defer(&m->api->env->loop, d);
+}
+
+static void on_probed(struct store_call *call, int status, const struct err *why)
+{
+    struct store_monitor *m = container_of(call, struct store_monitor, probe);
+    struct apiserver *a = m->api;
+    (void)why; /* only the time without a success counts */
+    m->probing = false;
+    api_op_end(a);
+    if (status != 0)
+        return;
+    if (a->store_lost)
+        log_info(a->env->log, "the store responds again", "revision=%lld", (long long)call->header.revision);
+    a->store_lost = false;
+    a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
+    a->store_revision = call->header.revision;
+}
+
+static void probe(struct store_monitor *m)
+{
+    const struct kv_range range = {.span = {.key = SLICE("/registry/")}, .count_only = true};
+    m->probe = (struct store_call){.done = on_probed};
+    m->probing = true;
+    m->api->ops_open++;
+    store_range(m->api->store, &m->probe, &range, STORE_TIMEOUT_MS);
+}
+
+static void on_tick(struct timer *t)
+{
+    struct store_monitor *m = container_of(t, struct store_monitor, tick);
+    struct apiserver *a = m->api;
+    const uint64_t now_ms = clock_monotonic_ms(&a->env->clock);
+    /* The time for which this process was paused or blocked says nothing about the store. */
+    const uint64_t silent_ms = t->deadline_ms - MIN(a->store_seen_ms, t->deadline_ms);
+    a->store_seen_ms = now_ms - silent_ms;
+    if (!a->store_lost && silent_ms >= LOST_MS) {
+        a->store_lost = true;
+        log_warn(a->env->log, "the store is lost; ending all watches", "silent_ms=%u", (unsigned)silent_ms);
+        loop_defer(&a->env->loop, &m->notify);
+    }
+    const uint64_t delay_ms = beat_delay_ms(&a->env->clock, PROBE_MS, 0);
+    loop_timer_start(&a->env->loop, t, a->store_lost ? delay_ms : MIN(delay_ms, LOST_MS - silent_ms));
+    if (!m->probing)
+        probe(m);
+}
+
+void store_monitor_start(struct apiserver *a, bool (*on_lost)(struct apiserver *a))
+{
+    struct store_monitor *m = a->store_monitor = NEW(struct store_monitor);
+    m->api = a;
+    m->on_lost = on_lost;
+    a->store_seen_ms = clock_monotonic_ms(&a->env->clock);
+    deferred_init(&m->notify, notify);
+    timer_init(&m->tick, on_tick);
+    loop_timer_start(&a->env->loop, &m->tick, 0);
+}
+
+void store_monitor_stop(struct apiserver *a)
+{
+    struct store_monitor *m = a->store_monitor;
+    loop_timer_stop(&a->env->loop, &m->tick);
+    loop_undefer(&a->env->loop, &m->notify);
+    if (m->probing)
+        store_cancel(a->store, &m->probe);
+}
+
+void store_monitor_free(struct store_monitor *m) { mem_free(m); }
