@@ -1,7 +1,7 @@
 /* keelson balance: the API load balancer, a TCP proxy in front of the masters. It checks each API server's /readyz
  * and assigns new connections round-robin to the ready ones. It closes the connections of a server that does not
- * respond, so that clients reconnect to a live one at once. It never uses a server whose epoch is older than the
- * newest that it has seen (keelson_epoch.h).
+ * respond, so that clients reconnect to a live one at once. It also closes those of a server that has lost the store,
+ * if another is ready. It never uses a server whose epoch is older than the newest that it has seen (keelson_epoch.h).
  *
  * It checks every 200 ms while clients connect, send often or wait for a response. Otherwise it checks a ready server
  * only once a second. */
@@ -36,6 +36,7 @@
 #define LEARN_MAX_MS 60000
 #define PROBE_TIMEOUT_MS 1000
 #define FAILURES_UNTIL_DEAD 2 /* consecutive probes without a response */
+#define SETTLE_MS 3000        /* after an outage of the whole store, the servers become ready at different times */
 #define CONNECTIONS_MAX 4096
 #define QUIET_MS 100      /* after a response: no request is in flight */
 #define ROUND_TRIPS_MIN 3 /* of a persistent connection: the first two are the handshake and one request */
@@ -52,6 +53,7 @@ struct target {
     enum target_state state;
     unsigned failures;
     uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
+    uint64_t changed_ms;               /* when it entered its state */
     unsigned sends;                    /* of clients, since that probe */
     struct timer timer;
     struct http_call call;
@@ -295,13 +297,13 @@ static struct net_conn *on_accept(struct net_listener *l)
 
 /* --- probing --- */
 
-static void cut(struct target *t)
+static void cut(struct target *t, bool flush)
 {
     LIST_FOR_EACH(at, &t->pairs)
     {
         struct pair *p = container_of(at, struct pair, link);
         if (p->server_connected)
-            other_close(p, false);
+            other_close(p, flush);
     }
 }
 
@@ -335,9 +337,12 @@ static void state_set(struct target *t, enum target_state state)
     if (t->state == state)
         return;
     t->state = state;
+    t->changed_ms = now_ms_of(t);
     log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
     if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
-        cut(t);
+        cut(t, false);
+    for (size_t i = 0; state == TARGET_UNREADY && i < t->balance->target_count; i++)
+        probe_soon(&t->balance->targets[i]); /* for has_alternative */
     if (t->balance->learned != NULL && !t->balance->learning) {
         t->balance->learn_ms = LEARN_MIN_MS;
         loop_timer_start(&t->balance->env->loop, &t->balance->learn, PROBE_MS);
@@ -381,18 +386,61 @@ static void probe_again(struct target *t, int status)
     loop_timer_start(&env->loop, &t->timer, delay_ms);
 }
 
+static void target_get(struct target *t, const char *path, void (*done)(struct http_call *, int, const struct err *))
+{
+    (void)snprintf(t->url, sizeof t->url, "https://%s%s", t->address, path); /* fits */
+    t->calling = true;
+    t->call = (struct http_call){.method = "GET",
+                                 .url = t->url,
+                                 .tls = t->balance->tls,
+                                 .timeout_ms = PROBE_TIMEOUT_MS,
+                                 .shares = true,
+                                 .done = done,
+                                 .data = t};
+    http_call_start(&t->balance->env->http, &t->call);
+}
+
+/* False: the load balancer is stopping. */
+static bool target_end_call(struct target *t)
+{
+    t->calling = false;
+    buf_release(&t->call.response);
+    buf_release(&t->call.content_type);
+    close_check(t->balance);
+    return !t->balance->closing;
+}
+
+/* Has another target been seen ready since `t` failed? If not, a move would only interrupt exec sessions. */
+static bool has_alternative(const struct target *t)
+{
+    const struct balance *b = t->balance;
+    for (const struct target *other = b->targets; other < b->targets + b->target_count; other++)
+        if (other->state == TARGET_READY && other->failures == 0 && other->probed_ms > t->changed_ms &&
+            now_ms_of(t) - other->changed_ms >= SETTLE_MS)
+            return true;
+    return false;
+}
+
+/* A server that fails only other checks, as during its shutdown, keeps its connections. */
+static void on_checks(struct http_call *call, int status, const struct err *why)
+{
+    (void)why; /* the next probe counts a failure */
+    struct target *t = call->data;
+    const bool lost = status == 0 && call->response.size > 0 && strstr(call->response.data, "[-]etcd ") != NULL;
+    if (!target_end_call(t))
+        return;
+    if (lost && has_alternative(t))
+        cut(t, true);
+    probe_again(t, status);
+}
+
 static void on_probed(struct http_call *call, int status, const struct err *why)
 {
     (void)why;
     struct target *t = call->data;
-    t->calling = false;
     const uint64_t epoch = status == 0 ? epoch_of(buf_slice(&call->response)) : 0;
-    buf_release(&call->response);
-    buf_release(&call->content_type);
-    if (t->balance->closing) {
-        close_check(t->balance);
+    if (!target_end_call(t))
         return;
-    }
     epoch_take(t, epoch);
     t->failures = status < 0 ? t->failures + 1 : 0;
     const bool resting = draining(t);
@@ -404,21 +452,18 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
         state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
     else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
         state_set(t, TARGET_DEAD);
-    probe_again(t, status);
+    const bool can_move = !list_empty(&t->pairs) && has_alternative(t);
+    if (can_move && t->state == TARGET_DEAD) /* it got these connections while no target was ready */
+        cut(t, false);
+    if (can_move && status == 0 && call->http_status != 200)
+        target_get(t, "/readyz?verbose", on_checks); /* the store's ID has replaced the checks in this response */
+    else
+        probe_again(t, status);
 }
 
 static void on_probe(struct timer *timer)
 {
-    struct target *t = container_of(timer, struct target, timer);
-    t->calling = true;
-    t->call = (struct http_call){.method = "GET",
-                                 .url = t->url,
-                                 .tls = t->balance->tls,
-                                 .timeout_ms = PROBE_TIMEOUT_MS,
-                                 .shares = true,
-                                 .done = on_probed,
-                                 .data = t};
-    http_call_start(&t->balance->env->http, &t->call);
+    target_get(container_of(timer, struct target, timer), "/readyz?store-id", on_probed);
 }
 
 /* --- discovery of masters --- */
@@ -446,7 +491,6 @@ static int target_add(struct balance *b, struct slice address, struct err *reter
         return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
     t->state = TARGET_UNKNOWN;
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
-    (void)snprintf(t->url, sizeof t->url, "https://%.*s/readyz?store-id", SLICE_ARGS(address));
     loop_timer_start(&b->env->loop, &t->timer, 0);
     return 0;
 }
