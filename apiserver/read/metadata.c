@@ -451,6 +451,6 @@ void metadata_begin(struct api_request *r)
     metric_add(r->api->count.watches, 1);
     if (parameters(r, s) != 0)
         request_fail(r);
-    else
-        request_confirm(r, begin);
+    else if (!request_refuse_if_lost(r))
+        begin(r); /* core.c has confirmed the CRDs */
 }

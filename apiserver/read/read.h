@@ -25,8 +25,7 @@ void watch_frames_make(struct apiserver *a);
 void watch_frames_free(struct apiserver *a);
 
 /* watch_lost.c: for watches and metadata streams, while the store is lost. */
-bool watch_refuse_if_lost(struct api_request *r); /* true: it has responded */
-bool watches_end_lost(struct apiserver *a);       /* false: some remain for the next call */
+bool watches_end_lost(struct apiserver *a); /* false: some remain for the next call */
 
 /* metadata.c: the metadata of all custom resources, in one stream. */
 void metadata_begin(struct api_request *r);

@@ -466,7 +466,7 @@ static void begin(struct api_request *r, int status)
     struct watch_stream *w = r->watch;
     struct watch_cache *c = request_cache(r);
     struct loop *loop = &r->api->env->loop;
-    if (watch_refuse_if_lost(r))
+    if (request_refuse_if_lost(r))
         return;
     if (status == ERR_TIMEOUT && watch_cache_synced(c) && w->revision > watch_cache_revision(c)) {
         end_too_new(w, watch_cache_revision(c));
@@ -562,7 +562,7 @@ void watch_begin(struct api_request *r)
         request_fail(r);
         return;
     }
-    if (watch_refuse_if_lost(r))
+    if (request_refuse_if_lost(r))
         return;
     watch_cache_demand(c, w->from_now ? 0 : w->revision);
     if (w->from_now && w->revision == 0 && !any)

@@ -11,19 +11,28 @@
 
 #define RESTARTS_MAX 64 /* each cache causes BASIS_LOSSES_MAX, and more only together with other conflicts */
 
+/* client-go resumes a watch after 429, but lists everything again after 503. */
 static void fail_unconfirmed(struct api_request *r, const char *why)
 {
     failure_release(&r->failure);
     memset(&r->cache, 0, sizeof r->cache); /* the headers of a held response */
     r->failure.retry_after_seconds = 1;
-    request_fail_with(r, ERR_UNAVAILABLE, "this apiserver cannot decide the request yet: %s", why);
+    request_fail_with(r, r->route.verb == ROUTE_WATCH ? ERR_BUSY : ERR_UNAVAILABLE,
+                      "this API server %s; try again, or use another API server", why);
+}
+
+bool request_refuse_if_lost(struct api_request *r)
+{
+    if (r->api->store_lost)
+        fail_unconfirmed(r, "has lost the store");
+    return r->api->store_lost;
 }
 
 static void restart(struct api_request *r, int status)
 {
     (void)status; /* the new start has its own confirmation */
     if (r->ops > 0 || ++r->restarts > RESTARTS_MAX)
-        fail_unconfirmed(r, "the objects that it depends on have changed");
+        fail_unconfirmed(r, "has seen too many changes while it decided the request");
     else
         r->api->hooks->restart(&r->answer_wait);
 }
@@ -33,7 +42,7 @@ static void caught_up(struct api_request *r, int status)
     if (status == ERR_TIMEOUT)
         limit_hit(&r->api->count.limits, LIMIT_FRESH_WAIT);
     if (status != 0)
-        fail_unconfirmed(r, "its caches are not known to be current");
+        fail_unconfirmed(r, "cannot confirm that its caches are current");
     else
         request_confirm(r, r->after_confirm);
 }
@@ -50,12 +59,15 @@ void request_confirm(struct api_request *r, void (*next)(struct api_request *r))
     r->after_confirm = next;
     switch (basis_check(&r->basis, &c)) {
     case BASIS_HOLDS: next(r); break;
-    case BASIS_BEHIND: request_wait_fresh(r, c, caught_up); break;
+    case BASIS_BEHIND:
+        if (!request_refuse_if_lost(r))
+            request_wait_fresh(r, c, caught_up);
+        break;
     case BASIS_CHANGED:
         basis_count_losses(&r->basis);
         metric_add(r->api->count.restarts, 1);
         request_wait(r, c, 0, FRESH_WAIT_MS, restart); /* the callers still use what a restart frees */
         break;
-    case BASIS_UNAVAILABLE: fail_unconfirmed(r, "it is still indexing the pods"); break;
+    case BASIS_UNAVAILABLE: fail_unconfirmed(r, "is still indexing the pods"); break;
     }
 }

@@ -149,6 +149,7 @@ void request_wait_fresh(struct api_request *r, struct watch_cache *c, void (*aft
  * fails with 503. */
 void request_confirm(struct api_request *r, void (*next)(struct api_request *r));
 bool request_is_confirmed(struct api_request *r); /* true: request_confirm would continue at once */
+bool request_refuse_if_lost(struct api_request *r); /* true: the store is lost, and it has told the client to try again */
 
 /* namespace/name of the route as the cache and, with its prefix, the store know it. */
 void request_key(const struct api_request *r, struct slice name, struct buf *out);

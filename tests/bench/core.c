@@ -91,6 +91,13 @@ static void running_body(int i, struct buf *out)
                i / 250, i % 250, i / 250, i % 250);
 }
 
+static void map_body(int i, struct buf *out)
+{
+    buf_printf(out, "{\"metadata\":{\"generateName\":\"m\"},\"data\":{\"k\":\"%d\"}}", i);
+}
+
+static void no_body(UNUSED int i, struct buf *out) { buf_append_str(out, ""); }
+
 #define DEFAULT "/api/v1/namespaces/default/"
 #define PODS DEFAULT "pods"
 
@@ -103,6 +110,8 @@ static void step(struct fixture *f, const char *title, int rounds, const char *v
     for (int i = 0; i < rounds; i++) {
         struct buf line = {0}, text = {0};
         struct client c = {.status = 0};
+        if (strncmp(title, "tenant", 6) == 0)
+            memcpy(c.peer.common_name, title, 6);
         buf_printf(&line, "%s " DEFAULT "%s", verb, path);
         if (line.data[line.size - 1] == '/')
             buf_printf(&line, "d0-6d4b75cb6d-%05d%s", i, strcmp(verb, "POST") == 0 ? "/binding" : "/status");
@@ -156,6 +165,12 @@ static void measure(void **state)
     step(f, "bound", rounds, "POST", "pods/", binding_body, 201);
     step(f, "its event", rounds, "POST", "events", event_body, 201);
     step(f, "runs", rounds, "PATCH", "pods/", running_body, 200);
+    assert_int_equal(ask(f, "POST /apis/rbac.authorization.k8s.io/v1/namespaces/default/rolebindings",
+                         "{\"metadata\":{\"name\":\"t\"},\"subjects\":[{\"kind\":\"User\",\"name\":\"tenant\"}],"
+                         "\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"edit\"}}", NULL, NULL), 201);
+    step(f, "small", rounds, "POST", "configmaps", map_body, 201);
+    step(f, "tenant small", rounds, "POST", "configmaps", map_body, 201);
+    step(f, "tenant get", rounds, "GET", "pods/d0-6d4b75cb6d-00000", no_body, 200);
 }
 
 int main(void)
