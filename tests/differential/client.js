@@ -3,10 +3,12 @@ const fs = require('fs'),
   http = require('http'),
   https = require('https'),
   path = require('path');
+const { Replicas } = require('./replicas');
 const servers = [process.env.REAL, process.env.OURS].map(url => {
   const client = url.startsWith('https') ? https : http;
   return { url, client, agent: new client.Agent({ keepAlive: true, maxSockets: 16 }) };
 });
+if (process.env.LAGGING) servers[1].replicas = new Replicas(servers[1], sendTo);
 
 const as = kind => `application/json;as=${kind};v=v1;g=meta.k8s.io`;
 const verbs = {
@@ -31,7 +33,7 @@ function request(line) {
 }
 
 // The user's token is its name; `anonymous` sends none. With `headOnly` the connection is closed after the status, as a watch needs.
-function send(server, { user = 'admin', verb, path, body = '', headers: more = {}, headOnly = false }) {
+function sendTo(server, { user = 'admin', verb, path, body = '', headers: more = {}, headOnly = false }) {
   const [method, type = 'application/json', accept = 'application/json'] = verbs[verb] || [verb];
   const headers = { ...(user !== 'anonymous' && { Authorization: `Bearer ${user}` }), Accept: accept, 'User-Agent': 'differential', ...more };
   if (body) Object.assign(headers, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(body) });
@@ -59,8 +61,10 @@ function send(server, { user = 'admin', verb, path, body = '', headers: more = {
   });
 }
 
+const send = (server, one) => (server.replicas ? server.replicas.send(one) : sendTo(server, one));
+
 // Repeats a request until it gets the status `wanted`, for at most 20 seconds.
-async function sendUntil(server, one, wanted) {
+async function repeat(server, one, wanted) {
   const end = Date.now() + 20000;
   let answer = await send(server, one);
   while (wanted && answer.status !== wanted && Date.now() < end) {
@@ -71,6 +75,9 @@ async function sendUntil(server, one, wanted) {
   }
   return answer;
 }
+
+// Gives a server's caches time to see an earlier write. Replicas get none, because that would hide their lag.
+const sendUntil = (server, one, wanted) => (server.replicas ? send(server, one) : repeat(server, one, wanted));
 
 // The blocks of a file in this directory, each as its lines without comments.
 const read = file =>
@@ -89,4 +96,4 @@ function unaccepted(file, found) {
   return { open, unused: accepted.filter(a => a.uses === 0).map(a => a.text) };
 }
 
-module.exports = { servers, request, send, sendUntil, read, unaccepted };
+module.exports = { servers, request, send, repeat, sendUntil, read, unaccepted };

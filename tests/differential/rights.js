@@ -8,7 +8,7 @@
 //
 // A difference is a line: its class, the check, ` | ` and the details. ALLOWS means that keelson allows more, REFUSES that it allows less, and
 // DIFFERS that the request passes authorization on both but succeeds on one. rights_accepted.txt has patterns of such lines with their reasons.
-const { servers, request, send, sendUntil, read, unaccepted } = require('./client');
+const { servers, request, send, repeat, sendUntil, read, unaccepted } = require('./client');
 const only = process.argv[2] && new RegExp(process.argv[2]);
 const RBAC = '/apis/rbac.authorization.k8s.io/v1';
 const OWN = 'x',
@@ -26,7 +26,11 @@ const wanted = name => !only || only.test(name);
 const onBoth = one => Promise.all(servers.map(one));
 
 async function must(server, one, status) {
-  const answer = await sendUntil(server, one, status);
+  let answer = await sendUntil(server, one, status);
+  if (answer.status !== status && server.replicas) {
+    check(`SETUP ${one.verb} ${one.path}`, [['DIFFERS', `expected ${status}, here ${answer.status}: ${answer.object.message}`]]);
+    answer = await repeat(server, one, status); // the later checks need it
+  }
   if (answer.status !== status) throw new Error(`${server.url}: ${one.user || 'admin'} ${one.verb} ${one.path}: ${answer.status} ${answer.text}`);
   return answer.object;
 }
@@ -306,13 +310,15 @@ async function compareTable(resources, identities) {
         if (!wanted(name)) continue;
         const answers = await onBoth(async (s, i) => {
           const one = { ...r, user: identity.token ? identity.token[i] : identity.name };
-          let answer = await send(s, { ...one, body: bodies && bodies[i] });
-          for (
-            let n = 0;
-            reload && answer.status === 409 && n < 5;
-            n++ // the server has written the object's status since it was read
-          )
-            answer = await send(s, { ...one, body: JSON.stringify(await get(s, reload)) });
+          let body = bodies && bodies[i];
+          let answer = await send(s, { ...one, body });
+          for (let n = 0; reload && answer.status === 409 && n < 5; n++) {
+            // A conflict is right only if the server has written the object's status since it was read.
+            const current = await get(s, reload);
+            if (current.metadata.resourceVersion === JSON.parse(body).metadata.resourceVersion) break;
+            body = JSON.stringify(current);
+            answer = await send(s, { ...one, body });
+          }
           return answer;
         });
         if (answers.some(a => a.status === 401)) throw new Error(`${name}: the identity is not authenticated`);

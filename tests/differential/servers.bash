@@ -37,6 +37,23 @@ later_gates=$(printf '%s=true,' ClearingNominatedNodeNameAfterBinding ContainerR
 port=${PORT:-$((21000 + RANDOM % 900 * 10))}
 at() { echo "127.0.0.1:$((port + $1))"; }
 
+start_apiserver() { # host, on which it listens and finds the store
+    server "apiserver-$1" "$bin/apiserver" --listen "$1:$((port + 5))" --store "$1:$((port + 4))" --token-auth-file "$work/tokens" \
+        --service-account-key-file "$work/accounts.key" --log-level warn "${keelson_tls[@]}"
+}
+
+# The replicas become ready when replicas.js opens their links to the store. REPLICAS has a word URL,LINK for each.
+start_replicas() {
+    local host pairs=()
+    [[ $LAGGING = [0-3] ]] || die "LAGGING is the number of lagging replicas, from 0 to 3"
+    for host in 127.0.0.{2,3,4}; do
+        start_apiserver "$host"
+        pairs+=("${OURS/127.0.0.1/$host},$host:$((port + 4))")
+    done
+    REPLICAS=${pairs[*]} STORE=$(at 4)
+    export REPLICAS STORE
+}
+
 # Both servers read their users from $work/tokens, which must have the token "admin". Exports their URLs as REAL and OURS.
 start_servers() { # further flags of kube-apiserver…
     openssl ecparam -name prime256v1 -genkey -noout -out "$work/accounts.key" && openssl ec -in "$work/accounts.key" -pubout -out "$work/accounts.pub" 2>/dev/null ||
@@ -51,8 +68,7 @@ start_servers() { # further flags of kube-apiserver…
         --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
         --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --endpoint-reconciler-type none \
         --max-requests-inflight 0 --max-mutating-requests-inflight 0 --enable-priority-and-fairness=false --feature-gates "$later_gates" "$@"
-    server apiserver "$bin/apiserver" --listen "$(at 5)" --store "$(at 4)" --token-auth-file "$work/tokens" --service-account-key-file "$work/accounts.key" --log-level warn \
-        "${keelson_tls[@]}"
+    start_apiserver 127.0.0.1
 
     REAL=https://$(at 2) OURS=http${keelson_tls:+s}://$(at 5)
     export REAL OURS
@@ -63,6 +79,7 @@ start_servers() { # further flags of kube-apiserver…
                 die "$url does not get ready"
             }
     done
+    [ -z "${LAGGING:-}" ] || start_replicas
 }
 
 # Runs a script of this directory against both servers. It fails, too, if a server has exited meanwhile.
