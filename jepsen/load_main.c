@@ -95,6 +95,8 @@ static int open_files(struct settings *s, const struct workload *w, struct err *
         rv = err_set(reterr, ERR_BAD_REQUEST, "%s requires --principals with %zu certificates", w->name, w->principals);
     for (; rv == 0 && s->load.principal_count < w->principals; s->load.principal_count++)
         rv = open_principal(s, s->load.principal_count + 1, reterr);
+    if (rv == 0 && w == &workload_replicas)
+        rv = tls_new(&(struct tls_options){.ca_file = s->ca}, &s->load.anonymous, reterr);
     if (rv != 0)
         return rv;
     s->load.history = fopen(s->history, "we");
@@ -107,6 +109,14 @@ static bool is_name(const char *text)
     return size > 0 && size <= LOAD_NAME_MAX && text[size] == '\0';
 }
 
+static int64_t count_endpoints(const char *text)
+{
+    int64_t count = 1;
+    for (; *text != '\0'; text++)
+        count += *text == ',';
+    return count;
+}
+
 static const char *wrong(const struct settings *s, const struct workload *w)
 {
     if (!is_name(s->load.prefix) || !is_name(s->load.namespace))
@@ -117,6 +127,10 @@ static const char *wrong(const struct settings *s, const struct workload *w)
         return "--namespace has no effect on this workload";
     if ((s->load.service != NULL) != (w == &workload_statefulset))
         return "the workload statefulset needs --service, and no other takes it";
+    if ((s->load.balancer != NULL) != (w == &workload_replicas))
+        return "the workload replicas needs --balancer, and no other takes it";
+    if (w == &workload_replicas && s->load.concurrency < LOAD_REPLICAS_ROLES * count_endpoints(s->endpoints))
+        return "the workload replicas needs a --concurrency of at least 12 for each API server";
     if (s->load.concurrency < 1 || s->load.concurrency > LOAD_CONCURRENCY_MAX)
         return "--concurrency must be 1 to 64";
     if (s->load.rate < 1 || s->load.rate > LOAD_RATE_MAX)
@@ -149,11 +163,12 @@ int main(int argc, char **argv)
         {"cacert", FLAG_TEXT, &s.ca, "CA certificate of the servers", 0, "RSCTL_CACERT"},
         {"cert", FLAG_TEXT, &s.cert, "client certificate", 0, "RSCTL_CERT"},
         {"key", FLAG_TEXT, &s.key, "private key of --cert", 0, "RSCTL_KEY"},
-        {"principals", FLAG_TEXT, &s.principals, "access, rbac: directory with 1.crt, 1.key, 2.crt, …", 0, NULL},
+        {"principals", FLAG_TEXT, &s.principals, "access, rbac, replicas: directory with 1.crt, 1.key, 2.crt, …", 0, NULL},
         {"etcd", FLAG_BOOL, &s.load.etcd, "access the store through etcd's API (gRPC)", 0, NULL},
         {"prefix", FLAG_TEXT, &s.load.prefix, "first segment of the keys in the store", 0, NULL},
         {"namespace", FLAG_TEXT, &s.load.namespace, "api, statefulset: namespace of the objects", 0, NULL},
         {"service", FLAG_TEXT, &s.load.service, "statefulset: http://NODE:PORT,… of the Service", 0, NULL},
+        {"balancer", FLAG_TEXT, &s.load.balancer, "replicas: https://… URL of the API load balancer", 0, NULL},
         {"history", FLAG_TEXT, &s.history, "file to write the history to", 0, NULL},
         {"concurrency", FLAG_INT, &s.load.concurrency, "number of concurrent client processes", 0, NULL},
         {"rate", FLAG_INT, &s.load.rate, "maximum number of operations started per second", 0, NULL},
@@ -185,6 +200,7 @@ int main(int argc, char **argv)
         code = 1;
     }
     tls_unref(s.load.tls);
+    tls_unref(s.load.anonymous);
     for (size_t i = 0; i < LOAD_PRINCIPALS_MAX; i++)
         tls_unref(s.load.principals[i]);
     flags_release(&parsed);

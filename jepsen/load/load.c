@@ -10,13 +10,15 @@
 #include <stdio.h>
 
 #define TICK_MS 1
+#define LOW_RATE 50 /* up to it, a tick every millisecond would cost more CPU time than the operations */
+#define LOW_RATE_TICK_MS 10
 #define REST_ONE_IN 100 /* operations after which a process rests: without those that come back in the midst of a fault nobody would */
 #define REST_MS 2000    /* ask a leader that was cut off or asleep since before anything new happened */
 #define FINAL_TIMEOUT_MS 20000
 
 static const struct workload *const workloads[] = {
     &workload_register, &workload_append, &workload_set, &workload_watch, &workload_lease, &workload_lock, &workload_election,
-    &workload_api, &workload_controllers, &workload_access, &workload_rbac, &workload_statefulset,
+    &workload_api, &workload_controllers, &workload_access, &workload_rbac, &workload_statefulset, &workload_replicas,
 };
 
 const struct workload *workload_at(size_t i) { return i < ARRAY_LEN(workloads) ? workloads[i] : NULL; }
@@ -313,13 +315,15 @@ static void on_tick(struct timer *t)
     struct load *l = container_of(t, struct load, tick);
     if (l->options.time_ms != 0 && load_now_ms(l) >= (int64_t)l->options.time_ms)
         l->finishing = true;
-    if (l->abandoned) {
+    if (l->abandoned && l->workload->own_calls && l->busy > 0) {
+        loop_timer_start(&l->env->loop, t, TICK_MS);
+    } else if (l->abandoned) {
         close_all(l);
     } else if (l->finishing) {
         run_finals(l);
     } else {
         begin_due(l);
-        loop_timer_start(&l->env->loop, t, TICK_MS);
+        loop_timer_start(&l->env->loop, t, l->options.rate <= LOW_RATE ? LOW_RATE_TICK_MS : TICK_MS);
     }
 }
 

@@ -15,6 +15,7 @@
 #define LOAD_RATE_MAX 100000
 #define LOAD_PRINCIPALS_MAX 8
 #define LOAD_FINAL_TRIES 30
+#define LOAD_REPLICAS_ROLES 12 /* processes that the workload replicas needs for each API server */
 #define LOAD_NAME_MAX 40 /* of the prefix and the namespace */
 
 struct etcd_client;
@@ -35,6 +36,7 @@ struct load_options {
     struct tls *tls;
     struct tls *principals[LOAD_PRINCIPALS_MAX]; /* further certificates */
     size_t principal_count;
+    struct tls *anonymous; /* replicas: without a client certificate, for tokens */
     int64_t concurrency, rate; /* processes; operations begun each second, when there are idle processes */
     uint64_t seed;
     unsigned timeout_ms;       /* of an operation */
@@ -43,6 +45,7 @@ struct load_options {
     const char *prefix;        /* first segment of the store's keys */
     const char *namespace;     /* of API objects */
     const char *service;       /* statefulset: "http://NODE:PORT,…" */
+    const char *balancer;      /* replicas: "https://…" of the API load balancer */
     FILE *history;             /* borrowed */
 };
 
@@ -67,6 +70,7 @@ struct process {
 struct workload {
     const char *name, *help;
     bool kube; /* over HTTP, against apiservers */
+    bool own_calls; /* closing a process's client does not cancel its request, so an abandoned load waits for it */
     bool confined; /* it changes nothing outside the prefix or the namespace of its options */
     /* `load.shared` and every process's `own` are the workload's; open and close may be NULL. */
     void (*open)(struct load *l);
@@ -140,6 +144,6 @@ struct slice load_store_key(struct process *p, const char *format, ...) PRINTF_A
 void load_conflict(struct process *p, const char *why);
 
 extern const struct workload workload_register, workload_append, workload_set, workload_watch, workload_lease, workload_lock, workload_election, workload_api, workload_controllers,
-    workload_access, workload_rbac, workload_statefulset;
+    workload_access, workload_rbac, workload_statefulset, workload_replicas;
 
 #endif

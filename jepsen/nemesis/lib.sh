@@ -210,6 +210,15 @@ leader() { # prints the name of the leading member; of two that say so (one may 
     done
     return 1
 }
+compact() { # revisions to keep; an earlier one of somebody else is as good
+    local at said
+    at=$(rs get nemesis/nothing -w json 2>/dev/null | grep -oE '"revision":"?[0-9]+' | grep -oE '[0-9]+$' | head -n 1)
+    [[ $at =~ ^[0-9]+$ ]] || die 1 "cannot get the store's revision"
+    at=$((at - $1))
+    [ $at -gt 1 ] || { echo 0; return; }
+    said=$(rs compact $at 2>&1) || [[ $said == *compacted* ]] || die 1 "compaction of $at: $said"
+    echo $at
+}
 pid_of() { host "$1" store_pid "${pid_file[$1]}" "${unit[$1]}"; } # member: its store's process, nothing when it does not run
 signal() { host "$1" store_signal "${pid_file[$1]}" "${unit[$1]}" "$2" 2>/dev/null || true; } # member, signal
 controllable() { # member: its store runs, and can be started again
@@ -220,6 +229,13 @@ controllable() { # member: its store runs, and can be started again
     pid_of "$1" >/dev/null ||
         cannot "found no running store on $1: neither the pid file ${pid_file[$1]:-(pid=)} nor the systemd unit ${unit[$1]:-(unit=)} names one"
 }
+# From here on, the functions that find, signal and start a member's store act on its API server instead.
+aim_at_api() { # member
+    [ -z "$inventory_file" ] || cannot "$variant needs a cluster of keelson up"
+    pid_file[$1]=$cluster/pids/$1.apiserver
+}
+# The checker of watches excuses this time. The format is that of history/windows.h.
+note_frozen() { echo "$2 $2 $3 $3 frozen $((${1#master-} - 1))" >>"$state/frozen"; } # member, times of SIGSTOP and SIGCONT
 await_end() { # member, seconds
     local deadline=$((SECONDS + $2))
     while pid_of "$1" >/dev/null; do
