@@ -915,6 +915,7 @@ void watch_cache_wait_cancel(struct cache_wait *w)
     list_remove(&w->link);
     loop_timer_stop(&w->cache->env->loop, &w->timer);
     loop_undefer(&w->cache->env->loop, &w->now);
+    w->cache = NULL; /* it may be freed before the next call */
 }
 
 /* Where the objects lie that can be selected, and how many: keys of one namespace stand together ("ns/" up to "ns0"), and

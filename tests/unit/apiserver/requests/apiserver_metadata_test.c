@@ -248,14 +248,33 @@ static void clients_may_leave(void **state)
     }
 }
 
+/* The sanitizer sees it if the request's wait still points to the freed cache. */
+static void a_definition_goes_while_its_cache_is_waited_for(void **state)
+{
+    struct fixture *f = *state;
+    struct watcher w;
+    direct_hold(&f->d, "/registry/example.com/", false);
+    define(f, WIDGETS);
+    watch_in(f->api, f, &w, STREAM);
+    direct_delete(&f->d, SLICE("/registry/apiextensions.k8s.io/customresourcedefinitions/widgets.example.com"));
+    direct_run_ms(&f->d, 200);
+    direct_resume(&f->d);
+    expect(f, "GET " PATH, "", 404, "");
+    leave(f, &w);
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(objects_and_definitions_come_and_go),   CASE(another_version_begins_anew),
-        CASE(a_client_goes_on_from_its_bookmark),    CASE(what_is_too_old_begins_anew),
-        CASE(who_may_watch_everything_may_watch_it), CASE(clients_may_leave),
+        CASE(objects_and_definitions_come_and_go),
+        CASE(another_version_begins_anew),
+        CASE(a_client_goes_on_from_its_bookmark),
+        CASE(what_is_too_old_begins_anew),
+        CASE(who_may_watch_everything_may_watch_it),
+        CASE(clients_may_leave),
+        CASE(a_definition_goes_while_its_cache_is_waited_for),
     };
     return RUN_TESTS(tests);
 }
