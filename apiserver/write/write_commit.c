@@ -21,10 +21,15 @@ void txn_do(struct write_txn *t, struct kv_op op)
     t->done[t->txn.success_count++] = op;
 }
 
-void txn_look(struct write_txn *t, struct kv_range range)
+void txn_else(struct write_txn *t, struct kv_op op)
 {
     ASSERT(t->txn.failure_count < CONDITIONS_MAX);
-    t->look[t->txn.failure_count++] = (struct kv_op){.kind = KV_OP_RANGE, .range = range};
+    t->look[t->txn.failure_count++] = op;
+}
+
+void txn_look(struct write_txn *t, struct kv_range range)
+{
+    txn_else(t, (struct kv_op){.kind = KV_OP_RANGE, .range = range});
 }
 
 bool write_tries_again(struct api_request *r)
@@ -128,9 +133,9 @@ static const struct write_condition condition_object = {NULL, object_join, objec
 
 /* --- the transaction --- */
 
-static const struct write_condition *const conditions[] = {&condition_object, &condition_claims, &condition_budget,
-                                                           &condition_quota,  &condition_leader, &condition_decision,
-                                                           &condition_guards};
+static const struct write_condition *const conditions[] = {
+    &condition_object, &condition_claims,   &condition_budget,     &condition_quota,
+    &condition_leader, &condition_decision, &condition_quota_turn, &condition_guards};
 _Static_assert(ARRAY_LEN(conditions) <= CONDITIONS_MAX, "each may ask a question");
 
 static void lost(struct api_request *r, const struct store_call *call)
@@ -172,7 +177,8 @@ void write_commit(struct api_request *r)
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         size_t before = t.txn.failure_count;
         conditions[i]->join(r, &t);
-        w->looks[i] = (uint8_t)(t.txn.failure_count > before ? t.txn.failure_count : 0);
+        w->looks[i] =
+            (uint8_t)(t.txn.failure_count > before && t.look[before].kind == KV_OP_RANGE ? t.txn.failure_count : 0);
     }
     t.txn.compares = t.compares;
     t.txn.success = t.done;

@@ -84,8 +84,10 @@ struct write {
     struct quota_queue *quota; /* the queue that it is in, or NULL */
     struct list turn;
     struct api_request *turn_of;
+    uint64_t queued_ms;
     int quota_attempts;
-    struct arena memory; /* lives as long as the write */
+    uint64_t yields_until_ms; /* write_quota_turn.c; 0: it has not yielded */
+    struct arena memory;      /* lives as long as the write */
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */
     const struct json *body;
@@ -183,6 +185,7 @@ struct write_txn {
 };
 void txn_compare(struct write_txn *t, struct kv_compare compare);
 void txn_do(struct write_txn *t, struct kv_op op);
+void txn_else(struct write_txn *t, struct kv_op op); /* in place of a read */
 void txn_look(struct write_txn *t, struct kv_range range);
 
 /* A precondition that must still hold when the transaction is applied. */
@@ -194,7 +197,7 @@ struct write_condition {
     bool (*lost)(struct api_request *r, const struct kv_range_result *seen);
 };
 extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_guards,
-    condition_leader, condition_quota;
+    condition_leader, condition_quota, condition_quota_turn;
 
 /* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
 void decision_take(struct api_request *r);

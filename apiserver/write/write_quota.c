@@ -15,7 +15,8 @@
 #include "common/kube/quota.h"
 #include "common/mem.h"
 
-#define ATTEMPTS_MAX 100 /* conflicts with other replicas */
+#define ATTEMPTS_MAX 100    /* conflicts with other replicas */
+#define STATUS_WAIT_MS 1500 /* for the controller to copy new limits into a quota's status */
 
 /* The known state of a quota. `charged` is its state after the write commits. */
 struct quota {
@@ -32,8 +33,9 @@ struct quota_queue {
     struct list waiting; /* of struct write's `turn` */
     struct quota *quotas;
     size_t count;
-    int64_t as_of; /* `quotas` has every addition and change up to this revision */
-    bool fresh;    /* the quotas came from the store or from this replica's own transaction */
+    int64_t as_of;   /* `quotas` has every addition and change up to this revision */
+    bool fresh;      /* the quotas came from the store or from this replica's own transaction */
+    bool is_pending; /* the last charge saw limits that are not in a quota's status yet */
     struct deferred next;
 };
 
@@ -173,6 +175,7 @@ static bool take_turn(struct api_request *r)
     }
     w->quota = q;
     w->turn_of = r;
+    w->queued_ms = clock_monotonic_ms(&a->env->clock);
     list_init(&w->turn);
     if (q->holder == NULL && list_empty(&q->waiting)) {
         q->holder = r;
@@ -302,6 +305,9 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
                                "a ResourceQuota of this namespace is corrupt; run keelson doctor");
         if (json_parse(r->doc, buf_slice(&q->quotas[i].bytes), &trees[i], &why) != 0)
             return failure_from(&r->failure, &why);
+        const struct json *wanted = json_at(trees[i], "spec.hard"), *enforced = json_at(trees[i], "status.hard");
+        q->is_pending |=
+            json_size(wanted) != json_size(enforced) || (json_size(wanted) > 0 && !json_equal(wanted, enforced));
         bounds[i] = bounds_of(r, c, trees[i]);
         if (json_size(bounds[i]) > 0 && quota_takes(json_get(trees[i], "spec"), &c->object))
             code = check_ready(r, c, trees[i], bounds[i]);
@@ -392,10 +398,33 @@ static int charge(struct api_request *r)
         amounts_add_all(&c.delta, &c.usage);
         amounts_subtract_all(&c.delta, &old);
     }
+    w->quota->is_pending = false;
     int code = decide(r, &c, w->quota);
     arena_clear(&c.memory);
     buf_release(&c.resource);
     return code;
+}
+
+static void status_waited(struct api_request *r, int status)
+{
+    (void)status;  /* the limit is checked again */
+    (void)load(r); /* it waits */
+}
+
+/* Kubernetes ignores new limits until they are in the status. Without controllers, as in envtest, they never are. */
+static bool waits_for_status(struct api_request *r)
+{
+    struct watch_cache *quotas = api_cache_of(r->api, &kind_resourcequota);
+    struct write *w = r->write;
+    struct cached *lease;
+    const uint64_t now_ms = clock_monotonic_ms(&r->api->env->clock), until_ms = w->queued_ms + STATUS_WAIT_MS;
+    if (!w->quota->is_pending || now_ms >= until_ms ||
+        watch_cache_get(api_cache_of(r->api, &kind_lease), SLICE("kube-system/kube-controller-manager"), &lease) ==
+            CACHE_ABSENT)
+        return false;
+    failure_release(&r->failure);
+    request_wait(r, quotas, watch_cache_revision(quotas) + 1, until_ms - now_ms, status_waited);
+    return true;
 }
 
 enum stage_end quota_reserve(struct api_request *r)
@@ -408,7 +437,10 @@ enum stage_end quota_reserve(struct api_request *r)
         return STAGE_WAITS;
     if (w->dry_run && !w->quota->fresh) /* it may have no transaction */
         return load(r);
-    if (charge(r) == 0)
+    const int code = charge(r);
+    if (waits_for_status(r))
+        return STAGE_WAITS;
+    if (code == 0)
         return STAGE_DONE;
     if (!w->quota->fresh) { /* a rejection must be confirmed by the store */
         failure_release(&r->failure);

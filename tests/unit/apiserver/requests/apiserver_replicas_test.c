@@ -541,6 +541,51 @@ static void a_deletecollection_continues_after_a_change_of_its_rights(UNUSED voi
     expect(world.f, "GET " MAPS "/kept", "", 200, "");
 }
 
+static void a_write_waits_for_the_status_of_a_new_quota(UNUSED void **unused)
+{
+    static const struct expectation quota[] = {QUOTA("a", "q", "secrets")};
+    struct client c;
+    expect(world.f, "POST /apis/coordination.k8s.io/v1/namespaces/kube-system/leases",
+           OBJECT("kube-controller-manager"), 201, "");
+    expect_all(world.f, quota, 1);
+    send_probe(&(struct probe){NULL, "POST " IN("a") "secrets", OBJECT("late"), {0}}, &c);
+    direct_run_ms(&world.f->d, 2000); /* the controllers are down */
+    mem_free(take_response(&c));
+    assert_int_equal(c.status, 201);
+    send_probe(&(struct probe){NULL, "POST " IN("a") "secrets", OBJECT("s"), {0}}, &c);
+    direct_run_ms(&world.f->d, 100);
+    expect_all(world.f, quota + 1, 1);
+    mem_free(take_response(&c));
+    assert_int_equal(c.status, 403);
+}
+
+#define TURN "/registry/quotaturns/quota"
+
+static void a_starved_charge_goes_before_changes_of_its_quota(UNUSED void **unused)
+{
+    struct direct *d = &world.f->d;
+    struct client c;
+    expect(world.f, "PATCH " IN("quota") "resourcequotas/secrets/status", "{'status':{'hard':{'secrets':'9'}}}", 200,
+           "");
+    send_probe(&(struct probe){NULL, "POST " IN("quota") "secrets", OBJECT("s"), {0}}, &c);
+    while (!c.answered) {
+        if (read_store(&world.memory, TURN, "").count == 0)
+            rewrite("/registry/resourcequotas/quota/secrets");
+        assert_true(direct_step(d, d->now_ms));
+    }
+    mem_free(take_response(&c));
+    assert_int_equal(c.status, 201);
+    assert_int_equal(read_store(&world.memory, TURN, "").count, 0);
+    direct_put(d, SLICE(TURN), SLICE("{}")); /* of a server that has died */
+    send_probe(&(struct probe){NULL, "DELETE " IN("quota") "resourcequotas/secrets", "", {0}}, &c);
+    direct_run_ms(d, 400);
+    assert_false(c.answered);
+    direct_run_ms(d, 200);
+    mem_free(take_response(&c));
+    assert_int_equal(c.status, 200);
+    assert_int_equal(read_store(&world.memory, TURN, "").count, 0);
+}
+
 #define WORLD_TEST(name) cmocka_unit_test_setup_teardown(name, make_world, free_world)
 
 int main(void)
@@ -553,6 +598,8 @@ int main(void)
         WORLD_TEST(a_contested_guard_does_not_weaken_the_others),
         WORLD_TEST(nothing_is_created_in_a_contested_namespace_that_terminates),
         WORLD_TEST(the_guards_of_others_cost_a_write_nothing),
+        WORLD_TEST(a_write_waits_for_the_status_of_a_new_quota),
+        WORLD_TEST(a_starved_charge_goes_before_changes_of_its_quota),
         WORLD_TEST(a_deletecollection_continues_after_a_change_of_its_rights),
     };
     return RUN_TESTS(tests);
