@@ -83,7 +83,8 @@ struct apiserver {
     struct list conversions;      /* conversion webhook calls in flight */
     struct list metadata_streams; /* read/metadata.c */
     struct converter converter;
-    struct snapshot *snapshot; /* write/snapshot.h; NULL: no write has needed one */
+    struct snapshot *snapshot;           /* write/snapshot.h; NULL: no write has needed one */
+    const struct map *damaged_guards[9]; /* write/write_damaged.c looks them up once */
     size_t request_count;
     struct metrics *metrics;
     struct bytes *event_heads[EVENT_TYPES], *event_end; /* around an object in a watch: watch_frames_make */

@@ -503,7 +503,7 @@ static enum stage_end finish_admission(struct api_request *r)
     take_created_name(r);
     if (!r->route.kind->namespaced)
         return STAGE_DONE;
-    const struct cached *namespace = request_find(r, &kind_namespace, SLICE(""), r->route.namespace);
+    const struct cached *namespace = view_namespace(r);
     if (namespace != NULL ? !namespace->deleting : write_namespace_is_damaged(r))
         return STAGE_DONE;
     fail_namespace(r, namespace != NULL);

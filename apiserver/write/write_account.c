@@ -8,7 +8,7 @@
 
 static bool namespace_lives(struct api_request *r)
 {
-    struct cached *namespace = request_find(r, &kind_namespace, SLICE(""), r->route.namespace);
+    const struct cached *namespace = view_namespace(r);
     return namespace != NULL && !namespace->deleting;
 }
 

@@ -123,16 +123,10 @@ static void put_ip_address(struct api_request *r, struct write_txn *t, const str
     buf_release(&object);
 }
 
-static size_t claims_size(const struct api_request *r)
-{
-    const struct write_claims *c = r->write->claims;
-    return c == NULL ? 0 : c->fresh.count + c->gone.count + IP_FAMILIES;
-}
-
 static void claims_join(struct api_request *r, struct write_txn *t)
 {
     struct write_claims *c = r->write->claims;
-    if (claims_size(r) == 0)
+    if (c == NULL)
         return;
     struct buf text = {0};
     claim_owner(write_cache_key(r), &text);
@@ -197,4 +191,4 @@ static bool claims_lost(struct api_request *r, const struct kv_range_result *see
     return any;
 }
 
-const struct write_condition condition_claims = {claims_size, claims_join, claims_lost};
+const struct write_condition condition_claims = {claims_join, claims_lost};

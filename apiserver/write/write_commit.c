@@ -9,7 +9,7 @@
 
 void txn_compare(struct write_txn *t, struct kv_compare compare)
 {
-    ASSERT(t->txn.compare_count < t->capacity);
+    ARENA_GROW(&t->memory, t->compares, t->txn.compare_count, t->compare_capacity, 1);
     t->compares[t->txn.compare_count++] = compare;
 }
 
@@ -17,7 +17,7 @@ void txn_do(struct write_txn *t, struct kv_op op)
 {
     if (t->dry_run)
         return;
-    ASSERT(t->txn.success_count < t->capacity);
+    ARENA_GROW(&t->memory, t->done, t->txn.success_count, t->done_capacity, 1);
     t->done[t->txn.success_count++] = op;
 }
 
@@ -129,7 +129,7 @@ static bool object_lost(struct api_request *r, const struct kv_range_result *see
     return true;
 }
 
-static const struct write_condition condition_object = {NULL, object_join, object_lost};
+static const struct write_condition condition_object = {object_join, object_lost};
 
 /* --- the transaction --- */
 
@@ -168,12 +168,9 @@ static void committed(struct api_request *r, struct store_call *call, int status
 void write_commit(struct api_request *r)
 {
     struct write *w = r->write;
-    struct write_txn t = {.dry_run = w->dry_run};
+    struct kv_compare usual[16];
+    struct write_txn t = {.dry_run = w->dry_run, .compares = usual, .compare_capacity = ARRAY_LEN(usual)};
     claims_update(r, w->tree);
-    for (size_t i = 0; i < ARRAY_LEN(conditions); i++)
-        t.capacity += conditions[i]->size == NULL ? 2 : conditions[i]->size(r);
-    t.compares = arena_alloc(&t.memory, t.capacity * sizeof *t.compares);
-    t.done = arena_alloc(&t.memory, t.capacity * sizeof *t.done);
     for (size_t i = 0; i < ARRAY_LEN(conditions); i++) {
         size_t before = t.txn.failure_count;
         conditions[i]->join(r, &t);

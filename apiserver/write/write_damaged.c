@@ -83,11 +83,6 @@ static bool applies(const struct api_request *r, const struct kind *guard, struc
     return r->route.kind->namespaced && slice_equal(slice_cut(&key, '/'), r->route.namespace);
 }
 
-static bool has_damaged(const struct api_request *r, const struct kind *k)
-{
-    return watch_cache_damaged(api_cache_of(r->api, k))->size > 0;
-}
-
 /* Sets r->failure and returns true if a damaged object of `k` matters. */
 static bool refuse_for(struct api_request *r, const struct kind *k,
                        bool (*matters)(const struct api_request *r, const struct kind *k, struct slice key))
@@ -120,9 +115,14 @@ enum stage_end write_check_guards(struct api_request *r)
         &kind_validatingadmissionpolicy,
         &kind_validatingadmissionpolicybinding,
     };
-    for (size_t i = 0; i < ARRAY_LEN(guards); i++)
-        if (has_damaged(r, guards[i]) && !is_exempt(r, guards[i]) && refuse_for(r, guards[i], applies))
+    const struct map **damaged = r->api->damaged_guards;
+    _Static_assert(ARRAY_LEN(guards) == ARRAY_LEN(r->api->damaged_guards), "one for each");
+    for (size_t i = 0; i < ARRAY_LEN(guards); i++) {
+        if (damaged[i] == NULL)
+            damaged[i] = watch_cache_damaged(api_cache_of(r->api, guards[i]));
+        if (damaged[i]->size > 0 && !is_exempt(r, guards[i]) && refuse_for(r, guards[i], applies))
             return STAGE_REFUSED;
+    }
     return STAGE_DONE;
 }
 

@@ -44,4 +44,4 @@ static bool lost(struct api_request *r, const struct kv_range_result *seen)
     return false; /* it compares nothing */
 }
 
-const struct write_condition condition_decision = {NULL, join, lost};
+const struct write_condition condition_decision = {join, lost};

@@ -86,4 +86,4 @@ static bool budget_lost(struct api_request *r, const struct kv_range_result *see
     return true;
 }
 
-const struct write_condition condition_budget = {NULL, budget_join, budget_lost};
+const struct write_condition condition_budget = {budget_join, budget_lost};

@@ -14,6 +14,26 @@
 #define NAMESPACE_COMPARES 3
 #define NESTED_OPS 2 /* of write_claims.c, which count against the limit of every list */
 
+/* Every write reads the policies and webhook configurations, whose keys are adjacent. Its first transaction compares
+ * these two spans instead of up to six, which saves time and log space. They may hold more, which only costs a retry. */
+static const struct kv_span shared_spans[] = {{SLICE("/registry/mutatinga"), SLICE("/registry/mutatingx")},
+                                              {SLICE("/registry/validatinga"), SLICE("/registry/validatingx")}};
+
+/* `as_of` has a revision for each shared span, or 0. False: the read is in none. */
+static bool share_span(const struct basis_read *read, int64_t *as_of)
+{
+    if (read->type != BASIS_RANGE || read->key.size > 0)
+        return false;
+    const struct kv_span all = watch_cache_span(read->cache);
+    const size_t i = slice_compare(all.key, shared_spans[1].key) >= 0;
+    if ((i == 0 && slice_compare(all.key, shared_spans[0].key) < 0) || slice_compare(all.end, shared_spans[i].end) > 0)
+        return false;
+    const int64_t own =
+        watch_cache_changed(read->cache) > read->as_of ? read->as_of : watch_cache_revision(read->cache);
+    as_of[i] = as_of[i] == 0 ? own : MIN(as_of[i], own);
+    return true;
+}
+
 static struct watch_cache *namespaces(const struct api_request *r) { return api_cache_of(r->api, &kind_namespace); }
 
 /* A Service with a hundred node ports fills the transaction. */
@@ -76,15 +96,11 @@ static void mark_termination(const struct write *w, struct write_txn *t)
         txn_do(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = span.key, .value = SLICE("{}")}});
 }
 
-static size_t size(const struct api_request *r)
-{
-    return r->basis.count + IP_FAMILIES + NAMESPACE_COMPARES; /* write_claims.c may still look up addresses */
-}
-
 static void join(struct api_request *r, struct write_txn *t)
 {
     const struct basis *b = &r->basis;
     const bool fits = has_room(r, t);
+    int64_t shared[ARRAY_LEN(shared_spans)] = {0};
     for (size_t i = 0; i < b->count; i++) {
         const struct basis_read *read = &b->reads[i];
         if (read->type >= BASIS_WIDE || read->as_of == 0 || basis_is_contested(b, read->cache) ||
@@ -94,15 +110,18 @@ static void join(struct api_request *r, struct write_txn *t)
                 compare_lifetime(t, read);
         } else if (read->type == BASIS_OBJECT) {
             compare(t, span_of(t, read), KV_COMPARE_MOD, KV_EQUAL, read->revision);
-        } else {
+        } else if (b->floor > 0 || !share_span(read, shared)) {
             compare(t, span_of(t, read), KV_COMPARE_MOD, KV_LESS, read->as_of + 1);
         }
     }
+    for (size_t i = 0; i < ARRAY_LEN(shared); i++)
+        if (shared[i] > 0)
+            compare(t, shared_spans[i], KV_COMPARE_MOD, KV_LESS, shared[i] + 1);
     if (r->route.kind == &kind_namespace)
         mark_termination(r->write, t);
 }
 
-/* The state has changed back since the comparison. */
+/* A shared span has failed, or the state has changed back since the comparison. */
 static void unchanged(struct api_request *r)
 {
     if (write_tries_again(r))
@@ -117,4 +136,4 @@ static bool lost(struct api_request *r, const struct kv_range_result *seen)
     return true;
 }
 
-const struct write_condition condition_guards = {size, join, lost};
+const struct write_condition condition_guards = {join, lost};

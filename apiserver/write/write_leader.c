@@ -93,4 +93,4 @@ static bool leader_lost(struct api_request *r, const struct kv_range_result *see
     return true;
 }
 
-const struct write_condition condition_leader = {NULL, leader_join, leader_lost};
+const struct write_condition condition_leader = {leader_join, leader_lost};

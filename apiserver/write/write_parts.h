@@ -78,6 +78,7 @@ struct write {
     struct kept_snapshot *snapshots; /* write_view.c; the newest first */
     struct map lookups, opened;      /* write_view.c */
     struct registry_entry *lacks;    /* a kind of policy parameters whose cache is not loaded, or NULL */
+    const struct cached *namespace;  /* write_view.c: the request's, borrowed while no job runs; NULL: not looked up */
     bool loading_failed;
     size_t authorized_reads;   /* the part of the request's basis that all attempts share */
     unsigned snapshot_reads;   /* a bit for each kind of the snapshot that is in the basis */
@@ -179,7 +180,7 @@ struct write_txn {
     struct kv_op *done;
     struct kv_op look[CONDITIONS_MAX]; /* one read for each condition, which runs if the transaction fails */
     struct kv_txn txn;
-    size_t capacity;  /* capacity of `compares` and `done` */
+    size_t compare_capacity, done_capacity;
     bool dry_run;     /* compares and reads the same, but writes nothing */
     bool unconfirmed; /* it does not compare a part of the basis, which must be confirmed first */
 };
@@ -190,7 +191,6 @@ void txn_look(struct write_txn *t, struct kv_range range);
 
 /* A precondition that must still hold when the transaction is applied. */
 struct write_condition {
-    size_t (*size)(const struct api_request *r);              /* the most entries that it adds; NULL: two */
     void (*join)(struct api_request *r, struct write_txn *t); /* adds nothing if it does not apply */
     /* Called after the transaction failed. `seen` is the result of its read, or NULL. True: this condition was the
      * cause, and the request has failed or restarts at an earlier stage. */
@@ -252,6 +252,7 @@ void view_release(struct write *w);
 const struct snapshot *view_snapshot(const struct api_request *r);
 /* False if there is no object of this kind of the snapshot. The write then rests on that. */
 bool view_has(const struct api_request *r, const struct kind *k);
+const struct cached *view_namespace(struct api_request *r); /* NULL: it is not cached; only on the loop */
 void view_forget(struct api_request *r); /* a new attempt does not rest on what the earlier ones have read */
 /* True if the stage has lacked the objects of a kind: its failure is void, and it is repeated once they are loaded. */
 bool view_waits(struct api_request *r);

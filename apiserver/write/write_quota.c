@@ -430,8 +430,8 @@ static bool waits_for_status(struct api_request *r)
 enum stage_end quota_reserve(struct api_request *r)
 {
     struct write *w = r->write;
-    if (!admission_plugin_runs(r->api->plugins, "ResourceQuota") || !is_counted(r) ||
-        (w->quota == NULL && !has_quotas(r)))
+    if (!is_counted(r) || (w->quota == NULL && !has_quotas(r)) ||
+        !admission_plugin_runs(r->api->plugins, "ResourceQuota"))
         return STAGE_DONE;
     if (!take_turn(r))
         return STAGE_WAITS;
@@ -470,12 +470,6 @@ void quota_paid(struct api_request *r, int64_t revision)
 }
 
 /* --- the condition --- */
-
-static size_t quota_size(const struct api_request *r)
-{
-    const struct quota_queue *q = held(r);
-    return q == NULL ? 0 : q->count + 1;
-}
 
 static void quota_join(struct api_request *r, struct write_txn *t)
 {
@@ -532,4 +526,4 @@ static bool quota_lost(struct api_request *r, const struct kv_range_result *seen
     return true;
 }
 
-const struct write_condition condition_quota = {quota_size, quota_join, quota_lost};
+const struct write_condition condition_quota = {quota_join, quota_lost};

@@ -49,4 +49,4 @@ static bool lost(struct api_request *r, const struct kv_range_result *seen)
     return true;
 }
 
-const struct write_condition condition_quota_turn = {NULL, join, lost};
+const struct write_condition condition_quota_turn = {join, lost};

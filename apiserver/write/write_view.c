@@ -258,9 +258,20 @@ static struct slice label_of(struct api_request *r, const struct kind *k, struct
     return o == NULL ? (struct slice){NULL, 0} : cached_label(o, slice_str(key));
 }
 
+const struct cached *view_namespace(struct api_request *r)
+{
+    if (r->write->namespace == NULL)
+        r->write->namespace = request_find(r, &kind_namespace, SLICE(""), r->route.namespace);
+    return r->write->namespace;
+}
+
 static struct slice view_label(const struct admission_view *view, struct slice namespace, const char *key)
 {
-    return label_of(view->impl, &kind_namespace, namespace, key);
+    struct api_request *r = view->impl;
+    if (r->job != NULL || !slice_equal(namespace, r->route.namespace))
+        return label_of(r, &kind_namespace, namespace, key);
+    const struct cached *o = view_namespace(r);
+    return o == NULL ? (struct slice){NULL, 0} : cached_label(o, slice_str(key));
 }
 
 static struct slice view_node_label(const struct admission_view *view, struct slice node, const char *key)
@@ -295,6 +306,7 @@ static void forget_lookups(struct write *w)
     MAP_RELEASE_WITH(&w->opened, mem_free);
     w->lookups = w->opened = (struct map){0};
     w->lacks = NULL;
+    w->namespace = NULL;
 }
 
 void view_refresh(struct api_request *r)

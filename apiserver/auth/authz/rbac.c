@@ -189,7 +189,10 @@ bool rbac_rule_allows(const struct json *rule, const struct attributes *a)
 
 static bool subject_is(const struct json *s, const struct user *u, struct slice namespace)
 {
-    struct slice kind = json_string_at(s, "kind"), name = json_string_at(s, "name");
+    const struct slice name = json_string(json_get(s, "name"));
+    if (!slice_has_suffix(u->name, name) && !user_in_group(u, name)) /* as most subjects */
+        return false;
+    const struct slice kind = json_string_at(s, "kind");
     if (slice_is(kind, "User"))
         return slice_equal(name, u->name);
     if (slice_is(kind, "Group"))
