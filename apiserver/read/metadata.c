@@ -15,6 +15,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/json_scan.h"
@@ -50,6 +51,7 @@ struct metadata_stream {
     struct sent *waits; /* the first of `due`, whose cache is awaited */
     struct deferred turn;
     struct timer look, bookmark, timeout;
+    struct heartbeat heartbeat;
     int64_t least; /* the store's revision at the request; no older cache is read */
     int64_t since; /* the client's revision, for the first scan */
     int64_t all;   /* the revision of the last bookmark; 0: none yet */
@@ -99,6 +101,7 @@ void metadata_free(struct metadata_stream *s)
     loop_undefer(loop, &s->turn);
     loop_timer_stop(loop, &s->look);
     loop_timer_stop(loop, &s->bookmark);
+    heartbeat_stop(&s->heartbeat);
     loop_timer_stop(loop, &s->timeout);
     list_remove(&s->link);
     for (size_t i = 0; (e = map_next(&s->sent, &i)) != NULL;)
@@ -395,6 +398,7 @@ static void begin(struct api_request *r)
     if (s->since > s->least)
         s->since = 0; /* the store was restored to an older revision */
     request_begin_stream(r, "application/json");
+    heartbeat_start(&s->heartbeat, r);
     flow_leave(r); /* the remaining work is incremental and split into pieces */
     if (r->x == NULL)
         return;

@@ -6,6 +6,7 @@
 #include "common/base.h"
 
 #include "apiserver/flow/flow.h"
+#include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
@@ -30,6 +31,7 @@ struct watch_stream {
     int64_t last_sent;               /* highest revision the client knows of */
     struct cached **initial;
     size_t initial_count, initial_next;
+    struct heartbeat heartbeat;
     struct timer timeout, bookmark;
     uint64_t timeout_ms;
 };
@@ -45,6 +47,7 @@ void watch_stream_free(struct watch_stream *w)
     for (size_t i = w->initial_next; i < w->initial_count; i++)
         cached_unref(w->initial[i]);
     mem_free(w->initial);
+    heartbeat_stop(&w->heartbeat);
     selection_release(&w->selection);
     buf_release(&w->namespace);
     metric_add(w->request->api->count.watches, -1);
@@ -433,6 +436,7 @@ static bool begin_stream(struct watch_stream *w)
     struct api_request *r = w->request;
     if (!watch_socket_wanted(r)) {
         request_begin_stream(r, r->accept.protobuf ? PROTOBUF_TYPE ";stream=watch" : "application/json");
+        heartbeat_start(&w->heartbeat, r);
         return true;
     }
     buf_append_slice(&w->namespace, w->selection.namespace);

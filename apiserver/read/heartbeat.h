@@ -1,0 +1,20 @@
+/* Sends the heartbeats of a JSON watch stream whose client asks for them (common/kube/heartbeat.h). */
+#ifndef APISERVER_READ_HEARTBEAT_H
+#define APISERVER_READ_HEARTBEAT_H
+
+#include "common/base.h"
+#include "common/env/loop.h"
+
+struct api_request;
+
+/* Zero-initialised is stopped. */
+struct heartbeat {
+    struct api_request *request;
+    struct timer timer;
+    unsigned phase_ms;
+};
+
+void heartbeat_start(struct heartbeat *h, struct api_request *r); /* before the stream's first event */
+void heartbeat_stop(struct heartbeat *h);
+
+#endif
