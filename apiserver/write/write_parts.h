@@ -57,7 +57,7 @@ enum stage_end {
     STAGE_REFUSED, /* r->failure is set, or it needs a conversion or the objects of a kind */
 };
 
-#define CONDITIONS_MAX 8
+#define CONDITIONS_MAX 10
 
 struct snapshot;
 
@@ -101,7 +101,11 @@ struct write {
     struct buf manager; /* of managedFields: the query's fieldManager, or the first word of User-Agent */
     bool force;         /* of an apply */
     struct spent_budget budget;
-    int64_t leads_by;       /* revision of the sender's Lease; 0: not looked up yet */
+    struct {
+        int64_t lease, created; /* revisions of the sender's Lease; 0: not looked up yet */
+        int64_t marker;         /* revision of the marker that is compared (write_lease.h); 0: it is absent */
+        unsigned conflicts;
+    } fence;
     bool dry_run, creating; /* creating: the object does not exist, and the verb creates it */
     bool from_cache, strict;
     bool outdated;  /* the stored value needs a rewrite, such as with the current encryption key */

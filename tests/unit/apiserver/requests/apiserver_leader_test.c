@@ -73,11 +73,98 @@ static void renewed_at_the_same_time(void **state)
     assert_int_equal(make_pod(f, "kube-system/boss " SECOND, "c"), 201);
 }
 
+#define BOSS "kube-system/boss " FIRST
+#define MERGE "application/merge-patch+json"
+
+static void create_lease(struct fixture *f)
+{
+    assert_int_equal(ask(f, "POST " LEASES,
+                         "{\"metadata\":{\"name\":\"boss\"},\"spec\":{\"holderIdentity\":\"a\",\"acquireTime\":\"" FIRST
+                         "\"}}",
+                         NULL, NULL),
+                     201);
+}
+
+static void hand_write(struct fixture *f, struct client *c, const char *holder)
+{
+    *c = (struct client){
+        .headers = {{SLICE("Keelson-Leads"), SLICE(BOSS)}, {SLICE("Keelson-Holder"), slice_str(holder)}},
+        .header_count = holder[0] == '\0' ? 1 : 2};
+    client_hand(f->api, c, "POST /api/v1/namespaces/default/configmaps", NULL, NULL,
+                SLICE("{\"metadata\":{\"generateName\":\"m\"}}"));
+}
+
+static int write_as(struct fixture *f, const char *holder)
+{
+    struct client c;
+    hand_write(f, &c, holder);
+    direct_run_ms(&f->d, 10);
+    client_release(&c);
+    return c.status;
+}
+
+static void the_holder_alone_changes(void **state)
+{
+    static const char *const holders[] = {"\"b\"", "\"\"", "\"a\"", "null", "\"c\"", "\"b\""};
+    struct fixture *f = *state;
+    char patch[64];
+    create_lease(f);
+    for (size_t i = 0; i < ARRAY_LEN(holders); i++) {
+        (void)snprintf(patch, sizeof patch, "{\"spec\":{\"holderIdentity\":%s}}", holders[i]);
+        assert_int_equal(ask(f, "PATCH " LEASES "/boss", patch, NULL, NULL), 200);
+        assert_int_equal(write_as(f, ""), holders[i][1] == 'a' ? 201 : 409);
+        assert_int_equal(write_as(f, "a"), holders[i][1] == 'a' ? 201 : 409);
+        assert_int_equal(write_as(f, "b"), holders[i][1] == 'b' ? 201 : 409);
+    }
+    assert_int_equal(ask(f, "DELETE " LEASES "/boss", "", NULL, NULL), 200);
+    create_lease(f);
+    assert_int_equal(write_as(f, ""), 201);
+}
+
+/* Keeps `count` clients changing a label. */
+static void change_labels(struct fixture *f, struct client *rivals, size_t count, int round)
+{
+    char patch[64];
+    for (size_t i = 0; i < count; i++) {
+        if (round > 0 && !rivals[i].answered)
+            continue;
+        client_release(&rivals[i]);
+        rivals[i] = (struct client){.status = 0};
+        (void)snprintf(patch, sizeof patch, "{\"metadata\":{\"labels\":{\"n\":\"%d-%zu\"}}}", round, i);
+        client_hand(f->api, &rivals[i], "PATCH " LEASES "/boss", NULL, MERGE, slice_str(patch));
+    }
+}
+
+static void labels_starve_neither_writes_nor_renewals(void **state)
+{
+    struct fixture *f = *state;
+    struct client rivals[16] = {0}, write, renewal = {0};
+    create_lease(f);
+    change_labels(f, rivals, ARRAY_LEN(rivals), 0);
+    hand_write(f, &write, "");
+    client_hand(f->api, &renewal, "PATCH " LEASES "/boss", NULL, MERGE,
+                SLICE("{\"spec\":{\"renewTime\":\"" SECOND "\"}}"));
+    for (int round = 1; round < 10000 && !(write.answered && renewal.answered); round++) {
+        assert_true(direct_step(&f->d, f->d.now_ms + 1000));
+        change_labels(f, rivals, ARRAY_LEN(rivals), round);
+    }
+    const int written = write.status, renewed = renewal.status;
+    direct_run_ms(&f->d, 100);
+    for (size_t i = 0; i < ARRAY_LEN(rivals); i++)
+        client_release(&rivals[i]);
+    client_release(&write);
+    client_release(&renewal);
+    assert_int_equal(written, 201);
+    assert_int_equal(renewed, 200);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(only_while_it_leads, setup, teardown),
         cmocka_unit_test_setup_teardown(renewed_at_the_same_time, setup, teardown),
+        cmocka_unit_test_setup_teardown(the_holder_alone_changes, setup, teardown),
+        cmocka_unit_test_setup_teardown(labels_starve_neither_writes_nor_renewals, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
