@@ -211,7 +211,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     agent_devices_recover(a);
     char *selector = mem_printf("spec.nodeName=%s", a->name);
     struct informer_options pods = {.path = "/api/v1/pods", .field_selector = selector, .changed = on_changed,
-                                    .synced = on_synced, .arg = a};
+                                    .synced = on_synced, .arg = a, .newest = true};
     a->admission = pod_admission_new(a);
     a->absent = absent_pods_new(a);
     a->pods = informer_new(a->client, &pods);

@@ -183,6 +183,7 @@ int discovered_read(struct discovered_rows *rows, struct slice document, const s
             read_version(rows, json_string_at(group.value, "metadata.name"), version.value, hooks);
     }
     if (code == 0) {
+        rows->loaded = true;
         drop_unserved(rows, hooks);
         rows->resources.custom_metrics = custom_metrics_version(json_get(tree, "items"));
         rows->resources.silent = rows->silent.size > 0 ? rows->silent.data : NULL;

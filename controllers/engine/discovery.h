@@ -25,6 +25,7 @@ struct resource_discovery_hooks {
 struct discovered_rows {
     struct discovered **list;
     size_t count, capacity, left_out; /* left_out: beyond the limit of watched resources */
+    bool loaded;                      /* a document has been read */
     struct resources resources;
     struct buf silent; /* resources.silent */
 };

@@ -36,6 +36,7 @@
 #define REST_UNFELT_MS 100
 #define GATHER_MS 250 /* see controller_watch.gathers: about as long as a plan waits in a crowd */
 #define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
+#define DISCOVERING_MS_MAX 30000 /* a resource that never loads must not block all deletions */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
 #define SCALES_MAX 1024 /* read in one round */
@@ -132,11 +133,13 @@ struct controller_runtime {
     struct runner runners[ARRAY_LEN(controllers_table)];
     struct resource_discovery *discovery;
     struct metadata_stream *metadata_stream; /* feeds what was discovered */
+    size_t replacing; /* caches that hold a part of a new list */
     size_t filling; /* discovered ones whose caches are not filled yet */
     struct dependents dependents; /* among what was discovered */
     struct executor *executor;
     struct view view;
     struct timer resync, begin, extras_look;
+    uint64_t filling_since_ms; /* when `filling` last rose from 0 */
     uint64_t extras_look_ms; /* not before */
     size_t begun; /* resources whose caches have begun to fill */
     size_t informers_open; /* polls, too */
@@ -376,7 +379,7 @@ static void start_runner(struct runner *runner)
     struct controller_runtime *r = runner->runtime;
     size_t started = 0;
     runner->started = true;
-    workqueue_pause(runner->queue, false);
+    workqueue_pause(runner->queue, r->replacing > 0);
     begin_look(runner);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
         started += r->runners[i].started;
@@ -412,6 +415,14 @@ static void synced(void *arg)
     executor_caches_moved(w->runtime->executor);
 }
 
+static void replacing(void *arg, bool begins)
+{
+    struct controller_runtime *r = ((const struct watched *)arg)->runtime;
+    r->replacing = begins ? r->replacing + 1 : r->replacing - 1;
+    for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
+        workqueue_pause(r->runners[i].queue, r->replacing > 0 || !r->runners[i].started);
+}
+
 /* --- keys → plans --- */
 
 static void end_if_closed(struct controller_runtime *r)
@@ -443,6 +454,12 @@ static void job_done(struct execution *x, bool failed)
     end_if_closed(r);
 }
 
+static bool is_discovering(const struct controller_runtime *r)
+{
+    return !resource_discovery_rows(r->discovery)->loaded ||
+           (r->filling > 0 && clock_monotonic_ms(&r->env->clock) - r->filling_since_ms < DISCOVERING_MS_MAX);
+}
+
 static void work(void *arg, struct slice key)
 {
     struct runner *runner = arg;
@@ -450,6 +467,7 @@ static void work(void *arg, struct slice key)
     struct plan *plan = plan_new();
     plan->resources = r->view.resources;
     r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
+    r->view.discovering = is_discovering(r);
     const char *failures = map_get(&runner->failures, key);
     r->view.failures = slice_str(failures == NULL ? "" : failures);
     uint64_t began_ns = clock_monotonic_ns(&r->env->clock);
@@ -551,6 +569,7 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .digest = resource->seen->digest,
         .changed = changed,
         .synced = synced,
+        .replacing = replacing,
         .absent = resource->seen->late ? synced : NULL,
         .references = resource->seen->references,
         .arg = &r->watched[index],
@@ -609,7 +628,8 @@ static void resource_added(void *arg, struct discovered *l)
     e->watched = (struct watched){.runtime = r, .resource = &l->resource, .index = SIZE_MAX};
     for (size_t n = 0; n < ARRAY_LEN(controllers_table); n++)
         find_interests(&r->runners[n], &e->watched);
-    r->filling++;
+    if (r->filling++ == 0)
+        r->filling_since_ms = clock_monotonic_ms(&r->env->clock);
     if (!timer_armed(&r->begin))
         loop_timer_start(&r->env->loop, &r->begin, EXTRA_BEGIN_MS);
 }
@@ -626,6 +646,7 @@ static void start_extra(struct controller_runtime *r, struct extra *e)
     struct informer_options o = {
         .path = resource_path(&arena, e->watched.resource, (struct slice){0}, (struct slice){0}, NULL),
         .newest = true,
+        .optional = true,
         .indexed = true,
         .fed = is_custom(r, e),
         .metadata_only = true,

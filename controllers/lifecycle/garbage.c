@@ -9,6 +9,7 @@
 #include "controllers/framework/shared.h"
 
 #define COMPONENT "garbage-collector-controller"
+#define DISCOVERING_RETRY_MS 500
 
 /* Keys are "resource|namespace/name": one controller for every resource. */
 static void add_key(const char *resource, const struct object *o, controller_add_fn *add, void *arg)
@@ -188,7 +189,9 @@ static void remove_finalizer(struct plan *plan, const char *resource, const stru
 
 static void end_owner(struct ending *e)
 {
-    if (e->owner->orphan) {
+    if (e->view->discovering && (e->owner->orphan || e->owner->foreground)) {
+        e->plan->again_ms = DISCOVERING_RETRY_MS; /* a dependent that is not loaded yet would be deleted, not orphaned */
+    } else if (e->owner->orphan) {
         each_resource(e->view, e->owner, disown_in, e);
         if (e->left == 0)
             remove_finalizer(e->plan, e->kind->name, e->owner, "orphan");

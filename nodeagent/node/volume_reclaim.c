@@ -253,8 +253,11 @@ struct volume_reclaim *volume_reclaim_new(const struct volume_reclaim_options *o
     timer_init(&r->timer, on_timer);
     deferred_init(&r->deferred, look);
     char *selector = mem_printf("spec.nodeName=%s", o->node);
-    struct informer_options volumes = {
-        .path = "/api/v1/persistentvolumes", .field_selector = selector, .changed = on_changed, .arg = r};
+    struct informer_options volumes = {.path = "/api/v1/persistentvolumes",
+                                       .field_selector = selector,
+                                       .newest = true,
+                                       .changed = on_changed,
+                                       .arg = r};
     r->volumes = informer_new(r->client, &volumes);
     mem_free(selector);
     return r;

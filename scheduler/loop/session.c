@@ -43,6 +43,7 @@ struct scheduler_session {
     struct scheduler_metrics metrics;
     struct timer wake, flush;
     size_t informers_open;
+    size_t replacing; /* caches that hold a part of a new list */
     struct deferred closed_turn;
     struct closing close;
 };
@@ -490,7 +491,17 @@ static void synced(void *arg)
     s->backlog.devices |= served;
     s->backlog.nodes |= served;
     wake_soon(s);
-    workqueue_pause(s->queue, false);
+    workqueue_pause(s->queue, s->replacing > 0);
+}
+
+static void replacing(void *arg, bool begins)
+{
+    struct scheduler_session *s = arg;
+    s->replacing = begins ? s->replacing + 1 : s->replacing - 1;
+    if (begins)
+        workqueue_pause(s->queue, true);
+    else
+        synced(s);
 }
 
 static void session_free(struct deferred *d)
@@ -539,6 +550,7 @@ static void start_informers(struct scheduler_session *s)
         struct informer_options o = all[i];
         o.newest = true;
         o.synced = synced;
+        o.replacing = replacing;
         o.arg = s;
         s->informers[i] = informer_new(s->client, &o);
     }

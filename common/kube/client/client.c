@@ -3,6 +3,7 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/client.h"
+#include "common/kube/heartbeat.h"
 #include "common/list.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -12,7 +13,7 @@
 #define KUBE_CALL_TIMEOUT_MS 10000
 #define KUBE_RETRY_MS 100
 #define KUBE_ATTEMPTS_MAX 20
-#define KUBE_WATCH_SILENCE_MS 90000
+#define KUBE_WATCH_SILENCE_MS 90000 /* without heartbeats: a bookmark comes every minute */
 #define KUBE_WATCH_LINE_MAX (16 * 1024 * 1024)
 
 struct kube_client {
@@ -22,6 +23,11 @@ struct kube_client {
     struct tls *tls;
     char *user_agent;
     char *leads; /* by which Lease, and since when; NULL: by none */
+    char *holder; /* percent-encoded */
+    void (*fenced)(void *arg);
+    void *fenced_arg;
+    struct kube_informer_counts informers;
+    char heartbeat_phase[8];
     struct list requests, waiting; /* waiting: for a turn, the first first */
     size_t calls, calls_max;
     struct deferred closed_turn;
@@ -33,17 +39,22 @@ struct request {
     struct kube_client *client;
     struct list link, turn; /* turn: in the client's `waiting`, or by itself */
     struct http_call http;
-    struct http_header headers[6];
+    struct http_header headers[7];
     const char *method, *content_type;
-    char *path, *url, *leads;
+    char *path, *url, *leads, *holder;
     struct buf body;
     size_t endpoint;
+    unsigned refused_by; /* a bit for each endpoint */
+    bool refused;        /* its last attempt */
     unsigned attempts;
     bool idempotent, canceled, counts; /* counts: among the client's `calls` */
     struct timer retry;
     struct kube_call *call;     /* of a call */
     struct kube_stream *stream; /* of a watch */
     struct buf line;            /* what has come of the current line, or of an error's body */
+    bool accepted, has_heartbeats, abandoned;
+    uint64_t received_ms;
+    struct timer silence;
 };
 
 struct kube_client *kube_client_new(struct env *env, const struct kube_client_options *o)
@@ -57,6 +68,8 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
     c->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     c->user_agent = mem_strdup(o->user_agent);
     c->calls_max = o->calls_max;
+    (void)snprintf(c->heartbeat_phase, sizeof c->heartbeat_phase, "%u",
+                   (unsigned)((uint64_t)clock_wall_ms(&env->clock) % HEARTBEAT_PERIOD_MS));
     list_init(&c->requests);
     list_init(&c->waiting);
     return c;
@@ -64,8 +77,21 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
 
 struct env *kube_client_env(struct kube_client *c) { return c->env; }
 
-void kube_client_lead(struct kube_client *c, const char *namespace, const char *lease, struct slice since)
+struct kube_informer_counts *kube_client_informers(struct kube_client *c) { return &c->informers; }
+
+void kube_client_on_fenced(struct kube_client *c, void (*fenced)(void *arg), void *arg)
 {
+    c->fenced = fenced;
+    c->fenced_arg = arg;
+}
+
+void kube_client_lead(struct kube_client *c, const char *namespace, const char *lease, const char *holder, struct slice since)
+{
+    struct buf encoded = {0};
+    http_percent_encode(slice_str(holder), &encoded);
+    mem_free(c->holder);
+    c->holder = mem_slice_dup(buf_slice(&encoded));
+    buf_release(&encoded);
     mem_free(c->leads);
     c->leads = mem_printf("%s/%s %.*s", namespace, lease, SLICE_ARGS(since));
 }
@@ -78,6 +104,7 @@ static void client_free(struct deferred *d)
     tls_unref(c->tls);
     mem_free(c->user_agent);
     mem_free(c->leads);
+    mem_free(c->holder);
     closing_free(c->close, c);
 }
 
@@ -101,6 +128,7 @@ static void request_free(struct request *r)
     }
     list_remove(&r->turn);
     loop_timer_stop(&c->env->loop, &r->retry);
+    loop_timer_stop(&c->env->loop, &r->silence);
     list_remove(&r->link);
     buf_release(&r->http.response);
     buf_release(&r->http.content_type);
@@ -109,6 +137,7 @@ static void request_free(struct request *r)
     mem_free(r->path);
     mem_free(r->url);
     mem_free(r->leads);
+    mem_free(r->holder);
     mem_free(r);
     if (c->close.begun && list_empty(&c->requests))
         loop_defer(&c->env->loop, &c->closed_turn);
@@ -128,6 +157,15 @@ static int code_of_reason(struct slice reason, int http_status)
     return http_status == 404 ? ERR_NOT_FOUND : http_status == 401 ? ERR_UNAUTHORIZED : ERR_INTERNAL;
 }
 
+static void report_fenced(const struct request *r)
+{
+    struct kube_client *c = r->client;
+    log_warn(c->env->log, "write refused: this process no longer holds the Lease", "method=%s path=%s lease=\"%s\"",
+             r->method, r->path, r->leads);
+    if (c->fenced != NULL && strcmp(r->leads, c->leads) == 0)
+        c->fenced(c->fenced_arg);
+}
+
 /* The error of an answer that is not 2xx, with the Status message where there is one. */
 static int status_of(struct request *r, struct slice body, struct err *ret)
 {
@@ -142,6 +180,8 @@ static int status_of(struct request *r, struct slice body, struct err *ret)
         (r->stream != NULL || strcmp(r->method, "DELETE") == 0 || strstr(r->path, "?limit=") != NULL))
         code = ERR_NOT_FOUND;
     struct slice message = json_string_at(status, "message");
+    if (code == ERR_CONFLICT && r->leads != NULL && slice_has_prefix(message, SLICE("the sender no longer holds the Lease ")))
+        report_fenced(r);
     if (message.size == 0)
         message = body;
     err_set(ret, code, "%s %s: %d: %.*s", r->method, r->path, r->http.http_status, (int)MIN(message.size, (size_t)300),
@@ -175,7 +215,9 @@ static void finish_canceled(struct request *r)
 /* Was it certainly not carried out, or is it harmless to do it again? */
 static bool may_retry(const struct request *r, int status)
 {
-    if (r->canceled || r->attempts >= KUBE_ATTEMPTS_MAX || r->stream != NULL)
+    if (r->stream != NULL)
+        return (r->refused || status == ERR_CONNECT) && r->attempts < r->client->endpoint_count;
+    if (r->attempts >= (r->call->attempts_max != 0 ? r->call->attempts_max : KUBE_ATTEMPTS_MAX))
         return false;
     if (status == 0)
         return r->http.http_status == 429 || (r->http.http_status == 503 && r->idempotent);
@@ -191,17 +233,56 @@ static void next_endpoint(struct request *r)
         c->current = (c->current + 1) % c->endpoint_count;
 }
 
+/* The client follows a refused request only to a server that accepts it. Otherwise a request that all servers refuse,
+ * such as one for a broken aggregated API, would keep sending the others to an unhealthy server. */
+static void follow(const struct request *r)
+{
+    if ((r->refused_by >> r->client->current & 1) != 0)
+        r->client->current = r->endpoint;
+}
+
+static void abandon(struct request *r)
+{
+    if (r->canceled || r->abandoned || timer_armed(&r->retry))
+        return;
+    r->abandoned = true;
+    http_call_cancel(&r->client->env->http, &r->http);
+}
+
+/* Older API servers and aggregated ones send no heartbeats, so their watches rely on what other requests find out. */
+static void abandon_unmonitored(struct kube_client *c, size_t endpoint)
+{
+    LIST_FOR_EACH(node, &c->requests) {
+        struct request *r = container_of(node, struct request, link);
+        if (r->stream != NULL && r->endpoint == endpoint && !r->has_heartbeats)
+            abandon(r);
+    }
+}
+
 static void answered(struct http_call *http, int status, const struct err *why)
 {
     struct request *r = http->data;
+    struct kube_client *c = r->client;
     struct err err = {0};
+    loop_timer_stop(&c->env->loop, &r->silence);
     if (r->canceled) {
         finish_canceled(r);
         return;
     }
-    bool refused = http->http_status == 503 || http->http_status == 429; /* another replica may have room */
-    if (refused || (status != 0 && status != ERR_TOO_LARGE))
+    if (r->abandoned) {
+        status = err_set(&err, ERR_TIMEOUT, "%s does not respond", c->endpoints[r->endpoint]);
+        why = &err;
+    }
+    const bool failed = status != 0 && status != ERR_TOO_LARGE;
+    r->refused = status == 0 && (http->http_status == 503 || http->http_status == 429 || /* another replica may have room */
+                                 (r->stream != NULL && http->http_status >= 500));
+    r->refused_by |= (unsigned)r->refused << r->endpoint;
+    if (failed || (r->refused && r->attempts == 1 && !may_retry(r, status)))
         next_endpoint(r);
+    else if (!r->refused && !r->accepted)
+        follow(r);
+    if ((failed || http->http_status == 503) && r->call != NULL && r->call->probes && c->endpoint_count > 1)
+        abandon_unmonitored(c, r->endpoint);
     if (may_retry(r, status)) {
         loop_timer_start(&r->client->env->loop, &r->retry, KUBE_RETRY_MS);
         return;
@@ -219,7 +300,7 @@ static void send(struct request *r)
 {
     struct kube_client *c = r->client;
     r->attempts++;
-    r->endpoint = c->current;
+    r->endpoint = r->refused_by != 0 ? (r->endpoint + 1) % c->endpoint_count : c->current;
     mem_free(r->url);
     r->url = mem_printf("%s%s", c->endpoints[r->endpoint], r->path);
     const char *accept = r->call != NULL ? r->call->accept : r->stream->accept;
@@ -232,10 +313,17 @@ static void send(struct request *r)
         r->headers[n++] = (struct http_header){SLICE("Impersonate-User"), slice_str(r->call->as_node)};
         r->headers[n++] = (struct http_header){SLICE("Impersonate-Group"), SLICE("system:nodes")};
     }
-    if (c->leads != NULL && r->leads == NULL && strcmp(r->method, "GET") != 0)
-        r->leads = mem_strdup(c->leads); /* tried again it is still a write of that time */
-    if (r->leads != NULL)
+    if (r->leads != NULL) {
         r->headers[n++] = (struct http_header){SLICE("Keelson-Leads"), slice_str(r->leads)};
+        r->headers[n++] = (struct http_header){SLICE("Keelson-Holder"), slice_str(r->holder)};
+    }
+    if (r->stream != NULL) {
+        r->headers[n++] = (struct http_header){SLICE(HEARTBEAT_HEADER), slice_str(c->heartbeat_phase)};
+        r->received_ms = clock_monotonic_ms(&c->env->clock);
+        loop_timer_start(&c->env->loop, &r->silence, HEARTBEAT_SILENCE_MS);
+        buf_reset(&r->line);
+    }
+    r->http.http_status = 0;
     buf_reset(&r->http.response);
     r->http.method = r->method;
     r->http.url = r->url;
@@ -257,6 +345,32 @@ static void retry_now(struct timer *t)
         send(r);
 }
 
+static void note_accepted(struct request *r)
+{
+    if (r->accepted || r->canceled)
+        return;
+    r->accepted = true;
+    follow(r);
+    if (r->stream->accepted != NULL)
+        r->stream->accepted(r->stream);
+}
+
+static void check_silence(struct timer *t)
+{
+    struct request *r = container_of(t, struct request, silence);
+    struct env *env = r->client->env;
+    const uint64_t silent_ms = clock_monotonic_ms(&env->clock) - r->received_ms;
+    if (r->http.http_status == 200 && !r->has_heartbeats) {
+        note_accepted(r);
+    } else if (silent_ms < HEARTBEAT_SILENCE_MS) {
+        loop_timer_start(&env->loop, t, HEARTBEAT_SILENCE_MS - silent_ms);
+    } else {
+        abandon(r);
+        if (r->has_heartbeats)
+            abandon_unmonitored(r->client, r->endpoint);
+    }
+}
+
 static struct request *request_new(struct kube_client *c, const char *method, const char *path)
 {
     ASSERT(!c->close.begun);
@@ -266,6 +380,7 @@ static struct request *request_new(struct kube_client *c, const char *method, co
     r->path = mem_strdup(path);
     r->content_type = "application/json";
     timer_init(&r->retry, retry_now);
+    timer_init(&r->silence, check_silence);
     list_push_back(&c->requests, &r->link);
     list_init(&r->turn);
     return r;
@@ -282,6 +397,10 @@ static void start_call(struct kube_client *c, struct kube_call *call, const char
     r->http.body_bytes_max = call->body_bytes_max;
     r->http.shares = strchr(path, '?') == NULL; /* a long list would hold up the others */
     buf_append_slice(&r->body, body);
+    if (c->leads != NULL && strcmp(method, "GET") != 0) { /* a queued or retried write keeps the term that decided it */
+        r->leads = mem_strdup(c->leads);
+        r->holder = mem_strdup(c->holder);
+    }
     call->impl = r;
     if (c->calls_max > 0 && c->calls >= c->calls_max)
         list_push_back(&c->waiting, &r->turn);
@@ -328,7 +447,7 @@ static void cancel(struct request *r)
     list_remove(&r->turn);
     if (waits || timer_armed(&r->retry)) /* before the first attempt, or between two: end in a turn of its own */
         loop_timer_start(&r->client->env->loop, &r->retry, 0);
-    else
+    else if (!r->abandoned)
         http_call_cancel(&r->client->env->http, &r->http);
 }
 
@@ -336,6 +455,13 @@ void kube_cancel(struct kube_client *c, struct kube_call *call)
 {
     (void)c;
     cancel(call->impl);
+}
+
+static bool blames_server(struct slice status)
+{
+    static const char *const paths[] = {"code"};
+    struct slice code;
+    return json_pick(status, paths, 1, &code, NULL) == 0 && (slice_is(code, "429") || slice_has_prefix(code, SLICE("5")));
 }
 
 static void deliver_line(struct request *r, struct slice line)
@@ -346,6 +472,8 @@ static void deliver_line(struct request *r, struct slice line)
         log_warn(r->client->env->log, "watch sent a line that is not an event", "path=%s", r->path);
         return;
     }
+    if (slice_is(v[0], "\"ERROR\"") && blames_server(v[1]))
+        next_endpoint(r);
     r->stream->on_event(r->stream, slice_of(v[0].data + 1, v[0].size - 2), v[1]);
 }
 
@@ -353,8 +481,12 @@ static void stream_data(struct http_call *http, struct slice bytes)
 {
     struct request *r = http->data;
     buf_append_slice(&r->line, bytes);
-    if (http->http_status != 200)
+    if (http->http_status != 200 || bytes.size == 0)
         return; /* an error's body, read at the end */
+    r->received_ms = clock_monotonic_ms(&r->client->env->clock);
+    if (!r->accepted)
+        r->has_heartbeats = slice_has_prefix(bytes, SLICE("\n"));
+    note_accepted(r);
     struct slice rest = buf_slice(&r->line);
     size_t end;
     while (!r->canceled && (end = slice_find(rest, '\n')) < rest.size) {

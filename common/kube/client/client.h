@@ -24,8 +24,16 @@ struct kube_client_options {
 struct kube_client *kube_client_new(struct env *env, const struct kube_client_options *o);
 void kube_client_close(struct kube_client *c, void (*closed)(void *arg), void *arg); /* open calls end with ERR_CANCELED */
 struct env *kube_client_env(struct kube_client *c);
-/* From now on writes are carried out only as long as the Lease's acquireTime is `since`; those of the Lease itself always. */
-void kube_client_lead(struct kube_client *c, const char *namespace, const char *lease, struct slice since);
+/* Later writes commit only while the Lease has this holder and the acquireTime `since`. Writes of the Lease are exempt. */
+void kube_client_lead(struct kube_client *c, const char *namespace, const char *lease, const char *holder, struct slice since);
+/* `fenced` is called when a write of the current term is refused for that reason. NULL: nothing is called. */
+void kube_client_on_fenced(struct kube_client *c, void (*fenced)(void *arg), void *arg);
+
+/* Informers count themselves here, so that the elector knows whether this process sees changes. */
+struct kube_informer_counts {
+    size_t all, failing;
+};
+struct kube_informer_counts *kube_client_informers(struct kube_client *c);
 
 enum kube_patch { KUBE_PATCH_MERGE, KUBE_PATCH_STRATEGIC, KUBE_PATCH_JSON };
 
@@ -41,6 +49,8 @@ struct kube_call {
     const char *accept;    /* borrowed; NULL: application/json */
     unsigned timeout_ms;   /* of each attempt; 0: 10 s */
     bool gives_up;         /* a time-out is told at once, not tried again */
+    bool probes;           /* only an unhealthy server fails it, so watches without heartbeats then leave that server */
+    unsigned attempts_max; /* 0: 20 */
     size_t body_bytes_max; /* of the answer, else ERR_TOO_LARGE; 0: HTTP_BODY_MAX */
     struct buf *answer;    /* while `done` runs: what `body` is in, which may be taken away whole */
     const char *as_node;   /* "system:node:NAME": asks as that node, for who may impersonate it; borrowed; NULL: as itself */
@@ -55,10 +65,12 @@ void kube_patch(struct kube_client *c, struct kube_call *call, const char *path,
 void kube_delete(struct kube_client *c, struct kube_call *call, const char *path, struct slice options);
 void kube_cancel(struct kube_client *c, struct kube_call *call); /* done follows with ERR_CANCELED */
 
-/* A watch stream: lines of JSON events. Ends with `closed`; the caller decides what to do then (see informer.h). */
+/* A watch stream: lines of JSON events. Ends with `closed`; the caller decides what to do then (see informer.h).
+ * A refused watch is tried on each endpoint. One whose server is silent ends with ERR_TIMEOUT (common/kube/heartbeat.h). */
 struct kube_stream {
     /* `object` is JSON text that nobody has checked yet. */
     void (*on_event)(struct kube_stream *s, struct slice type, struct slice object);
+    void (*accepted)(struct kube_stream *s); /* once, before any event; up to 13 s late without heartbeats; may be NULL */
     void (*closed)(struct kube_stream *s, int status, const struct err *why);
     void *data;
     const char *accept; /* borrowed; NULL: application/json */

@@ -2,14 +2,19 @@
 
 #include "common/kube/client/elect.h"
 #include "common/closing.h"
+#include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/saturate.h"
 
 #define NEW_CLUSTER_MS 100
+#define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
-/*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when renewals failed for renew_ms or another holds it */
+/*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when renewals failed for renew_ms or the term is over
+ *
+ * A term is one holder and one acquireTime. Another process may have led between two terms, so each has its own
+ * `started` and `stopped`. */
 struct elector {
     struct kube_client *client;
     struct env *env;
@@ -19,7 +24,11 @@ struct elector {
     bool follows; /* another one holds it beyond the next look, which may therefore be served from the cache */
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
     uint64_t sent_ms;
-    char *seen;           /* resourceVersion of the record then */
+    uint64_t sighted_ms;  /* when most informers last worked */
+    char *since;          /* acquireTime of our last term */
+    char *seen;           /* resourceVersion of the record at the last look */
+    struct buf seen_spec;
+    struct buf patch;     /* the update in flight as a JSON patch; empty: none */
     struct buf held;      /* the Lease as we wrote it last, renewed without a look; empty: look first */
     uint64_t seen_lease_ms;
     struct kube_call call;
@@ -35,16 +44,27 @@ static void set_leading(struct elector *e, bool leads)
     e->leads = leads;
     log_info(e->env->log, leads ? "leading" : "no longer leading", "lease=%s/%s identity=%s", e->options.namespace,
              e->options.name, e->identity);
-    if (leads) {
-        struct json_doc *d = json_doc_new();
-        struct json *lease = NULL;
-        if (json_parse(d, buf_slice(&e->held), &lease, NULL) == 0)
-            kube_client_lead(e->client, e->options.namespace, e->options.name, json_string_at(lease, "spec.acquireTime"));
-        json_doc_free(d);
+    e->sighted_ms = clock_monotonic_ms(&e->env->clock);
+    if (leads)
         e->options.started(e->options.arg);
-    }
-    if (!leads)
+    else
         e->options.stopped(e->options.arg);
+}
+
+/* Leads in the term of the Lease that was just written. */
+static void lead(struct elector *e)
+{
+    static const char *const paths[] = {"spec.acquireTime"};
+    struct slice since = {0};
+    if (json_pick(buf_slice(&e->held), paths, 1, &since, NULL) == 0)
+        since = json_unquoted(since);
+    if (e->leads && slice_is(since, e->since))
+        return;
+    set_leading(e, false);
+    mem_free(e->since);
+    e->since = mem_slice_dup(since);
+    kube_client_lead(e->client, e->options.namespace, e->options.name, e->identity, since);
+    set_leading(e, true);
 }
 
 static void again(struct elector *e, unsigned delay_ms)
@@ -56,7 +76,7 @@ static void again(struct elector *e, unsigned delay_ms)
 /* An apiserver that takes a request and is silent leaves time to ask another one. */
 static struct kube_call new_call(struct elector *e, void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
-    return (struct kube_call){.done = done, .data = e, .timeout_ms = e->options.renew_ms / 2};
+    return (struct kube_call){.done = done, .data = e, .timeout_ms = e->options.renew_ms / 2, .probes = true};
 }
 
 static void end_if_closing(struct elector *e)
@@ -77,13 +97,21 @@ static void written(struct kube_call *call, int status, struct slice body, const
         end_if_closing(e);
         return;
     }
+    if (status == ERR_CONFLICT && e->patch.size > 0) {
+        e->busy = true;
+        e->call = new_call(e, written);
+        kube_patch(e->client, &e->call, e->path, KUBE_PATCH_JSON, buf_slice(&e->patch));
+        buf_reset(&e->patch);
+        return;
+    }
     if (status == 0) {
         buf_append_slice(&e->held, body);
         uint64_t elapsed = clock_monotonic_ms(&e->env->clock) - e->sent_ms;
         loop_timer_start(&e->env->loop, &e->deadline, e->options.renew_ms - MIN(elapsed, (uint64_t)e->options.renew_ms));
-        set_leading(e, true);
+        lead(e);
     } else {
-        if (status != ERR_CONFLICT && status != ERR_EXISTS)
+        const bool spec_changed = status == ERR_INVALID && e->patch.size == 0;
+        if (status != ERR_CONFLICT && status != ERR_EXISTS && !spec_changed)
             log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
     }
     if (status == ERR_NOT_FOUND) /* a cluster that begins has no namespace for it yet */
@@ -117,8 +145,25 @@ static void send(struct elector *e, const struct json *lease, bool create)
     buf_release(&text);
 }
 
+/* An update also conflicts with a change of the Lease's metadata. The patch that follows it depends only on the spec. */
+static void update(struct elector *e, struct json_doc *d, struct json *lease, bool acquires)
+{
+    struct json *spec = json_ensure_object(d, lease, "spec");
+    buf_reset(&e->patch);
+    buf_append_str(&e->patch, "[{\"op\":\"test\",\"path\":\"/spec\",\"value\":");
+    json_print(spec, &e->patch);
+    if (!slice_is(json_string_at(spec, "holderIdentity"), e->identity))
+        json_set_int(d, spec, "leaseTransitions", saturate_int32(json_int_at(spec, "leaseTransitions", 0) + 1));
+    set_times(e, d, spec, acquires);
+    buf_append_str(&e->patch, "},{\"op\":\"replace\",\"path\":\"/spec\",\"value\":");
+    json_print(spec, &e->patch);
+    buf_append_str(&e->patch, "}]");
+    send(e, lease, false);
+}
+
 static void create(struct elector *e)
 {
+    buf_reset(&e->patch);
     struct json_doc *d = json_doc_new();
     struct json *lease = json_new_object(d);
     json_set_str(d, lease, "apiVersion", "coordination.k8s.io/v1");
@@ -138,9 +183,14 @@ static uint64_t expires_in(struct elector *e, const struct json *lease)
 {
     struct slice version = json_string_at(lease, "metadata.resourceVersion");
     uint64_t now = clock_monotonic_ms(&e->env->clock);
-    if (e->seen == NULL || !slice_is(version, e->seen)) {
-        mem_free(e->seen);
-        e->seen = mem_slice_dup(version);
+    struct buf spec = {0};
+    json_print(json_get(lease, "spec"), &spec);
+    const bool renewed = !slice_equal(buf_slice(&spec), buf_slice(&e->seen_spec)); /* a new label is no sign of life */
+    buf_release(&e->seen_spec);
+    e->seen_spec = spec;
+    mem_free(e->seen);
+    e->seen = mem_slice_dup(version);
+    if (renewed) {
         e->observed_ms = now;
         e->seen_lease_ms = (uint64_t)MAX(json_int_at(lease, "spec.leaseDurationSeconds", 1), (int64_t)1) * 1000;
     }
@@ -154,17 +204,15 @@ static void consider(struct elector *e, struct json_doc *d, struct json *lease)
     struct slice holder = json_string_at(spec, "holderIdentity");
     bool ours = slice_is(holder, e->identity);
     uint64_t left = !ours && holder.size > 0 ? expires_in(e, lease) : 0;
-    if (left > 0) {
+    if (e->leads && (!ours || !slice_is(json_string_at(spec, "acquireTime"), e->since)))
         set_leading(e, false);
+    if (left > 0) {
         const unsigned look_ms = beat_delay_ms(&e->env->clock, e->options.retry_ms, e->options.retry_ms / 20); /* just after its renewal */
         e->follows = left > look_ms;
         again(e, (unsigned)MIN(left, (uint64_t)look_ms)); /* nobody leads after its end */
         return;
     }
-    set_times(e, d, spec, !ours || !e->leads); /* one of ours may have died: what it sent is not ours */
-    if (!ours)
-        json_set_int(d, spec, "leaseTransitions", saturate_int32(json_int_at(spec, "leaseTransitions", 0) + 1));
-    send(e, lease, false);
+    update(e, d, lease, !e->leads); /* one of ours may have died: what it sent is not ours */
 }
 
 static void got(struct kube_call *call, int status, struct slice body, const struct err *why)
@@ -176,6 +224,7 @@ static void got(struct kube_call *call, int status, struct slice body, const str
     if (e->close.begun) {
         end_if_closing(e);
     } else if (status == ERR_NOT_FOUND) {
+        set_leading(e, false);
         create(e);
     } else if (status != 0 || json_parse(d, body, &lease, NULL) != 0) {
         log_warn(e->env->log, "cannot read the lease", "reason=\"%s\"", why == NULL ? "no JSON" : why->message);
@@ -192,17 +241,41 @@ static bool renew(struct elector *e)
     struct json_doc *d = json_doc_new();
     struct json *lease = NULL;
     bool known = e->leads && e->held.size > 0 && json_parse(d, buf_slice(&e->held), &lease, NULL) == 0;
-    if (known) {
-        set_times(e, d, json_ensure_object(d, lease, "spec"), false);
-        send(e, lease, false);
-    }
+    if (known)
+        update(e, d, lease, false);
     json_doc_free(d);
     return known;
+}
+
+/* The Lease itself shows whether the term is over. */
+static void on_fenced(void *arg)
+{
+    struct elector *e = arg;
+    if (!e->leads || e->busy)
+        return;
+    buf_reset(&e->held);
+    again(e, 0);
+}
+
+/* A few failing informers point to their resources, which would fail for any other leader too. */
+static bool is_blind(struct elector *e)
+{
+    const struct kube_informer_counts *informers = kube_client_informers(e->client);
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    if (informers->failing * 2 <= informers->all)
+        e->sighted_ms = now;
+    return now - e->sighted_ms >= BLIND_MS_MAX;
 }
 
 static void look(struct timer *t)
 {
     struct elector *e = container_of(t, struct elector, next);
+    if (e->leads && is_blind(e)) {
+        log_warn(e->env->log, "giving up the Lease: most watches keep failing", "lease=%s/%s", e->options.namespace, e->options.name);
+        set_leading(e, false);
+        again(e, 2 * e->options.lease_ms); /* it expires, and a standby has time to take it */
+        return;
+    }
     if (renew(e))
         return;
     e->busy = true;
@@ -231,6 +304,9 @@ static void elector_free(struct deferred *d)
     mem_free(e->collection);
     mem_free(e->identity);
     mem_free(e->seen);
+    mem_free(e->since);
+    buf_release(&e->seen_spec);
+    buf_release(&e->patch);
     buf_release(&e->held);
     closing_free(e->close, e);
 }
@@ -249,6 +325,7 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
     e->identity = mem_strdup(o->identity);
     e->collection = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases", o->namespace);
     e->path = kube_path("/apis/coordination.k8s.io/v1/namespaces/%s/leases/%s", o->namespace, o->name);
+    kube_client_on_fenced(c, on_fenced, e);
     timer_init(&e->next, look);
     timer_init(&e->deadline, too_late);
     deferred_init(&e->closed_turn, elector_free);
@@ -274,6 +351,7 @@ static void release(struct elector *e)
 void elector_close(struct elector *e, void (*closed)(void *arg), void *arg)
 {
     bool led = e->leads;
+    kube_client_on_fenced(e->client, NULL, NULL);
     loop_timer_stop(&e->env->loop, &e->next);
     loop_timer_stop(&e->env->loop, &e->deadline);
     set_leading(e, false);

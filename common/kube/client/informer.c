@@ -17,16 +17,21 @@
 #define INFORMER_PAGE_BYTES_MAX (4 * 1024 * 1024) /* a longer one is asked for again in smaller ones */
 #define INFORMER_RETRY_MIN_MS 100
 #define INFORMER_RETRY_MAX_MS 5000
+#define INFORMER_STEP_MIN 512     /* changes of a list that are applied in one iteration, however long they take */
+#define INFORMER_FIRST_ATTEMPTS 3 /* of a first list that may fall back to a replica's cache */
+#define INFORMER_OUTAGES_MAX 2    /* such lists that fail before it does */
 
-/*  listing ──▶ sweeping ──▶ watching ──▶ pausing ──▶ watching (resume from the last version)
- *     ▲                                     └──────▶ listing  (the version is too old, or a list failed)
+/*  listing ──▶ sweeping ──▶ replacing ──▶ watching ──▶ pausing ──▶ watching (resume from the last version)
+ *     ▲                                                   └──────▶ listing  (the version is too old, or a list failed)
  *
- * listing: the next page is on its way while one is taken in, a share of each turn. sweeping: what no page showed goes.
+ * listing: the next page is on its way while one is taken in, a share of each turn. A synced informer only stages what
+ * differs. sweeping: it notes the keys that no page had. replacing: both are applied to the cache.
  * From any of them it may go over to fed, and from there to pausing. fed: filling until all was fed that there is.
  */
 enum informer_state {
     INFORMER_LISTING,
     INFORMER_SWEEPING,
+    INFORMER_REPLACING,
     INFORMER_WATCHING,
     INFORMER_PAUSING,
     INFORMER_FILLING,
@@ -43,6 +48,12 @@ struct informer {
     struct sightings seen; /* of objects that have passed */
     enum informer_state state;
     bool synced, relist, absent;
+    bool failing, holds; /* holds: `replacing` was called with true */
+    unsigned outages;    /* lists that found the store unavailable */
+    uint64_t watched_ms; /* when the last watch began */
+    struct buf staged;   /* pointers to the list's new and changed objects, in its order */
+    struct buf missing;  /* keys that it lacks, each with its NUL */
+    size_t staged_at, missing_at; /* bytes that are applied */
     char *version;                     /* all up to it was seen */
     char *list_version, *continuation; /* of the list under way; the next page's, NULL: there is none */
     unsigned retry_ms;
@@ -81,16 +92,37 @@ static void report(struct informer *i, struct object *old, struct object *new)
         i->options.changed(i->options.arg, old, new);
 }
 
+static void set_failing(struct informer *i, bool failing)
+{
+    struct kube_informer_counts *counts = kube_client_informers(i->client);
+    if (!i->options.optional)
+        counts->failing = counts->failing - i->failing + failing;
+    i->failing = failing;
+}
+
+static void set_holding(struct informer *i, bool holds)
+{
+    if (i->holds == holds)
+        return;
+    i->holds = holds;
+    if (i->options.replacing != NULL && i->state != INFORMER_CLOSING)
+        i->options.replacing(i->options.arg, holds);
+}
+
+/* Marks the cached object of this key as part of the current list. True if it has this version already. */
+static bool mark_listed(struct informer *i, struct object *old, const struct object *o)
+{
+    if (old == NULL)
+        return sightings_again(&i->seen, o, i->list);
+    old->list = i->list;
+    return strcmp(old->resource_version, o->resource_version) == 0 && strcmp(old->uid, o->uid) == 0;
+}
+
 /* Takes the reference to `o`. */
 static void upsert(struct informer *i, struct object *o)
 {
     struct object *old = cache_get(&i->cache, slice_str(o->key));
-    if (old != NULL && strcmp(old->resource_version, o->resource_version) == 0 && strcmp(old->uid, o->uid) == 0) {
-        old->list = i->list;
-        object_unref(o);
-        return;
-    }
-    if (sightings_again(&i->seen, o, i->list)) {
+    if (mark_listed(i, old, o)) {
         object_unref(o);
         return;
     }
@@ -121,6 +153,57 @@ static void remove_key(struct informer *i, struct slice key)
     object_unref(old);
 }
 
+/* Takes the reference to `o`. Before the first list is complete, there is no content to keep. */
+static void take_listed(struct informer *i, struct object *o)
+{
+    if (!i->synced)
+        upsert(i, o);
+    else if (mark_listed(i, cache_get(&i->cache, slice_str(o->key)), o))
+        object_unref(o);
+    else
+        buf_append(&i->staged, &o, sizeof o);
+}
+
+static struct object *next_staged(struct informer *i)
+{
+    struct object *o = NULL;
+    if (i->staged_at < i->staged.size) {
+        memcpy(&o, i->staged.data + i->staged_at, sizeof o);
+        i->staged_at += sizeof o;
+    }
+    return o;
+}
+
+/* Checks whether the list had one more known key. False: all are checked. */
+static bool sweep_next(struct informer *i)
+{
+    const struct map_entry *e = map_next(&i->cache.objects, &i->at);
+    if (e != NULL && ((const struct object *)e->value)->list == i->list)
+        return true;
+    const struct slice key = e != NULL ? map_key(e) : sightings_missing(&i->seen, i->list, &i->seen_at);
+    if (key.data == NULL)
+        return false;
+    buf_append_slice(&i->missing, key);
+    buf_append_char(&i->missing, '\0');
+    return true;
+}
+
+/* Applies one change of the list. False: all are applied. */
+static bool replace_next(struct informer *i)
+{
+    struct object *o = next_staged(i);
+    if (o != NULL) {
+        upsert(i, o);
+        return true;
+    }
+    if (i->missing_at == i->missing.size)
+        return false;
+    const struct slice key = slice_str(i->missing.data + i->missing_at);
+    i->missing_at += key.size + 1;
+    remove_key(i, key);
+    return true;
+}
+
 static void list_next(struct informer *i);
 static void watch(struct informer *i);
 
@@ -130,7 +213,12 @@ static void forget_pages(struct informer *i)
     buf_release(&i->arrived);
     buf_release(&i->page);
     i->items = (struct slice){0};
-    i->at = i->seen_at = 0;
+    for (struct object *o; (o = next_staged(i)) != NULL;)
+        object_unref(o);
+    buf_release(&i->staged);
+    buf_release(&i->missing);
+    i->at = i->seen_at = i->staged_at = i->missing_at = 0;
+    set_holding(i, false);
 }
 
 static void pause_then(struct informer *i, bool relist)
@@ -193,32 +281,29 @@ static void finish_list(struct informer *i)
         watch(i);
 }
 
-/* What the list did not show is gone. */
+static void replace(struct informer *i)
+{
+    struct share share = share_begin(i->env);
+    for (size_t n = 1; i->state == INFORMER_REPLACING && replace_next(i); n++)
+        if ((i->holds || n >= INFORMER_STEP_MIN) && share_is_over(&share) && i->state == INFORMER_REPLACING) {
+            set_holding(i, true);
+            loop_defer(&i->env->loop, &i->work);
+            return;
+        }
+    if (i->state == INFORMER_REPLACING)
+        finish_list(i);
+}
+
 static void sweep(struct informer *i)
 {
     struct share share = share_begin(i->env);
-    struct map_entry *e;
-    struct slice key;
-    while (i->state == INFORMER_SWEEPING && (e = map_next(&i->cache.objects, &i->at)) != NULL) {
-        const struct object *o = e->value;
-        if (o->list != i->list)
-            remove_key(i, slice_str(o->key));
+    while (sweep_next(i))
         if (share_is_over(&share)) {
             loop_defer(&i->env->loop, &i->work);
             return;
         }
-    }
-    while (i->state == INFORMER_SWEEPING && (key = sightings_missing(&i->seen, i->list, &i->seen_at)).data != NULL) {
-        char *own = mem_slice_dup(key); /* the entry goes first */
-        remove_key(i, slice_str(own));
-        mem_free(own);
-        if (share_is_over(&share)) {
-            loop_defer(&i->env->loop, &i->work);
-            return;
-        }
-    }
-    if (i->state == INFORMER_SWEEPING)
-        finish_list(i);
+    i->state = INFORMER_REPLACING;
+    replace(i);
 }
 
 /* Takes up the page that has arrived, and asks for the one after it. False when it is no list. */
@@ -243,6 +328,7 @@ static bool turn_page(struct informer *i)
 static void list_is_bad(struct informer *i, const char *why)
 {
     log_warn(i->env->log, "list failed", "path=%s limit=%u reason=\"%s\"", i->path, i->limit, why);
+    set_failing(i, true);
     pause_then(i, true);
 }
 
@@ -254,7 +340,7 @@ static void take_items(struct informer *i)
         struct object *o;
         if (read_object(i, text, &o, NULL) ==
             0) /* an unnamed item cannot be cached, and never came from an apiserver of ours */
-            upsert(i, o);
+            take_listed(i, o);
         if (share_is_over(&share)) {
             loop_defer(&i->env->loop, &i->work);
             return;
@@ -281,6 +367,8 @@ static void work(struct deferred *d)
         take_items(i);
     else if (i->state == INFORMER_SWEEPING)
         sweep(i);
+    else if (i->state == INFORMER_REPLACING)
+        replace(i);
 }
 
 static void end_if_closing(struct informer *i)
@@ -316,9 +404,11 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
 {
     struct informer *i = call->data;
     i->busy = false;
+    i->outages += status == ERR_UNAVAILABLE || status == ERR_TIMEOUT;
     if (i->state != INFORMER_LISTING) {
         end_if_closing(i);
     } else if ((status == ERR_TOO_LARGE || status == ERR_TIMEOUT) && i->limit > 1) {
+        set_failing(i, status == ERR_TIMEOUT);
         i->limit = MAX(i->limit / 8, 1u);
         log_info(i->env->log, "list page is too large, retrying with a smaller limit", "path=%s next_limit=%u", i->path, i->limit);
         list_next(i);
@@ -327,6 +417,7 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
     } else if (status != 0 || body.size == 0) {
         list_is_bad(i, status != 0 ? why->message : "nothing came");
     } else {
+        set_failing(i, false);
         judge_size(i, body.size);
         i->arrived = *call->answer;
         *call->answer = (struct buf){0};
@@ -334,15 +425,17 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
     }
 }
 
-/* The first list may come from any replica's cache; a list after that must be the newest, or time would go back. */
+/* A replica's cache may be older than what this process, or the one before it, has acted on. It is only better than
+ * nothing: a netproxy that starts while the store is unavailable must still serve. */
 static void list_next(struct informer *i)
 {
+    const bool may_fall_back = !i->options.newest && !i->synced && i->list_version == NULL;
     struct buf path = {0};
     buf_printf(&path, "%s?limit=%u%s", i->path, i->limit, i->selectors);
     if (i->continuation != NULL) {
         buf_append_str(&path, "&continue=");
         http_percent_encode(slice_str(i->continuation), &path);
-    } else if (!i->options.newest && !i->synced && i->retry_ms == INFORMER_RETRY_MIN_MS) {
+    } else if (may_fall_back && i->outages >= INFORMER_OUTAGES_MAX) {
         buf_append_str(&path, "&resourceVersion=0");
     }
     i->busy = true;
@@ -352,6 +445,7 @@ static void list_next(struct informer *i)
         .accept = i->options.metadata_only ? KUBE_METADATA_LIST : NULL,
         .body_bytes_max = i->limit > 1 ? INFORMER_PAGE_BYTES_MAX : 0,
         .gives_up = i->limit > 1,
+        .attempts_max = may_fall_back ? INFORMER_FIRST_ATTEMPTS : 0,
     };
     kube_get(i->client, &i->call, path.data);
     buf_release(&path);
@@ -379,7 +473,8 @@ static void event(struct kube_stream *s, struct slice type, struct slice text)
     static const char *const paths[] = {"metadata.resourceVersion", "code"};
     struct informer *i = s->data;
     struct slice v[ARRAY_LEN(paths)];
-    i->retry_ms = INFORMER_RETRY_MIN_MS;
+    if (!slice_is(type, "ERROR"))
+        i->retry_ms = INFORMER_RETRY_MIN_MS;
     if (slice_is(type, "ADDED") || slice_is(type, "MODIFIED") || slice_is(type, "DELETED")) {
         take_object(i, text, slice_is(type, "DELETED"));
     } else if (json_pick(text, paths, ARRAY_LEN(paths), v, NULL) != 0) {
@@ -388,9 +483,12 @@ static void event(struct kube_stream *s, struct slice type, struct slice text)
         remember_version(i, json_unquoted(v[0]));
     } else if (slice_is(type, "ERROR")) {
         i->relist = slice_is(v[1], "410");
+        set_failing(i, !i->relist);
         kube_watch_stop(i->client, s);
     }
 }
+
+static void watch_accepted(struct kube_stream *s) { set_failing(s->data, false); }
 
 static void watch_closed(struct kube_stream *s, int status, const struct err *why)
 {
@@ -398,10 +496,15 @@ static void watch_closed(struct kube_stream *s, int status, const struct err *wh
     i->busy = false;
     if (status != 0 && status != ERR_CANCELED && status != ERR_EOF)
         log_info(i->env->log, "watch ended", "path=%s reason=\"%s\"", i->path, why->message);
-    if (i->state != INFORMER_WATCHING)
+    if (i->state != INFORMER_WATCHING) {
         end_if_closing(i);
-    else
-        pause_then(i, i->relist || status == ERR_EXPIRED || is_unserved(i, status));
+        return;
+    }
+    if (status != 0 && status != ERR_CANCELED && status != ERR_EXPIRED)
+        set_failing(i, true);
+    if (clock_monotonic_ms(&i->env->clock) - i->watched_ms >= INFORMER_RETRY_MAX_MS) /* it may have had no event */
+        i->retry_ms = INFORMER_RETRY_MIN_MS;
+    pause_then(i, i->relist || status == ERR_EXPIRED || is_unserved(i, status));
 }
 
 static void watch(struct informer *i)
@@ -409,10 +512,12 @@ static void watch(struct informer *i)
     struct buf path = {0};
     i->state = INFORMER_WATCHING;
     i->relist = false;
+    i->watched_ms = clock_monotonic_ms(&i->env->clock);
     buf_printf(&path, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s%s", i->path,
                300 + (int)random_below(&i->env->random, 300), i->version == NULL ? "0" : i->version, i->selectors);
     i->busy = true;
     i->stream = (struct kube_stream){.on_event = event,
+                                     .accepted = watch_accepted,
                                      .closed = watch_closed,
                                      .data = i,
                                      .accept = i->options.metadata_only ? KUBE_METADATA : NULL};
@@ -474,6 +579,7 @@ struct informer *informer_new(struct kube_client *c, const struct informer_optio
     i->selectors = encode_selectors(o);
     i->retry_ms = INFORMER_RETRY_MIN_MS;
     i->limit = INFORMER_PAGE;
+    kube_client_informers(c)->all += !o->optional;
     timer_init(&i->pause, pause_over);
     deferred_init(&i->work, work);
     deferred_init(&i->closed_turn, informer_free);
@@ -501,6 +607,7 @@ static void go_over(struct informer *i, enum informer_state to)
 {
     enum informer_state was = i->state;
     i->state = to;
+    set_failing(i, false);
     loop_timer_stop(&i->env->loop, &i->pause);
     forget_pages(i);
     if (was == INFORMER_LISTING && i->busy)
@@ -524,7 +631,7 @@ void informer_feed(struct informer *i, struct slice text, bool deleted)
     struct slice version;
     struct object *o;
     if (i->state == INFORMER_FILLING && read_object(i, text, &o, NULL) == 0)
-        upsert(i, o);
+        take_listed(i, o);
     else if (i->state == INFORMER_FED && json_pick(text, paths, 1, &version, NULL) == 0 && version.size > 2 &&
              strtoull(version.data + 1, NULL, 10) > informer_version(i))
         take_object(i, text, deleted);
@@ -533,14 +640,15 @@ void informer_feed(struct informer *i, struct slice text, bool deleted)
 /* At once, as the next thing that is fed may be a change; there is something to look for only the second time. */
 void informer_feed_whole(struct informer *i)
 {
-    struct map_entry *e;
     if (i->state != INFORMER_FILLING)
         return;
     i->state = INFORMER_FED;
     buf_release(&i->kept);
-    for (size_t at = 0; i->synced && (e = map_next(&i->cache.objects, &at)) != NULL;)
-        if (((const struct object *)e->value)->list != i->list)
-            remove_key(i, map_key(e));
+    while (i->list > 1 && sweep_next(i))
+        continue;
+    while (replace_next(i))
+        continue;
+    forget_pages(i);
     is_whole(i);
 }
 
@@ -565,6 +673,7 @@ void informer_feed_end(struct informer *i)
 void informer_close(struct informer *i, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&i->close, closed, arg);
+    kube_client_informers(i->client)->all -= !i->options.optional;
     go_over(i, INFORMER_CLOSING);
     end_if_closing(i);
 }

@@ -1,6 +1,6 @@
-/* List + watch → a cache of objects that is never silently stale: relists on 410, resumes after a cut, and is dropped
- * after 90 s of silence (bookmarks are asked for). Lists come in pages of some megabytes at most and are taken in piece
- * by piece, so that no cache holds the loop while it fills. */
+/* List + watch → a cache of objects that is never silently stale: relists on 410, resumes after a cut, and leaves a
+ * silent server. Lists come in pages of some megabytes at most and are taken in piece by piece, so that no cache holds
+ * the loop while it fills. Once it is synced, a list changes the cache only after its last page has arrived. */
 #ifndef COMMON_KUBE_INFORMER_H
 #define COMMON_KUBE_INFORMER_H
 
@@ -16,7 +16,8 @@ struct informer_options {
     const char *path;           /* "/api/v1/pods" */
     const char *field_selector; /* "spec.nodeName=node-1"; NULL: none */
     const char *label_selector;
-    bool newest;        /* the first list, too, must be the newest state, not some replica's cache */
+    bool newest;        /* the first list never falls back to a replica's cache while the store is unavailable */
+    bool optional;      /* its failures say nothing about this process (kube_informer_counts) */
     bool metadata_only; /* asks the apiserver for no more of each object */
     bool indexed;       /* see cache.h */
     bool fed;           /* asks for nothing: it begins with what informer_feed gives */
@@ -34,6 +35,9 @@ struct informer_options {
     /* For a resource that older API servers do not have, or forbid: once, if that is the response before the first list.
      * The informer keeps asking without warnings. NULL: every API server has it. */
     void (*absent)(void *arg);
+    /* A list with too many changes for one event-loop iteration is applied between a call with true and one with false.
+     * Decisions should wait meanwhile. It is not called after informer_close. May be NULL. */
+    void (*replacing)(void *arg, bool begins);
     cache_references_fn *references;
     void *arg;
 };

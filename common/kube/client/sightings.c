@@ -21,11 +21,12 @@ void sightings_put(struct sightings *s, const struct object *o, uint32_t list)
 bool sightings_again(struct sightings *s, const struct object *o, uint32_t list)
 {
     const uint64_t before = (uintptr_t)map_get(&s->all, slice_str(o->key)), now = mark_of(o, list);
-    if (before == 0 || (before & ~LIST_BITS) != (now & ~LIST_BITS))
+    if (before == 0)
         return false;
-    if (before != now)
-        sightings_put(s, o, list);
-    return true;
+    const uint64_t listed = (before & ~LIST_BITS) | (list & LIST_BITS);
+    if (before != listed)
+        (void)map_put(&s->all, slice_str(o->key), (void *)(uintptr_t)listed); /* a mark owns nothing */
+    return listed == now;
 }
 
 bool sightings_remove(struct sightings *s, struct slice key) { return map_remove(&s->all, key) != NULL; }

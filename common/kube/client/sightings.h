@@ -13,7 +13,7 @@ struct sightings {
 
 void sightings_release(struct sightings *s);
 void sightings_put(struct sightings *s, const struct object *o, uint32_t list);
-/* True if this version was seen before. It is then recorded as part of `list`, too. */
+/* True if this version was seen before. A known key is recorded as part of `list`, whatever its version. */
 bool sightings_again(struct sightings *s, const struct object *o, uint32_t list);
 bool sightings_remove(struct sightings *s, struct slice key); /* false: it was not seen */
 /* Iterates, from *at = 0, over the keys that this list did not contain. data is NULL at the end. The returned key

@@ -50,7 +50,7 @@ static void closed(void *arg) { ((struct reign *)arg)->open--; }
 static void begin_reign(struct world *w)
 {
     const char *endpoint = "https://system:kube-scheduler";
-    char since[32];
+    char since[32], holder[16];
     struct reign *r = &w->reigns[++w->term % 2];
     (void)snprintf(since, sizeof since, "2026-01-01T10:00:%02u.000000Z", w->term);
     if (w->term == 1)
@@ -65,7 +65,8 @@ static void begin_reign(struct world *w)
                          200);
     r->client = kube_client_new(
         &w->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
-    kube_client_lead(r->client, "kube-system", "kube-scheduler", slice_str(since));
+    (void)snprintf(holder, sizeof holder, "%u", w->term);
+    kube_client_lead(r->client, "kube-system", "kube-scheduler", holder, slice_str(since));
     r->session = scheduler_session_new(&w->f->d.env, r->client, &w->scheduling);
 }
 
