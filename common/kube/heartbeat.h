@@ -8,6 +8,6 @@
 
 #define HEARTBEAT_HEADER "Keelson-Heartbeat"
 #define HEARTBEAT_PERIOD_MS 9000
-#define HEARTBEAT_SILENCE_MS 13000 /* then the client gives the server up */
+#define HEARTBEAT_SILENCE_MS 12000 /* then the client gives the server up */
 
 #endif

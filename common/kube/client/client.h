@@ -70,7 +70,7 @@ void kube_cancel(struct kube_client *c, struct kube_call *call); /* done follows
 struct kube_stream {
     /* `object` is JSON text that nobody has checked yet. */
     void (*on_event)(struct kube_stream *s, struct slice type, struct slice object);
-    void (*accepted)(struct kube_stream *s); /* once, before any event; up to 13 s late without heartbeats; may be NULL */
+    void (*accepted)(struct kube_stream *s); /* once, before any event; up to 12 s late without heartbeats; may be NULL */
     void (*closed)(struct kube_stream *s, int status, const struct err *why);
     void *data;
     const char *accept; /* borrowed; NULL: application/json */

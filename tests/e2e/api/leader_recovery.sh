@@ -23,7 +23,7 @@ both_work() { # name of a new namespace and a new pod
     create /api/v1/namespaces "{\"metadata\":{\"name\":\"$1\"}}"
     create /api/v1/namespaces/default/pods \
         "{\"metadata\":{\"name\":\"$1\"},\"spec\":{\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}"
-    until_true 15 "$1: a ServiceAccount and a condition" handled "$1"
+    until_true 30 "$1: a ServiceAccount and a condition" handled "$1" # controllers_failover_test has the exact limits
 }
 
 # A standby would hide a leader that is stuck.
