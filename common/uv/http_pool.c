@@ -661,11 +661,9 @@ static void response_complete(struct connection *conn, bool more)
     const bool sent = conn->net.write_bytes_pending == 0;
     const bool last =
         http_token_listed(http_header_get(r->call->headers, r->call->header_count, "Connection"), "close");
-    /* Behind a load balancer, only a new connection can reach another server. */
-    const bool refused = r->call->on_data != NULL && conn->response.status == 503;
     conn->request = NULL;
     r->connection = NULL;
-    if (sent && !more && !last && !refused && conn->response.keeps_alive)
+    if (sent && !more && !last && conn->response.keeps_alive)
         connection_set_idle(conn);
     else
         connection_close(conn);
