@@ -133,9 +133,9 @@ static const struct write_condition condition_object = {object_join, object_lost
 
 /* --- the transaction --- */
 
-static const struct write_condition *const conditions[] = {
-    &condition_object, &condition_claims,   &condition_budget,     &condition_quota,
-    &condition_leader, &condition_decision, &condition_quota_turn, &condition_guards};
+static const struct write_condition *const conditions[] = {&condition_object, &condition_claims, &condition_budget,
+                                                           &condition_quota,  &condition_leader, &condition_decision,
+                                                           &condition_turn,   &condition_guards};
 _Static_assert(ARRAY_LEN(conditions) <= CONDITIONS_MAX, "each may ask a question");
 
 static void lost(struct api_request *r, const struct store_call *call)

@@ -92,10 +92,8 @@ static void leader_join(struct api_request *r, struct write_txn *t)
     struct write *w = r->write;
     struct leading l;
     lease_record_term(r, t);
-    if (!leading_read(r, &l)) {
-        lease_priority_join(r, t);
+    if (!leading_read(r, &l))
         return;
-    }
     if (w->fence.lease == 0)
         w->fence.lease = cached_revision(r, &l);
     const struct kv_span span = {arena_slice(&t->memory, buf_slice(&l.key)), {NULL, 0}};
@@ -130,10 +128,8 @@ static bool leader_lost(struct api_request *r, const struct kv_range_result *see
 {
     struct write *w = r->write;
     struct leading l;
-    if (seen == NULL)
+    if (seen == NULL || !leading_read(r, &l))
         return false;
-    if (!leading_read(r, &l))
-        return lease_priority_lost(r, seen);
     buf_release(&l.key);
     const struct kv first = marker_before(seen, LEASE_HOLDER), *lease = seen->kvs;
     if (seen->kv_count == 0 || !still_leads(&l, lease->value, first.value)) {

@@ -3,12 +3,8 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/write/write_lease.h"
-#include "common/decimal.h"
-
-#include <inttypes.h>
 
 #define MARKERS "/registry/leasemarkers/%.*s/%.*s" /* never encrypted, so the store can compare their values */
-#define PRIORITY_MS 1000                           /* an older LEASE_RENEWAL was left by a request that has ended */
 
 struct kv_span lease_marker(struct arena *a, struct slice namespace, struct slice name, const char *marker)
 {
@@ -72,52 +68,4 @@ void lease_record_term(struct api_request *r, struct write_txn *t)
         txn_do(t, removal(own_marker(r, t, LEASE_HOLDER)));
     else if (holder.size > 0)
         txn_do(t, put_first_holder(&t->memory, own_marker(r, t, LEASE_HOLDER), since, holder));
-}
-
-static bool changes_spec(const struct write *w)
-{
-    return !json_equal(json_get(w->tree, "spec"), json_get(w->result.object, "spec"));
-}
-
-/* A retry alone is not enough: a replica that is closer to the store's leader would win every race. So the transaction
- * that loses again sets the marker, and the Lease that it reads stays current for its next attempt. */
-void lease_priority_join(struct api_request *r, struct write_txn *t)
-{
-    const struct write *w = r->write;
-    if (!updates_lease(r))
-        return;
-    if (!changes_spec(w)) {
-        const struct kv_span marker = own_marker(r, t, LEASE_RENEWAL);
-        txn_compare(t, (struct kv_compare){
-                           .span = marker, .target = KV_COMPARE_MOD, .result = KV_EQUAL, .number = w->fence.marker});
-        txn_look(t, (struct kv_range){.span = marker});
-        txn_do(t, removal(marker));
-    } else if (w->attempts > 0 && w->kind == WRITE_PATCH) {
-        const struct kv_span marker = own_marker(r, t, LEASE_RENEWAL);
-        ASSERT(t->txn.failure_count < ARRAY_LEN(t->look));
-        t->look[t->txn.failure_count++] =
-            put(marker, arena_printf(&t->memory, "%" PRId64, clock_wall_ms(&r->api->env->clock)));
-        txn_do(t, removal(marker));
-    }
-}
-
-static bool is_recent(const struct api_request *r, struct slice marker)
-{
-    const int64_t age_ms = clock_wall_ms(&r->api->env->clock) - decimal_parse(marker, INT64_MAX);
-    return age_ms > -PRIORITY_MS && age_ms < PRIORITY_MS;
-}
-
-bool lease_priority_lost(struct api_request *r, const struct kv_range_result *seen)
-{
-    struct write *w = r->write;
-    if (!updates_lease(r) || changes_spec(w))
-        return false;
-    const int64_t revision = seen->kv_count == 0 ? 0 : seen->kvs[0].mod_revision;
-    if (revision == w->fence.marker)
-        return false;
-    if (revision == 0 || !is_recent(r, seen->kvs[0].value))
-        w->fence.marker = revision;
-    if (write_tries_again(r))
-        write_repeat(r);
-    return true;
 }

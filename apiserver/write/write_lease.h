@@ -7,17 +7,13 @@
 
 #include "apiserver/write/write_parts.h"
 
-#define LEASE_TERM "term"       /* empty; rewritten whenever the holder or the acquireTime changes */
-#define LEASE_HOLDER "holder"   /* "ACQUIRETIME HOLDER": the first holder, if it changed without the acquireTime */
-#define LEASE_RENEWAL "renewal" /* wall-clock milliseconds: a change of the spec keeps losing to other writes */
+#define LEASE_TERM "term"     /* empty; rewritten whenever the holder or the acquireTime changes */
+#define LEASE_HOLDER "holder" /* "ACQUIRETIME HOLDER": the first holder, if it changed without the acquireTime */
 
 /* The key of one marker, or the range of all if `marker` is NULL. */
 struct kv_span lease_marker(struct arena *a, struct slice namespace, struct slice name, const char *marker);
 
-/* These do nothing unless the request writes an existing Lease. */
+/* It does nothing unless the request writes an existing Lease. */
 void lease_record_term(struct api_request *r, struct write_txn *t);
-/* A write_condition that lets a change of the spec pass a stream of changes of the metadata. */
-void lease_priority_join(struct api_request *r, struct write_txn *t);
-bool lease_priority_lost(struct api_request *r, const struct kv_range_result *seen);
 
 #endif

@@ -87,7 +87,7 @@ struct write {
     struct api_request *turn_of;
     uint64_t queued_ms;
     int quota_attempts;
-    uint64_t yields_until_ms; /* write_quota_turn.c; 0: it has not yielded */
+    uint64_t yields_until_ms; /* write_turn.c; 0: it has not yielded */
     struct arena memory;      /* lives as long as the write */
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */
@@ -201,7 +201,7 @@ struct write_condition {
     bool (*lost)(struct api_request *r, const struct kv_range_result *seen);
 };
 extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_guards,
-    condition_leader, condition_quota, condition_quota_turn;
+    condition_leader, condition_quota, condition_turn;
 
 /* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
 void decision_take(struct api_request *r);

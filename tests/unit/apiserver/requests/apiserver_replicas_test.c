@@ -559,7 +559,7 @@ static void a_write_waits_for_the_status_of_a_new_quota(UNUSED void **unused)
     assert_int_equal(c.status, 403);
 }
 
-#define TURN "/registry/quotaturns/quota"
+#define TURN "/registry/turns/quota"
 
 static void a_starved_charge_goes_before_changes_of_its_quota(UNUSED void **unused)
 {

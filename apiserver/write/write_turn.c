@@ -1,26 +1,35 @@
-/* Lets a charge go before changes of its quota. A charge rewrites the quota, so it cannot stop comparing it, and a
- * client that changes the quota constantly would starve it. write_commit.c calls this.
+/* Lets the charge of a quota and the renewal of a Lease go before other changes of these objects. Both rewrite their
+ * object, so they cannot stop comparing it, and a client of a faster replica would win every race. write_commit.c calls
+ * this.
  *
- * A charge that has lost BASIS_LOSSES_MAX times writes a key for its namespace when it loses again, and deletes the key
- * when it commits. Meanwhile, writes of that namespace's ResourceQuotas wait. */
+ * A starved write puts a key when it loses again, and deletes it when it commits. Meanwhile the other changes wait. */
 #include "common/base.h"
 
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/write/write_parts.h"
 
-#define TURN_KEYS "/registry/quotaturns/"
-#define YIELD_MS 500 /* then the key is deleted, because its charge may have been refused or its server may have died */
+#define TURN_KEYS "/registry/turns/" /* NAMESPACE for its quotas, or NAMESPACE/LEASE */
+#define YIELD_MS 500 /* then the key is deleted, because its write may have been refused or its server may have died */
 
 static uint64_t now_ms(const struct api_request *r) { return clock_monotonic_ms(&r->api->env->clock); }
+
+static bool keeps_spec(const struct write *w)
+{
+    return json_equal(json_get(w->tree, "spec"), json_get(w->result.object, "spec"));
+}
 
 static void join(struct api_request *r, struct write_txn *t)
 {
     const struct write *w = r->write;
-    const bool is_starved = w->quota != NULL && w->quota_attempts >= BASIS_LOSSES_MAX;
-    if (w->dry_run || (!is_starved && r->route.kind != &kind_resourcequota))
+    const bool of_lease = r->route.kind == &kind_lease && !w->creating && w->result.action == VERB_PUT;
+    const bool yields = of_lease ? keeps_spec(w) : r->route.kind == &kind_resourcequota;
+    const bool is_starved = of_lease ? !yields && w->kind == WRITE_PATCH && w->attempts > 0
+                                     : w->quota != NULL && w->quota_attempts >= BASIS_LOSSES_MAX;
+    if (w->dry_run || (!is_starved && !yields))
         return;
     const struct kv_span span = {
-        .key = slice_str(arena_printf(&t->memory, TURN_KEYS "%.*s", SLICE_ARGS(r->route.namespace)))};
+        .key = slice_str(arena_printf(&t->memory, TURN_KEYS "%.*s%s%s", SLICE_ARGS(r->route.namespace),
+                                      of_lease ? "/" : "", of_lease ? w->name.data : ""))};
     if (is_starved)
         txn_else(t, (struct kv_op){.kind = KV_OP_PUT, .put = {.key = span.key, .value = SLICE("{}")}});
     if (is_starved || (w->yields_until_ms > 0 && now_ms(r) >= w->yields_until_ms)) {
@@ -49,4 +58,4 @@ static bool lost(struct api_request *r, const struct kv_range_result *seen)
     return true;
 }
 
-const struct write_condition condition_quota_turn = {join, lost};
+const struct write_condition condition_turn = {join, lost};
