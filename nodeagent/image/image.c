@@ -39,7 +39,7 @@ struct image_store {
     struct map urls; /* canonical name → URL of its manifest at the last pull */
     struct list jobs;
     struct list unpacks; /* of all jobs */
-    uint64_t discard_count;        /* names what download_discard moves */
+    uint64_t discard_count;        /* for discard_path */
     uint64_t pull_count;           /* names their folders */
     struct image_collect *collect; /* NULL: nobody asked for it */
     struct image_sync *sync;
@@ -226,11 +226,17 @@ static void layer_waits_check(struct image_store *s)
     }
 }
 
+/* Each is new, because an earlier one may still wait for the collector. */
+static char *discard_path(struct image_store *s, const char *name)
+{
+    return mem_printf("%s/%s-%lld-%llu" IMAGE_COLLECT_GONE, s->layers, name, (long long)clock_wall_ms(&s->env->clock),
+                      (unsigned long long)s->discard_count++);
+}
+
 /* Removing a large download would block the event loop, so the collector's helper does it. */
 static void download_discard(struct image_store *s, const char *path)
 {
-    char *gone = mem_printf("%s/download-%lld-%llu" IMAGE_COLLECT_GONE, s->layers, (long long)clock_wall_ms(&s->env->clock),
-                            (unsigned long long)s->discard_count++);
+    char *gone = discard_path(s, "download");
     if (s->collect != NULL && host_rename(path, gone, NULL) == 0)
         image_collect_discarded(s->collect);
     else
@@ -269,7 +275,7 @@ static void image_forget(struct job *j, const char *layer)
 static int layer_discard(struct image_store *s, const char *layer)
 {
     char *fresh = mem_printf("%s/%s" FRESH, s->layers, layer);
-    char *gone = mem_printf("%s/%s" IMAGE_COLLECT_GONE, s->layers, layer);
+    char *gone = discard_path(s, layer);
     int rv = host_rename(fresh, gone, NULL);
     mem_free(fresh);
     mem_free(gone);

@@ -510,6 +510,14 @@ static void the_store_may_close_during_a_removal(void **state)
     assert_int_equal(f->open, 0); /* it has not ended yet */
 }
 
+static void a_layer_may_be_discarded_twice_before_a_collection(void **state)
+{
+    struct fixture *f = *state;
+    shell(f, "mkdir -p $1/layers/x.new/second $1/layers/x" IMAGE_COLLECT_GONE "/first", NULL);
+    store_open(f, false, 0);
+    shell(f, "[ ! -e $1/layers/x.new ]", NULL);
+}
+
 int main(int argc, char **argv)
 {
     const int helper = host_helper_main(argc, argv);
@@ -535,6 +543,7 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup_teardown(a_layer_that_was_not_synced_before_a_crash_is_pulled_again, setup, teardown),
         cmocka_unit_test_setup_teardown(only_commands_remove_imported_images, setup, teardown),
         cmocka_unit_test_setup_teardown(the_store_may_close_during_a_removal, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_layer_may_be_discarded_twice_before_a_collection, setup, teardown),
     };
     return RUN_TESTS(tests);
 }
