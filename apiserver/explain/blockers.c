@@ -493,4 +493,10 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
     }
 }
 
-void blockers_begin(struct api_request *r) { request_get(r, r->route.name, loaded); }
+void blockers_begin(struct api_request *r)
+{
+    (void)definitions_kinds(r->api); /* the survey visits all served kinds */
+    definitions_missed(r);
+    extensions_consult(r);
+    request_get(r, r->route.name, loaded);
+}
