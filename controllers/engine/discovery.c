@@ -241,6 +241,11 @@ void resource_discovery_refresh(struct resource_discovery *l)
     }
 }
 
+bool resource_discovery_is_due(const struct resource_discovery *l)
+{
+    return l->requesting || (timer_armed(&l->soon) && !l->patient);
+}
+
 static void ended(struct deferred *d)
 {
     struct resource_discovery *l = container_of(d, struct resource_discovery, end);

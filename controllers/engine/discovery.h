@@ -40,5 +40,6 @@ void resource_discovery_refresh(struct resource_discovery *l); /* repeats discov
 /* No hook is called after this. The rows stay the caller's, and `closed` frees nothing else. */
 void resource_discovery_close(struct resource_discovery *l, void (*closed)(void *arg), void *arg);
 void resource_discovery_free(struct resource_discovery *l);
+bool resource_discovery_is_due(const struct resource_discovery *l); /* a refresh has not completed yet */
 
 #endif

@@ -468,6 +468,9 @@ static void work(void *arg, struct slice key)
     plan->resources = r->view.resources;
     r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
     r->view.discovering = is_discovering(r);
+    r->view.resources_state = !resource_discovery_rows(r->discovery)->loaded ? RESOURCES_UNKNOWN
+                              : resource_discovery_is_due(r->discovery)      ? RESOURCES_OUTDATED
+                                                                             : RESOURCES_CURRENT;
     const char *failures = map_get(&runner->failures, key);
     r->view.failures = slice_str(failures == NULL ? "" : failures);
     uint64_t began_ns = clock_monotonic_ns(&r->env->clock);

@@ -19,6 +19,7 @@ struct view {
     uint64_t (*version)(const struct view *v, const char *resource);
     /* Calls `each` with the discovered resources that have objects of this owner. */
     void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
+    enum { RESOURCES_CURRENT, RESOURCES_OUTDATED, RESOURCES_UNKNOWN } resources_state; /* outdated: discovery is due */
     bool discovering; /* `owning` is incomplete, because discovered resources are still loading */
     int64_t wall_us;
     struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */

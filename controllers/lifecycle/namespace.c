@@ -14,6 +14,7 @@
 
 #define LOOK_MIN_MS 500 /* between two looks at a namespace that still has content; the longer it takes, the rarer */
 #define LOOK_MAX_MS 60000
+#define DISCOVERY_WAIT_MS 5000 /* limited, so that constant changes of CRDs keep no namespace */
 #define LOOK_AT_ONCE_MS 1 /* when nothing is left but the last step */
 
 /* The last object of a resource that leaves a namespace lets it go on. */
@@ -198,12 +199,24 @@ static bool tell_remaining(const struct view *v, struct plan *plan, struct objec
     return true;
 }
 
-static uint64_t next_look_ms(const struct view *v, const struct json *namespace)
+static int64_t terminating_ms(const struct view *v, const struct json *namespace)
 {
     int64_t since;
     if (time_parse(json_string_at(namespace, "metadata.deletionTimestamp"), &since) != 0)
         since = v->wall_us;
-    int64_t quarter = (v->wall_us - since) / 4000;
+    return (v->wall_us - since) / 1000;
+}
+
+/* Objects of a resource that is not discovered yet would outlive the namespace. */
+static bool waits_for_discovery(const struct view *v, const struct json *namespace)
+{
+    return v->resources_state == RESOURCES_UNKNOWN ||
+           (v->resources_state == RESOURCES_OUTDATED && terminating_ms(v, namespace) < DISCOVERY_WAIT_MS);
+}
+
+static uint64_t next_look_ms(const struct view *v, const struct json *namespace)
+{
+    int64_t quarter = terminating_ms(v, namespace) / 4;
     return (uint64_t)MAX(MIN(quarter, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
 }
 
@@ -251,7 +264,10 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     plan->again_ms = next_look_ms(v, namespace);
     if (tell_remaining(v, plan, o, namespace) || has_pods(v, o->name) || (v->resources != NULL && v->resources->silent != NULL))
         return;
-    plan_finalize(plan, o->name, without_hold(plan->doc, namespace), empty);
+    if (waits_for_discovery(v, namespace))
+        plan->again_ms = LOOK_MIN_MS;
+    else
+        plan_finalize(plan, o->name, without_hold(plan->doc, namespace), empty);
 }
 
 const struct controller controller_namespace = {

@@ -19,6 +19,7 @@ struct world {
     const char *refused_too, *spared;
     bool old; /* the server ignores the request for heartbeats */
     bool replacing;
+    bool mutes_discovery;
     bool expires; /* the next watch gets 410 */
     unsigned lists, cached_lists, watches, renewals_at_b, open;
     struct kube_client *client;
@@ -111,7 +112,8 @@ static void relay_start(void *impl, struct http_call *c)
     w->renewals_at_b += has(c, B LEASE);
     if (has(c, w->frozen)) {
         relay_end_in(r, ERR_TIMEOUT, c->timeout_ms != 0 ? c->timeout_ms : c->silence_ms);
-    } else if ((has(c, w->refused) || has(c, w->refused_too)) && !has(c, w->spared)) {
+    } else if (((has(c, w->refused) || has(c, w->refused_too)) && !has(c, w->spared)) ||
+               (w->mutes_discovery && slice_has_suffix(slice_str(c->url), SLICE("/apis")))) {
         relay_refuse(r, 503, "ServiceUnavailable");
     } else if (w->expires && has(c, "watch=")) {
         w->expires = false;
@@ -382,16 +384,21 @@ static void broken_resources_do_not_affect_the_lease(void **state)
     assert_int_equal(w->renewals_at_b, 0);
 }
 
-static void orphaning_waits_for_custom_resources(void **state)
+static void define_widgets(struct world *w)
 {
-    struct world *w = *state;
-    struct json_doc *d = json_doc_new();
-    struct json *owner = NULL;
     must(w, "POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions",
          "{'metadata':{'name':'widgets.example.com'},'spec':{'group':'example.com','scope':'Namespaced','names':{'"
          "plural':"
          "'widgets','kind':'Widget'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'openAPIV3Schema':"
          "{'type':'object'}}}]}}");
+}
+
+static void orphaning_waits_for_custom_resources(void **state)
+{
+    struct world *w = *state;
+    struct json_doc *d = json_doc_new();
+    struct json *owner = NULL;
+    define_widgets(w);
     run(w, 1000);
     assert_int_equal(ask(w->f, "POST " MAPS, "{\"metadata\":{\"name\":\"owner\"}}", d, &owner), 201);
     must(w, "POST " WIDGETS,
@@ -406,6 +413,32 @@ static void orphaning_waits_for_custom_resources(void **state)
     run(w, 10000);
     assert_false(exists(w, "GET " MAPS "/owner"));
     assert_true(exists(w, "GET " WIDGETS "/w"));
+}
+
+#define DOOMED_WIDGETS "/apis/example.com/v1/namespaces/doomed/widgets"
+
+static void delete_a_namespace_with_a_new_resource(struct world *w)
+{
+    must(w, "POST /api/v1/namespaces", "{'metadata':{'name':'doomed'}}");
+    w->mutes_discovery = true;
+    define_widgets(w);
+    must(w, "POST " DOOMED_WIDGETS, "{'apiVersion':'example.com/v1','kind':'Widget','metadata':{'name':'w'}}");
+    must(w, "DELETE /api/v1/namespaces/doomed", "{}");
+    if (w->controllers == NULL)
+        start_controllers(w);
+    run(w, 1500);
+    w->mutes_discovery = false;
+    run(w, 20000);
+    assert_false(exists(w, "GET /api/v1/namespaces/doomed"));
+    assert_false(exists(w, "GET " DOOMED_WIDGETS "/w"));
+}
+
+static void a_namespace_waits_for_the_first_discovery(void **state) { delete_a_namespace_with_a_new_resource(*state); }
+
+static void a_namespace_waits_for_the_discovery_of_a_new_crd(void **state)
+{
+    start_controllers(*state);
+    delete_a_namespace_with_a_new_resource(*state);
 }
 
 #define CASE(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
@@ -425,6 +458,8 @@ int main(void)
         CASE(a_blind_leader_gives_up),
         CASE(broken_resources_do_not_affect_the_lease),
         CASE(orphaning_waits_for_custom_resources),
+        CASE(a_namespace_waits_for_the_first_discovery),
+        CASE(a_namespace_waits_for_the_discovery_of_a_new_crd),
     };
     return RUN_TESTS(tests);
 }
