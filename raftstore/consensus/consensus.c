@@ -28,6 +28,7 @@
  *   R27 the only voter elects itself in a new term
  *   R28 a member that joined has no part in earlier terms, in which its ID may have been another member's
  *   R29 a candidate whose election times out asks for pre-votes again
+ *   R30 a learner gets no uncommitted entry until its leader has committed one of its own term
  *   R16 what the core only asserts in its own debug build is asserted here
  *
  * The rules repair known cases. Against the unknown ones, no update leaves before tally.h has verified it. */
@@ -368,9 +369,20 @@ static struct message *message_room(struct consensus *c, struct consensus_update
     return &c->messages[u->message_count];
 }
 
+/* R30: the learner's log could become the only one with this term. A voter that still holds its promotion from an earlier term
+ * would need its vote and never get it, and the learner itself cannot stand. The core repeats the append as if it were lost. */
+static bool is_withheld(const struct consensus *c, const struct raft_message *m)
+{
+    const struct raft_append_entries *a = &m->append_entries;
+    if (m->type != RAFT_APPEND_ENTRIES || a->n_entries == 0 || a->prev_log_index + a->n_entries <= c->raft.commit_index)
+        return false;
+    const struct member *to = configuration_member(consensus_newest(c, NULL), m->server_id);
+    return to != NULL && !to->voter && term_at(c, c->raft.commit_index) != a->term;
+}
+
 static void push_message(struct consensus *c, struct consensus_update *u, const struct raft_message *m)
 {
-    if (message_of_raft(c, m, message_room(c, u)))
+    if (!is_withheld(c, m) && message_of_raft(c, m, message_room(c, u)))
         u->message_count++;
 }
 

@@ -590,6 +590,36 @@ static void failed_election_returns_to_pre_vote(void **state)
     fixture_end(&f);
 }
 
+static bool sends_entries(const struct fixture *f, uint64_t to)
+{
+    bool sends = false;
+    for (size_t i = 0; i < f->u.message_count; i++)
+        sends |= f->u.messages[i].to == to && f->u.messages[i].entry_count > 0;
+    return sends;
+}
+
+/* R30 */
+static void learner_waits_for_the_first_commit(void **state)
+{
+    struct fixture f;
+    const struct message empty = {.kind = MESSAGE_APPEND_RESULT, .from = 2, .append_result = {.term = 5}};
+    (void)state;
+    fixture_start(&f, &(struct consensus_start){.configuration = {.members = {{.id = 1, .voter = true}, {.id = 2}}, .count = 2}, .term = 4});
+    bool sent = false;
+    for (uint64_t now = 1010; now < 1500; now += 60) {
+        if (now == 1250) {
+            assert_false(sent);
+            persist(&f, 1);
+        }
+        sent |= sends_entries(&f, 2);
+        deliver(&f, now, empty);
+        sent |= sends_entries(&f, 2);
+        tick(&f, now + 55);
+    }
+    assert_true(sent);
+    fixture_end(&f);
+}
+
 static void implausible_is_refused(void **state)
 {
     struct fixture f;
@@ -663,6 +693,7 @@ int main(void)
         cmocka_unit_test(false_acknowledgement_is_ignored), cmocka_unit_test(quiet_follower_gets_entries_at_once),
         cmocka_unit_test(late_vote_result_changes_nothing), cmocka_unit_test(deposed_single_voter_begins_a_term),
         cmocka_unit_test(joined_member_ignores_earlier_terms), cmocka_unit_test(failed_election_returns_to_pre_vote),
+        cmocka_unit_test(learner_waits_for_the_first_commit),
     };
     return RUN_TESTS(tests);
 }
