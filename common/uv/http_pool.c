@@ -41,7 +41,8 @@ struct http_pool {
     size_t connection_count, opening;
     uint64_t sequence; /* numbers requests and connections */
     struct deferred open;
-    struct buf head, key; /* scratch */
+    struct buf head, key;   /* scratch */
+    struct tls *system_tls; /* trusts the system's CAs, whose loading takes 50 ms; NULL: not needed yet */
 };
 
 struct server {
@@ -143,15 +144,17 @@ static struct slice key_of(struct http_pool *pool, const struct http_call *c, co
     return buf_slice(&pool->key);
 }
 
-static int credentials_take(struct server *s, const struct http_call *c, struct err *reterr)
+static int credentials_take(struct http_pool *pool, struct server *s, const struct http_call *c, struct err *reterr)
 {
     const struct tls_options options = {.verify = c->unverified ? TLS_VERIFY_NONE : TLS_VERIFY_PEER,
                                         .authorities = c->authorities,
                                         .system_authorities = !c->unverified && c->authorities.size == 0};
-    if (c->tls == NULL)
+    if (c->tls == NULL && !options.system_authorities)
         return tls_new(&options, &s->tls, reterr);
-    s->tls = tls_ref(c->tls);
-    return 0;
+    const int rv = c->tls == NULL && pool->system_tls == NULL ? tls_new(&options, &pool->system_tls, reterr) : 0;
+    if (rv == 0)
+        s->tls = tls_ref(c->tls != NULL ? c->tls : pool->system_tls);
+    return rv;
 }
 
 static const char *variable(const char *name, const char *other)
@@ -216,7 +219,7 @@ static int server_of(struct http_pool *pool, const struct http_call *c, struct s
     if (*ret != NULL)
         return 0;
     struct server *s = NEW(struct server);
-    int rv = t.secure ? credentials_take(s, c, reterr) : 0;
+    int rv = t.secure ? credentials_take(pool, s, c, reterr) : 0;
     if (rv == 0)
         rv = route_take(s, c, &t, reterr);
     if (rv != 0) {
@@ -863,5 +866,6 @@ void http_pool_free(struct http_pool *pool)
     map_release(&pool->servers);
     buf_release(&pool->head);
     buf_release(&pool->key);
+    tls_unref(pool->system_tls);
     mem_free(pool);
 }
