@@ -11,7 +11,8 @@
 #include "common/env/beat.h"
 
 #define PROBE_MS 1000 /* shares its wakeup with the client's ping */
-#define LOST_MS 4400  /* leaves time to end all watches within five seconds */
+#define PAUSE_MS 1000
+#define LOST_MS 4400 /* leaves time to end all watches within five seconds */
 
 struct store_monitor {
     struct apiserver *api;
@@ -59,8 +60,9 @@ static void on_tick(struct timer *t)
     struct store_monitor *m = container_of(t, struct store_monitor, tick);
     struct apiserver *a = m->api;
     const uint64_t now_ms = clock_monotonic_ms(&a->env->clock);
-    /* The time for which this process was paused or blocked says nothing about the store. */
-    const uint64_t silent_ms = t->deadline_ms - MIN(a->store_seen_ms, t->deadline_ms);
+    /* A pause of this process says nothing about the store. The short delays of a busy one count, or they would add up. */
+    const uint64_t until_ms = now_ms > t->deadline_ms + PAUSE_MS ? t->deadline_ms : now_ms;
+    const uint64_t silent_ms = until_ms - MIN(a->store_seen_ms, until_ms);
     a->store_seen_ms = now_ms - silent_ms;
     if (!a->store_lost && silent_ms >= LOST_MS) {
         a->store_lost = true;

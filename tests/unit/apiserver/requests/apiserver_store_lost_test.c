@@ -96,6 +96,18 @@ static void elections_and_own_pauses_end_nothing(void **state)
     assert_ended_without(&c, "ERROR");
 }
 
+static void a_busy_server_ends_its_watches_in_time(void **state)
+{
+    struct fixture *f = *state;
+    struct client c = {.status = 0};
+    open_watch(f, &c, WATCH);
+    for (int i = 0; i < LIMIT_MS / 700; i++) {
+        f->d.now_ms += 700;
+        run_leaderless(f, true, 0);
+    }
+    assert_ended_without(&c, "ERROR");
+}
+
 static void responses_without_a_quorum_do_not_count(void **state)
 {
     struct fixture *f = *state;
@@ -114,6 +126,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_waiting_watch_is_refused, setup, teardown),
         cmocka_unit_test_setup_teardown(incomplete_initial_events_cannot_be_resumed, setup, teardown),
         cmocka_unit_test_setup_teardown(elections_and_own_pauses_end_nothing, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_busy_server_ends_its_watches_in_time, setup, teardown),
         cmocka_unit_test_setup_teardown(responses_without_a_quorum_do_not_count, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
