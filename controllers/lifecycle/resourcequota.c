@@ -197,6 +197,10 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
     struct object *o = view_get(v, QUOTAS, key);
     if (o == NULL || o->deleting)
         return;
+    if (v->resources_state == RESOURCES_UNKNOWN) { /* the limits of custom resources would be lifted */
+        plan->again_ms = AGAIN_MS;
+        return;
+    }
     const struct json *quota = object_tree(o, plan->doc), *hard = json_at(quota, "spec.hard");
     struct amounts used = {.memory = &plan->arena};
     struct counting c = {

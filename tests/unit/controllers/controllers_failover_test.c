@@ -441,6 +441,23 @@ static void a_namespace_waits_for_the_discovery_of_a_new_crd(void **state)
     delete_a_namespace_with_a_new_resource(*state);
 }
 
+#define QUOTAS "/api/v1/namespaces/default/resourcequotas"
+#define NO_WIDGETS "{'count/widgets.example.com':'0'}"
+
+static void a_quota_on_custom_resources_holds_before_the_first_discovery(void **state)
+{
+    struct world *w = *state;
+    define_widgets(w);
+    must(w, "POST " QUOTAS, "{'metadata':{'name':'q'},'spec':{'hard':" NO_WIDGETS "}}");
+    must(w, "PATCH " QUOTAS "/q/status", "{'status':{'hard':" NO_WIDGETS ",'used':" NO_WIDGETS "}}");
+    w->mutes_discovery = true;
+    start_controllers(w);
+    assert_int_equal(ask(w->f, "POST " WIDGETS,
+                         "{\"apiVersion\":\"example.com/v1\",\"kind\":\"Widget\",\"metadata\":{\"name\":\"w\"}}", NULL,
+                         NULL),
+                     403);
+}
+
 #define CASE(name) cmocka_unit_test_setup_teardown(name, world_setup, world_teardown)
 
 int main(void)
@@ -458,6 +475,7 @@ int main(void)
         CASE(a_blind_leader_gives_up),
         CASE(broken_resources_do_not_affect_the_lease),
         CASE(orphaning_waits_for_custom_resources),
+        CASE(a_quota_on_custom_resources_holds_before_the_first_discovery),
         CASE(a_namespace_waits_for_the_first_discovery),
         CASE(a_namespace_waits_for_the_discovery_of_a_new_crd),
     };
