@@ -16,7 +16,7 @@
 #include "common/mem.h"
 
 #define ATTEMPTS_MAX 100    /* conflicts with other replicas */
-#define STATUS_WAIT_MS 1500 /* for the controller to copy new limits into a quota's status */
+#define STATUS_WAIT_MS 3000 /* the controller takes a second to copy new limits into a quota's status */
 
 /* The known state of a quota. `charged` is its state after the write commits. */
 struct quota {
@@ -205,10 +205,10 @@ static int refuse(struct api_request *r, const struct json *quota, const char *w
 }
 
 /* The quota's limits that apply to such objects; an empty object if none does. */
-static struct json *bounds_of(struct api_request *r, const struct charge *c, const struct json *quota)
+static struct json *bounds_of(struct api_request *r, const struct charge *c, const struct json *hard)
 {
     struct json *own = json_new_object(r->doc);
-    struct json_iterator i = json_iterate(json_at(quota, "status.hard"));
+    struct json_iterator i = json_iterate(hard);
     while (json_next(&i))
         if (quota_counts(c->object.resource, i.key))
             json_set_slice(r->doc, own, i.key, json_share(r->doc, i.value));
@@ -305,10 +305,9 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
                                "a ResourceQuota of this namespace is corrupt; run keelson doctor");
         if (json_parse(r->doc, buf_slice(&q->quotas[i].bytes), &trees[i], &why) != 0)
             return failure_from(&r->failure, &why);
-        const struct json *wanted = json_at(trees[i], "spec.hard"), *enforced = json_at(trees[i], "status.hard");
-        q->is_pending |=
-            json_size(wanted) != json_size(enforced) || (json_size(wanted) > 0 && !json_equal(wanted, enforced));
-        bounds[i] = bounds_of(r, c, trees[i]);
+        bounds[i] = bounds_of(r, c, json_at(trees[i], "status.hard"));
+        q->is_pending |= json_at(trees[i], "metadata.deletionTimestamp") == NULL &&
+                         !json_equal(bounds[i], bounds_of(r, c, json_at(trees[i], "spec.hard")));
         if (json_size(bounds[i]) > 0 && quota_takes(json_get(trees[i], "spec"), &c->object))
             code = check_ready(r, c, trees[i], bounds[i]);
         else

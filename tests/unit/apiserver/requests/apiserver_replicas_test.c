@@ -548,8 +548,9 @@ static void a_write_waits_for_the_status_of_a_new_quota(UNUSED void **unused)
     expect(world.f, "POST /apis/coordination.k8s.io/v1/namespaces/kube-system/leases",
            OBJECT("kube-controller-manager"), 201, "");
     expect_all(world.f, quota, 1);
+    expect(world.f, "POST " MAPS, OBJECT("uncounted"), 201, ""); /* at once */
     send_probe(&(struct probe){NULL, "POST " IN("a") "secrets", OBJECT("late"), {0}}, &c);
-    direct_run_ms(&world.f->d, 2000); /* the controllers are down */
+    direct_run_ms(&world.f->d, 3100); /* the controllers are down */
     mem_free(take_response(&c));
     assert_int_equal(c.status, 201);
     send_probe(&(struct probe){NULL, "POST " IN("a") "secrets", OBJECT("s"), {0}}, &c);
