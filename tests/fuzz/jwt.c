@@ -75,6 +75,7 @@ static bool authenticates(struct slice token, const char *user)
     struct user u;
     const int code = authn_token(&r, token, NULL, &u, NULL);
     ASSERT(code == ERR_UNAUTHORIZED || (code == 0 && user != NULL && slice_is(u.name, user)));
+    basis_release(&r.basis);
     json_doc_free(r.doc);
     return code == 0;
 }
