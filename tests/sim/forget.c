@@ -1,8 +1,9 @@
 /* Disks that lied about a sync: with its power a member loses the last records it had acknowledged, and does not know.
  *
  * That is permitted of one member at a time, a voter that follows, while its leader and a majority without it are
- * there, and until it has heard of the leader; from then on anything may happen. Two that lose the same record, or one
- * that nobody is left to tell, lose what was acknowledged: no protocol can bring it back. */
+ * there, and until it has heard of the leader. Two that lose the same record, or one that nobody is left to tell, lose
+ * what was acknowledged: no protocol can bring it back. So a history ends if the leader steps down before it has told
+ * the member, or if the member crashes again before it has stored the record. Anything else may happen. */
 #include "common/base.h"
 
 #include "tests/sim/sim.h"
@@ -22,11 +23,27 @@ static bool forget(struct sim *s, struct sim_node *n)
     return lost && s->violation[0] == '\0';
 }
 
+static void end_early(const struct sim_node *n, const char *reason)
+{
+    struct sim *s = n->sim;
+    if (s->violation[0] != '\0' || s->options.scenario != NULL)
+        return;
+    sim_violation(s, ", ended early: member %zu has lost a synced record, and %s", n->index, reason);
+    s->ended_early = true;
+}
+
+void forget_crashed(struct sim_node *n)
+{
+    if (n->driver != NULL && n->durable.last < MIN(n->durable.forgotten, consensus_named_index(n->driver->consensus)))
+        end_early(n, "crashes again before it has replaced it");
+}
+
 static void until_told(struct sim *s, const struct sim_node *n)
 {
     uint64_t end = s->now_us + TOLD_MS * MS;
-    while (n->driver != NULL && consensus_named_index(n->driver->consensus) == 0 && sim_step(s, end)) {
-    }
+    while (n->driver != NULL && consensus_named_index(n->driver->consensus) == 0 && sim_step(s, end))
+        if (sim_leader(s) == NULL)
+            end_early(n, "no leader is left to tell it");
     if (s->violation[0] == '\0' && (n->driver == NULL || consensus_named_index(n->driver->consensus) == 0))
         sim_violation(s, "member %zu was told nothing by its leader within %d ms", n->index, TOLD_MS);
 }

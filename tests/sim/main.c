@@ -30,7 +30,7 @@ static int usage(void)
 
 struct totals {
     uint64_t writes, reads, crashes, elections, events, added, promoted, removed, transfers, wiped, damaged, forgotten, cut_off, witnessed;
-    uint64_t stopped, moments[MOMENT_COUNT];
+    uint64_t stopped, ended_early, moments[MOMENT_COUNT];
 };
 
 /* False: one was never reached. */
@@ -61,7 +61,7 @@ static bool run_one(const struct sim_options *o, struct totals *totals)
         fprintf(stderr, "sim: no scenario is called %s\n", o->scenario);
         exit(2);
     }
-    bool clean = s->violation[0] == '\0';
+    bool clean = s->violation[0] == '\0' || s->ended_early;
     if (!o->quiet || !clean)
         printf("seed %" PRIu64 " members %zu hash %016" PRIx64 " events %" PRIu64 " writes %" PRIu64 " reads %" PRIu64
                " crashes %" PRIu64 " elections %" PRIu64 " virtual_ms %" PRIu64 "%s%s\n",
@@ -83,6 +83,7 @@ static bool run_one(const struct sim_options *o, struct totals *totals)
     totals->forgotten += s->forgotten;
     totals->witnessed += s->witnessed;
     totals->stopped += s->stopped;
+    totals->ended_early += s->ended_early;
     for (size_t i = 0; i < MOMENT_COUNT; i++)
         totals->moments[i] += s->moments[i];
     sim_release(s);
@@ -152,9 +153,9 @@ int main(int argc, char **argv)
     if (o.quiet)
         printf("%" PRIu64 " seeds, %" PRIu64 " violations: %" PRIu64 " events, %" PRIu64 " writes, %" PRIu64 " reads, %" PRIu64
                " crashes, %" PRIu64 " elections; %" PRIu64 " members added, %" PRIu64 " promoted, %" PRIu64 " removed, %" PRIu64
-               " transfers, %" PRIu64 " folders lost, %" PRIu64 " damaged, %" PRIu64 " records forgotten, %" PRIu64 " slow clients cut off, %" PRIu64 " times a witness led\n",
+               " transfers, %" PRIu64 " folders lost, %" PRIu64 " damaged, %" PRIu64 " records forgotten, %" PRIu64 " slow clients cut off, %" PRIu64 " times a witness led, %" PRIu64 " ended early\n",
                to - from + 1, bad, totals.events, totals.writes, totals.reads, totals.crashes, totals.elections,
-               totals.added, totals.promoted, totals.removed, totals.transfers, totals.wiped, totals.damaged, totals.forgotten, totals.cut_off, totals.witnessed);
+               totals.added, totals.promoted, totals.removed, totals.transfers, totals.wiped, totals.damaged, totals.forgotten, totals.cut_off, totals.witnessed, totals.ended_early);
     if (o.stops)
         printf("%" PRIu64 " times the tally stopped a member\n", totals.stopped);
     return (!reach || print_moments(&totals)) && (!o.stops || totals.stopped > 0) && bad == 0 ? 0 : 1;

@@ -359,6 +359,7 @@ void sim_node_crash(struct sim_node *n)
     const struct sim_kind *kind = n->sim->kind;
     fake_disk_crash(&n->disk);
     stored_read(n);
+    forget_crashed(n);
     operator_disconnect(n);
     if (kind->front_close != NULL)
         kind->front_close(n);

@@ -257,6 +257,7 @@ struct sim {
     struct sim_truth truth;
     uint64_t events_run, acknowledged_writes, reads, installs, snapshots, crashes, elections;
     uint64_t forgotten; /* times that a disk had lied */
+    bool ended_early;   /* `violation` names faults that no protocol survives (forget.c) */
     uint64_t added, removed, transfers, wiped, damaged, promoted, cut_off;
     uint64_t stopped; /* by the tally */
     uint64_t moments[MOMENT_COUNT];
@@ -335,6 +336,7 @@ void scenario_witness_wiped(struct sim *s);
 
 /* forget.c */
 void forget_fault(struct sim *s);
+void forget_crashed(struct sim_node *n); /* before its driver is closed */
 void scenario_lost_record(struct sim *s);
 void scenario_mixed_formats(struct sim *s); /* mixed.c */
 void scenario_rights(struct sim *s);        /* users.c */
