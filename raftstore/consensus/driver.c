@@ -316,8 +316,12 @@ static size_t gather(struct driver *d)
 static void submit_queue(struct driver *d)
 {
     struct consensus_update u;
-#ifndef PLANT_STALE_CHANGE
     struct proposal *first = LIST_FIRST(&d->queue, struct proposal, link);
+    if (first->change && first->promotes != 0 && !driver_promotable(d, first->promotes)) {
+        refuse(d, first, ERR_BUSY); /* the learner may have fallen behind since the decision */
+        return;
+    }
+#ifndef PLANT_STALE_CHANGE
     if (first->change && first->configuration_version != consensus_configuration_version(d->consensus)) {
         refuse(d, first, ERR_BUSY); /* it would undo what has changed since it was derived */
         return;

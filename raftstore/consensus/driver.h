@@ -88,7 +88,7 @@ struct proposal {
     bool change;        /* `data` is a configuration (member.h): consensus_submit says what may refuse it */
     void (*done)(struct proposal *p, int status, uint64_t index);
     struct list link;
-    uint64_t index, term, configuration_version; /* of the driver */
+    uint64_t index, term, configuration_version, promotes; /* of the driver */
 };
 void driver_propose(struct driver *d, struct proposal *p);
 

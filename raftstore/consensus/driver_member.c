@@ -95,6 +95,16 @@ bool driver_in_sync(struct driver *d, uint64_t member)
 #endif
 }
 
+bool driver_promotable(struct driver *d, uint64_t member)
+{
+    uint64_t index; /* the newest change may be its own request to join again, with an empty directory */
+    (void)consensus_newest(d->consensus, &index);
+#ifdef PLANT_PROMOTE_EARLY
+    index = 0;
+#endif
+    return driver_in_sync(d, member) && consensus_match(d->consensus, member) >= index;
+}
+
 const struct configuration *driver_configuration(const struct driver *d, uint64_t *ret_index)
 {
     return consensus_configuration(d->consensus, ret_index);
@@ -247,18 +257,12 @@ bool driver_can_lose(struct driver *d, uint64_t member)
  * successor votes and the rest is a live quorum. False: nothing to do now. *ret_wanted: there will be. */
 static bool next_step(struct driver *d, struct configuration *c, bool *ret_wanted)
 {
-    uint64_t index;
-    *c = *consensus_newest(d->consensus, &index);
+    *c = *consensus_newest(d->consensus, NULL);
     *ret_wanted = false;
     for (size_t i = 0; i < c->count; i++) {
         const struct member *m = &c->members[i];
         *ret_wanted |= m->automatic || m->replaces != 0;
-        /* The newest change may be its own request to join again, with an empty directory. */
-        bool current = consensus_match(d->consensus, m->id) >= index;
-#ifdef PLANT_PROMOTE_EARLY
-        current = true;
-#endif
-        if (!m->voter && m->automatic && current && driver_in_sync(d, m->id))
+        if (!m->voter && m->automatic && driver_promotable(d, m->id))
             return member_promote(c, m->id, true, NULL) == 0;
         if (m->voter && m->replaces != 0 && m->replaces != d->options.member_id && driver_can_lose(d, m->replaces))
             return member_remove(c, m->replaces, NULL) == 0;
@@ -278,6 +282,12 @@ void driver_propose_configuration(struct driver *d, struct proposal *p, const st
     struct buf bytes = {0};
     configuration_encode(c, &bytes);
     p->change = true;
+    p->promotes = 0;
+    for (size_t i = 0; i < c->count; i++) {
+        const struct member *before = configuration_member(driver_newest(d, NULL), c->members[i].id);
+        if (c->members[i].voter && before != NULL && !before->voter)
+            p->promotes = before->id;
+    }
     p->data = bytes_new(buf_slice(&bytes));
     driver_propose(d, p);
     bytes_unref(p->data); /* the driver has its own reference */

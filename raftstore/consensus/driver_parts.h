@@ -188,6 +188,7 @@ void driver_pace_persisted(struct driver *d, uint64_t index);
 void driver_follow_configuration(struct driver *d);
 /* Does `to` read what takes `formats`? If not, our log says once what to do. */
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats);
+bool driver_promotable(struct driver *d, uint64_t member);
 bool driver_keep(struct driver *d); /* leader: what it does by itself; true while the pulse must go on for it */
 
 /* driver_removal.c */

@@ -22,7 +22,8 @@ struct server_consensus {
     void (*propose)(void *impl, struct proposal *p);
     void (*read_index)(void *impl, struct read_index *r);
     void (*status)(void *impl, struct driver_status *ret);
-    const struct configuration *(*configuration)(void *impl, bool newest); /* valid until the next event */
+    /* Valid until the next event. Both are the same pointer unless a change is uncommitted. */
+    const struct configuration *(*configuration)(void *impl, bool newest);
     void (*propose_configuration)(void *impl, struct proposal *p, const struct configuration *c);
     bool (*in_sync)(void *impl, uint64_t member);
     bool (*outpaced)(void *impl, uint64_t member); /* NULL: never */

@@ -22,6 +22,7 @@ struct member_call {
     bool sent;                   /* passed on, its answer is awaited */
     bool proposing;
     struct proposal proposal;
+    struct err refusal;          /* the response once the proposal is committed; code 0: success */
     struct member_request request; /* its texts stand in `member` */
     struct member member;
 };
@@ -57,16 +58,15 @@ static void call_answer(struct member_call *k, const struct configuration *membe
 
 static void call_succeed(struct member_call *k) { call_answer(k, server_configuration(k->server, false)); }
 
-/* Asked a second time because the first answer was lost: what it wanted may be so by now. */
-static bool done_before(const struct member_call *k, int status)
+static bool means_done(const struct member_call *k, int status)
 {
-    return k->attempts > 1 && ((k->request.verb == MEMBER_REMOVE && status == ERR_NOT_FOUND) ||
-                               (k->request.verb == MEMBER_PROMOTE && status == ERR_INVALID));
+    return (k->request.verb == MEMBER_REMOVE && status == ERR_NOT_FOUND) || (k->request.verb == MEMBER_PROMOTE && status == ERR_INVALID);
 }
 
+/* Asked a second time because the first answer was lost: what it wanted may be so by now. */
 static void call_refused(struct member_call *k, const struct err *why)
 {
-    if (done_before(k, why->code))
+    if (k->attempts > 1 && means_done(k, why->code))
         call_succeed(k);
     else
         call_fail(k, why->code, why->message);
@@ -83,6 +83,8 @@ static void proposed(struct proposal *p, int status, uint64_t index)
     s->proposals--;
     if (s->close.begun || k->caller == NULL)
         call_free(k);
+    else if (status == 0 && k->refusal.code != 0)
+        call_refused(k, &k->refusal);
     else if (status == 0)
         call_succeed(k);
     if (status == 0 && !s->close.begun)
@@ -170,14 +172,15 @@ static void propose(struct member_call *k)
     struct configuration c = *server_configuration(s, true);
     struct err why;
     /* An uncommitted change may be lost, so it is no reason for a response. */
-    int rv = memcmp(&c, server_configuration(s, false), sizeof c) != 0 ? ERR_BUSY : change_for(k, &c, &why);
+    int rv = server_configuration(s, true) != server_configuration(s, false) ? ERR_BUSY : change_for(k, &c, &why);
     if (rv == ERR_BUSY)
         return; /* the tick asks again */
-    if (rv != 0) {
+    if (rv != 0 && !means_done(k, rv)) {
         call_refused(k, &why);
         return;
     }
-    k->attempts++;
+    k->refusal = rv != 0 ? why : (struct err){0};
+    k->attempts += rv == 0 || k->attempts > 0; /* a refusal alone has changed nothing */
     k->proposing = true;
     s->proposals++;
     k->proposal = (struct proposal){.done = proposed};

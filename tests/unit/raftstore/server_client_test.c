@@ -1226,11 +1226,29 @@ static void addition_is_answered_when_committed(void **state)
     wait_for(k, is_set, &later.done);
     assert_int_equal(a.done, 0);
     k->members = k->newest;
+    k->newest.count = 0;
     wait_for(k, is_set, &a.done);
     assert_int_equal(a.status, 0);
-    assert_int_equal(a.members, k->newest.count);
-    k->newest.count = 0;
+    assert_int_equal(a.members, k->members.count);
     k->members.count = NODES;
+    close_client(k, c);
+}
+
+/* A new leader's log adds and removes a member, so its newest configuration equals the committed one. */
+static void absence_is_reported_when_committed(void **state)
+{
+    struct cluster *k = *state;
+    struct store_client *c = client_of(k, 0, 1);
+    struct addition a = {.call = {.done = added}};
+    struct call later = {.call = {.done = finish}};
+    k->newest = k->members;
+    store_member_change(c, &a.call, &(struct store_member_request){.verb = STORE_MEMBER_REMOVE, .id = 99}, 5000);
+    store_status(c, &later.call, 0);
+    wait_for(k, is_set, &later.done);
+    assert_int_equal(a.done, 0);
+    k->newest.count = 0;
+    wait_for(k, is_set, &a.done);
+    assert_int_equal(a.status, ERR_NOT_FOUND);
     close_client(k, c);
 }
 
@@ -1704,7 +1722,8 @@ int main(void)
         STORY(put_get),       STORY(transactions),        STORY(long_answers),   STORY(watches),
         STORY(big_revision),  STORY(compaction),          STORY(executed_once),  STORY(failover),
         STORY(time_outs),     STORY(about_members),       STORY(garbage),        STORY(snapshots),
-        STORY(addition_is_answered_when_committed), STORY(formats_of_clients),
+        STORY(addition_is_answered_when_committed),
+        STORY(absence_is_reported_when_committed), STORY(formats_of_clients),
         STORY(watch_filters), STORY(watch_of_the_future), STORY(a_lagging_member_knows_a_new_lease), STORY(disk_floor),     STORY(odd_one_out),
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
         STORY(codec),         STORY(users),
