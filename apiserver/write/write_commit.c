@@ -142,9 +142,14 @@ static void lost(struct api_request *r, const struct store_call *call)
 {
     struct write *w = r->write;
     bool found = false;
-    r->basis.floor = MAX(r->basis.floor, call->header.revision);
-    for (size_t i = 0; i < ARRAY_LEN(conditions) && !found; i++)
+    const int64_t floor = r->basis.floor;
+    w->lost_revision = call->header.revision;
+    for (size_t i = 0; i < ARRAY_LEN(conditions) && !found; i++) {
+        /* A race for the object says nothing about the guards. A contested one would restart the request each time. */
+        const bool keeps_floor = floor > 0 && (conditions[i] == &condition_object || conditions[i] == &condition_turn);
+        r->basis.floor = keeps_floor ? floor : MAX(floor, w->lost_revision);
         found = conditions[i]->lost(r, w->looks[i] == 0 ? NULL : &call->txn.results[w->looks[i] - 1].range);
+    }
     ASSERT(found);
 }
 

@@ -88,6 +88,7 @@ struct write {
     uint64_t queued_ms;
     int quota_attempts;
     uint64_t yields_until_ms; /* write_turn.c; 0: it has not yielded */
+    int64_t lost_revision;    /* of the store, when the last transaction failed */
     struct arena memory;      /* lives as long as the write */
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */

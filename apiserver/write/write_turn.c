@@ -53,7 +53,7 @@ static bool lost(struct api_request *r, const struct kv_range_result *seen)
         return false;
     if (w->yields_until_ms == 0)
         w->yields_until_ms = now_ms(r) + YIELD_MS;
-    request_wait(r, stored_cache(r), r->basis.floor + 1, w->yields_until_ms - MIN(now_ms(r), w->yields_until_ms),
+    request_wait(r, stored_cache(r), w->lost_revision + 1, w->yields_until_ms - MIN(now_ms(r), w->yields_until_ms),
                  waited);
     return true;
 }
