@@ -2,7 +2,7 @@
  *
  * That is permitted of one member at a time, a voter that follows, while its leader and a majority without it are
  * there, and until it has heard of the leader. Two that lose the same record, or one that nobody is left to tell, lose
- * what was acknowledged: no protocol can bring it back. So a history ends if the leader steps down before it has told
+ * what was acknowledged: no protocol can bring it back. So a history ends if the leader is gone before it has told
  * the member, or if the member crashes again before it has stored the record. Anything else may happen. */
 #include "common/base.h"
 
@@ -42,7 +42,7 @@ static void until_told(struct sim *s, const struct sim_node *n)
 {
     uint64_t end = s->now_us + TOLD_MS * MS;
     while (n->driver != NULL && consensus_named_index(n->driver->consensus) == 0 && sim_step(s, end))
-        if (sim_leader(s) == NULL)
+        if (sim_leader(s) == NULL || sim_leader(s)->failed)
             end_early(n, "no leader is left to tell it");
     if (s->violation[0] == '\0' && (n->driver == NULL || consensus_named_index(n->driver->consensus) == 0))
         sim_violation(s, "member %zu was told nothing by its leader within %d ms", n->index, TOLD_MS);
