@@ -13,6 +13,8 @@
 #define RUN_BYTES_MAX ((size_t)128 << 20)
 /* About half a second. */
 #define RUN_WORK_MAX ((size_t)256 << 20)
+#define PROGRAM_WORK 4096
+#define CHARACTER_WORK 512 /* of parsing and checking */
 
 struct cel_program {
     struct arena arena; /* holds everything except the patterns */
@@ -53,6 +55,11 @@ static void unescape_selections(struct arena *arena, struct node *n)
 
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors)
 {
+    struct work_budget *budget = work_budget_current();
+    if (!work_budget_spend(budget, PROGRAM_WORK + text.size * CHARACTER_WORK, 0)) {
+        buf_append_slice(errors, SLICE("the budget for compiling expressions is exceeded"));
+        return ERR_INVALID;
+    }
     struct cel_program *p = NEW(struct cel_program);
     struct complaints complaints = {.arena = &p->arena};
     struct slice kept = arena_slice(&p->arena, text); /* names in the tree point into it */
@@ -66,6 +73,7 @@ int cel_compile(struct slice text, const struct cel_options *options, struct cel
         cel_program_free(p);
         return ERR_INVALID;
     }
+    (void)work_budget_spend(budget, 0, p->arena.total); /* the job's next step notices */
     p->root = root;
     p->declared = options->estimated ? options->variables[0].type : NULL;
     p->exact_paths = options->exact_paths;
@@ -135,5 +143,10 @@ struct cel_value cel_eval(struct cel_run *r, const struct cel_program *p, const 
     r->ended = false;
     r->variables = variables;
     r->locals = arena_alloc(r->arena, p->checked.locals * sizeof *r->locals);
-    return cel_evaluate(r, p->root);
+    r->budget = work_budget_current();
+    const size_t before = r->arena->total;
+    const struct cel_value result = cel_evaluate(r, p->root);
+    r->ended |= !work_budget_spend(r->budget, r->arena->total - before, 0); /* the run's own limit covers the memory */
+    r->budget = NULL;
+    return r->ended && result.kind != CEL_ERROR ? cel_ended() : result;
 }

@@ -312,8 +312,10 @@ static bool pattern_keep(struct checker *c, struct node *n, struct slice pattern
 {
     char why[200];
     n->regex = regex_new(pattern.data, pattern.size, why, sizeof why);
-    if (n->regex == NULL)
+    if (n->regex == NULL) {
+        c->patterns_size += PATTERNS_SIZE_MAX / 8; /* it may have taken as long as the largest one */
         return false;
+    }
     n->next_regex = c->result->regexes;
     c->result->regexes = n;
     c->patterns_size += regex_size(n->regex) + PATTERN_SIZE;

@@ -6,8 +6,6 @@
 #include "common/cel/regex.h"
 
 #define PATTERNS_MAX 16 /* cached at once: each may take megabytes */
-#define STEP_WORK 64    /* the work of compiling one instruction, in bytes */
-#define STEPS_A_BYTE 8  /* instructions that cost one byte of work; all may be active at each byte */
 
 struct cel_pattern {
     struct slice text; /* in the run's arena */
@@ -22,6 +20,18 @@ void cel_patterns_release(struct cel_run *r)
     r->patterns = NULL;
 }
 
+/* Within the limits of both the evaluation and the job. A failure is charged too, because `exists` goes on after it. */
+static struct regex *compile(struct cel_run *r, struct slice text, char *why, size_t why_size)
+{
+    const size_t allowed = MIN(r->work_max - r->work, r->budget == NULL ? SIZE_MAX : r->budget->work);
+    struct work_budget part = {.work = allowed, .bytes = SIZE_MAX}, *whole = work_budget_use(&part);
+    struct regex *made = regex_new(text.data, text.size, why, why_size);
+    work_budget_use(whole);
+    (void)cel_work(r, allowed - part.work); /* later code notices an ended run */
+    (void)cel_work(r, part.exceeded);
+    return made;
+}
+
 const struct regex *cel_pattern(struct cel_run *r, struct slice text, struct cel_value *reterr)
 {
     char why[200];
@@ -33,12 +43,11 @@ const struct regex *cel_pattern(struct cel_run *r, struct slice text, struct cel
         n++;
     if (p != NULL)
         return p->regex;
-    struct regex *made = regex_new(text.data, text.size, why, sizeof why);
+    struct regex *made = compile(r, text, why, sizeof why);
     if (made == NULL) {
-        *reterr = cel_error_of(r, "error parsing regexp: %s", why);
+        *reterr = r->ended ? cel_ended() : cel_error_of(r, "error parsing regexp: %s", why);
         return NULL;
     }
-    (void)cel_work(r, regex_size(made) * STEP_WORK); /* later code notices an ended run */
     if (n >= PATTERNS_MAX)
         cel_patterns_release(r);
     p = arena_alloc(r->arena, sizeof *p);
@@ -51,7 +60,7 @@ const struct regex *cel_pattern(struct cel_run *r, struct slice text, struct cel
  * next match may scan the whole rest of the text. */
 static bool may_search(struct cel_run *r, const struct regex *regex, size_t bytes)
 {
-    return cel_work(r, bytes * regex_size(regex) / STEPS_A_BYTE);
+    return cel_work(r, regex_search_work(regex, bytes));
 }
 
 static bool search(struct cel_run *r, const struct regex *regex, struct slice text, size_t from, size_t *begin,

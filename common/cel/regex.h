@@ -12,12 +12,14 @@ extern "C" {
 
 struct regex;
 
-/* NULL if the pattern is invalid, or too large when compiled. `why` then has the reason, terminated and truncated to
- * its size. */
+/* NULL if the pattern is invalid, too large when compiled, or beyond the current budget (work_budget.h). `why` then
+ * has the reason, terminated and truncated to its size. */
 struct regex *regex_new(const char *pattern, size_t size, char *why, size_t why_size);
 void regex_free(struct regex *regex); /* NULL is fine */
 
 size_t regex_size(const struct regex *regex); /* in instructions: the most steps that one byte of text can take */
+
+size_t regex_search_work(const struct regex *regex, size_t bytes); /* the worst case, which the caller charges */
 
 /* The first match at or after `from` (at most `size`): its begin and end in `*begin` and `*end`. */
 bool regex_find(const struct regex *regex, const char *text, size_t size, size_t from, size_t *begin, size_t *end);

@@ -43,7 +43,7 @@ bool cel_charge(struct cel_run *r, uint64_t cost)
 
 bool cel_work(struct cel_run *r, size_t bytes)
 {
-    if (bytes > r->work_max - r->work)
+    if (bytes > r->work_max - r->work || !work_budget_spend(r->budget, bytes, 0))
         r->ended = true;
     else
         r->work += bytes;

@@ -10,6 +10,7 @@
 #include "common/err.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "common/work_budget.h"
 
 struct cel_list;
 struct cel_map;
@@ -54,9 +55,10 @@ struct cel_views;
 struct cel_run {
     struct arena *arena;
     uint64_t cost, cost_max;
-    size_t bytes_max;      /* the run ends when the arena reaches this size */
-    size_t work, work_max; /* see cel_work */
-    bool ended;            /* the budget is exceeded; nothing absorbs this error */
+    size_t bytes_max;           /* the run ends when the arena reaches this size */
+    size_t work, work_max;      /* see cel_work */
+    struct work_budget *budget; /* the current one when the evaluation began */
+    bool ended;                 /* the budget is exceeded; nothing absorbs this error */
     const struct cel_value *variables;
     struct cel_value *locals;
     const struct regex *pattern;  /* of the current call, if it is constant */
