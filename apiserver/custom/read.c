@@ -118,22 +118,10 @@ static struct json *read_object(struct reader *r, struct how how, const struct j
 /* Go holds a number as an int64 or else as a float64, and prints 3.0 as 3. Typed clients rely on that. */
 static struct json *read_number(struct reader *r, const struct json *v)
 {
-    const struct slice text = json_number_text(v);
-    int64_t whole;
-    if (slice_find(text, '.') == text.size && slice_find(text, 'e') == text.size &&
-        slice_find(text, 'E') == text.size && json_int(v, &whole))
-        return json_share(r->d, v);
-    struct buf printed = {0};
-    char *terminated = mem_slice_dup(text);
-    const double value = strtod(terminated, NULL);
-    if (isfinite(value))
-        go_float(value, &printed);
-    else
-        r->overflow = text;
-    struct json *made = json_new_number(r->d, isfinite(value) ? buf_slice(&printed) : text);
-    mem_free(terminated);
-    buf_release(&printed);
-    return made;
+    struct json *made = go_number(r->d, v);
+    if (made == NULL)
+        r->overflow = json_number_text(v);
+    return made != NULL ? made : json_share(r->d, v);
 }
 
 static struct json *read_value(struct reader *r, struct how how, const struct json *v)

@@ -49,31 +49,62 @@ const char *go_type_word(const struct json *v)
     return words[json_type(v)];
 }
 
-void go_float(double value, struct buf *out)
+bool go_is_integer(const struct json *number)
 {
-    char text[32]; /* "d.ddde+XX" */
-    for (int precision = 0; precision <= 16; precision++) {
-        (void)snprintf(text, sizeof text, "%.*e", precision, fabs(value)); /* fits */
-        if (strtod(text, NULL) == fabs(value))
-            break;
-    }
-    char *end = strchr(text, 'e');
-    const int exponent = (int)strtol(end + 1, NULL, 10);
-    *end = '\0';
-    buf_append_str(out, value < 0 ? "-" : "");
-    if (exponent < -6 || exponent >= 21) {
-        buf_printf(out, "%se%+d", text, exponent);
-        return;
-    }
-    if (text[1] == '.')
-        memmove(text + 1, text + 2, strlen(text + 2) + 1);
-    const int count = (int)strlen(text);
-    for (int i = MIN(exponent, 0); i < MAX(count, exponent + 1); i++) {
-        buf_append_char(out, i >= 0 && i < count ? text[i] : '0');
-        if (i == exponent && i + 1 < count)
-            buf_append_char(out, '.');
-    }
+    const struct slice text = json_number_text(number);
+    int64_t value;
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == '.' || text.data[i] > '9')
+            return false;
+    return json_int(number, &value);
 }
+
+struct json *go_double(struct json_doc *d, const struct json *number)
+{
+    struct buf text = {0};
+    buf_append_slice(&text, json_number_text(number));
+    const double value = strtod(text.data, NULL);
+    buf_reset(&text);
+    if (isfinite(value))
+        go_float(value, &text);
+    struct json *made = isfinite(value) ? json_new_number(d, buf_slice(&text)) : NULL;
+    buf_release(&text);
+    return made;
+}
+
+struct json *go_number(struct json_doc *d, const struct json *number)
+{
+    return go_is_integer(number) && !slice_is(json_number_text(number), "-0") ? json_share(d, number)
+                                                                              : go_double(d, number);
+}
+
+static bool has_floats(const struct json *v)
+{
+    for (struct json_iterator i = json_iterate(v); json_next(&i);)
+        if (has_floats(i.value))
+            return true;
+    return json_type(v) == JSON_NUMBER && !go_is_integer(v);
+}
+
+static struct json *with_go_numbers(struct json_doc *d, const struct json *v)
+{
+    const enum json_type type = json_type(v);
+    if (type != JSON_OBJECT && type != JSON_ARRAY)
+        return type == JSON_NUMBER ? go_number(d, v) : json_share(d, v);
+    struct json *copy = type == JSON_OBJECT ? json_new_object(d) : json_new_array(d);
+    for (struct json_iterator i = json_iterate(v); json_next(&i);) {
+        struct json *value = with_go_numbers(d, i.value);
+        if (value == NULL)
+            return NULL;
+        if (type == JSON_OBJECT)
+            json_add_slice(d, copy, i.key, value);
+        else
+            json_append(copy, value);
+    }
+    return copy;
+}
+
+struct json *go_numbers(struct json_doc *d, struct json *v) { return has_floats(v) ? with_go_numbers(d, v) : v; }
 
 static bool is_space(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 

@@ -3,12 +3,14 @@
 #include "common/base.h"
 
 #include "apiserver/fields/proto.h"
+#include "common/encoding/go_float.h"
 #include "apiserver/fields/schema.h"
 #include "common/encoding/base64.h"
 #include "common/encoding/wire/protobuf_flat.h"
 #include "common/env/clock.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 
 #define FIELD_NUMBER_MAX 0x1fffffff
@@ -148,12 +150,13 @@ static int token_value(struct walker *w, const struct field *f, const struct pro
                    : bytes_value(w, f, k->bytes, ret);
     if (f->type == FIELD_DOUBLE && k->wire == PROTO_8) {
         double v;
-        char text[40];
+        struct buf text = {0};
         memcpy(&v, &k->value, sizeof v);
-        if (v != v || v > 1e308 || v < -1e308)
+        if (!isfinite(v))
             return malformed(w, f->name);
-        int n = snprintf(text, sizeof text, "%.17g", v);
-        *ret = json_new_number(w->d, slice_of(text, (size_t)n));
+        go_float(v, &text);
+        *ret = json_new_number(w->d, buf_slice(&text));
+        buf_release(&text);
         return 0;
     }
     if (k->wire != PROTO_VARINT)

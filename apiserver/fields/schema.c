@@ -270,7 +270,7 @@ static int decode_int(struct decoder *x, const struct place *at, const struct fi
         *ret = json_share(x->d, in);
         return 0;
     }
-    if (!json_int(in, &v) || (f->type == FIELD_INT32 && (v < INT32_MIN || v > INT32_MAX)))
+    if (!go_is_integer(in) || !json_int(in, &v) || (f->type == FIELD_INT32 && (v < INT32_MIN || v > INT32_MAX)))
         return wrong_type(x, at, f, in, "");
     *ret = json_new_int(x->d, v);
     return 0;
@@ -283,7 +283,8 @@ static int decode_quantity(struct decoder *x, const struct place *at, const stru
     if (!number && json_type(in) != JSON_STRING)
         return wrong_type(x, at, f, in, "");
     struct quantity q;
-    int code = quantity_parse(number ? json_number_text(in) : slice_trim(json_string(in)), &q, x->reterr);
+    const struct slice given = number ? json_number_text(in) : slice_trim(json_string(in));
+    int code = quantity_parse(given, &q, x->reterr);
     if (code != 0) {
         if (x->reterr != NULL)
             x->reterr->code = ERR_BAD_REQUEST;
@@ -292,7 +293,10 @@ static int decode_quantity(struct decoder *x, const struct place *at, const stru
     struct buf text = {0};
     if (f->shape == FIELD_MAP) /* amounts of resources are counted in thousandths */
         quantity_round_milli(&q);
-    quantity_print(q, &text);
+    if (q.format != QUANTITY_BINARY && (quantity_value(q) == INT64_MAX || quantity_value(q) == -INT64_MAX))
+        buf_append_slice(&text, given); /* Kubernetes stores it whole; only computations cap it */
+    else
+        quantity_print(q, &text);
     *ret = json_new_string(x->d, buf_slice(&text));
     buf_release(&text);
     return 0;
@@ -309,6 +313,11 @@ static int decode_time(struct decoder *x, const struct place *at, const struct f
         return err_set(x->reterr, ERR_BAD_REQUEST,
                        "parsing time \"%.*s\" as \"2006-01-02T15:04:05Z07:00\": cannot parse \"%.*s\" as \"2006\"",
                        SLICE_ARGS(text), SLICE_ARGS(text));
+    const struct slice fraction = slice_from(text, MIN(text.size, strlen("2006-01-02T15:04:05")));
+    if (f->type == FIELD_MICRO_TIME && (fraction.data[0] != '.' || strspn(fraction.data + 1, "0123456789") != 6))
+        return err_set(x->reterr, ERR_BAD_REQUEST,
+                       "parsing time \"%.*s\" as \"2006-01-02T15:04:05.000000Z07:00\": cannot parse \"%.*s\" as \".000000\"",
+                       SLICE_ARGS(text), SLICE_ARGS(fraction));
     char out[TIME_TEXT_MAX];
     time_format(us, f->type == FIELD_MICRO_TIME ? 6 : 0, out);
     *ret = json_new_str(x->d, out);
@@ -391,7 +400,9 @@ static int decode_value(struct decoder *x, const struct place *at, const struct 
             return decode_int(x, at, &(struct field){.name = f->name, .type = FIELD_INT32}, in, ret);
         break;
     case FIELD_BOOL: wanted = JSON_BOOL; break;
-    case FIELD_DOUBLE: wanted = JSON_NUMBER; break;
+    case FIELD_DOUBLE:
+        *ret = type == JSON_NUMBER ? go_double(x->d, in) : NULL;
+        return *ret != NULL ? 0 : wrong_type(x, at, f, in, "");
     case FIELD_RAW: wanted = type; break;
     default: break;
     }

@@ -5,6 +5,7 @@
 #include "apiserver/verbs/admission/admission.h"
 #include "apiserver/cache/continue_token.h"
 #include "apiserver/verbs/managed/managed.h"
+#include "apiserver/fields/go_text.h"
 #include "apiserver/write/write_parts.h"
 #include "common/kube/query.h"
 #include "common/encoding/yaml.h"
@@ -99,8 +100,8 @@ static int parse_patch(struct api_request *r)
         r->write->patch = types[i].patch;
         if (json_parse(r->doc, q->body, &tree, &why) != 0)
             return failure_set(&r->failure, ERR_BAD_REQUEST, "error decoding patch: %s", why.message);
-        r->write->body = tree;
-        return 0;
+        r->write->body = types[i].patch == PATCH_TYPE_STRATEGIC ? go_numbers(r->doc, tree) : tree; /* so it accepts 3.0 for an integer */
+        return r->write->body != NULL ? 0 : failure_set(&r->failure, ERR_BAD_REQUEST, "error decoding patch: a number is too large");
     }
     return failure_set(
         &r->failure, ERR_MEDIA_TYPE,

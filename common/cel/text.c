@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/cel/text.h"
+#include "common/encoding/go_float.h"
 #include "common/env/clock.h"
 #include "common/duration.h"
 
@@ -15,20 +16,10 @@
 
 void cel_print_double(double v, struct buf *out)
 {
-    char text[40];
-    int precision = 0, exponent = 0;
-    if (isnan(v) || isinf(v)) {
-        buf_append_str(out, isnan(v) ? "NaN" : v > 0 ? "+Inf" : "-Inf");
-        return;
-    }
-    do
-        (void)snprintf(text, sizeof text, "%.*e", precision, v);
-    while (strtod(text, NULL) != v && ++precision < 17);
-    exponent = (int)strtol(strchr(text, 'e') + 1, NULL, 10);
-    if (exponent < -4 || exponent >= 6)
-        buf_append_str(out, text);
+    if (isfinite(v))
+        go_float_general(v, 64, out);
     else
-        buf_printf(out, "%.*f", MAX(precision - exponent, 0), v);
+        buf_append_str(out, isnan(v) ? "NaN" : v > 0 ? "+Inf" : "-Inf");
 }
 
 /* "2024-05-01T10:00:00.25Z" */

@@ -7,11 +7,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/encoding/yaml.h"
+#include "common/encoding/yaml_scalar.h"
 
-#include <errno.h>
-#include <inttypes.h>
-#include <math.h>
-#include <stdlib.h>
 #include <yaml.h>
 
 #define TAG_DIRECTIVES_BYTES_MAX 1024 /* libyaml compares each with all others, and copies a prefix for each use */
@@ -27,7 +24,8 @@
 struct anchor {
     size_t at, size;   /* of a collection's JSON in `out` */
     struct slice text; /* of a scalar, which a key may refer to; data NULL: a collection */
-    bool plain, open;  /* open: its collection has not ended yet */
+    struct scalar value;
+    bool open;         /* its collection has not ended yet */
 };
 
 struct walk {
@@ -44,87 +42,15 @@ struct walk {
     bool merges; /* a merge key was printed */
 };
 
-static bool one_of(const char *text, const char *const *words)
-{
-    for (; *words != NULL; words++) {
-        if (strcmp(text, *words) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* An integer as Go's ParseInt reads it with base 0: 0x, 0o, 0b, a leading zero is octal. */
-static bool is_int(const char *text, int64_t *ret)
-{
-    const char *digits = text + (*text == '-' || *text == '+' ? 1 : 0);
-    int base = 10;
-    if (digits[0] == '0' && (digits[1] == 'o' || digits[1] == 'b')) {
-        base = digits[1] == 'o' ? 8 : 2;
-        digits += 2;
-    } else if (digits[0] == '0' && digits[1] != '\0') {
-        base = digits[1] == 'x' ? 16 : 8;
-    }
-    char *end;
-    errno = 0;
-    if (*digits < '0' || (*digits > '9' && base != 16))
-        return false;
-    long long v = strtoll(digits, &end, base);
-    *ret = *text == '-' ? -v : v;
-    return *end == '\0' && errno == 0;
-}
-
-static bool is_float(const char *text)
-{
-    char *end;
-    if (strspn(text, "+-.0123456789eE") != strlen(text) || strpbrk(text, "0123456789") == NULL)
-        return false;
-    double v = strtod(text, &end);
-    return *end == '\0' && isfinite(v);
-}
-
-/* YAML 1.1 allows underscores in numbers. False: the text is not a number. */
-static bool print_number(struct slice value, struct buf *out)
-{
-    struct buf digits = {0};
-    int64_t number;
-    bool printed = true;
-    if (value.size == 0 || strchr("+-.0123456789", value.data[0]) == NULL)
-        return false;
-    while (value.data != NULL)
-        buf_append_slice(&digits, slice_cut(&value, '_'));
-    if (is_int(digits.data, &number))
-        buf_printf(out, "%" PRId64, number);
-    else if (is_float(digits.data))
-        buf_printf(out, "%.17g", strtod(digits.data, NULL));
-    else
-        printed = false;
-    buf_release(&digits);
-    return printed;
-}
-
 /* A key is resolved like a value, and then quoted: `on` becomes "true", as in Kubernetes. */
-static void print_scalar(struct walk *w, struct slice value, bool plain, bool is_key)
+static int print_scalar(struct walk *w, struct slice text, const struct scalar *value, bool is_key)
 {
-    static const char *const nulls[] = {"", "~", "null", "Null", "NULL", NULL};
-    static const char *const yes[] = {"y", "Y", "yes", "Yes", "YES", "true", "True", "TRUE", "on", "On", "ON", NULL};
-    static const char *const no[] = {"n", "N", "no", "No", "NO", "false", "False", "FALSE", "off", "Off", "OFF", NULL};
-    const char *text = value.data, *quote = is_key ? "\"" : "";
-    const size_t at = w->out->size;
-    if (plain && !is_key && one_of(text, nulls)) {
-        buf_append_str(w->out, "null");
-    } else if (w->texts || !plain) {
-        json_print_string(value, w->out);
-    } else if (one_of(text, yes) || one_of(text, no)) {
-        buf_printf(w->out, "%s%s%s", quote, one_of(text, yes) ? "true" : "false", quote);
-    } else {
-        buf_append_str(w->out, quote);
-        if (print_number(value, w->out)) {
-            buf_append_str(w->out, quote);
-            return;
-        }
-        w->out->size = at;
-        json_print_string(value, w->out);
-    }
+    if (value->type == SCALAR_STRING || (w->texts && (is_key || value->type != SCALAR_NULL)))
+        json_print_string(text, w->out);
+    else if (!scalar_print(value, is_key, w->out))
+        return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: unsupported %s: %.100s; put it in quotes", w->event.start_mark.line + 1,
+                       is_key ? "key" : "value", text.data);
+    return 0;
 }
 
 static int next_event(struct walk *w)
@@ -167,24 +93,42 @@ static int decode_binary(struct walk *w, struct slice text, struct buf *out)
     return good ? 0 : err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: !!binary value is not UTF-8 text in base64", w->event.start_mark.line + 1);
 }
 
+/* The tag of a type makes even quoted text a value of that type. Any other tag makes it a string. */
+static int resolve_tagged(struct walk *w, struct slice text, struct scalar *ret)
+{
+    static const char *const tags[] = {
+        [SCALAR_NULL] = YAML_NULL_TAG, [SCALAR_BOOL] = YAML_BOOL_TAG, [SCALAR_INT] = YAML_INT_TAG, [SCALAR_FLOAT] = YAML_FLOAT_TAG};
+    for (enum scalar_type type = SCALAR_NULL; type <= SCALAR_FLOAT; type++) {
+        if (!has_tag(w, tags[type]))
+            continue;
+        *ret = scalar_resolve(text);
+        if (ret->type != type && !(ret->type == SCALAR_INT && type == SCALAR_FLOAT))
+            return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: line %zu: cannot decode `%.100s` as a !!%s", w->event.start_mark.line + 1,
+                           text.data, strrchr(tags[type], ':') + 1);
+        ret->type = type;
+    }
+    return 0;
+}
+
 static int print_scalar_event(struct walk *w, bool is_key)
 {
     struct slice text = slice_of(w->event.data.scalar.value, w->event.data.scalar.length);
     struct buf decoded = {0};
     const bool binary = has_tag(w, "tag:yaml.org,2002:binary");
-    const bool plain = w->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && strlen(text.data) == text.size && !binary && !has_tag(w, YAML_STR_TAG);
-    const int rv = binary ? decode_binary(w, text, &decoded) : 0;
+    const bool plain = w->event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && w->event.data.scalar.tag == NULL;
+    struct scalar value = plain ? scalar_resolve(text) : (struct scalar){.type = SCALAR_STRING};
+    int rv = binary ? decode_binary(w, text, &decoded) : resolve_tagged(w, text, &value);
     struct anchor *a = anchor_new(w, w->event.data.scalar.anchor);
     if (binary)
         text = rv == 0 ? buf_slice(&decoded) : SLICE("");
-    if (is_key && plain && slice_is(text, "<<")) {
+    if (is_key && slice_is(text, "<<") && (plain || has_tag(w, "tag:yaml.org,2002:merge"))) {
         w->merges = true;
         buf_append_str(w->out, "\"" MERGE_KEY_JSON "\"");
-    } else {
-        print_scalar(w, text, plain, is_key);
+    } else if (rv == 0) {
+        rv = print_scalar(w, text, &value, is_key);
     }
     if (a != NULL)
-        *a = (struct anchor){.text = slice_of(arena_strdup(&w->memory, text), text.size), .plain = plain};
+        *a = (struct anchor){.text = slice_of(arena_strdup(&w->memory, text), text.size), .value = value};
     buf_release(&decoded);
     return rv;
 }
@@ -202,16 +146,12 @@ static int print_alias(struct walk *w, bool is_key)
         return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: unknown anchor '%.100s' referenced", name);
     if (a->open)
         return err_set(w->reterr, ERR_BAD_REQUEST, "yaml: anchor '%.100s' value contains itself", name);
-    if (a->text.data != NULL) {
-        /* A long number prints as a short one, so what is read counts against the limit, too. */
-        w->bytes_max -= a->plain ? MIN(w->bytes_max, a->text.size / 4) : 0;
-        print_scalar(w, a->text, a->plain, is_key);
-    } else if (is_key) {
+    if (a->text.data != NULL)
+        return print_scalar(w, a->text, &a->value, is_key);
+    if (is_key)
         return key_is_no_scalar(w);
-    } else {
-        buf_reserve(w->out, a->size); /* first, so that the source does not move */
-        buf_append(w->out, w->out->data + a->at, a->size);
-    }
+    buf_reserve(w->out, a->size); /* first, so that the source does not move */
+    buf_append(w->out, w->out->data + a->at, a->size);
     return 0;
 }
 

@@ -8,6 +8,7 @@
 
 #define NANO ((__int128)1000000000)
 #define DIGITS_MAX 64
+#define BINARY_DIGITS 19 /* of 1024⁶ */
 
 static const char suffix_error[] =
     "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
@@ -60,40 +61,34 @@ static bool suffix_parse(struct slice s, struct suffix *ret)
     return exponent_parse(slice_from(s, 1), &ret->power);
 }
 
-/* digits × 10^scale × 1024^binary as nano units, rounded up, capped. */
-static __int128 scaled(const char *digits, size_t n, int scale, int binary)
+/* Multiplies the digits exactly. There is room for BINARY_DIGITS more before them. */
+static char *times_1024(char *digits, size_t *n, int power)
+{
+    uint64_t carry = 0;
+    for (size_t i = *n; i > 0; i--, carry /= 10) {
+        carry += (uint64_t)(digits[i - 1] - '0') << (10 * power);
+        digits[i - 1] = (char)('0' + carry % 10);
+    }
+    for (; carry > 0; carry /= 10, ++*n)
+        *--digits = (char)('0' + carry % 10);
+    return digits;
+}
+
+/* digits × 10^scale as nano units, rounded up, capped. */
+static __int128 scaled(const char *digits, size_t n, int scale)
 {
     __int128 v = 0;
     bool rest = false;
     int power = scale + 9;
-    for (size_t i = 0; i < n; i++) {
-        /* Digits below a nano only count as "something was there", unless a binary suffix lifts them. */
-        if ((int)(n - 1 - i) + power < (binary > 0 ? -19 : 0)) {
+    for (size_t i = 0; i < n && v <= cap(); i++) {
+        if ((int)(n - 1 - i) + power < 0)
             rest |= digits[i] != '0';
-            continue;
-        }
-        v = v * 10 + (digits[i] - '0');
-        if (v > cap())
-            return cap();
+        else
+            v = v * 10 + (digits[i] - '0');
     }
-    int dropped = MIN(MAX(-(power)-19, 0), (int)n);
-    int left = binary > 0 ? power + dropped : MAX(power, 0);
-    for (; binary > 0; binary--) {
-        v *= 1024;
-        if (v > cap() * 1024)
-            return cap();
-    }
-    for (; left > 0 && v != 0; left--) {
+    for (; power > 0 && v != 0 && v <= cap(); power--)
         v *= 10;
-        if (v > cap())
-            return cap();
-    }
-    for (; left < 0; left++) {
-        rest |= v % 10 != 0;
-        v /= 10;
-    }
-    v += rest ? 1 : 0;
-    return MIN(v, cap());
+    return MIN(v + rest, cap());
 }
 
 /* [eEinumkKMGTP]*[-+]?[0-9]*, the second half of the documented expression. */
@@ -110,7 +105,7 @@ static bool looks_like_suffix(struct slice s)
 
 int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
 {
-    char digits[DIGITS_MAX];
+    char room[BINARY_DIGITS + DIGITS_MAX], *digits = room + BINARY_DIGITS;
     size_t n = 0, at = 0;
     int scale = 0;
     bool dot = false, negative = text.size > 0 && text.data[0] == '-';
@@ -138,7 +133,9 @@ int quantity_parse(struct slice text, struct quantity *ret, struct err *reterr)
     if (!known)
         return err_set(reterr, ERR_INVALID, "unable to parse quantity's suffix");
     bool binary = suffix.format == QUANTITY_BINARY;
-    __int128 v = n == 0 ? 0 : scaled(digits, n, scale + (binary ? 0 : suffix.power), binary ? suffix.power : 0);
+    if (binary)
+        digits = times_1024(digits, &n, suffix.power);
+    __int128 v = scaled(digits, n, scale + (binary ? 0 : suffix.power));
     *ret = (struct quantity){negative ? -v : v, suffix.format};
     return 0;
 }

@@ -18,6 +18,7 @@ const verbs = {
   STRATEGIC: ['PATCH', 'application/strategic-merge-patch+json'],
   APPLY: ['PATCH', 'application/apply-patch+yaml'],
   YAML: ['POST', 'application/yaml'],
+  PROTOBUF: ['POST', 'application/vnd.kubernetes.protobuf'],
   KEEP: ['POST', 'application/yaml'], // and it is not deleted afterwards
   TABLE: ['GET', , as('Table')],
   METADATA: ['GET', , as('PartialObjectMetadata')],

@@ -50,18 +50,30 @@ static void note_duplicates(const struct json *list, const char *path, const cha
 }
 
 /* `100m` of memory is a tenth of a byte. */
+static void note_fraction(const struct json *amounts, const char *resource, struct place at, const char *name,
+                          struct strict *notes)
+{
+    struct quantity q;
+    struct buf canonical = {0};
+    const struct json *amount = json_get(amounts, resource);
+    const struct slice text = json_type(amount) == JSON_NUMBER ? json_number_text(amount) : json_string(amount);
+    if (text.size == 0 || quantity_parse(text, &q, NULL) != 0 || quantity_milli(q) % 1000 == 0)
+        return;
+    quantity_round_milli(&q);
+    quantity_print(q, &canonical);
+    note_at(at,
+            mem_printf("%s[%s]: fractional byte value \"%s\" is invalid, must be an integer", name, resource,
+                       canonical.data),
+            notes);
+    buf_release(&canonical);
+}
+
+static const char *const in_bytes[] = {"memory", "ephemeral-storage", "storage"};
+
 static void note_fractions(const struct json *amounts, struct place at, const char *name, struct strict *notes)
 {
-    static const char *const bytes[] = {"memory", "ephemeral-storage", "storage"};
-    for (size_t i = 0; i < ARRAY_LEN(bytes); i++) {
-        struct quantity q;
-        struct slice text = json_string(json_get(amounts, bytes[i]));
-        if (text.size > 0 && quantity_parse(text, &q, NULL) == 0 && quantity_milli(q) % 1000 != 0)
-            note_at(at,
-                    mem_printf("%s[%s]: fractional byte value \"%.*s\" is invalid, must be an integer", name, bytes[i],
-                               SLICE_ARGS(text)),
-                    notes);
-    }
+    for (size_t i = 0; i < ARRAY_LEN(in_bytes); i++)
+        note_fraction(amounts, in_bytes[i], at, name, notes);
 }
 
 /* A second definition is fine where it builds on the first: PATH=$(PATH):/more. */
@@ -86,8 +98,14 @@ static void note_hidden(const struct json *env, struct place at, struct strict *
 
 static void note_container(const struct json *container, struct place at, struct strict *notes)
 {
-    note_fractions(json_at(container, "resources.limits"), at, "resources.limits", notes);
-    note_fractions(json_at(container, "resources.requests"), at, "resources.requests", notes);
+    const struct json *limits = json_at(container, "resources.limits"),
+                      *requests = json_at(container, "resources.requests");
+    const bool is_pod = strcmp(at.path, "spec") == 0; /* a template's requests do not default to its limits */
+    for (size_t i = 0; i < ARRAY_LEN(in_bytes); i++) {
+        note_fraction(limits, in_bytes[i], at, "resources.limits", notes);
+        note_fraction(is_pod && json_get(requests, in_bytes[i]) == NULL ? limits : requests, in_bytes[i], at,
+                      "resources.requests", notes);
+    }
     note_hidden(json_get(container, "env"), at, notes);
 }
 
@@ -333,14 +351,27 @@ static void note_files(struct files *all, const struct json *holder, bool projec
     }
 }
 
+static bool has_source(const struct json *projection)
+{
+    static const char *const served[] = {"configMap", "secret", "downwardAPI", "serviceAccountToken"};
+    for (size_t i = 0; i < ARRAY_LEN(served); i++)
+        if (json_type(json_get(projection, served[i])) == JSON_OBJECT)
+            return true;
+    return false;
+}
+
 static void note_overlaps(const struct json *volume, struct strict *notes)
 {
     struct files all; /* only the counted entries are read */
     all.volume = json_string_at(volume, "name");
     all.count = 0;
     note_files(&all, volume, false, notes);
-    for (struct json_iterator i = json_iterate(json_at(volume, "projected.sources")); json_next(&i);)
+    for (struct json_iterator i = json_iterate(json_at(volume, "projected.sources")); json_next(&i);) {
         note_files(&all, i.value, true, notes);
+        if (!has_source(i.value))
+            strict_note(notes,
+                        mem_printf("volume \"%.*s\" (Projected) has no sources provided", SLICE_ARGS(all.volume)));
+    }
 }
 
 static void pod_warnings(const struct json *spec, const char *path, struct strict *notes)

@@ -24,7 +24,10 @@ static void scalars_as_kubernetes_resolves_them(void **state)
                 "{\"a\":1,\"b\":\"1\",\"c\":true,\"d\":\"yes\",\"e\":null,\"f\":420,\"g\":16,\"h\":1.5,\"i\":1000,\"j\":\"text\",\"k\":-7}");
     expect_json("100m", "\"100m\"");
     expect_json("0o17", "15");
-    expect_json("99999999999999999999", "1e+20");
+    expect_json("99999999999999999999", "100000000000000000000");
+    expect_json("[0.1, 1.10, 1e17, 1e21, 1e-7, -0.0, 9223372036854775808]", "[0.1,1.1,100000000000000000,1e+21,1e-7,0,9223372036854775808]");
+    expect_json("[0X1F, 0O644, 0B11, 089, !!int '5', !!bool 'yes', !!null '', ! 5]", "[31,420,3,89,5,true,null,\"5\"]");
+    expect_json("{0.3: a, 1.10: b, .inf: c}", "{\"0.3\":\"a\",\"1.1\":\"b\",\".inf\":\"c\"}");
     expect_json("", "null");
 }
 
@@ -45,6 +48,7 @@ static void complaints_name_the_line(void **state)
     struct err err = {0};
     assert_int_equal(yaml_to_json(SLICE("kind: A\nmetadata: name: c\n"), &out, &err), ERR_BAD_REQUEST);
     assert_string_equal(err.message, "yaml: line 2: mapping values are not allowed in this context");
+    assert_int_equal(yaml_to_json(SLICE("a: .inf"), &out, &err), ERR_BAD_REQUEST);
     assert_int_equal(yaml_to_json(SLICE("? [a]\n: b\n"), &out, &err), ERR_BAD_REQUEST);
     buf_release(&out);
 }

@@ -220,7 +220,7 @@ static const struct {
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','projected':{'"
      "sources':[{'clusterTrustBundle':{'name':'n','path':'p'}}]}}]}",
-     NULL},
+     "(Projected) has no sources provided"},
     {PODS,
      "{'containers':[{'name':'c','image':'i:1'}],'volumes':[{'name':'a','emptyDir':{}},{'name':'b','ephemeral':{'"
      "volumeClaimTemplate':{'spec':{'accessModes':['ReadWriteOnce'],'resources':{'requests':{'storage':'1Gi'}},'"
