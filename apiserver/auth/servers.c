@@ -53,7 +53,7 @@ static struct version *authentication_start(struct auth_servers *s, const struct
     v->authentication = *settings;
     v->issuers = mem_zalloc(settings->issuer_count * sizeof(struct oidc *));
     for (size_t i = 0; i < settings->issuer_count; i++)
-        v->issuers[i] = oidc_new(s->api->env, &settings->issuers[i], client_idle, s);
+        v->issuers[i] = oidc_new(s->api->env, s->api->metrics, &settings->issuers[i], client_idle, s);
     return v;
 }
 

@@ -14,7 +14,7 @@ struct answer {
     uint32_t references;
     char key[RESPONSE_KEY_MAX]; /* identifies the call; empty: none */
     bool here;                  /* it has arrived or failed */
-    struct buf text;            /* validated JSON; empty after a failure, which `why` describes */
+    struct buf text;            /* a review's is valid JSON; empty after a failure, which `why` describes */
     struct buf why;
     struct list waiting; /* of answer_wait */
 };
@@ -38,6 +38,7 @@ struct asked {
     struct answer **of; /* most requests make no call */
     size_t count, capacity;
     struct answer *missing; /* the latest decision lacks it; borrowed from `of` */
+    bool is_cut;            /* a decision lacks a response that will not come, because the list is full */
 };
 
 /* The response that the request has received under this key, or NULL. */

@@ -6,11 +6,14 @@
 #include "common/base.h"
 
 #include "apiserver/auth/authn/oidc.h"
+#include "apiserver/auth/remote/webhook.h"
 #include "common/crypto/jwt.h"
 #include "common/crypto/tls.h"
 #include "common/mem.h"
 
 #include <stdio.h>
+
+#define CLAIMS_KEPT_MS 10000 /* as long as Kubernetes caches a token's user */
 
 struct oidc {
     struct env *env;
@@ -28,12 +31,15 @@ struct oidc {
     struct timer next;
     uint64_t fetched_ms; /* when the last fetch completed */
     bool closing;
+    struct endpoint sources_ca;
+    struct webhook *sources; /* of distributed claims */
 };
 
 static void fetch(struct oidc *o);
 static void due(struct timer *t) { fetch(container_of(t, struct oidc, next)); }
 
-struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*idle)(void *arg), void *arg)
+struct oidc *oidc_new(struct env *env, struct metrics *metrics, const struct oidc_issuer *issuer,
+                      void (*idle)(void *arg), void *arg)
 {
     struct oidc *o = NEW(struct oidc);
     size_t size = strlen(issuer->url);
@@ -46,6 +52,15 @@ struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*
     o->configuration_url = issuer->discovery != NULL
                                ? mem_strdup(issuer->discovery)
                                : mem_printf("%.*s/.well-known/openid-configuration", (int)size, issuer->url);
+    o->sources_ca.tls = issuer->tls;
+    o->sources = webhook_new(env, &(struct webhook_options){.name = "oidc-claims",
+                                                            .endpoint = &o->sources_ca,
+                                                            .only_fetches = true,
+                                                            .yes_ms = CLAIMS_KEPT_MS,
+                                                            .timeout_ms = OIDC_CALL_MS,
+                                                            .metrics = metrics,
+                                                            .idle = idle,
+                                                            .arg = arg});
     timer_init(&o->next, due);
     loop_timer_start(&env->loop, &o->next, 0);
     return o;
@@ -77,11 +92,12 @@ void oidc_inherit(struct oidc *o, struct oidc *old)
     old->key_count = 0;
 }
 
-bool oidc_open(const struct oidc *o) { return o->fetch != NULL; }
+bool oidc_open(const struct oidc *o) { return o->fetch != NULL || webhook_open(o->sources); }
 
 void oidc_free(struct oidc *o)
 {
     ASSERT(o->fetch == NULL);
+    webhook_free(o->sources);
     keys_drop(o);
     mem_free(o->configuration_url);
     mem_free(o->keys_url);
@@ -193,6 +209,7 @@ static void fetch(struct oidc *o)
 void oidc_close(struct oidc *o)
 {
     o->closing = true;
+    webhook_close(o->sources);
     loop_timer_stop(&o->env->loop, &o->next);
     if (o->requesting)
         http_call_cancel(&o->env->http, &o->http);
@@ -225,8 +242,9 @@ static void want_keys(struct oidc *o, struct asked *asked)
     (void)asked_add(asked, o->fetch); /* if the list is full, the token is rejected */
 }
 
-int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
-               struct err *reterr)
+/* ERR_NOT_FOUND: it is no token of this issuer. */
+static int read_claims(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct json **ret,
+                       struct err *reterr)
 {
     struct buf head = {0}, claims = {0};
     struct json *head_tree = NULL, *tree = NULL;
@@ -242,8 +260,47 @@ int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct j
     if (code == 0)
         code = json_parse(d, buf_slice(&claims), &tree, reterr) != 0
                    ? err_set(reterr, ERR_UNAUTHORIZED, "oidc: malformed claims")
-                   : oidc_user(o->issuer, tree, clock_wall_ms(&o->env->clock) / 1000, d, ret, reterr);
+                   : oidc_check_validity(o->issuer, tree, clock_wall_ms(&o->env->clock) / 1000, reterr);
+    *ret = tree;
     buf_release(&head);
     buf_release(&claims);
     return code;
+}
+
+/* OpenID Connect Core, 5.6.2: the token names an endpoint, which returns another token with the groups. */
+static int add_distributed_groups(struct oidc *o, struct json *claims, struct asked *asked, struct json_doc *d,
+                                  struct err *reterr)
+{
+    const struct slice name = o->issuer->groups.name;
+    const struct json *source_name = name.size == 0 ? NULL : json_get_slice(json_get(claims, "_claim_names"), name);
+    if (source_name == NULL || json_get_slice(claims, name) != NULL)
+        return 0;
+    const struct json *source = json_get_slice(json_get(claims, "_claim_sources"), json_string(source_name));
+    const struct slice url = json_string_at(source, "endpoint"), secret = json_string_at(source, "access_token");
+    if (source != NULL && url.size == 0) /* an aggregated claim, which Kubernetes ignores too */
+        return 0;
+    if (!slice_has_prefix(url, SLICE("https://")))
+        return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the distributed groups have no https endpoint");
+    struct buf call = {0};
+    struct json *more = NULL;
+    buf_append(&call, url.data, strlen(url.data) + 1);
+    if (secret.size > 0)
+        buf_printf(&call, "Bearer %s", secret.data);
+    const struct answer *response = webhook_ask(o->sources, buf_slice(&call), asked);
+    buf_release(&call);
+    if (response == NULL || read_claims(o, slice_trim(buf_slice(&response->text)), asked, d, &more, NULL) != 0 ||
+        json_get_slice(more, name) == NULL)
+        return err_set(reterr, ERR_UNAUTHORIZED, "oidc: %s returned no valid token of this issuer with the groups",
+                       url.data);
+    json_set_slice(d, claims, name, json_share(d, json_get_slice(more, name)));
+    return 0;
+}
+
+int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
+               struct err *reterr)
+{
+    struct json *claims = NULL;
+    int code = read_claims(o, token, asked, d, &claims, reterr);
+    code = code == 0 ? add_distributed_groups(o, claims, asked, d, reterr) : code;
+    return code == 0 ? oidc_user(o->issuer, claims, clock_wall_ms(&o->env->clock) / 1000, d, ret, reterr) : code;
 }

@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 
+struct metrics;
 struct oidc;
 
 #define OIDC_CALL_MS 10000
@@ -17,7 +18,8 @@ struct oidc;
 #define OIDC_KEYS_MAX 64
 
 /* Borrows the issuer until oidc_free. After oidc_close, `idle` is called when no fetch is in flight. */
-struct oidc *oidc_new(struct env *env, const struct oidc_issuer *issuer, void (*idle)(void *arg), void *arg);
+struct oidc *oidc_new(struct env *env, struct metrics *metrics, const struct oidc_issuer *issuer,
+                      void (*idle)(void *arg), void *arg);
 /* If `old` is for the same server, its keys move to the new `o`. Tokens then stay valid although that server is down. */
 void oidc_inherit(struct oidc *o, struct oidc *old);
 void oidc_close(struct oidc *o);

@@ -6,6 +6,9 @@
 #include "common/buf.h"
 #include "common/crypto/tls.h"
 
+#include <math.h>
+#include <stdlib.h>
+
 #define RESULT_BYTES_MAX ((size_t)1024 * 1024) /* of the strings that one expression returns */
 #define EARLY_SECONDS 300                      /* allowed clock skew for a token that is not valid yet */
 
@@ -22,16 +25,38 @@ static bool is_for(const struct json *audience, const struct oidc_issuer *issuer
     return false;
 }
 
-static int check(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr)
+/* Kubernetes takes a number, also in quotes. 0 if it is absent, and NaN for anything else. */
+static double seconds_of(const struct json *claims, const char *name)
 {
+    const struct json *v = json_get(claims, name);
+    const struct slice given = json_type(v) == JSON_STRING ? json_string(v) : json_number_text(v);
+    if (json_type(v) <= JSON_NULL)
+        return 0;
+    char *text = mem_slice_dup(given), *end;
+    const double seconds = strtod(text, &end);
+    const bool is_number = given.size > 0 && strspn(text, "+-.0123456789eE") == given.size && *end == '\0';
+    mem_free(text);
+    return is_number ? trunc(seconds) : NAN;
+}
+
+int oidc_check_validity(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr)
+{
+    const double expires = seconds_of(claims, "exp"), begins = seconds_of(claims, "nbf");
+    if (!isfinite(expires) || !isfinite(begins) || !isfinite(seconds_of(claims, "iat")))
+        return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the claims exp, nbf and iat must be numbers");
     if (!slice_is(json_string_at(claims, "iss"), issuer->url))
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is from another issuer");
-    if (json_int_at(claims, "exp", 0) <= now_s)
+    if (expires <= (double)now_s)
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token has expired");
-    if (json_int_at(claims, "nbf", 0) > now_s + EARLY_SECONDS)
+    if (begins > (double)(now_s + EARLY_SECONDS))
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is not valid yet");
     if (!is_for(json_get(claims, "aud"), issuer))
         return err_set(reterr, ERR_UNAUTHORIZED, "oidc: the token is for another audience");
+    return 0;
+}
+
+static int check_required(const struct oidc_issuer *issuer, const struct json *claims, struct err *reterr)
+{
     for (size_t i = 0; i < issuer->required_count; i++) {
         struct slice name = issuer->required[i].name;
         const struct json *value = claim(claims, name);
@@ -265,7 +290,8 @@ int oidc_user(const struct oidc_issuer *issuer, const struct json *claims, int64
     static int (*const steps[])(struct mapping *m, struct err *reterr) = {map_username, map_groups,      map_uid,
                                                                           map_extra,    validate_claims, validate_user};
     struct mapping m = {.issuer = issuer, .claims = claims, .doc = d, .variable = cel_null()};
-    int code = check(issuer, claims, now_s, reterr);
+    int code = oidc_check_validity(issuer, claims, now_s, reterr);
+    code = code == 0 ? check_required(issuer, claims, reterr) : code;
     cel_run_begin(&m.run, &m.arena, CEL_COST_MAX);
     for (size_t i = 0; code == 0 && i < ARRAY_LEN(steps); i++)
         code = steps[i](&m, reterr);

@@ -36,6 +36,9 @@ struct oidc_issuer {
 
 void oidc_issuer_release(struct oidc_issuer *issuer); /* its CA and its expressions */
 
+/* Checks the issuer, the times and the audience. ERR_UNAUTHORIZED with the reason. */
+int oidc_check_validity(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct err *reterr);
+
 /* The token's signature must be verified already. `ret` borrows from `claims` and `d`. ERR_UNAUTHORIZED with the
  * reason. */
 int oidc_user(const struct oidc_issuer *issuer, const struct json *claims, int64_t now_s, struct json_doc *d,

@@ -121,6 +121,23 @@ static int take(struct question *q, struct err *reterr)
     return code;
 }
 
+static int take_text(struct question *q)
+{
+    q->kept->until_ms = clock_monotonic_ms(&q->webhook->env->clock) + q->webhook->options.yes_ms;
+    buf_append_slice(&q->kept->answer->text, buf_slice(&q->http.response));
+    return 0;
+}
+
+static void make_fetch(struct question *q)
+{
+    const struct slice authorization = slice_from(buf_slice(&q->body), strlen(q->body.data) + 1);
+    q->headers[0] = (struct http_header){SLICE("Authorization"), authorization};
+    q->http.header_count = authorization.size > 0;
+    q->http.method = "GET";
+    q->http.url = q->body.data;
+    q->http.body = SLICE("");
+}
+
 static void send(struct question *q)
 {
     q->tries++;
@@ -152,7 +169,7 @@ static void responded(struct http_call *c, int status, const struct err *why)
     else if (c->http_status < 200 || c->http_status > 299)
         status = err_set(&reason, ERR_UNAVAILABLE, "%s responded with status %d", c->url, c->http_status);
     else
-        status = take(q, &reason);
+        status = w->options.only_fetches ? take_text(q) : take(q, &reason);
     metric_add(status == 0 ? w->responded : w->failed, 1);
     if (status != 0)
         buf_append_str(&q->kept->answer->why, reason.message);
@@ -170,6 +187,8 @@ static void ask(struct webhook *w, struct kept *k, struct slice review)
     timer_init(&q->again, send_again);
     buf_append_slice(&q->body, review);
     q->http = endpoint_post(w->options.endpoint, q->headers, buf_slice(&q->body));
+    if (w->options.only_fetches)
+        make_fetch(q);
     q->http.timeout_ms = w->options.timeout_ms;
     q->http.body_bytes_max = WEBHOOK_RESPONSE_BYTES_MAX;
     q->http.done = responded;
@@ -218,7 +237,10 @@ static struct kept *kept_new(struct webhook *w, const char key[TLS_SHA256_TEXT])
 const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked)
 {
     char key[TLS_SHA256_TEXT];
-    if (asked == NULL || w->closing)
+    if (asked == NULL)
+        return NULL;
+    asked->is_cut |= w->closing;
+    if (w->closing)
         return NULL;
     struct buf question = {0};
     buf_append_be32(&question, w->options.serial);
@@ -240,5 +262,7 @@ const struct answer *webhook_ask(struct webhook *w, struct slice review, struct 
         k = kept_new(w, key);
         ask(w, k, review);
     }
-    return k != NULL && asked_add(asked, k->answer) && k->answer->here ? k->answer : NULL;
+    const bool is_added = k != NULL && asked_add(asked, k->answer);
+    asked->is_cut |= !is_added;
+    return is_added && k->answer->here ? k->answer : NULL;
 }

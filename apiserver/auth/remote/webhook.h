@@ -20,10 +20,12 @@ struct webhook;
 struct webhook_options {
     const char *name;                /* "authorization", for log lines and metrics */
     const struct endpoint *endpoint; /* borrowed until closed */
-    const char *says_yes;            /* a path in the response: "status.allowed" */
-    unsigned yes_ms, no_ms;          /* cache TTLs of approvals and denials; 0: not cached */
-    unsigned timeout_ms;             /* of one attempt */
-    unsigned serial;                 /* distinguishes its responses from those of other webhooks to the same review */
+    /* A "review" is then a URL, a NUL and the value of an Authorization header or nothing. The response is any text. */
+    bool only_fetches;
+    const char *says_yes;   /* a path in the response: "status.allowed" */
+    unsigned yes_ms, no_ms; /* cache TTLs of approvals and denials; 0: not cached */
+    unsigned timeout_ms;    /* of one attempt */
+    unsigned serial;        /* distinguishes its responses from those of other webhooks to the same review */
     struct metrics *metrics;
     void (*idle)(void *arg); /* after webhook_close, when no call is in flight */
     void *arg;

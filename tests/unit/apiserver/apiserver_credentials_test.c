@@ -423,6 +423,13 @@ static int serve(void *arg, const struct http_call *c, struct buf *out)
                    known ? "true" : "false");
         return 200;
     }
+    if (strstr(c->url, "groups.example") != NULL) {
+        assert_string_equal(c->method, "GET");
+        assert_ok(jwt_sign(strstr(c->url, "forged") != NULL ? w->new : w->old,
+                           SLICE("{\"iss\":\"" ISSUER "\",\"aud\":\"us\",\"exp\":9e9,\"groups\":[\"far\"]}"), out,
+                           NULL));
+        return slice_is(http_header_get(c->headers, c->header_count, "Authorization"), "Bearer secret") ? 200 : 401;
+    }
     if (w->is_down)
         return ERR_CONNECT;
     if (strstr(c->url, "openid-configuration") != NULL) {
@@ -567,6 +574,41 @@ static void test_requests(void **state)
     buf_release(&secret);
 }
 
+#define SOURCE(members) "'exp':9e9,'_claim_names':{'groups':'s'},'_claim_sources':{'s':{" members "}}"
+
+static void test_times_and_distributed_groups(void **state)
+{
+    static const char *const cases[][2] = {
+        {"'exp':9000000000.5", "olga system:authenticated"},
+        {"'exp':'9000000000','nbf':1.5", "olga system:authenticated"},
+        {"'exp':9e9,'nbf':8000000000.5", "401"},
+        {"'exp':9e9,'nbf':'soon'", "401"},
+        {"'exp':9e9,'nbf':[]", "401"},
+        {SOURCE("'endpoint':'https://groups.example','access_token':'secret'"), "olga far system:authenticated"},
+        {SOURCE("'endpoint':'https://groups.example'") ",'groups':'near'", "olga near system:authenticated"},
+        {SOURCE("'endpoint':'https://groups.example'"), "401"},
+        {SOURCE("'endpoint':'https://groups.example/forged','access_token':'secret'"), "401"},
+        {"'exp':9e9,'_claim_names':{'groups':7}", "401"},
+    };
+    struct world w;
+    (void)state;
+    world_begin_with(&w, ISSUER_CONFIG("'}, groups: {claim: groups, prefix: '"), NULL);
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct buf claims = {0}, token = {0}, who = {0};
+        buf_printf(&claims, "{'iss':'" ISSUER "','aud':'us','sub':'olga',%s}", cases[i][0]);
+        for (char *quote; (quote = strchr(claims.data, '\'')) != NULL;)
+            *quote = '"';
+        buf_append_str(&token, "Bearer ");
+        assert_ok(jwt_sign(w.old, buf_slice(&claims), &token, NULL));
+        whoami(&w, &(struct http_header){SLICE("Authorization"), buf_slice(&token)}, NULL, NULL, &who);
+        expect_text(cases[i][0], &who, cases[i][1]);
+        buf_release(&claims);
+        buf_release(&token);
+        buf_release(&who);
+    }
+    world_end(&w);
+}
+
 /* The issuer takes a new key: who comes with it first has the keys fetched, and waits for them alone. */
 static void test_keys_change(void **state)
 {
@@ -643,12 +685,19 @@ static void test_anonymous(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_token_file),    cmocka_unit_test(test_bootstrap_tokens),
-        cmocka_unit_test(test_front_proxies), cmocka_unit_test(test_extra_of_proxies),
-        cmocka_unit_test(test_claims),        cmocka_unit_test(test_token_reviews),
-        cmocka_unit_test(test_configuration), cmocka_unit_test(test_requests),
-        cmocka_unit_test(test_many_groups),   cmocka_unit_test(test_keys_change),
-        cmocka_unit_test(test_anonymous),     cmocka_unit_test(test_reload),
+        cmocka_unit_test(test_token_file),
+        cmocka_unit_test(test_bootstrap_tokens),
+        cmocka_unit_test(test_front_proxies),
+        cmocka_unit_test(test_extra_of_proxies),
+        cmocka_unit_test(test_claims),
+        cmocka_unit_test(test_token_reviews),
+        cmocka_unit_test(test_configuration),
+        cmocka_unit_test(test_requests),
+        cmocka_unit_test(test_many_groups),
+        cmocka_unit_test(test_keys_change),
+        cmocka_unit_test(test_anonymous),
+        cmocka_unit_test(test_reload),
+        cmocka_unit_test(test_times_and_distributed_groups),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
