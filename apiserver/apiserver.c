@@ -201,6 +201,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->issuer = o->issuer == NULL ? "https://kubernetes.default.svc.cluster.local" : o->issuer;
     a->bookmark_ms = o->bookmark_ms == 0 ? BOOKMARK_MS : o->bookmark_ms;
     a->request_shares.capacity = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;
+    a->term_shares.capacity = WATCHED_TERMS_MAX;
     a->node_stream_shares.capacity = MIN(a->request_shares.capacity, (size_t)NODE_STREAMS_MAX);
     a->delete_collection_max = o->delete_collection_max == 0 ? DELETE_COLLECTION_MAX : o->delete_collection_max;
     a->event_ttl_ms = o->event_ttl_ms == 0 ? EVENT_TTL_MS : o->event_ttl_ms;

@@ -7,7 +7,12 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/fields/names.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/selector_index.h"
 #include "common/mem.h"
+
+#include <stdlib.h>
+
+#define LABELS_FEW 16 /* more are sorted by key */
 
 struct json *cached_parse(const struct cached *o, struct json_doc *d)
 {
@@ -172,7 +177,12 @@ struct label cached_label_at(const struct cached *o, size_t index)
 
 struct slice cached_label(const struct cached *o, struct slice key)
 {
-    for (size_t i = 0; i < o->label_count; i++) {
+    size_t from = 0, to = o->label_count;
+    while (o->label_count > LABELS_FEW && to - from > 1) {
+        const size_t middle = from + (to - from) / 2;
+        *(slice_compare(cached_label_at(o, middle).key, key) <= 0 ? &from : &to) = middle;
+    }
+    for (size_t i = from; i < to; i++) {
         const struct label label = cached_label_at(o, i);
         if (slice_equal(label.key, key))
             return label.value;
@@ -280,6 +290,18 @@ static struct cached *cached_alloc(struct slice key, const struct slice *texts, 
     return o;
 }
 
+static int by_key(const void *a, const void *b) { return slice_compare(*(const struct slice *)a, *(const struct slice *)b); }
+
+/* Stored maps are usually sorted already. */
+static void sort_labels(struct slice *pairs, size_t count)
+{
+    size_t sorted = 1;
+    while (sorted < count && by_key(&pairs[2 * sorted - 2], &pairs[2 * sorted]) <= 0)
+        sorted++;
+    if (sorted < count)
+        qsort(pairs, count, 2 * sizeof *pairs, by_key);
+}
+
 static struct cached *indexed_new(const struct kind *k, struct slice key, size_t fields, const struct slice *picked)
 {
     const uint32_t labels = count_members(picked[PICK_LABELS]);
@@ -287,6 +309,8 @@ static struct cached *indexed_new(const struct kind *k, struct slice key, size_t
     struct slice few[TEXTS_FEW], *texts = count <= TEXTS_FEW ? few : mem_alloc(count * sizeof *texts);
     struct json_doc *unescaped = NULL;
     read_texts(&unescaped, k, fields, picked, texts);
+    if (labels > LABELS_FEW)
+        sort_labels(texts + fields, labels);
     struct cached *o = cached_alloc(key, texts, count);
     o->label_count = labels;
     o->field_count = (uint8_t)fields;
@@ -347,6 +371,22 @@ int cached_new_converted(const struct kind *k, struct slice key, struct slice va
 
 static struct slice get_label(void *arg, struct slice key) { return cached_label(arg, key); }
 
+static struct slice label_at(void *arg, size_t index, struct slice *ret_key)
+{
+    const struct label label = cached_label_at(arg, index);
+    *ret_key = label.key;
+    return label.value;
+}
+
+static bool labels_match(const struct selection *s, const struct cached *o)
+{
+    void *arg = (void *)(uintptr_t)o;
+    if (s->label_index == NULL)
+        return selector_matches(&s->labels, get_label, arg);
+    return o->label_count < selector_index_keys(s->label_index) ? selector_index_matches_each(s->label_index, o->label_count, label_at, arg)
+                                                                : selector_index_matches(s->label_index, get_label, arg);
+}
+
 struct field_reader {
     const struct kind *kind;
     const struct cached *object;
@@ -373,8 +413,9 @@ bool selection_matches(const struct selection *s, const struct kind *k, const st
     if (s->namespace.size > 0 && !slice_equal(s->namespace, o->namespace))
         return false;
     struct field_reader reader = {k, o};
-    return selector_matches(&s->fields, get_field, &reader) &&
-           selector_matches(&s->labels, get_label, (void *)(uintptr_t)o);
+    return (s->field_index != NULL ? selector_index_matches(s->field_index, get_field, &reader)
+                                   : selector_matches(&s->fields, get_field, &reader)) &&
+           labels_match(s, o);
 }
 
 static bool is_selectable(const struct kind *k, const char *label)

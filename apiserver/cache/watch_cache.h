@@ -74,6 +74,7 @@ void restamp_revision(struct slice json, int64_t revision, struct buf *out);
 struct selection {
     struct slice namespace; /* empty: all */
     struct selector labels, fields;
+    struct selector_index *label_index, *field_index; /* of a long selector; otherwise NULL */
 };
 bool selection_matches(const struct selection *s, const struct kind *k, const struct cached *o);
 /* Field labels that the kind does not have: ERR_BAD_REQUEST "field label not supported: x". */

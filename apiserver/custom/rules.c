@@ -243,6 +243,7 @@ void custom_rules_free(void *rules)
     mem_free(r);
 }
 
+/* NULL: the request's budget is exceeded, which voids the validation. */
 static struct custom_rules *rules_of(struct custom_compiled *compiled, const struct json *schema,
                                      const struct json *list, bool root)
 {
@@ -258,6 +259,10 @@ static struct custom_rules *rules_of(struct custom_compiled *compiled, const str
         (void)rule_compile(&r->arena, i.value, r->self, &r->list[r->count++],
                            &errors); /* reported when the CRD was written */
         buf_release(&errors);
+    }
+    if (work_budget_exceeded(work_budget_current())) {
+        custom_rules_free(r);
+        return NULL;
     }
     return shared_map_add(&compiled->rules, key, r, custom_rules_free);
 }
@@ -352,9 +357,11 @@ void custom_rules_validate(struct custom_compiled *compiled, const struct json *
     const struct json *list = json_get(schema, "x-kubernetes-validations");
     struct arena arena = {0};
     struct cel_run run = {0};
-    if (json_size(list) == 0 || budget->spent)
+    if (json_size(list) == 0 || budget->spent || work_budget_exceeded(work_budget_current()))
         return;
     const struct custom_rules *rules = rules_of(compiled, schema, list, root);
+    if (rules == NULL)
+        return;
     cel_run_begin(&run, &arena, CEL_COST_MAX);
     size_t work_max = run.work_max; /* shared by all rules of an object, however many values they see */
     struct cel_value variables[2] = {cel_from_json(&run, v, rules->self), cel_null()}, was = cel_null();

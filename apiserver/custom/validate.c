@@ -7,6 +7,7 @@
 #include "apiserver/fields/names.h"
 #include "common/cel/cel.h"
 #include "common/cel/regex.h"
+#include "common/work_budget.h"
 
 #include <math.h>
 #include <stdio.h>
@@ -150,11 +151,12 @@ bool custom_pattern_matches(struct custom_compiled *compiled, struct slice patte
     struct regex *regex = shared_map_get(&compiled->patterns, pattern);
     if (regex == NULL) {
         regex = regex_new(pattern.data, pattern.size, why, sizeof why);
-        if (regex == NULL) /* from an older release; such a CRD is now rejected */
+        if (regex == NULL) /* from an older release, or beyond the request's budget, which voids the validation */
             return true;
         regex = shared_map_add(&compiled->patterns, pattern, regex, custom_pattern_free);
     }
-    return regex_matches(regex, text.data, text.size);
+    return !work_budget_spend(work_budget_current(), regex_search_work(regex, text.size), 0) ||
+           regex_matches(regex, text.data, text.size);
 }
 
 static void validate_text(const struct validator *j, const struct json *schema, const struct json *v)

@@ -45,6 +45,10 @@
 #define DELETE_COLLECTION_MAX 100000
 #define PATCH_OPERATIONS_MAX 10000
 #define SELECTOR_BYTES_MAX (8 * 1024) /* decoded; well below the limit of a head, so that the error names the selector */
+#define SELECTOR_TERMS_FEW 8          /* a longer selector gets an index, and its watch a share of the next limit */
+#define WATCHED_TERMS_MAX 65536       /* of all watches' selectors, beyond the few of each */
+#define WRITE_WORK_MS_MAX 4000        /* counted, not measured */
+#define WRITE_BYTES_MAX ((size_t)128 << 20) /* beside a multiple of the object */
 #define WARNINGS_MAX 32
 #define WARNINGS_BYTES_MAX 4096 /* of all together; when they are more, each is cut */
 #define WARNING_CUT_BYTES 256
@@ -76,6 +80,8 @@
     X(LIMIT_OBJECT_BYTES, "object_bytes")           /* OBJECT_BYTES_MAX: 413 */                                        \
     X(LIMIT_PATCH, "patch")                         /* PATCH_OPERATIONS_MAX, what they carry: 413 */                   \
     X(LIMIT_SELECTOR_BYTES, "selector_bytes")       /* SELECTOR_BYTES_MAX: 400 */                                      \
+    X(LIMIT_WATCHED_TERMS, "watched_terms") /* a share of WATCHED_TERMS_MAX: 429 */ \
+    X(LIMIT_WRITE_BUDGET, "write_budget") /* WRITE_WORK_MS_MAX, WRITE_BYTES_MAX: 413 */ \
     X(LIMIT_DELETE_COLLECTION, "delete_collection") /* DELETE_COLLECTION_MAX: 413 */                                   \
     X(LIMIT_WATCH_RING, "watch_ring")               /* RING_*: 410 Expired in the watch, which ends */                 \
     X(LIMIT_UPDATE_ATTEMPTS, "update_attempts")     /* UPDATE_ATTEMPTS_MAX, PATCH_ATTEMPTS_MAX: 409 */                 \

@@ -29,7 +29,9 @@ struct flow_count {
 };
 
 struct flow_jobs {
-    size_t busy; /* workers */
+    size_t busy;           /* workers */
+    struct fair_pool slow; /* the workers, as slow jobs share them */
+    struct list parked;    /* slow jobs beyond their holder's share */
     struct deferred dispatch;
     struct metric *queued, *running, *completed;
 };

@@ -1,10 +1,11 @@
 /* Decides which jobs (request/job.h) get a worker, and in which order. core.c's hooks call it.
  *
  * Jobs wait for a worker in the order of levels and flows. The loop sees a worker's result only once in each iteration,
- * so a worker gets several jobs at once. */
+ * so a worker gets several jobs at once. A slow job runs alone, and first waits for its user's share of the workers. */
 #include "common/base.h"
 
 #include "apiserver/flow/flow_parts.h"
+#include "apiserver/flow/shares.h"
 #include "apiserver/request/job.h"
 #include "common/mem.h"
 
@@ -13,7 +14,8 @@
 
 struct queued {
     struct flow_piece piece; /* its level is a reference */
-    struct list link;        /* of a batch */
+    struct list link;        /* of a batch, or of the parked jobs */
+    struct fair_claim share; /* of a slow job */
     struct api_request *request;
     size_t weight;
 };
@@ -49,20 +51,51 @@ static struct flow_piece piece_of(struct flow *f, const struct api_request *r)
     return (struct flow_piece){.level = f->counts[f->catch_all]->level};
 }
 
+static void enqueue(struct flow *f, struct queued *q)
+{
+    struct api_request *r = q->request;
+    list_remove(&q->link);
+    q->piece = piece_of(f, r);
+    q->piece.resource = FLOW_WORKERS;
+    flow_level_ref(q->piece.level);
+    list_init(&q->piece.link);
+    flow_levels_await(&f->levels, &q->piece);
+    if (r->flow != NULL)
+        r->flow->job_number = q->piece.number;
+    loop_defer(&f->api->env->loop, &f->jobs.dispatch);
+}
+
+/* Other holders go first, so that they take turns even on one worker. */
+static void unpark(struct flow *f, struct queued *finished)
+{
+    const uintptr_t last = (uintptr_t)finished->share.holder;
+    fair_leave(&finished->share);
+    for (int pass = 0; last != 0 && pass < 2; pass++) {
+        LIST_FOR_EACH(node, &f->jobs.parked)
+        {
+            struct queued *q = container_of(node, struct queued, link);
+            if ((pass == 1 || (uintptr_t)q->share.holder != last) && fair_grow(&q->share, 1))
+                enqueue(f, q);
+        }
+    }
+}
+
 void flow_queue_job(struct api_request *r, size_t weight)
 {
     struct flow *f = r->api->flow;
     struct queued *q = NEW(struct queued);
-    *q = (struct queued){.piece = piece_of(f, r), .request = r, .weight = weight};
-    q->piece.resource = FLOW_WORKERS;
-    flow_level_ref(q->piece.level);
-    list_init(&q->piece.link);
+    *q = (struct queued){.request = r, .weight = weight};
     list_init(&q->link);
-    flow_levels_await(&f->levels, &q->piece);
-    if (r->flow != NULL)
-        r->flow->job_number = q->piece.number;
     metric_add(f->jobs.queued, 1);
-    loop_defer(&f->api->env->loop, &f->jobs.dispatch);
+    if (weight >= JOB_WEIGHT_SLOW) {
+        const struct share_holder h = share_holder_of(&r->user);
+        f->jobs.slow.capacity = workers_count(&f->api->env->workers);
+        fair_join(&f->jobs.slow, h.name, h.percent, &q->share);
+    }
+    if (fair_grow(&q->share, 1))
+        enqueue(f, q);
+    else
+        list_push_back(&f->jobs.parked, &q->link);
 }
 
 static void finish(struct queued *q)
@@ -70,6 +103,7 @@ static void finish(struct queued *q)
     struct api_request *r = q->request;
     list_remove(&q->link);
     flow_level_unref(q->piece.level);
+    unpark(r->api->flow, q);
     mem_free(q);
     job_finish(r);
 }
@@ -155,9 +189,14 @@ static void feed_workers(struct flow *f)
         const size_t share = share_of(f, waiting_jobs(f));
         struct batch *b = batch_new(f);
         struct flow_level *level = flow_levels_due(&f->levels, FLOW_WORKERS);
-        do
-            batch_add(b, container_of(flow_levels_next(&f->levels, FLOW_WORKERS), struct queued, piece));
-        while (b->count < share && b->weight < BATCH_WEIGHT && flow_levels_due(&f->levels, FLOW_WORKERS) == level);
+        do {
+            struct queued *q = container_of(flow_levels_next(&f->levels, FLOW_WORKERS), struct queued, piece);
+            if (b->count > 0 && q->weight >= JOB_WEIGHT_SLOW) {
+                flow_levels_await(&f->levels, &q->piece);
+                break;
+            }
+            batch_add(b, q);
+        } while (b->count < share && b->weight < BATCH_WEIGHT && flow_levels_due(&f->levels, FLOW_WORKERS) == level);
         batch_submit(b);
     }
 }
@@ -168,6 +207,7 @@ void flow_jobs_init(struct flow *f)
 {
     struct metrics *m = f->api->metrics;
     ASSERT(IMPLIES(f->api->env->workers.submit != NULL, f->api->calls.call != NULL));
+    list_init(&f->jobs.parked);
     deferred_init(&f->jobs.dispatch, dispatch);
     metric_set(metrics_gauge(m, "apiserver_workers", "Worker threads."), (int64_t)f->api->env->workers.threads);
     f->jobs.queued = metrics_gauge(m, "apiserver_worker_jobs_queued", "Jobs that wait for a worker thread.");

@@ -6,12 +6,14 @@
 #include "common/base.h"
 
 #include "apiserver/flow/flow.h"
+#include "apiserver/flow/shares.h"
 #include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
 #include "common/kube/query.h"
+#include "common/kube/selector_index.h"
 #include "common/mem.h"
 
 #include <inttypes.h>
@@ -21,6 +23,7 @@ struct watch_stream {
     struct api_request *request;
     struct cache_watcher watcher;
     struct selection selection;
+    struct fair_claim terms;
     struct buf namespace;            /* of the selection, once the request's head is gone */
     bool live, bookmarks, described; /* described: a Table's columns were sent */
     bool over_socket;
@@ -49,6 +52,7 @@ void watch_stream_free(struct watch_stream *w)
     mem_free(w->initial);
     heartbeat_stop(&w->heartbeat);
     selection_release(&w->selection);
+    fair_leave(&w->terms);
     buf_release(&w->namespace);
     metric_add(w->request->api->count.watches, -1);
     mem_free(w);
@@ -537,6 +541,8 @@ static int select_name(struct api_request *r, struct watch_stream *w)
     struct selector one = {0};
     if (r->route.name.size == 0)
         return 0;
+    selector_index_free(w->selection.field_index);
+    w->selection.field_index = NULL;
     selector_release(&w->selection.fields);
     buf_printf(&text, "metadata.name=%.*s", SLICE_ARGS(r->route.name));
     struct err why;
@@ -544,6 +550,17 @@ static int select_name(struct api_request *r, struct watch_stream *w)
     buf_release(&text);
     w->selection.fields = one;
     return code == 0 ? 0 : failure_from(&r->failure, &why);
+}
+
+/* Each event is matched with all watches at once, so their terms are a shared resource. */
+static bool take_terms(struct api_request *r, struct watch_stream *w)
+{
+    const size_t terms = w->selection.labels.count + w->selection.fields.count;
+    if (terms <= SELECTOR_TERMS_FEW)
+        return true;
+    const struct share_holder h = share_holder_of(&r->user);
+    fair_join(&r->api->term_shares, h.name, h.percent, &w->terms);
+    return fair_grow(&w->terms, terms - SELECTOR_TERMS_FEW);
 }
 
 void watch_begin(struct api_request *r)
@@ -568,6 +585,10 @@ void watch_begin(struct api_request *r)
     }
     if (request_refuse_if_lost(r))
         return;
+    if (!take_terms(r, w)) {
+        request_fail_crowded(r, LIMIT_WATCHED_TERMS);
+        return;
+    }
     watch_cache_demand(c, w->from_now ? 0 : w->revision);
     if (w->from_now && w->revision == 0 && !any)
         request_wait_fresh(r, c, begin);

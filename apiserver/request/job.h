@@ -15,7 +15,8 @@
 
 /* A job's weight estimates its CPU time, as the bytes of JSON that a write handles in that time. */
 #define JOB_NS_A_BYTE 16
-#define JOB_WEIGHT_MIN 16384 /* by default, lighter work stays on the loop */
+#define JOB_WEIGHT_MIN 16384         /* by default, lighter work stays on the loop */
+#define JOB_WEIGHT_SLOW (256 * 1024) /* such a job runs alone, within its user's share of the workers */
 
 struct api_request;
 

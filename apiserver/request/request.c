@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/request/request.h"
+#include "common/kube/selector_index.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -274,12 +275,17 @@ int request_selection(struct api_request *r, struct selection *ret)
         selection_release(&s);
         return failure_from(&r->failure, &why);
     }
+    s.label_index = s.labels.count > SELECTOR_TERMS_FEW ? selector_index_new(&s.labels) : NULL;
+    s.field_index = s.fields.count > SELECTOR_TERMS_FEW ? selector_index_new(&s.fields) : NULL;
     *ret = s;
     return 0;
 }
 
 void selection_release(struct selection *s)
 {
+    selector_index_free(s->label_index);
+    selector_index_free(s->field_index);
+    s->label_index = s->field_index = NULL;
     selector_release(&s->labels);
     selector_release(&s->fields);
 }

@@ -57,6 +57,9 @@ struct api_request {
     struct basis basis;           /* what its decisions have read from caches */
     bool is_final;                /* it has had an effect, so it responds without a confirmation and never restarts */
     unsigned restarts;
+    size_t work_spent, bytes_spent; /* of its budget (write/write_cost.c) */
+    bool is_slow;                   /* its pure stages have needed more than their weight */
+    const struct verb_facts *same_identity; /* the next attempt generates this name and UID again; NULL: new ones */
     void (*after_confirm)(struct api_request *r);
     struct reply *held; /* a response that waits for its confirmation, or NULL */
     struct user user;

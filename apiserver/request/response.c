@@ -278,13 +278,17 @@ static void respond_held(struct api_request *r)
     respond_now(r, p->status, p->content_type, bytes_slice(p->body), p->body);
 }
 
-/* No response rests on a cache that lags or is not loaded, except one that tells the client to try again. */
+/* No response rests on a cache that lags or is not loaded, or on a pending webhook, except one that tells the client
+ * to try again. */
 static void response(struct api_request *r, int status, const char *content_type, struct slice body,
                      struct bytes *shared)
 {
     if (r->x == NULL)
         return;
-    if (r->is_final || status == 429 || status == 503 || (r->held == NULL && request_is_confirmed(r))) {
+    const bool is_sure = r->is_final || status == 429 || status == 503;
+    if (!is_sure && r->held == NULL && r->ops == 0 && request_decides_again(r))
+        return;
+    if (is_sure || (r->held == NULL && request_is_confirmed(r))) {
         respond_now(r, status, content_type, body, shared);
     } else if (r->held == NULL) {
         if (r->cache.location != NULL) /* it is only borrowed */
@@ -540,6 +544,7 @@ bool request_decides_again(struct api_request *r)
     if (r->x == NULL || r->api->closing || r->asked.missing == NULL || r->asked.missing->here)
         return false;
     failure_release(&r->failure);
+    watch_cache_wait_cancel(&r->wait);
     r->answer_wait.done = r->api->hooks->restart;
     answer_wait(r->asked.missing, &r->answer_wait);
     return true;

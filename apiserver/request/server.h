@@ -68,7 +68,7 @@ struct apiserver {
     uint64_t plugins;                   /* the enabled admission plugins */
     struct admission_config *admission; /* their settings; NULL: the defaults */
     unsigned bookmark_ms, repair_ms;
-    struct fair_pool request_shares, node_stream_shares;
+    struct fair_pool request_shares, node_stream_shares, term_shares;
     size_t delete_collection_max;
     struct registry *registry;                           /* every kind that is served, and its cache */
     struct watch_cache *caches[KINDS_MAX];               /* of built-in kinds, by kinds_index; NULL: never stored */

@@ -7,6 +7,7 @@
 #include "apiserver/verbs/managed/managed.h"
 #include "apiserver/verbs/subresource.h"
 #include "apiserver/write/snapshot.h"
+#include "common/encoding/json_budget.h"
 
 /* Policies and their bindings are exempt, so that a broken one can be repaired. Reviews are exempt as in Kubernetes. */
 bool mutations_possible(const struct api_request *r)
@@ -52,7 +53,7 @@ size_t mutations_list(struct api_request *r, struct invocation **ret)
     const struct json *const *bindings;
     struct listing l = {.memory = &r->write->memory};
     struct review q;
-    review_make(r, &q);
+    review_make(r, r->doc, &q);
     const size_t count =
         view->list(view, &kind_mutatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
     for (size_t i = 0; i < count; i++) {
@@ -88,6 +89,16 @@ static void repair_managers(struct json_doc *d, struct json *patched, const stru
     managed_release(&m);
 }
 
+/* Keeps only the newest draft, however many mutations there are. */
+static struct json *replace_mutated(struct write *w, const struct json *draft)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *copy = json_copy(d, draft);
+    json_doc_free(w->mutated);
+    w->mutated = d;
+    return copy;
+}
+
 int mutations_keep(struct api_request *r, const struct review *q, const struct kind *as, const struct json *patched,
                    struct strict *unknown, struct mutations *m, struct err *reterr)
 {
@@ -98,11 +109,11 @@ int mutations_keep(struct api_request *r, const struct review *q, const struct k
     const int code = mutation_draft(q, &t, patched, &draft, &changed, reterr);
     if (code != 0)
         return code;
-    repair_managers(r->doc, draft, q->object);
+    repair_managers(q->d, draft, q->object);
     if (scales(w))
         scale_set_replicas(r->doc, w->result.draft, r->route.kind, json_int_at(draft, "spec.replicas", 0));
     else
-        w->result.draft = draft;
+        w->result.draft = q->d == r->doc ? draft : replace_mutated(w, draft);
     m->patched = true;
     m->changes += changed;
     return 0;
@@ -131,27 +142,35 @@ static void keep_or_fail(struct api_request *r, const struct review *q, const st
     buf_release(&why);
 }
 
-bool mutations_run(struct api_request *r, struct review *q, const struct invocation *v, struct mutations *m)
+static void mutate(struct api_request *r, const struct invocation *v, const struct json *mutation, struct mutations *m)
+{
+    struct json_doc *d = json_doc_new_scratch();
+    struct buf why = {0};
+    struct review q;
+    struct err bad;
+    review_make(r, d, &q);
+    if (review_in(&q, v->as, &q, &bad) != 0) { /* no webhook converts: the caller's review has done that */
+        failure_from(&r->failure, &bad);
+    } else if (q.object != NULL) {
+        const struct json *patched = mutation_apply(&q, v, mutation, shown_kind(r->write, v->as)->type, &why);
+        if (patched == NULL)
+            fail(r, &q, v, why.data);
+        else
+            keep_or_fail(r, &q, v, patched, m);
+    }
+    buf_release(&why);
+    json_doc_free(d);
+}
+
+bool mutations_run(struct api_request *r, const struct review *q, const struct invocation *v, struct mutations *m)
 {
     struct buf why = {0};
-    struct err bad;
     const enum conditions met = mutation_conditions(q, v, &why);
     if (met == CONDITIONS_ERROR)
         fail(r, q, v, why.data);
     struct json_iterator i = json_iterate(json_at(v->policy, "spec.mutations"));
-    while (met == CONDITIONS_HOLD && r->failure.code == 0 && q->object != NULL && json_next(&i)) {
-        buf_reset(&why);
-        const struct json *patched = mutation_apply(q, v, i.value, shown_kind(r->write, v->as)->type, &why);
-        if (patched == NULL) {
-            fail(r, q, v, why.data);
-            continue;
-        }
-        keep_or_fail(r, q, v, patched, m);
-        review_make(r, q);
-        if (review_in(q, v->as, q, &bad) !=
-            0) /* no webhook converts: the draft is in that version, and `old` is known */
-            failure_from(&r->failure, &bad);
-    }
+    while (met == CONDITIONS_HOLD && r->failure.code == 0 && !r->write->left.exceeded && json_next(&i))
+        mutate(r, v, i.value, m);
     buf_release(&why);
     return met == CONDITIONS_HOLD;
 }

@@ -20,8 +20,9 @@ bool mutations_possible(const struct api_request *r);
  * and is void if view_waits is due. */
 size_t mutations_list(struct api_request *r, struct invocation **ret);
 
-/* `q` is the result of review_in for v->as. False: the conditions do not hold. An error is recorded. */
-bool mutations_run(struct api_request *r, struct review *q, const struct invocation *v, struct mutations *m);
+/* `q` is the result of review_in for v->as. False: the conditions do not hold. An error is recorded.
+ * q->object is invalid afterwards. */
+bool mutations_run(struct api_request *r, const struct review *q, const struct invocation *v, struct mutations *m);
 
 /* Makes `patched`, a changed q->object, the draft. `unknown` may be NULL. Fails as mutation_draft does. */
 int mutations_keep(struct api_request *r, const struct review *q, const struct kind *as, const struct json *patched,

@@ -67,7 +67,5 @@ int policy_rights_check(struct api_request *r, const struct json *object, const 
     if (validating)
         check_mark_strict(&r->failure.check, 0);
     release_relax(&r->write->facts, &r->failure.check);
-    if (r->asked.missing != NULL) /* a 403 restarts the request when the authorization webhook has responded */
-        return request_forbid(r, r->route.name, "the permission to read the parameters is not known");
     return r->failure.check.count == 0 ? 0 : failure_invalid(&r->failure, k, json_string_at(object, "metadata.name"));
 }

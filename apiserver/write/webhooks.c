@@ -22,6 +22,7 @@
 #include "apiserver/write/snapshot.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
+#include "common/encoding/json_budget.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -109,7 +110,7 @@ static int take_patch(struct api_request *r, struct hook *h, const struct kind *
     struct review q;
     struct json *patched = NULL;
     struct err why;
-    review_make(r, &q);
+    review_make(r, r->doc, &q);
     if (review_in(&q, as, &q, &why) != 0) /* it has succeeded for the call */
         return failure_from(&r->failure, &why);
     if (patch_json(r->doc, q.object, operations, &patched, &why) != 0 ||
@@ -313,38 +314,47 @@ static void make_due(struct write *w, struct hook *h, const struct kind *as, con
     all->due[all->due_count++] = (struct due){h, as, *q};
 }
 
+/* Applies the policy, or makes the webhook due. False: a conversion has failed or is pending. */
+static bool visit(struct api_request *r, struct hook *h, struct json_doc *d)
+{
+    struct hooks *all = r->write->hooks;
+    const struct kind *as;
+    struct review q;
+    struct err why;
+    review_make(r, d, &q);
+    if (!matches(all, &q, h, &as))
+        return true;
+    if (return_draft(r, all->next >= all->count && !all->reinvoking ? NULL : as) != 0)
+        return false;
+    all->reinvoking = all->next >= all->count;
+    review_make(r, h->invocation != NULL ? d : r->doc, &q);
+    if (review_in(&q, as, &q, &why) != 0) {
+        fail_conversion(r, &why);
+        return false;
+    }
+    if (h->invocation != NULL) {
+        h->called = mutations_run(r, &q, h->invocation, &all->made);
+        h->seen = all->made.changes;
+    } else if (wanted(r, &q, h, as)) {
+        make_due(r->write, h, as, &q);
+    }
+    return true;
+}
+
 /* Applies policies, up to the next mutating webhook that is due. */
 static void find_next(struct api_request *r)
 {
     struct hooks *all = r->write->hooks;
-    for (; all->next < 2 * all->count && r->failure.code == 0; all->next++) {
+    for (; all->next < 2 * all->count && all->due_count == 0 && r->failure.code == 0 && !r->write->left.exceeded;
+         all->next++) {
         struct hook *h = &all->list[all->next % all->count];
-        const struct kind *as;
-        struct review q;
-        struct err why;
         if (all->next >= all->count && !runs_again(all, h))
             continue;
-        review_make(r, &q);
-        if (!matches(all, &q, h, &as))
-            continue;
-        const struct json *draft = r->write->result.draft;
-        if (return_draft(r, all->next >= all->count && !all->reinvoking ? NULL : as) != 0)
+        struct json_doc *d = json_doc_new_scratch();
+        const bool is_done = visit(r, h, d);
+        json_doc_free(d);
+        if (!is_done)
             return;
-        all->reinvoking = all->next >= all->count;
-        if (draft != r->write->result.draft)
-            review_make(r, &q);
-        if (review_in(&q, as, &q, &why) != 0) {
-            fail_conversion(r, &why);
-            return;
-        }
-        if (h->invocation != NULL) {
-            h->called = mutations_run(r, &q, h->invocation, &all->made);
-            h->seen = all->made.changes;
-        } else if (wanted(r, &q, h, as)) {
-            make_due(r->write, h, as, &q);
-            all->next++;
-            return;
-        }
     }
 }
 
@@ -357,7 +367,7 @@ static void find_all(struct api_request *r)
     struct err why;
     if (all->next == all->count)
         return;
-    review_make(r, &q);
+    review_make(r, r->doc, &q);
     for (size_t i = 0; q.kind->webhook != NULL && i < all->count && r->failure.code == 0; i++)
         if (review_matches(&q, all->list[i].config, "rules", &as) && review_in(&q, as, &shown, &why) != 0)
             fail_conversion(r, &why);

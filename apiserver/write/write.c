@@ -55,6 +55,7 @@ void write_free(struct write *w)
         cached_unref(w->targets[i]);
     mem_free(w->targets);
     arena_clear(&w->memory);
+    json_doc_free(w->mutated);
     selection_release(&w->selection);
     mem_free(w);
 }
@@ -107,6 +108,11 @@ static void facts_make(struct api_request *r)
     }
     memcpy(v->uid, uid, sizeof uid);
     name_suffix(random, v->suffix);
+    if (r->same_identity != NULL) {
+        memcpy(v->uid, r->same_identity->uid, sizeof v->uid);
+        memcpy(v->suffix, r->same_identity->suffix, sizeof v->suffix);
+        r->same_identity = NULL;
+    }
 }
 
 static void load_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -621,13 +627,18 @@ static size_t row_weight(struct api_request *r)
 static enum stage_end run_row(struct api_request *r)
 {
     struct write *w = r->write;
+    enum stage_end end = STAGE_AGAIN;
+    write_cost_begin(r);
     for (const struct stage *s = stage_now(w); is_in_row(s); s++, w->stage++) {
         if (s->weight == NULL && w->hooks != NULL)
             break;
-        if (s->weight != NULL && s->run(r) == STAGE_REFUSED)
-            return STAGE_REFUSED;
+        if (s->weight != NULL && (s->run(r) == STAGE_REFUSED || w->left.exceeded)) {
+            end = STAGE_REFUSED;
+            break;
+        }
     }
-    return STAGE_AGAIN;
+    write_cost_end(r);
+    return end;
 }
 
 static void row_start(struct api_request *r, void *data)
@@ -651,14 +662,47 @@ static void row_run(struct api_request *r, void *data)
     r->write->job_end = run_row(r);
 }
 
-/* The result of a job is void if its CRD has changed or is gone, or if it was refused for lack of an authorization
- * webhook's response that has arrived meanwhile. The request then starts again. */
+/* The result of a job is void if its CRD has changed or is gone. The request then starts again. */
 static bool restarts(struct api_request *r)
 {
-    if (!r->entry->is_replaced && !(r->failure.code != 0 && r->asked.missing != NULL && r->asked.missing->here))
+    if (!r->entry->is_replaced)
         return false;
     r->api->hooks->restart(&r->answer_wait);
     return true;
+}
+
+static enum stage_end await_authorizer(struct api_request *r)
+{
+    if (r->asked.is_cut || r->api->closing) {
+        failure_release(&r->failure);
+        request_fail_with(r, ERR_UNAVAILABLE,
+                          "the authorization webhook could not be asked; a request may make %d calls", ASKED_MAX);
+        return STAGE_OVER;
+    }
+    /* A check of a generated name would otherwise be a new one each time. */
+    r->same_identity = memcpy(json_doc_alloc(r->doc, sizeof r->write->facts), &r->write->facts, sizeof r->write->facts);
+    if (!request_decides_again(r)) /* the response has arrived during a job */
+        r->api->hooks->restart(&r->answer_wait);
+    return STAGE_OVER;
+}
+
+/* A stage has neither admitted nor refused if it lacked an authorization webhook's response or exceeded its budget. */
+static enum stage_end verify_stage(struct api_request *r, enum stage_end end)
+{
+    struct write *w = r->write;
+    if (end == STAGE_WAITS || end == STAGE_OVER)
+        return end;
+    if (r->asked.missing != NULL || r->asked.is_cut)
+        return await_authorizer(r);
+    if (!w->left.exceeded)
+        return end;
+    if (!write_cost_allows_more(r))
+        return STAGE_OVER;
+    if (stage_now(w)->run != evaluate_policies) /* that one leaves the object as it is */
+        w->stage = 0;
+    w->hooks = NULL;
+    view_refresh(r);
+    return STAGE_AGAIN;
 }
 
 static void run_stages(struct api_request *r);
@@ -666,18 +710,17 @@ static void run_stages(struct api_request *r);
 static void row_done(struct api_request *r, void *data)
 {
     (void)data;
-    if (restarts(r))
-        return;
-    if (r->write->job_end == STAGE_REFUSED)
+    const enum stage_end end = restarts(r) ? STAGE_OVER : verify_stage(r, r->write->job_end);
+    if (end == STAGE_REFUSED)
         refuse(r);
-    else
+    else if (end != STAGE_OVER)
         run_stages(r);
 }
 
 static enum stage_end run_or_lend_row(struct api_request *r)
 {
     static const struct job_ops ops = {.start = row_start, .run = row_run, .done = row_done};
-    const size_t weight = row_weight(r);
+    const size_t weight = write_cost_plan(r, row_weight(r));
     if (!request_wants_job(r, weight))
         return run_row(r);
     request_lend(r, &ops, NULL, weight);
@@ -690,7 +733,7 @@ static void run_stages(struct api_request *r)
     enum stage_end end;
     view_refresh(r);
     do {
-        end = stage_now(w)->weight != NULL ? run_or_lend_row(r) : stage_now(w)->run(r);
+        end = verify_stage(r, stage_now(w)->weight != NULL ? run_or_lend_row(r) : stage_now(w)->run(r));
         if (end == STAGE_DONE)
             w->stage++;
     } while (end == STAGE_DONE || end == STAGE_AGAIN);

@@ -18,6 +18,9 @@ void collection_next(struct api_request *r)
         w->attempts = 0;
         r->is_final = false;
         r->restarts = 0;
+        r->work_spent = r->bytes_spent = 0;
+        if (r->asked.count > ASKED_MAX / 2) /* a policy may ask about each object */
+            asked_release(&r->asked);
         write_load(r);
         return;
     }

@@ -70,7 +70,10 @@ struct write {
     bool unread_is_stored;   /* it lacks the pruning, defaults and conversion of a read */
     bool exists;             /* there is an old object */
     size_t body_bytes, old_bytes;
-    struct verb_facts facts; /* of the current attempt */
+    struct work_budget granted, left; /* of the current row of pure stages */
+    bool is_quick;                    /* it was granted less than the request has */
+    struct json_doc *mutated;         /* holds the draft after a policy's mutation, or NULL */
+    struct verb_facts facts;          /* of the current attempt */
     struct admission_view view;
     struct cel_authorizer asks;      /* the authorizer for CEL expressions */
     struct hooks *hooks;             /* webhooks that are called, or NULL */
@@ -222,7 +225,7 @@ bool claim_is_taken(const struct allocator *a, const char *key);
 
 /* write_review.c: the write as policies and webhooks see it at the current stage. All are pure. policies_check returns 0 or a
  * denial, and also an error if conversion_waits or view_waits is due. */
-void review_make(struct api_request *r, struct review *ret);
+void review_make(struct api_request *r, struct json_doc *d, struct review *ret); /* it lives as long as `d` */
 bool policies_possible(const struct api_request *r); /* false: no validating policy can apply */
 int policies_check(struct api_request *r);
 
@@ -231,6 +234,13 @@ int policies_check(struct api_request *r);
 enum stage_end webhooks_decide(struct api_request *r, bool mutating);
 enum stage_end webhooks_call(struct api_request *r);
 bool webhooks_exist(const struct api_request *r, bool mutating); /* false: none can apply */
+
+/* write_cost.c. The first grants the next row its budget, and returns the weight to use. The others enclose the row. */
+size_t write_cost_plan(struct api_request *r, size_t weight);
+void write_cost_begin(struct api_request *r);
+void write_cost_end(struct api_request *r);
+/* After w->left was exceeded, which voids the row's result. False: the request has failed. */
+bool write_cost_allows_more(struct api_request *r);
 
 /* write_weight.c: the weights (request/job.h) of parsing the body and of the pure stages. */
 size_t weight_of_parsing(struct api_request *r);

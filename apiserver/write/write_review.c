@@ -3,6 +3,7 @@
 
 #include "apiserver/audit/audit.h"
 #include "apiserver/auth/authz/authz.h"
+#include "apiserver/auth/authz/modes.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/admission_policy.h"
 #include "apiserver/verbs/subresource.h"
@@ -13,18 +14,20 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#define CHECK_WORK (WORK_PER_MS / 4) /* a worker waits for the loop */
+
 /* --- the user --- */
 
-static struct json *user_of(struct api_request *r)
+static struct json *user_of(struct api_request *r, struct json_doc *d)
 {
     const struct user *u = &r->user;
-    struct json *o = json_new_object(r->doc);
-    json_set_string(r->doc, o, "username", u->name);
+    struct json *o = json_new_object(d);
+    json_set_string(d, o, "username", u->name);
     if (u->uid.size > 0)
-        json_set_string(r->doc, o, "uid", u->uid);
-    json_set(r->doc, o, "groups", user_groups(u, r->doc));
+        json_set_string(d, o, "uid", u->uid);
+    json_set(d, o, "groups", user_groups(u, d));
     if (u->extra != NULL)
-        json_set(r->doc, o, "extra", json_copy(r->doc, u->extra));
+        json_set(d, o, "extra", json_copy(d, u->extra));
     return o;
 }
 
@@ -32,25 +35,28 @@ struct question {
     const struct api_request *request;
     const struct user *user;
     const struct attributes *attributes;
-    bool allowed;
+    enum decision decision;
+    struct ruling ruling;
 };
 
 static void ask_authorizer(void *arg)
 {
     struct question *q = arg;
-    q->allowed = authorizer_allows(q->request->api->authorizer, q->user, q->attributes, NULL);
+    q->decision = modes_decide(q->request->api->authorizer, q->user, q->attributes, &q->ruling);
 }
 
-/* Authorizes a CEL check for the request's user or for a ServiceAccount. */
+/* Authorizes a CEL check for the request's user or for a ServiceAccount. An invalid selector is ignored, as in a list. */
 static void decide(void *impl, const struct cel_access *access, struct cel_decision *ret)
 {
     struct api_request *r = impl;
     struct buf name = {0}, group = {0};
-    struct user account = {.group_count = 0};
+    struct user account = {.asked = &r->asked, .basis = &r->basis};
+    struct selector fields = {0}, labels = {0};
     const struct user *who = &r->user;
     struct attributes a = {.is_resource = access->path.size == 0,
                            .verb = access->verb,
                            .group = access->group,
+                           .version = SLICE("*"),
                            .resource = access->resource,
                            .subresource = access->subresource,
                            .namespace = access->namespace,
@@ -66,72 +72,82 @@ static void decide(void *impl, const struct cel_access *access, struct cel_decis
         user_add_group(&account, r->doc, SLICE("system:authenticated"));
         who = &account;
     }
-    struct question q = {r, who, &a, false};
-    request_on_loop(r, ask_authorizer, &q);
-    ret->allowed = q.allowed;
+    if (access->field_selector.size > 0 && selector_parse_fields(access->field_selector, &fields, NULL) == 0)
+        a.fields = &fields;
+    if (access->label_selector.size > 0 && selector_parse_labels(access->label_selector, &labels, NULL) == 0)
+        a.labels = &labels;
+    struct question q = {.request = r, .user = who, .attributes = &a};
+    if (work_budget_spend(work_budget_current(), CHECK_WORK, 0))
+        request_on_loop(r, ask_authorizer, &q);
+    ret->allowed = q.decision == DECISION_YES;
+    ret->reason = q.ruling.reason.size == 0 ? NULL : arena_strdup(&r->write->memory, buf_slice(&q.ruling.reason));
+    ret->error = q.ruling.error.size == 0 ? NULL : arena_strdup(&r->write->memory, buf_slice(&q.ruling.error));
+    ruling_release(&q.ruling);
+    selector_release(&fields);
+    selector_release(&labels);
     buf_release(&name);
     buf_release(&group);
 }
 
 /* --- the write --- */
 
-static void add_delete_options(struct api_request *r, struct json *o)
+static void add_delete_options(struct api_request *r, struct json_doc *d, struct json *o)
 {
     static const char *const policies[] = {
         [PROPAGATE_BACKGROUND] = "Background", [PROPAGATE_FOREGROUND] = "Foreground", [PROPAGATE_ORPHAN] = "Orphan"};
     const struct delete_options *options = &r->write->options;
     if (options->grace_seconds >= 0)
-        json_set_int(r->doc, o, "gracePeriodSeconds", options->grace_seconds);
+        json_set_int(d, o, "gracePeriodSeconds", options->grace_seconds);
     if (options->uid.size > 0)
-        json_set_string(r->doc, json_ensure_object(r->doc, o, "preconditions"), "uid", options->uid);
+        json_set_string(d, json_ensure_object(d, o, "preconditions"), "uid", options->uid);
     if (options->resource_version.size > 0)
-        json_set_string(r->doc, json_ensure_object(r->doc, o, "preconditions"), "resourceVersion",
-                        options->resource_version);
+        json_set_string(d, json_ensure_object(d, o, "preconditions"), "resourceVersion", options->resource_version);
     if (options->propagation != PROPAGATE_DEFAULT)
-        json_set_str(r->doc, o, "propagationPolicy", policies[options->propagation]);
+        json_set_str(d, o, "propagationPolicy", policies[options->propagation]);
 }
 
-static struct json *options_of(struct api_request *r, const char *kind)
+static struct json *options_of(struct api_request *r, struct json_doc *d, const char *kind)
 {
     static const char *const of_query[] = {"fieldManager", "fieldValidation"};
     const bool deletes = strcmp(kind, "DeleteOptions") == 0;
-    struct json *o = json_new_object(r->doc);
+    struct json *o = json_new_object(d);
     struct buf text = {0};
-    json_set_str(r->doc, o, "kind", kind);
-    json_set_str(r->doc, o, "apiVersion", "meta.k8s.io/v1");
+    json_set_str(d, o, "kind", kind);
+    json_set_str(d, o, "apiVersion", "meta.k8s.io/v1");
     if (r->write->dry_run)
-        member_append(r->doc, o, "dryRun", json_new_str(r->doc, "All"));
+        member_append(d, o, "dryRun", json_new_str(d, "All"));
     if (deletes)
-        add_delete_options(r, o);
+        add_delete_options(r, d, o);
     for (size_t i = 0; !deletes && i < ARRAY_LEN(of_query); i++)
         if (request_query(r, of_query[i], &text))
-            member_set_nonempty(r->doc, o, of_query[i], buf_slice(&text));
+            member_set_nonempty(d, o, of_query[i], buf_slice(&text));
     buf_release(&text);
     return o;
 }
 
 /* The object with its resourceVersion, as clients see it. */
-static const struct json *versioned(struct api_request *r, const struct json *o)
+static const struct json *versioned(struct api_request *r, struct json_doc *d, const struct json *o)
 {
     char text[24];
     if (o == NULL || r->write->revision == 0)
         return o;
-    struct json *shown = json_share(r->doc, o);
+    struct json *shown = json_share(d, o);
     (void)snprintf(text, sizeof text, "%" PRId64, r->write->revision); /* fits */
-    json_set_str(r->doc, json_ensure_object(r->doc, shown, "metadata"), "resourceVersion", text);
+    json_set_str(d, json_ensure_object(d, shown, "metadata"), "resourceVersion", text);
     return shown;
 }
 
-static const struct json *scale_shown(struct api_request *r, const struct json *o)
+static const struct json *scale_shown(struct api_request *r, struct json_doc *d, const struct json *o)
 {
     struct json *scale = NULL;
-    return o != NULL && scale_of(o, r->route.kind, r->write->revision, r->doc, &scale) == 0 ? scale : NULL;
+    return o != NULL && scale_of(o, r->route.kind, r->write->revision, d, &scale) == 0 ? scale : NULL;
 }
 
 /* A subresource with its own body shows that body. */
 static void show_objects(struct api_request *r, struct review *q)
 {
     const struct write *w = r->write;
+    struct json_doc *d = q->d;
     const struct json *now = w->result.draft != NULL ? w->result.draft : w->result.object;
     if (w->kind == WRITE_CONNECT) {
         q->operation = "CONNECT";
@@ -141,31 +157,31 @@ static void show_objects(struct api_request *r, struct review *q)
         q->operation = "CREATE";
         q->object = now;
         q->body = w->unstored == &kind_tokenrequest ? "authentication.k8s.io/v1 TokenRequest" : NULL;
-        q->options = options_of(r, "CreateOptions");
+        q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_BIND || w->evicting) {
         q->operation = "CREATE";
         q->object = w->body;
         q->body = w->evicting ? "policy/v1 Eviction" : "v1 Binding";
-        q->options = options_of(r, "CreateOptions");
+        q->options = options_of(r, d, "CreateOptions");
     } else if (w->kind == WRITE_DELETE) {
         q->operation = "DELETE";
-        q->old = versioned(r, w->tree);
-        q->options = options_of(r, "DeleteOptions");
+        q->old = versioned(r, d, w->tree);
+        q->options = options_of(r, d, "DeleteOptions");
     } else if (w->kind == WRITE_SCALE || w->kind == WRITE_SCALE_PATCH) {
         q->operation = "UPDATE";
-        q->object = scale_shown(r, now);
-        q->old = scale_shown(r, w->tree);
+        q->object = scale_shown(r, d, now);
+        q->old = scale_shown(r, d, w->tree);
         q->body = "autoscaling/v1 Scale";
-        q->options = options_of(r, "UpdateOptions");
+        q->options = options_of(r, d, "UpdateOptions");
     } else {
         q->operation = w->creating ? "CREATE" : "UPDATE";
-        q->object = versioned(r, now);
-        q->old = versioned(r, w->tree);
-        q->options = options_of(r, w->creating ? "CreateOptions" : "UpdateOptions"); /* also of a patch */
+        q->object = versioned(r, d, now);
+        q->old = versioned(r, d, w->tree);
+        q->options = options_of(r, d, w->creating ? "CreateOptions" : "UpdateOptions"); /* also of a patch */
     }
 }
 
-void review_make(struct api_request *r, struct review *ret)
+void review_make(struct api_request *r, struct json_doc *d, struct review *ret)
 {
     struct write *w = r->write;
     w->asks = (struct cel_authorizer){decide, r};
@@ -174,12 +190,12 @@ void review_make(struct api_request *r, struct review *ret)
         .subresource = r->route.sub == NULL ? NULL : r->route.sub->name,
         .namespace = r->route.kind->namespaced ? r->route.namespace : SLICE(""),
         .dry_run = w->dry_run,
-        .user = user_of(r),
+        .user = user_of(r, d),
         .versions = &w->versions,
         .view = &w->view,
         .authorizer = &w->asks,
         .expressions = snapshot_expressions(view_snapshot(r)),
-        .d = r->doc,
+        .d = d,
     };
     show_objects(r, ret);
     ret->name = w->creating ? json_string_at(ret->object, "metadata.name") : buf_slice(&w->name);
@@ -197,11 +213,11 @@ int policies_check(struct api_request *r)
     struct review q;
     if (!policies_possible(r))
         return 0;
-    review_make(r, &q);
+    review_make(r, r->doc, &q);
     const struct remarks remarks = audit_remarks(r);
     struct strict notes = {.count = 0}; /* kept apart, because the stage may be repeated */
     int code = admission_policies(&q, &notes, &remarks, &r->failure);
-    const bool waits = versions_wait(&r->write->versions) || r->write->lacks != NULL;
+    const bool waits = versions_wait(&r->write->versions) || r->write->lacks != NULL || r->write->left.exceeded;
     for (size_t i = 0; !waits && i < notes.count; i++)
         strict_note(&r->notes, mem_strdup(notes.texts[i]));
     r->notes.dropped += waits ? 0 : notes.dropped;

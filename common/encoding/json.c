@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json.h"
+#include "common/encoding/json_budget.h"
 #include "common/encoding/json_threads.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -33,11 +34,28 @@ struct json_doc {
     struct block *blocks;
     size_t used;           /* bytes of the first block */
     struct mem_pool *pool; /* of blocks of its size; NULL: blocks are the heap's, as large as it takes */
+    struct work_budget *budget;
+    bool is_scratch;
 };
 
 #define POOLED_BYTES (MEM_BLOCK_BYTES - offsetof(struct block, bytes))
 
 static size_t rounded(size_t size) { return (size + BLOCK_ALIGN - 1) & ~(size_t)(BLOCK_ALIGN - 1); }
+
+static void charge(struct json_doc *d, size_t size)
+{
+    (void)work_budget_spend(d->budget, size, d->is_scratch ? 0 : size); /* the job looks between its steps */
+}
+
+void json_doc_charge(struct json_doc *d, struct work_budget *b) { d->budget = b; }
+
+struct json_doc *json_doc_new_scratch(void)
+{
+    struct json_doc *d = json_doc_new();
+    d->budget = work_budget_current();
+    d->is_scratch = true;
+    return d;
+}
 
 static struct block *block_new(struct json_doc *d, size_t need)
 {
@@ -46,6 +64,7 @@ static struct block *block_new(struct json_doc *d, size_t need)
     size_t size = pooled ? POOLED_BYTES : d->pool != NULL ? need : MAX(next, need);
     struct block *b = pooled ? mem_pool_take(d->pool) : mem_alloc(sizeof *b + size);
     *b = (struct block){.next = d->blocks, .size = size};
+    charge(d, size);
     return b;
 }
 
@@ -56,6 +75,7 @@ static void make_room(struct json_doc *d, size_t size)
         return;
     struct block *b = mem_alloc(sizeof *b + size);
     *b = (struct block){.next = d->blocks, .size = size};
+    charge(d, size);
     d->blocks = b;
     d->used = 0;
 }

@@ -60,6 +60,7 @@ static void deny(const struct bound *b, struct slice reason, struct slice messag
     buf_release(&whole);
 }
 
+#define FAILURES_MAX 50 /* the annotation is printed again for each */
 #define FAILURES "validation.policy.admission.k8s.io/validation_failure"
 
 static void log_failure(const struct bound *b, struct slice message)
@@ -81,7 +82,7 @@ static void object_to(const struct bound *b, struct slice reason, struct slice m
 {
     admission_uses(b->q->view, &kind_validatingadmissionpolicy, b->policy);
     admission_uses(b->q->view, &kind_validatingadmissionpolicybinding, b->binding);
-    if (acts(b, "Audit") && b->remarks->all != NULL)
+    if (acts(b, "Audit") && b->remarks->all != NULL && json_size(b->failures) < FAILURES_MAX)
         log_failure(b, message);
     if (acts(b, "Warn") && b->notes != NULL)
         strict_note(b->notes,
@@ -95,7 +96,7 @@ static void object_to(const struct bound *b, struct slice reason, struct slice m
 /* An error of the policy itself, which failurePolicy handles. */
 static void fail(const struct bound *b, struct slice why)
 {
-    if (!policy_ignores_errors(b->policy))
+    if (!policy_ignores_errors(b->policy) && !work_budget_exceeded(work_budget_current())) /* the stage is void then */
         object_to(b, (struct slice){NULL, 0}, why);
 }
 
@@ -131,7 +132,10 @@ static void evaluate_rules(const struct bound *b, struct evaluation *e)
             object_to(b, json_string_at(i.value, "reason"), buf_slice(&text));
         }
         buf_release(&text);
+        if (e->budget == 0 && v.kind == CEL_ERROR)
+            return;
     }
+    e->budget = EVALUATION_COST_MAX;
     /* An audit annotation that fails is an error of the policy, even without an audit log. */
     i = json_iterate(json_at(b->policy, "spec.auditAnnotations"));
     while (json_next(&i)) {
@@ -186,7 +190,7 @@ int admission_policies(const struct review *q, struct strict *notes, const struc
         return 0;
     struct json *failures = remarks->all == NULL ? NULL : json_new_array(remarks->doc);
     size_t n = q->view->list(q->view, &kind_validatingadmissionpolicybinding, (struct slice){NULL, 0}, NULL, &bindings);
-    for (size_t i = 0; i < n && !versions_wait(q->versions); i++) {
+    for (size_t i = 0; i < n && !versions_wait(q->versions) && !work_budget_exceeded(work_budget_current()); i++) {
         struct bound b = {
             .q = q, .binding = bindings[i], .notes = notes, .remarks = remarks, .failures = failures, .f = f};
         b.policy = q->view->get(q->view, &kind_validatingadmissionpolicy, (struct slice){NULL, 0},

@@ -9,6 +9,8 @@
 #include "common/shared_map.h"
 
 #define KEPT_MAX 4096
+#define CONDITIONS_COST_MAX 2500000 /* of all match conditions together */
+#define OUT_OF_BUDGET "validation failed due to running out of cost budget, no further validation rules will be run"
 
 struct expression {
     struct cel_program *program; /* NULL: it does not compile */
@@ -45,6 +47,7 @@ void expressions_unref(struct expressions *e)
     mem_free(e);
 }
 
+/* NULL: the request's budget is exceeded. */
 static const struct expression *compiled(struct evaluation *v, struct slice text)
 {
     struct expressions *e = v->kept;
@@ -59,7 +62,12 @@ static const struct expression *compiled(struct evaluation *v, struct slice text
         one = NEW(struct expression);
         if (cel_compile(text, &o, &one->program, &one->errors) != 0)
             one->program = NULL;
-        one = shared_map_add(&e->by_text, buf_slice(&key), one, expression_free);
+        if (one->program != NULL || !work_budget_exceeded(work_budget_current())) {
+            one = shared_map_add(&e->by_text, buf_slice(&key), one, expression_free);
+        } else {
+            expression_free(one);
+            one = NULL;
+        }
     }
     buf_release(&key);
     return one;
@@ -96,7 +104,7 @@ void evaluation_begin(struct evaluation *e, const struct review *q, const struct
                                        : q->view->get(q->view, &kind_namespace, (struct slice){NULL, 0}, q->namespace);
     e->kept = q->expressions;
     e->arena = (struct arena){0};
-    e->budget = UINT64_MAX;
+    e->budget = EVALUATION_COST_MAX;
     e->patches = false;
     cel_run_begin(&e->run, &e->arena, CEL_COST_MAX);
     e->resource = (struct cel_access){.group = slice_str(as->group),
@@ -126,20 +134,23 @@ static struct cel_value run(struct evaluation *e, const struct cel_program *p)
         if (e->budget > 0)
             return v;
     }
-    return cel_error("validation failed due to running out of cost budget, no further validation rules will be run");
+    return cel_error(OUT_OF_BUDGET);
 }
 
 bool evaluate(struct evaluation *e, struct slice expression, struct cel_value *ret, struct buf *why)
 {
     const struct expression *one = compiled(e, expression);
-    if (one->program == NULL) {
-        buf_printf(why, "compilation error: compilation failed: %s", one->errors.data);
+    if (one == NULL || one->program == NULL) {
+        buf_printf(why, "compilation error: compilation failed: %s", one == NULL ? OUT_OF_BUDGET : one->errors.data);
         return false;
     }
     *ret = run(e, one->program);
     if (ret->kind != CEL_ERROR)
         return true;
-    buf_printf(why, "expression '%.*s' resulted in error: %.*s", SLICE_ARGS(expression), SLICE_ARGS(ret->text));
+    if (e->budget == 0)
+        buf_append_str(why, OUT_OF_BUDGET);
+    else
+        buf_printf(why, "expression '%.*s' resulted in error: %.*s", SLICE_ARGS(expression), SLICE_ARGS(ret->text));
     return false;
 }
 
@@ -150,7 +161,7 @@ static void add_variable(struct evaluation *e, struct slice name, struct slice e
     if (e->count == ARRAY_LEN(e->variables))
         return;
     const struct expression *one = compiled(e, expression);
-    if (one->program == NULL)
+    if (one == NULL || one->program == NULL)
         (void)evaluate(e, expression, &v, &why); /* for its error message */
     else if ((v = run(e, one->program)).kind == CEL_ERROR)
         buf_printf(&why, "composited variable \"%.*s\" fails to evaluate: %.*s", SLICE_ARGS(name), SLICE_ARGS(v.text));
@@ -173,7 +184,8 @@ enum conditions review_conditions(struct evaluation *e, const struct json *condi
     size_t failed = 0;
     enum conditions all = CONDITIONS_HOLD;
     struct json_iterator i = json_iterate(conditions);
-    while (all != CONDITIONS_FAIL && json_next(&i)) {
+    e->budget = CONDITIONS_COST_MAX;
+    while (all != CONDITIONS_FAIL && e->budget > 0 && json_next(&i)) {
         struct cel_value v = {.kind = CEL_NULL};
         buf_append_str(&errors, failed > 0 ? ", " : "");
         if (!evaluate(e, json_string_at(i.value, "expression"), &v, &errors))
@@ -185,6 +197,7 @@ enum conditions review_conditions(struct evaluation *e, const struct json *condi
         buf_printf(why, failed > 1 ? "[%s]" : "%s", errors.data);
         all = CONDITIONS_ERROR;
     }
+    e->budget = EVALUATION_COST_MAX;
     buf_release(&errors);
     return all;
 }

@@ -7,15 +7,12 @@
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/typed.h"
 
-#define CONDITIONS_BUDGET 2500000 /* of all match conditions together */
-#define MUTATION_BUDGET 10000000  /* of one mutation with the variables */
-#define ATOMICS_BYTES_MAX 4096    /* of their paths in a message */
+#define ATOMICS_BYTES_MAX 4096 /* of their paths in a message */
 
 enum conditions mutation_conditions(const struct review *q, const struct invocation *v, struct buf *why)
 {
     struct evaluation e;
     evaluation_begin(&e, q, v->as, v->params);
-    e.budget = CONDITIONS_BUDGET;
     const enum conditions met = review_conditions(&e, json_at(v->policy, "spec.matchConditions"), why);
     evaluation_end(&e);
     return met;
@@ -209,7 +206,6 @@ const struct json *mutation_apply(const struct review *q, const struct invocatio
     struct evaluation e;
     struct cel_value value;
     evaluation_begin(&e, q, v->as, v->params);
-    e.budget = MUTATION_BUDGET;
     evaluation_add_variables(&e, json_at(v->policy, "spec.variables"));
     e.patches = true;
     if (evaluate(&e, json_string_at(mutation, merges ? "applyConfiguration.expression" : "jsonPatch.expression"),

@@ -5,6 +5,8 @@
 #include "apiserver/kinds/kinds.h"
 #include "common/kube/selector.h"
 
+#define TERM_WORK 32
+
 bool policy_matches(const struct review *q, const struct json *policy, const struct json *binding,
                     const struct kind **ret_as)
 {
@@ -45,7 +47,7 @@ const char *policy_each_params(const struct review *q, const struct json *policy
     size_t count = one != NULL, found = 0;
     if (name.size == 0 && selector_from_json(json_get(ref, "selector"), &s, NULL) == 0)
         count = q->view->list(q->view, k, namespace, NULL, &all);
-    for (size_t i = 0; i < count; i++) {
+    for (size_t i = 0; i < count && work_budget_spend(work_budget_current(), (s.count + 1) * TERM_WORK, 0); i++) {
         if (name.size > 0 || selector_matches_json(&s, json_at(all[i], "metadata.labels"))) {
             found++;
             each(arg, all[i]);

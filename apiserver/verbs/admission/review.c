@@ -187,8 +187,9 @@ struct json *review_request(const struct review *q, const struct kind *as)
         json_set_str(d, o, "requestSubResource", q->subresource);
     if (q->name.size > 0)
         json_set_string(d, o, "name", q->name);
-    if (q->namespace.size > 0)
-        json_set_string(d, o, "namespace", q->namespace);
+    const struct slice namespace = q->kind == &kind_namespace ? q->name : q->namespace;
+    if (namespace.size > 0)
+        json_set_string(d, o, "namespace", namespace);
     json_set_str(d, o, "operation", q->operation);
     if (q->user != NULL)
         json_set(d, o, "userInfo", json_share(d, q->user));

@@ -51,6 +51,8 @@ void expressions_check_policy(struct check *check, const struct json *spec);
  * unless `old` (may be NULL) has them too. */
 void expressions_hold_back(struct check *check, const struct json *object, const struct json *old, unsigned minor);
 
+/* Kubernetes' limit for all validations of a policy, for all its audit annotations, and for one mutation. */
+#define EVALUATION_COST_MAX 10000000
 #define VARIABLES_MAX 64 /* of a policy */
 #define VARIABLES_GIVEN 7
 /* Declares `object`, `request` and the other standard variables, and returns their count: VARIABLES_GIVEN. */
@@ -65,7 +67,7 @@ struct evaluation {
     struct cel_value values[VARIABLES_GIVEN + VARIABLES_MAX];
     size_t count;
     struct cel_access resource; /* of the request */
-    uint64_t budget;            /* the cost that all further expressions may have; the caller may lower it */
+    uint64_t budget;            /* the cost that all further expressions may have */
     bool patches;               /* further expressions are mutations */
 };
 /* `q` is the result of review_in. `params` may be NULL. */

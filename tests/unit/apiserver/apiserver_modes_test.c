@@ -18,7 +18,12 @@ static int webhook(void *arg, const struct http_call *c, struct buf *out)
     struct buf *asked = arg;
     buf_reset(asked);
     buf_append_slice(asked, c->body);
-    if (strstr(asked->data, "\"user\":\"yes\"") != NULL)
+    if (strstr(asked->data, "\"group\":\"unreachable\"") != NULL)
+        return ERR_CONNECT;
+    if (strstr(asked->data, "\"group\":\"g\"") != NULL)
+        buf_printf(out, "{\"status\":{\"allowed\":true,\"reason\":\"%s\"}}",
+                   strstr(asked->data, "labelSelector") != NULL ? "selected" : "all");
+    else if (strstr(asked->data, "\"user\":\"yes\"") != NULL)
         buf_append_str(out, "{\"status\":{\"allowed\":true}}");
     else if (strstr(asked->data, "\"user\":\"no\"") != NULL)
         buf_append_str(out, "{\"status\":{\"allowed\":false,\"denied\":true,\"reason\":\"not on Sundays\"}}");
@@ -285,10 +290,53 @@ static void test_left_alone(void **state)
     client_release(&late);
 }
 
+#define ADMISSION "POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+#define CHECK ".group('g').resource('r').name(object.metadata.name).check('v').allowed()"
+
+/* The name is generated, so no response of the webhook is cached. */
+static void test_policies_wait_for_the_webhook(void **state)
+{
+    static const struct {
+        const char *condition, *validation;
+        int status;
+    } cases[] = {
+        {"authorizer" CHECK, "false", 422},
+        {"true", "!authorizer" CHECK, 422},
+        {"true", "authorizer" CHECK, 201},
+        {"true", "authorizer.serviceAccount('n', 's')" CHECK, 201},
+        {"true", "authorizer.group('g').resource('r').labelSelector('a=b').check('list').reason() == 'selected'", 201},
+        {"true", "authorizer.group('unreachable').resource('r').check('v').errored()", 201},
+    };
+    (void)state;
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        struct server s;
+        char *policy = mem_printf(
+            "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"matchConstraints\":{\"resourceRules\":[{\"operations\":[\"*\"],"
+            "\"apiGroups\":[\"\"],\"apiVersions\":[\"*\"],\"resources\":[\"configmaps\"]}]},"
+            "\"matchConditions\":[{\"name\":\"c\",\"expression\":\"%s\"}],\"validations\":[{\"expression\":\"%s\"}]}}",
+            cases[i].condition, cases[i].validation);
+        server_begin(&s, "Node,RBAC,Webhook");
+        assert_int_equal(ask(s.f, ADMISSION "ies", policy, NULL, NULL), 201);
+        assert_int_equal(
+            ask(s.f, ADMISSION "ybindings",
+                "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\",\"validationActions\":[\"Deny\"]}}",
+                NULL, NULL),
+            201);
+        assert_int_equal(as(&s, "yes", MAPS, MAP, NULL), cases[i].status);
+        assert_int_equal(s.http.calls, 2);
+        server_end(&s);
+        mem_free(policy);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_names),  cmocka_unit_test(test_decisions),
-                                       cmocka_unit_test(test_review), cmocka_unit_test(test_kept),
-                                       cmocka_unit_test(test_inside), cmocka_unit_test(test_left_alone)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_names),
+                                       cmocka_unit_test(test_decisions),
+                                       cmocka_unit_test(test_review),
+                                       cmocka_unit_test(test_kept),
+                                       cmocka_unit_test(test_inside),
+                                       cmocka_unit_test(test_left_alone),
+                                       cmocka_unit_test(test_policies_wait_for_the_webhook)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -330,6 +330,35 @@ static void workers_shape_responses(void **state)
     }
 }
 
+#define CLAIMS "POST /apis/resource.k8s.io/v1/namespaces/default/resourceclaims?dryRun=All"
+#define CLAIM(pattern)                                                                                                 \
+    "{'metadata':{'name':'c'},'spec':{'devices':{'requests':[{'name':'r','exactly':{'deviceClassName':'d',"            \
+    "'selectors':[{'cel':{'expression':'device.driver.matches(r\\'" pattern "\\')'}}]}}]}}}"
+
+/* No weight foresees the work of this small claim. */
+static void slow_work_leaves_the_loop_and_a_worker(void **state)
+{
+    struct client janes[3], other = {.status = 0};
+    expect(*state, "POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+           "{'metadata':{'name':'j'},'roleRef':{'kind':'ClusterRole','name':'cluster-admin'},'subjects':[{'kind':'User'"
+           ",'name':'jane'}]}",
+           201, "");
+    begin(&other, CLAIMS, CLAIM("^gpu"), 0);
+    assert_answer(&other, 201, "");
+    for (size_t i = 0; i < ARRAY_LEN(janes); i++) {
+        janes[i] = (struct client){.peer.common_name = "jane"};
+        begin(&janes[i], CLAIMS, CLAIM("\\\\pL{20}"), 0);
+        assert_false(janes[i].answered);
+        assert_int_equal(pool.count, 1);
+    }
+    begin(&other, "POST " MAPS, "{'metadata':{'name':'b'},'data':{'k':'@'}}", LARGE);
+    assert_int_equal(pool.count, 2);
+    release_all();
+    assert_answer(&other, 201, "");
+    for (size_t i = 0; i < ARRAY_LEN(janes); i++)
+        assert_answer(&janes[i], 201, "");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -342,6 +371,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(only_rare_lookups_wait_for_the_loop, setup_all, teardown),
         cmocka_unit_test_setup_teardown(a_flood_does_not_keep_the_worker, setup_one, teardown),
         cmocka_unit_test_setup_teardown(workers_shape_responses, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(slow_work_leaves_the_loop_and_a_worker, setup_two, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -571,6 +571,62 @@ static void node_streams(void **state)
     assert_hits(f, LIMIT_NODE_STREAMS, 1);
 }
 
+#define ADMISSION "POST /apis/admissionregistration.k8s.io/v1/validatingadmissionpolic"
+
+/* Each evaluation stays within its own limits, and the policy ignores errors. The user decides how many there are. */
+static void write_budget(void **state)
+{
+    struct fixture *f = *state;
+    struct buf body = {0};
+    assert_int_equal(ask(f, ADMISSION "ies",
+                         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"failurePolicy\":\"Ignore\",\"paramKind\":{\"apiVersion\":\"v1\",\"kind\":"
+                         "\"ConfigMap\"},\"matchConstraints\":{\"resourceRules\":[{\"operations\":[\"*\"],\"apiGroups\":[\"\"],"
+                         "\"apiVersions\":[\"*\"],\"resources\":[\"secrets\"]}]},"
+                         "\"validations\":[{\"expression\":\"!object.data.a.matches('x{1000}y{1000}z{1000}')\"}]}}", NULL, NULL), 201);
+    assert_int_equal(ask(f, ADMISSION "ybindings",
+                         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"policyName\":\"p\",\"validationActions\":[\"Deny\"],"
+                         "\"paramRef\":{\"selector\":{},\"parameterNotFoundAction\":\"Allow\"}}}", NULL, NULL), 201);
+    for (int i = 0; i < 16; i++) {
+        buf_append_char(&body, 'm');
+        put_map(f, body.data, 1);
+        if (i == 4)
+            put_letters(f, "POST /api/v1/namespaces/default/secrets", "few", 400000, 'a', 201);
+    }
+    put_letters(f, "POST /api/v1/namespaces/default/secrets", "many", 400000, 'a', 413);
+    put_letters(f, "POST /api/v1/namespaces/default/secrets", "small", 4, 'a', 201);
+    assert_hits(f, LIMIT_WRITE_BUDGET, 1);
+    buf_release(&body);
+}
+
+static void watched_terms(void **state)
+{
+    enum { TERMS = 2048, SHARE = WATCHED_TERMS_MAX / 2 / TERMS };
+    struct fixture *f = *state;
+    struct client *watches = mem_zalloc((SHARE + 2) * sizeof *watches);
+    struct buf line = {0};
+    assert_int_equal(ask(f, "POST /apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
+                         "{\"metadata\":{\"name\":\"all\"},\"roleRef\":{\"kind\":\"ClusterRole\",\"name\":\"view\"},"
+                         "\"subjects\":[{\"kind\":\"Group\",\"name\":\"system:authenticated\"}]}", NULL, NULL), 201);
+    buf_append_str(&line, "GET " MAPS "?watch=1&labelSelector=!a");
+    for (int i = 1; i < TERMS + SELECTOR_TERMS_FEW; i++)
+        buf_append_str(&line, ",!a");
+    for (int i = 0; i < SHARE + 2; i++) {
+        memcpy(watches[i].peer.common_name, i <= SHARE ? "jane" : "john", 5);
+        client_send(f, &watches[i], line.data, NULL, NULL, SLICE(""));
+        assert_int_equal(watches[i].status, i == SHARE ? 429 : 200);
+    }
+    put_map(f, "seen", 1);
+    assert_non_null(strstr(watches[0].answer.data, "\"seen\""));
+    for (int i = 0; i < SHARE + 2; i++) {
+        if (i != SHARE)
+            watches[i].x.gone(&watches[i].x);
+        client_release(&watches[i]);
+    }
+    assert_hits(f, LIMIT_WATCHED_TERMS, 1);
+    buf_release(&line);
+    mem_free(watches);
+}
+
 /* The last. */
 static void every_row_is_met(void **state)
 {
@@ -601,6 +657,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(long_warnings, setup, teardown),
         cmocka_unit_test_setup_teardown(log_reader, setup, teardown),
         cmocka_unit_test_setup_teardown(node_streams, setup_small, teardown),
+        cmocka_unit_test_setup_teardown(write_budget, setup, teardown),
+        cmocka_unit_test_setup_teardown(watched_terms, setup, teardown),
         cmocka_unit_test(every_row_is_met),
     };
     return RUN_TESTS(tests);
