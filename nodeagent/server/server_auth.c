@@ -57,9 +57,14 @@ struct check {
 
 /* --- what a request needs --- */
 
+static bool is_apiserver(const struct net_peer *peer)
+{
+    return peer != NULL && strcmp(peer->common_name, APISERVER_NAME) == 0;
+}
+
 static bool is_privileged(const struct net_peer *peer)
 {
-    bool found = peer != NULL && strcmp(peer->common_name, APISERVER_NAME) == 0;
+    bool found = is_apiserver(peer);
     for (size_t i = 0; peer != NULL && i < peer->organization_count; i++)
         found |= strcmp(peer->organizations[i], "system:masters") == 0;
     return found;
@@ -68,6 +73,11 @@ static bool is_privileged(const struct net_peer *peer)
 static bool is_below(struct slice path, const char *root)
 {
     return slice_has_prefix(path, slice_str(root)) && (path.size == strlen(root) || path.data[strlen(root)] == '/');
+}
+
+static bool changes_static_pods(const struct http_request *r)
+{
+    return is_below(r->path, "/pods") && !slice_is(r->method, "GET");
 }
 
 static void attributes_read(struct check *c, const struct http_request *r)
@@ -268,7 +278,7 @@ static void check_begin(struct server_auth *s, struct http_exchange *x)
     attributes_read(c, &x->request);
     if (c->user == NULL && token.size == 0) {
         server_respond(check_end(c), 401, "Unauthorized");
-    } else if (is_below(x->request.path, "/pods") && !slice_is(x->request.method, "GET")) {
+    } else if (changes_static_pods(&x->request)) {
         /* A kubelet accepts no static pods on this port, so no existing role is meant to allow it. */
         server_respond(check_end(c), 403, "Forbidden: static pods need an administrator's client certificate\n");
     } else if (c->user != NULL) {
@@ -282,7 +292,8 @@ static void check_begin(struct server_auth *s, struct http_exchange *x)
 
 void server_auth_check(struct server_auth *s, struct http_exchange *x)
 {
-    if (is_privileged(x->request.peer))
+    /* An API server presents its certificate for every user of nodes/proxy. */
+    if (is_privileged(x->request.peer) && !(is_apiserver(x->request.peer) && changes_static_pods(&x->request)))
         s->options.allowed(s->options.arg, x);
     else
         check_begin(s, x);

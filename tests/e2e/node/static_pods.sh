@@ -58,6 +58,10 @@ out=$(manifest sent "from afar" | agent --data-binary @- "https://$address:10250
 until_true 15 "it runs" runs sent
 expect "no manifest" "the object is not a v1 Pod" "$(agent --data-binary '{"kind": "Service"}' "https://$address:10250/pods")"
 expect "without a certificate" Unauthorized "$(curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" --data-binary x "https://$address:10250/pods")"
+for name in node-1 https:node-1:10250; do
+    expect "POST through the API server" Forbidden "$(manifest hidden x | kubectl create --raw "/api/v1/nodes/$name/proxy/pods" -f - 2>&1)"
+    expect "DELETE through the API server" Forbidden "$(kubectl delete --raw "/api/v1/nodes/$name/proxy/pods/default/sent" 2>&1)"
+done
 out=$(agent -X DELETE "https://$address:10250/pods/default/sent") && [ "$out" = ok ] || fail "DELETE: $out"
 until_true 15 "it is gone" gone sent
 
