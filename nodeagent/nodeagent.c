@@ -274,6 +274,7 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
     a->pod_cidr = mem_strdup(o->pod_cidr);
     a->unsafe_sysctls = mem_strdup(o->unsafe_sysctls);
     a->configz = mem_strdup(o->configz);
+    a->guards_health = o->guards_health;
     a->metrics = metrics_new();
     list_init(&a->log_streams);
     a->log_shares.capacity = a->session_shares.capacity = a->forward_shares.capacity = AGENT_STREAMS_MAX;

@@ -16,7 +16,7 @@ struct options {
     const char *manifests, *config, *manifest_url;
     const char *eviction_hard, *eviction_soft, *eviction_soft_grace;
     const char *resolv_conf, *runtime_handlers;
-    bool serves_system_logs;
+    bool serves_system_logs, guards_health;
     const char *provider_config, *provider_directory;
     bool requests_pod_cidr;
     int64_t pod_pids_max;

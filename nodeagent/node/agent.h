@@ -67,6 +67,7 @@ struct nodeagent {
     struct map services; /* see pod_data.h; of namespaces that have pods here */
     struct metrics *metrics;  /* those that have no other owner */
     struct server_auth *auth; /* of its port; NULL until the first request */
+    bool guards_health;       /* as in nodeagent_options */
     struct system_logs *system_logs; /* NULL: /logs/ is disabled */
     struct list log_streams;
     struct fair_pool log_shares, session_shares, forward_shares; /* by the pod's namespace */

@@ -27,6 +27,7 @@ struct nodeagent_options {
     const char *resolv_conf;      /* the file that pods inherit DNS settings from; "": none; NULL: the host's */
     int64_t pod_pids_max;         /* processes and threads of one pod; 0 or less: unlimited */
     const char *runtime_handlers; /* see runtime_handlers.h */
+    bool guards_health;           /* /healthz, /livez and /readyz need credentials */
     bool serves_system_logs;      /* at /logs/ */
     const char *runtime_endpoint; /* socket of a CRI runtime; NULL: the built-in runtime */
     const char *image_endpoint;   /* socket of the CRI image service; NULL: runtime_endpoint */

@@ -249,6 +249,20 @@ static bool is_request(const struct http_exchange *x, const char *method, const 
     return slice_is(x->request.method, method) && slice_has_prefix(x->request.path, slice_str(prefix));
 }
 
+static bool is_health(struct slice path) { return slice_is(path, "/healthz") || slice_is(path, "/livez") || slice_is(path, "/readyz"); }
+
+static void serve_health(const struct nodeagent *a, struct http_exchange *x)
+{
+    const bool ok = !slice_is(x->request.path, "/readyz") || nodeagent_ready(a);
+    server_respond(x, ok ? 200 : 503, ok ? "ok" : "the pods of this node have not been listed yet");
+}
+
+/* `keelson` probes with the node's certificate, also while no API server could review the request. */
+static bool health_needs_review(const struct nodeagent *a, const struct net_peer *peer)
+{
+    return a->guards_health && (peer == NULL || peer->common_name[0] == '\0');
+}
+
 static void serve_allowed(void *agent, struct http_exchange *x)
 {
     struct nodeagent *a = agent;
@@ -264,6 +278,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         serve_pods(a, x, true);
     else if (slice_is(path, "/configz") && a->configz != NULL)
         http_respond(x, 200, &(struct http_header){SLICE("Content-Type"), SLICE("application/json")}, 1, slice_str(a->configz), NULL);
+    else if (is_health(path))
+        serve_health(a, x);
     else if (slice_is(path, "/metrics"))
         serve_metrics(a, x);
     else if (slice_is(path, "/metrics/probes"))
@@ -302,10 +318,8 @@ void nodeagent_handle(void *agent, struct http_exchange *x)
     const bool sends = slice_is(x->request.method, "POST") && slice_is(path, "/pods");
     if (!slice_is(x->request.method, "GET") && !connects && !sends && !is_request(x, "DELETE", "/pods/"))
         server_respond(x, 405, "only GET is allowed\n");
-    else if (slice_is(path, "/healthz") || slice_is(path, "/livez"))
-        server_respond(x, 200, "ok");
-    else if (slice_is(path, "/readyz"))
-        server_respond(x, nodeagent_ready(a) ? 200 : 503, nodeagent_ready(a) ? "ok" : "the pods of this node have not been listed yet");
+    else if (is_health(path) && !health_needs_review(a, x->request.peer))
+        serve_health(a, x);
     else if (a->close.begun)
         server_respond(x, 503, "the node agent is shutting down\n");
     else

@@ -9,7 +9,7 @@ struct nodeagent;
 
 bool nodeagent_ready(const struct nodeagent *a); /* the list of this node's pods is complete */
 
-/* Serves /healthz, /livez and /readyz to any client. Authorized clients also get /pods, logs, streams and metrics.
+/* Serves /healthz, /livez and /readyz, by default to any client. Authorized clients also get /pods, logs, streams and metrics.
  * POST /pods adds a static pod, and DELETE /pods/NAMESPACE/NAME removes it. */
 void nodeagent_handle(void *agent, struct http_exchange *x);
 

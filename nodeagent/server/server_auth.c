@@ -96,6 +96,9 @@ static void attributes_read(struct check *c, const struct http_request *r)
         {"/pods", {"pods", "proxy"}},
         {"/runningpods", {"pods", "proxy"}},
         {"/configz", {"configz", "proxy"}},
+        {"/healthz", {"healthz", "proxy"}},
+        {"/livez", {"healthz", "proxy"}},
+        {"/readyz", {"healthz", "proxy"}},
     };
     c->subresources[0] = "proxy";
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
