@@ -20,6 +20,7 @@
 #include "nodeagent/options.h"
 #include "nodeagent/server/server.h"
 #include "nodeagent/server/server_auth.h"
+#include "nodeagent/server/streams.h"
 
 struct process {
     struct uv_env *uv;
@@ -37,8 +38,10 @@ static void on_server_closed(void *arg) { health_close(((struct process *)arg)->
 static void on_signal(void *arg)
 {
     struct process *p = arg;
-    if (!p->closing)
+    if (!p->closing) {
+        streams_interrupt(p->agent);
         http_server_close(p->server, on_server_closed, p);
+    }
     p->closing = true;
     tls_watch_stop(&p->credentials);
 }

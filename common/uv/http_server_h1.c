@@ -293,6 +293,7 @@ static void tunnel_close(struct http_tunnel *t, bool flush_first)
 {
     struct h1 *h = of_tunnel(t);
     h->state = LAST;
+    h->connection->net.close_gently = flush_first;
     net_close(net_of(h), &h->connection->net, flush_first);
 }
 

@@ -12,6 +12,7 @@ enum attach_type {
     ATTACH_STDERR = 2,
     ATTACH_INPUT_END = 3, /* nothing more comes from this side; the container's input ends where it is stdinOnce */
     ATTACH_RESIZE = 4,    /* u16 width, u16 height */
+    ATTACH_DROPPED = 5,   /* from the shim: the client has held up the container for too long, and gets no more output */
 };
 
 #define ATTACH_SOCKET "attach"
@@ -31,7 +32,7 @@ static inline int attach_parse(struct slice in, enum attach_type *ret_type, stru
     if (in.size < ATTACH_HEAD_SIZE)
         return 0;
     uint32_t size = be32_at(in.data + 1);
-    if ((uint8_t)in.data[0] > ATTACH_RESIZE || size > ATTACH_PAYLOAD_MAX)
+    if ((uint8_t)in.data[0] > ATTACH_DROPPED || size > ATTACH_PAYLOAD_MAX)
         return -1;
     if (in.size - ATTACH_HEAD_SIZE < size)
         return 0;

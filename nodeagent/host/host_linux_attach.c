@@ -90,6 +90,21 @@ static void client_drop(struct attach_server *s, struct attach_client *c)
     *c = (struct attach_client){.fd = -1};
 }
 
+/* Lets the kernel take all pending output, which the agent can then read after the shim has closed the socket. */
+static void buffer_extend(const struct attach_client *c)
+{
+    const int bytes = (int)c->out.size + HELD_BYTES_MAX;
+    (void)setsockopt(c->fd, SOL_SOCKET, SO_SNDBUFFORCE, &bytes, sizeof bytes); /* needs only CAP_NET_ADMIN */
+}
+
+static void client_drop_stalled(struct attach_server *s, struct attach_client *c)
+{
+    attach_frame(ATTACH_DROPPED, SLICE(""), &c->out);
+    buffer_extend(c);
+    (void)send(c->fd, c->out.data, c->out.size, MSG_NOSIGNAL); /* fails only if the agent is gone */
+    client_drop(s, c);
+}
+
 static void client_write(struct attach_server *s, struct attach_client *c)
 {
     while (c->out.size > 0) {
@@ -106,7 +121,7 @@ static void client_write(struct attach_server *s, struct attach_client *c)
         c->progress_ms = monotonic_ms();
     }
     if (c->out.size > 0 && monotonic_ms() - c->progress_ms > STALL_MS)
-        client_drop(s, c);
+        client_drop_stalled(s, c);
 }
 
 static void resize(const struct attach_server *s, struct slice payload)
@@ -252,6 +267,11 @@ void attach_server_finish(struct attach_server *s)
     input_close(s);
     if (s->listener >= 0 && poll(&waiting, 1, 0) == 1)
         client_accept(s);
+    for (size_t i = 0; i < ATTACH_CLIENTS_MAX; i++)
+        if (s->clients[i].fd >= 0) {
+            buffer_extend(&s->clients[i]);
+            client_write(s, &s->clients[i]);
+        }
     while (anything_pending(s) && monotonic_ms() < until_ms) {
         struct pollfd fds[ATTACH_POLL_MAX];
         (void)attach_server_poll(s, fds);

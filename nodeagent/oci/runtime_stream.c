@@ -25,7 +25,7 @@ struct stream {
     struct net_conn conn;
     struct buf frames; /* from the shim, not whole yet */
     int socket_fd;     /* names the shim's folder while connecting */
-    bool attached, open, heard, paused, canceled;
+    bool attached, open, heard, paused, canceled, dropped;
     struct deferred finished;
     int status;
     struct err err;
@@ -241,6 +241,7 @@ static void attach_deliver(struct stream *s)
     int rv = 0;
     while (!s->paused && !s->canceled && (rv = attach_parse(slice_from(buf_slice(&s->frames), used), &type, &payload)) == 1) {
         used += ATTACH_HEAD_SIZE + payload.size;
+        s->dropped |= type == ATTACH_DROPPED;
         if (type == ATTACH_STDOUT || type == ATTACH_STDERR)
             s->request->on_output(s->request, type == ATTACH_STDERR, payload);
     }
@@ -270,6 +271,8 @@ static void on_attach_close(struct net_conn *c, const struct err *why)
     host_socket_path_close(s->socket_fd);
     if (s->canceled)
         finish(s, err_set(&s->err, ERR_CANCELED, "canceled"));
+    else if (s->dropped || s->paused) /* paused: a write failed before all output was read */
+        finish(s, err_set(&s->err, ERR_UNAVAILABLE, "the output is incomplete because the client read too slowly; see the container's log"));
     else if (s->open && (s->heard || why->code == ERR_EOF))
         finish(s, 0); /* the container ended */
     else if (s->open) /* it ended before its shim had seen us: what it said stands in its log, where kubectl looks then */

@@ -15,7 +15,8 @@
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/respond.h"
 
-#define PAIRS_MAX 256        /* per client at a time, because each is a process */
+#define PAIRS_MAX 1024       /* per client, including those that wait for their second stream */
+#define CONNECTIONS_MAX 256  /* per client at a time, because each is a process */
 #define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */
 #define WINDOW_BYTES (256 * 1024)
 #define PROTOCOL "portforward.k8s.io"
@@ -30,7 +31,7 @@ struct forward {
     bool by_channels;
     char *uid;
     struct list pairs;
-    size_t pair_count;
+    size_t pair_count, running_count;
     bool connected;
 };
 
@@ -62,6 +63,7 @@ static void pair_free(struct pair *p)
 {
     list_remove(&p->link);
     p->of->pair_count--;
+    p->of->running_count -= p->running;
     mem_free(p);
 }
 
@@ -136,11 +138,23 @@ static void on_pair_done(struct runtime_stream *stream, int status, const struct
     forward_check(f);
 }
 
+/* A refusal goes to the error stream, because clients ignore a reset stream and keep their local port. */
 static void pair_start(struct pair *p)
 {
     struct nodeagent *a = p->of->agent;
     struct pod_worker *w = map_get(&a->workers, slice_str(p->of->uid));
+    struct err why = {0};
+    if (w == NULL || pod_worker_pod(w) == NULL)
+        (void)err_set(&why, ERR_NOT_FOUND, "the pod no longer exists");
+    else if (p->of->running_count == CONNECTIONS_MAX)
+        (void)err_set(&why, ERR_BUSY, "a client can forward at most %d connections at a time", CONNECTIONS_MAX);
+    if (why.code != 0) {
+        p->stream.data = p;
+        on_pair_done(&p->stream, why.code, &why);
+        return;
+    }
     p->running = true;
+    p->of->running_count++;
     p->stream = (struct runtime_stream){.pod = pod_worker_pod(w),
                                         .port = p->port,
                                         .input = true,
@@ -199,22 +213,24 @@ static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
 {
     struct forward *f = l->data;
     struct slice type = spdy_header_get(e, "streamtype"), requested = spdy_header_get(e, "requestid");
-    struct pod_worker *w = map_get(&f->agent->workers, slice_str(f->uid));
     uint32_t port, request = slice_is(type, "data") ? e->stream - 2 : e->stream;
     if ((!slice_is(type, "data") && !slice_is(type, "error")) ||
         !number(spdy_header_get(e, "port"), UINT16_MAX, &port) || port == 0 ||
         (requested.size > 0 && !number(requested, UINT32_MAX, &request)))
-        return false;
-    if (w == NULL || pod_worker_pod(w) == NULL)
         return false;
     struct pair *p = pair_make(f, request, port);
     uint32_t *place = p == NULL ? NULL : slice_is(type, "data") ? &p->data : &p->error;
     if (place == NULL || *place != 0)
         return false;
     *place = e->stream;
-    if (p->data != 0 && p->error != 0)
-        pair_start(p);
     return true;
+}
+
+static void on_accepted(struct spdy_link *l, uint32_t stream)
+{
+    struct pair *p = pair_of(l->data, stream);
+    if (p != NULL && !p->running && p->data != 0 && p->error != 0) /* a client may repeat a stream ID */
+        pair_start(p);
 }
 
 static void client_data(struct forward *f, uint32_t stream, struct slice bytes, bool last)
@@ -357,7 +373,8 @@ static void channels_open(struct forward *f, const struct offer *o)
 
 static void forward_begin(struct nodeagent *a, struct http_exchange *x, const struct offer *o, struct pod_worker *w)
 {
-    static const struct spdy_link_callbacks callbacks = {on_opened, on_data, on_reset, on_drained, on_left, on_closed};
+    static const struct spdy_link_callbacks callbacks = {on_opened, on_data,   on_reset,   on_drained,
+                                                         on_left,   on_closed, on_accepted};
     static const struct channel_link_callbacks channel_callbacks = {on_channel, on_channels_drained, on_channels_left,
                                                                     on_channels_closed};
     struct forward *f = NEW(struct forward);

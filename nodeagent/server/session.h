@@ -45,6 +45,7 @@ struct session {
     bool attach, terminal, plain_status; /* plain_status: errors as plain text, nothing on success */
     bool wants_input, wants_output, wants_errors, input_ended,
         held; /* held: the client is paused until the process reads */
+    uint64_t output_bytes;
     struct timer timer;
 
     struct { /* of session_websocket */

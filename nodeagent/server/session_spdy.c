@@ -62,12 +62,18 @@ static bool on_opened(struct spdy_link *l, const struct spdy_event *e)
         !is_wanted(s, (enum session_channel)channel))
         return false;
     s->spdy.streams[channel] = e->stream;
+    return true;
+}
+
+static void on_accepted(struct spdy_link *l, uint32_t stream)
+{
+    struct session *s = l->data;
+    (void)stream;
     bool all = true;
     for (size_t i = 0; i < CHANNEL_COUNT; i++)
         all &= s->spdy.streams[i] != 0 || !is_wanted(s, (enum session_channel)i);
     if (all)
         session_start(s);
-    return true;
 }
 
 /* Each size is a JSON object on one line, which may arrive in pieces. */
@@ -109,7 +115,8 @@ static void on_closed(struct spdy_link *l) { session_disconnected(l->data); }
 
 static int spdy_upgrade(struct session *s, struct http_exchange *x, struct slice protocol)
 {
-    static const struct spdy_link_callbacks callbacks = {on_opened, on_data, on_reset, on_drained, on_left, on_closed};
+    static const struct spdy_link_callbacks callbacks = {on_opened, on_data,   on_reset,   on_drained,
+                                                         on_left,   on_closed, on_accepted};
     s->spdy.link.callbacks = &callbacks;
     s->spdy.link.data = s;
     int version = protocol.data[1] - '0';

@@ -50,19 +50,26 @@ static void leave(struct spdy_link *l)
     l->callbacks->left(l);
 }
 
+static void on_open(struct spdy_link *l, const struct spdy_event *e)
+{
+    struct buf out = {0};
+    const bool accepted = l->callbacks->opened(l, e);
+    if (accepted)
+        spdy_put_reply(l->spdy, e->stream, &out);
+    else
+        spdy_put_reset(e->stream, SPDY_REFUSED_STREAM, &out);
+    send(l, &out);
+    if (accepted)
+        l->callbacks->accepted(l, e->stream);
+    if (e->last && !l->over)
+        l->callbacks->data(l, e->stream, (struct slice){0}, true);
+}
+
 static void on_event(struct spdy_link *l, const struct spdy_event *e)
 {
     struct buf out = {0};
     switch (e->kind) {
-    case SPDY_OPEN:
-        if (l->callbacks->opened(l, e))
-            spdy_put_reply(l->spdy, e->stream, &out);
-        else
-            spdy_put_reset(e->stream, SPDY_REFUSED_STREAM, &out);
-        send(l, &out);
-        if (e->last && !l->over)
-            l->callbacks->data(l, e->stream, (struct slice){0}, true);
-        break;
+    case SPDY_OPEN: on_open(l, e); break;
     case SPDY_DATA: l->callbacks->data(l, e->stream, e->bytes, e->last); break;
     case SPDY_RESET: l->callbacks->reset(l, e->stream); break;
     case SPDY_PING:

@@ -16,6 +16,7 @@ struct spdy_link_callbacks {
     void (*drained)(struct spdy_link *l); /* `tunnel.pending_bytes` fell to 0 */
     void (*left)(struct spdy_link *l);    /* the client sent GOAWAY or invalid bytes; closed follows */
     void (*closed)(struct spdy_link *l);  /* once; then the memory is the caller's */
+    void (*accepted)(struct spdy_link *l, uint32_t stream); /* after `opened`: it can be written to now */
 };
 
 struct spdy_link {

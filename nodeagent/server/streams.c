@@ -13,7 +13,11 @@
 #include "nodeagent/server/respond.h"
 
 #define BEGIN_MS 30000 /* until the client has opened what it asked for */
-#define LEAVE_MS 5000  /* for the client's answer to our farewell */
+/* The client closes once it has read everything. Until then megabytes may be in the buffers of proxies, where the agent
+ * sees no progress, and closing would discard them. So only short output gets a short wait. */
+#define LEAVE_MS (4 * 60 * 60 * 1000)
+#define SHORT_LEAVE_MS 5000
+#define SHORT_OUTPUT_BYTES (16 * 1024)
 
 /* What a request asks for, in its arena. */
 struct wanted {
@@ -40,7 +44,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
 {
     struct buf text = {0};
     int rv = 0;
-    w->command = arena_alloc(&w->arena, (STREAM_COMMANDS_MAX + 1) * sizeof *w->command);
+    w->command = arena_alloc(&w->arena, (query.size / strlen("command") + 1) * sizeof *w->command);
     flags_read(w, query);
     while (rv == 0 && query.size > 0) {
         struct slice value = slice_cut(&query, '&'), key = slice_cut(&value, '=');
@@ -48,11 +52,7 @@ static int wanted_parse(struct slice query, struct wanted *w, struct err *reterr
         rv = http_percent_decode(value, true, &text);
         if (rv < 0)
             err_set(reterr, rv, "malformed query");
-        else if (!slice_is(key, "command"))
-            continue;
-        else if (w->command_size == STREAM_COMMANDS_MAX)
-            rv = err_set(reterr, ERR_BAD_REQUEST, "a command can have at most %d arguments", STREAM_COMMANDS_MAX);
-        else
+        else if (slice_is(key, "command"))
             w->command[w->command_size++] = arena_strdup(&w->arena, buf_slice(&text));
     }
     buf_release(&text);
@@ -117,7 +117,7 @@ static void leave(struct session *s, bool failed, const char *text)
         return;
     s->state = SESSION_LEAVING;
     s->front->leave(s, failed, text);
-    loop_timer_start(&s->agent->env->loop, &s->timer, LEAVE_MS);
+    loop_timer_start(&s->agent->env->loop, &s->timer, s->output_bytes <= SHORT_OUTPUT_BYTES ? SHORT_LEAVE_MS : LEAVE_MS);
 }
 
 /* The client does not open its streams, or does not leave. */
@@ -191,6 +191,7 @@ static void on_output(struct runtime_stream *stream, bool is_error, struct slice
     struct session *s = stream->data;
     if (s->state != SESSION_SPEAKING || !(is_error ? s->wants_errors : s->wants_output))
         return;
+    s->output_bytes += bytes.size;
     s->front->send(s, is_error ? CHANNEL_STDERR : CHANNEL_STDOUT, bytes);
     if (s->front->pending(s) > SESSION_WINDOW_BYTES)
         runtime_stream_pause(&s->agent->runtime, stream, true);
@@ -371,6 +372,17 @@ void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice re
     arena_clear(&wanted.arena);
 }
 
+void streams_interrupt(struct nodeagent *a)
+{
+    const struct err why = {.code = ERR_UNAVAILABLE, .message = "the node agent is stopping"};
+    LIST_FOR_EACH (at, &a->sessions) {
+        struct session *s = container_of(at, struct session, link);
+        if (s->state == SESSION_SPEAKING)
+            status_send(s, why.code, &why);
+        leave(s, true, why.message);
+    }
+}
+
 void streams_close(struct nodeagent *a, void (*closed)(void *agent))
 {
     if (a->session_count == 0) {
@@ -378,9 +390,9 @@ void streams_close(struct nodeagent *a, void (*closed)(void *agent))
         return;
     }
     a->sessions_closed = closed;
+    streams_interrupt(a);
     LIST_FOR_EACH (at, &a->sessions) {
         struct session *s = container_of(at, struct session, link);
-        leave(s, true, "the node agent is stopping");
         if (s->connected)
             s->front->close(s);
         session_abandon(s);

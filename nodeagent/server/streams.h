@@ -5,10 +5,10 @@
 
 #include "nodeagent/node/agent.h"
 
-#define STREAM_COMMANDS_MAX 1024 /* words of one command */
-
 /* GET or POST /exec/{namespace}/{pod}/{container}?command=…, /attach/…; `rest` begins behind "/exec/". Answers x. */
 void streams_serve(struct nodeagent *a, struct http_exchange *x, struct slice rest, bool attach);
+/* Sends every client an error. Call it before their connections close, which a SPDY client takes for success. */
+void streams_interrupt(struct nodeagent *a);
 /* Ends every session; `closed` runs after the last one, and inside the call only if there is none. */
 void streams_close(struct nodeagent *a, void (*closed)(void *agent));
 
