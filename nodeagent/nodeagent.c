@@ -175,6 +175,8 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
                               .node = a->name,
                               .directory = HOST_KUBELET,
                               .self = o->self,
+                              .node_object = node_of,
+                              .metrics = a->metrics,
                               .changed = on_volumes_changed,
                               .arg = a};
     a->csi = csi_new(&csi);

@@ -242,6 +242,8 @@ static void on_volume_done(struct runtime_work *w, int status)
 
 static void on_volume_image(struct call *c, int status)
 {
+    if (status < 0)
+        c->w.request->unpulled = &c->w.request->pod->volumes[c->volume_index];
     if (status < 0 || c->w.request->verb == RUNTIME_VOLUMES_WRITE) {
         on_volume_done(&c->w, status);
         return;
@@ -412,7 +414,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = runtime_work_etc_write(&c->w); /* resolv.conf is needed now, the addresses later */
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, p, c->rt->place.pod_pids_max, &c->rt->place.facts, &c->w.err);
+        rv = runtime_work_cgroup_make(&c->w, c->rt->cgroup_root);
     if (rv == 0)
         rv = host_memory_open(runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), &c->w.err);
     if (rv < 0)
@@ -827,10 +829,7 @@ static void container_resize(struct call *c)
     query(c, &cri_container_update, request, c->rt->request_ms, responded);
 }
 
-static void pod_limit(struct call *c)
-{
-    finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->raises_only, &c->w.err));
-}
+static void pod_limit(struct call *c) { finish(c, runtime_work_cgroup_limit(&c->w, c->rt->cgroup_root)); }
 
 /* Runtimes report a command's timeout in different ways, so the elapsed time decides. The result is unknown if the
  * runtime has responded neither to this request nor to any later one. */

@@ -89,7 +89,9 @@ static int reach(int root, const char *path)
     if (fstat(root, &volume) != 0)
         return -errno;
     char *copy = mem_strdup(path);
-    int at = open_below(root, ".", O_DIRECTORY);
+    int at = fcntl(root, F_DUPFD_CLOEXEC, 0);
+    if (at < 0)
+        at = -errno;
     for (char *part = copy, *end; at >= 0 && *part != '\0'; part = end) {
         end = strchrnul(part, '/');
         char after = *end;
@@ -114,7 +116,7 @@ static int target_make(const char *target, bool is_directory, struct err *reterr
 /* Returns a detached copy of the mounts at `path` below `root`, for mount_put, or an error. */
 static int mount_get(const char *root, const char *path, struct err *reterr)
 {
-    int volume SCOPED_FD = open(root, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    int volume SCOPED_FD = open(root, O_PATH | O_CLOEXEC); /* a hostPath may be a file or a socket */
     if (volume < 0)
         return err_set_errno(reterr, errno, "open %s", root);
     int place SCOPED_FD = reach(volume, path);

@@ -12,6 +12,7 @@
 #include <linux/openat2.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/syscall.h>
@@ -20,7 +21,8 @@
 #define REMOVE_DEPTH_MAX 64 /* deeper directories are moved up first */
 #define LIFT_NAMES_MAX 1000
 #define NEED_FILES_MAX 10000 /* a container's start waits for this search */
-#define OWN_DEPTH_MAX 400    /* two descriptors per level, of a process's 1024 */
+#define WALK_DEPTH_MAX 400   /* two descriptors per level, of a process's 1024 */
+#define OWN_DEPTH_MAX 2048   /* the deepest that a path can name; one descriptor per level */
 
 static void directory_close(DIR **directory)
 {
@@ -146,26 +148,61 @@ static int own_one(gid_t gid, int place, const struct stat *st)
     return chmod(path, mode_wanted(st)) == 0 ? 0 : errno;
 }
 
-/* A directory is changed after its contents, so a correct directory proves that its walk was complete. */
-static int own(gid_t gid, int place, unsigned depth)
+struct owning {
+    gid_t gid;
+    size_t skipped;
+    struct err first; /* about the first file that was skipped */
+};
+
+static int skip(struct owning *o, const char *name, int number)
+{
+    if (number != 0 && o->skipped++ == 0)
+        (void)err_set_errno(&o->first, number, "%s", name);
+    return 0;
+}
+
+static int open_failed(struct owning *o, const char *name, int number)
+{
+    if (number == ENOENT || number == EXDEV)
+        return 0;
+    return number == EACCES || number == EPERM ? skip(o, name, number) : number;
+}
+
+/* As under a kubelet, a file that refuses the change is skipped. A directory is changed after its contents, so a
+ * correct directory proves that its walk was complete. */
+static int own(struct owning *o, int parent, const char *name, unsigned depth)
 {
     struct stat st;
-    if (fstat(place, &st) != 0)
-        return errno;
-    if (S_ISDIR(st.st_mode)) {
-        DIR *directory TREE_DIRECTORY = depth == OWN_DEPTH_MAX ? NULL : directory_open(place, ".");
-        if (directory == NULL)
-            return depth == OWN_DEPTH_MAX ? ENAMETOOLONG : errno;
-        for (const char *next; (next = directory_next(directory)) != NULL;) {
-            int below SCOPED_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);
-            int rv = below >= 0 ? own(gid, below, depth + 1) : errno == ENOENT || errno == EXDEV ? 0 : errno;
-            if (rv != 0)
-                return rv;
-        }
-        if (errno != 0)
-            return errno;
+    int place SCOPED_FD = open_in(parent, name, O_PATH | O_NOFOLLOW);
+    if (place < 0 || fstat(place, &st) != 0)
+        return open_failed(o, name, errno);
+    if (!S_ISDIR(st.st_mode))
+        return skip(o, name, own_one(o->gid, place, &st));
+    if (depth == OWN_DEPTH_MAX)
+        return skip(o, name, ENAMETOOLONG);
+    DIR *directory TREE_DIRECTORY = directory_open(place, ".");
+    if (directory == NULL)
+        return open_failed(o, name, errno);
+    (void)close(place);
+    place = -1;
+    for (const char *next; (next = directory_next(directory)) != NULL;) {
+        const int rv = own(o, dirfd(directory), next, depth + 1);
+        if (rv != 0)
+            return rv;
     }
-    return own_one(gid, place, &st);
+    return errno != 0 ? errno : skip(o, name, own_one(o->gid, dirfd(directory), &st));
+}
+
+static int own_all(gid_t gid, int volume, const char *path)
+{
+    struct owning o = {.gid = gid};
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0)
+        (void)setrlimit(RLIMIT_NOFILE, &(struct rlimit){files.rlim_max, files.rlim_max}); /* else EMFILE is reported */
+    const int rv = own(&o, volume, ".", 0);
+    if (rv == 0 && o.skipped > 0)
+        (void)fprintf(stderr, "fsGroup skipped %zu files in %s, first %s\n", o.skipped, path, o.first.message);
+    return rv;
 }
 
 /* own GID always|once PATH */
@@ -180,7 +217,7 @@ int host_own_main(int argc, char **argv)
     int rv = place < 0 || fstat(place, &st) != 0 ? errno : 0;
     bool is_right = rv == 0 && st.st_gid == gid && (st.st_mode & 07777) == mode_wanted(&st);
     if (rv == 0 && !(is_right && strcmp(argv[2], "once") == 0))
-        rv = own(gid, place, 0);
+        rv = own_all(gid, place, argv[3]);
     if (rv == 0)
         return 0;
     (void)err_set_errno(&err, rv, "change the group of %s to %s", argv[3], argv[1]);
@@ -198,7 +235,7 @@ static bool needs_group(int place, const struct host_group_need *need, unsigned 
     const bool only_group = (st.st_mode >> 3 & ~st.st_mode & 07) != 0;
     if (st.st_gid == need->gid && st.st_uid != need->uid && only_group)
         return true;
-    if (*files_left == 0 || depth == OWN_DEPTH_MAX)
+    if (*files_left == 0 || depth == WALK_DEPTH_MAX)
         return true; /* the files that were not checked may need it */
     --*files_left;
     DIR *directory TREE_DIRECTORY = S_ISDIR(st.st_mode) ? directory_open(place, ".") : NULL;
@@ -231,7 +268,7 @@ static uint64_t measure(int place, unsigned depth, uint64_t *inodes)
     if (fstat(place, &st) != 0)
         return 0; /* gone meanwhile */
     ++*inodes;
-    if (S_ISDIR(st.st_mode) && depth < OWN_DEPTH_MAX) {
+    if (S_ISDIR(st.st_mode) && depth < WALK_DEPTH_MAX) {
         DIR *directory TREE_DIRECTORY = directory_open(place, ".");
         for (const char *next; directory != NULL && (next = directory_next(directory)) != NULL;) {
             int below SCOPED_FD = open_in(dirfd(directory), next, O_PATH | O_NOFOLLOW);

@@ -11,6 +11,8 @@
 #include "common/map.h"
 #include "common/mem.h"
 
+#define BYTES_PER_TEXT_BYTE 32 /* the most that the trees and copies of a Docker configuration take */
+
 /* A keyring is {OWNER: [ENTRY…], "account": {…}, "helpers": true}, an entry {"key": "HOST/PATH", "login": {…}, "source":
  * UID}. Only the pod's own entries have a source: their Secret or ServiceAccount. */
 static const char *const owners[] = {"pod", "node", "provided"};
@@ -113,21 +115,34 @@ static void account_put(struct json_doc *d, struct json *keyring, const struct p
     }
 }
 
-void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out)
+/* False: the last ones exceed the pod's budget, and are left out. */
+static bool secrets_add(struct json_doc *d, struct json *entries, const struct pod *p, const struct pod_data *fetched)
 {
-    struct json_doc *d = json_doc_new();
-    struct json *keyring = json_new_object(d), *of_pod = json_new_array(d), *of_node = json_new_array(d);
+    struct work_budget budget = pod_data_budget(fetched);
     struct arena arena = {0};
-    for (size_t i = 0; fetched != NULL && i < p->pull_secret_count; i++) {
+    struct map seen = {0};
+    for (size_t i = 0; i < p->pull_secret_count && !budget.exceeded; i++) {
+        if (map_put(&seen, slice_str(p->pull_secrets[i]), entries) != NULL)
+            continue;
         const struct pod_ref *r = pod_data_find(fetched, POD_REF_SECRET, p->pull_secrets[i]);
         struct slice text;
         if (r == NULL || r->tree == NULL)
             continue;
-        if (pod_data_value(r, SLICE(".dockerconfigjson"), &arena, &text))
-            (void)add(d, of_pod, text, true, uid_of(r));
-        else if (pod_data_value(r, SLICE(".dockercfg"), &arena, &text))
-            (void)add(d, of_pod, text, false, uid_of(r));
+        const bool wrapped = pod_data_value(r, SLICE(".dockerconfigjson"), &arena, &text);
+        if ((wrapped || pod_data_value(r, SLICE(".dockercfg"), &arena, &text)) &&
+            work_budget_spend(&budget, text.size, text.size * BYTES_PER_TEXT_BYTE))
+            (void)add(d, entries, text, wrapped, uid_of(r));
     }
+    map_release(&seen);
+    arena_clear(&arena);
+    return !budget.exceeded;
+}
+
+void credentials_build(const struct pod *p, const struct pod_data *fetched, struct slice node_file, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *keyring = json_new_object(d), *of_pod = json_new_array(d), *of_node = json_new_array(d);
+    const bool too_large = fetched != NULL && !secrets_add(d, of_pod, p, fetched);
     const struct json *file = add(d, of_node, node_file, true, (struct slice){0});
     const bool helpers =
         json_size(json_get(file, "credHelpers")) > 0 || json_string(json_get(file, "credsStore")).size > 0;
@@ -136,10 +151,11 @@ void credentials_build(const struct pod *p, const struct pod_data *fetched, stru
     json_set(d, keyring, "node", of_node);
     json_set_bool(d, keyring, "helpers", helpers);
     json_set_bool(d, keyring, "invalid", invalid);
+    json_set_bool(d, keyring, "tooLarge", too_large);
     account_put(d, keyring, p, fetched);
-    if (json_size(of_pod) + json_size(of_node) > 0 || json_get(keyring, "account") != NULL || helpers || invalid)
+    if (json_size(of_pod) + json_size(of_node) > 0 || json_get(keyring, "account") != NULL || helpers || invalid ||
+        too_large)
         json_print(keyring, out);
-    arena_clear(&arena);
     json_doc_free(d);
 }
 
@@ -181,10 +197,11 @@ const char *credentials_warning(struct slice keyring)
 {
     struct json_doc *d = json_doc_new();
     const struct json *k = keyring_parse(d, keyring);
-    const char *warning = json_bool_at(k, "invalid", false) ? "the node's config.json is not valid JSON and is ignored"
-                          : json_bool_at(k, "helpers", false)
-                              ? "credHelpers and credsStore in the node's config.json are ignored"
-                              : NULL;
+    const char *warning =
+        json_bool_at(k, "tooLarge", false)  ? "the pod's imagePullSecrets are too large, so the last ones are ignored"
+        : json_bool_at(k, "invalid", false) ? "the node's config.json is not valid JSON and is ignored"
+        : json_bool_at(k, "helpers", false) ? "credHelpers and credsStore in the node's config.json are ignored"
+                                            : NULL;
     json_doc_free(d);
     return warning;
 }

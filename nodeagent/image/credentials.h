@@ -37,7 +37,7 @@ struct json *credentials_proofs_of(struct json_doc *d, struct slice keyring, con
 void credentials_authfile(struct slice keyring, const struct image_ref *ref, const struct json *login, struct buf *out);
 void credentials_basic(const struct json *login, struct buf *out); /* base64 of USER:PASSWORD */
 
-/* Returns a literal that names the ignored settings of the node's config.json, or NULL. */
+/* Returns a literal that names the pod's ignored Secrets or the ignored settings of the node's config.json, or NULL. */
 const char *credentials_warning(struct slice keyring);
 /* Appends " (NOTE)" to the error of a pull, whose message is shortened if necessary. */
 void credentials_note(struct err *pull_error, const char *note);

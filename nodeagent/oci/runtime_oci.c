@@ -221,6 +221,7 @@ static void volumes_end(struct runtime_work *w, int status)
 static void on_volume_images(struct volume_images *v, int status, const struct err *why)
 {
     struct call *c = v->data;
+    c->w.request->unpulled = status < 0 ? &v->pod->volumes[v->next - 1] : NULL;
     if (status < 0)
         finish_errno(c, status, why);
     else
@@ -342,7 +343,7 @@ static void sandbox_start(struct call *c)
     if (rv == 0)
         rv = program_note(c);
     if (rv == 0)
-        rv = cgroup_pod_make(c->rt->cgroup_root, c->w.request->pod, c->rt->place.pod_pids_max, &c->rt->place.facts, &c->w.err);
+        rv = runtime_work_cgroup_make(&c->w, c->rt->cgroup_root);
     if (rv < 0)
         finish(c, rv);
     else if (volume_images_wanted(c->w.request->pod))
@@ -645,7 +646,7 @@ static void container_resize(struct call *c)
     proc_run(&c->rt->env->proc, &c->w.run);
 }
 
-static void pod_limit(struct call *c) { finish(c, cgroup_pod_limit(c->rt->cgroup_root, c->w.request->pod, c->w.request->raises_only, &c->w.err)); }
+static void pod_limit(struct call *c) { finish(c, runtime_work_cgroup_limit(&c->w, c->rt->cgroup_root)); }
 
 /* --- RUNTIME_CONTAINER_EXEC --- */
 

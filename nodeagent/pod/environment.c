@@ -174,13 +174,19 @@ const char *environment_get(void *arg, struct slice name)
     return place == NULL ? NULL : e->values[*place];
 }
 
-static bool is_too_large(const struct environment *e) { return e->bytes > ENVIRONMENT_BYTES_MAX; }
+static size_t bytes_max(const struct environment *e)
+{
+    const size_t share = POD_BUDGET_BYTES / MAX(e->container_count, (size_t)1);
+    return MIN(share, ENVIRONMENT_BYTES_MAX);
+}
+
+static bool is_too_large(const struct environment *e) { return e->bytes > bytes_max(e); }
 
 int environment_check(const struct environment *e, struct err *reterr)
 {
     if (!is_too_large(e))
         return 0;
-    return err_set(reterr, ERR_INVALID, "the container's environment variables and arguments exceed the limit of %zu MiB", ENVIRONMENT_BYTES_MAX >> 20);
+    return err_set(reterr, ERR_INVALID, "the container's environment variables and arguments exceed the limit of %.2g MiB", (double)bytes_max(e) / (1 << 20));
 }
 
 const char *environment_expand(struct environment *e, const char *text)
@@ -421,6 +427,7 @@ int environment_build(struct environment *e, const struct environment_options *o
     }
     if (o->container == NULL)
         return 0;
+    e->container_count = o->pod->container_count;
     put_assignments(e, json_get(o->facts.edits, "env"));
     rv = put_services(e, o, reterr);
     for (size_t i = 0; i < o->container->env_all_count && rv == 0; i++)

@@ -35,6 +35,7 @@ struct environment {
     const char **names, **values;
     size_t count, capacity;
     struct map places;  /* name → its index in `names`, as a size_t in the arena */
+    size_t container_count; /* of its pod. Together they get POD_BUDGET_BYTES, because each one's variables stay in a tmpfs */
     size_t bytes;       /* counted against ENVIRONMENT_BYTES_MAX */
     size_t file_bytes;  /* read for fileKeyRef; counted against the same limit, on their own */
     size_t skipped;     /* keys of envFrom that are no names of variables */

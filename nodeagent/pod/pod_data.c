@@ -7,6 +7,8 @@
 
 #define TOKEN_FRESH_PERCENT 80 /* of its life; then it is asked for anew */
 #define PULL_TOKEN_S 3600
+#define TOKEN_SKEW_S 60
+#define KEY_BYTES 64 /* of a member in a tree */
 
 /* --- what is referred to --- */
 
@@ -48,6 +50,14 @@ static bool add_volume(struct pod_data *d, const struct pod_volume *v)
     return fits;
 }
 
+bool pod_volume_has_token(const struct pod_volume *v)
+{
+    for (size_t i = 0; i < v->source_count; i++)
+        if (v->sources[i].kind == POD_SOURCE_TOKEN)
+            return true;
+    return false;
+}
+
 int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
 {
     struct pod_data *d = NEW(struct pod_data);
@@ -56,6 +66,8 @@ int pod_data_new(const struct pod *p, struct pod_data **ret, struct err *reterr)
         fits &= add(d, POD_REF_SERVICES, "", 0);
     if (p->runtime_class != NULL)
         fits &= add(d, POD_REF_RUNTIME_CLASS, p->runtime_class, 0);
+    for (size_t i = 0; i < p->volume_count; i++)
+        fits &= !pod_volume_has_token(&p->volumes[i]) || add_volume(d, &p->volumes[i]);
     for (size_t i = 0; i < p->pull_secret_count && fits; i++)
         fits &= add(d, POD_REF_SECRET, p->pull_secrets[i], 0);
     for (size_t i = 0; i < p->container_count; i++)
@@ -109,6 +121,14 @@ struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, 
     return NULL;
 }
 
+struct work_budget pod_data_budget(const struct pod_data *d)
+{
+    struct work_budget b = {.work = POD_BUDGET_WORK, .bytes = POD_BUDGET_BYTES};
+    for (size_t i = 0; d != NULL && i < d->count; i++)
+        (void)work_budget_spend(&b, 0, d->refs[i].bytes); /* the fetch has limited them */
+    return b;
+}
+
 /* --- reading --- */
 
 static int digit_of(char c)
@@ -147,7 +167,7 @@ bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct 
         return false;
     if (r->kind == POD_REF_SECRET)
         return base64_read(json_string(member), arena, ret);
-    *ret = arena_slice(arena, json_string(member));
+    *ret = json_string(member);
     return true;
 }
 
@@ -243,6 +263,7 @@ static void keep_old(struct pod_fetch *f, struct pod_ref *r)
     r->doc = old->doc;
     r->tree = old->tree;
     r->renew_at_ms = old->renew_at_ms;
+    r->bytes = old->bytes;
     r->status = 0;
     old->doc = NULL;
     old->tree = NULL;
@@ -277,12 +298,30 @@ static void keep_addresses(struct pod_ref *r)
     r->tree = list;
 }
 
+static bool has_keys(const struct pod_ref *r) { return r->kind == POD_REF_CONFIG_MAP || r->kind == POD_REF_SECRET; }
+
+/* False: the object does not fit, and is dropped. */
+static bool charge(struct pod_fetch *f, struct pod_ref *r)
+{
+    if (!has_keys(r) || work_budget_spend(&f->budget, 0, r->bytes))
+        return true;
+    json_doc_free(r->doc);
+    *r = (struct pod_ref){.kind = r->kind, .name = r->name};
+    r->status = err_set(&r->why, ERR_TOO_LARGE, "%s \"%s\" is not loaded: the pod's ConfigMaps and Secrets exceed %zu MiB; use fewer or smaller ones",
+                        kinds[r->kind].word, r->name, POD_BUDGET_BYTES / 2 >> 20);
+    return false;
+}
+
 static void answer_take(struct pod_fetch *f, struct pod_ref *r, struct slice body)
 {
+    static const char *const used[] = {"data", "binaryData", "metadata.uid"};
     r->doc = json_doc_new();
-    r->status = json_parse(r->doc, body, &r->tree, &r->why);
+    r->status = has_keys(r) ? json_parse_paths(r->doc, body, used, ARRAY_LEN(used), &r->tree, &r->why)
+                            : json_parse(r->doc, body, &r->tree, &r->why);
     if (r->status < 0)
         r->tree = NULL;
+    if (has_keys(r))
+        r->bytes = body.size + KEY_BYTES * (json_size(json_get(r->tree, "data")) + json_size(json_get(r->tree, "binaryData")));
     if (r->kind == POD_REF_SERVICES && r->tree != NULL)
         keep_addresses(r);
     if ((r->kind == POD_REF_SERVICES || r->kind == POD_REF_MASTER) && r->tree != NULL)
@@ -302,14 +341,28 @@ static void on_answer(struct kube_call *call, int status, struct slice body, con
     else if (why != NULL)
         r->why = *why;
     keep_old(f, r);
+    (void)charge(f, r);
     follow(f, r);
     fetch_next(f);
+}
+
+/* API servers check a token by the wall clock. After a jump of this node's or of the issuer's, a young token may be
+ * expired or not valid yet. A wrong clock here only causes early renewals. */
+static bool token_fits_clock(const struct pod_ref *r, int64_t wall_ms)
+{
+    int64_t until_us;
+    if (time_parse(json_string_at(r->tree, "status.expirationTimestamp"), &until_us) != 0)
+        return true;
+    const int64_t life_s = json_int_at(r->tree, "spec.expirationSeconds", r->expiration_s); /* the server may shorten it */
+    const int64_t left_s = until_us / 1000000 - wall_ms / 1000;
+    return left_s > life_s / 100 * (100 - TOKEN_FRESH_PERCENT) && left_s - TOKEN_SKEW_S <= life_s;
 }
 
 static bool token_is_fresh(struct pod_fetch *f, struct pod_ref *r)
 {
     const struct pod_ref *old = pod_data_find(f->before, r->kind, r->name);
-    if (r->kind != POD_REF_TOKEN || old == NULL || old->tree == NULL || old->renew_at_ms <= clock_monotonic_ms(&f->env->clock))
+    if (r->kind != POD_REF_TOKEN || old == NULL || old->tree == NULL || old->renew_at_ms <= clock_monotonic_ms(&f->env->clock) ||
+        !token_fits_clock(old, clock_wall_ms(&f->env->clock)))
         return false;
     keep_old(f, r);
     return true;
@@ -367,13 +420,14 @@ static void fetch_next(struct pod_fetch *f)
 {
     while (f->next < f->result->count) {
         struct pod_ref *r = &f->result->refs[f->next];
-        if (!f->late && !token_is_fresh(f, r)) {
+        if (!f->late && charge(f, r) && !token_is_fresh(f, r)) {
             ask(f, r);
             return;
         }
         if (f->late && r->tree == NULL) {
             r->status = err_set(&r->why, ERR_TIMEOUT, "the API server did not respond within %d s", POD_FETCH_MAX_MS / 1000);
             keep_old(f, r);
+            (void)charge(f, r);
             follow(f, r);
         }
         f->next++;
@@ -400,6 +454,7 @@ void pod_fetch_start(struct pod_fetch *f, struct env *env, struct kube_client *c
     f->result = d;
     f->before = before;
     f->next = 0;
+    f->budget = (struct work_budget){.bytes = POD_BUDGET_BYTES / 2};
     f->calling = f->late = false;
     timer_init(&f->timer, on_late);
     deferred_init(&f->deferred, on_over);

@@ -8,8 +8,13 @@
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "common/work_budget.h"
 
 #define POD_REFS_MAX 256
+/* The budget of a pod in the agent. Its ConfigMaps and Secrets may take half of the bytes. Files and keyrings are built
+ * from the rest. */
+#define POD_BUDGET_BYTES ((size_t)32 * 1024 * 1024)
+#define POD_BUDGET_WORK (2 * POD_BUDGET_BYTES)
 #define POD_FETCH_MAX_MS 10000 /* then what was known before is used */
 
 enum pod_ref_kind {
@@ -33,6 +38,7 @@ struct pod_ref {
     struct err why;
     struct json_doc *doc;
     struct json *tree;    /* NULL when it could not be had */
+    size_t bytes;         /* of a ConfigMap or Secret, in the budget */
     uint64_t renew_at_ms; /* of a token: monotonic */
 };
 
@@ -50,7 +56,11 @@ void pod_data_free(struct pod_data *d); /* NULL is fine */
 void pod_data_drop_services(struct pod_data *d); /* NULL is fine */
 struct pod_ref *pod_data_find(const struct pod_data *d, enum pod_ref_kind kind, const char *name);
 
-/* The bytes under a key of a fetched ConfigMap (also binaryData) or Secret, in `arena`; false when there are none. */
+struct work_budget pod_data_budget(const struct pod_data *d); /* what its objects leave; NULL has none */
+/* Such volumes draw from the budget first, so that no other volume can make a token expire. */
+bool pod_volume_has_token(const struct pod_volume *v);
+
+/* The bytes under a key of a fetched ConfigMap (also binaryData) or Secret, in `arena` or in its tree; false when there are none. */
 bool pod_data_value(const struct pod_ref *r, struct slice key, struct arena *arena, struct slice *ret);
 /* The same for a member of its `data`, without a lookup. */
 bool pod_data_decode(const struct pod_ref *r, const struct json *member, struct arena *arena, struct slice *ret);
@@ -79,6 +89,7 @@ struct pod_fetch {
     struct timer timer;
     struct deferred deferred;
     size_t next;
+    struct work_budget budget; /* of ConfigMaps and Secrets */
     bool calling, late;
 };
 

@@ -486,6 +486,15 @@ static bool parse_source(struct pod *p, struct pod_volume *v, const struct json 
     return true;
 }
 
+/* The API leaves one in place of a source whose feature is off. A static pod's may have null members. */
+static bool is_empty_source(const struct json *source)
+{
+    for (struct json_iterator at = json_iterate(source); json_next(&at);)
+        if (json_type(at.value) != JSON_NULL)
+            return false;
+    return true;
+}
+
 static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *volume)
 {
     const struct json *projected = json_get(volume, "projected"), *sources = json_get(projected, "sources");
@@ -496,6 +505,7 @@ static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *
     if (own == NULL)
         return false;
     v->kind = POD_VOLUME_FILES;
+    v->is_projected = projected != NULL;
     v->is_config_map = json_get(volume, "configMap") != NULL;
     v->default_mode = (unsigned)(json_int_at(own, "defaultMode", FILE_MODE_DEFAULT) & 0777);
     v->sources = arena_alloc(&p->arena, (json_size(sources) + 1) * sizeof *v->sources);
@@ -503,7 +513,7 @@ static bool parse_files(struct pod *p, struct pod_volume *v, const struct json *
         (void)parse_source(p, v, volume);
     struct json_iterator at = json_iterate(sources);
     while (json_next(&at))
-        if (!parse_source(p, v, at.value))
+        if (!is_empty_source(at.value) && !parse_source(p, v, at.value))
             mark(p, &p->unsupported, "a source of projected volume %s%s is not supported yet", v->name, "");
     p->has_files = p->has_sources = true;
     return true;

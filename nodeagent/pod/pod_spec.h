@@ -97,6 +97,7 @@ struct pod_volume {
     bool is_provisioned;   /* a folder that is made for its claim, once */
     const char *volumes_id; /* and HOST_VOLUMES_ID_ANNOTATION of its PersistentVolume; NULL: none */
     const char *claim;     /* name of the PersistentVolumeClaim */
+    bool is_projected;
     bool ephemeral;        /* the claim is made for this pod */
     bool read_only;        /* for every container */
     bool is_config_map;    /* of the type configMap, not projected */

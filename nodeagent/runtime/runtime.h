@@ -11,6 +11,7 @@
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/pod/pod_data.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "common/metrics.h"
 
 #define RUNTIME_UNSTARTED_CODE 128
 /* A container's user is reported as its status has it, {"uid", "gid", "supplementalGroups"}; "": unknown, or longer than this. */
@@ -54,6 +55,7 @@ struct runtime_call {
     const struct json *edits;       /* of CONTAINER_START: see environment_facts */
     const char *const *command; /* of EXEC; needed during the call only */
     unsigned timeout_ms;        /* of EXEC */
+    struct metrics *metrics;    /* for operations on volumes; may be NULL */
     void (*done)(struct runtime_call *c, int status, const struct err *why);
     void *data;        /* of the caller */
 
@@ -67,6 +69,7 @@ struct runtime_call {
                                  done; of CONTAINER_START: what it got unlike its image says */
     bool unstarted;           /* of a failed CONTAINER_START: it is the container's own fault, and the attempt is over */
     size_t skipped_variables; /* of CONTAINER_START: keys of envFrom that cannot be names */
+    const struct pod_volume *unpulled; /* of a failed VOLUMES_WRITE: the status is about the image of this volume; or NULL */
     int exit_code;
     struct slice output; /* both its streams, at most RUNTIME_OUTPUT_MAX; valid inside `done` */
     void *impl;        /* of the runtime */

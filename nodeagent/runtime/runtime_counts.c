@@ -12,8 +12,13 @@ void runtime_counts_init(struct runtime_counts *c)
         [RUNTIME_CONTAINER_START] = "start_container",   [RUNTIME_CONTAINER_SIGNAL] = "stop_container",
         [RUNTIME_CONTAINER_RESIZE] = "update_container", [RUNTIME_CONTAINER_EXEC] = "exec_sync",
     };
+    static const char cgroup_help[] = "Duration of operations on the cgroups of pods.";
     char name[128];
     c->metrics = metrics_new();
+    c->cgroup_create = metrics_histogram(
+        c->metrics, "kubelet_cgroup_manager_duration_seconds{operation_type=\"create\"}", cgroup_help);
+    c->cgroup_update = metrics_histogram(
+        c->metrics, "kubelet_cgroup_manager_duration_seconds{operation_type=\"update\"}", cgroup_help);
     for (size_t i = 0; i < ARRAY_LEN(operations); i++) {
         if (operations[i] == NULL) /* a kubelet does not count volume operations here */
             continue;

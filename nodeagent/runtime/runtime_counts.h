@@ -8,6 +8,7 @@
 
 struct runtime_counts {
     struct metrics *metrics;
+    struct metric *cgroup_create, *cgroup_update;
     struct runtime_count {
         struct metric *total, *errors, *seconds;
     } verbs[RUNTIME_CONTAINER_EXEC + 1];

@@ -13,6 +13,7 @@
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
 #include "nodeagent/runtime/recovery.h"
+#include "nodeagent/volume/volume_metrics.h"
 
 #define HELPER_TIMEOUT_MS 600000
 #define ATTEMPTS_KEPT 2
@@ -257,6 +258,9 @@ static void on_helped(struct proc_run *run, int status, const struct proc_exit *
     else if (exit->code != 0 || exit->signal != 0)
         rv = err_set(&w->err, exit->code == HOST_HELPER_INVALID ? ERR_INVALID : ERR_IO, "%.*s",
                      (int)MIN(words.size, (size_t)400), words.data == NULL ? "timed out" : words.data);
+    else if (words.size > 0)
+        log_warn(w->place->env->log, "a helper succeeded with a warning", "helper=%s uid=%s why=%.*s", w->argv[1],
+                 w->request->pod->uid, (int)MIN(words.size, (size_t)400), words.data);
     for (char *at = w->err.message; rv < 0 && *at != '\0'; at++)
         *at = *at == '\n' ? ' ' : *at;
     buf_release(&run->output);
@@ -264,20 +268,23 @@ static void on_helped(struct proc_run *run, int status, const struct proc_exit *
     w->helped(w, rv);
 }
 
-void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status))
+static void help_within(struct runtime_work *w, size_t n, unsigned timeout_ms,
+                        void (*then)(struct runtime_work *w, int status))
 {
+    w->helper_began_ns = clock_monotonic_ns(&w->place->env->clock);
     w->helped = then;
     w->argv[0] = w->place->self;
     w->argv[n] = NULL;
     buf_release(&w->run.output); /* of the previous process */
     buf_release(&w->run.errors);
-    w->run = (struct proc_run){.argv = w->argv,
-                               .stdout_fd = -1,
-                               .stderr_fd = -1,
-                               .timeout_ms = HELPER_TIMEOUT_MS,
-                               .done = on_helped,
-                               .data = w};
+    w->run = (struct proc_run){
+        .argv = w->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = timeout_ms, .done = on_helped, .data = w};
     proc_run(&w->place->env->proc, &w->run);
+}
+
+void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status))
+{
+    help_within(w, n, HELPER_TIMEOUT_MS, then);
 }
 
 void runtime_work_remove(struct runtime_work *w, const char *const *paths, const char *cgroup,
@@ -310,6 +317,21 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
 }
 
 /* --- what containers are made with --- */
+
+int runtime_work_cgroup_make(struct runtime_work *w, const char *cgroup_root)
+{
+    const uint64_t began_ns = clock_monotonic_ns(&w->place->env->clock);
+    const int rv = cgroup_pod_make(cgroup_root, w->request->pod, w->place->pod_pids_max, &w->place->facts, &w->err);
+    metric_observe_ns(w->counts->cgroup_create, clock_monotonic_ns(&w->place->env->clock) - began_ns);
+    return rv;
+}
+
+int runtime_work_cgroup_limit(struct runtime_work *w, const char *cgroup_root)
+{
+    const int rv = cgroup_pod_limit(cgroup_root, w->request->pod, w->request->raises_only, &w->err);
+    metric_observe_ns(w->counts->cgroup_update, clock_monotonic_ns(&w->place->env->clock) - w->began_ns);
+    return rv;
+}
 
 int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name)
 {
@@ -366,6 +388,8 @@ static struct volumes volumes_of(struct runtime_work *w)
                             .root = w->place->root,
                             .pod_directory = runtime_work_pod_directory(w, ""),
                             .sandbox = w->place->mounts_of(w->place, w->request->pod->uid),
+                            .metrics = w->request->metrics,
+                            .clock = &w->place->env->clock,
                             .arena = &w->arena};
 }
 
@@ -387,11 +411,14 @@ int runtime_work_volumes_put(struct runtime_work *w)
 static void volumes_go_on(struct runtime_work *w, int status)
 {
     struct volumes v = volumes_of(w);
+    if (w->next_volume > 0)
+        volume_metrics_observe(v.metrics, volume_plugin(v.pod, &v.pod->volumes[w->next_volume - 1], v.fetched),
+                               "volume_mount", status, clock_monotonic_ns(v.clock) - w->helper_began_ns);
     size_t count = status < 0 ? 0 : volumes_slow(&v, &w->next_volume, w->argv + 1);
     if (status < 0)
         (void)volumes_failed(&w->request->pod->volumes[w->next_volume - 1], status, &w->err);
     if (count > 0)
-        runtime_work_help(w, 1 + count, volumes_go_on);
+        help_within(w, 1 + count, volumes_slow_walks(w->argv + 1, count) ? 0 : HELPER_TIMEOUT_MS, volumes_go_on);
     else
         w->finished(w, status);
 }

@@ -59,6 +59,7 @@ struct runtime_work {
     uint64_t began_ns;
     void (*helped)(struct runtime_work *w, int status); /* private from here on */
     void (*finished)(struct runtime_work *w, int status);
+    uint64_t helper_began_ns;
     size_t next_volume;
     struct runtime_counts *counts;
     void (*free_call)(struct runtime_work *w);
@@ -96,7 +97,9 @@ const char *runtime_work_hostname(struct runtime_work *w);
 int runtime_work_hostname_check(struct runtime_work *w);
 /* Before a resize of the request's container, whose cgroup is `name` in the pod's: see cgroup_memory_check. */
 int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name);
-int runtime_work_pod_write(struct runtime_work *w, const char *address); /* pod.json */
+int runtime_work_cgroup_make(struct runtime_work *w, const char *cgroup_root);  /* the pod's */
+int runtime_work_cgroup_limit(struct runtime_work *w, const char *cgroup_root); /* for RUNTIME_POD_LIMITS */
+int runtime_work_pod_write(struct runtime_work *w, const char *address);        /* pod.json */
 int runtime_work_etc_write(struct runtime_work *w); /* the pod's files in /etc; the request has the pod's address */
 
 /* Runs a helper of host.h. `w->argv` has `n` arguments, of which the first names the helper. */

@@ -15,6 +15,7 @@
 #include "nodeagent/volume/csi_node.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/volume/volumes.h"
+#include "nodeagent/volume/volume_metrics.h"
 
 #define STATS_TIMEOUT_MS 30000
 #define UNSTAGE_RETRY_FIRST_MS 500 /* doubling, as in a kubelet */
@@ -60,6 +61,16 @@ static void end(struct csi_task *t, int status)
     task_wake(t);
 }
 
+static void volume_observe(const struct csi_task *t, int status)
+{
+    const char *operation = t->steps == csi_unstage_steps   ? "unmount_device"
+                            : t->steps == csi_unmount_steps ? "volume_unmount"
+                                                            : "volume_mount";
+    if (t->has_volume && !t->canceled)
+        volume_metrics_observe(t->csi->metrics, VOLUME_PLUGIN_CSI, operation, status,
+                               clock_monotonic_ns(&t->csi->env->clock) - t->began_ns);
+}
+
 void csi_step_failed(struct csi_task *t, const struct err *why)
 {
     t->why = *why;
@@ -69,7 +80,9 @@ void csi_step_failed(struct csi_task *t, const struct err *why)
                        : t->steps == csi_unstage_steps ? "UnmountDevice"
                                                        : "UnmountVolume.TearDown",
                        t->volume.volume, t->volume.driver);
+    volume_observe(t, why->code);
     end(t, why->code);
+    t->over = t->steps != csi_refresh_steps || t->canceled; /* a refresh continues with the next volume */
 }
 
 static void task_finish(struct csi_task *t)
@@ -195,7 +208,7 @@ static void volume_begin(struct csi_task *t)
     arena_clear(&t->arena);
     t->waits_for = CSI_FOR_NOTHING;
     if (!(t->steps == csi_unmount_steps || t->steps == csi_unstage_steps ? pick_to_unmount(t) : pick_to_mount(t))) {
-        end(t, 0);
+        end(t, t->status);
         return;
     }
     if (is_taken(t)) {
@@ -207,6 +220,7 @@ static void volume_begin(struct csi_task *t)
         return;
     }
     t->has_volume = true;
+    t->began_ns = clock_monotonic_ns(&t->csi->env->clock);
     t->doc = json_doc_new();
     t->step = t->tokens = 0;
     t->polls = 0;
@@ -229,6 +243,7 @@ static void volume_done(struct csi_task *t)
         csi_step_failed(t, &err);
         return;
     }
+    volume_observe(t, 0);
     t->next_volume++;
     volume_leave(t);
     volume_begin(t);
@@ -276,6 +291,10 @@ static void go_on(struct csi_task *t)
 static void on_turn(struct deferred *d)
 {
     struct csi_task *t = container_of(d, struct csi_task, deferred);
+    if (!t->over && t->has_volume) { /* its refresh has failed */
+        t->next_volume++;
+        volume_leave(t);
+    }
     if (t->over)
         task_finish(t);
     else
@@ -424,6 +443,12 @@ static uint64_t update_period_ms(void *arg, const char *driver)
     return (uint64_t)MIN(MAX(seconds, 0), (int64_t)INT32_MAX) * 1000;
 }
 
+static struct json *node_object(void *arg, struct json_doc *d)
+{
+    const struct csi *s = arg;
+    return s->node_object(s->arg, d);
+}
+
 static void on_odd_record(void *arg, const char *path)
 {
     log_warn(((struct csi *)arg)->env->log, "cannot read the record of a mounted volume; the volume stays mounted",
@@ -437,12 +462,15 @@ struct csi *csi_new(const struct csi_options *o)
                                           .registry = o->registry,
                                           .changed = on_drivers_changed,
                                           .update_period_ms = update_period_ms,
+                                          .node_object = node_object,
                                           .arg = s};
     s->env = o->env;
     s->client = o->client;
     s->node = mem_strdup(o->node);
     s->self = mem_strdup(o->self);
     s->changed = o->changed;
+    s->node_object = o->node_object;
+    s->metrics = o->metrics;
     s->arg = o->arg;
     list_init(&s->tasks);
     list_init(&s->unstagings);

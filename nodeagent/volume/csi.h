@@ -9,6 +9,7 @@
 #include "common/kube/client/client.h"
 #include "nodeagent/pod/pod_data.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "common/metrics.h"
 
 struct csi;
 struct plugin_registry;
@@ -16,11 +17,13 @@ struct plugin_registry;
 struct csi_options {
     struct env *env;
     struct kube_client *client;
-    struct plugin_registry *registry; /* is closed before csi_close */
-    const char *node;                 /* its name; all strings are copied */
-    const char *directory;            /* HOST_KUBELET */
-    const char *self;                 /* the agent's executable, for helpers (host.h) */
-    void (*changed)(void *arg);       /* csi_in_use has changed; may be NULL */
+    struct plugin_registry *registry;                           /* is closed before csi_close */
+    const char *node;                                           /* its name; all strings are copied */
+    const char *directory;                                      /* HOST_KUBELET */
+    const char *self;                                           /* the agent's executable, for helpers (host.h) */
+    void (*changed)(void *arg);                                 /* csi_in_use has changed; may be NULL */
+    struct json *(*node_object)(void *arg, struct json_doc *d); /* as in csi_drivers_options */
+    struct metrics *metrics;                                    /* may be NULL */
     void *arg;
 };
 
@@ -39,7 +42,8 @@ void csi_close(struct csi *s, void (*closed)(void *arg), void *arg); /* after th
 /* Errors name the volume and its driver, in the kubelet's words. After an error, earlier volumes stay mounted until
  * csi_unmount. */
 void csi_mount(struct csi *s, struct csi_call *c);
-/* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown. */
+/* For a running pod: republishes volumes whose driver requires that, and expands volumes that have grown. A volume
+ * that fails does not hold up the others. */
 void csi_refresh(struct csi *s, struct csi_call *c);
 void csi_unmount(struct csi *s, struct csi_call *c);
 void csi_cancel(struct csi_call *c); /* `done` follows soon, usually with ERR_CANCELED */

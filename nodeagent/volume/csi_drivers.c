@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "nodeagent/volume/csi_messages.h"
 
-#define CALL_TIMEOUT_MS 10000
+#define CALL_TIMEOUT_MS 120000 /* the kubelet's */
 #define DRIVER_NAME_MAX 63
 
 enum state { GET_NODE, GET_CAPABILITIES, GET_LIMIT, KNOWN, STATE_COUNT };
@@ -135,8 +135,37 @@ static void limit_take(struct entry *e, const struct json *info, const struct er
     o->changed(o->arg);
 }
 
+static int labels_check(const struct csi_driver *driver, const struct json *labels, struct err *reterr)
+{
+    for (struct json_iterator at = json_iterate(driver->topology); json_next(&at);) {
+        const struct json *present = json_get_slice(labels, at.key);
+        if (present != NULL && !json_equal(present, at.value))
+            return err_set(reterr, ERR_CONFLICT,
+                           "topology value collision: the driver reports %.*s=%.*s, but the Node's label is %.*s",
+                           SLICE_ARGS(at.key), SLICE_ARGS(json_string(at.value)), SLICE_ARGS(json_string(present)));
+    }
+    return 0;
+}
+
+/* The labels of the other drivers may not have reached the Node yet. */
+static int topology_check(const struct entry *e, struct err *reterr)
+{
+    const struct csi_driver *other;
+    struct json_doc *d = json_doc_new();
+    int rv = labels_check(&e->driver, json_at(e->all->o.node_object(e->all->o.arg, d), "metadata.labels"), reterr);
+    for (size_t i = 0; rv == 0 && (other = csi_drivers_next(e->all, &i)) != NULL;)
+        rv = labels_check(&e->driver, other->topology, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
 static void abilities_take(struct entry *e, const struct json *response)
 {
+    struct err err;
+    if (topology_check(e, &err) < 0) {
+        refuse(e, err.message);
+        return;
+    }
     struct json_iterator at = json_iterate(json_get(response, "capabilities"));
     while (json_next(&at)) {
         int64_t ability = json_int_at(at.value, "rpc.type", 0);

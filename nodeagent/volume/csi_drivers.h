@@ -27,6 +27,7 @@ struct csi_drivers_options {
     void (*changed)(void *arg);       /* also once after the drivers found at startup have been queried */
     /* How often the driver is asked for its volume limit again; 0: never. May be NULL. */
     uint64_t (*update_period_ms)(void *arg, const char *driver);
+    struct json *(*node_object)(void *arg, struct json_doc *d); /* returns this Node, or NULL if it is not known */
     void *arg;
 };
 

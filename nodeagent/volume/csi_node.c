@@ -34,6 +34,7 @@ struct csi_node {
     struct kube_client *client;
     const struct csi_drivers *drivers;
     char *name, *uid;
+    struct buf labels; /* of the Node at FIND, as JSON */
     enum node_state state;
     bool changed, cleared; /* changed: since the current write was built */
     struct kube_call call;
@@ -131,6 +132,7 @@ static void move(struct csi_node *n, enum node_state to)
 static void finish_close(struct csi_node *n)
 {
     mem_free(n->name);
+    buf_release(&n->labels);
     mem_free(n->uid);
     closing_free(n->close, n);
 }
@@ -141,7 +143,7 @@ static void rest(struct csi_node *n, uint64_t how_long_ms)
     loop_timer_start(&n->env->loop, &n->timer, n->changed ? 0 : how_long_ms);
 }
 
-static void uid_take(struct csi_node *n, struct slice body)
+static void node_take(struct csi_node *n, struct slice body)
 {
     struct json_doc *d = json_doc_new();
     struct json *node = NULL;
@@ -149,6 +151,9 @@ static void uid_take(struct csi_node *n, struct slice body)
     struct slice uid = json_string_at(node, "metadata.uid");
     mem_free(n->uid);
     n->uid = mem_slice_dup(uid.data == NULL ? SLICE("") : uid);
+    buf_reset(&n->labels);
+    if (json_at(node, "metadata.labels") != NULL)
+        json_print(json_at(node, "metadata.labels"), &n->labels);
     json_doc_free(d);
 }
 
@@ -161,7 +166,7 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
         return;
     }
     if (status == 0 && n->state == FIND)
-        uid_take(n, body);
+        node_take(n, body);
     if (status == 0 && n->state == LABEL) {
         rest(n, CSI_NODE_RENEW_MS);
         return;
@@ -182,6 +187,22 @@ static void on_done(struct kube_call *call, int status, struct slice body, const
     step(n);
 }
 
+/* A label may have changed since its driver registered, or the Node was not known then. */
+static struct json *metadata_patch(const struct csi_node *n, struct json_doc *d)
+{
+    struct json *meta = csi_node_metadata(d, n->drivers), *labels = json_get(meta, "labels"), *present = NULL;
+    (void)json_parse(d, buf_slice(&n->labels), &present, NULL); /* the Node may have none */
+    for (struct json_iterator at = json_iterate(present); json_next(&at);) {
+        const struct json *wanted = json_get_slice(labels, at.key);
+        if (wanted == NULL || json_equal(wanted, at.value))
+            continue;
+        log_warn(n->env->log, "a CSI driver's topology differs from a label of the Node; keeping the label", "label=%s",
+                 at.key.data);
+        (void)json_remove(labels, at.key.data);
+    }
+    return meta;
+}
+
 static void step(struct csi_node *n)
 {
     struct json_doc *d = json_doc_new();
@@ -190,7 +211,7 @@ static void step(struct csi_node *n)
     char *node = kube_path("/api/v1/nodes/%s", n->name), *own = kube_path(CSI_NODES "/%s", n->name);
     n->call = (struct kube_call){.done = on_done, .data = n};
     if (n->state == LABEL)
-        json_set(d, node_patch, "metadata", csi_node_metadata(d, n->drivers));
+        json_set(d, node_patch, "metadata", metadata_patch(n, d));
     if (n->state != FIND)
         json_print(n->state == LABEL ? node_patch : object_of(n, d), &body);
     switch (n->state) {

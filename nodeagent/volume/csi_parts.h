@@ -14,6 +14,8 @@ struct csi {
     struct kube_client *client;
     char *node, *self;
     void (*changed)(void *arg);
+    struct json *(*node_object)(void *arg, struct json_doc *d);
+    struct metrics *metrics;
     void *arg;
     struct csi_drivers *drivers;
     struct csi_node *publisher;
@@ -48,7 +50,8 @@ struct csi_task {
     const struct json *claim; /* its PVC, or NULL */
     struct json *objects[CSI_OBJECT_COUNT];
     enum csi_object asked;
-    size_t tokens; /* requested so far */
+    size_t tokens;     /* requested so far */
+    uint64_t began_ns; /* of the current volume */
     unsigned polls;
     struct arena arena; /* like `doc`, for the current volume */
     struct json_doc *doc;

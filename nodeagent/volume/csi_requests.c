@@ -125,10 +125,13 @@ int csi_check_mode(const struct csi_volume *v, struct err *reterr)
 
 bool csi_wants_group(const struct csi_volume *v)
 {
-    struct slice policy = json_string_at(v->object, "spec.fsGroupPolicy"), mode = first_mode(v);
+    struct slice policy = json_string_at(v->object, "spec.fsGroupPolicy");
     if (v->pod->fs_group < 0 || v->read_only || is_block(v) || slice_is(policy, "None") ||
         csi_driver_can(v->driver, CSI_GIVES_TO_GROUP))
         return false;
-    bool is_once = slice_is(mode, "ReadWriteOnce") || slice_is(mode, "ReadWriteOncePod");
+    bool is_once = v->ephemeral;
+    for (struct json_iterator at = json_iterate(json_get(v->spec, "accessModes")); json_next(&at);)
+        is_once |=
+            slice_is(json_string(at.value), "ReadWriteOnce") || slice_is(json_string(at.value), "ReadWriteOncePod");
     return slice_is(policy, "File") || (is_once && json_string_at(v->spec, "csi.fsType").size > 0);
 }

@@ -11,7 +11,6 @@
 #include "nodeagent/volume/claim_resize.h"
 
 #define DRIVER_TIMEOUT_MS 120000 /* the kubelet's */
-#define GROUP_TIMEOUT_MS 600000
 #define ATTACH_POLL_MS 250
 #define ATTACH_POLLS_MAX 20 /* then the mount fails, and the pod's worker retries */
 #define TOKEN_SECONDS 3600  /* if the CSIDriver sets no lifetime */
@@ -370,6 +369,9 @@ static void on_given(struct proc_run *run, int status, const struct proc_exit *e
     if (status == 0 && (exit->code != 0 || exit->signal != 0))
         rv = err_set(&err, ERR_IO, "change the volume's group to the pod's fsGroup: %.*s",
                      (int)MIN(words.size, (size_t)400), words.data == NULL ? "" : words.data);
+    else if (words.size > 0)
+        log_warn(t->csi->env->log, "fsGroup was not applied to some files", "uid=%s why=%.*s", t->call->pod->uid,
+                 (int)MIN(words.size, (size_t)400), words.data);
     buf_release(&run->output);
     buf_release(&run->errors);
     if (rv < 0 || t->canceled)
@@ -390,8 +392,7 @@ static void give_to_group(struct csi_task *t)
     _Static_assert(sizeof argv == sizeof t->argv, "t->argv must hold the arguments");
     memcpy(t->argv, argv, sizeof argv);
     t->waits_for = CSI_FOR_GROUP;
-    t->run = (struct proc_run){
-        .argv = t->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = GROUP_TIMEOUT_MS, .done = on_given, .data = t};
+    t->run = (struct proc_run){.argv = t->argv, .stdout_fd = -1, .stderr_fd = -1, .done = on_given, .data = t};
     proc_run(&t->csi->env->proc, &t->run);
 }
 

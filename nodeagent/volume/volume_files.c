@@ -2,31 +2,67 @@
 #include "nodeagent/volume/volume_files.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/buf.h"
 #include "common/map.h"
 #include "nodeagent/host/host.h"
 
+#define PAGE_BYTES 4096  /* a tmpfs stores whole pages */
+#define INODE_BYTES 1024 /* of each part of a path */
+#define INODE_WORK 4096
+#define SOURCE_WORK 4096
+#define MOUNT_WORK 16  /* of comparing two mount paths */
+#define CONVERT_WORK 4 /* for each byte that is decoded or printed */
+
 /* --- which there are --- */
 
-static bool is_below(const char *path)
+static int spend(struct volume_files *v, size_t work, size_t bytes, struct err *reterr)
 {
+    v->bytes += bytes;
+    if (work_budget_spend(v->budget, work, bytes))
+        return 0;
+    return err_set(reterr, ERR_TOO_LARGE, "the pod's ConfigMaps, Secrets and volume files exceed its budget of %zu MiB; use fewer or smaller files",
+                   POD_BUDGET_BYTES >> 20);
+}
+
+static int path_spend(struct volume_files *v, const char *path, struct err *reterr)
+{
+    size_t parts = 1;
+    for (; *path != '\0'; path++)
+        parts += *path == '/';
+    return spend(v, parts * INODE_WORK, parts * INODE_BYTES, reterr);
+}
+
+/* Without "." and repeated or trailing slashes. NULL: it names no file in the volume. */
+static const char *path_clean(struct volume_files *v, const char *given)
+{
+    const char *path = pod_path_clean(&v->arena, slice_str(given)) + 1;
     struct slice rest = slice_str(path);
-    if (rest.size == 0 || rest.size > 4000 || path[0] == '/' || slice_has_prefix(rest, SLICE("..")))
-        return false;
-    while (rest.size > 0) {
-        struct slice part = slice_cut(&rest, '/');
-        if (part.size == 0 || part.size > 255 || slice_is(part, ".") || slice_is(part, ".."))
-            return false;
-    }
-    return true;
+    if (!pod_path_descends(given) || rest.size == 0 || rest.size > 4000 || slice_has_prefix(rest, SLICE("..")))
+        return NULL;
+    while (rest.size > 0)
+        if (slice_cut(&rest, '/').size > 255)
+            return NULL;
+    return path;
+}
+
+static bool value_of(struct volume_files *v, const struct pod_ref *r, struct slice key, struct slice *ret)
+{
+    const size_t before = v->arena.total;
+    const bool found = pod_data_value(r, key, &v->arena, ret);
+    (void)spend(v, (v->arena.total - before) * CONVERT_WORK, 0, NULL); /* put reports it */
+    return found;
 }
 
 /* A later one of the same path takes the place of the earlier. */
-static int put(struct volume_files *v, const char *path, struct slice content, unsigned mode, struct err *reterr)
+static int put(struct volume_files *v, const char *given, struct slice content, unsigned mode, struct err *reterr)
 {
-    if (!is_below(path))
-        return err_set(reterr, ERR_INVALID, "file path %s must be a relative path without '..'", path);
+    const char *path = path_clean(v, given);
+    if (path == NULL)
+        return err_set(reterr, ERR_INVALID, "file path %s must be a relative path without '..'", given);
+    if (path_spend(v, path, reterr) < 0 || spend(v, content.size, (content.size + PAGE_BYTES - 1) / PAGE_BYTES * PAGE_BYTES, reterr) < 0)
+        return ERR_TOO_LARGE;
     struct volume_file *file = map_get(&v->by_path, slice_str(path));
     if (file == NULL && v->count == VOLUME_FILES_MAX)
         return err_set(reterr, ERR_TOO_LARGE, "the volume has more than %d files", VOLUME_FILES_MAX);
@@ -49,7 +85,7 @@ static int put_every_key(struct volume_files *v, const struct pod_volume *volume
         struct json_iterator at = json_iterate(json_get(r->tree, maps[i]));
         while (rv == 0 && json_next(&at)) {
             struct slice content;
-            if (!pod_data_value(r, at.key, &v->arena, &content))
+            if (!value_of(v, r, at.key, &content))
                 return err_set(reterr, ERR_INVALID, "key %.*s of %s is not base64", SLICE_ARGS(at.key), r->name);
             rv = put(v, arena_strdup(&v->arena, at.key), content, volume->default_mode, reterr);
         }
@@ -72,7 +108,7 @@ static int put_object(struct volume_files *v, const struct pod_volume *volume, c
     struct json_iterator at = json_iterate(s->items);
     while (rv == 0 && json_next(&at)) {
         struct slice key = json_string(json_get(at.value, "key")), content;
-        if (pod_data_value(r, key, &v->arena, &content))
+        if (value_of(v, r, key, &content))
             rv = put(v, arena_strdup(&v->arena, json_string(json_get(at.value, "path"))), content, mode_of(at.value, volume), reterr);
         else if (!s->optional)
             rv = err_set(reterr, ERR_INVALID, "%s key: %.*s",
@@ -89,6 +125,7 @@ static int put_downward(struct volume_files *v, const struct pod *p, const struc
     while (rv == 0 && json_next(&at)) {
         const struct json *resource = json_get(at.value, "resourceFieldRef"), *divisor = json_get(resource, "divisor");
         const char *text = NULL;
+        const size_t before = v->arena.total;
         if (resource != NULL) {
             struct slice by = json_type(divisor) == JSON_NUMBER ? json_number_text(divisor) : json_string(divisor);
             struct pod_resource_field f = {json_string(json_get(resource, "containerName")).data,
@@ -105,8 +142,9 @@ static int put_downward(struct volume_files *v, const struct pod *p, const struc
                 rv = err_set(reterr, ERR_INVALID, "field %s cannot be read", field);
         }
         if (rv == 0)
-            rv = put(v, arena_strdup(&v->arena, json_string(json_get(at.value, "path"))),
-                     arena_slice(&v->arena, slice_str(text)), mode_of(at.value, volume), reterr);
+            rv = spend(v, (v->arena.total - before) * CONVERT_WORK, 0, reterr);
+        if (rv == 0)
+            rv = put(v, arena_strdup(&v->arena, json_string(json_get(at.value, "path"))), slice_str(text), mode_of(at.value, volume), reterr);
     }
     return rv;
 }
@@ -134,7 +172,7 @@ static int put_token(struct volume_files *v, const struct pod *p, const struct p
     const int64_t uid = common_user(p);
     rv = put(v, s->path, arena_slice(&v->arena, token), uid >= 0 || v->gid >= 0 ? 0600 : volume->default_mode, reterr);
     if (rv == 0)
-        ((struct volume_file *)map_get(&v->by_path, slice_str(s->path)))->uid = MAX(uid, 0);
+        ((struct volume_file *)map_get(&v->by_path, slice_str(path_clean(v, s->path))))->uid = MAX(uid, 0);
     return rv;
 }
 
@@ -147,8 +185,9 @@ static void find_mount_points(struct volume_files *v, const struct pod *p, const
             const size_t size = strlen(outer->path);
             if (strcmp(outer->volume, volume->name) != 0 || (outer->sub_path != NULL && *outer->sub_path != '\0'))
                 continue;
-            for (const struct pod_mount *m = c->mounts; m < c->mounts + c->mount_count; m++)
-                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && m->sub_path == NULL)
+            for (const struct pod_mount *m = c->mounts; m < c->mounts + c->mount_count && spend(v, MOUNT_WORK, 0, NULL) == 0; m++)
+                if (strncmp(m->path, outer->path, size) == 0 && m->path[size] == '/' && m->sub_path == NULL &&
+                    path_spend(v, m->path + size + 1, NULL) == 0)
                     buf_append(&found, &(const char *){m->path + size + 1}, sizeof(const char *));
         }
     v->mount_point_count = found.size / sizeof *v->mount_points;
@@ -159,10 +198,12 @@ static void find_mount_points(struct volume_files *v, const struct pod *p, const
 int volume_files_build(struct volume_files *v, const struct pod *p, const struct pod_volume *volume, const struct pod_data *data,
                        const struct environment_facts *facts, struct err *reterr)
 {
-    int rv = 0;
+    struct work_budget whole = pod_data_budget(data), *given = v->budget;
+    v->budget = given != NULL ? given : &whole;
     v->mode = volume->is_config_map ? 0777 : 01777; /* a kubelet keeps the one on disk, the others in a tmpfs each */
     v->gid = p->fs_group;
     find_mount_points(v, p, volume);
+    int rv = spend(v, volume->source_count * SOURCE_WORK, 0, reterr);
     v->files = arena_alloc(&v->arena, VOLUME_FILES_MAX * sizeof *v->files);
     for (size_t i = 0; i < volume->source_count && rv == 0; i++) {
         const struct pod_source *s = &volume->sources[i];
@@ -173,6 +214,7 @@ int volume_files_build(struct volume_files *v, const struct pod *p, const struct
         else
             rv = put_object(v, volume, s, data, reterr);
     }
+    v->budget = given;
     return rv;
 }
 
@@ -214,20 +256,18 @@ static int write_below(const struct volume_files *v, const char *folder, struct 
 }
 
 struct sweep {
-    const struct volume_files *v;
+    struct map heads; /* the first part of each path */
     const char *folder, *current;
     int status;
     struct err *reterr;
 };
 
-static bool is_head(const struct volume_files *v, const char *name)
+static void heads_collect(const struct volume_files *v, struct map *heads)
 {
     for (size_t i = 0; i < v->count; i++) {
         struct slice rest = slice_str(v->files[i].path);
-        if (slice_is(slice_cut(&rest, '/'), name))
-            return true;
+        (void)map_put(heads, slice_cut(&rest, '/'), heads);
     }
-    return false;
 }
 
 static void sweep_one(void *arg, const char *name)
@@ -237,7 +277,7 @@ static void sweep_one(void *arg, const char *name)
     char *path = mem_printf("%s/%s", s->folder, name);
     /* Anything but our links and directories is a mount point. Removing it would unmount a volume of a running container. */
     const bool is_ours = strncmp(name, "..", 2) == 0 || host_read_link(path, &target) == 0;
-    const bool keep = !is_ours || strcmp(name, "..data") == 0 || strcmp(name, s->current) == 0 || is_head(s->v, name);
+    const bool keep = !is_ours || strcmp(name, "..data") == 0 || strcmp(name, s->current) == 0 || map_get(&s->heads, slice_str(name)) != NULL;
     buf_release(&target);
     if (!keep && s->status == 0)
         s->status = host_remove_tree(path, s->reterr);
@@ -262,12 +302,24 @@ static int link_heads(const struct volume_files *v, const char *folder, struct e
     return rv;
 }
 
+/* The directory's name is ..STAMP_BYTES.DIGEST. Earlier releases wrote no BYTES. */
+size_t volume_files_held(const char *folder)
+{
+    struct buf name = {0};
+    char *data = mem_printf("%s/..data", folder);
+    const char *mark = host_read_link(data, &name) == 0 ? strrchr(name.data, '_') : NULL;
+    const size_t bytes = mark == NULL ? 0 : strtoul(mark + 1, NULL, 10);
+    buf_release(&name);
+    mem_free(data);
+    return MIN(bytes, POD_BUDGET_BYTES);
+}
+
 int volume_files_write(const struct volume_files *v, const char *folder, const char *stamp, struct err *reterr)
 {
     char suffix[32];
     struct buf now = {0};
     (void)snprintf(suffix, sizeof suffix, ".%016llx", (unsigned long long)digest_of(v));
-    char *data = mem_printf("%s/..data", folder), *name = mem_printf("..%s%s", stamp, suffix);
+    char *data = mem_printf("%s/..data", folder), *name = mem_printf("..%s_%zu%s", stamp, v->bytes, suffix);
     char *fresh = mem_printf("%s/%s", folder, name);
     int rv = host_mkdirs(folder, v->mode, reterr);
     if (rv == 0 && v->gid >= 0) /* first, so that the links inherit it */
@@ -279,13 +331,17 @@ int volume_files_write(const struct volume_files *v, const char *folder, const c
             rv = host_give_group(fresh, v->gid, true, reterr);
         if (rv == 0)
             rv = host_symlink(name, data, reterr);
+        if (rv < 0) /* otherwise each retry would leave a copy */
+            (void)host_remove_tree(fresh, NULL);
         if (rv == 0)
             rv = link_heads(v, folder, reterr);
-        struct sweep sweep = {.v = v, .folder = folder, .current = name, .reterr = reterr};
+        struct sweep sweep = {.folder = folder, .current = name, .reterr = reterr};
+        heads_collect(v, &sweep.heads);
         if (rv == 0)
             rv = host_list(folder, sweep_one, &sweep, reterr);
         if (rv == 0)
             rv = sweep.status;
+        map_release(&sweep.heads);
     }
     for (size_t i = 0; i < v->mount_point_count && rv == 0; i++) {
         char *path = mem_printf("%s/%s", folder, v->mount_points[i]);

@@ -17,7 +17,9 @@ struct volume_file {
 };
 
 struct volume_files {
-    struct arena arena; /* of all content */
+    struct work_budget *budget; /* set by the caller; NULL: the volume has the pod's whole budget */
+    size_t bytes;               /* spent from it */
+    struct arena arena;         /* of the content that is not borrowed from the pod's data */
     struct volume_file *files;
     size_t count;
     struct map by_path;        /* → struct volume_file * */
@@ -36,5 +38,6 @@ void volume_files_release(struct volume_files *v);
 /* Puts them into `folder` so that readers see all the old ones or all the new ones: a fresh folder below, and `..data`, the
  * symbolic link everything goes through, renamed over. Does nothing where they are there already. `stamp` names the folder. */
 int volume_files_write(const struct volume_files *v, const char *folder, const char *stamp, struct err *reterr);
+size_t volume_files_held(const char *folder); /* the `bytes` of the files that were written there last; 0: none */
 
 #endif

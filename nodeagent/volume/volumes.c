@@ -12,6 +12,7 @@
 #include "nodeagent/host/host.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volume_files.h"
+#include "nodeagent/volume/volume_metrics.h"
 
 /* The directory of a volume that belongs to the pod. */
 static const char *own_directory(const struct volumes *v, const struct pod_volume *volume)
@@ -264,7 +265,7 @@ static int image_source(const struct volumes *v, const struct pod_volume *volume
 static int files_put(const struct volumes *v, const struct pod_volume *volume, const char *directory,
                      struct err *reterr)
 {
-    struct volume_files files = {0};
+    struct volume_files files = {.budget = v->budget};
     int rv = volume_files_build(&files, v->pod, volume, v->fetched, &v->facts, reterr);
     if (rv == 0 && directory != NULL)
         rv = volume_files_write(&files, directory, v->stamp, reterr);
@@ -284,10 +285,22 @@ static bool files_on_disk(const struct volumes *v, const struct pod_volume *volu
     return host_stat(arena_printf(v->arena, "%s/volumes/%s/..data", v->pod_directory, volume->name), &st) == 0;
 }
 
+static const char *files_directory(const struct volumes *v, const struct pod_volume *volume)
+{
+    return arena_printf(v->arena, "%s/volumes/%s", files_on_disk(v, volume) ? v->pod_directory : v->memory,
+                        volume->name);
+}
+
+/* The volume's present files are in the budget already. The new ones replace them there only if they are written. */
 static int files_mount(const struct volumes *v, const struct pod_volume *volume, struct err *reterr)
 {
-    const char *directory = files_on_disk(v, volume) ? v->pod_directory : v->memory;
-    return files_put(v, volume, arena_printf(v->arena, "%s/volumes/%s", directory, volume->name), reterr);
+    const char *directory = files_directory(v, volume);
+    const size_t left = v->budget->bytes;
+    *v->budget = (struct work_budget){.work = v->budget->work, .bytes = left + volume_files_held(directory)};
+    const int rv = files_put(v, volume, directory, reterr);
+    if (rv < 0)
+        v->budget->bytes = left;
+    return rv;
 }
 
 static int files_source(const struct volumes *v, const struct pod_volume *volume, const char **ret, struct err *reterr)
@@ -348,7 +361,7 @@ int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err
                    as_device ? "Filesystem" : "Block", as_device ? "volumeDevices" : "volumeMounts");
 }
 
-int volumes_prepare(const struct volumes *v, struct err *reterr)
+static int prepare_all(const struct volumes *v, struct err *reterr)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
@@ -368,17 +381,51 @@ int volumes_prepare(const struct volumes *v, struct err *reterr)
     return 0;
 }
 
-int volumes_mount(const struct volumes *v, struct err *reterr)
+int volumes_prepare(const struct volumes *v, struct err *reterr)
+{
+    struct work_budget budget = pod_data_budget(v->fetched);
+    struct volumes limited = *v;
+    limited.budget = &budget;
+    return prepare_all(&limited, reterr);
+}
+
+/* Mounts the volumes with a token, or those without. Their errors are added to `all`. */
+static void mount_some(const struct volumes *v, bool with_token, struct err *all)
 {
     for (size_t i = 0; i < v->pod->volume_count; i++) {
         const struct pod_volume *volume = &v->pod->volumes[i];
-        int rv = types[volume->kind].mount == NULL || !volumes_is_used(volume)
-                     ? 0
-                     : types[volume->kind].mount(v, volume, reterr);
-        if (rv < 0)
-            return volumes_failed(volume, rv, reterr);
+        struct err err;
+        if (types[volume->kind].mount == NULL || !volumes_is_used(volume) || pod_volume_has_token(volume) != with_token)
+            continue;
+        const uint64_t began_ns = clock_monotonic_ns(v->clock);
+        const int rv = types[volume->kind].mount(v, volume, &err);
+        volume_metrics_observe(v->metrics, volume_plugin(v->pod, volume, v->fetched), "volume_mount", rv,
+                               clock_monotonic_ns(v->clock) - began_ns);
+        if (rv == 0)
+            continue;
+        const struct err earlier = *all;
+        (void)volumes_failed(volume, rv, &err);
+        (void)err_set(all, rv, "%s%s%s", earlier.message, earlier.code == 0 ? "" : "; ", err.message);
     }
-    return 0;
+}
+
+int volumes_mount(const struct volumes *v, struct err *reterr)
+{
+    struct work_budget budget = pod_data_budget(v->fetched);
+    struct volumes limited = *v;
+    struct err all = {0};
+    limited.budget = &budget;
+    for (size_t i = 0; i < v->pod->volume_count; i++)
+        if (v->pod->volumes[i].kind == POD_VOLUME_FILES)
+            (void)work_budget_spend(&budget, 0, volume_files_held(files_directory(v, &v->pod->volumes[i])));
+    mount_some(&limited, true, &all);
+    mount_some(&limited, false, &all);
+    return all.code == 0 ? 0 : err_set(reterr, all.code, "%s", all.message);
+}
+
+bool volumes_slow_walks(const char *const *argv, size_t count)
+{
+    return strcmp(argv[0], "own") == 0 || count == VOLUMES_ARGV_MAX;
 }
 
 size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv)

@@ -14,6 +14,7 @@
 #include "common/encoding/json.h"
 #include "nodeagent/pod/environment.h"
 #include "nodeagent/pod/pod_spec.h"
+#include "common/metrics.h"
 
 struct volumes {
     const struct pod *pod;
@@ -21,10 +22,13 @@ struct volumes {
     struct environment_facts facts;
     const char *root; /* the agent's directory */
     const char *pod_directory;
-    const char *memory;  /* for `mount`: the path of the pod's tmpfs in this process */
-    const char *stamp;   /* for `mount`: names this version of the files */
-    int sandbox;         /* for `slow`: process ID of the sandbox's shim; 0: none yet */
-    struct arena *arena; /* of the results */
+    const char *memory;         /* for `mount`: the path of the pod's tmpfs in this process */
+    const char *stamp;          /* for `mount`: names this version of the files */
+    int sandbox;                /* for `slow`: process ID of the sandbox's shim; 0: none yet */
+    struct arena *arena;        /* of the results */
+    struct work_budget *budget; /* private */
+    struct metrics *metrics;    /* for `mount`; may be NULL */
+    struct clock *clock;        /* for `mount` */
     struct json_doc *doc;
     struct json *in_memory; /* for `source`: what the container's shim mounts first (HOST_MEMORY in host.h) */
 };
@@ -39,7 +43,8 @@ bool volumes_is_disk(const struct pod_volume *real);        /* a file system on 
 const char *volumes_fs_type(const struct pod_volume *real); /* of such a disk */
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);
 
-/* These handle all volumes that the pod uses. Errors name the volume, in the kubelet's words. */
+/* These handle all volumes that the pod uses. Errors name the volume, in the kubelet's words. In volumes_mount,
+ * a volume that fails keeps its files, and the others are updated. */
 int volumes_prepare(const struct volumes *v, struct err *reterr);
 int volumes_mount(const struct volumes *v, struct err *reterr);
 
@@ -47,6 +52,7 @@ int volumes_mount(const struct volumes *v, struct err *reterr);
  * VOLUMES_ARGV_MAX entries, without a final NULL. Returns the number of arguments; 0: no more work. */
 #define VOLUMES_ARGV_MAX 9
 size_t volumes_slow(const struct volumes *v, size_t *index, const char **argv);
+bool volumes_slow_walks(const char *const *argv, size_t count); /* that work visits every file of the volume */
 int volumes_failed(const struct pod_volume *volume, int code,
                    struct err *reterr); /* prefixes the error with the volume's name */
 
