@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/kube/version.h"
+#include "common/kube/client/client_metrics.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_devices.h"
@@ -166,6 +167,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     struct kube_client_options client = {.endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = o->tls,
                                          .user_agent = "keelson-nodeagent"};
     a->client = kube_client_new(a->env, &client);
+    kube_client_measure(a->client, a->metrics);
     a->events = events_new(a->env, a->client, "kubelet", a->name);
     a->registry = plugin_registry_new(a->env, HOST_KUBELET "/plugins_registry");
     a->devices = agent_devices_new(a);
@@ -186,6 +188,10 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
                                                             "Duration of one action of a pod's worker.", bounds_ms, ARRAY_LEN(bounds_ms));
+    a->worker_options.start_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_start_duration_seconds",
+                                                           "Time from a pod's arrival on the node until it runs.", bounds_ms, ARRAY_LEN(bounds_ms));
+    a->worker_options.metrics = a->metrics;
+    a->worker_options.boot_id = a->report_options.facts.host.boot_id; /* work_begin reads it */
 }
 
 static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, struct err *reterr)

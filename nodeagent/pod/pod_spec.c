@@ -9,6 +9,8 @@
 #include "common/kube/quantity.h"
 #include "common/map.h"
 #include "nodeagent/pod/pod_support.h"
+#include "common/map.h"
+#include "common/kube/fields.h"
 
 #define GRACE_DEFAULT_MS 30000
 #define SECONDS_MAX 1000000 /* of every setting in seconds */
@@ -847,6 +849,35 @@ int pod_parse(struct slice object_json, struct pod **ret, struct err *reterr)
 err:
     pod_free(p);
     return rv;
+}
+
+struct pod *pod_order_like(struct pod *p, const struct pod *known)
+{
+    if (known->container_count == known->own_count)
+        return p;
+    struct json *spec = json_get(p->tree, "spec"), *given = json_get(spec, "ephemeralContainers"), *list = json_new_array(p->doc);
+    struct map placed = {0};
+    struct buf text = {0};
+    struct pod *ordered = NULL;
+    for (size_t i = known->own_count; i < known->container_count; i++) {
+        const struct json *c = json_find(given, "name", slice_str(known->containers[i].name));
+        if (c != NULL && map_put(&placed, slice_str(known->containers[i].name), list) == NULL)
+            json_append(list, json_copy(p->doc, c));
+    }
+    for (struct json_iterator at = json_iterate(given); json_next(&at);)
+        if (map_get(&placed, json_string_at(at.value, "name")) == NULL)
+            json_append(list, json_copy(p->doc, at.value));
+    map_release(&placed);
+    if (given == NULL || json_equal(given, list))
+        return p;
+    json_set(p->doc, spec, "ephemeralContainers", list);
+    json_print(p->tree, &text);
+    const int rv = pod_parse(buf_slice(&text), &ordered, NULL); /* again, because the order decides which exceed POD_CONTAINERS_MAX */
+    buf_release(&text);
+    if (rv < 0)
+        return p;
+    pod_free(p);
+    return ordered;
 }
 
 void pod_free(struct pod *p)

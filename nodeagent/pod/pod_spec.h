@@ -227,6 +227,9 @@ struct pod {
 /* ERR_INVALID names the field. Free with pod_free. */
 int pod_parse(struct slice object_json, struct pod **ret, struct err *reterr);
 void pod_free(struct pod *p); /* NULL is fine */
+/* The API allows any order of ephemeral containers, but the agent knows containers by index. Takes `p`, and returns the
+ * same pod with those of `known` at their indexes. */
+struct pod *pod_order_like(struct pod *p, const struct pod *known);
 
 /* Where a volume is, from a volume of a pod or the spec of a PersistentVolume, whose texts `ret` then has. False, and nothing
  * changed: it is of another type. */

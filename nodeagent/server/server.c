@@ -22,6 +22,7 @@
 #include "nodeagent/server/system_logs.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/respond.h"
+#include "nodeagent/volume/volume_metrics.h"
 
 #define READ_BYTES (256 * 1024)
 #define FOLLOW_MS 200
@@ -159,8 +160,8 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
         server_respond(x, 400, err.message);
         return;
     }
-    unsigned attempts = pod_worker_attempts(w, name);
-    if (attempts < (options.previous ? 2U : 1U)) {
+    unsigned attempts = options.previous ? pod_worker_last_attempts(w, name) : pod_worker_attempts(w, name);
+    if (attempts == 0) {
         (void)snprintf(text, sizeof text,
                        options.previous ? "previous terminated container \"%.200s\" in pod \"%.*s\" not found"
                                         : "container \"%.200s\" in pod \"%.*s\" is waiting to start: ContainerCreating",
@@ -172,7 +173,7 @@ static void serve_logs(struct nodeagent *a, struct http_exchange *x, struct slic
         server_respond(x, 429, "too many log streams on this node; try again later");
         return;
     }
-    stream_begin(a, x, pod_worker_pod(w), name, attempts - (options.previous ? 2 : 1), &options);
+    stream_begin(a, x, pod_worker_pod(w), name, attempts - 1, &options);
 }
 
 static bool has_running_container(const struct pod_worker *w, const struct pod *p)
@@ -205,6 +206,19 @@ static void serve_pods(struct nodeagent *a, struct http_exchange *x, bool only_r
 
 bool nodeagent_ready(const struct nodeagent *a) { return informer_synced(a->pods); }
 
+static void volume_counts_print(const struct nodeagent *a, struct buf *out)
+{
+    struct metrics *counts = metrics_new();
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
+        const struct pod_worker *w = e->value;
+        if (pod_worker_pod(w) != NULL)
+            volume_metrics_count(counts, pod_worker_pod(w), pod_worker_data(w), !pod_worker_is_over(w), pod_worker_has_sandbox(w));
+    }
+    metrics_print(counts, out);
+    metrics_free(counts);
+}
+
 static void serve_metrics(struct nodeagent *a, struct http_exchange *x)
 {
     struct buf out = {0};
@@ -214,6 +228,7 @@ static void serve_metrics(struct nodeagent *a, struct http_exchange *x)
     buf_append_str(&out, KUBE_BUILD_INFO_METRIC);
     agent_runtime_metrics(a, &out);
     metrics_print(a->metrics, &out);
+    volume_counts_print(a, &out);
     stats_print_metrics(a->stats, &out);
     health_process_metrics(&out);
     health_loop_metrics("nodeagent", &a->env->loop, &out);

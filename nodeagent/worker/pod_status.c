@@ -74,12 +74,18 @@ static void put_waiting(struct builder *b, size_t index, struct json *state)
         json_set_str(b->d, waiting, "message", message);
 }
 
-static bool is_waiting(const struct builder *b, size_t index)
+static bool is_waiting(const struct pod *p, const struct pod_observed *o, size_t index)
 {
-    const struct pod_observed_container *c = &b->observed->containers[index];
+    const struct pod_observed_container *c = &o->containers[index];
     if (c->state == POD_CONTAINER_ENDED)
-        return !b->pod->deleting && !b->observed->terminal && c->reason[0] != '\0' && pod_may_restart(b->pod, index, c);
+        return !p->deleting && !o->terminal && c->reason[0] != '\0' && pod_may_restart(p, index, c);
     return c->state == POD_CONTAINER_NEW;
+}
+
+unsigned pod_status_last_attempts(const struct pod *p, const struct pod_observed *o, size_t index)
+{
+    const struct pod_observed_container *c = &o->containers[index];
+    return is_waiting(p, o, index) ? c->attempts : c->attempts - MIN(c->attempts, 1U);
 }
 
 static const struct runtime_exit lost = {.code = 137, .unknown = true, .message = "The container could not be located when the pod was terminated"};
@@ -146,7 +152,7 @@ static struct json *container_status(struct builder *b, size_t index)
     const struct pod_observed_container *c = &b->observed->containers[index];
     struct json *status = json_new_object(b->d), *state = json_ensure_object(b->d, status, "state");
     struct json *last = json_ensure_object(b->d, status, "lastState");
-    bool waiting = is_waiting(b, index);
+    bool waiting = is_waiting(b->pod, b->observed, index);
     if (waiting && is_lost(b, index))
         put_terminated(b, state, &lost, 0, "");
     else if (waiting)
@@ -155,7 +161,7 @@ static struct json *container_status(struct builder *b, size_t index)
         put_time(b->d, json_ensure_object(b->d, state, "running"), "startedAt", c->started_ms);
     else
         put_terminated(b, state, c->exit, c->started_ms, c->container_id);
-    if (waiting && c->state == POD_CONTAINER_ENDED)
+    if (waiting && c->exit != NULL)
         put_terminated(b, last, c->exit, c->started_ms, c->container_id);
     else if (c->last != NULL)
         put_terminated(b, last, &c->last->exit, c->last->started_ms, c->last->container_id);

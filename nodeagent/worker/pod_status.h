@@ -22,5 +22,7 @@ struct pod_status_options {
 
 /* A fresh object in `d`. */
 struct json *pod_status_build(const struct pod_status_options *o, struct json_doc *d);
+/* The number of the container's attempts up to the one in its lastState; 0: it has no lastState. */
+unsigned pod_status_last_attempts(const struct pod *p, const struct pod_observed *o, size_t index);
 
 #endif

@@ -267,6 +267,11 @@ static struct pod_action act(enum pod_action_kind kind, size_t index)
 
 static uint64_t left(uint64_t at_ms, uint64_t now_ms) { return at_ms > now_ms ? at_ms - now_ms : 0; }
 
+static bool hook_is_due(const struct pod_container *spec, const struct pod_observed_container *c, uint64_t grace_ms)
+{
+    return spec->pre_stop.kind != POD_HANDLER_NONE && grace_ms > 0 && c->pre_stop == POD_HOOK_NONE && !c->term_sent;
+}
+
 /* preStop hook, then TERM, then KILL to one that outstays its grace period, which begins with the hook. */
 static struct pod_action stop(const struct pod *p, size_t i, const struct pod_observed *o, uint64_t grace_ms, uint64_t now_ms)
 {
@@ -275,7 +280,7 @@ static struct pod_action stop(const struct pod *p, size_t i, const struct pod_ob
         return wait_for(POD_NEVER);
     bool hooked = p->containers[i].pre_stop.kind != POD_HANDLER_NONE && grace_ms > 0;
     uint64_t end_ms = c->stop_at_ms + grace_ms;
-    if (hooked && c->pre_stop == POD_HOOK_NONE && !c->term_sent)
+    if (hook_is_due(&p->containers[i], c, grace_ms))
         return act(POD_PRE_STOP, i);
     if (hooked && c->pre_stop == POD_HOOK_RUNNING && now_ms < end_ms)
         return wait_for(left(end_ms, now_ms));
@@ -319,7 +324,7 @@ static struct pod_action stop_all(const struct pod *p, const struct pod_observed
         if (!stands(&o->containers[i]))
             continue;
         *ret_running = true;
-        if (is_still_needed(p, o, i))
+        if (is_still_needed(p, o, i) && !hook_is_due(&p->containers[i], &o->containers[i], grace_ms)) /* only its signal waits */
             continue;
         struct pod_action a = stop(p, i, o, grace_of(p, o, i, grace_ms, now_ms), now_ms);
         if (a.kind != POD_WAIT)

@@ -22,6 +22,7 @@
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/worker/handler.h"
+#include "nodeagent/worker/pod_age.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/probes.h"
 #include "nodeagent/volume/local_resize.h"
@@ -80,6 +81,9 @@ struct pod_worker {
     char *written; /* the status last accepted */
     struct buf sending;
     int64_t accepted_ms;
+    int64_t active_since_ms; /* see pod_age.h */
+    bool is_starting;        /* it is new, and has not run yet */
+    char *unpulled;          /* the image of a volume that the containers wait for; NULL: none */
     struct pod_data *fetched; /* NULL before the first fetch */
     struct pod_fetch fetch;
     bool fetching;
@@ -375,6 +379,7 @@ static void sandbox_started(struct pod_worker *w, int status, const struct err *
         tell(w, NULL, true, "DNSConfigForming", "%s", w->call.notice);
     (void)snprintf(w->observed.address, sizeof w->observed.address, "%s", w->call.address);
     pod_observe_sandbox(w->pod, &w->observed);
+    pod_age_record(w->pod, w->o->root, w->o->boot_id, w->active_since_ms);
 }
 
 static void sandbox_stopped(struct pod_worker *w, int status, const struct err *why)
@@ -386,6 +391,11 @@ static void sandbox_stopped(struct pod_worker *w, int status, const struct err *
     }
     w->observed.sandbox = POD_SANDBOX_NONE;
     w->observed.volumes_written = false;
+}
+
+static const char *pull_reason(int status, enum pod_pull policy)
+{
+    return status == ERR_INVALID ? "InvalidImageName" : status == ERR_NOT_FOUND && policy == POD_PULL_NEVER ? "ErrImageNeverPull" : "ErrImagePull";
 }
 
 static void image_got(struct pod_worker *w, int status, const struct err *why)
@@ -402,11 +412,8 @@ static void image_got(struct pod_worker *w, int status, const struct err *why)
     }
     if (status == ERR_CANCELED)
         return;
-    const char *reason = status == ERR_INVALID                               ? "InvalidImageName"
-                         : status == ERR_NOT_FOUND && spec->pull == POD_PULL_NEVER ? "ErrImageNeverPull"
-                                                                             : "ErrImagePull";
     pod_backoff_failed(&c->image_backoff, now_ms(w), false);
-    wait_reason(c, reason, why->message);
+    wait_reason(c, pull_reason(status, spec->pull), why->message);
     bool pulling = strncmp(why->message, "failed to pull", 14) == 0; /* a sentence of its own */
     tell(w, spec->name, true, "Failed", "%s%s", pulling ? "F" : "Error: ", why->message + (pulling ? 1 : 0));
 }
@@ -434,6 +441,14 @@ static void drop_services(const struct pod_worker *w, struct pod_data *d)
     pod_data_drop_services(d);
 }
 
+static void start_observe(struct pod_worker *w)
+{
+    if (!w->is_starting || strcmp(pod_phase(w->pod, &w->observed), "Running") != 0)
+        return;
+    w->is_starting = false;
+    metric_observe_ms(w->o->start_seconds, now_ms(w) - (uint64_t)w->active_since_ms);
+}
+
 static void container_started(struct pod_worker *w, int status, const struct err *why)
 {
     const struct pod_container *spec = &w->pod->containers[w->action.index];
@@ -442,6 +457,7 @@ static void container_started(struct pod_worker *w, int status, const struct err
         pod_observe_last(c, c);
         pod_observe_start(spec, c, &w->call, now_ms(w));
         c->post_starting = spec->post_start.kind != POD_HANDLER_NONE;
+        start_observe(w);
         tell(w, spec->name, false, "Created", "Container created");
         tell(w, spec->name, false, "Started", "Container started");
         if (w->call.notice != NULL)
@@ -558,6 +574,24 @@ static void volumes_written(struct pod_worker *w, int status, const struct err *
     loop_timer_start(&w->o->env->loop, &w->refresh_timer, VOLUMES_REFRESH_MS);
 }
 
+/* The sandbox mounts image volumes, so all containers wait for a volume's image as they would for their own. */
+static void volume_images_got(struct pod_worker *w, int status, const struct err *why)
+{
+    const struct pod_volume *failed = status == ERR_CANCELED ? NULL : w->call.unpulled;
+    for (size_t i = 0; i < w->pod->own_count; i++) {
+        struct pod_observed_container *c = &w->observed.containers[i];
+        if (failed != NULL) {
+            pod_backoff_failed(&c->image_backoff, now_ms(w), false);
+            wait_reason(c, pull_reason(status, failed->pull), why->message);
+        } else if (w->unpulled != NULL) {
+            c->image_backoff = (struct pod_backoff){0};
+            wait_reason(c, "", "");
+        }
+    }
+    mem_free(w->unpulled);
+    w->unpulled = failed == NULL ? NULL : mem_strdup(failed->path);
+}
+
 static void on_refresh(struct timer *t)
 {
     struct pod_worker *w = container_of(t, struct pod_worker, refresh_timer);
@@ -573,7 +607,10 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     json_doc_free(w->devices.doc);
     w->devices = (struct devices_call){0};
     switch (w->action.kind) {
-    case POD_WRITE_VOLUMES: volumes_written(w, status, why); break;
+    case POD_WRITE_VOLUMES:
+        volumes_written(w, status, why);
+        volume_images_got(w, status, why);
+        break;
     case POD_START_SANDBOX: sandbox_started(w, status, why); break;
     case POD_STOP_SANDBOX: sandbox_stopped(w, status, why); break;
     case POD_GET_IMAGE: image_got(w, status, why); break;
@@ -664,7 +701,7 @@ static void act(struct pod_worker *w)
     struct pod_observed_container *c = of_container ? &w->observed.containers[w->action.index] : NULL;
     w->call = (struct runtime_call){.verb = verbs[w->action.kind], .pod = w->pod, .index = w->action.index,
                                     .signal = w->action.signal, .raises_only = w->action.kind == POD_OPEN_LIMITS, .fetched = w->fetched,
-                                    .edits = w->devices.edits, .done = on_called, .data = w};
+                                    .edits = w->devices.edits, .metrics = w->o->metrics, .done = on_called, .data = w};
     (void)snprintf(w->call.address, sizeof w->call.address, "%s", w->observed.address);
     if (c != NULL)
         w->call.attempt = w->action.kind == POD_START_CONTAINER ? c->attempts : c->attempts - MIN(c->attempts, 1U);
@@ -867,7 +904,7 @@ static void on_fetched(struct pod_fetch *f)
         runtime_class_fetched(w);
         return;
     }
-    int taken = w->action.kind == POD_WRITE_VOLUMES && !w->closing ? claims_check(w, &err) : 0;
+    int taken = w->action.kind == POD_WRITE_VOLUMES && !w->closing && w->observed.sandbox != POD_SANDBOX_READY ? claims_check(w, &err) : 0;
     if (w->action.kind == POD_WRITE_VOLUMES && !w->closing && taken == 0) {
         if (w->observed.sandbox == POD_SANDBOX_READY && local_resize_is_due(w->pod, w->fetched))
             volumes_resize(w);
@@ -931,7 +968,7 @@ static uint64_t show_backoff(struct pod_worker *w)
                 soonest = MIN(soonest, shown - now);
                 continue;
             }
-            (void)snprintf(text, sizeof text, "Back-off pulling image \"%.200s\"", spec->image);
+            (void)snprintf(text, sizeof text, "Back-off pulling image \"%.200s\"", w->unpulled != NULL ? w->unpulled : spec->image);
             wait_reason(c, "ImagePullBackOff", text);
             tell(w, spec->name, false, "BackOff", "%s", text);
         }
@@ -954,14 +991,12 @@ static uint64_t show_backoff(struct pod_worker *w)
     return soonest;
 }
 
-/* activeDeadlineSeconds run from the pod's startTime, by the wall. How long is left, POD_NEVER when it does not matter. */
+/* activeDeadlineSeconds run on the monotonic clock. How long is left, POD_NEVER when it does not matter. */
 static uint64_t deadline_check(struct pod_worker *w)
 {
-    int64_t begun_ms = w->accepted_ms, now = clock_wall_ms(&w->o->env->clock), begun_us;
+    const int64_t begun_ms = w->active_since_ms, now = (int64_t)now_ms(w);
     if (w->pod->deadline_ms < 0 || w->gone || w->pod->deleting || w->observed.expired || pod_is_over(w->pod, &w->observed))
         return POD_NEVER;
-    if (time_parse(json_string_at(w->pod->tree, "status.startTime"), &begun_us) == 0)
-        begun_ms = begun_us / 1000;
     if (now < begun_ms + w->pod->deadline_ms)
         return (uint64_t)(begun_ms + w->pod->deadline_ms - now);
     w->observed.expired = true;
@@ -1296,6 +1331,8 @@ static void first_pod(struct pod_worker *w, struct pod *p)
 {
     w->pod = p;
     w->accepted_ms = clock_wall_ms(&w->o->env->clock);
+    w->active_since_ms = pod_age_since_ms(p, w->o->root, w->o->boot_id, &w->o->env->clock);
+    w->is_starting = !w->found_sandbox && json_at(p->tree, "status.startTime") == NULL;
     w->observed.containers = mem_zalloc(p->container_count * sizeof *w->observed.containers);
     struct slice phase = json_string_at(p->tree, "status.phase");
     adopt_resize(w);
@@ -1327,6 +1364,8 @@ static void wait_cancel(struct pod_worker *w)
 void pod_worker_update(struct pod_worker *w, struct pod *p)
 {
     const struct pod *known = w->next != NULL ? w->next : w->pod;
+    if (known != NULL)
+        p = pod_order_like(p, known);
     bool fits = known == NULL || (known->own_count == p->own_count && known->container_count <= p->container_count);
     if (!fits) { /* the API forbids it */
         log_error(w->o->env->log, "the containers of a pod changed; ignoring the change", "uid=%s", w->uid);
@@ -1515,6 +1554,7 @@ void pod_worker_free(struct pod_worker *w)
     mem_free(w->written);
     buf_release(&w->sending);
     mem_free(w->uid);
+    mem_free(w->unpulled);
     mem_free(w->mirror);
     mem_free(w);
 }
@@ -1535,6 +1575,12 @@ unsigned pod_worker_attempts(const struct pod_worker *w, const char *container)
 {
     struct pod_observed_container *c = observed_named((struct pod_worker *)w, container);
     return c == NULL ? 0 : c->attempts;
+}
+
+unsigned pod_worker_last_attempts(const struct pod_worker *w, const char *container)
+{
+    struct pod_observed_container *c = observed_named((struct pod_worker *)w, container);
+    return c == NULL ? 0 : pod_status_last_attempts(w->pod, &w->observed, (size_t)(c - w->observed.containers));
 }
 
 bool pod_worker_is_over(const struct pod_worker *w)

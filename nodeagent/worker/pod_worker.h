@@ -25,6 +25,9 @@ struct pod_worker_options {
     const struct credential_providers *providers; /* NULL: none */
     struct map *services; /* see pod_data.h */
     struct metric *action_seconds; /* of each runtime action of a pod; may be NULL */
+    struct metric *start_seconds;  /* from the arrival of a new pod until it runs; may be NULL */
+    struct metrics *metrics;       /* as in runtime_call */
+    const char *boot_id;
     const char *host_ip;
     const char *self, *root; /* the agent's executable and directory */
     void (*forgotten)(void *arg, struct pod_worker *w); /* nothing is left: free it, in this call or later */
@@ -66,6 +69,7 @@ const struct pod *pod_worker_pod(const struct pod_worker *w);
 const struct pod_data *pod_worker_data(const struct pod_worker *w); /* NULL before the first fetch */
 void pod_worker_print_probes(const struct pod_worker *w, struct buf *out); /* as probes_print_counts */
 unsigned pod_worker_attempts(const struct pod_worker *w, const char *container);
+unsigned pod_worker_last_attempts(const struct pod_worker *w, const char *container); /* as pod_status_last_attempts */
 bool pod_worker_runs(const struct pod_worker *w, const char *container);
 const char *pod_worker_container_id(const struct pod_worker *w, const char *container); /* "": it has not started yet */
 int64_t pod_worker_started_ms(const struct pod_worker *w, const char *container); /* wall; of one that runs */

@@ -7,6 +7,7 @@
 #include "common/list.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/kube/client/client_metrics.h"
 
 #include <stdio.h>
 
@@ -27,6 +28,7 @@ struct kube_client {
     void (*fenced)(void *arg);
     void *fenced_arg;
     struct kube_informer_counts informers;
+    struct metrics *metrics; /* may be NULL */
     char heartbeat_phase[8];
     struct list requests, waiting; /* waiting: for a turn, the first first */
     size_t calls, calls_max;
@@ -53,7 +55,7 @@ struct request {
     struct kube_stream *stream; /* of a watch */
     struct buf line;            /* what has come of the current line, or of an error's body */
     bool accepted, has_heartbeats, abandoned;
-    uint64_t received_ms;
+    uint64_t received_ms, sent_ns;
     struct timer silence;
 };
 
@@ -78,6 +80,8 @@ struct kube_client *kube_client_new(struct env *env, const struct kube_client_op
 struct env *kube_client_env(struct kube_client *c) { return c->env; }
 
 struct kube_informer_counts *kube_client_informers(struct kube_client *c) { return &c->informers; }
+
+void kube_client_measure(struct kube_client *c, struct metrics *m) { c->metrics = m; }
 
 void kube_client_on_fenced(struct kube_client *c, void (*fenced)(void *arg), void *arg)
 {
@@ -273,6 +277,9 @@ static void answered(struct http_call *http, int status, const struct err *why)
         status = err_set(&err, ERR_TIMEOUT, "%s does not respond", c->endpoints[r->endpoint]);
         why = &err;
     }
+    if (c->metrics != NULL && r->call != NULL)
+        kube_metrics_add(c->metrics, c->endpoints[r->endpoint], r->method, status == 0 ? http->http_status : 0,
+                         clock_monotonic_ns(&c->env->clock) - r->sent_ns);
     const bool failed = status != 0 && status != ERR_TOO_LARGE;
     r->refused = status == 0 && (http->http_status == 503 || http->http_status == 429 || /* another replica may have room */
                                  (r->stream != NULL && http->http_status >= 500));
@@ -300,6 +307,7 @@ static void send(struct request *r)
 {
     struct kube_client *c = r->client;
     r->attempts++;
+    r->sent_ns = c->metrics == NULL ? 0 : clock_monotonic_ns(&c->env->clock);
     r->endpoint = r->refused_by != 0 ? (r->endpoint + 1) % c->endpoint_count : c->current;
     mem_free(r->url);
     r->url = mem_printf("%s%s", c->endpoints[r->endpoint], r->path);
