@@ -232,8 +232,10 @@ int host_shim_main(int argc, char **argv);
  *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.
  *                                 LOWER names the layers below it in the directory LAYERS, topmost first, with ':'.
  *                                 Prints HOST_UNPACK_INHERITS if the result depends on them.
+ *                                 After a failure, prints HOST_UNPACK_DAMAGED unless FILE's name is its SHA-256.
  *   unpack FILE FOLDER --alone    the same without the layers below; fails as soon as the result would depend on them
  *                                 FOLDER is gone if it fails, not if the agent ends, with which this ends, too
+ *   verify FILE HEX               host_blob_matches
  *   sync-layers FOLDER…           syncs unpacked layers, and records that for host_layer_state
  *   with-agent PROGRAM …          that program, which ends with the agent
  *   await PID_FILE PROGRAM …      that program, and then the process that it has left in the file; exits as that process does
@@ -257,6 +259,7 @@ int host_shim_main(int argc, char **argv);
 int host_helper_main(int argc, char **argv);
 #define HOST_HELPER_INVALID 40 /* its exit code where a pod asks for what cannot be had; 1: anything else */
 #define HOST_UNPACK_INHERITS "inherits"
+#define HOST_UNPACK_DAMAGED "damaged"
 #define HOST_UNPACK_ALONE "--alone"
 #define HOST_SNAPSHOTS "snapshots" /* exists in the directory of a pod that has had some */
 int host_snapshot_main(int argc, char **argv);
@@ -296,6 +299,7 @@ struct host_blob {
 /* Stores the regular file DIRECTORY/PATH in an OCI layout under its digest. `is_own`: it is linked instead of copied, and
  * `path` must stay within `directory`. */
 int host_blob_store(const char *directory, const char *path, bool is_own, const char *layout, struct host_blob *ret, struct err *reterr);
+bool host_blob_matches(const char *path, const char *hex); /* the file is readable and has this SHA-256 */
 int host_program_run(const char *const *argv, struct buf *out, struct err *reterr); /* ERR_IO with its last line; `out` may be NULL */
 
 #define HOST_APPARMOR_DEFAULT "keelson-default"

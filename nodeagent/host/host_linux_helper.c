@@ -71,6 +71,8 @@ static int with_agent_main(int argc, char **argv)
     return 127;
 }
 
+static int verify_main(int argc, char **argv) { return argc != 3 ? 2 : !host_blob_matches(argv[1], argv[2]); }
+
 /* --- await --- */
 
 static int exit_code_of(pid_t pid)
@@ -115,6 +117,7 @@ int host_helper_main(int argc, char **argv)
         {"shim", host_shim_main},
         {"remove", remove_main},
         {"unpack", host_unpack_main},
+        {"verify", verify_main},
         {"sync-layers", host_sync_layers_main},
         {"mount", host_mount_main},
         {"forward", host_forward_main},

@@ -66,6 +66,13 @@ static bool link_to(int fd, const char *to)
     return fchmod(fd, 0644) == 0 && linkat(AT_FDCWD, path, AT_FDCWD, to, AT_SYMLINK_FOLLOW) == 0;
 }
 
+static void digest_print(const uint8_t sum[SHA256_SIZE], struct host_blob *blob)
+{
+    size_t size = (size_t)snprintf(blob->digest, sizeof blob->digest, "sha256:");
+    for (size_t i = 0; i < SHA256_SIZE; i++)
+        size += (size_t)snprintf(blob->digest + size, sizeof blob->digest - size, "%02x", sum[i]);
+}
+
 static int blob_publish(int from, bool may_link, const char *fresh, struct host_blob *blob, struct err *reterr)
 {
     uint8_t sum[SHA256_SIZE];
@@ -78,10 +85,20 @@ static int blob_publish(int from, bool may_link, const char *fresh, struct host_
     sha256_end(hash, sum);
     if (!done)
         return err_set_errno(reterr, number, "write %s", fresh);
-    size_t size = (size_t)snprintf(blob->digest, sizeof blob->digest, "sha256:");
-    for (size_t i = 0; i < sizeof sum; i++)
-        size += (size_t)snprintf(blob->digest + size, sizeof blob->digest - size, "%02x", sum[i]);
+    digest_print(sum, blob);
     return 0;
+}
+
+bool host_blob_matches(const char *path, const char *hex)
+{
+    uint8_t sum[SHA256_SIZE];
+    struct host_blob blob;
+    int from SCOPED_FD = open(path, O_RDONLY | O_CLOEXEC);
+    struct sha256 *hash = sha256_new();
+    const bool done = from >= 0 && copy(from, -1, hash);
+    sha256_end(hash, sum);
+    digest_print(sum, &blob);
+    return done && strcmp(blob.digest + strlen("sha256:"), hex) == 0;
 }
 
 int host_blob_store(const char *directory, const char *path, bool is_own, const char *layout, struct host_blob *ret,

@@ -370,6 +370,12 @@ static int lowers_open(struct unpack *u, const char *layers_directory, const cha
     return 0;
 }
 
+static bool is_damaged(const char *blob)
+{
+    struct stat st;
+    return stat(blob, &st) == 0 && S_ISREG(st.st_mode) && !host_blob_matches(blob, basename(blob));
+}
+
 int host_unpack_main(int argc, char **argv)
 {
     struct unpack u = {.is_alone = argc == 4 && strcmp(argv[3], HOST_UNPACK_ALONE) == 0};
@@ -395,6 +401,8 @@ int host_unpack_main(int argc, char **argv)
     if (rv < 0) {
         (void)fprintf(stderr, "%s\n", u.err.message);
         (void)host_remove_tree(directory, NULL); /* frees the space if the disk was too small */
+        if (!u.is_alone && is_damaged(argv[1]))
+            (void)puts(HOST_UNPACK_DAMAGED);
     } else if (u.inherits) {
         (void)puts(HOST_UNPACK_INHERITS);
     }

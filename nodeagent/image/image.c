@@ -7,6 +7,9 @@
  * A job that waits for an image that is being pulled shares the result, an error too, if it has the same credentials.
  * With others it pulls by itself afterwards: the registry decides for each pod whether it may have the image.
  *
+ * A pull downloads into a layout of its own, from which each complete blob moves to the store. That layout gets links
+ * to the layers that the pull may reuse (image_access.h).
+ *
  * A job also unpacks layers ahead of that order: while it pulls, each as soon as skopeo has verified and stored it.
  * This is only an attempt. A layer that inherits from those below it, or that fails, is unpacked in its turn. */
 #include "common/base.h"
@@ -15,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/fair_share.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -37,6 +41,7 @@ struct image_store {
     unsigned pull_stall_ms;
     struct credential_providers *providers;
     struct map urls; /* canonical name → URL of its manifest at the last pull */
+    struct fair_pool pulls; /* by namespace */
     struct list jobs;
     struct list unpacks; /* of all jobs */
     uint64_t discard_count;        /* for discard_path */
@@ -61,6 +66,8 @@ struct job {
     struct arena arena; /* of its texts */
     struct map ahead;   /* digests of the layers that it has unpacked ahead, tried to, or found unpacked */
     struct image_pull *pull;
+    struct fair_claim share; /* while it pulls */
+    struct map blobs;        /* digests of those that its pull has downloaded or may reuse */
     const char *layout;             /* where the image was found */
     char source[IMAGE_DIGEST_SIZE]; /* its digest in the registry, if it was pulled; else "" */
     struct layer *layers;           /* bottom first */
@@ -94,6 +101,7 @@ static void on_over(struct deferred *d)
         image_collect_used(j->store->collect, r->id);
     list_remove(&j->link);
     map_release(&j->ahead);
+    map_release(&j->blobs);
     arena_clear(&j->arena);
     mem_free(j);
     r->done(r, status, status == 0 ? NULL : &err);
@@ -159,6 +167,8 @@ static int take(struct job *j, const struct json *entry, struct json_doc *d)
     struct slice id = rv == 0 ? json_string_at(manifest, "config.digest") : (struct slice){0};
     if (rv == 0)
         rv = image_layout_blob(j->layout, id, d, &config, &j->err);
+    if ((rv == ERR_NOT_FOUND || rv == ERR_CORRUPT) && j->layout == j->store->own && !r->pulled)
+        return ERR_NOT_FOUND; /* a pull restores it */
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
     if (j->layout == j->store->own && has_lost_layer(j))
@@ -258,15 +268,16 @@ static void blob_release(struct image_store *s, const char *layer)
     mem_free(target);
 }
 
-/* What does not unpack is damaged on disk: the next request pulls the image again. */
-static void image_forget(struct job *j, const char *layer)
+/* The next request pulls the image again. An intact blob is left to the collector, because other images may need it. */
+static void image_forget(struct job *j, const char *layer, bool is_damaged)
 {
     struct json_doc *d = json_doc_new();
     char *blob = mem_printf("%s/blobs/sha256/%s", j->layout, layer);
     struct slice digest = image_layout_digest(image_layout_find(j->layout, &j->ref, d));
     if (digest.size > 0)
         (void)image_layout_drop(j->layout, digest, NULL); /* then it fails again, and says so */
-    download_discard(j->store, blob);
+    if (is_damaged)
+        download_discard(j->store, blob);
     mem_free(blob);
     json_doc_free(d);
 }
@@ -364,7 +375,7 @@ static void on_unpacked(struct proc_run *run, int status, const struct proc_exit
     if (rv == 0)
         rv = layer_publish(u, &err);
     else if (!u->is_ahead && u->layout == s->own)
-        image_forget(j, u->layer);
+        image_forget(j, u->layer, slice_has_prefix(buf_slice(&run->output), SLICE(HOST_UNPACK_DAMAGED)));
     if (rv < 0 && layer_discard(s, u->layer) == 0 && s->collect != NULL) /* mostly it has removed itself */
         image_collect_discarded(s->collect);
     buf_release(&run->output);
@@ -476,12 +487,70 @@ static void urls_release(struct image_store *s)
     MAP_RELEASE_WITH(&s->urls, mem_free);
 }
 
+/* Puts a link to the store's blob into the pull's layout. */
+static void blob_link(struct job *j, const char *hex)
+{
+    const char *path = arena_printf(&j->arena, "%s/blobs/sha256/%s", j->pull->layout, hex);
+    (void)host_symlink(arena_printf(&j->arena, "../../../../blobs/sha256/%s", hex), path, NULL); /* else it is downloaded */
+    (void)map_put(&j->blobs, slice_str(hex), j);
+}
+
+static void on_layer_needed(struct image_pull *p, const char *layer)
+{
+    struct job *j = p->data;
+    if (image_access_allows_layer(j->store->root, layer, &j->ref, p->proofs))
+        blob_link(j, layer); /* if the blob is gone, the download replaces the link */
+}
+
+/* A manifest or configuration replaces the store's copy, which may be damaged. */
+static int blob_move(struct image_store *s, const char *from, const char *hex)
+{
+    struct host_stat st;
+    char *directory = mem_printf("%s/blobs/sha256", s->own), *to = mem_printf("%s/%s", directory, hex);
+    int rv = host_mkdirs(directory, 0755, NULL);
+    if (host_stat(to, &st) == 0 && (st.is_folder || st.size_bytes > IMAGE_JSON_BYTES_MAX))
+        download_discard(s, from);
+    else if (rv == 0)
+        rv = host_rename(from, to, NULL);
+    mem_free(directory);
+    mem_free(to);
+    return rv;
+}
+
+/* Moves a blob to the store if the pull has downloaded it. access_record reports one that is missing in the end. */
+static void blob_take(void *job, const char *hex)
+{
+    struct job *j = job;
+    struct host_stat st;
+    struct buf target = {0};
+    char *path = mem_printf("%s/blobs/sha256/%s", j->pull->layout, hex);
+    if (host_read_link(path, &target) != 0 && host_stat(path, &st) == 0 && blob_move(j->store, path, hex) == 0) {
+        image_access_record_layer(j->store->root, hex, &j->ref, j->pull->proofs);
+        blob_link(j, hex);
+    }
+    buf_release(&target);
+    mem_free(path);
+}
+
+/* skopeo skips a layer that has URLs of its own, and the node may have one with that digest. */
+static int layers_check(struct job *j, const struct json *manifest)
+{
+    int rv = manifest_take(j, manifest, &j->err);
+    for (size_t i = 0; rv == 0 && i < j->layer_count; i++)
+        if (map_get(&j->blobs, slice_str(j->layers[i].digest)) == NULL)
+            rv = err_set(&j->err, ERR_UNAVAILABLE, "failed to pull image \"%s\": layer %.12s was not downloaded from its registry",
+                         j->ref.name, j->layers[i].digest);
+    return rv;
+}
+
 /* This comes before the image is added to the layout, so that it is never there without its record. */
 static int access_record(struct job *j, const struct json *entry, struct json_doc *d)
 {
     struct image_store *s = j->store;
     struct json *manifest = NULL;
-    const int rv = image_layout_manifest(s->own, image_layout_digest(entry), s->architecture, d, &manifest, &j->err);
+    int rv = image_layout_manifest(s->own, image_layout_digest(entry), s->architecture, d, &manifest, &j->err);
+    if (rv == 0 && !j->pull->unchanged)
+        rv = layers_check(j, manifest);
     if (rv < 0)
         return rv == ERR_NOT_FOUND ? ERR_CORRUPT : rv;
     return image_access_record(s->root, json_string_at(manifest, "config.digest"), &j->ref, j->pull->proofs, &j->err);
@@ -496,7 +565,7 @@ static int pull_store(struct job *j)
     struct json *index = NULL;
     struct image_layout_addition a = {.name = j->ref.digest[0] == '\0' ? j->ref.name : j->ref.canonical,
                                       .source = p->digest,
-                                      .now_ms = clock_wall_ms(&s->env->clock)};
+                                      .now_ms = image_layout_later_ms(s->imported, &j->ref, clock_wall_ms(&s->env->clock))};
     int rv = p->unchanged ? 0 : image_layout_index(p->layout, d, &index, &j->err);
     a.entry = p->unchanged ? image_layout_find(s->own, &j->ref, d) : json_element(json_get(index, "manifests"), 0);
     if (rv == 0)
@@ -525,6 +594,8 @@ static void on_pulled(struct image_pull *p, int status)
     struct job *j = p->data;
     struct image_store *s = j->store;
     j->err = p->err;
+    fair_leave(&j->share);
+    (void)host_list(arena_printf(&j->arena, "%s/blobs/sha256", p->layout), blob_take, j, NULL); /* a pull may fail before it exists */
     const int rv = status < 0 ? status : pull_store(j);
     if (status < 0) /* it may have parts of layers */
         download_discard(s, p->layout);
@@ -548,7 +619,10 @@ static void on_pulled(struct image_pull *p, int status)
 static void on_pull_layer(struct image_pull *p, const char *layer)
 {
     struct job *j = p->data;
-    unpack_ahead(j, j->store->own, layer);
+    if (map_get(&j->ahead, slice_str(layer)) == NULL)
+        blob_take(j, layer);
+    if (map_get(&j->blobs, slice_str(layer)) != NULL)
+        unpack_ahead(j, j->store->own, layer);
 }
 
 static void pull_start(struct job *j)
@@ -557,10 +631,9 @@ static void pull_start(struct job *j)
     const char *url = map_get(&s->urls, slice_str(j->ref.canonical));
     (void)find(j); /* what is there by now need not be downloaded; what is damaged is replaced */
     j->pull = arena_alloc(&j->arena, sizeof *j->pull);
-    /* An index of its own for each: skopeo does not share one with another skopeo. Blobs are the store's. */
     *j->pull = (struct image_pull){.env = s->env,
                                    .self = s->self,
-                                   .blobs = arena_printf(&j->arena, "%s/blobs", s->own),
+                                   .architecture = s->architecture,
                                    .layout = arena_printf(&j->arena, "%s/pulls/%llu", s->own, (unsigned long long)s->pull_count++),
                                    .insecure = s->insecure_registry,
                                    .registries_conf = s->registries_conf,
@@ -569,6 +642,7 @@ static void pull_start(struct job *j)
                                    .credentials = j->request->credentials,
                                    .providers = s->providers,
                                    .known_digest = j->source,
+                                   .on_needed = on_layer_needed,
                                    .on_layer = on_pull_layer,
                                    .done = on_pulled,
                                    .data = j};
@@ -580,7 +654,8 @@ static void pull_start(struct job *j)
 /* Has this image, or its registry, as many pulls as it may have? */
 static bool must_wait(const struct job *j)
 {
-    size_t all = 0, same_registry = 0;
+    size_t same_registry = 0;
+    bool has_one = false; /* its namespace, of those */
     LIST_FOR_EACH(at, (struct list *)&j->store->jobs)
     {
         const struct job *other = container_of(at, struct job, link);
@@ -588,10 +663,12 @@ static bool must_wait(const struct job *j)
             continue;
         if (strcmp(other->ref.canonical, j->ref.canonical) == 0)
             return true;
-        all++;
-        same_registry += strcmp(other->ref.registry, j->ref.registry) == 0;
+        if (strcmp(other->ref.registry, j->ref.registry) != 0)
+            continue;
+        same_registry++;
+        has_one |= slice_equal(other->request->namespace, j->request->namespace);
     }
-    return all >= IMAGE_PULLS_MAX || same_registry >= IMAGE_PULLS_OF_REGISTRY_MAX;
+    return same_registry >= IMAGE_PULLS_OF_REGISTRY_MAX + (has_one ? 0U : 1U);
 }
 
 static void pulls_start(struct image_store *s)
@@ -599,7 +676,7 @@ static void pulls_start(struct image_store *s)
     LIST_FOR_EACH(at, &s->jobs)
     {
         struct job *j = container_of(at, struct job, link);
-        if (j->state == JOB_PULL_WAIT && !must_wait(j))
+        if (j->state == JOB_PULL_WAIT && !must_wait(j) && fair_take(&s->pulls, j->request->namespace, FAIR_HALF, &j->share))
             pull_start(j);
     }
 }
@@ -682,21 +759,12 @@ static bool job_has_layer(void *arg, const char *name)
         const struct job *j = container_of(at, struct job, link);
         if (j->state == JOB_OVER && j->status < 0)
             continue;
-        if (map_get(&j->ahead, slice_str(name)) != NULL)
+        if (map_get(&j->ahead, slice_str(name)) != NULL || map_get(&j->blobs, slice_str(name)) != NULL)
             return true;
         for (size_t i = 0; i < j->layer_count; i++)
             if (strncmp(j->layers[i].digest, name, IMAGE_DIGEST_HEX) == 0)
                 return true;
     }
-    return false;
-}
-
-static bool has_pulls(void *arg)
-{
-    struct image_store *s = arg;
-    LIST_FOR_EACH(at, &s->jobs)
-    if (container_of(at, struct job, link)->state == JOB_PULLING)
-        return true;
     return false;
 }
 
@@ -709,7 +777,6 @@ void image_store_collect(struct image_store *s, const struct image_users *users,
                                       .layers = s->layers,
                                       .self = s->self,
                                       .users = {{job_has_image, job_has_layer, s}, *users},
-                                      .pulls = has_pulls,
                                       .high_percent = high_percent,
                                       .low_percent = low_percent};
     ASSERT(s->collect == NULL);
@@ -808,6 +875,7 @@ int image_store_new(struct env *env, const struct image_store_options *o, struct
     s->pull_stall_ms = o->pull_stall_ms == 0 ? IMAGE_PULL_STALL_MS : o->pull_stall_ms;
     s->providers = o->providers;
     s->sync = image_sync_new(env, s->layers, s->self, o->sync_ms == 0 ? IMAGE_SYNC_MS : o->sync_ms);
+    s->pulls.capacity = IMAGE_PULLS_MAX;
     list_init(&s->jobs);
     list_init(&s->unpacks);
     struct host_facts facts = {0};

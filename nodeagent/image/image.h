@@ -16,16 +16,16 @@
 #include "common/encoding/json.h"
 #include "common/list.h"
 #include "nodeagent/image/image_collect.h"
+#include "nodeagent/image/image_layout.h"
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/pod/pod_spec.h"
 
-#define IMAGE_LAYERS_MAX 128
 #define IMAGE_PULL_STALL_MS (5 * 60 * 1000) /* without progress, as containerd's image_pull_progress_timeout */
 #define IMAGE_UNPACK_TIMEOUT_MS (60 * 60 * 1000)
 #define IMAGE_IMPORTED "imported" /* a layout in the node's directory */
 #define IMAGE_UNPACKS_MAX 6 /* with this many running, a request unpacks only its next layer */
-#define IMAGE_PULLS_MAX 8
-#define IMAGE_PULLS_OF_REGISTRY_MAX 3
+#define IMAGE_PULLS_MAX 8 /* a namespace gets half of what the others leave */
+#define IMAGE_PULLS_OF_REGISTRY_MAX 3 /* and one more for a namespace that has none of them */
 
 struct credential_providers;
 struct image_store;
@@ -49,6 +49,7 @@ const char *image_store_layers(const struct image_store *s); /* folder with one 
 struct image_request {
     const char *image; /* as the container names it; borrowed until done, like `credentials` */
     struct slice credentials; /* for the registry (credentials.h); empty: what this machine has for everybody */
+    struct slice namespace;   /* whose share a pull takes */
     enum pod_pull pull;
     bool checks_access; /* a pulled image counts as absent unless image_access_allows it for these credentials */
     /* status: 0; ERR_INVALID (InvalidImageName), ERR_NOT_FOUND (ErrImageNeverPull), anything else: ErrImagePull. */

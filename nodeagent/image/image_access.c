@@ -118,3 +118,50 @@ void image_access_pull_end(const char *root, const struct image_ref *ref, const 
     mem_free(directory);
     mem_free(path);
 }
+
+/* --- layers --- */
+
+/* `kind` keeps a repository from being named like a proof. */
+static char *mark_path(const char *root, const char *layer, const char *kind, struct slice name)
+{
+    char hash[TLS_SHA256_TEXT];
+    tls_sha256_text(name, hash);
+    return mem_printf("%s/" IMAGE_ACCESS_LAYERS "/%s/%s-%s", root, layer, kind, hash);
+}
+
+static bool has_mark(const char *root, const char *layer, const char *kind, struct slice name)
+{
+    struct host_stat st;
+    char *path = mark_path(root, layer, kind, name);
+    const bool has = host_stat(path, &st) == 0;
+    mem_free(path);
+    return has;
+}
+
+static void mark_add(const char *root, const char *layer, const char *kind, struct slice name)
+{
+    char *path = mark_path(root, layer, kind, name);
+    (void)host_mkdirs(path, 0700, NULL); /* without it, the layer is downloaded again */
+    mem_free(path);
+}
+
+bool image_access_allows_layer(const char *root, const char *layer, const struct image_ref *ref,
+                               const struct json *proofs)
+{
+    bool allows =
+        has_mark(root, layer, "public", SLICE("")) || has_mark(root, layer, "repository", slice_str(ref->repository));
+    for (struct json_iterator at = json_iterate(proofs); !allows && json_next(&at);)
+        allows = has_mark(root, layer, "proof", json_string(at.value));
+    return allows;
+}
+
+void image_access_record_layer(const char *root, const char *layer, const struct image_ref *ref,
+                               const struct json *proofs)
+{
+    if (json_size(proofs) == 0)
+        mark_add(root, layer, "public", SLICE(""));
+    else
+        mark_add(root, layer, "repository", slice_str(ref->repository));
+    for (size_t i = 0; i < MIN(json_size(proofs), (size_t)2); i++) /* the login, and its first source */
+        mark_add(root, layer, "proof", json_string(json_element(proofs, i)));
+}

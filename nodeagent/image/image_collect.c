@@ -26,7 +26,7 @@ struct image_collect {
     bool running, removing, closed, warned;
     bool low;           /* the disk was full when this run began */
     bool forced;        /* the next round frees space in any case */
-    bool blobs_unswept; /* a pull was in progress at the last sweep */
+    bool blobs_unswept; /* a pull held some at the last sweep */
     void (*done)(void *arg);
     void *done_arg;
 };
@@ -118,7 +118,14 @@ static void sweep_blob(void *arg, const char *name)
     char *digest = arena_printf(&s->c->arena, "sha256:%s", name);
     if (!image_digest_valid(slice_str(digest)) || map_get(s->needed, slice_str(digest)) != NULL)
         return;
-    remove_path(s->c, arena_printf(&s->c->arena, "%s/blobs/sha256/%s", s->c->o.layout, name));
+    if (s->c->o.users[0].layer(s->c->o.users[0].arg, name)) {
+        s->c->blobs_unswept = true;
+        return;
+    }
+    const char *gone = arena_printf(&s->c->arena, "%s/blob-%s" IMAGE_COLLECT_GONE, s->c->o.layers, name);
+    const char *blob = arena_printf(&s->c->arena, "%s/blobs/sha256/%s", s->c->o.layout, name);
+    remove_path(s->c, host_rename(blob, gone, NULL) == 0 ? gone : blob); /* renamed, so that no pull starts to use it */
+    remove_path(s->c, arena_printf(&s->c->arena, "%s/" IMAGE_ACCESS_LAYERS "/%s", s->c->o.root, name));
     remove_layer(s->c, name); /* a failed pull may have unpacked it */
 }
 
@@ -170,10 +177,9 @@ static void round_plan(struct image_collect *c, bool removes_image)
     } else {
         (void)host_list(c->o.layers, sweep_layer, &s, NULL);
     }
-    c->blobs_unswept = c->o.pulls(c->o.users[0].arg);
-    if (!c->blobs_unswept)
-        (void)host_list(arena_printf(&c->arena, "%s/blobs/sha256", c->o.layout), sweep_blob, &s,
-                        NULL); /* none before the first pull */
+    c->blobs_unswept = false;
+    (void)host_list(arena_printf(&c->arena, "%s/blobs/sha256", c->o.layout), sweep_blob, &s,
+                    NULL); /* none before the first pull */
     map_release(&needed);
     json_doc_free(d);
 }
@@ -227,13 +233,12 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
         round_begin(c);
 }
 
-/* True once for each request. Blobs cannot be swept during a pull. */
+/* True once for each request. */
 static bool sweep_is_wanted(struct image_collect *c)
 {
     struct host_stat st;
     const char *path = arena_printf(&c->arena, "%s/" IMAGE_COLLECT_WANTED, c->o.root);
-    return !c->o.pulls(c->o.users[0].arg) &&
-           (c->blobs_unswept || (host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0));
+    return c->blobs_unswept || (host_stat(path, &st) == 0 && host_remove_empty(path, NULL) == 0);
 }
 
 static void round_begin(struct image_collect *c)

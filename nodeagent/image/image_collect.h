@@ -30,7 +30,6 @@ struct image_collect_options {
     const char *layers;          /* the directory of unpacked layers */
     const char *self;            /* the agent's executable, for helpers (host.h) */
     struct image_users users[2]; /* the store's requests, and the runtime */
-    bool (*pulls)(void *arg);    /* gets users[0].arg; true while a pull adds unreferenced blobs */
     unsigned high_percent, low_percent;
 }; /* texts are borrowed */
 

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/image/image_head.h"
 
+#include <stdlib.h>
 #include <strings.h>
 
 #include "common/env/http.h"
@@ -52,7 +53,7 @@ static void curl_run(struct image_head *h, const char *url, const char *const *m
                                .input = buf_slice(&h->headers),
                                .stdout_fd = -1,
                                .stderr_fd = -1,
-                               .timeout_ms = TIMEOUT_MS,
+                               .timeout_ms = h->output != NULL && url == h->url ? 0 : TIMEOUT_MS,
                                .done = done,
                                .data = h};
     proc_run(&h->env->proc, &h->run);
@@ -140,6 +141,8 @@ static void on_head(struct proc_run *run, int status, const struct proc_exit *ex
     struct slice rest = succeeded(run, status, exit) ? buf_slice(&run->output) : (struct slice){0};
     const struct slice code = slice_cut(&rest, '\n'), digest = slice_cut(&rest, '\n'), challenge = rest;
     const bool may_log_in = slice_is(code, "401") && !h->authorized;
+    h->http_status = code.size == 0 ? 0 : (int)strtol(code.data, NULL, 10);
+    h->curl_status = status < 0 ? status : exit->code;
     h->authorized = true;
     if (may_log_in && has_scheme(challenge, "Bearer ") && parameter(challenge, "realm").size > 0) {
         token_ask(h, challenge);
@@ -154,15 +157,11 @@ static void on_head(struct proc_run *run, int status, const struct proc_exit *ex
 static void head_send(struct image_head *h)
 {
     static const char accept[] = ACCEPT;
-    static const char *const more[] = {"--head",
-                                       "--header",
-                                       accept,
-                                       "--output",
-                                       "/dev/null",
-                                       "--write-out",
-                                       "%{http_code}\n%header{docker-content-digest}\n%header{www-authenticate}",
-                                       NULL};
-    curl_run(h, h->url, more, on_head);
+    static const char result[] = "%{http_code}\n%header{docker-content-digest}\n%header{www-authenticate}";
+    const char *const head[] = {"--head", "--header", accept, "--output", "/dev/null", "--write-out", result, NULL};
+    /* The pull detects a stall. curl's own limit ends a download that has outlived the agent. */
+    const char *const get[] = {"--speed-time", "600", "--output", h->output, "--write-out", result, NULL};
+    curl_run(h, h->url, h->output == NULL ? head : get, on_head);
 }
 
 void image_head_start(struct image_head *h) { head_send(h); }

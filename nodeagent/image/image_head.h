@@ -1,6 +1,6 @@
 /* Asks a registry for the digest of a manifest with a HEAD request, which registries do not count as a pull. skopeo has
  * no such command, so curl sends it; both follow the proxy variables. image_pull.c calls this and falls back to skopeo
- * after any failure.
+ * after any failure. image_fetch.c downloads blobs in the same way, with GET.
  *
  *   HEAD ──401 Basic──▶ HEAD with the login
  *     └───401 Bearer──▶ GET a token ──▶ HEAD with the token */
@@ -18,8 +18,10 @@ struct image_head {
     const char *url;                                        /* of the manifest */
     const struct json *login;                               /* from credentials_lookup; NULL: anonymous */
     bool insecure;                                          /* accept any certificate */
+    const char *output;                                     /* NULL: HEAD; else `url` is downloaded to this file */
     void (*done)(struct image_head *h, const char *digest); /* never inside a call; NULL: not known */
 
+    int http_status, curl_status; /* of the last request for `url`; 0: there was no response; curl succeeded */
     struct proc_run run;
     const char *argv[32];
     struct buf headers, token_url;

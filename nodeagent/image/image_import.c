@@ -139,11 +139,21 @@ static int oci_image_read(struct import *im, const struct json *entry)
     return rv < 0 ? rv : image_add(im, descriptor, image_layout_name(entry), image_layout_digest(entry));
 }
 
+/* Of the CPU variants with one name, only the lowest is imported. */
+static bool is_chosen(const struct json *index, const struct json *entry, const char *architecture)
+{
+    bool chosen = image_entry_is_for(entry, architecture);
+    for (struct json_iterator at = json_iterate(json_get(index, "manifests")); chosen && json_next(&at);)
+        chosen = !(image_entry_is_for(at.value, architecture) && image_entry_needs_less(at.value, entry) &&
+                   slice_equal(image_layout_name(at.value), image_layout_name(entry)));
+    return chosen;
+}
+
 static int oci_read(struct import *im, const struct json *index)
 {
     int rv = 0;
     for (struct json_iterator at = json_iterate(json_get(index, "manifests")); rv == 0 && json_next(&at);)
-        if (json_get(at.value, "platform") == NULL || image_entry_is_for(at.value, im->o->architecture))
+        if (json_get(at.value, "platform") == NULL || is_chosen(index, at.value, im->o->architecture))
             rv = image_failed(im, oci_image_read(im, at.value), image_layout_name(at.value));
     if (rv == 0 && json_size(im->images) == 0)
         return err_set(im->err, ERR_FORMAT, "the archive has no image for linux/%s", im->o->architecture);

@@ -7,7 +7,6 @@
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
-#define FILE_BYTES_MAX (4 * 1024 * 1024)
 #define NAME_KEY "org.opencontainers.image.ref.name"
 #define SOURCE_KEY "io.keelson.image.source-digest"
 #define ADDED_KEY "io.keelson.image.added-ms"
@@ -25,7 +24,7 @@ bool image_digest_valid(struct slice digest)
 static int file_read(const char *path, struct json_doc *d, struct json **ret, struct err *reterr)
 {
     struct buf text = {0};
-    int rv = host_read_file(path, 0, FILE_BYTES_MAX, &text, reterr);
+    int rv = host_read_file(path, 0, IMAGE_JSON_BYTES_MAX, &text, reterr);
     if (rv == 0 && (rv = json_parse(d, buf_slice(&text), ret, reterr)) < 0)
         rv = err_wrap(reterr, ERR_CORRUPT, "%s", path);
     buf_release(&text);
@@ -57,17 +56,23 @@ bool image_entry_is_for(const struct json *entry, const char *architecture)
            slice_is(json_string_at(entry, "platform.architecture"), architecture);
 }
 
+/* "" sorts before "v1", "v2" and so on, and "v8" before "v8.1". */
+bool image_entry_needs_less(const struct json *entry, const struct json *other)
+{
+    return slice_compare(json_string_at(entry, "platform.variant"), json_string_at(other, "platform.variant")) < 0;
+}
+
 const struct json *image_index_platform(const struct json *index, const char *architecture)
 {
-    const struct json *any = NULL;
+    const struct json *best = NULL, *any = NULL;
     struct json_iterator at = json_iterate(json_get(index, "manifests"));
     while (json_next(&at)) {
-        if (image_entry_is_for(at.value, architecture))
-            return at.value;
+        if (image_entry_is_for(at.value, architecture) && (best == NULL || image_entry_needs_less(at.value, best)))
+            best = at.value;
         if (any == NULL && json_get(at.value, "platform") == NULL)
             any = at.value;
     }
-    return any;
+    return best != NULL ? best : any;
 }
 
 int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
@@ -108,7 +113,7 @@ int64_t image_manifest_size(const struct json *manifest)
     int64_t size = 0;
     struct json_iterator at = json_iterate(json_get(manifest, "layers"));
     while (json_next(&at))
-        size += MIN(MAX(json_int_at(at.value, "size", 0), 0), INT64_MAX / (int64_t)FILE_BYTES_MAX);
+        size += MIN(MAX(json_int_at(at.value, "size", 0), 0), INT64_MAX / (int64_t)IMAGE_JSON_BYTES_MAX);
     return size;
 }
 
@@ -166,6 +171,14 @@ const struct json *image_layout_find(const char *layout, const struct image_ref 
         if (image_layout_matches(at.value, ref))
             newest = at.value;
     return newest;
+}
+
+int64_t image_layout_later_ms(const char *layout, const struct image_ref *ref, int64_t now_ms)
+{
+    struct json_doc *d = json_doc_new();
+    const int64_t added_ms = image_layout_added_ms(image_layout_find(layout, ref, d));
+    json_doc_free(d);
+    return added_ms < now_ms || added_ms == INT64_MAX ? now_ms : added_ms + 1;
 }
 
 static int index_write(const char *layout, const struct json *index, struct err *reterr)

@@ -9,7 +9,9 @@
 #include "common/map.h"
 #include "nodeagent/image/image_ref.h"
 
+#define IMAGE_LAYERS_MAX 128
 #define IMAGE_DIGEST_HEX 64
+#define IMAGE_JSON_BYTES_MAX (4 * 1024 * 1024) /* of an index, a manifest or a configuration */
 #define IMAGE_INDEX_DEPTH_MAX 4
 #define IMAGE_FULL_NAME_KEY                                                                                            \
     "io.containerd.image.name" /* an annotation; where it is set, the OCI name is only the tag */
@@ -26,7 +28,8 @@ bool image_digest_valid(struct slice digest);
 int image_layout_manifest(const char *layout, struct slice digest, const char *architecture, struct json_doc *d,
                           struct json **ret, struct err *reterr);
 const struct json *image_index_platform(const struct json *index, const char *architecture); /* its entry; NULL: none */
-bool image_entry_is_for(const struct json *entry, const char *architecture); /* the entry is for that platform */
+bool image_entry_is_for(const struct json *entry, const char *architecture);     /* the entry is for that platform */
+bool image_entry_needs_less(const struct json *entry, const struct json *other); /* its CPU variant is lower */
 /* Adds the digest of every blob that the index's images need, except for those of the manifest `without`. */
 void image_layout_needs(const char *layout, const struct json *index, struct slice without, struct json_doc *d,
                         struct map *ret);
@@ -41,6 +44,8 @@ int64_t image_layout_added_ms(const struct json *entry); /* wall time; 0: not kn
 bool image_layout_matches(const struct json *entry, const struct image_ref *ref);
 /* The entry, in `d`; NULL: none, or no layout. */
 const struct json *image_layout_find(const char *layout, const struct image_ref *ref, struct json_doc *d);
+/* The time for an entry of another layout that must win over this one's, even if the clock was set back. */
+int64_t image_layout_later_ms(const char *layout, const struct image_ref *ref, int64_t now_ms);
 
 /* Changes of the index take a lock, because `nodeagent image` can run at the same time as the agent. */
 struct image_layout_addition {

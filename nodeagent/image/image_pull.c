@@ -12,10 +12,9 @@
 
 #define LOOKS_PER_STALL 20
 #define LAYERS_CHECK_MS 50
-#define LAYER_LINE "Copying blob "
-#define LAYER_LINES_MAX 256
 
 static void login_try(struct image_pull *p);
+static void resolve(struct image_pull *p);
 
 static void run_release(struct image_pull *p)
 {
@@ -31,8 +30,6 @@ static void on_finished(struct deferred *d)
 {
     struct image_pull *p = container_of(d, struct image_pull, deferred);
     struct json_doc *doc = p->doc; /* `done` may free the pull */
-    p->proofs =
-        credentials_proofs_of(doc, buf_slice(&p->query.keyring), p->ref, json_element(p->logins, p->login_index));
     arena_clear(&p->arena);
     buf_release(&p->query.keyring);
     if (p->status < 0)
@@ -51,6 +48,14 @@ static void finish(struct image_pull *p, int status)
 static int canceled(struct image_pull *p)
 {
     return err_set(&p->err, ERR_CANCELED, "the pull of image \"%s\" was canceled", p->ref->name);
+}
+
+static void download_stop(struct image_pull *p)
+{
+    if (p->state == IMAGE_PULL_FETCH)
+        image_fetch_cancel(&p->fetch);
+    else
+        proc_run_kill(&p->env->proc, &p->run);
 }
 
 /* --- progress --- */
@@ -82,9 +87,23 @@ static void on_look(struct timer *t)
     p->progress = progress.sum;
     p->stalled = now_ms - p->progress_at_ms >= p->stall_ms;
     if (p->stalled)
-        proc_run_kill(&p->env->proc, &p->run);
+        download_stop(p);
     else
         loop_timer_start(&p->env->loop, t, p->stall_ms / LOOKS_PER_STALL);
+}
+
+static void progress_watch(struct image_pull *p)
+{
+    p->progress_at_ms = clock_monotonic_ms(&p->env->clock);
+    if (p->state != IMAGE_PULL_RESOLVE)
+        loop_timer_start(&p->env->loop, &p->layers_timer, LAYERS_CHECK_MS);
+    loop_timer_start(&p->env->loop, &p->timer, p->stall_ms / LOOKS_PER_STALL);
+}
+
+static int stalled(struct image_pull *p)
+{
+    return err_set(&p->err, ERR_TIMEOUT, "failed to pull image \"%s\": no progress for %u s", p->ref->name,
+                   p->stall_ms / 1000);
 }
 
 /* --- skopeo --- */
@@ -119,10 +138,7 @@ static void skopeo_run(struct image_pull *p, const char *const *command, const c
     ASSERT(n < ARRAY_LEN(p->argv));
     p->argv[n] = NULL;
     p->run = (struct proc_run){.argv = p->argv, .stdout_fd = -1, .stderr_fd = -1, .done = done, .data = p};
-    p->progress_at_ms = clock_monotonic_ms(&p->env->clock);
-    if (p->state == IMAGE_PULL_COPY)
-        loop_timer_start(&p->env->loop, &p->layers_timer, LAYERS_CHECK_MS);
-    loop_timer_start(&p->env->loop, &p->timer, p->stall_ms / LOOKS_PER_STALL);
+    progress_watch(p);
     proc_run(&p->env->proc, &p->run);
 }
 
@@ -146,8 +162,7 @@ static int skopeo_result(struct image_pull *p, int status, const struct proc_exi
     if (p->canceled)
         return canceled(p);
     if (p->stalled)
-        return err_set(&p->err, ERR_TIMEOUT, "failed to pull image \"%s\": no progress for %u s", p->ref->name,
-                       p->stall_ms / 1000);
+        return stalled(p);
     if (status < 0) {
         p->err = p->run.err;
         return status;
@@ -160,23 +175,48 @@ static int skopeo_result(struct image_pull *p, int status, const struct proc_exi
     return 0;
 }
 
-/* --- COPY --- */
+/* --- curl --- */
 
-/* The layers are taken from skopeo's progress lines, because RESOLVE may have returned an index. If their wording changes,
- * layers are unpacked only after the download. */
+/* A mirror does not get the registry's password. */
+static bool url_is_of_registry(const struct image_pull *p)
+{
+    struct slice rest = slice_str(p->url);
+    (void)slice_cut(&rest, '/');
+    (void)slice_cut(&rest, '/');
+    return slice_is(slice_cut(&rest, '/'),
+                    strcmp(p->ref->registry, "docker.io") == 0 ? "registry-1.docker.io" : p->ref->registry);
+}
+
+static struct image_head manifest_request(const struct image_pull *p)
+{
+    return (struct image_head){.env = p->env,
+                               .url = p->url,
+                               .login = url_is_of_registry(p) ? json_element(p->logins, p->login_index) : NULL,
+                               .insecure = p->insecure};
+}
+
+/* --- COPY and FETCH --- */
+
+static void layers_report(struct image_pull *p, void (*report)(struct image_pull *p, const char *layer))
+{
+    for (struct json_iterator at = json_iterate(json_get(p->manifest, "layers")); json_next(&at);)
+        if (image_digest_valid(image_layout_digest(at.value)))
+            report(p, image_layout_digest(at.value).data + strlen("sha256:"));
+}
+
 static void on_layers_check(struct timer *t)
 {
     struct image_pull *p = container_of(t, struct image_pull, layers_timer);
-    struct slice rest = buf_slice(&p->run.output);
-    for (size_t i = 0; i < LAYER_LINES_MAX && rest.size > 0; i++) {
-        const struct slice line = slice_cut(&rest, '\n');
-        if (!slice_has_prefix(line, SLICE(LAYER_LINE)) || !image_digest_valid(slice_from(line, strlen(LAYER_LINE))))
-            continue;
-        char layer[IMAGE_DIGEST_HEX + 1] = "";
-        memcpy(layer, line.data + line.size - IMAGE_DIGEST_HEX, IMAGE_DIGEST_HEX);
-        p->on_layer(p, layer);
-    }
+    layers_report(p, p->on_layer);
     loop_timer_start(&p->env->loop, t, LAYERS_CHECK_MS);
+}
+
+/* By digest as soon as that is known, because the tag may move. */
+static const char *source_of(struct image_pull *p)
+{
+    const char *digest = p->chosen != NULL ? p->chosen : p->digest;
+    return *digest == '\0' ? arena_printf(&p->arena, "docker://%s", p->ref->canonical)
+                           : arena_printf(&p->arena, "docker://%s@%s", p->ref->repository, digest);
 }
 
 static void on_copied(struct proc_run *run, int status, const struct proc_exit *exit)
@@ -186,13 +226,45 @@ static void on_copied(struct proc_run *run, int status, const struct proc_exit *
 
 static void copy(struct image_pull *p)
 {
-    const char *source = p->digest[0] == '\0'
-                             ? arena_printf(&p->arena, "docker://%s", p->ref->canonical)
-                             : arena_printf(&p->arena, "docker://%s@%s", p->ref->repository, p->digest);
-    const char *command[] = {
-        "copy", "--dest-shared-blob-dir", p->blobs, source, arena_printf(&p->arena, "oci:%s:image", p->layout), NULL};
+    const char *command[] = {"copy", source_of(p), arena_printf(&p->arena, "oci:%s:image", p->layout), NULL};
     p->state = IMAGE_PULL_COPY;
     skopeo_run(p, command, "src-", on_copied);
+}
+
+static void on_fetched(struct image_fetch *f, int status)
+{
+    struct image_pull *p = container_of(f, struct image_pull, fetch);
+    if (status < 0)
+        status = err_set(&p->err, ERR_UNAVAILABLE, "failed to pull image \"%s\": %s", p->ref->name, f->err.message);
+    finish(p, p->canceled ? canceled(p) : p->stalled ? stalled(p) : status);
+}
+
+static void fetch(struct image_pull *p)
+{
+    p->state = IMAGE_PULL_FETCH;
+    p->fetch = (struct image_fetch){.registry = manifest_request(p),
+                                    .self = p->self,
+                                    .layout = p->layout,
+                                    .text = buf_slice(&p->run.output),
+                                    .manifest = p->manifest,
+                                    .arena = &p->arena,
+                                    .done = on_fetched};
+    progress_watch(p);
+    image_fetch_start(&p->fetch);
+}
+
+static void download(struct image_pull *p)
+{
+    if (json_size(json_get(p->manifest, "layers")) > IMAGE_LAYERS_MAX) {
+        finish(p, err_set(&p->err, ERR_CORRUPT, "image %s: at most %d layers are supported", p->ref->name,
+                          IMAGE_LAYERS_MAX));
+        return;
+    }
+    layers_report(p, p->on_needed);
+    if (image_fetch_is_needed(p->manifest))
+        fetch(p);
+    else
+        copy(p);
 }
 
 /* --- RESOLVE --- */
@@ -213,43 +285,58 @@ static void url_take(struct image_pull *p)
     }
 }
 
-/* The digest of a schema 1 manifest is not the hash of its bytes. */
-static void digest_take(struct image_pull *p)
+/* The digest of a schema 1 manifest is not the hash of its bytes. The copy verifies those, and reports invalid ones. */
+static int manifest_take(struct image_pull *p)
 {
     struct json *manifest = NULL;
-    char hex[TLS_SHA256_TEXT];
-    (void)json_parse(p->doc, buf_slice(&p->run.output), &manifest, NULL); /* the copy reports an invalid manifest */
-    tls_sha256_text(buf_slice(&p->run.output), hex);
-    if (p->ref->digest[0] != '\0') /* the copy verifies it */
-        memcpy(p->digest, p->ref->digest, sizeof p->digest);
-    else if (json_int_at(manifest, "schemaVersion", 0) == 2)
-        (void)snprintf(p->digest, sizeof p->digest, "sha256:%s", hex);
+    char digest[IMAGE_DIGEST_SIZE] = "sha256:";
+    const char *wanted = p->chosen != NULL ? p->chosen : p->ref->digest;
+    (void)json_parse(p->doc, buf_slice(&p->run.output), &manifest, NULL);
+    tls_sha256_text(buf_slice(&p->run.output), digest + strlen("sha256:"));
+    p->manifest = json_int_at(manifest, "schemaVersion", 0) == 2 ? manifest : NULL;
+    if (p->manifest != NULL && *wanted != '\0' && strcmp(wanted, digest) != 0)
+        return err_set(&p->err, ERR_UNAVAILABLE,
+                       "failed to pull image \"%s\": the manifest does not match the digest %s", p->ref->name, wanted);
+    if (p->chosen != NULL)
+        return 0;
+    url_take(p);
+    memcpy(p->digest, p->manifest != NULL ? digest : p->ref->digest, sizeof p->digest);
+    p->unchanged = p->digest[0] != '\0' && strcmp(p->digest, p->known_digest) == 0;
+    return 0;
+}
+
+/* Chooses as an import does. skopeo reports an index without this platform, or one that is nested too deeply. */
+static void descend(struct image_pull *p)
+{
+    const struct slice digest = image_layout_digest(image_index_platform(p->manifest, p->architecture));
+    if (!image_digest_valid(digest) || ++p->depth == IMAGE_INDEX_DEPTH_MAX) {
+        download(p);
+        return;
+    }
+    p->chosen = digest.data;
+    resolve(p);
 }
 
 static void on_resolved(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct image_pull *p = run->data;
-    const int rv = skopeo_result(p, status, exit);
-    if (rv == ERR_UNAVAILABLE && ++p->login_index < json_size(p->logins)) {
+    int rv = skopeo_result(p, status, exit);
+    if (rv == ERR_UNAVAILABLE && p->chosen == NULL && ++p->login_index < json_size(p->logins)) {
         run_release(p);
         login_try(p);
         return;
     }
-    if (rv == 0) {
-        url_take(p);
-        digest_take(p);
-        p->unchanged = p->digest[0] != '\0' && strcmp(p->digest, p->known_digest) == 0;
-    }
+    if (rv == 0)
+        rv = manifest_take(p);
     if (rv < 0 || p->unchanged)
         finish(p, rv);
     else
-        copy(p);
+        descend(p);
 }
 
 static void resolve(struct image_pull *p)
 {
-    const char *command[] = {"--debug", "inspect", "--raw", arena_printf(&p->arena, "docker://%s", p->ref->canonical),
-                             NULL};
+    const char *command[] = {"--debug", "inspect", "--raw", source_of(p), NULL};
     p->state = IMAGE_PULL_RESOLVE;
     skopeo_run(p, command, "", on_resolved);
 }
@@ -270,28 +357,17 @@ static void on_head(struct image_head *h, const char *digest)
         resolve(p);
 }
 
-/* A mirror does not get the registry's password. */
-static bool url_is_of_registry(const struct image_pull *p)
-{
-    struct slice rest = slice_str(p->url);
-    (void)slice_cut(&rest, '/');
-    (void)slice_cut(&rest, '/');
-    return slice_is(slice_cut(&rest, '/'),
-                    strcmp(p->ref->registry, "docker.io") == 0 ? "registry-1.docker.io" : p->ref->registry);
-}
-
 static void login_try(struct image_pull *p)
 {
+    p->proofs =
+        credentials_proofs_of(p->doc, buf_slice(&p->query.keyring), p->ref, json_element(p->logins, p->login_index));
     if (p->url[0] == '\0' || p->known_digest[0] == '\0') {
         resolve(p);
         return;
     }
     p->state = IMAGE_PULL_HEAD;
-    p->head = (struct image_head){.env = p->env,
-                                  .url = p->url,
-                                  .login = url_is_of_registry(p) ? json_element(p->logins, p->login_index) : NULL,
-                                  .insecure = p->insecure,
-                                  .done = on_head};
+    p->head = manifest_request(p);
+    p->head.done = on_head;
     image_head_start(&p->head);
 }
 
@@ -299,7 +375,8 @@ static void on_provided(struct credential_query *q)
 {
     struct image_pull *p = container_of(q, struct image_pull, query);
     p->logins = credentials_lookup(p->doc, buf_slice(&q->keyring), p->ref);
-    const int rv = p->canceled ? canceled(p) : host_mkdirs(p->layout, 0700, &p->err);
+    const int rv =
+        p->canceled ? canceled(p) : host_mkdirs(arena_printf(&p->arena, "%s/blobs/sha256", p->layout), 0700, &p->err);
     if (rv < 0)
         finish(p, rv);
     else
@@ -327,6 +404,6 @@ void image_pull_cancel(struct image_pull *p)
         credential_query_cancel(&p->query);
     else if (p->state == IMAGE_PULL_HEAD)
         image_head_cancel(&p->head);
-    else
-        proc_run_kill(&p->env->proc, &p->run);
+    else if (timer_armed(&p->timer)) /* otherwise it has finished or stalled */
+        download_stop(p);
 }

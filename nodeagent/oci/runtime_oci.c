@@ -177,7 +177,7 @@ static int spec_write(struct call *c, struct oci_spec_options *o, struct err *re
 static void image_get(struct call *c, const char *image, enum pod_pull pull,
                       void (*done)(struct image_request *r, int status, const struct err *why))
 {
-    c->image = (struct image_request){.image = image, .pull = pull, .done = done, .data = c};
+    c->image = (struct image_request){.image = image, .namespace = slice_str(c->w.request->pod->namespace), .pull = pull, .done = done, .data = c};
     image_ensure(c->rt->images, &c->image);
 }
 
@@ -811,6 +811,7 @@ static void call_pod_image(struct call *c)
 {
     const struct pod_container *container = runtime_work_container(&c->w);
     c->image = (struct image_request){.image = container->image,
+                                      .namespace = slice_str(c->w.request->pod->namespace),
                                       .pull = container->pull,
                                       .checks_access = !c->rt->place.shares_images,
                                       .credentials = runtime_work_credentials(&c->w),

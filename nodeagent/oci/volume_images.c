@@ -73,6 +73,7 @@ static bool get_next(struct volume_images *v)
         return false;
     const bool stays = !v->renews && volume->pull == POD_PULL_ALWAYS;
     v->request = (struct image_request){.image = volume->path,
+                                        .namespace = slice_str(v->pod->namespace),
                                         .pull = stays ? POD_PULL_IF_NOT_PRESENT : volume->pull,
                                         .credentials = v->credentials,
                                         .checks_access = v->checks_access,

@@ -296,10 +296,13 @@ int image_node_add(struct image_node *n, const char *layout, const struct json *
         struct json_doc *d = json_doc_new();
         struct json *entry = json_copy(d, at.value);
         struct image_ref ref;
-        const struct image_layout_addition a = {entry, image_layout_name(at.value).data,
-                                                json_string_at(at.value, "source").data, now_ms};
+        struct image_layout_addition a = {entry, image_layout_name(at.value).data,
+                                          json_string_at(at.value, "source").data, now_ms};
         (void)json_remove(entry, "source");
-        replaces |= image_ref_parse(a.name, &ref, NULL) == 0 && image_layout_find(index, &ref, d) != NULL;
+        if (image_ref_parse(a.name, &ref, NULL) == 0) {
+            replaces |= image_layout_find(index, &ref, d) != NULL;
+            a.now_ms = image_layout_later_ms(path_of(n, "images"), &ref, now_ms);
+        }
         rv = image_layout_add(index, &a, reterr);
         json_doc_free(d);
     }
