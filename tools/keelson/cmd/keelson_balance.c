@@ -143,6 +143,7 @@ static void pair_check(struct pair *p)
 static void other_close(struct pair *p, bool flush)
 {
     struct net *net = &p->balance->env->net;
+    p->client.close_gently = !p->server_open && !p->balance->closing; /* a slow client gets the server's last bytes */
     if (p->client_open)
         net_close(net, &p->client, flush);
     if (p->server_open)
