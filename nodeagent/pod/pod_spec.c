@@ -876,6 +876,8 @@ struct pod *pod_order_like(struct pod *p, const struct pod *known)
     buf_release(&text);
     if (rv < 0)
         return p;
+    if (p->unsupported != NULL) /* the caller may have set it */
+        ordered->unsupported = arena_strdup(&ordered->arena, slice_str(p->unsupported));
     pod_free(p);
     return ordered;
 }
