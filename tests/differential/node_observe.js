@@ -75,6 +75,7 @@ const moments = {
   },
   ready: async (pod, run) => holds(pod, 'Ready') && (await isLogged(pod, run)),
   restarted: (pod, run) => statuses(pod)[0]?.restartCount > 0 && moments.waiting(pod, run),
+  backOff: pod => statuses(pod)[0]?.state.waiting?.reason === 'CrashLoopBackOff',
   async event(pod, run, reason) {
     const events = await run.ask('GET', `/api/v1/namespaces/default/events?fieldSelector=involvedObject.uid=${pod.metadata.uid},reason=${reason}`);
     const event = events.json().items[0],

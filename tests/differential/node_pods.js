@@ -464,6 +464,13 @@ each(
   {
     all: [[{ configMap: { name: 'config', items } }, { secret: { name: 'secret' } }, { downwardAPI: { items: [downward.items[1]] } }, token]],
     empty: [[]],
+    'empty-source': [[{ configMap: { name: 'config' } }, {}]],
+    'unclean-paths': [
+      [
+        { configMap: { name: 'config', items: ['./w', 'd//x', 'd/./y', 'z/'].map(path => ({ key: 'a', path })) } },
+        { serviceAccountToken: { path: './token' } },
+      ],
+    ],
     overlap: [[{ configMap: { name: 'config' } }, { secret: { name: 'secret' } }]],
     'token-user': [[token], { spec: { securityContext: { runAsUser: 999 } } }],
     'token-group': [[token], grouped],
@@ -629,6 +636,10 @@ const restarted = more => ({
 pod('restart-on-failure', restarting('OnFailure', restarted()));
 pod('restart-always', restarting('Always', restarted()));
 pod('restart-image-volume', restarting('Always', restarted({ image: { Volumes: { '/data': {} } } })));
+pod(
+  'restart-previous-in-back-off',
+  restarting('Always', { probe: 'quiet;append /v/runs x;look /v/runs;exit 1', until: 'backOff', then: [['log', 'previous=true']] }),
+);
 pod('restart-not-after-success', restarting('OnFailure', { probe: 'quiet' }));
 pod('init', { spec: { initContainers: [container('first', ''), container('second', 'quiet')] } });
 pod('init-fails', { spec: { initContainers: [container('first', 'quiet;exit 2'), container('second', 'quiet')] } });
@@ -666,6 +677,16 @@ each(
   { exec: exec(`quiet;append ${message} [hook]`), fails: exec('quiet;exit 1'), sleep: { sleep: { seconds: 1 } }, http: get('/bye'), 'http-500': get('/500') },
   preStop => ({ main: { lifecycle: { preStop } }, probe: serving, ...stopped }),
 );
+pod('hook-pre-stop-sidecar', {
+  spec: {
+    ...scratch.spec,
+    terminationGracePeriodSeconds: 15,
+    initContainers: [sidecar('side', 'quiet;wait', { ...scratch.main, lifecycle: { preStop: exec('quiet;append /v/x ran') } })],
+  },
+  main: { ...scratch.main, lifecycle: { preStop: exec(`quiet;await /v/x;append ${message} [hook]`) } },
+  probe: 'quiet;wait',
+  ...stopped,
+});
 const probed = (handler, until, env) => ({
   main: { env, ports: [{ name: 'web', containerPort: 8080 }], readinessProbe: { ...handler, initialDelaySeconds: 2, periodSeconds: 1, timeoutSeconds: 20 } },
   probe: serving,

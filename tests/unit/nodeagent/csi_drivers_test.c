@@ -32,6 +32,7 @@ struct fixture {
     bool over;
     struct timer look;
     size_t changes;
+    const char *zone; /* the Node's label */
     uint64_t period_ms;
 };
 
@@ -100,6 +101,13 @@ static uint64_t period_of(void *arg, const char *driver)
     return strcmp(driver, "d.e") == 0 ? ((struct fixture *)arg)->period_ms : 0;
 }
 
+static struct json *node_object(void *arg, struct json_doc *d)
+{
+    struct json *node = json_new_object(d), *meta = json_ensure_object(d, node, "metadata");
+    json_set_str(d, json_ensure_object(d, meta, "labels"), "x.y/zone", ((struct fixture *)arg)->zone);
+    return node;
+}
+
 static void on_closed(void *arg)
 {
     struct fixture *f = arg;
@@ -145,6 +153,7 @@ static int setup(void **state)
     (void)snprintf(f->folder, sizeof f->folder, "/tmp/keelson-drivers-XXXXXX");
     assert_non_null(mkdtemp(f->folder));
     f->says = (struct says){.type = "CSIPlugin", .name = "d.e", .version = "1.0.0", .node_id = "here"};
+    f->zone = "b";
     timer_init(&f->limit, on_limit);
     timer_init(&f->look, on_look);
     f->registry = plugin_registry_new(uv_env_env(f->uv), f->folder);
@@ -152,6 +161,7 @@ static int setup(void **state)
                                     .registry = f->registry,
                                     .changed = on_changed,
                                     .update_period_ms = period_of,
+                                    .node_object = node_object,
                                     .arg = f};
     f->drivers = csi_drivers_new(&o);
     *state = f;
@@ -268,12 +278,22 @@ static void the_volume_limit_is_asked_for_again(void **state)
     wait_until(f, has_lower_limit);
 }
 
+static void a_label_wins_over_the_topology(void **state)
+{
+    struct fixture *f = *state;
+    f->zone = "c";
+    driver_start(f);
+    assert_told(f, "topology value collision: the driver reports x.y/zone=b, but the Node's label is c");
+    assert_true(is_forgotten(f));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(the_volume_limit_is_asked_for_again, setup, teardown),
         cmocka_unit_test_setup_teardown(known_until_its_socket_goes, setup, teardown),
         cmocka_unit_test_setup_teardown(refusals, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_label_wins_over_the_topology, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -132,6 +132,8 @@ static void volumes_are_given_to_the_group(void **state)
         {"ReadWriteOnceWithFSType", "{\"accessModes\":[\"ReadWriteOnce\"],\"csi\":{\"fsType\":\"ext4\"}}", 0, true},
         {"ReadWriteOnceWithFSType", "{\"accessModes\":[\"ReadWriteOnce\"],\"csi\":{}}", 0, false},
         {"ReadWriteOnceWithFSType", "{\"accessModes\":[\"ReadWriteMany\"],\"csi\":{\"fsType\":\"ext4\"}}", 0, false},
+        {"ReadWriteOnceWithFSType",
+         "{\"accessModes\":[\"ReadOnlyMany\",\"ReadWriteOnce\"],\"csi\":{\"fsType\":\"ext4\"}}", 0, true},
         {"File", "{\"accessModes\":[\"ReadWriteMany\"],\"csi\":{}}", 0, true},
         {"File", "{\"csi\":{}}", 1U << CSI_GIVES_TO_GROUP, false},
         {"File", "{\"volumeMode\":\"Block\",\"csi\":{}}", 0, false},
@@ -147,6 +149,10 @@ static void volumes_are_given_to_the_group(void **state)
             fail_msg("case %zu", i);
         mem_free(object);
     }
+    f->volume.object = NULL;
+    f->volume.spec = tree(f, "{\"csi\":{\"fsType\":\"ext4\"}}");
+    f->volume.ephemeral = true;
+    assert_true(csi_wants_group(&f->volume));
 }
 
 static void a_driver_says_whose_volumes_it_serves(void **state)

@@ -2,8 +2,10 @@
 #include "tests/test.h"
 
 #include <fcntl.h>
+#include <linux/fs.h>
 #include <sched.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -124,12 +126,43 @@ static void options_are_read_without_asking_the_file_system(void **state)
     mem_free(options);
 }
 
+static void immutable_set(const char *path, bool on)
+{
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int flags = 0;
+    assert_ok(ioctl(fd, FS_IOC_GETFLAGS, &flags));
+    flags = on ? flags | FS_IMMUTABLE_FL : flags & ~FS_IMMUTABLE_FL;
+    assert_ok(ioctl(fd, FS_IOC_SETFLAGS, &flags));
+    assert_ok(close(fd));
+}
+
+static void refusing_files_and_deep_directories_do_not_stop_the_walk(void **state)
+{
+    (void)state;
+    char deep[1202] = "v";
+    for (size_t i = 1; i + 2 < sizeof deep; i += 2)
+        memcpy(deep + i, "/d", sizeof "/d");
+    assert_ok(host_mkdirs(deep, 0700, NULL));
+    put("v/d/fixed");
+    immutable_set("v/d/fixed", true);
+    immutable_set("v/d", true);
+    const int code = host_own_main(4, (char *[]){"own", "2000", "always", "v"});
+    immutable_set("v/d", false);
+    immutable_set("v/d/fixed", false);
+    assert_int_equal(code, 0);
+    assert_int_equal(look("v/d/fixed").st_gid, getegid());
+    assert_int_equal(look(deep).st_gid, 2000);
+    assert_int_equal(look("v").st_gid, 2000);
+    assert_ok(host_volume_remove(".", "v", NULL));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(removing, setup, teardown),
         cmocka_unit_test_setup_teardown(giving_to_a_group, setup, teardown),
         cmocka_unit_test_setup_teardown(options_are_read_without_asking_the_file_system, setup, teardown),
+        cmocka_unit_test_setup_teardown(refusing_files_and_deep_directories_do_not_stop_the_walk, setup, teardown),
     };
     return RUN_TESTS(tests);
 }

@@ -201,7 +201,7 @@ static void annotations_are_sorted_and_quoted_as_by_go(void **state)
 static void bad_items(void **state)
 {
     (void)state;
-    static const char *const items[][2] = {{"none", "x"}, {"k", "../x"}, {"k", "/x"}, {"k", "a/../b"}, {"k", "..data"}, {"k", ""}};
+    static const char *const items[][2] = {{"none", "x"}, {"k", "../x"}, {"k", "/x"}, {"k", "a/../b"}, {"k", "..data"}, {"k", ""}, {"k", "./"}, {"k", "./..data"}};
     for (size_t i = 0; i < ARRAY_LEN(items); i++) {
         struct fixture *f = open_pod(items[i][0], items[i][1]);
         struct volume_files v = {0};
@@ -287,6 +287,20 @@ static void services_are_dropped(void **state)
     pod_free(p);
 }
 
+static void item_paths_are_cleaned(void **state)
+{
+    (void)state;
+    static const char *const paths[] = {"./d/x", "d//x", "d/./x", "d/x/"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        struct fixture *f = open_pod("k", paths[i]);
+        struct volume_files v = {0};
+        assert_ok(files(f, 1, &v, NULL));
+        assert_string_equal(v.files[0].path, "d/x");
+        volume_files_release(&v);
+        close_pod(f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +308,7 @@ int main(void)
         cmocka_unit_test(expansion_is_limited),
         cmocka_unit_test(annotations_are_sorted_and_quoted_as_by_go),
         cmocka_unit_test(bad_items),                 cmocka_unit_test(files_are_swapped),
+        cmocka_unit_test(item_paths_are_cleaned),
     };
     return RUN_TESTS(tests);
 }

@@ -538,6 +538,39 @@ static void all_containers_restart_in_place(void **state)
     close_pod(f);
 }
 
+static void only_the_signal_of_a_sidecar_waits(void **state)
+{
+    (void)state;
+    struct fixture *f = open_pod(",\"deletionTimestamp\":\"2026-01-01T00:00:00Z\",\"deletionGracePeriodSeconds\":15", SIDECAR);
+    f->pod->containers[0].pre_stop.kind = POD_HANDLER_EXEC;
+    f->observed.sandbox = POD_SANDBOX_READY;
+    started(f, 0);
+    started(f, 2);
+    expect(f, POD_PRE_STOP, 0);
+    f->observed.containers[0].pre_stop = POD_HOOK_OVER;
+    f->observed.containers[0].stop_at_ms = f->now_ms;
+    expect(f, POD_SIGNAL_CONTAINER, 2);
+    sent(f, 2);
+    expect(f, POD_WAIT, 0);
+    ended(f, 2, 0);
+    expect(f, POD_SIGNAL_CONTAINER, 0);
+    close_pod(f);
+}
+
+static void ephemeral_containers_keep_their_indexes(void **state)
+{
+    (void)state;
+    struct fixture *known = open_pod("", "{\"containers\":[{\"name\":\"m\"}],\"ephemeralContainers\":[{\"name\":\"a\"},{\"name\":\"b\"}]}");
+    struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"m\"}],\"ephemeralContainers\":[{\"name\":\"c\"},{\"name\":\"b\"},{\"name\":\"a\"}]}");
+    f->pod->unsupported = "forbidden sysctl";
+    f->pod = pod_order_like(f->pod, known->pod);
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(f->pod->containers[i].name[0], "mabc"[i]);
+    assert_string_equal(f->pod->unsupported, "forbidden sysctl");
+    close_pod(known);
+    close_pod(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -560,6 +593,8 @@ int main(void)
         cmocka_unit_test(sidecar_goes_on_beside_the_others),
         cmocka_unit_test(sidecar_stops_last),
         cmocka_unit_test(readiness_gates),
+        cmocka_unit_test(only_the_signal_of_a_sidecar_waits),
+        cmocka_unit_test(ephemeral_containers_keep_their_indexes),
     };
     return RUN_TESTS(tests);
 }

@@ -444,8 +444,8 @@ static void a_silent_registry_holds_up_nobody(void **state)
                               "for a; do case $a in docker://*) from=$a ;; oci:*) to=${a#oci:} ;; esac; done\n"
                               "case $from in *silent*) until [ -e %s/bin/speak ]; do sleep 0.05; done; exit 1 ;; esac\n"
                               "[ -n \"$to\" ] || exit 0\n"
-                              "mkdir -p %s/images/blobs && cp -r " IMAGES "/blobs/sha256 %s/images/blobs && cp " IMAGES "/index.json ${to%%:image}\n",
-                              f->root, f->root, f->root);
+                              "cp -r " IMAGES "/blobs " IMAGES "/index.json ${to%%:image}\n",
+                              f->root);
     char *search = mem_printf("%s:%s", folder, getenv("PATH")), *before = mem_strdup(getenv("PATH"));
     assert_ok(host_mkdirs(folder, 0755, NULL));
     assert_ok(host_write_file(path, slice_str(script), 0755, NULL));
