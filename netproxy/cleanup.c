@@ -1,10 +1,21 @@
-/* The shell script of `netproxy --cleanup`, which removes netproxy's rules, routes and addresses. main.c runs it. */
+/* `netproxy --cleanup`, which removes netproxy's rules, routes and addresses. main.c calls this. */
 #include "common/base.h"
 
+#include "common/nft/nft_batch.h"
 #include "netproxy/services/announcer.h"
+#include "netproxy/services/firewall.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/netproxy.h"
 #include "netproxy/routes/route_table.h"
+
+#define SYSCTL_WAIT_MS 10000
+
+struct cleanup {
+    struct env *env;
+    struct proc_run run;
+    void (*done)(void *arg);
+    void *arg;
+};
 
 /* Pods that were killed leave the rules of CNI's portmap and the devices of its bandwidth plugin. Other users of
  * portmap, such as podman, keep their rules and the shared chains. */
@@ -23,7 +34,38 @@ static const char plugins_remove_script[] =
     "done\n"
     "for d in $(ip -o link show type ifb | grep -oE ' bwp[0-9a-f]+'); do ip link del $d; done\n";
 
+static void delete_tables(struct proc_run *run, int status, const struct proc_exit *exit)
+{
+    static const char *const tables[] = {"kube-proxy", "kube-policies-1", "kube-policies-2", "kube-proxy-localnet",
+                                         "kube-proxy-dns"};
+    struct cleanup *c = container_of(run, struct cleanup, run);
+    struct nft_batch b = {0};
+    struct err why;
+    (void)status, (void)exit; /* without sysctl, no netproxy has set the value */
+    for (b.family = 0; b.family < IP_FAMILIES; b.family++)
+        for (size_t i = 0; i < ARRAY_LEN(tables); i++) {
+            b.table = tables[i];
+            nft_delete_table(&b);
+            if (nft_batch_commit(&b, &why) != 0)
+                log_warn(c->env->log, "cannot delete a table", "reason=\"%s\"", why.message);
+        }
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    firewall_remove(c->env, c->done, c->arg);
+    mem_free(c);
+}
+
 /* route_localnet is turned off before the table that protects loopback addresses is deleted. */
+void netproxy_cleanup_rules(struct env *env, void (*done)(void *arg), void *arg)
+{
+    static const char *const argv[] = {"sysctl", "-qw", "net.ipv4.conf.all.route_localnet=0", NULL};
+    struct cleanup *c = NEW(struct cleanup);
+    *c = (struct cleanup){.env = env, .done = done, .arg = arg};
+    c->run = (struct proc_run){
+        .argv = argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = SYSCTL_WAIT_MS, .done = delete_tables};
+    proc_run(&env->proc, &c->run);
+}
+
 void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, struct buf *out)
 {
     buf_printf(out,
@@ -38,12 +80,7 @@ void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, 
                "ip -6 route flush proto " ROUTE_PROTOCOL "\n"
                "ip addr flush dev lo label lo:balanced\n"
                "ip addr del %s/32 dev lo\n"
-               "ip addr del %s/128 dev lo\n"
-               "sysctl -qw net.ipv4.conf.all.route_localnet=0\n"
-               "for table in kube-proxy kube-policies-1 kube-policies-2 kube-proxy-localnet kube-proxy-dns; do\n"
-               "    nft delete table ip $table\n"
-               "    nft delete table ip6 $table\n"
-               "done\n",
+               "ip addr del %s/128 dev lo\n",
                dns_address, dns_address6);
     buf_append_str(out, plugins_remove_script);
     buf_append_str(out, "iptables-save | grep -q '^:KUBE-' || exit 0\n");

@@ -10,7 +10,6 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/dns/dns_process.h"
-#include "netproxy/services/firewall.h"
 #include "netproxy/netproxy.h"
 #include "netproxy/status_ports.h"
 
@@ -127,7 +126,7 @@ static int clean_up(const char *dns_address)
     }
     struct uv_env *uv = uv_env_new("netproxy", LOG_WARN);
     uv_env_add_proc(uv);
-    firewall_remove(uv_env_env(uv), stop, uv);
+    netproxy_cleanup_rules(uv_env_env(uv), stop, uv);
     uv_env_run(uv, NULL, NULL);
     uv_env_free(uv);
     netproxy_cleanup_script(dns_address, ip_family(&address) == IP_V6 ? dns_address : "fd00:10:96::a", &script);

@@ -201,11 +201,10 @@ static void remove_others(struct netproxy *n)
     struct backend *backend = n->stacks[0].backend;
     struct err why;
     n->others_removed = true;
-    if (!n->by_iptables && backend_has(backend, "chain ip nat KUBE-POSTROUTING")) {
+    if (!n->by_iptables && netfilter_has_chain(backend_kernel(backend), IP_V4, "nat", "KUBE-POSTROUTING")) {
         n->committing = true;
         iptables_remove(n->iptables);
-    } else if (n->by_iptables && backend_is_there(backend) &&
-               backend_run(backend, "delete table ip kube-proxy\n", &why) != 0) {
+    } else if (n->by_iptables && backend_is_there(backend) && backend_remove(backend, &why) != 0) {
         log_warn(n->env->log, "cannot remove the rules of another proxy mode", "reason=\"%s\"", why.message);
     }
 }

@@ -46,8 +46,10 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out);
 /* The rules stay in the kernel. */
 void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg);
 
-/* For sh: takes away all that proxies make on a machine and leave there when they end, except the chains of
- * firewall_remove. What is not there is passed over. */
+/* Deletes the nftables tables, and the chains of firewall_remove. */
+void netproxy_cleanup_rules(struct env *env, void (*done)(void *arg), void *arg);
+/* For sh: takes away all that proxies make on a machine and leave there when they end, except those
+ * rules. What is not there is passed over. */
 void netproxy_cleanup_script(const char *dns_address, const char *dns_address6, struct buf *out);
 
 #endif

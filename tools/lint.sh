@@ -54,9 +54,9 @@ home 'msgpack' 'common/encoding/wire/pack\.c'
 home 'zlib\.h' 'common/(encoding/gzip|http/spdy)\.c'
 home 'lz4' '(common/encoding/compressor|raftstore/log/snapfile)\.c'
 home 'xxhash' '(raftstore/state/mvcc_hash|common/table_hash)\.c|tests/explore/.*'
-home 'nftables/' 'netproxy/services/backend_nft\.c'
-home 'libnftnl/' 'netproxy/services/nft_batch\.c'
-home 'libmnl/' '(common/uv/uv_(netfilter|route_changes)|netproxy/services/(conntrack|nft_batch))\.c'
+home 'nftables/' '' # it parses other programs' tables, and crashes on some
+home 'libnftnl/' 'common/nft/nft_(batch|rule)\.c'
+home 'libmnl/' '(common/uv/uv_(netfilter|route_changes)|common/nft/nft_batch|netproxy/services/conntrack)\.c'
 home 'nghttp2/' 'common/http/http2/[a-z0-9]+\.c|tests/.*'
 home 'ldns/' 'netproxy/dns/dns_wire\.c'
 home 're2/' 'common/cel/regex\.cc'
@@ -71,7 +71,7 @@ xargs -r grep -nE 'SLICE_ARGS\((slice_cut|[a-z_]+_next)\(' <<<"$code" | complain
 xargs -r grep -nE 'printf\((.*, )?"/apis?/[^"]*%[.s]' <<<"$code" | grep -E '^(common|controllers|scheduler|nodeagent|netproxy|tools/keelson)/' |
     complain "an API path that kube_path does not build"
 xargs -r grep -nE '^#include <(sys/socket|netinet/in|sys/wait|sys/mount|sched|pthread)\.h>' <<<"$code" |
-    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|netproxy/services/(conntrack|nft_batch)\.c|tools/|tests/|jepsen/)' |
+    grep -vE '^(common/uv/|common/http/http_|nodeagent/host/host_linux|common/nft/nft_batch\.c|netproxy/services/conntrack\.c|tools/|tests/|jepsen/)' |
     complain "a system header outside the implementations of struct env"
 xargs -r grep -nwE 'TODO|FIXME|XXX' <<<"$code" | complain "unfinished"
 sources | xargs -r grep -nIE '/(work|farm)/|deb[i]an\.org|npm[j]s\.' | grep -v '^LICENSE:' | complain "a path of one machine, or a registry's host"

@@ -18,101 +18,118 @@
 #define PIECE_BYTES 65536 /* about 2 000 elements, which take a few milliseconds */
 #define PLACES 8          /* initial number of policies per pod */
 
+enum { NEIGHBOR_SOLICITATION = 135, NEIGHBOR_ADVERTISEMENT = 136 };
+
+static const char *const table_names[] = {"kube-policies-1", "kube-policies-2"};
 static const char *const direction_names[POLICY_DIRECTIONS] = {"ingress", "egress"};
-static const enum nft_side guarded[POLICY_DIRECTIONS] = {NFT_SERVER, NFT_CLIENT},
-                           peers[POLICY_DIRECTIONS] = {NFT_CLIENT, NFT_SERVER};
+static const struct {
+    const char *isolated, *itself, *asked, *guard;
+    uint32_t mark;
+} parts[POLICY_DIRECTIONS] = {{"ingress-isolated", "ingress-itself", "ingress-asked", "ingress-guard", 0x8000},
+                              {"egress-isolated", "egress-itself", "egress-asked", "egress-guard", 0x10000}};
+static const enum nft_field guarded[POLICY_DIRECTIONS] = {NFT_SERVER, NFT_CLIENT},
+                            peers[POLICY_DIRECTIONS] = {NFT_CLIENT, NFT_SERVER};
 
 /* --- the table --- */
 
 /* When a connection becomes forbidden, one more packet of the server passes. The client's reply and the server's
  * next packet are then reset, so both ends notice. Otherwise a client that only reads would wait forever. */
-static void write_table(const char *name, struct buf *out)
+static void write_denial(struct nft_batch *b, const char *chain, uint32_t mark)
 {
-    static const char *const marks[POLICY_DIRECTIONS] = {"0x8000", "0x10000"};
-    buf_printf(out, "add table $ip %s\ndelete table $ip %s\ntable $ip %s {\n", name, name, name);
-    buf_append_str(out, "  comment \"network policies of the pods of this node\"\n");
-    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
-        const char *w = direction_names[direction], *t = marks[direction];
-        buf_printf(out,
-                   "  set %s-isolated { type $addr; }\n"
-                   "  set %s-itself { type $addr . $addr; }\n"
-                   "  chain %s-asked { }\n"
-                   "  chain %s {\n"
-                   "    ct original $ip saddr . ct reply $ip saddr @%s-itself accept\n"
-                   "    meta l4proto $icmp ct state related accept\n"
-                   "    jump %s-asked\n"
-                   "    meta l4proto tcp ct state established ct direction reply ct mark and %s == 0 "
-                   "ct mark set ct mark or %s accept\n"
-                   "    meta l4proto tcp ct state established counter reject with tcp reset\n"
-                   "    counter drop\n"
-                   "  }\n",
-                   w, w, w, w, w, w, t, t);
-    }
-    buf_append_str(out, "}\n");
+    nft_rule(b, chain);
+    nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_ESTABLISHED);
+    nft_if_number(b, NFT_CONNECTION_DIRECTION, NFT_IS, NFT_DIRECTION_REPLY);
+    nft_if_bits(b, NFT_CONNECTION_MARK, mark, 0);
+    nft_do_mark(b, mark);
+    nft_then_accept(b);
+    nft_rule(b, chain);
+    nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_ESTABLISHED);
+    nft_do_count(b);
+    nft_then_reset(b);
+    nft_rule(b, chain);
+    nft_do_count(b);
+    nft_then_drop(b);
+}
+
+static void write_direction(struct nft_batch *b, enum policy_direction direction)
+{
+    const char *chain = direction_names[direction];
+    const struct nft_key ends = NFT_KEY(NFT_CLIENT, NFT_SERVER);
+    nft_add_set(b, &(struct nft_set){.name = parts[direction].isolated, .key = NFT_KEY(guarded[direction])});
+    nft_add_set(b, &(struct nft_set){.name = parts[direction].itself, .key = ends});
+    nft_add_chain(b, parts[direction].asked);
+    nft_add_chain(b, chain);
+    nft_rule(b, chain);
+    nft_if_in(b, ends, NFT_IS, parts[direction].itself);
+    nft_then_accept(b);
+    nft_rule(b, chain);
+    nft_if_number(b, NFT_L4PROTO, NFT_IS, b->family == IP_V6 ? NFT_ICMPV6 : NFT_ICMP);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_RELATED);
+    nft_then_accept(b);
+    nft_rule(b, chain);
+    nft_then_jump(b, parts[direction].asked);
+    write_denial(b, chain, parts[direction].mark);
 }
 
 /* Invalid and untracked packets have no connection whose ends could be checked, so they are dropped. IPv6 neighbor
  * discovery is untracked too, also on the pods' bridge, and is accepted first. */
-static void write_hooks(const char *name, enum ip_family family, struct buf *out)
+static void write_hook(struct nft_batch *b, enum policy_direction direction)
 {
-    static const struct {
-        const char *connection, *packet;
-    } sides[POLICY_DIRECTIONS] = {{"ct reply $ip saddr", "$ip daddr"}, {"ct original $ip saddr", "$ip saddr"}};
-    for (size_t direction = 0; direction < POLICY_DIRECTIONS; direction++) {
-        const char *w = direction_names[direction];
-        buf_printf(out,
-                   "add chain $ip %s %s-guard { type filter hook forward priority %zu; }\n"
-                   "add rule $ip %s %s-guard %s @%s-isolated jump %s\n",
-                   name, w, direction, name, w, sides[direction].connection, w, w);
-        if (family == IP_V6)
-            buf_printf(out, "add rule $ip %s %s-guard icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept\n",
-                       name, w);
-        buf_printf(out, "add rule $ip %s %s-guard ct state invalid,untracked %s @%s-isolated counter drop\n", name, w,
-                   sides[direction].packet, w);
+    const char *chain = parts[direction].guard, *isolated = parts[direction].isolated;
+    nft_add_base_chain(b, chain, "filter", NFT_FORWARD, NFT_AT_FILTER + (int)direction);
+    nft_rule(b, chain);
+    nft_if_in(b, NFT_KEY(guarded[direction]), NFT_IS, isolated);
+    nft_then_jump(b, direction_names[direction]);
+    if (b->family == IP_V6) {
+        nft_rule(b, chain);
+        nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_ICMPV6);
+        nft_if_one_of(b, NFT_ICMPV6_TYPE, NFT_BYTES(NEIGHBOR_SOLICITATION, NEIGHBOR_ADVERTISEMENT));
+        nft_then_accept(b);
     }
+    nft_rule(b, chain);
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_INVALID | NFT_STATE_UNTRACKED);
+    nft_if_in(b, NFT_KEY(direction == POLICY_INGRESS ? NFT_DADDR : NFT_SADDR), NFT_IS, isolated);
+    nft_do_count(b);
+    nft_then_drop(b);
 }
 
 static void add_place(struct policy_nft *n, enum policy_direction direction)
 {
-    char map[NFT_NAME_BYTES], chain[NFT_NAME_BYTES];
+    char map[NFT_NAME_BYTES];
     (void)snprintf(map, sizeof map, "%s-policies-%u", direction_names[direction], ++n->places[direction]);
-    (void)snprintf(chain, sizeof chain, "%s-asked", direction_names[direction]);
-    nft_add_set(&n->batch, map, NFT_KEY_ADDRESS, true, NULL);
-    nft_rule(&n->batch, chain);
-    nft_then_look_up(&n->batch, guarded[direction], map);
+    nft_add_set(&n->batch, &(struct nft_set){.name = map, .key = NFT_KEY(guarded[direction]), .verdicts = true});
+    nft_rule(&n->batch, parts[direction].asked);
+    nft_then_look_up(&n->batch, NFT_KEY(guarded[direction]), map);
 }
 
 int policy_nft_begin(struct policy_nft *n, struct err *reterr)
 {
-    static const char *const names[] = {"kube-policies-1", "kube-policies-2"};
-    struct buf text = {0};
-    const size_t old = backend_has(n->backend, "chain $ip kube-policies-1 ingress-guard") ? 0 : 1;
+    const bool first_is_active =
+        netfilter_has_chain(backend_kernel(n->backend), n->batch.family, table_names[0], parts[POLICY_INGRESS].guard);
     nft_batch_release(&n->batch);
     n->guards = false;
-    n->name = names[1 - old];
-    n->other = names[old];
-    write_table(n->name, &text);
-    int rv = backend_run(n->backend, text.data, reterr);
-    buf_release(&text);
-    if (rv != 0)
-        return rv;
-    n->batch.table = n->name;
+    n->batch.table = n->name = table_names[first_is_active];
+    n->other = table_names[!first_is_active];
+    nft_replace_table(&n->batch, "network policies of the pods of this node");
     for (enum policy_direction direction = 0; direction < POLICY_DIRECTIONS; direction++) {
+        write_direction(&n->batch, direction);
         n->places[direction] = 0;
         while (n->places[direction] < PLACES)
             add_place(n, direction);
     }
-    nft_batch_whole(&n->batch);
-    return 0;
+    return backend_send(n->backend, &n->batch, reterr);
 }
 
 static int take_over(struct policy_nft *n, struct err *reterr)
 {
-    struct buf text = {0};
-    write_hooks(n->name, n->batch.family, &text);
-    buf_printf(&text, "add table $ip %s\ndelete table $ip %s\n", n->other, n->other);
-    int rv = backend_run(n->backend, text.data, reterr);
-    buf_release(&text);
+    struct nft_batch b = {.family = n->batch.family, .table = n->other};
+    nft_delete_table(&b);
+    b.table = n->name;
+    write_hook(&b, POLICY_INGRESS);
+    write_hook(&b, POLICY_EGRESS);
+    const int rv = backend_send(n->backend, &b, reterr);
     n->guards = rv == 0;
     n->table = netfilter_table(backend_kernel(n->backend), n->batch.family, n->name);
     return rv;
@@ -126,8 +143,8 @@ bool policy_nft_is_damaged(const struct policy_nft *n)
     struct netfilter *kernel = backend_kernel(n->backend);
     const enum ip_family family = n->batch.family;
     if (n->name == NULL)
-        return netfilter_table(kernel, family, "kube-policies-1") != 0 ||
-               netfilter_table(kernel, family, "kube-policies-2") != 0;
+        return netfilter_table(kernel, family, table_names[0]) != 0 ||
+               netfilter_table(kernel, family, table_names[1]) != 0;
     bool damaged = n->guards && netfilter_table(kernel, family, n->name) != n->table;
     for (size_t i = 0; n->guards && !damaged && i < ARRAY_LEN(chains); i++)
         damaged = netfilter_rules(kernel, family, n->name, chains[i]) == 0;
@@ -150,10 +167,12 @@ int policy_nft_clear(struct policy_nft *n, struct err *reterr)
     nft_batch_release(&n->batch);
     n->name = NULL;
     n->guards = false;
-    return backend_run(n->backend,
-                       "add table $ip kube-policies-1\ndelete table $ip kube-policies-1\n"
-                       "add table $ip kube-policies-2\ndelete table $ip kube-policies-2\n",
-                       reterr);
+    struct nft_batch b = {.family = n->batch.family};
+    for (size_t i = 0; i < ARRAY_LEN(table_names); i++) {
+        b.table = table_names[i];
+        nft_delete_table(&b);
+    }
+    return backend_send(n->backend, &b, reterr);
 }
 
 void policy_nft_release(struct policy_nft *n) { nft_batch_release(&n->batch); }
@@ -163,7 +182,8 @@ void policy_nft_release(struct policy_nft *n) { nft_batch_release(&n->batch); }
 static void set(void *arg, const char *name, bool with_ports, const char *comment)
 {
     struct policy_nft *n = arg;
-    nft_add_set(&n->batch, name, with_ports ? NFT_KEY_ADDRESS_PORT : NFT_KEY_ADDRESS, false, comment);
+    const struct nft_key key = with_ports ? NFT_KEY(NFT_DADDR, NFT_DPORT) : NFT_KEY(NFT_DADDR);
+    nft_add_set(&n->batch, &(struct nft_set){.name = name, .comment = comment, .key = key});
 }
 
 static void no_set(void *arg, const char *name) { nft_delete_set(&((struct policy_nft *)arg)->batch, name); }
@@ -193,13 +213,11 @@ static void element(void *arg, const char *name, const struct ip *address, uint1
 
 static void isolate(void *arg, enum policy_direction direction, const struct ip *address, bool isolated)
 {
-    char name[NFT_NAME_BYTES], twice[2 * sizeof address->bytes];
+    char twice[2 * sizeof address->bytes];
     memcpy(twice, address->bytes, address->size);
     memcpy(twice + address->size, address->bytes, address->size);
-    (void)snprintf(name, sizeof name, "%s-itself", direction_names[direction]);
-    put_element(arg, name, slice_of(twice, 2 * (size_t)address->size), isolated);
-    (void)snprintf(name, sizeof name, "%s-isolated", direction_names[direction]);
-    put_element(arg, name, address_key(address), isolated);
+    put_element(arg, parts[direction].itself, slice_of(twice, 2 * (size_t)address->size), isolated);
+    put_element(arg, parts[direction].isolated, address_key(address), isolated);
 }
 
 static void ask(void *arg, enum policy_direction direction, unsigned place, const struct ip *address,
@@ -223,11 +241,11 @@ static void begin_rule(struct nft_batch *b, enum policy_direction direction, con
 {
     nft_rule(b, name);
     if (m->peers != NULL)
-        nft_if_address_in(b, peers[direction], m->peers);
+        nft_if_in(b, NFT_KEY(peers[direction]), NFT_IS, m->peers);
     else if (m->addresses.first.size > 0)
         nft_if_address(b, peers[direction], &m->addresses);
     if (m->protocol != 0)
-        nft_if_protocol(b, m->protocol);
+        nft_if_number(b, NFT_L4PROTO, NFT_IS, m->protocol);
 }
 
 static void end_rule(struct nft_batch *b, const struct policy_match *m)
@@ -239,6 +257,13 @@ static void end_rule(struct nft_batch *b, const struct policy_match *m)
     nft_batch_whole(b); /* nothing jumps to the chain yet */
 }
 
+/* Requests and replies have the server's address and port in different fields, so each direction needs a rule. */
+static void if_server_in(struct nft_batch *b, const char *name, bool replies)
+{
+    nft_if_number(b, NFT_CONNECTION_DIRECTION, NFT_IS, replies ? NFT_DIRECTION_REPLY : NFT_DIRECTION_ORIGINAL);
+    nft_if_in(b, replies ? NFT_KEY(NFT_SADDR, NFT_SPORT) : NFT_KEY(NFT_DADDR, NFT_DPORT), NFT_IS, name);
+}
+
 static void chain(void *arg, enum policy_direction direction, const char *name, const struct policy_match *rules,
                   size_t count)
 {
@@ -247,12 +272,12 @@ static void chain(void *arg, enum policy_direction direction, const char *name, 
     for (const struct policy_match *m = rules; m < rules + count; m++) {
         begin_rule(b, direction, name, m);
         if (m->ports != NULL) {
-            nft_if_server_in(b, m->ports, false);
+            if_server_in(b, m->ports, false);
             end_rule(b, m);
             begin_rule(b, direction, name, m);
-            nft_if_server_in(b, m->ports, true);
+            if_server_in(b, m->ports, true);
         } else if (m->first_port > 0 || m->last_port < UINT16_MAX) {
-            nft_if_port(b, m->first_port, m->last_port);
+            nft_if_between(b, NFT_SERVER_PORT, m->first_port, m->last_port);
         }
         end_rule(b, m);
     }

@@ -4,8 +4,8 @@
 #define NETPROXY_POLICY_NFT_H
 
 #include "common/base.h"
+#include "common/nft/nft_rule.h"
 #include "netproxy/services/backend.h"
-#include "netproxy/services/nft_batch.h"
 #include "netproxy/policy/index.h"
 
 struct policy_nft {

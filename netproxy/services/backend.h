@@ -8,7 +8,7 @@
 #include "common/uv/uv_netfilter.h"
 #include "netproxy/services/model.h"
 
-#define BACKEND_MASQUERADE "0x4000" /* the bit of the connection mark that asks for masquerading */
+#define BACKEND_MASQUERADE 0x4000 /* the bit of the connection mark that asks for masquerading */
 
 struct backend;
 
@@ -31,19 +31,17 @@ void backend_begin(struct backend *b);
 void backend_change(void *backend, const struct rule *before, const struct rule *after);
 size_t backend_pending(const struct backend *b); /* elements that the next commit adds or removes */
 int backend_commit(struct backend *b, struct err *reterr);
-/* The two steps of backend_commit that need no kernel. backend_render returns commands for backend_run, which are valid
- * until backend_applied, and fills `ret_changes`, which are sent after them. The caller releases those. */
-struct nft_batch;
-struct slice backend_render(struct backend *b, struct nft_batch *ret_changes);
+/* The two steps of backend_commit that need no kernel. */
+void backend_render(struct backend *b);
 void backend_applied(struct backend *b);
 /* After a commit: has a piece of the UDP connections forgotten that lead past what changed. False: there is nothing more to
  * do. */
 bool backend_forget(struct backend *b);
 
-/* Commands of nft(8), as one transaction, for tables of others. `$ip`, `$addr` and `$icmp` in them are the words of the
- * backend's family: "ip6", "ipv6_addr", "ipv6-icmp". */
-int backend_run(struct backend *b, const char *commands, struct err *reterr);
-bool backend_has(struct backend *b, const char *what); /* "chain $ip TABLE CHAIN" */
+int backend_remove(struct backend *b, struct err *reterr); /* deletes the table of Services */
+/* nft_batch_commit, counted in the figures. */
+struct nft_batch;
+int backend_send(struct backend *b, struct nft_batch *changes, struct err *reterr);
 
 /* For another who carries out the rules: what they change for UDP connections (backend_forget). The first is a
  * rule_table_changed_fn; the second is to be called when the kernel has taken them. */

@@ -10,21 +10,16 @@
 
 #include "common/buf.h"
 #include "common/map.h"
-#include "common/env/net.h"
+#include "common/mem.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/conntrack.h"
-#include "netproxy/services/nft_batch.h"
+#include "netproxy/services/nft_tables.h"
 
-#include <nftables/libnftables.h>
 #include <stdio.h>
 
 #define TABLE_NAME "kube-proxy"
-#define TABLE "$ip " TABLE_NAME /* of the backend's family: backend_run */
-#define GUARD_NAME "kube-proxy-localnet"
-#define GUARD "ip " GUARD_NAME /* a table of its own: there before the rules, and while they are replaced */
+#define GUARD_NAME "kube-proxy-localnet" /* a table of its own: there before the rules, and while they are replaced */
 #define REDIRECT "kube-proxy-dns"
-#define MASQUERADE BACKEND_MASQUERADE
-#define AFFINITY_CLIENTS_MAX "262144" /* remembered at a time; beyond it new ones are balanced, not remembered */
 #define STICKY_LOCAL 0x80000000u /* in the mark of an endpoint chosen among this node's */
 #define LOCAL_SLOTS MODEL_ENDPOINTS_MAX /* slots of this node's endpoints begin here */
 
@@ -35,7 +30,6 @@ struct hairpin {
 };
 
 struct backend {
-    struct nft_ctx *nft;
     enum ip_family family;
     char *cidr;
     struct map chains;   /* name → backend; those of the next commit too */
@@ -46,7 +40,7 @@ struct backend {
     uint64_t sums[BACKEND_TABLES]; /* of each table's rules as we left them; 0: we keep no such table */
     struct ip_range pods;
     /* Of the next commit: */
-    struct buf made;    /* definitions of chains; before them the table, when it is not loaded */
+    struct nft_batch made; /* definitions of chains; before them the table, when it is not loaded */
     struct map pending; /* "map key" → what happens to the element, owned: "-", "+VALUE" or "-+VALUE" */
     size_t elements;    /* there will be, of all maps and sets */
     struct conntrack_changes flows;
@@ -61,22 +55,13 @@ struct picture {
     struct map elements; /* "map key" → its value, owned */
 };
 
-static bool chain_wanted(struct picture *p, const char *name)
+/* False: the chain exists already. Otherwise the caller adds its rules. */
+static bool chain_add(struct picture *p, const char *name)
 {
-    return map_put(&p->backend->chains, slice_str(name), p->backend) == NULL;
-}
-
-/* Its rules are a line each. A chain that is added with its rules in braces finds no maps but those of its own command. */
-static void make_chain(struct picture *p, const char *name, struct buf *rules)
-{
-    struct buf *out = &p->backend->made;
-    struct slice rest = buf_slice(rules);
-    buf_printf(out, "add chain " TABLE " %s\n", name);
-    while (rest.size > 0) {
-        struct slice rule = slice_cut(&rest, '\n');
-        buf_printf(out, "add rule " TABLE " %s %.*s\n", name, SLICE_ARGS(rule));
-    }
-    buf_release(rules);
+    if (map_put(&p->backend->chains, slice_str(name), p->backend) != NULL)
+        return false;
+    nft_add_chain(&p->backend->made, name);
+    return true;
 }
 
 static void element(struct picture *p, const char *map, const char *key, const char *value)
@@ -87,99 +72,92 @@ static void element(struct picture *p, const char *map, const char *key, const c
     mem_free(map_put(&p->elements, slice_of(full, (size_t)n), mem_strdup(value)));
 }
 
-/* How a packet's service, or node port, is written in keys of maps, and the maps of the two kinds. */
-struct kind {
-    const char *name, *where; /* of chains */
-    const char *services, *unserved, *endpoints;
-    const char *affinity, *sticky_slots, *sticky_endpoints;
-};
-
-static const struct kind kind_ip = {
-    "ip",        "$ip daddr . meta l4proto . th dport", "service-ips",      "no-endpoint-services",
-    "endpoints", "affinity",                           "sticky-slots",     "sticky-endpoints",
-};
-static const struct kind kind_port = {
-    "port",               "meta l4proto . th dport", "service-nodeports",     "no-endpoint-nodeports",
-    "nodeport-endpoints", "nodeport-affinity",       "sticky-nodeport-slots", "sticky-nodeport-endpoints",
-};
-
-static const struct kind *kind_of(const struct rule *r) { return r->address[0] == '\0' ? &kind_port : &kind_ip; }
-
-static void choose_slot(struct buf *out, size_t count, unsigned first_slot)
+static const struct service_maps *kind_of(const struct rule *r)
 {
-    buf_printf(out, "meta priority set numgen random mod %zu", count);
-    if (first_slot > 0)
-        buf_printf(out, " offset %u", first_slot);
-    buf_append_char(out, '\n');
+    return r->address[0] == '\0' ? &service_maps_by_port : &service_maps_by_ip;
 }
 
-static void translate(struct buf *out, const struct kind *k, const char *map)
+static void choose_slot(struct nft_batch *out, const char *chain, size_t count, unsigned first_slot)
 {
-    buf_printf(out, "meta l4proto { tcp, udp, sctp } dnat $ip to %s . meta priority map @%s\n", k->where, map);
+    nft_rule(out, chain);
+    nft_then_random_priority(out, first_slot, (uint32_t)count);
 }
 
-/* What a client of a service is remembered by. Of IPv6 it is a hash, as libnftables 1.0 ends where a rule updates a map whose
- * keys are longer than 16 bytes. Two that meet there push each other out, and are new then. Without a seed each rule
- * would have its own. */
-static void put_client(struct buf *out, enum ip_family family, const struct kind *k)
+static void set_slot(struct nft_batch *out, const char *chain, struct nft_key key, const char *map)
 {
-    buf_printf(out, family == IP_V6 ? "jhash $ip saddr . %s mod 4294967295 seed 0x6b6e" : "$ip saddr . %s", k->where);
+    nft_rule(out, chain);
+    nft_do_set_priority(out, key, map);
+    nft_rule_end(out);
+}
+
+static void translate(struct nft_batch *out, const char *chain, const struct service_maps *k, const char *map)
+{
+    nft_rule(out, chain);
+    nft_if_one_of(out, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP, NFT_SCTP));
+    nft_then_dnat_by(out, k->slot, map);
+}
+
+/* An IPv6 client is remembered by a hash, because nft 1.0 could not load a saved rule that updates a map with keys of more
+ * than 16 bytes. Two clients with the same hash displace each other. */
+static struct nft_key client_key(enum ip_family family, const struct service_maps *k)
+{
+    struct nft_key key = k->client;
+    key.hashed = family == IP_V6;
+    return key;
 }
 
 /* Puts into `meta priority` where the client went; 0: it is new. */
-static void recall(struct picture *p, struct buf *out, const struct kind *k)
+static void recall(struct picture *p, const char *chain, const struct service_maps *k)
 {
-    struct buf rules = {0};
-    char chain[32];
-    buf_append_str(out, p->backend->family == IP_V6 ? "meta priority set " : "meta priority set 0\nmeta priority set ");
-    put_client(out, p->backend->family, k);
-    if (p->backend->family == IP_V4) {
-        buf_printf(out, " map @%s\n", k->affinity);
+    struct nft_batch *out = &p->backend->made;
+    char lookup[32];
+    if (out->family == IP_V4) {
+        set_slot(out, chain, NFT_KEY(NFT_NO_FIELD), NULL);
+        set_slot(out, chain, k->client, k->affinity);
         return;
     }
-    (void)snprintf(chain, sizeof chain, "recall-%s", k->name); /* there is one for each kind */
-    buf_printf(out, "\njump %s\n", chain);
-    if (!chain_wanted(p, chain))
-        return;
-    buf_printf(&rules, "meta priority set meta priority map @%s return\nmeta priority set 0\n", k->affinity);
-    make_chain(p, chain, &rules);
+    (void)snprintf(lookup, sizeof lookup, "recall-%s", k->name);
+    if (chain_add(p, lookup)) {
+        nft_rule(out, lookup);
+        nft_do_set_priority(out, NFT_KEY(NFT_PRIORITY), k->affinity);
+        nft_then_return(out);
+        set_slot(out, lookup, NFT_KEY(NFT_NO_FIELD), NULL);
+    }
+    set_slot(out, chain, client_key(out->family, k), NULL);
+    nft_rule(out, chain);
+    nft_then_jump(out, lookup);
 }
 
-static void remember(struct picture *p, struct buf *out, const struct kind *k, unsigned seconds)
-{
-    buf_printf(out, "update @%s { ", k->affinity);
-    put_client(out, p->backend->family, k);
-    buf_printf(out, " timeout %us : meta priority }\n", seconds);
-}
-
-/* A client that is known goes where it went, and is known for another `seconds`. The map of clients holds no slot, which
+/* A client that is known goes where it went, and is known for another timeout. The map of clients holds no slot, which
  * moves when endpoints come and go, but a mark that stays the endpoint's own; where that has left, the lookup fails, the
  * entry is dropped and the client is new. (An update of an element that exists sets its time only.) */
-static void choose_sticky(struct picture *p, struct buf *out, const struct kind *k, unsigned seconds, size_t count,
-                          unsigned first_slot)
+static void choose_sticky(struct picture *p, const char *chain, const struct rule *r, size_t count, unsigned first_slot)
 {
-    recall(p, out, k);
-    buf_append_str(out, "meta priority != 0 ");
-    remember(p, out, k, seconds);
-    translate(out, k, k->sticky_endpoints);
-    buf_printf(out, "delete @%s { ", k->affinity);
-    put_client(out, p->backend->family, k);
-    buf_append_str(out, " : meta priority }\n");
-    choose_slot(out, count, first_slot);
-    buf_printf(out, "meta priority set %s . meta priority map @%s\n", k->where, k->sticky_slots);
-    remember(p, out, k, seconds);
-    translate(out, k, k->sticky_endpoints);
+    struct nft_batch *out = &p->backend->made;
+    const struct service_maps *k = kind_of(r);
+    const struct nft_key client = client_key(out->family, k);
+    recall(p, chain, k);
+    nft_rule(out, chain);
+    nft_if_number(out, NFT_PRIORITY, NFT_IS_NOT, 0);
+    nft_then_store_priority(out, client, k->affinity, r->affinity_seconds);
+    translate(out, chain, k, k->sticky_endpoints);
+    nft_rule(out, chain);
+    nft_then_store_priority(out, client, k->affinity, 0);
+    choose_slot(out, chain, count, first_slot);
+    set_slot(out, chain, k->slot, k->sticky_slots);
+    nft_rule(out, chain);
+    nft_then_store_priority(out, client, k->affinity, r->affinity_seconds);
+    translate(out, chain, k, k->sticky_endpoints);
 }
 
-static void choose(struct picture *p, struct buf *out, const struct rule *r, size_t count, unsigned first_slot)
+static void choose(struct picture *p, const char *chain, const struct rule *r, size_t count, unsigned first_slot)
 {
-    const struct kind *k = kind_of(r);
     if (r->affinity_seconds > 0) {
-        choose_sticky(p, out, k, r->affinity_seconds, count, first_slot);
+        choose_sticky(p, chain, r, count, first_slot);
         return;
     }
-    choose_slot(out, count, first_slot);
-    translate(out, k, k->endpoints);
+    choose_slot(&p->backend->made, chain, count, first_slot);
+    translate(&p->backend->made, chain, kind_of(r), kind_of(r)->endpoints);
 }
 
 /* Cluster addresses: only clients from outside the cluster network are masqueraded, so that their answers come back
@@ -190,12 +168,13 @@ static void chain_inner(struct picture *p, const struct rule *r, char name[64])
         (void)snprintf(name, 64, "%s-sticky-%us-%zu", kind_of(r)->name, r->affinity_seconds, r->endpoint_count);
     else
         (void)snprintf(name, 64, "%s-any-%zu", kind_of(r)->name, r->endpoint_count);
-    if (!chain_wanted(p, name))
+    if (!chain_add(p, name))
         return;
-    struct buf rules = {0};
-    buf_printf(&rules, "$ip saddr != %s jump mark-masquerade\n", p->backend->cidr);
-    choose(p, &rules, r, r->endpoint_count, 0);
-    make_chain(p, name, &rules);
+    struct nft_batch *out = &p->backend->made;
+    nft_rule(out, name);
+    nft_if_network(out, NFT_SADDR, NFT_IS_NOT, p->backend->cidr);
+    nft_then_jump(out, "mark-masquerade");
+    choose(p, name, r, r->endpoint_count, 0);
 }
 
 /* External addresses: always masqueraded, the endpoint may be on another node and would answer around this one. */
@@ -204,11 +183,13 @@ static void chain_external(struct picture *p, const struct rule *r, char name[64
     char inner[64];
     chain_inner(p, r, inner);
     (void)snprintf(name, 64, "external-%.40s", inner);
-    if (!chain_wanted(p, name))
+    if (!chain_add(p, name))
         return;
-    struct buf rules = {0};
-    buf_printf(&rules, "jump mark-masquerade\ngoto %s\n", inner);
-    make_chain(p, name, &rules);
+    struct nft_batch *out = &p->backend->made;
+    nft_rule(out, name);
+    nft_then_jump(out, "mark-masquerade");
+    nft_rule(out, name);
+    nft_then_goto(out, inner);
 }
 
 static size_t local_count(const struct rule *r)
@@ -226,15 +207,21 @@ static void chain_external_local(struct picture *p, const struct rule *r, char n
     size_t local = local_count(r);
     chain_external(p, r, all);
     (void)snprintf(name, 64, "local-%zu-of-%.40s", local, all);
-    if (!chain_wanted(p, name))
+    if (!chain_add(p, name))
         return;
-    struct buf rules = {0};
-    buf_printf(&rules, "$ip saddr %s goto %s\nfib saddr type local goto %s\n", p->backend->cidr, all, all);
-    if (local == 0)
-        buf_append_str(&rules, "drop\n");
-    else
-        choose(p, &rules, r, local, LOCAL_SLOTS);
-    make_chain(p, name, &rules);
+    struct nft_batch *out = &p->backend->made;
+    nft_rule(out, name);
+    nft_if_network(out, NFT_SADDR, NFT_IS, p->backend->cidr);
+    nft_then_goto(out, all);
+    nft_rule(out, name);
+    nft_if_local(out, NFT_SADDR);
+    nft_then_goto(out, all);
+    if (local > 0) {
+        choose(p, name, r, local, LOCAL_SLOTS);
+        return;
+    }
+    nft_rule(out, name);
+    nft_then_drop(out);
 }
 
 /* What a client is remembered by to have gone to: never 0, the same as long as the endpoint is there. Two endpoints of one
@@ -253,7 +240,7 @@ static uint32_t sticky_mark(const struct rule_endpoint *e)
 /* Slot `slot` of the service or port `where` leads to `e`. */
 static void slot_elements(struct picture *p, const struct rule *r, const char *where, unsigned slot, const struct rule_endpoint *e)
 {
-    const struct kind *k = kind_of(r);
+    const struct service_maps *k = kind_of(r);
     char key[128], value[80], mark[16];
     (void)snprintf(value, sizeof value, "%s . %u", e->address, e->port);
     (void)snprintf(key, sizeof key, "%s . 0x%08x", where, slot);
@@ -299,7 +286,7 @@ static void draw(struct picture *p, const struct rule *r)
         return;
     char where[96], chain[64], verdict[96];
     bool by_port = r->address[0] == '\0';
-    const struct kind *k = kind_of(r);
+    const struct service_maps *k = kind_of(r);
     (void)snprintf(where, sizeof where, "%s%s%s . %u", r->address, by_port ? "" : " . ",
                    protocols[r->protocol], r->port);
     client_elements(p, r, where);
@@ -316,59 +303,6 @@ static void draw(struct picture *p, const struct rule *r)
     (void)snprintf(verdict, sizeof verdict, "goto %s", chain);
     element(p, k->services, where, verdict);
     endpoint_elements(p, r, where);
-}
-
-/* Sets and maps come first: chains refer to them, elements refer to chains. A set of intervals is asked with `ct protocol`: for
- * `meta l4proto` libnftables 1.0.6 has two bytes swapped where there is one, and newer kernels refuse the whole table for that. */
-static void table(struct buf *out)
-{
-    buf_append_str(
-        out, "add table " TABLE "\ndelete table " TABLE "\ntable " TABLE " {\n"
-             "  comment \"rules of the service proxy\"\n"
-             "  map service-ips { type $addr . inet_proto . inet_service : verdict; }\n"
-             "  map service-nodeports { type inet_proto . inet_service : verdict; }\n"
-             "  map no-endpoint-services { type $addr . inet_proto . inet_service : verdict; }\n"
-             "  map no-endpoint-nodeports { type inet_proto . inet_service : verdict; }\n"
-             "  map endpoints { type $addr . inet_proto . inet_service . classid : $addr . inet_service; }\n"
-             "  map nodeport-endpoints { type inet_proto . inet_service . classid : $addr . inet_service; }\n"
-             "  map sticky-slots { type $addr . inet_proto . inet_service . classid : classid; }\n"
-             "  map sticky-nodeport-slots { type inet_proto . inet_service . classid : classid; }\n"
-             "  map sticky-endpoints { type $addr . inet_proto . inet_service . classid : $addr . inet_service; }\n"
-             "  map sticky-nodeport-endpoints { type inet_proto . inet_service . classid : $addr . inet_service; }\n"
-             "  map affinity { type $client-ip : classid;\n"
-             "    flags dynamic, timeout; size " AFFINITY_CLIENTS_MAX "; }\n"
-             "  map nodeport-affinity { type $client-port : classid;\n"
-             "    flags dynamic, timeout; size " AFFINITY_CLIENTS_MAX "; }\n"
-             "  set hairpin { type $addr . $addr; }\n"
-             "  set restricted { type $addr . inet_proto . inet_service; }\n"
-             "  set clients { type $addr . inet_proto . inet_service . $addr; flags interval; }\n"
-             "  chain mark-masquerade { ct mark set ct mark or " MASQUERADE "; }\n"
-             "  chain reject-chain { meta l4proto tcp reject with tcp reset; reject; }\n"
-             "  chain drop-chain { drop; }\n"
-             "  chain services {\n"
-             "    $ip daddr . meta l4proto . th dport vmap @service-ips\n"
-             "    $local meta l4proto . th dport vmap @service-nodeports\n"
-             "  }\n"
-             "  chain no-endpoints {\n"
-             "    $ip daddr . meta l4proto . th dport vmap @no-endpoint-services\n"
-             "    $local meta l4proto . th dport vmap @no-endpoint-nodeports\n"
-             "  }\n"
-             "  chain restrict {\n"
-             "    ct state new $ip daddr . meta l4proto . th dport @restricted\\\n"
-             "      $ip daddr . ct protocol . th dport . $ip saddr != @clients drop\n"
-             "  }\n"
-             "  chain raw-prerouting { type filter hook prerouting priority -110; jump restrict; }\n"
-             "  chain nat-prerouting { type nat hook prerouting priority dstnat; jump services; }\n"
-             "  chain nat-output { type nat hook output priority -100; jump services; }\n"
-             "  chain nat-postrouting { type nat hook postrouting priority srcnat;\n"
-             "    ct status dnat meta priority set none\n"
-             "    ct mark and " MASQUERADE " == " MASQUERADE " masquerade fully-random\n"
-             "    $ip saddr . $ip daddr @hairpin masquerade fully-random\n"
-             "  }\n"
-             "  chain filter-input { type filter hook input priority -110; ct state new jump no-endpoints; }\n"
-             "  chain filter-forward { type filter hook forward priority -110; ct state new jump no-endpoints; }\n"
-             "  chain filter-output { type filter hook output priority -110; jump restrict; ct state new jump no-endpoints; }\n"
-             "}\n");
 }
 
 void backend_hide_pods(struct backend *b) { b->hides_pods = true; }
@@ -402,35 +336,6 @@ static const char *added_value(const char *what)
 {
     what += what[0] == '-';
     return what[0] == '+' ? what + 1 : NULL;
-}
-
-/* One command for all elements of a map: each command costs as much as hundreds of elements. */
-static void write_commands(struct backend *b, struct buf *out)
-{
-    struct map lists = {0}; /* map → struct buf * */
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&b->pending, &at)) != NULL;) {
-        const char *value = added_value(e->value);
-        struct slice key = map_key(e), map = slice_cut(&key, ' ');
-        if (value == NULL)
-            continue;
-        struct buf *list = map_get(&lists, map);
-        if (list == NULL) {
-            list = NEW(struct buf);
-            map_put(&lists, map, list);
-        }
-        buf_printf(list, "%s%.*s%s%s", list->size == 0 ? "" : ", ", SLICE_ARGS(key), value[0] == '\0' ? "" : " : ",
-                   value);
-    }
-    for (size_t at = 0; (e = map_next(&lists, &at)) != NULL;) {
-        struct buf *list = e->value;
-        buf_printf(out, "add element " TABLE " %s { ", e->key);
-        buf_append_slice(out, buf_slice(list));
-        buf_append_str(out, " }\n");
-        buf_release(list);
-        mem_free(list);
-    }
-    map_release(&lists);
 }
 
 static struct nft_value read_value(const char *text, struct buf *data)
@@ -572,52 +477,17 @@ void backend_change(void *backend, const struct rule *before, const struct rule 
 
 /* --- transactions --- */
 
-/* The words of the family in the place of those that stand for them. */
-static int run(struct backend *b, const char *commands)
-{
-    static const struct {
-        struct slice name;
-        const char *is[IP_FAMILIES];
-    } words[] = {{SLICE("$ip"), {"ip", "ip6"}},
-                 {SLICE("$addr"), {"ipv4_addr", "ipv6_addr"}},
-                 {SLICE("$client-ip"), {"ipv4_addr . ipv4_addr . inet_proto . inet_service", "classid"}},
-                 {SLICE("$client-port"), {"ipv4_addr . inet_proto . inet_service", "classid"}},
-                 {SLICE("$icmp"), {"icmp", "ipv6-icmp"}},
-                 /* No setting lets ::1 lead elsewhere. */
-                 {SLICE("$local"), {"fib daddr type local", "ip6 daddr != ::1 fib daddr type local"}}};
-    struct buf text = {0};
-    for (struct slice rest = slice_str(commands); rest.size > 0;) {
-        const size_t at = slice_find(rest, '$');
-        size_t i = 0;
-        buf_append(&text, rest.data, at);
-        rest = slice_from(rest, at);
-        while (i < ARRAY_LEN(words) && !slice_has_prefix(rest, words[i].name))
-            i++;
-        ASSERT(rest.size == 0 || i < ARRAY_LEN(words));
-        if (rest.size > 0) {
-            buf_append_str(&text, words[i].is[b->family]);
-            rest = slice_from(rest, words[i].name.size);
-        }
-    }
-    buf_append(&text, "", 1);
-    const int rv = nft_run_cmd_from_buffer(b->nft, text.data);
-    buf_release(&text);
-    return rv;
-}
-
-int backend_run(struct backend *b, const char *commands, struct err *reterr)
+int backend_send(struct backend *b, struct nft_batch *changes, struct err *reterr)
 {
     b->figures.transactions++;
-    if (run(b, commands) == 0)
-        return 0;
-    b->figures.failures++;
-    const char *why = nft_ctx_get_error_buffer(b->nft);
-    return err_set(reterr, ERR_IO, "nftables refused the rules: %.300s", why == NULL ? "no reason given" : why);
+    const int rv = nft_batch_commit(changes, reterr);
+    b->figures.failures += rv != 0;
+    return rv;
 }
 
 static void nothing_pending(struct backend *b)
 {
-    buf_release(&b->made);
+    nft_batch_release(&b->made);
     release_elements(&b->pending);
     conntrack_release(&b->flows);
 }
@@ -634,53 +504,26 @@ static void forget_all(struct backend *b)
 bool backend_loaded(const struct backend *b) { return b->loaded; }
 size_t backend_pending(const struct backend *b) { return b->pending.size; }
 
-bool backend_is_there(struct backend *b)
-{
-    if (run(b, "list tables $ip") != 0)
-        return true; /* nobody knows: nothing is taken apart */
-    const char *tables = nft_ctx_get_output_buffer(b->nft);
-    return tables == NULL || strstr(tables, " " TABLE_NAME "\n") != NULL;
-}
+bool backend_is_there(struct backend *b) { return netfilter_table(b->kernel, b->family, TABLE_NAME) != 0; }
 
-bool backend_has(struct backend *b, const char *what)
+int backend_remove(struct backend *b, struct err *reterr)
 {
-    char command[256];
-    int n = snprintf(command, sizeof command, "list %s", what);
-    ASSERT(n > 0 && (size_t)n < sizeof command);
-    const bool there = run(b, command) == 0;
-    (void)nft_ctx_get_error_buffer(b->nft); /* else it is told with the next error */
-    return there;
+    struct nft_batch changes = {.family = b->family, .table = TABLE_NAME};
+    nft_delete_table(&changes);
+    return backend_send(b, &changes, reterr);
 }
 
 void backend_begin(struct backend *b)
 {
     forget_all(b);
-    table(&b->made);
-    if (b->hides_pods) /* who asked for a Service is judged by where that has led */
-        buf_printf(&b->made, "add rule " TABLE " nat-postrouting $ip saddr %s $ip daddr != %s masquerade fully-random\n", b->cidr,
-                   b->cidr);
+    nft_tables_services(&b->made, b->hides_pods ? b->cidr : NULL);
 }
 
-struct slice backend_render(struct backend *b, struct nft_batch *ret_changes)
+void backend_render(struct backend *b)
 {
-    *ret_changes = (struct nft_batch){.family = b->family, .table = TABLE_NAME};
     settle_hairpins(b);
-    if (b->loaded) {
-        write_changes(b, true, ret_changes);
-        write_changes(b, false, ret_changes);
-        nft_batch_whole(ret_changes);
-    } else {
-        write_commands(b, &b->made);
-    }
-    return buf_slice(&b->made);
-}
-
-static int send_changes(struct backend *b, struct nft_batch *changes, struct err *reterr)
-{
-    b->figures.transactions++;
-    int rv = nft_batch_send(changes, SIZE_MAX, reterr);
-    b->figures.failures += rv != 0;
-    return rv;
+    write_changes(b, true, &b->made);
+    write_changes(b, false, &b->made);
 }
 
 static const char *const table_names[BACKEND_TABLES] = {
@@ -705,22 +548,15 @@ void backend_unload(struct backend *b)
 
 struct netfilter *backend_kernel(struct backend *b) { return b->kernel; }
 
-/* A table is replaced in one transaction. Later new chains come first, and lead to nothing yet. Those that no element
- * names any more stay: there are few of them, and they cost nothing until a restart. */
+/* Chains that no element names any more stay: there are few of them, and they cost nothing until a restart. */
 int backend_commit(struct backend *b, struct err *reterr)
 {
-    struct nft_batch changes;
-    const struct slice commands = backend_render(b, &changes);
-    int rv = 0;
-    if (commands.size > 0) {
-        const bool damaged = b->loaded && backend_is_damaged(b, BACKEND_SERVICES); /* a new sum would hide that */
-        rv = backend_run(b, commands.data, reterr);
-        if (rv == 0 && !damaged)
-            note_sum(b, BACKEND_SERVICES);
-    }
-    if (rv == 0 && b->loaded && b->pending.size > 0)
-        rv = send_changes(b, &changes, reterr);
-    nft_batch_release(&changes);
+    /* A new sum would hide damage. */
+    const bool new_sum = nft_batch_waiting(&b->made) > 0 && !(b->loaded && backend_is_damaged(b, BACKEND_SERVICES));
+    backend_render(b);
+    const int rv = nft_batch_waiting(&b->made) > 0 ? backend_send(b, &b->made, reterr) : 0;
+    if (rv == 0 && new_sum)
+        note_sum(b, BACKEND_SERVICES);
     if (rv == 0)
         backend_applied(b);
     else
@@ -730,7 +566,7 @@ int backend_commit(struct backend *b, struct err *reterr)
 
 void backend_applied(struct backend *b)
 {
-    if (b->made.size + b->pending.size > 0)
+    if (!b->loaded || b->pending.size > 0)
         b->figures.last_changed = b->pending.size;
     b->figures.elements = b->elements;
     b->loaded = true;
@@ -748,45 +584,30 @@ bool backend_forget(struct backend *b)
     return rv > 0;
 }
 
-/* Answers to the node's own connections come to 127.0.0.1 from outside, and so does what a rule has sent there. */
 int backend_guard_loopback(struct backend *b, struct err *reterr)
 {
-    int rv = backend_run(b,
-               "add table " GUARD "\ndelete table " GUARD "\ntable " GUARD " {\n"
-               "  comment \"route_localnet is set: what listens on 127.0.0.0/8 is still this machine's alone\"\n"
-               "  chain input { type filter hook input priority filter;\n"
-               "    iifname != \"lo\" ip daddr 127.0.0.0/8 ct state != { established, related } ct status & dnat != "
-               "dnat drop\n"
-               "  }\n"
-               "}\n",
-               reterr);
+    struct nft_batch changes = {.family = IP_V4, .table = GUARD_NAME};
+    nft_replace_table(&changes, "route_localnet is set: what listens on 127.0.0.0/8 is still this machine's alone");
+    nft_add_loopback_guard(&changes);
+    const int rv = backend_send(b, &changes, reterr);
     if (rv == 0)
         note_sum(b, BACKEND_LOOPBACK);
     return rv;
 }
 
-/* Only the port changes, so responses have the right source address, also those to the node itself. */
 int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr)
 {
-    struct buf text = {0};
-    char target[NET_ADDRESS_MAX];
+    struct nft_batch changes = {.family = b->family, .table = REDIRECT};
+    const struct ip ip = address_of(address);
     if (from == to && netfilter_table(b->kernel, b->family, REDIRECT) == 0)
         return 0;
-    ip_host_port(slice_str(address), to, target, sizeof target);
-    buf_append_str(&text, "add table $ip " REDIRECT "\ndelete table $ip " REDIRECT "\n");
-    if (from != to)
-        buf_printf(&text,
-                   "table $ip " REDIRECT " {\n"
-                   "  comment \"another program has the port of the cluster DNS\"\n"
-                   "  chain redirect-dns { $ip daddr %s meta l4proto { tcp, udp } th dport %u dnat to %s; }\n"
-                   "  chain nat-prerouting { type nat hook prerouting priority dstnat; jump redirect-dns; }\n"
-                   "  chain nat-output { type nat hook output priority -100; jump redirect-dns; }\n"
-                   "}\n",
-                   address, from, target);
-    int rv = backend_run(b, text.data, reterr);
+    if (from == to)
+        nft_delete_table(&changes);
+    else
+        nft_tables_dns(&changes, &ip, (uint16_t)from, (uint16_t)to);
+    const int rv = backend_send(b, &changes, reterr);
     if (rv == 0 && from != to)
         note_sum(b, BACKEND_DNS);
-    buf_release(&text);
     return rv;
 }
 
@@ -802,11 +623,7 @@ int backend_new(const char *cluster_cidr, struct backend **ret, struct err *rete
     b->pods = network;
     b->kernel = netfilter_new();
     b->family = b->stale.family = ip_family(&network.first);
-    b->nft = nft_ctx_new(NFT_CTX_DEFAULT);
-    if (b->nft == NULL || nft_ctx_buffer_error(b->nft) != 0 || nft_ctx_buffer_output(b->nft) != 0) {
-        backend_free(b);
-        return err_set(reterr, ERR_INTERNAL, "cannot open nftables: netproxy must run as root");
-    }
+    b->made = (struct nft_batch){.family = b->family, .table = TABLE_NAME};
     *ret = b;
     return 0;
 }
@@ -815,8 +632,6 @@ void backend_free(struct backend *b)
 {
     if (b == NULL)
         return;
-    if (b->nft != NULL)
-        nft_ctx_free(b->nft);
     forget_all(b);
     conntrack_work_release(&b->stale);
     netfilter_free(b->kernel);

@@ -49,8 +49,8 @@ void firewall_changes(const struct firewall_needs *needs, struct slice listing, 
     struct buf rules = {0}, changes = {0};
     buf_printf(&rules,
                "-A KEELSON-FORWARD -s %s -j ACCEPT\n-A KEELSON-FORWARD -d %s -j ACCEPT\n"
-               "-A KEELSON-FORWARD -m connmark --mark " BACKEND_MASQUERADE "/" BACKEND_MASQUERADE " -j ACCEPT\n",
-               needs->cidr, needs->cidr);
+               "-A KEELSON-FORWARD -m connmark --mark %#x/%#x -j ACCEPT\n",
+               needs->cidr, needs->cidr, BACKEND_MASQUERADE, BACKEND_MASQUERADE);
     iptables_chain_put(listing, "FORWARD", "KEELSON-FORWARD", buf_slice(&rules), rewrite, &changes);
     buf_reset(&rules);
     for (size_t i = 0; needs->dns_address != NULL && i < ARRAY_LEN(protocols); i++)

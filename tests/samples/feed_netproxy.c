@@ -47,11 +47,9 @@ static void rule_changed(void *arg, const struct rule *before, const struct rule
 
 static void render(struct proxy *p)
 {
-    struct nft_batch changes;
     struct buf out = {0};
-    (void)backend_render(p->nftables, &changes);
+    backend_render(p->nftables);
     backend_applied(p->nftables);
-    nft_batch_release(&changes);
     iptables_rules_write(&p->iptables, &p->book, &out);
     buf_reset(&p->ipvs_script);
     ipvs_rules_write(&p->ipvs, &p->book, &p->ipvs_script);

@@ -4,6 +4,7 @@
 #include "tests/test.h"
 
 #include "common/uv/uv_env.h"
+#include "netproxy/policy/nft.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
 #include "netproxy/services/iptables.h"
@@ -223,6 +224,61 @@ static bool succeeds(const char *command)
     return from != NULL && pclose(from) == 0;
 }
 
+static void write_all_tables(const char *pods, const char *service, const char *endpoint)
+{
+    struct rule_endpoint to = {.port = 8080, .local = true};
+    struct rule r = {.port = 80,
+                     .verdict = RULE_FORWARD,
+                     .external = true,
+                     .external_local = true,
+                     .affinity_seconds = 60,
+                     .endpoints = &to,
+                     .endpoint_count = 1};
+    struct policy_nft policies = {0};
+    (void)snprintf(to.address, sizeof to.address, "%s", endpoint);
+    assert_ok(backend_new(pods, &policies.backend, NULL));
+    struct backend *b = policies.backend;
+    policies.batch.family = backend_family(b);
+    backend_hide_pods(b);
+    backend_begin(b);
+    backend_change(b, NULL, &r);
+    assert_ok(backend_commit(b, NULL));
+    (void)snprintf(r.address, sizeof r.address, "%s", service);
+    backend_change(b, NULL, &r);
+    assert_ok(backend_commit(b, NULL));
+    assert_true(backend_is_there(b));
+    assert_ok(backend_guard_loopback(b, NULL));
+    assert_ok(backend_redirect_dns(b, service, 53, 10253, NULL));
+    assert_ok(policy_nft_clear(&policies, NULL));
+    assert_ok(policy_nft_begin(&policies, NULL));
+    assert_ok(policy_nft_send(&policies, true, NULL));
+    assert_false(policy_nft_waits(&policies));
+    policy_nft_release(&policies);
+    backend_free(b);
+}
+
+static void write_both_families(void)
+{
+    write_all_tables("10.244.0.0/14", "10.96.0.5", "10.244.1.2");
+    write_all_tables("fd00:10:244::/48", "fd00:10:96::5", "fd00:10:244:1::2");
+}
+
+static void a_saved_ruleset_can_be_loaded(void **state)
+{
+    (void)state;
+    own_network();
+    write_both_families();
+    assert_true(succeeds("rules=$(nft list ruleset) && nft flush ruleset && printf '%s\\n' \"$rules\" | nft -f -"));
+}
+
+static void sets_of_a_newer_nft_do_not_matter(void **state)
+{
+    (void)state;
+    own_network();
+    assert_true(succeeds("python3 tests/support/newer_nft_set.py"));
+    write_both_families();
+}
+
 static void ipvs_commit(struct uv_env *uv, const struct rule_table *book)
 {
     struct iptables *t = iptables_new(&(struct iptables_options){.env = uv_env_env(uv),
@@ -293,8 +349,15 @@ static void names(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nftables),  cmocka_unit_test(iptables),   cmocka_unit_test(ipvs_text), cmocka_unit_test(ipvs),
-        cmocka_unit_test(userspace), cmocka_unit_test(whose_turn), cmocka_unit_test(names),
+        cmocka_unit_test(nftables),
+        cmocka_unit_test(iptables),
+        cmocka_unit_test(ipvs_text),
+        cmocka_unit_test(ipvs),
+        cmocka_unit_test(userspace),
+        cmocka_unit_test(whose_turn),
+        cmocka_unit_test(names),
+        cmocka_unit_test(a_saved_ruleset_can_be_loaded),
+        cmocka_unit_test(sets_of_a_newer_nft_do_not_matter),
     };
     return RUN_TESTS(tests);
 }

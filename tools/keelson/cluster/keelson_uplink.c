@@ -7,6 +7,7 @@
 #include <fnmatch.h>
 #include <glob.h>
 #include <net/if.h>
+#include <sched.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
@@ -14,6 +15,7 @@
 
 #include "common/iptables_chain.h"
 #include "common/mem.h"
+#include "common/nft/nft_rule.h"
 #include "common/uv/uv_netfilter.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -21,7 +23,16 @@
 #define IP_FORWARD "/proc/sys/net/ipv4/ip_forward"
 #define IPV4_CONF "/proc/sys/net/ipv4/conf/"
 #define IPV6_FORWARDING "/proc/sys/net/ipv6/conf/all/forwarding"
+#define FORWARDING_TABLE "keelson-forwarding"
 #define BRIDGES "kn??????br" /* plan_bridge of any cluster */
+
+static void table_delete(struct nft_batch *b)
+{
+    struct err err;
+    nft_delete_table(b);
+    if (nft_batch_commit(b, &err) != 0)
+        (void)fprintf(stderr, "keelson: warning: %s\n", err.message);
+}
 
 /* --- IP forwarding, which all clusters of the machine share --- */
 
@@ -96,7 +107,7 @@ static void settings_restore(const char *file)
         (void)sysctl_set(path, on, NULL); /* the interface may be gone */
         mem_free(path);
     }
-    (void)host_run(NULL, "nft", "delete", "table", "ip", "keelson-forwarding", NULL); /* absent after a flush */
+    table_delete(&(struct nft_batch){.table = FORWARDING_TABLE});
     (void)unlink(file);
     buf_release(&text);
 }
@@ -106,30 +117,30 @@ static void settings_restore(const char *file)
  * Nor is traffic within one interface, because br_netfilter shows a bridge's frames to this hook. */
 static int transit_drop(struct slice saved, struct err *reterr)
 {
-    struct buf rules = {0};
-    buf_printf(&rules, "add table ip keelson-forwarding; delete table ip keelson-forwarding\n"
-                       "table ip keelson-forwarding {\n"
-                       "set closed { type iface_index; }; set same { type iface_index . iface_index; }\n"
-                       "chain forward { type filter hook forward priority filter;\n"
-                       "  iif @closed oif @closed iif . oif != @same drop\n"
-                       "}\n}\n");
+    struct nft_batch b = {.table = FORWARDING_TABLE};
+    nft_replace_table(&b, "these interfaces did not forward before keelson up");
+    nft_add_set(&b, &(struct nft_set){.name = "closed", .key = NFT_KEY(NFT_IIF)});
+    nft_add_set(&b, &(struct nft_set){.name = "same", .key = NFT_KEY(NFT_IIF, NFT_OIF)});
+    nft_add_base_chain(&b, "forward", "filter", NFT_FORWARD, NFT_AT_FILTER);
+    nft_rule(&b, "forward");
+    nft_if_in(&b, NFT_KEY(NFT_IIF), NFT_IS, "closed");
+    nft_if_in(&b, NFT_KEY(NFT_OIF), NFT_IS, "closed");
+    nft_if_in(&b, NFT_KEY(NFT_IIF, NFT_OIF), NFT_IS_NOT, "same");
+    nft_then_drop(&b);
     while (saved.size > 0) {
         const struct slice line = slice_cut(&saved, '\n'), prefix = SLICE("0 " IPV4_CONF);
         if (!slice_has_prefix(line, prefix) || !slice_has_suffix(line, SLICE("/forwarding")))
             continue;
         struct slice rest = slice_from(line, prefix.size);
         char *name = mem_slice_dup(slice_cut(&rest, '/'));
-        const unsigned index = if_nametoindex(name);
-        if (index != 0 && fnmatch(BRIDGES, name, 0) != 0)
-            buf_printf(&rules,
-                       "add element ip keelson-forwarding closed { %u }\n"
-                       "add element ip keelson-forwarding same { %u . %u }\n",
-                       index, index, index);
+        const uint32_t index = if_nametoindex(name), twice[] = {index, index};
+        if (index != 0 && fnmatch(BRIDGES, name, 0) != 0) {
+            nft_add_element(&b, "closed", slice_of(&index, sizeof index), (struct slice){0}, (struct nft_value){0});
+            nft_add_element(&b, "same", slice_of(twice, sizeof twice), (struct slice){0}, (struct nft_value){0});
+        }
         mem_free(name);
     }
-    const int rv = host_run(reterr, "nft", rules.data, NULL);
-    buf_release(&rules);
-    return rv;
+    return nft_batch_commit(&b, reterr);
 }
 
 static int forwarding_enable(struct err *reterr)
@@ -152,20 +163,28 @@ static int forwarding_enable(struct err *reterr)
 
 static int nat_make(const struct cluster *c, const char *bridge, struct err *reterr)
 {
-    /* The MSS is clamped because a VPN or a cloud's network may have a smaller MTU than the bridge. */
-    char *rules = mem_printf("add table inet keelson-%1$s; delete table inet keelson-%1$s; table inet keelson-%1$s {\n"
-                             "chain postrouting { type nat hook postrouting priority srcnat;\n"
-                             "  ip saddr 172.30.%2$u.0/24 oifname != { %3$s, lo } masquerade\n"
-                             "  ip6 saddr fd00:172:30:%2$u::/64 oifname != { %3$s, lo } masquerade\n"
-                             "}\n"
-                             "chain forward { type filter hook forward priority mangle;\n"
-                             "  iifname %3$s tcp flags syn tcp option maxseg size set rt mtu\n"
-                             "  oifname %3$s tcp flags syn tcp option maxseg size set rt mtu\n"
-                             "}\n}\n",
-                             c->tag, c->subnet, bridge);
-    const int rv = host_run(reterr, "nft", rules, NULL);
-    mem_free(rules);
-    return rv;
+    char table[32], network[IP_NETWORK_TEXT_MAX];
+    struct nft_batch b = {.table = table, .inet = true};
+    (void)snprintf(table, sizeof table, "keelson-%s", c->tag);
+    nft_replace_table(&b, "outbound traffic of a cluster of keelson up");
+    nft_add_base_chain(&b, "postrouting", "nat", NFT_POSTROUTING, NFT_AT_SRCNAT);
+    for (enum ip_family family = 0; family < IP_FAMILIES; family++) {
+        b.family = family;
+        (void)snprintf(network, sizeof network, family == IP_V4 ? "172.30.%u.0/24" : "fd00:172:30:%u::/64", c->subnet);
+        nft_rule(&b, "postrouting");
+        nft_if_network(&b, NFT_SADDR, NFT_IS, network);
+        nft_if_interface(&b, NFT_OIFNAME, NFT_IS_NOT, bridge);
+        nft_if_interface(&b, NFT_OIFNAME, NFT_IS_NOT, "lo");
+        nft_then_masquerade(&b, false);
+    }
+    /* A VPN or a cloud's network may have a smaller MTU than the bridge. */
+    nft_add_base_chain(&b, "forward", "filter", NFT_FORWARD, NFT_AT_MANGLE);
+    for (enum nft_field side = NFT_IIFNAME; side <= NFT_OIFNAME; side++) {
+        nft_rule(&b, "forward");
+        nft_if_interface(&b, side, NFT_IS, bridge);
+        nft_then_clamp_mss(&b);
+    }
+    return nft_batch_commit(&b, reterr);
 }
 
 /* --- the machine's firewall --- */
@@ -245,29 +264,48 @@ bool uplink_wants_dns_relay(void)
     return false;
 }
 
+static int commit_in(const char *netns, struct nft_batch *b, struct err *reterr)
+{
+    char *path = mem_printf("/run/netns/%s", netns);
+    const int own = open("/proc/thread-self/ns/net", O_RDONLY | O_CLOEXEC), other = open(path, O_RDONLY | O_CLOEXEC);
+    int rv =
+        own >= 0 && other >= 0 && setns(other, CLONE_NEWNET) == 0 ? 0 : err_set_errno(reterr, errno, "enter %s", path);
+    if (rv == 0) {
+        rv = nft_batch_commit(b, reterr);
+        if (setns(own, CLONE_NEWNET) != 0)
+            PANIC("cannot return to the machine's network namespace");
+    }
+    nft_batch_release(b);
+    (void)close(own);
+    (void)close(other);
+    mem_free(path);
+    return rv;
+}
+
 /* Members read the machine's resolv.conf, but its loopback address is their own. A relay is needed in addition to this
  * rule, because systemd-resolved ignores queries that arrive on another interface. */
 static int dns_redirect(const struct cluster *c, const struct member *m, struct err *reterr)
 {
     char name[64];
     plan_netns(c, m, name, sizeof name);
-    char *rules =
-        mem_printf("add table ip keelson-dns; delete table ip keelson-dns; table ip keelson-dns {\n"
-                   "chain output { type nat hook output priority -110;\n"
-                   "  ip daddr 127.0.0.0/8 meta l4proto { tcp, udp } th dport 53 dnat to 172.30.%u.254:%d\n"
-                   "}\n"
-                   "chain postrouting { type nat hook postrouting priority srcnat;\n"
-                   "  ip saddr 127.0.0.0/8 oifname eth0 masquerade\n"
-                   "}\n"
-                   "chain input { type filter hook input priority filter;\n"
-                   "  iifname eth0 ip daddr 127.0.0.0/8 ct state != { established, related } ct status ! dnat drop\n"
-                   "}\n}\n",
-                   c->subnet, KEELSON_DNS_RELAY_PORT);
-    int rv = host_run(reterr, "ip", "netns", "exec", name, "nft", rules, NULL);
+    struct nft_batch b = {.table = "keelson-dns"};
+    nft_replace_table(&b, "relays queries to the machine's DNS server");
+    nft_add_base_chain(&b, "output", "nat", NFT_OUTPUT, NFT_AT_DSTNAT - 10);
+    nft_rule(&b, "output");
+    nft_if_network(&b, NFT_DADDR, NFT_IS, "127.0.0.0/8");
+    nft_if_one_of(&b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP));
+    nft_if_number(&b, NFT_DPORT, NFT_IS, 53);
+    nft_then_dnat(&b, &(struct ip){.bytes = {172, 30, (uint8_t)c->subnet, 254}, .size = 4}, KEELSON_DNS_RELAY_PORT);
+    nft_add_base_chain(&b, "postrouting", "nat", NFT_POSTROUTING, NFT_AT_SRCNAT);
+    nft_rule(&b, "postrouting");
+    nft_if_network(&b, NFT_SADDR, NFT_IS, "127.0.0.0/8");
+    nft_if_interface(&b, NFT_OIFNAME, NFT_IS, "eth0");
+    nft_then_masquerade(&b, false);
+    nft_add_loopback_guard(&b);
+    int rv = commit_in(name, &b, reterr);
     if (rv == 0)
         rv =
             host_run(reterr, "ip", "netns", "exec", name, "sysctl", "-qw", "net.ipv4.conf.eth0.route_localnet=1", NULL);
-    mem_free(rules);
     return rv;
 }
 
@@ -301,7 +339,7 @@ void uplink_close(const struct cluster *c)
     struct err err;
     plan_bridge(c, bridge, sizeof bridge);
     (void)snprintf(table, sizeof table, "keelson-%s", c->tag);
-    (void)host_run(NULL, "nft", "delete", "table", "inet", table, NULL); /* it may not exist */
+    table_delete(&(struct nft_batch){.table = table, .inet = true});
     if (firewall_set(c, false, &err) != 0)
         (void)fprintf(stderr, "keelson: warning: cannot remove the cluster's chains from the firewall: %s\n",
                       err.message);

@@ -8,6 +8,7 @@
 #include <net/if.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #include "common/mem.h"
 #include "common/uv/uv_netfilter.h"
@@ -136,6 +137,13 @@ static void check_iptables(struct doctor *d, struct firewall f, bool legacy, boo
     buf_release(&text);
 }
 
+static void note_unread(const char *what)
+{
+    doctor_note("if hosts or pods cannot reach each other, inspect the rules with the newest nft that this host or its "
+                "pods use",
+                "nft cannot list %s, so a firewall there is not checked", what);
+}
+
 /* `line`: "table inet filter". The tables of iptables-nft have chains in capitals, and are checked as such. */
 static void check_table(struct doctor *d, struct firewall f, struct slice line, bool alone)
 {
@@ -147,9 +155,10 @@ static void check_table(struct doctor *d, struct firewall f, struct slice line, 
          *name = mem_printf("the nftables %.*s", SLICE_ARGS(line));
     if ((slice_is(family, "inet") || slice_is(family, d->c->ipv6 ? "ip6" : "ip")) &&
         !slice_has_prefix(table, SLICE("kube-")) &&
-        host_output(&text, NULL, "nft", "-t", "list", "table", its_family, its_name, NULL) == 0 && text.size > 0 &&
-        (slice_is(family, "inet") ||
-         (strstr(text.data, "chain INPUT {") == NULL && strstr(text.data, "chain FORWARD {") == NULL))) {
+        host_output(&text, NULL, "nft", "-t", "list", "table", its_family, its_name, NULL) != 0)
+        note_unread(name);
+    if (text.size > 0 && (slice_is(family, "inet") || (strstr(text.data, "chain INPUT {") == NULL &&
+                                                       strstr(text.data, "chain FORWARD {") == NULL))) {
         f.kind = slice_is(table, "firewalld") ? FIREWALL_FIREWALLD : FIREWALL_NFTABLES;
         f.name = f.kind == FIREWALL_FIREWALLD ? "firewalld" : name;
         f.listing = buf_slice(&text);
@@ -174,9 +183,15 @@ void doctor_firewalls(struct doctor *d)
     const bool alone = d->c->masters > 0 && members_fetch(d->c, &members, NULL) == 0 && members.count == 1;
     check_iptables(d, f, false, alone);
     check_iptables(d, f, true, alone);
-    (void)host_output(&tables, NULL, "nft", "list", "tables", NULL); /* it needs root */
-    for (struct slice rest = buf_slice(&tables); rest.size > 0;)
-        check_table(d, f, slice_cut(&rest, '\n'), alone);
+    /* `list tables` parses all sets, and may crash on those of a newer nft. `list chains` may be too long. */
+    if (host_output(&tables, NULL, "nft", "list", "chains", NULL) != 0 &&
+        host_output(&tables, NULL, "nft", "list", "tables", NULL) != 0 && geteuid() == 0)
+        note_unread("the nftables tables");
+    for (struct slice rest = buf_slice(&tables); rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n');
+        if (slice_has_prefix(line, SLICE("table ")))
+            check_table(d, f, slice_trim(slice_cut(&line, '{')), alone);
+    }
     buf_release(&tables);
 }
 

@@ -1,17 +1,15 @@
 /* Builds nf_tables changes with libnftnl and sends them with libmnl; see nft_batch.h. */
 #include "common/base.h"
 
-#include "netproxy/services/nft_batch.h"
+#include "common/nft/nft_batch.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <libmnl/libmnl.h>
-#include <libnftnl/expr.h>
 #include <libnftnl/rule.h>
 #include <libnftnl/set.h>
 #include <libnftnl/udata.h>
 #include <linux/netfilter.h>
-#include <linux/netfilter/nf_conntrack_tuple_common.h>
 #include <linux/netfilter/nf_tables.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -22,10 +20,10 @@
 #define RESPONSE_BYTES 8192
 #define COMMENT_BYTES_MAX 120
 
-/* nft(8) lists keys by these type numbers and this byte order. The kernel ignores them, and no library exports them. */
-enum { SHOWN_ADDRESS = 7, SHOWN_ADDRESS6 = 8, SHOWN_SERVICE = 13, SHOWN_BITS = 6, SHOWN_BIG_ENDIAN = 2 };
+/* How nft(8) encodes the type of a concatenation, and byte orders. */
+enum { SHOWN_BITS = 6, SHOWN_HOST_ENDIAN = 1, SHOWN_BIG_ENDIAN = 2 };
 
-static void *allocated(void *object)
+void *nft_allocated(void *object)
 {
     if (object == NULL)
         PANIC("out of memory");
@@ -48,7 +46,10 @@ static struct nlmsghdr *message(struct nft_batch *b, uint16_t type, uint16_t fla
     b->type = type;
     b->list = 0;
     struct nlmsghdr *m = nftnl_nlmsg_build_hdr((char *)last_message(b), type,
-                                               b->family == IP_V6 ? NFPROTO_IPV6 : NFPROTO_IPV4, flags, 0);
+                                               b->inet              ? NFPROTO_INET
+                                               : b->family == IP_V6 ? NFPROTO_IPV6
+                                                                    : NFPROTO_IPV4,
+                                               flags, 0);
     mnl_attr_put_strz(m, NFTA_TABLE_NAME, b->table);
     return m;
 }
@@ -74,44 +75,107 @@ void nft_batch_whole(struct nft_batch *b)
 
 size_t nft_batch_waiting(const struct nft_batch *b) { return b->messages.size - b->sent; }
 
+/* --- tables --- */
+
+static void put_comment(struct nftnl_udata_buf *notes, uint8_t type, const char *comment)
+{
+    char text[COMMENT_BYTES_MAX + 1] = {0};
+    memcpy(text, comment, MIN(strlen(comment), sizeof text - 1));
+    nftnl_udata_put_strz(notes, type, text);
+}
+
+void nft_delete_table(struct nft_batch *b)
+{
+    finish(b, message(b, NFT_MSG_NEWTABLE, NLM_F_CREATE)); /* so that the deletion cannot fail */
+    finish(b, message(b, NFT_MSG_DELTABLE, 0));
+}
+
+void nft_replace_table(struct nft_batch *b, const char *comment)
+{
+    struct nftnl_udata_buf *notes = nft_allocated(nftnl_udata_buf_alloc(NFT_USERDATA_MAXLEN));
+    put_comment(notes, NFTNL_UDATA_TABLE_COMMENT, comment);
+    nft_delete_table(b);
+    struct nlmsghdr *m = message(b, NFT_MSG_NEWTABLE, NLM_F_CREATE);
+    mnl_attr_put(m, NFTA_TABLE_USERDATA, nftnl_udata_buf_len(notes), nftnl_udata_buf_data(notes));
+    finish(b, m);
+    nftnl_udata_buf_free(notes);
+}
+
 /* --- sets and their elements --- */
 
-static void set_notes(struct nftnl_set *set, const char *comment)
+struct key_type {
+    uint32_t shown, order, bytes;
+    uint8_t field_bytes[NFT_REG32_COUNT];
+};
+
+static struct key_type key_type(const struct nft_key *key, enum ip_family family)
 {
-    struct nftnl_udata_buf *notes = allocated(nftnl_udata_buf_alloc(NFT_USERDATA_MAXLEN));
-    char text[COMMENT_BYTES_MAX + 1] = {0};
-    nftnl_udata_put_u32(notes, NFTNL_UDATA_SET_KEYBYTEORDER, SHOWN_BIG_ENDIAN);
-    if (comment != NULL) {
-        memcpy(text, comment, MIN(strlen(comment), sizeof text - 1));
-        nftnl_udata_put_strz(notes, NFTNL_UDATA_SET_COMMENT, text);
+    const bool single = key->fields[1] == NFT_NO_FIELD;
+    struct key_type t = {0};
+    for (size_t i = 0; key->fields[i] != NFT_NO_FIELD; i++) {
+        const struct nft_layout l = nft_field_layout(key->fields[i], family);
+        t.shown = t.shown << SHOWN_BITS | l.type;
+        t.order = single && l.host_order ? SHOWN_HOST_ENDIAN : SHOWN_BIG_ENDIAN;
+        t.bytes += single ? l.bytes : nft_padded(l.bytes);
+        t.field_bytes[i] = (uint8_t)l.bytes;
     }
+    return t;
+}
+
+static void set_notes(struct nftnl_set *set, uint32_t key_order, uint32_t data_order, const char *comment)
+{
+    struct nftnl_udata_buf *notes = nft_allocated(nftnl_udata_buf_alloc(NFT_USERDATA_MAXLEN));
+    nftnl_udata_put_u32(notes, NFTNL_UDATA_SET_KEYBYTEORDER, key_order);
+    if (data_order != 0)
+        nftnl_udata_put_u32(notes, NFTNL_UDATA_SET_DATABYTEORDER, data_order);
+    if (comment != NULL)
+        put_comment(notes, NFTNL_UDATA_SET_COMMENT, comment);
     nftnl_set_set_data(set, NFTNL_SET_USERDATA, nftnl_udata_buf_data(notes), nftnl_udata_buf_len(notes));
     nftnl_udata_buf_free(notes);
 }
 
-void nft_add_set(struct nft_batch *b, const char *name, enum nft_key key, bool verdicts, const char *comment)
+static void add_set(struct nft_batch *b, const struct nft_set *s, uint32_t flags, uint32_t size)
 {
-    const uint32_t shown = b->family == IP_V6 ? SHOWN_ADDRESS6 : SHOWN_ADDRESS, bytes = ip_family_bits(b->family) / 8;
-    const struct {
-        uint32_t shown, bytes;
-    } keys[] = {
-        [NFT_KEY_ADDRESS] = {shown, bytes},
-        [NFT_KEY_ADDRESS_PORT] = {shown << SHOWN_BITS | SHOWN_SERVICE, bytes + 4},
-        [NFT_KEY_ADDRESSES] = {shown << SHOWN_BITS | shown, 2 * bytes},
-    };
-    struct nftnl_set *set = allocated(nftnl_set_alloc());
-    nftnl_set_set_str(set, NFTNL_SET_NAME, name);
-    nftnl_set_set_u32(set, NFTNL_SET_FLAGS, verdicts ? NFT_SET_MAP : 0);
-    nftnl_set_set_u32(set, NFTNL_SET_KEY_TYPE, keys[key].shown);
-    nftnl_set_set_u32(set, NFTNL_SET_KEY_LEN, keys[key].bytes);
-    if (verdicts)
-        nftnl_set_set_u32(set, NFTNL_SET_DATA_TYPE, NFT_DATA_VERDICT);
+    const struct key_type key = key_type(&s->key, b->family), data = key_type(&s->data, b->family);
+    const bool is_map = s->verdicts || data.bytes > 0;
+    struct nftnl_set *set = nft_allocated(nftnl_set_alloc());
+    nftnl_set_set_str(set, NFTNL_SET_NAME, s->name);
+    nftnl_set_set_u32(set, NFTNL_SET_FLAGS,
+                      flags | (is_map ? NFT_SET_MAP : 0) | (s->ranges ? NFT_SET_INTERVAL | NFT_SET_CONCAT : 0));
+    nftnl_set_set_u32(set, NFTNL_SET_KEY_TYPE, key.shown);
+    nftnl_set_set_u32(set, NFTNL_SET_KEY_LEN, key.bytes);
+    if (is_map)
+        nftnl_set_set_u32(set, NFTNL_SET_DATA_TYPE, s->verdicts ? NFT_DATA_VERDICT : data.shown);
+    if (data.bytes > 0)
+        nftnl_set_set_u32(set, NFTNL_SET_DATA_LEN, data.bytes);
+    if (s->ranges)
+        nftnl_set_set_data(set, NFTNL_SET_DESC_CONCAT, key.field_bytes, sizeof key.field_bytes);
+    if (size > 0)
+        nftnl_set_set_u32(set, NFTNL_SET_DESC_SIZE, size);
     nftnl_set_set_u32(set, NFTNL_SET_ID, ++b->sets);
-    set_notes(set, comment);
+    set_notes(set, key.order, data.order, s->comment);
     struct nlmsghdr *m = message(b, NFT_MSG_NEWSET, NLM_F_CREATE);
     nftnl_set_nlmsg_build_payload(m, set);
     finish(b, m);
     nftnl_set_free(set);
+}
+
+void nft_add_set(struct nft_batch *b, const struct nft_set *s)
+{
+    add_set(b, s, s->dynamic_max > 0 ? NFT_SET_EVAL | NFT_SET_TIMEOUT : 0, s->dynamic_max);
+}
+
+uint32_t nft_add_anonymous_set(struct nft_batch *b, enum nft_field field, struct slice values)
+{
+    add_set(b, &(struct nft_set){.name = NFT_ANONYMOUS_SET, .key = NFT_KEY(field)},
+            NFT_SET_ANONYMOUS | NFT_SET_CONSTANT, (uint32_t)values.size);
+    for (size_t i = 0; i < values.size; i++)
+        nft_add_element(b, NFT_ANONYMOUS_SET, slice_of(values.data + i, 1), (struct slice){0}, (struct nft_value){0});
+    struct nlmsghdr *m = last_message(b);
+    mnl_attr_put_u32(m, NFTA_SET_ELEM_LIST_SET_ID, htonl(b->sets));
+    finish(b, m);
+    b->list = 0;
+    return b->sets;
 }
 
 void nft_delete_set(struct nft_batch *b, const char *name) { named_message(b, NFT_MSG_DELSET, 0, NFTA_SET_NAME, name); }
@@ -148,7 +212,7 @@ void nft_write_key(struct slice text, bool last, struct buf *out)
 
 static struct nftnl_set_elem *element_new(struct slice key, struct slice last, struct nft_value value)
 {
-    struct nftnl_set_elem *e = allocated(nftnl_set_elem_alloc());
+    struct nftnl_set_elem *e = nft_allocated(nftnl_set_elem_alloc());
     ASSERT(MAX(key.size, last.size) <= NFT_KEY_BYTES_MAX);
     nftnl_set_elem_set(e, NFTNL_SET_ELEM_KEY, key.data, (uint32_t)key.size);
     if (last.size > 0)
@@ -208,139 +272,25 @@ void nft_delete_chain(struct nft_batch *b, const char *name)
     named_message(b, NFT_MSG_DELCHAIN, 0, NFTA_CHAIN_NAME, name);
 }
 
-void nft_rule(struct nft_batch *b, const char *chain)
+void nft_add_base_chain(struct nft_batch *b, const char *name, const char *type, enum nft_hook hook, int priority)
 {
-    ASSERT(b->rule == NULL);
-    b->rule = allocated(nftnl_rule_alloc());
-    nftnl_rule_set_str(b->rule, NFTNL_RULE_CHAIN, chain);
+    struct nlmsghdr *m = message(b, NFT_MSG_NEWCHAIN, NLM_F_CREATE);
+    mnl_attr_put_strz(m, NFTA_CHAIN_NAME, name);
+    mnl_attr_put_strz(m, NFTA_CHAIN_TYPE, type);
+    struct nlattr *nest = mnl_attr_nest_start(m, NFTA_CHAIN_HOOK);
+    mnl_attr_put_u32(m, NFTA_HOOK_HOOKNUM, htonl(hook));
+    mnl_attr_put_u32(m, NFTA_HOOK_PRIORITY, htonl((uint32_t)priority));
+    mnl_attr_nest_end(m, nest);
+    finish(b, m);
 }
 
-/* Appends an expression to the rule, which owns it. */
-static struct nftnl_expr *expression(struct nft_batch *b, const char *name)
-{
-    struct nftnl_expr *e = allocated(nftnl_expr_alloc(name));
-    nftnl_rule_add_expr(b->rule, e);
-    return e;
-}
-
-static void load_connection(struct nft_batch *b, unsigned what, int direction)
-{
-    struct nftnl_expr *e = expression(b, "ct");
-    nftnl_expr_set_u32(e, NFTNL_EXPR_CT_DREG, NFT_REG_1);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_CT_KEY, what);
-    if (direction >= 0)
-        nftnl_expr_set_u8(e, NFTNL_EXPR_CT_DIR, (uint8_t)direction);
-}
-
-static void load_packet(struct nft_batch *b, unsigned where, unsigned offset, unsigned bytes, unsigned to)
-{
-    struct nftnl_expr *e = expression(b, "payload");
-    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_DREG, to);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_BASE, where);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_OFFSET, offset);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_PAYLOAD_LEN, bytes);
-}
-
-static void compare(struct nft_batch *b, unsigned how, struct slice value)
-{
-    struct nftnl_expr *e = expression(b, "cmp");
-    nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_SREG, NFT_REG_1);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_CMP_OP, how);
-    nftnl_expr_set(e, NFTNL_EXPR_CMP_DATA, value.data, (uint32_t)value.size);
-}
-
-static void look_up(struct nft_batch *b, const char *set, bool verdict)
-{
-    struct nftnl_expr *e = expression(b, "lookup");
-    nftnl_expr_set_str(e, NFTNL_EXPR_LOOKUP_SET, set);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_SREG, NFT_REG_1);
-    if (verdict)
-        nftnl_expr_set_u32(e, NFTNL_EXPR_LOOKUP_DREG, NFT_REG_VERDICT);
-}
-
-/* Loads the real address: the source of replies for the server, and the original source for the client. */
-static void load_address(struct nft_batch *b, enum nft_side side)
-{
-    load_connection(b, b->family == IP_V6 ? NFT_CT_SRC_IP6 : NFT_CT_SRC_IP,
-                    side == NFT_CLIENT ? IP_CT_DIR_ORIGINAL : IP_CT_DIR_REPLY);
-}
-
-static void compare_range(struct nft_batch *b, struct slice first, struct slice last)
-{
-    if (slice_equal(first, last)) {
-        compare(b, NFT_CMP_EQ, first);
-        return;
-    }
-    compare(b, NFT_CMP_GTE, first);
-    compare(b, NFT_CMP_LTE, last);
-}
-
-void nft_if_address(struct nft_batch *b, enum nft_side side, const struct ip_range *addresses)
-{
-    const struct ip *from = &addresses->first, *to = &addresses->last;
-    load_address(b, side);
-    compare_range(b, slice_of(from->bytes, from->size), slice_of(to->bytes, to->size));
-}
-
-void nft_if_address_in(struct nft_batch *b, enum nft_side side, const char *set)
-{
-    load_address(b, side);
-    look_up(b, set, false);
-}
-
-void nft_if_protocol(struct nft_batch *b, uint8_t protocol)
-{
-    struct nftnl_expr *e = expression(b, "meta");
-    nftnl_expr_set_u32(e, NFTNL_EXPR_META_DREG, NFT_REG_1);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_META_KEY, NFT_META_L4PROTO);
-    compare(b, NFT_CMP_EQ, slice_of(&protocol, sizeof protocol));
-}
-
-void nft_if_port(struct nft_batch *b, uint16_t first, uint16_t last)
-{
-    uint16_t from = htons(first), to = htons(last);
-    load_connection(b, NFT_CT_PROTO_SRC, IP_CT_DIR_REPLY);
-    compare_range(b, slice_of(&from, sizeof from), slice_of(&to, sizeof to));
-}
-
-void nft_if_server_in(struct nft_batch *b, const char *set, bool replies)
-{
-    uint8_t direction = replies ? IP_CT_DIR_REPLY : IP_CT_DIR_ORIGINAL;
-    load_connection(b, NFT_CT_DIRECTION, -1);
-    compare(b, NFT_CMP_EQ, slice_of(&direction, sizeof direction));
-    const unsigned bytes = ip_family_bits(b->family) / 8, source = b->family == IP_V6 ? 8 : 12;
-    load_packet(b, NFT_PAYLOAD_NETWORK_HEADER, replies ? source : source + bytes, bytes, NFT_REG_1);
-    load_packet(b, NFT_PAYLOAD_TRANSPORT_HEADER, replies ? 0 : 2, 2, NFT_REG32_00 + bytes / 4);
-    look_up(b, set, false);
-}
-
-static void end_rule(struct nft_batch *b)
+void nft_rule_end(struct nft_batch *b)
 {
     struct nlmsghdr *m = message(b, NFT_MSG_NEWRULE, NLM_F_CREATE | NLM_F_APPEND);
     nftnl_rule_nlmsg_build_payload(m, b->rule);
     finish(b, m);
     nftnl_rule_free(b->rule);
     b->rule = NULL;
-}
-
-static void then(struct nft_batch *b, int code, const char *chain)
-{
-    struct nftnl_expr *e = expression(b, "immediate");
-    nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_DREG, NFT_REG_VERDICT);
-    nftnl_expr_set_u32(e, NFTNL_EXPR_IMM_VERDICT, (uint32_t)code);
-    if (chain != NULL)
-        nftnl_expr_set_str(e, NFTNL_EXPR_IMM_CHAIN, chain);
-    end_rule(b);
-}
-
-void nft_then_accept(struct nft_batch *b) { then(b, NF_ACCEPT, NULL); }
-void nft_then_jump(struct nft_batch *b, const char *chain) { then(b, NFT_JUMP, chain); }
-
-void nft_then_look_up(struct nft_batch *b, enum nft_side side, const char *map)
-{
-    load_address(b, side);
-    look_up(b, map, true);
-    end_rule(b);
 }
 
 /* --- sending --- */
@@ -390,6 +340,12 @@ int nft_batch_send(struct nft_batch *b, size_t bytes_max, struct err *reterr)
     if (rv != 0 || b->sent == b->messages.size)
         nft_batch_release(b);
     return rv == 0 ? 0 : err_set_errno(reterr, rv, "nf_tables refused a change of the table %s", b->table);
+}
+
+int nft_batch_commit(struct nft_batch *b, struct err *reterr)
+{
+    nft_batch_whole(b);
+    return nft_batch_send(b, SIZE_MAX, reterr);
 }
 
 void nft_batch_release(struct nft_batch *b)

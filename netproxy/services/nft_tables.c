@@ -1,0 +1,185 @@
+/* Writes the fixed parts of the tables; see nft_tables.h. tests/data/services.nft has the result in nft(8)'s syntax. */
+#include "common/base.h"
+
+#include "netproxy/services/backend.h"
+#include "netproxy/services/nft_tables.h"
+
+#define AFFINITY_CLIENTS_MAX 262144 /* further clients are balanced, but not remembered */
+#define BEFORE_DSTNAT (NFT_AT_DSTNAT - 10)
+
+/* `ct protocol`, because nft 1.0.6 could not load a saved ruleset that has `meta l4proto` in a key of ranges. */
+#define CLIENTS_KEY NFT_KEY(NFT_DADDR, NFT_CONNECTION_PROTOCOL, NFT_DPORT, NFT_SADDR)
+
+const struct service_maps service_maps_by_ip = {
+    .name = "ip",
+    .service.fields = {NFT_DADDR, NFT_L4PROTO, NFT_DPORT},
+    .slot.fields = {NFT_DADDR, NFT_L4PROTO, NFT_DPORT, NFT_PRIORITY},
+    .client.fields = {NFT_SADDR, NFT_DADDR, NFT_L4PROTO, NFT_DPORT},
+    .services = "service-ips",
+    .unserved = "no-endpoint-services",
+    .endpoints = "endpoints",
+    .affinity = "affinity",
+    .sticky_slots = "sticky-slots",
+    .sticky_endpoints = "sticky-endpoints",
+};
+
+const struct service_maps service_maps_by_port = {
+    .name = "port",
+    .service.fields = {NFT_L4PROTO, NFT_DPORT},
+    .slot.fields = {NFT_L4PROTO, NFT_DPORT, NFT_PRIORITY},
+    .client.fields = {NFT_SADDR, NFT_L4PROTO, NFT_DPORT},
+    .services = "service-nodeports",
+    .unserved = "no-endpoint-nodeports",
+    .endpoints = "nodeport-endpoints",
+    .affinity = "nodeport-affinity",
+    .sticky_slots = "sticky-nodeport-slots",
+    .sticky_endpoints = "sticky-nodeport-endpoints",
+};
+
+static void add_sets(struct nft_batch *b)
+{
+    const struct service_maps *ip = &service_maps_by_ip, *port = &service_maps_by_port;
+    const struct nft_key endpoint = NFT_KEY(NFT_DADDR, NFT_DPORT), number = NFT_KEY(NFT_PRIORITY);
+    const bool hashed = b->family == IP_V6;
+    const struct nft_set sets[] = {
+        {.name = ip->services, .key = ip->service, .verdicts = true},
+        {.name = port->services, .key = port->service, .verdicts = true},
+        {.name = ip->unserved, .key = ip->service, .verdicts = true},
+        {.name = port->unserved, .key = port->service, .verdicts = true},
+        {.name = ip->endpoints, .key = ip->slot, .data = endpoint},
+        {.name = port->endpoints, .key = port->slot, .data = endpoint},
+        {.name = ip->sticky_slots, .key = ip->slot, .data = number},
+        {.name = port->sticky_slots, .key = port->slot, .data = number},
+        {.name = ip->sticky_endpoints, .key = ip->slot, .data = endpoint},
+        {.name = port->sticky_endpoints, .key = port->slot, .data = endpoint},
+        {.name = ip->affinity,
+         .key = hashed ? number : ip->client,
+         .data = number,
+         .dynamic_max = AFFINITY_CLIENTS_MAX},
+        {.name = port->affinity,
+         .key = hashed ? number : port->client,
+         .data = number,
+         .dynamic_max = AFFINITY_CLIENTS_MAX},
+        {.name = "hairpin", .key = NFT_KEY(NFT_SADDR, NFT_DADDR)},
+        {.name = "restricted", .key = ip->service},
+        {.name = "clients", .key = CLIENTS_KEY, .ranges = true},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(sets); i++)
+        nft_add_set(b, &sets[i]);
+}
+
+static void add_verdicts(struct nft_batch *b)
+{
+    nft_add_chain(b, "mark-masquerade");
+    nft_rule(b, "mark-masquerade");
+    nft_do_mark(b, BACKEND_MASQUERADE);
+    nft_rule_end(b);
+
+    nft_add_chain(b, "reject-chain");
+    nft_rule(b, "reject-chain");
+    nft_if_number(b, NFT_L4PROTO, NFT_IS, NFT_TCP);
+    nft_then_reset(b);
+    nft_rule(b, "reject-chain");
+    nft_then_reject(b);
+
+    nft_add_chain(b, "drop-chain");
+    nft_rule(b, "drop-chain");
+    nft_then_drop(b);
+}
+
+static void add_dispatch(struct nft_batch *b, const char *chain, const char *by_ip, const char *by_port)
+{
+    nft_add_chain(b, chain);
+    nft_rule(b, chain);
+    nft_then_look_up(b, service_maps_by_ip.service, by_ip);
+    nft_rule(b, chain);
+    if (b->family == IP_V6) /* IPv6 has no route_localnet */
+        nft_if_network(b, NFT_DADDR, NFT_IS_NOT, "::1/128");
+    nft_if_local(b, NFT_DADDR);
+    nft_then_look_up(b, service_maps_by_port.service, by_port);
+}
+
+static void add_source_ranges(struct nft_batch *b)
+{
+    nft_add_chain(b, "restrict");
+    nft_rule(b, "restrict");
+    nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_NEW);
+    nft_if_in(b, service_maps_by_ip.service, NFT_IS, "restricted");
+    nft_if_in(b, CLIENTS_KEY, NFT_IS_NOT, "clients");
+    nft_then_drop(b);
+}
+
+static void add_filter_hook(struct nft_batch *b, const char *chain, enum nft_hook hook)
+{
+    nft_add_base_chain(b, chain, "filter", hook, BEFORE_DSTNAT);
+    if (hook == NFT_PREROUTING || hook == NFT_OUTPUT) {
+        nft_rule(b, chain);
+        nft_then_jump(b, "restrict");
+    }
+    if (hook != NFT_PREROUTING) {
+        nft_rule(b, chain);
+        nft_if_any_bit(b, NFT_CONNECTION_STATE, NFT_STATE_NEW);
+        nft_then_jump(b, "no-endpoints");
+    }
+}
+
+static void add_dnat_hooks(struct nft_batch *b, const char *target)
+{
+    nft_add_base_chain(b, "nat-prerouting", "nat", NFT_PREROUTING, NFT_AT_DSTNAT);
+    nft_rule(b, "nat-prerouting");
+    nft_then_jump(b, target);
+    nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, NFT_AT_DSTNAT);
+    nft_rule(b, "nat-output");
+    nft_then_jump(b, target);
+}
+
+static void add_snat_hook(struct nft_batch *b, const char *masqueraded_pods)
+{
+    const char *chain = "nat-postrouting";
+    nft_add_base_chain(b, chain, "nat", NFT_POSTROUTING, NFT_AT_SRCNAT);
+    nft_rule(b, chain);
+    nft_if_any_bit(b, NFT_CONNECTION_STATUS, NFT_STATUS_DNAT);
+    nft_do_set_priority(b, NFT_KEY(NFT_NO_FIELD), NULL);
+    nft_rule_end(b);
+    nft_rule(b, chain);
+    nft_if_bits(b, NFT_CONNECTION_MARK, BACKEND_MASQUERADE, BACKEND_MASQUERADE);
+    nft_then_masquerade(b, true);
+    nft_rule(b, chain);
+    nft_if_in(b, NFT_KEY(NFT_SADDR, NFT_DADDR), NFT_IS, "hairpin");
+    nft_then_masquerade(b, true);
+    if (masqueraded_pods == NULL)
+        return;
+    nft_rule(b, chain); /* a connection to a Service has its endpoint's address by now */
+    nft_if_network(b, NFT_SADDR, NFT_IS, masqueraded_pods);
+    nft_if_network(b, NFT_DADDR, NFT_IS_NOT, masqueraded_pods);
+    nft_then_masquerade(b, true);
+}
+
+void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
+{
+    nft_replace_table(b, "rules of the service proxy");
+    add_sets(b);
+    add_verdicts(b);
+    add_dispatch(b, "services", service_maps_by_ip.services, service_maps_by_port.services);
+    add_dispatch(b, "no-endpoints", service_maps_by_ip.unserved, service_maps_by_port.unserved);
+    add_source_ranges(b);
+    add_filter_hook(b, "raw-prerouting", NFT_PREROUTING);
+    add_dnat_hooks(b, "services");
+    add_snat_hook(b, masqueraded_pods);
+    add_filter_hook(b, "filter-input", NFT_INPUT);
+    add_filter_hook(b, "filter-forward", NFT_FORWARD);
+    add_filter_hook(b, "filter-output", NFT_OUTPUT);
+}
+
+/* Only the port changes, so responses have the right source address, also those to the node itself. */
+void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from, uint16_t to)
+{
+    nft_replace_table(b, "another program has the port of the cluster DNS");
+    nft_add_chain(b, "redirect-dns");
+    nft_rule(b, "redirect-dns");
+    nft_if_address(b, NFT_DADDR, &(struct ip_range){*address, *address});
+    nft_if_one_of(b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP));
+    nft_if_number(b, NFT_DPORT, NFT_IS, from);
+    nft_then_dnat(b, address, to);
+    add_dnat_hooks(b, "redirect-dns");
+}
