@@ -148,7 +148,7 @@ static const struct rule ingress[] = {
     {"gateway.networking.k8s.io", "gateways httproutes", "list watch", NULL, NULL},
     {"gateway.networking.k8s.io", "gatewayclasses/status gateways/status httproutes/status", "patch", NULL, NULL},
     {"apiextensions.k8s.io", "customresourcedefinitions", "list watch", NULL, NULL},
-    {"core", "services secrets nodes", "list watch", NULL, NULL},
+    {"core", "services secrets nodes namespaces", "list watch", NULL, NULL},
     {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
     {"core", "events", "create", NULL, NULL},
     {0},

@@ -34,6 +34,7 @@ struct backend {
 
 #define BACKEND_UNAVAILABLE "unavailable" /* for an Ingress without a usable Service: 503 */
 #define BACKEND_INVALID "invalid"         /* the same for an HTTPRoute: 500 */
+#define BACKEND_FORBIDDEN "forbidden"     /* for an Ingress whose access restrictions cannot be enforced: 403 */
 
 struct backends {
     struct arena *arena;

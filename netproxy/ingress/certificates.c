@@ -4,12 +4,13 @@
 #include "common/encoding/base64.h"
 #include "common/buf.h"
 #include "common/mem.h"
+#include "common/crypto/server_names.h"
 #include "common/crypto/tls.h"
 #include "netproxy/ingress/certificates.h"
 
 struct certificate {
     unsigned references;
-    struct buf pem;
+    struct buf pem, names;
     struct err why; /* code 0: it is valid */
 };
 
@@ -18,6 +19,7 @@ static void free_certificate(struct certificate *c)
     if (c == NULL || --c->references > 0)
         return;
     buf_release(&c->pem);
+    buf_release(&c->names);
     mem_free(c);
 }
 
@@ -38,6 +40,8 @@ void certificates_put(struct certificates *c, struct slice key, const struct jso
     if (one != NULL && decode(secret, "tls.crt", &chain, &one->why) == 0 &&
         decode(secret, "tls.key", &private, &one->why) == 0)
         (void)tls_check_own(buf_slice(&chain), buf_slice(&private), &one->pem, &one->why); /* `why` has the result */
+    if (one != NULL && one->why.code == 0)
+        server_names_read(buf_slice(&one->pem), &one->names);
     buf_release(&chain);
     buf_release(&private);
     free_certificate(one == NULL ? map_remove(&c->by_secret, key) : map_put(&c->by_secret, key, one));
@@ -57,6 +61,12 @@ struct slice certificates_pem(const struct certificates *c, struct slice key)
 {
     const struct certificate *one = map_get(&c->by_secret, key);
     return one == NULL || one->why.code != 0 ? (struct slice){NULL, 0} : buf_slice(&one->pem);
+}
+
+struct slice certificates_names(const struct certificates *c, struct slice key)
+{
+    const struct certificate *one = map_get(&c->by_secret, key);
+    return one == NULL ? (struct slice){NULL, 0} : buf_slice(&one->names);
 }
 
 void certificates_copy(const struct certificates *c, struct certificates *ret)

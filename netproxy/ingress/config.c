@@ -16,7 +16,9 @@ const char *const config_map_names[CONFIG_MAPS] = {[CONFIG_EXACT] = "exact.map",
                                                    [CONFIG_PREFIXES] = "prefixes.map",
                                                    [CONFIG_DEFAULTS] = "defaults.map",
                                                    [CONFIG_SECURE] = "secure.map",
-                                                   [CONFIG_CERTIFICATES] = "certificates.list"};
+                                                   [CONFIG_CERTIFICATES] = "certificates.list",
+                                                   [CONFIG_OWNERS] = "owners.map",
+                                                   [CONFIG_SUFFIX_OWNERS] = "suffix-owners.map"};
 
 /* After a reload, requests in flight, such as WebSockets, are closed after an hour at the latest. */
 static void put_global(const struct config_options *o, struct buf *out)
@@ -108,6 +110,55 @@ static void put_lookups(const struct config_options *o, struct buf *out)
                    config_map_names[lookups[i].map]);
 }
 
+static void put_owner(const struct config_options *o, struct buf *out)
+{
+    const char *const exact = config_map_names[CONFIG_OWNERS];
+    buf_printf(out,
+               "    acl owned var(txn.owner) -m found\n"
+               "    http-request set-var(txn.owner) var(txn.host),map_str(%s/%s)\n"
+               "    http-request set-var(txn.owner) var(txn.domain),map_str(%s/%s) unless owned\n"
+               "    http-request set-var(txn.owner) var(txn.host),map_end(%s/%s) unless owned\n"
+               "    http-request set-var(txn.owner) str(*),map_str(%s/%s," OWNER_NONE ") unless owned\n",
+               o->directory, exact, o->directory, exact, o->directory, config_map_names[CONFIG_SUFFIX_OWNERS],
+               o->directory, exact);
+}
+
+static bool forbids_any(const struct model *m)
+{
+    for (size_t i = 0; i < m->route_count; i++)
+        if (strcmp(m->routes[i].backend, BACKEND_FORBIDDEN) == 0)
+            return true;
+    return false;
+}
+
+/* A wider rule may have the same backend, which takes "//admin" or "/%61dmin" for "/admin". So the lookups first run
+ * with the normalized path, and again in lower case. They leave only `txn.forbidden`. */
+static void put_forbidden_lookups(const struct config_options *o, struct buf *out)
+{
+    buf_append_str(out, "    http-request set-var(txn.path) str(" INGRESS_AMBIGUOUS_PATH ")\n"
+                        "    http-request set-var(txn.path) path,url_dec,regsub(//+,/,g) unless { "
+                        "path,url_dec,concat(/) -m sub /./ /../ }\n");
+    for (int lower = 0; lower < 2; lower++) {
+        if (lower)
+            buf_append_str(out, "    http-request set-var(txn.path) var(txn.path),lower\n");
+        buf_append_str(out, "    http-request set-var(txn.prefix) var(txn.path),concat(/)\n");
+        put_lookups(o, out);
+        buf_append_str(out,
+                       "    http-request set-var(txn.forbidden) bool(1) if { var(txn.backend) -m str " BACKEND_FORBIDDEN
+                       " }\n"
+                       "    http-request unset-var(txn.backend)\n");
+    }
+    buf_append_str(out, "    http-request set-var(txn.path) path\n"
+                        "    http-request set-var(txn.prefix) path,concat(/)\n");
+}
+
+static void put_forbid(const char *condition, struct buf *out)
+{
+    buf_printf(
+        out, "    http-request set-var(txn.backend) str(" BACKEND_FORBIDDEN ") if { var(txn.forbidden) -m found } %s\n",
+        condition);
+}
+
 static void put_redirect(const struct config_options *o, struct buf *out)
 {
     const char *const map = config_map_names[CONFIG_SECURE];
@@ -123,11 +174,13 @@ static void put_redirect(const struct config_options *o, struct buf *out)
 }
 
 /* The first match wins. One of its backends is chosen at random, by weight. */
-static void put_matches(const struct gateways *g, struct buf *out)
+static void put_matches(const struct gateways *g, bool fallbacks, struct buf *out)
 {
     for (size_t i = 0; i < g->match_count; i++) {
         const struct gateway_match *m = &g->matches[i];
         unsigned total = 0, below = 0;
+        if (m->fallback != fallbacks)
+            continue;
         buf_append_str(out, m->tests);
         for (size_t k = 0; k < m->choice_count; k++)
             total += m->choices[k].weight;
@@ -147,7 +200,28 @@ static void put_matches(const struct gateways *g, struct buf *out)
     }
 }
 
-static void put_frontend(const struct gateways *g, const struct config_options *o, struct buf *out)
+static void put_routing(const struct model *m, const struct gateways *g, const struct config_options *o,
+                        struct buf *out)
+{
+    const bool forbids = forbids_any(m);
+    if (forbids)
+        put_forbidden_lookups(o, out);
+    if (g->match_count > 0) {
+        put_owner(o, out);
+        if (forbids)
+            put_forbid("{ var(txn.owner) -m end " OWNER_GUARDED " }", out);
+        buf_append_slice(out, buf_slice(&g->listener_tests));
+        put_matches(g, false, out);
+    }
+    if (forbids)
+        put_forbid("!found", out);
+    put_redirect(o, out);
+    put_lookups(o, out);
+    put_matches(g, true, out);
+}
+
+static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
+                         struct buf *out)
 {
     char http[64], https[64];
     ip_host_port(slice_str(o->address), o->http_port, http, sizeof http);
@@ -160,15 +234,15 @@ static void put_frontend(const struct gateways *g, const struct config_options *
     if (o->proxy_protocol[0] != '\0')
         buf_printf(out, "    tcp-request connection expect-proxy layer4 if { src %s }\n", o->proxy_protocol);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
+                        /* The keys of maps join the host and the path. */
+                        "    http-request deny deny_status 400 if { var(txn.host) -m sub / }\n"
                         "    http-request set-var(txn.domain) var(txn.host),regsub(^[^.]*,)\n"
                         "    http-request set-var(txn.path) path\n"
                         "    http-request set-var(txn.prefix) path,concat(/)\n"
                         "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
     put_headers(o, out);
     buf_append_str(out, "    acl found var(txn.backend) -m found\n");
-    put_matches(g, out);
-    put_redirect(o, out);
-    put_lookups(o, out);
+    put_routing(m, g, o, out);
     buf_append_str(out, "    http-request return status 404 content-type text/plain string \"no rule has this host and "
                         "path\\n\" unless found\n"
                         "    use_backend %[var(txn.backend)]\n");
@@ -204,8 +278,11 @@ void config_main(const struct model *m, const struct gateways *g, const struct c
     if (o->metrics[0] != '\0')
         buf_printf(out, "frontend metrics\n    bind %s\n    http-request use-service prometheus-exporter\n",
                    o->metrics);
-    put_frontend(g, o, out);
+    put_frontend(m, g, o, out);
     buf_append_str(out, "backend " BACKEND_UNAVAILABLE "\n"
+                        "backend " BACKEND_FORBIDDEN "\n"
+                        "    http-request return status 403 content-type text/plain string \"the access restrictions "
+                        "of this Ingress are not supported\\n\"\n"
                         "backend " BACKEND_INVALID "\n"
                         "    http-request return status 500 content-type text/plain string \"the HTTPRoute leads to no "
                         "Service\\n\"\n");
@@ -236,6 +313,8 @@ void config_map(const struct model *m, enum config_map which, struct buf *out)
     buf_append_str(out, "");
     if (which == CONFIG_CERTIFICATES)
         put_certificates(m, out);
+    if (which == CONFIG_OWNERS || which == CONFIG_SUFFIX_OWNERS)
+        host_owners_print(&m->owners, which == CONFIG_SUFFIX_OWNERS, out);
     for (size_t i = 0; which == CONFIG_SECURE && i < m->secure_count; i++)
         buf_printf(out, "%s yes\n", m->secure[i]);
     for (size_t i = 0; which <= CONFIG_DEFAULTS && i < m->route_count; i++) {

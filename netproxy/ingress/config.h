@@ -25,7 +25,16 @@ struct config_options {
 #define CONFIG_SOCKET "admin.sock"
 #define CONFIG_DEFAULT_CERTIFICATE "default.pem"
 
-enum config_map { CONFIG_EXACT, CONFIG_PREFIXES, CONFIG_DEFAULTS, CONFIG_SECURE, CONFIG_CERTIFICATES, CONFIG_MAPS };
+enum config_map {
+    CONFIG_EXACT,
+    CONFIG_PREFIXES,
+    CONFIG_DEFAULTS,
+    CONFIG_SECURE,
+    CONFIG_CERTIFICATES,
+    CONFIG_OWNERS,
+    CONFIG_SUFFIX_OWNERS,
+    CONFIG_MAPS
+};
 extern const char *const config_map_names[CONFIG_MAPS];
 
 /* Appends the main file; without `slots` its backends have no servers. */

@@ -1,240 +1,33 @@
-/* Converts Gateways and HTTPRoutes to matches and statuses; see gateway.h. */
+/* Converts HTTPRoutes to matches and statuses; see gateway.h. */
 #include "common/base.h"
 
-#include "netproxy/ingress/gateway.h"
+#include "common/work_budget.h"
+#include "netproxy/ingress/gateway_parts.h"
 
 #include <stdlib.h>
 
-#define GROUP "gateway.networking.k8s.io"
 #define BACKEND_REFS_MAX 16 /* per rule; this and the weight are limits of the Gateway API, which a CRD may lack */
 #define WEIGHT_MAX 1000000
-#define LISTENERS_MAX 64 /* these three are limits of the Gateway API too; the lists are compared with each other */
-#define PARENTS_MAX 32
+#define PARENTS_MAX 32 /* these two are limits of the Gateway API too */
 #define HOSTNAMES_MAX 16
 #define ROUTE_MATCHES_MAX 8192 /* per route: matches × hostnames × listeners */
-
-/* A listener of a Gateway of this controller. */
-struct listener {
-    const struct json *gateway, *spec;
-    struct json *status; /* its entry in the Gateway's status */
-    bool good, secure;
-    int64_t attached;
-};
-
-struct work {
-    const struct gateway_input *in;
-    struct model *model;
-    struct json_doc *d;
-    struct gateways *out;
-    struct listener *listeners;
-    size_t listener_count;
-};
-
-/* --- statuses --- */
-
-static void condition(struct work *w, struct json *status, const struct json *object, const char *type, bool holds,
-                      const char *reason, const char *message)
-{
-    struct json *list = json_get(status, "conditions"), *one = json_new_object(w->d);
-    if (list == NULL) {
-        list = json_new_array(w->d);
-        json_set(w->d, status, "conditions", list);
-    }
-    json_set_str(w->d, one, "type", type);
-    json_set_str(w->d, one, "status", holds ? "True" : "False");
-    json_set_str(w->d, one, "reason", reason);
-    json_set_str(w->d, one, "message", message);
-    json_set_int(w->d, one, "observedGeneration", json_int_at(object, "metadata.generation", 0));
-    json_append(list, one);
-}
-
-static struct json *status_for(struct work *w, const char *resource, const struct json *object)
-{
-    struct gateways *g = w->out;
-    g->statuses = model_grown(g->statuses, g->status_count, sizeof *g->statuses);
-    g->statuses[g->status_count] = (struct gateway_status){resource, object, json_new_object(w->d)};
-    return g->statuses[g->status_count++].status;
-}
-
-/* --- Gateways --- */
-
-static bool is_our_class(const struct json *class)
-{
-    return slice_is(json_string_at(class, "spec.controllerName"), INGRESS_CONTROLLER);
-}
-
-static bool is_our_gateway(const struct work *w, const struct json *gateway)
-{
-    for (size_t i = 0; i < w->in->class_count; i++)
-        if (is_our_class(w->in->classes[i]) && slice_equal(json_string_at(w->in->classes[i], "metadata.name"),
-                                                           json_string_at(gateway, "spec.gatewayClassName")))
-            return json_at(gateway, "metadata.deletionTimestamp") == NULL;
-    return false;
-}
-
-static struct slice namespace_of(const struct json *reference, const struct json *object)
-{
-    const struct slice own = json_string_at(reference, "namespace");
-    return own.size > 0 ? own : json_string_at(object, "metadata.namespace");
-}
-
-/* Adds certificates for the listener's hostname. Without one, each certificate serves the names that it contains. */
-static const char *take_certificates(struct work *w, const struct listener *l, const char **ret_reason)
-{
-    struct model *m = w->model;
-    const struct json *references = json_at(l->spec, "tls.certificateRefs");
-    const struct slice host = json_string_at(l->spec, "hostname");
-    struct json_iterator i = json_iterate(references);
-    struct err why;
-    *ret_reason = "InvalidCertificateRef";
-    if (json_size(references) == 0)
-        return "tls.certificateRefs names no Secret";
-    while (json_next(&i)) {
-        const struct slice kind = json_string_at(i.value, "kind"), group = json_string_at(i.value, "group");
-        const struct slice namespace = namespace_of(i.value, l->gateway);
-        const char *secret =
-            arena_printf(&m->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(i.value, "name")));
-        if (group.size > 0 || (kind.size > 0 && !slice_is(kind, "Secret")))
-            return "tls.certificateRefs: only Secrets are supported";
-        if (!slice_equal(namespace, json_string_at(l->gateway, "metadata.namespace"))) {
-            *ret_reason = "RefNotPermitted";
-            return "Secrets in other namespaces are not supported: ReferenceGrants have no effect";
-        }
-        if (w->in->view.certificate(w->in->view.arg, slice_str(secret), &why) != 0)
-            return arena_printf(&m->arena, "Secret %s: %s", secret, why.message);
-        struct certificate_use use = {.secret = secret, .hosts = arena_alloc(&m->arena, sizeof *use.hosts)};
-        if (host.size > 0)
-            use.hosts[use.host_count++] = arena_strdup(&m->arena, host);
-        m->certificates = model_grown(m->certificates, m->certificate_count, sizeof *m->certificates);
-        m->certificates[m->certificate_count++] = use;
-    }
-    return NULL;
-}
-
-/* Returns why a listener is invalid, or NULL. */
-static const char *validate_listener(const struct work *w, struct listener *l, const char **ret_reason)
-{
-    const struct slice protocol = json_string_at(l->spec, "protocol"), mode = json_string_at(l->spec, "tls.mode");
-    const struct slice from = json_string_at(l->spec, "allowedRoutes.namespaces.from");
-    const int64_t port = json_int_at(l->spec, "port", 0);
-    l->secure = slice_is(protocol, "HTTPS");
-    *ret_reason = "UnsupportedProtocol";
-    if (!l->secure && !slice_is(protocol, "HTTP"))
-        return "only the protocols HTTP and HTTPS are supported";
-    *ret_reason = "PortUnavailable";
-    if (port != (l->secure ? w->in->https_port : w->in->http_port))
-        return arena_printf(&w->model->arena, "the port must be %d for HTTP and %d for HTTPS", (int)w->in->http_port,
-                            (int)w->in->https_port);
-    *ret_reason = "UnsupportedValue";
-    if (json_get(l->spec, "hostname") != NULL && !model_is_host(json_string_at(l->spec, "hostname")))
-        return "hostname: not a valid host name";
-    if (l->secure && mode.size > 0 && !slice_is(mode, "Terminate"))
-        return "tls.mode: only Terminate is supported";
-    if (from.size > 0 && !slice_is(from, "Same") && !slice_is(from, "All"))
-        return "allowedRoutes.namespaces.from: only Same and All are supported";
-    return NULL;
-}
-
-static bool takes_routes(const struct json *listener)
-{
-    const struct json *kinds = json_at(listener, "allowedRoutes.kinds");
-    struct json_iterator i = json_iterate(kinds);
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "kind"), "HTTPRoute"))
-            return true;
-    return json_size(kinds) == 0;
-}
-
-static bool add_listener(struct work *w, const struct json *gateway, const struct json *spec, struct json *list)
-{
-    struct listener l = {.gateway = gateway, .spec = spec, .status = json_new_object(w->d)};
-    const char *reason, *certificate_reason = "ResolvedRefs";
-    const char *why = validate_listener(w, &l, &reason);
-    const char *certificate = why == NULL && l.secure ? take_certificates(w, &l, &certificate_reason) : NULL;
-    struct json *kinds = json_new_array(w->d);
-    if (takes_routes(spec)) {
-        struct json *kind = json_new_object(w->d);
-        json_set_str(w->d, kind, "group", GROUP);
-        json_set_str(w->d, kind, "kind", "HTTPRoute");
-        json_append(kinds, kind);
-    } else if (certificate == NULL) {
-        certificate = "allowedRoutes.kinds: only HTTPRoute is supported";
-        certificate_reason = "InvalidRouteKinds";
-    }
-    l.good = why == NULL && certificate == NULL;
-    json_set_string(w->d, l.status, "name", json_string_at(spec, "name"));
-    json_set(w->d, l.status, "supportedKinds", kinds);
-    condition(w, l.status, gateway, "Accepted", why == NULL, why == NULL ? "Accepted" : reason, why == NULL ? "" : why);
-    condition(w, l.status, gateway, "ResolvedRefs", certificate == NULL,
-              certificate == NULL ? "ResolvedRefs" : certificate_reason, certificate == NULL ? "" : certificate);
-    condition(w, l.status, gateway, "Programmed", l.good, l.good ? "Programmed" : "Invalid", "");
-    json_append(list, l.status);
-    w->listeners = model_grown(w->listeners, w->listener_count, sizeof *w->listeners);
-    w->listeners[w->listener_count++] = l;
-    return l.good;
-}
-
-static void add_addresses(struct work *w, struct json *status)
-{
-    struct json *list = json_new_array(w->d);
-    struct json_iterator i = json_iterate(w->in->addresses);
-    while (json_next(&i)) {
-        struct json *one = json_new_object(w->d);
-        const struct slice ip = json_string_at(i.value, "ip");
-        json_set_str(w->d, one, "type", ip.size > 0 ? "IPAddress" : "Hostname");
-        json_set_string(w->d, one, "value", ip.size > 0 ? ip : json_string_at(i.value, "hostname"));
-        json_append(list, one);
-    }
-    json_set(w->d, status, "addresses", list);
-}
-
-static void add_gateway(struct work *w, const struct json *gateway)
-{
-    struct json *status = status_for(w, "gateways", gateway), *list = json_new_array(w->d);
-    struct json_iterator i = json_iterate(json_at(gateway, "spec.listeners"));
-    struct err why;
-    size_t good = 0;
-    const char *excluded = model_excludes(w->model, w->in->excluded, gateway);
-    if (json_size(json_at(gateway, "spec.listeners")) > LISTENERS_MAX)
-        excluded = arena_printf(&w->model->arena, "listeners: at most %d are supported", LISTENERS_MAX);
-    const bool whole = excluded == NULL &&
-                       route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure",
-                                           "spec", &why) == 0 &&
-                       json_at(gateway, "spec.infrastructure.parametersRef") == NULL;
-    while (json_next(&i))
-        good += whole && add_listener(w, gateway, i.value, list);
-    json_set(w->d, status, "listeners", list);
-    add_addresses(w, status);
-    if (excluded != NULL)
-        condition(w, status, gateway, "Accepted", false, "Invalid", excluded);
-    else if (!whole)
-        condition(w, status, gateway, "Accepted", false, "InvalidParameters",
-                  json_at(gateway, "spec.infrastructure.parametersRef") != NULL
-                      ? "spec.infrastructure.parametersRef is not supported"
-                      : arena_strdup(&w->model->arena, slice_str(why.message)));
-    else
-        condition(w, status, gateway, "Accepted", true, good == i.position ? "Accepted" : "ListenersNotValid",
-                  good == i.position ? "" : "see the conditions of the Gateway's listeners");
-    condition(w, status, gateway, "Programmed", good > 0, good > 0 ? "Programmed" : "Invalid", "");
-}
+#define BACKEND_BYTES 1024     /* charged for a separate backend, and for each of its servers */
+#define SERVER_BYTES 256
 
 /* --- HTTPRoutes --- */
 
 /* The intersection of two hostnames, each of which may be a wildcard or empty. False: they are disjoint. */
 static bool intersect(struct slice a, struct slice b, struct slice *ret)
 {
-    const bool a_wild = slice_has_prefix(a, SLICE("*.")), b_wild = slice_has_prefix(b, SLICE("*."));
-    *ret = a.size == 0 || (a_wild && b.size >= a.size) ? b : a;
-    if (a.size == 0 || b.size == 0 || slice_equal(a, b))
-        return true;
-    return (a_wild && b.size > a.size - 1 && slice_has_suffix(b, slice_from(a, 1))) ||
-           (b_wild && a.size > b.size - 1 && slice_has_suffix(a, slice_from(b, 1)));
+    *ret = gateway_host_includes(a, b) ? b : a;
+    return gateway_host_includes(a, b) || gateway_host_includes(b, a);
 }
 
 struct rule {
     struct gateway_choice *choices;
     size_t choice_count;
     const struct json *matches;
+    const char *filters; /* lines of a backend section, or NULL */
 };
 
 struct attached {
@@ -245,13 +38,17 @@ struct attached {
     const char *note;       /* a warning for its author, or NULL */
     const char *unresolved; /* a reference that cannot be resolved */
     const char *unresolved_reason;
+    const char *taken; /* the message about a host of another namespace, or NULL */
+    /* Each match is written once for each host and listener, so a small route can expand to gigabytes. */
+    size_t copies, copies_bytes; /* their number, and the names that they add to a match */
+    struct work_budget budget;   /* a unit of work is a copy of a match */
 };
 
-static const char *choice_of(struct work *w, struct attached *a, const struct json *reference)
+static const char *choice_of(struct gateway_work *w, struct attached *a, const struct json *reference)
 {
     const struct slice kind = json_string_at(reference, "kind"), group = json_string_at(reference, "group");
     const struct slice own = json_string_at(a->route, "metadata.namespace"),
-                       namespace = namespace_of(reference, a->route);
+                       namespace = gateway_namespace_of(reference, a->route);
     const char *why = NULL, *name = BACKEND_UNAVAILABLE;
     const char *reason = "BackendNotFound";
     if (group.size > 0 || (kind.size > 0 && !slice_is(kind, "Service"))) {
@@ -276,25 +73,29 @@ static const char *choice_of(struct work *w, struct attached *a, const struct js
 }
 
 /* Validates all matches of a rule. `*ret_first` describes the first, which must be the only one if a filter replaces
- * the prefix. */
-static int validate_matches(const struct json *matches, struct route_match *ret_first, struct err *reterr)
+ * the prefix. `*ret_bytes` is the size of their ACLs. */
+static int validate_matches(const struct json *matches, struct route_match *ret_first, size_t *ret_bytes,
+                            struct err *reterr)
 {
     struct json_iterator i = json_iterate(matches);
-    struct buf ignored = {0};
+    struct buf text = {0};
     int rv = 0;
     *ret_first = (struct route_match){.path_bytes = 0};
+    *ret_bytes = 0;
     while (rv == 0 && json_next(&i)) {
         struct route_match m;
         size_t tests;
-        rv = route_match(i.value, "", &ignored, &tests, &m, reterr);
+        rv = route_match(i.value, "", &text, &tests, &m, reterr);
+        *ret_bytes += text.size + tests * GATEWAY_LINE_BYTES;
+        buf_reset(&text);
         if (i.position == 1)
             *ret_first = m;
     }
-    buf_release(&ignored);
+    buf_release(&text);
     return rv;
 }
 
-static int read_choices(struct work *w, struct attached *a, const struct json *references, struct rule *ret,
+static int read_choices(struct gateway_work *w, struct attached *a, const struct json *references, struct rule *ret,
                         struct err *reterr)
 {
     struct json_iterator i = json_iterate(references);
@@ -312,78 +113,116 @@ static int read_choices(struct work *w, struct attached *a, const struct json *r
     return rv;
 }
 
-/* A rule with filters gets separate backends, whose sections hold the filters. */
-static int read_rule(struct work *w, struct attached *a, const struct json *rule, struct rule *ret, struct err *reterr)
+static int charge_rule(const struct gateway_work *w, struct attached *a, const struct rule *r, size_t test_bytes,
+                       struct err *reterr)
+{
+    const size_t matches = MAX(json_size(r->matches), (size_t)1);
+    size_t choice_bytes = 0, backend_bytes = 0;
+    for (size_t k = 0; k < r->choice_count; k++) {
+        const struct slice name = slice_str(r->choices[k].backend);
+        const struct backend *like = name.size == 0 ? NULL : map_get(&w->model->backends.by_name, name);
+        choice_bytes += GATEWAY_LINE_BYTES + name.size + json_string_at(a->route, "metadata.name").size;
+        if (r->filters != NULL)
+            backend_bytes +=
+                BACKEND_BYTES + strlen(r->filters) + (like == NULL ? 0 : like->server_count * SERVER_BYTES);
+    }
+    if (!work_budget_spend(&a->budget, a->copies * matches, 0))
+        return err_set(reterr, ERR_INVALID,
+                       "combinations of matches, hostnames and listeners: at most %d are supported", ROUTE_MATCHES_MAX);
+    if (!work_budget_spend(&a->budget, 0,
+                           a->copies * (test_bytes + matches * choice_bytes) + matches * a->copies_bytes +
+                               backend_bytes))
+        return err_set(reterr, ERR_INVALID,
+                       "the route expands to more than %zu MiB of configuration: use fewer hostnames, listeners, "
+                       "matches or filters",
+                       GATEWAY_ROUTE_BYTES_MAX >> 20);
+    return 0;
+}
+
+static int read_rule(struct gateway_work *w, struct attached *a, const struct json *rule, struct rule *ret,
+                     struct err *reterr)
 {
     struct arena *arena = &w->model->arena;
     const struct json *references = json_get(rule, "backendRefs");
     struct route_match first;
     struct buf lines = {0};
     bool responds = false;
+    size_t test_bytes = 0;
     int rv = route_check_members(rule, "name matches filters backendRefs", "rules", reterr);
     ret->matches = json_get(rule, "matches");
     ret->choices = arena_alloc(arena, (json_size(references) + 1) * sizeof *ret->choices);
     if (rv == 0)
-        rv = validate_matches(ret->matches, &first, reterr);
+        rv = validate_matches(ret->matches, &first, &test_bytes, reterr);
     if (rv == 0)
         rv = route_filters(json_get(rule, "filters"), first.path_bytes, &lines, &responds, reterr);
     if (rv == 0 && !responds)
         rv = read_choices(w, a, references, ret, reterr);
     if (rv == 0 && ret->choice_count == 0)
         ret->choices[ret->choice_count++] = (struct gateway_choice){responds ? NULL : BACKEND_INVALID, 1};
-    for (size_t k = 0; rv == 0 && lines.size > 0 && k < ret->choice_count; k++) {
-        struct gateway_choice *c = &ret->choices[k];
+    ret->filters = rv == 0 && lines.size > 0 ? arena_strdup(arena, buf_slice(&lines)) : NULL;
+    buf_release(&lines);
+    return rv != 0 ? rv : charge_rule(w, a, ret, test_bytes, reterr);
+}
+
+/* A rule with filters gets separate backends, whose sections hold the filters. */
+static void add_filtered_backends(struct gateway_work *w, const struct attached *a, size_t index)
+{
+    const struct rule *r = &a->rules[index];
+    for (size_t k = 0; r->filters != NULL && k < r->choice_count; k++) {
+        struct gateway_choice *c = &r->choices[k];
         if (c->backend != NULL && strcmp(c->backend, BACKEND_INVALID) == 0)
             continue;
-        const char *name =
-            arena_printf(arena, "%.*s_%.*s_rule-%zu-%zu", SLICE_ARGS(json_string_at(a->route, "metadata.namespace")),
-                         SLICE_ARGS(json_string_at(a->route, "metadata.name")), a->rule_count, k);
-        backends_add(&w->model->backends, c->backend, name, arena_strdup(arena, buf_slice(&lines)));
+        const char *name = arena_printf(&w->model->arena, "%.*s_%.*s_rule-%zu-%zu",
+                                        SLICE_ARGS(json_string_at(a->route, "metadata.namespace")),
+                                        SLICE_ARGS(json_string_at(a->route, "metadata.name")), index, k);
+        backends_add(&w->model->backends, c->backend, name, r->filters);
         c->backend = name;
     }
-    buf_release(&lines);
-    return rv;
 }
 
-static bool is_parent(const struct listener *l, const struct json *parent, const struct json *route)
+/* NULL: the parent is not a Gateway of this controller. */
+static struct listeners *listeners_of(const struct gateway_work *w, const struct json *parent, const struct json *route)
 {
     const struct slice kind = json_string_at(parent, "kind");
-    return (kind.size == 0 || slice_is(kind, "Gateway")) &&
-           slice_equal(json_string_at(l->gateway, "metadata.name"), json_string_at(parent, "name")) &&
-           slice_equal(json_string_at(l->gateway, "metadata.namespace"), namespace_of(parent, route));
+    if (kind.size > 0 && !slice_is(kind, "Gateway"))
+        return NULL;
+    return listeners_find(w, gateway_namespace_of(parent, route), json_string_at(parent, "name"));
 }
 
-static bool selects(const struct listener *l, const struct json *parent, const struct json *route)
+static bool selects(const struct listener *l, const struct json *parent)
 {
     const struct slice section = json_string_at(parent, "sectionName");
     const int64_t port = json_int_at(parent, "port", 0);
-    return is_parent(l, parent, route) &&
-           (section.size == 0 || slice_equal(json_string_at(l->spec, "name"), section)) &&
+    return (section.size == 0 || slice_equal(json_string_at(l->spec, "name"), section)) &&
            (port == 0 || port == json_int_at(l->spec, "port", 0));
 }
 
-/* Each match is written once for each host and listener, so a small route can expand to millions of lines. */
-static bool is_too_large(const struct work *w, const struct json *route)
+static size_t common_hosts(const struct listener *l, const struct json *route, struct slice ret[HOSTNAMES_MAX])
 {
     const struct json *hosts = json_at(route, "spec.hostnames");
-    struct slice both;
-    size_t matches = 0, copies = 0;
-    for (struct json_iterator rule = json_iterate(json_at(route, "spec.rules")); json_next(&rule);)
-        matches += MAX(json_size(json_get(rule.value, "matches")), (size_t)1);
-    for (struct json_iterator parent = json_iterate(json_at(route, "spec.parentRefs")); json_next(&parent);)
-        for (size_t i = 0; i < w->listener_count; i++) {
-            if (!selects(&w->listeners[i], parent.value, route))
-                continue;
-            copies += json_size(hosts) == 0;
-            for (struct json_iterator host = json_iterate(hosts); json_next(&host);)
-                copies += intersect(json_string_at(w->listeners[i].spec, "hostname"), json_string(host.value), &both);
-            if (copies * matches > ROUTE_MATCHES_MAX)
-                return true;
-        }
-    return false;
+    size_t count = 0;
+    if (json_size(hosts) == 0)
+        ret[count++] = l->hostname;
+    for (struct json_iterator i = json_iterate(hosts); count < HOSTNAMES_MAX && json_next(&i);)
+        count += intersect(l->hostname, json_string(i.value), &ret[count]);
+    return count;
 }
 
-static void read_rules(struct work *w, struct attached *a)
+static void count_copies(const struct gateway_work *w, struct attached *a)
+{
+    struct slice hosts[HOSTNAMES_MAX];
+    for (struct json_iterator parent = json_iterate(json_at(a->route, "spec.parentRefs")); json_next(&parent);) {
+        const struct listeners *of = listeners_of(w, parent.value, a->route);
+        for (size_t i = 0; of != NULL && i < of->count; i++) {
+            const size_t count = selects(&of->all[i], parent.value) ? common_hosts(&of->all[i], a->route, hosts) : 0;
+            a->copies += count;
+            for (size_t k = 0; k < count; k++)
+                a->copies_bytes += GATEWAY_LINE_BYTES + hosts[k].size;
+        }
+    }
+}
+
+static void read_rules(struct gateway_work *w, struct attached *a)
 {
     const struct json *rules = json_at(a->route, "spec.rules");
     struct json_iterator i = json_iterate(rules), host = json_iterate(json_at(a->route, "spec.hostnames"));
@@ -393,10 +232,9 @@ static void read_rules(struct work *w, struct attached *a)
         a->invalid = arena_printf(&w->model->arena, "parentRefs: at most %d are supported", PARENTS_MAX);
     else if (json_size(json_at(a->route, "spec.hostnames")) > HOSTNAMES_MAX)
         a->invalid = arena_printf(&w->model->arena, "hostnames: at most %d are supported", HOSTNAMES_MAX);
-    else if (is_too_large(w, a->route))
-        a->invalid =
-            arena_printf(&w->model->arena, "combinations of matches, hostnames and listeners: at most %d are supported",
-                         ROUTE_MATCHES_MAX);
+    else
+        count_copies(w, a);
+    a->budget = (struct work_budget){.work = ROUTE_MATCHES_MAX, .bytes = GATEWAY_ROUTE_BYTES_MAX};
     while (json_next(&host))
         if (!model_is_host(json_string(host.value)))
             a->invalid = "hostnames: an entry is not a valid host name";
@@ -406,18 +244,32 @@ static void read_rules(struct work *w, struct attached *a)
             a->invalid = arena_strdup(&w->model->arena, slice_str(why.message));
         a->rule_count++;
     }
+    if (a->invalid == NULL)
+        a->invalid = gateway_charge(w, a->route, GATEWAY_ROUTE_BYTES_MAX - a->budget.bytes);
+    for (size_t r = 0; a->invalid == NULL && r < a->rule_count; r++)
+        add_filtered_backends(w, a, r);
 }
 
+/* One host of a route on one listener. */
+struct place {
+    const struct json *route;
+    const struct listener *listener;
+    struct slice host;
+    bool fallback;
+};
+
 /* `match` NULL: all requests for the host. validate_matches has validated it. */
-static void add_match(struct work *w, const struct listener *l, struct slice host, const struct rule *rule,
-                      const struct json *match)
+static void add_match(struct gateway_work *w, const struct place *at, const struct rule *rule, const struct json *match)
 {
+    const struct listener *l = at->listener;
+    const struct slice host = at->host;
     struct gateways *g = w->out;
     struct arena *arena = &w->model->arena;
     struct buf tests = {0}, condition = {0};
     struct gateway_match m = {.choices = rule->choices, .choice_count = rule->choice_count, .sequence = g->match_count};
     const char *name = arena_printf(arena, "m%zu", g->match_count);
     size_t count = 0;
+    m.fallback = at->fallback;
     m.any_host = host.size == 0;
     m.wildcard = slice_has_prefix(host, SLICE("*."));
     m.host_bytes = host.size;
@@ -426,6 +278,13 @@ static void add_match(struct work *w, const struct listener *l, struct slice hos
         buf_printf(&tests, "    acl %s.host var(txn.host) %s -- %.*s\n", name, m.wildcard ? "-m end" : "-m str",
                    SLICE_ARGS(m.wildcard ? slice_from(host, 1) : host));
         buf_printf(&condition, " %s.host", name);
+    }
+    if (m.any_host || m.wildcard) {
+        buf_printf(&tests,
+                   "    acl %s.owner var(txn.owner) -m sub " OWNER_NONE " " OWNER_NAMESPACE " " OWNER_GATEWAYS "\n",
+                   name, SLICE_ARGS(json_string_at(at->route, "metadata.namespace")),
+                   SLICE_ARGS(json_string_at(l->gateway, "metadata.namespace")));
+        buf_printf(&condition, " %s.owner%s", name, l->isolation);
     }
     buf_append_str(&condition, l->secure ? " { ssl_fc }" : " !{ ssl_fc }");
     (void)route_match(match, name, &tests, &count, &m.match, NULL);
@@ -439,62 +298,62 @@ static void add_match(struct work *w, const struct listener *l, struct slice hos
     g->matches[g->match_count++] = m;
 }
 
-static void add_host(struct work *w, const struct attached *a, const struct listener *l, struct slice host)
+/* False: another namespace has the host. */
+static bool add_host(struct gateway_work *w, struct attached *a, const struct listener *l, struct slice host)
 {
-    for (size_t r = 0; l->good && r < a->rule_count; r++) {
+    struct model *m = w->model;
+    if (!l->good || a->rule_count == 0 || listener_cedes(l, host))
+        return true;
+    const struct host_owner *owner =
+        host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, l->gateway, false});
+    if (owner != NULL && host.size > 0) {
+        if (a->taken == NULL)
+            a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the older %s", SLICE_ARGS(host),
+                                    host_owner_name(owner, &m->arena));
+        return false;
+    }
+    const struct place at = {a->route, l, host, .fallback = owner != NULL};
+    for (size_t r = 0; r < a->rule_count; r++) {
         struct json_iterator i = json_iterate(a->rules[r].matches);
         if (json_size(a->rules[r].matches) == 0)
-            add_match(w, l, host, &a->rules[r], NULL);
+            add_match(w, &at, &a->rules[r], NULL);
         while (json_next(&i))
-            add_match(w, l, host, &a->rules[r], i.value);
+            add_match(w, &at, &a->rules[r], i.value);
     }
+    return true;
 }
 
-static bool allows(const struct listener *l, const struct json *route)
+/* Returns why the route does not attach to the listener, or NULL. */
+static const char *attach(struct gateway_work *w, struct attached *a, struct listener *l, const char **ret_reason)
 {
-    return takes_routes(l->spec) &&
-           (slice_is(json_string_at(l->spec, "allowedRoutes.namespaces.from"), "All") ||
-            slice_equal(json_string_at(l->gateway, "metadata.namespace"), json_string_at(route, "metadata.namespace")));
-}
-
-/* False: no hostname of the route matches the listener. */
-static bool attach(struct work *w, const struct attached *a, struct listener *l)
-{
-    const struct json *hosts = json_at(a->route, "spec.hostnames");
-    struct json_iterator i = json_iterate(hosts);
-    const struct slice own = json_string_at(l->spec, "hostname");
-    struct slice host;
-    bool any = json_size(hosts) == 0;
-    if (any)
-        add_host(w, a, l, own);
-    while (json_next(&i))
-        if (intersect(own, json_string(i.value), &host)) {
-            any = true;
-            add_host(w, a, l, host);
-        }
+    struct slice hosts[HOSTNAMES_MAX];
+    bool any = false;
+    *ret_reason = "NotAllowedByListeners";
+    if (l->refusal != NULL)
+        return "the listener is not accepted: see its conditions";
+    if (!listener_allows(w, l, a->route))
+        return "the listener's allowedRoutes does not allow the route's namespace or kind";
+    const size_t count = common_hosts(l, a->route, hosts);
+    *ret_reason = count == 0 ? "NoMatchingListenerHostname" : "HostnameConflict";
+    if (count == 0)
+        return "no hostname of the route matches the listener";
+    for (size_t i = 0; i < count; i++)
+        any |= add_host(w, a, l, hosts[i]);
     l->attached += any;
-    return any;
+    return any ? NULL : a->taken;
 }
 
 /* Handles a parent of the route that is a Gateway of this controller. */
-static void add_parent(struct work *w, const struct attached *a, const struct json *parent, struct json *parents)
+static void add_parent(struct gateway_work *w, struct attached *a, const struct json *parent, struct json *parents)
 {
+    struct listeners *of = listeners_of(w, parent, a->route);
     const char *reason = "NoMatchingParent", *message = "the Gateway has no such listener";
     bool accepted = false;
-    for (size_t i = 0; i < w->listener_count && a->invalid == NULL; i++) {
-        struct listener *l = &w->listeners[i];
-        if (!selects(l, parent, a->route))
-            continue;
-        if (!allows(l, a->route)) {
-            reason = "NotAllowedByListeners";
-            message = "the listener's allowedRoutes does not allow the route's namespace or kind";
-        } else if (!attach(w, a, l)) {
-            reason = "NoMatchingListenerHostname";
-            message = "no hostname of the route matches the listener";
-        } else {
-            accepted = true;
+    for (size_t i = 0; i < of->count && a->invalid == NULL; i++)
+        if (selects(&of->all[i], parent)) {
+            message = attach(w, a, &of->all[i], &reason);
+            accepted |= message == NULL;
         }
-    }
     if (a->invalid != NULL) {
         reason = "UnsupportedValue";
         message = a->invalid;
@@ -502,25 +361,17 @@ static void add_parent(struct work *w, const struct attached *a, const struct js
     struct json *one = json_new_object(w->d);
     json_set(w->d, one, "parentRef", json_copy(w->d, parent));
     json_set_str(w->d, one, "controllerName", INGRESS_CONTROLLER);
-    condition(w, one, a->route, "Accepted", accepted, accepted ? "Accepted" : reason, accepted ? "" : message);
-    condition(w, one, a->route, "ResolvedRefs", a->unresolved == NULL,
-              a->unresolved == NULL ? "ResolvedRefs" : a->unresolved_reason,
-              a->unresolved != NULL ? a->unresolved
-              : a->note != NULL     ? a->note
-                                    : "");
+    gateway_condition(w, one, a->route, "Accepted", accepted, accepted ? "Accepted" : reason, accepted ? "" : message);
+    gateway_condition(w, one, a->route, "ResolvedRefs", a->unresolved == NULL,
+                      a->unresolved == NULL ? "ResolvedRefs" : a->unresolved_reason,
+                      a->unresolved != NULL ? a->unresolved
+                      : a->note != NULL     ? a->note
+                                            : "");
     json_append(parents, one);
 }
 
-static bool is_ours(const struct work *w, const struct json *parent, const struct json *route)
-{
-    for (size_t i = 0; i < w->listener_count; i++)
-        if (is_parent(&w->listeners[i], parent, route))
-            return true;
-    return false;
-}
-
 /* The status entries of other controllers are kept. */
-static void add_route(struct work *w, const struct json *route)
+static void add_route(struct gateway_work *w, const struct json *route)
 {
     struct attached a = {.route = route};
     struct json *parents = json_new_array(w->d);
@@ -533,15 +384,17 @@ static void add_route(struct work *w, const struct json *route)
         else
             json_append(parents, json_copy(w->d, given.value));
     for (size_t count = 0; count < PARENTS_MAX && json_next(&i);) {
-        if (!is_ours(w, i.value, route))
+        if (listeners_of(w, i.value, route) == NULL)
             continue;
         count++;
         if (a.rules == NULL)
             read_rules(w, &a);
         add_parent(w, &a, i.value, parents);
     }
+    if (a.taken != NULL)
+        model_problem(w->model, route, "Taken", a.taken);
     if (a.rules != NULL || was_ours)
-        json_set(w->d, status_for(w, "httproutes", route), "parents", parents);
+        json_set(w->d, gateway_status_for(w, "httproutes", route), "parents", parents);
 }
 
 /* --- all --- */
@@ -568,37 +421,80 @@ static int by_precedence(const void *x, const void *y)
     return order;
 }
 
+static void claim_for_ingress(struct model *m, const struct route *r)
+{
+    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, NULL, strcmp(r->backend, BACKEND_FORBIDDEN) == 0};
+    const struct host_owner *owner = host_owners_claim(&m->owners, slice_str(r->host), claimant);
+    if (owner != NULL && (r == m->routes || r[-1].host != r->host))
+        model_problem(m, r->ingress, "Taken",
+                      arena_printf(&m->arena, "the older %s has precedence for %s", host_owner_name(owner, &m->arena),
+                                   r->host[0] == '\0' ? "all other hosts" : r->host));
+}
+
+static void claim_for_listeners(struct gateway_work *w, const struct json *gateway)
+{
+    const struct listeners *of =
+        listeners_find(w, json_string_at(gateway, "metadata.namespace"), json_string_at(gateway, "metadata.name"));
+    for (size_t i = 0; of != NULL && i < of->count; i++)
+        if (of->all[i].refusal == NULL && of->all[i].hostname.size > 0) /* a conflict is reported for its routes */
+            (void)host_owners_claim(&w->model->owners, of->all[i].hostname,
+                                    (struct host_owner){OWNER_LISTENER, gateway, gateway, false});
+}
+
+static bool is_next(const struct json *object, const struct json *other)
+{
+    return object != NULL && (other == NULL || !model_is_older(other, object));
+}
+
+/* Merges the three kinds by age. Within one second, Ingresses come first and routes last. */
+static void add_by_age(struct gateway_work *w, const struct json **gateways, const struct json **routes)
+{
+    struct model *m = w->model;
+    for (size_t i = 0; i < m->route_count || *gateways != NULL || *routes != NULL;) {
+        const struct json *ingress = i < m->route_count ? m->routes[i].ingress : NULL;
+        if (is_next(ingress, *gateways) && is_next(ingress, *routes))
+            claim_for_ingress(m, &m->routes[i++]);
+        else if (is_next(*gateways, *routes))
+            claim_for_listeners(w, *gateways++);
+        else
+            add_route(w, *routes++);
+    }
+}
+
+/* The list ends with NULL, and lacks the objects that are being deleted. */
+static const struct json **oldest_first(struct arena *arena, const struct json *const *objects, size_t count)
+{
+    const struct json **list = arena_alloc(arena, (count + 1) * sizeof *list);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++)
+        if (json_at(objects[i], "metadata.deletionTimestamp") == NULL)
+            list[kept++] = objects[i];
+    qsort(list, kept, sizeof *list, model_by_age);
+    list[kept] = NULL;
+    return list;
+}
+
 void gateways_make(const struct gateway_input *in, struct model *m, struct json_doc *d, struct gateways *ret)
 {
-    struct work w = {.in = in, .model = m, .d = d, .out = ret};
-    const struct json **routes = mem_alloc((in->route_count + 1) * sizeof *routes);
+    struct gateway_work w = {.in = in, .model = m, .d = d, .out = ret, .bytes.capacity = GATEWAY_TOTAL_BYTES_MAX};
+    const struct json **gateways = oldest_first(&m->arena, in->gateways, in->gateway_count);
     *ret = (struct gateways){.matches = NULL};
     for (size_t i = 0; i < in->class_count; i++)
-        if (is_our_class(in->classes[i])) {
-            const bool plain = json_at(in->classes[i], "spec.parametersRef") == NULL;
-            condition(&w, status_for(&w, "gatewayclasses", in->classes[i]), in->classes[i], "Accepted", plain,
-                      plain ? "Accepted" : "InvalidParameters", plain ? "" : "spec.parametersRef is not supported");
-        }
-    for (size_t i = 0; i < in->gateway_count; i++)
-        if (is_our_gateway(&w, in->gateways[i]))
-            add_gateway(&w, in->gateways[i]);
+        listeners_add_class(&w, in->classes[i]);
+    for (size_t i = 0; gateways[i] != NULL; i++)
+        listeners_add(&w, gateways[i]);
     if (in->route_count > 0)
-        memcpy(routes, in->routes, in->route_count * sizeof *routes);
-    qsort(routes, in->route_count, sizeof *routes, model_by_age);
-    for (size_t i = 0; i < in->route_count; i++)
-        if (json_at(routes[i], "metadata.deletionTimestamp") == NULL)
-            add_route(&w, routes[i]);
-    for (size_t i = 0; i < w.listener_count; i++)
-        json_set_int(d, w.listeners[i].status, "attachedRoutes", w.listeners[i].attached);
+        add_by_age(&w, gateways, oldest_first(&m->arena, in->routes, in->route_count));
+    listeners_finish(&w);
+    model_settle_certificates(m);
     if (ret->match_count > 0)
         qsort(ret->matches, ret->match_count, sizeof *ret->matches, by_precedence);
-    mem_free(w.listeners);
-    mem_free(routes);
 }
 
 void gateways_release(struct gateways *g)
 {
     mem_free(g->matches);
     mem_free(g->statuses);
+    buf_release(&g->listener_tests);
     *g = (struct gateways){.matches = NULL};
 }

@@ -14,7 +14,7 @@
 struct gateway_caches {
     struct env *env;
     struct kube_client *client;
-    struct informer *definition, *caches[GATEWAY_KINDS];
+    struct informer *definition, *namespaces, *caches[GATEWAY_KINDS];
     unsigned unsynced, open;
     bool known, impatient; /* known: the CRD has been listed */
     struct timer patience;
@@ -25,7 +25,7 @@ struct gateway_caches {
 
 bool gateway_caches_settled(const struct gateway_caches *g)
 {
-    return (g->known && (g->caches[0] == NULL || g->unsynced == 0)) || g->impatient;
+    return (g->known && (g->caches[0] == NULL || (g->unsynced == 0 && informer_synced(g->namespaces)))) || g->impatient;
 }
 
 bool gateway_caches_there(const struct gateway_caches *g) { return g->caches[0] != NULL && g->unsynced == 0; }
@@ -35,6 +35,8 @@ const struct map *gateway_caches_of(const struct gateway_caches *g, enum gateway
     return informer_objects(g->caches[kind]);
 }
 
+const struct map *gateway_caches_namespaces(const struct gateway_caches *g) { return informer_objects(g->namespaces); }
+
 static void cache_changed(void *arg, struct object *old, struct object *new)
 {
     const struct gateway_caches *g = arg;
@@ -42,6 +44,8 @@ static void cache_changed(void *arg, struct object *old, struct object *new)
     if (g->unsynced == 0)
         g->changed(g->arg);
 }
+
+static void namespaces_synced(void *arg) { cache_changed(arg, NULL, NULL); }
 
 static void cache_synced(void *arg)
 {
@@ -96,7 +100,10 @@ static void definition_changed(void *arg, struct object *old, struct object *new
     if (new == NULL || g->caches[0] != NULL || !is_established(new))
         return;
     g->unsynced = GATEWAY_KINDS;
-    g->open += GATEWAY_KINDS;
+    g->open += GATEWAY_KINDS + 1;
+    g->namespaces = informer_new(
+        g->client, &(struct informer_options){
+                       .path = "/api/v1/namespaces", .changed = cache_changed, .synced = namespaces_synced, .arg = g});
     for (size_t i = 0; i < GATEWAY_KINDS; i++)
         g->caches[i] = informer_new(
             g->client,
@@ -142,5 +149,7 @@ void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), v
     loop_timer_stop(&g->env->loop, &g->patience);
     for (size_t i = 0; i < GATEWAY_KINDS && g->caches[i] != NULL; i++)
         informer_close(g->caches[i], part_closed, g);
+    if (g->namespaces != NULL)
+        informer_close(g->namespaces, part_closed, g);
     informer_close(g->definition, part_closed, g);
 }

@@ -19,6 +19,8 @@ bool gateway_caches_settled(const struct gateway_caches *g);
 bool gateway_caches_there(const struct gateway_caches *g); /* all lists are complete */
 const struct map *gateway_caches_of(const struct gateway_caches *g,
                                     enum gateway_kind kind); /* name → struct object * */
+/* For the selectors of listeners. It stays empty while an older API server denies the list. */
+const struct map *gateway_caches_namespaces(const struct gateway_caches *g);
 void gateway_caches_close(struct gateway_caches *g, void (*closed)(void *arg), void *arg);
 
 #endif

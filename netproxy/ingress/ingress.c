@@ -183,6 +183,8 @@ static void add_gateways(const struct ingress *n, struct pass *p, const struct v
                                      .http_port = n->config.http_port,
                                      .https_port = n->config.https_port,
                                      .view = *view,
+                                     .namespaces = p->input.objects[QUARANTINE_NAMESPACES],
+                                     .certificates = p->input.certificates,
                                      .excluded = &p->excluded};
     gateways_make(&in, &p->model, p->doc, &p->gateways);
     for (size_t i = 0; i < GATEWAY_KINDS; i++)
@@ -200,6 +202,7 @@ static struct quarantine_input live_input(const struct ingress *n)
                     [QUARANTINE_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
                     [QUARANTINE_GATEWAY_CLASSES] =
                         gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : &none,
+                    [QUARANTINE_NAMESPACES] = gateways ? gateway_caches_namespaces(n->gateway_caches) : &none,
                     [QUARANTINE_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES])},
         .certificates = &n->certificates};
 }

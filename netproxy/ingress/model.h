@@ -8,11 +8,15 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "netproxy/ingress/backends.h"
+#include "netproxy/ingress/host_owners.h"
 
 #define INGRESS_CONTROLLER "keelson.io/ingress" /* spec.controller of our IngressClasses */
 
 /* HAProxy reads a map in pieces of 16 KiB, and would parse the rest of a longer line as another entry. */
 #define INGRESS_PATH_BYTES_MAX 8192
+
+/* Stands for the paths that cannot be normalized. It is forbidden on each host that has a forbidden path. */
+#define INGRESS_AMBIGUOUS_PATH "/.."
 
 enum route_sort {
     ROUTE_EXACT,   /* the path is equal */
@@ -25,6 +29,7 @@ struct route {
     const char *host; /* "": any; ".example.com": one label before it; otherwise exact */
     const char *path;
     const char *backend; /* its name */
+    const struct json *ingress;
 };
 
 /* A certificate and the hosts that it serves, which may include wildcards. */
@@ -32,6 +37,7 @@ struct certificate_use {
     const char *secret; /* "namespace/name" */
     const char **hosts;
     size_t host_count;
+    const struct json *object; /* the Ingress or Gateway */
 };
 
 struct problem {
@@ -49,7 +55,8 @@ struct model_input {
 struct model {
     struct arena arena;
     struct backends backends;
-    struct route *routes; /* unique by sort, host and path */
+    struct host_owners owners; /* gateways_make fills it */
+    struct route *routes;      /* unique by sort, host and path */
     struct certificate_use *certificates;
     const char **secure;        /* hosts, as in routes, that redirect HTTP to HTTPS */
     const struct json **served; /* the Ingresses of this controller */
@@ -61,6 +68,10 @@ struct model {
 void model_make(const struct model_input *in, struct model *ret);
 void model_release(struct model *m);
 
+/* Removes each certificate's hosts for which an older object of another namespace has one. */
+void model_settle_certificates(struct model *m);
+void model_problem(struct model *m, const struct json *object, const char *reason, const char *message);
+bool model_is_older(const struct json *a, const struct json *b); /* by at least a second */
 /* If the object is among `excluded`, adds a problem and returns its message. Otherwise NULL. */
 const char *model_excludes(struct model *m, const struct map *excluded, const struct json *object);
 /* True for a DNS name, which may begin with "*.". HAProxy's files contain such names unquoted. */

@@ -3,6 +3,7 @@
 
 #include "common/env/clock.h"
 #include "common/kube/event.h"
+#include "common/kube/ingress_annotations.h"
 #include "common/kube/object.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
@@ -33,12 +34,14 @@ static void write_event(const struct findings *f, struct json_doc *d, const stru
 static void write_addresses(const struct findings *f, const struct json *ingress, const struct json *wanted)
 {
     const struct json *has = json_at(ingress, "status.loadBalancer.ingress");
+    if (ingress_annotations_strictest(ingress) >= INGRESS_ANNOTATION_GUARDS_PATHS)
+        wanted = NULL;
     if (json_size(has) == json_size(wanted) && (json_size(has) == 0 || json_equal(has, wanted)))
         return;
     char *path = kube_path("/apis/networking.k8s.io/v1/namespaces/%.*s/ingresses/%.*s/status",
                            SLICE_ARGS(json_string_at(ingress, "metadata.namespace")),
                            SLICE_ARGS(json_string_at(ingress, "metadata.name")));
-    char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", f->addresses);
+    char *body = mem_printf("{\"status\":{\"loadBalancer\":{\"ingress\":%s}}}", wanted == NULL ? "[]" : f->addresses);
     char *id = mem_printf("%.*s %s", SLICE_ARGS(json_string_at(ingress, "metadata.uid")), body);
     status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = slice_str(body), .patch = true});
     mem_free(id);

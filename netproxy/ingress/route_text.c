@@ -93,7 +93,7 @@ static int match_path(const struct json *path, struct tests *t, struct route_mat
     return rv;
 }
 
-/* Matches headers or query parameters. Of several with one name, the first counts. */
+/* Matches headers or query parameters. Of several with one name, the first counts. Only the names of headers ignore case. */
 static int match_pairs(const struct json *pairs, const char *what, struct tests *t, size_t *ret_count,
                        struct err *reterr)
 {
@@ -108,7 +108,8 @@ static int match_pairs(const struct json *pairs, const char *what, struct tests 
         bool again = false;
         for (size_t before = 0; before + 1 < i.position && !again; before++) {
             const struct slice other = json_string_at(json_element(pairs, before), "name");
-            again = name.size > 0 && other.size == name.size && strncasecmp(other.data, name.data, name.size) == 0;
+            again = name.size > 0 && other.size == name.size &&
+                    (headers ? strncasecmp : strncmp)(other.data, name.data, name.size) == 0;
         }
         if (again)
             continue;
@@ -255,7 +256,8 @@ int route_filters(const struct json *filters, size_t prefix_bytes, struct buf *o
         if (slice_is(type, "RequestHeaderModifier")) {
             rv = modify_headers(json_get(i.value, "requestHeaderModifier"), "request", out, reterr);
         } else if (slice_is(type, "ResponseHeaderModifier")) {
-            rv = modify_headers(json_get(i.value, "responseHeaderModifier"), "response", out, reterr);
+            /* http-response would miss what HAProxy generates, such as redirects. */
+            rv = modify_headers(json_get(i.value, "responseHeaderModifier"), "after-response", out, reterr);
         } else if (slice_is(type, "URLRewrite")) {
             rv = rewrite(json_get(i.value, "urlRewrite"), prefix_bytes, out, reterr);
         } else if (slice_is(type, "RequestRedirect")) {

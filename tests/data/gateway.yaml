@@ -13,7 +13,7 @@ items:
     - {name: no-certificate, port: 443, protocol: HTTPS, tls: {certificateRefs: [{name: broken}]}}
     - {name: other-port, port: 8080, protocol: HTTP}
     - {name: tcp, port: 80, protocol: TCP}
-    - {name: grpc, port: 80, protocol: HTTP, allowedRoutes: {kinds: [{kind: GRPCRoute}]}}
+    - {name: grpc, port: 80, protocol: HTTP, hostname: grpc.example, allowedRoutes: {kinds: [{kind: GRPCRoute}]}}
 - kind: Gateway
   metadata: {name: with-more, namespace: shop}
   spec: {gatewayClassName: ours, addresses: [{value: 192.0.2.9}], listeners: [{name: http, port: 80, protocol: HTTP}]}

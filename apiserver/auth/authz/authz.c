@@ -56,7 +56,7 @@ static const struct rule rules[] = {
     {.user = "keelson-ingress",
      .api_groups = ",discovery.k8s.io,apiextensions.k8s.io," INGRESS_GROUPS,
      .resources = "ingresses,ingressclasses,services,endpointslices,secrets,nodes,customresourcedefinitions,"
-                  "gatewayclasses,gateways,httproutes",
+                  "gatewayclasses,gateways,httproutes,namespaces",
      .verbs = "list,watch"},
     {.user = "keelson-ingress",
      .api_groups = INGRESS_GROUPS,

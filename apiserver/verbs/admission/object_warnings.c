@@ -10,6 +10,7 @@
 #include "common/crypto/pki.h"
 #include "common/encoding/base64.h"
 #include "common/ip.h"
+#include "common/kube/ingress_annotations.h"
 #include "common/kube/names.h"
 #include "common/mem.h"
 
@@ -145,6 +146,12 @@ static void note_ingress(const struct json *o, struct strict *notes)
 {
     say(notes, json_at(o, "spec.ingressClassName") == NULL && has_annotation(o, "kubernetes.io/ingress.class"),
         "annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
+    for (struct json_iterator i = json_iterate(json_at(o, "metadata.annotations")); json_next(&i);)
+        if (ingress_annotation_classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS)
+            strict_note(
+                notes, mem_printf("metadata.annotations[%.*s]: may restrict access, which keelson's ingress controller "
+                                  "cannot enforce: if the Ingress has its class, it is not served",
+                                  SLICE_ARGS(i.key)));
 }
 
 static void note_slice(const struct json *o, struct strict *notes)

@@ -226,7 +226,7 @@ static void gateway_lists_have_limits(void **state)
         buf_append_str(&text, "[{metadata: {name: c}, spec: {controllerName: " INGRESS_CONTROLLER "}},"
                               "{metadata: {name: g}, spec: {gatewayClassName: c, listeners: [");
         for (unsigned n = 0; n < rows[i].listeners; n++)
-            buf_printf(&text, "{name: l%u, protocol: HTTP, port: 80},", n);
+            buf_printf(&text, "{name: l%u, protocol: HTTP, port: 80, hostname: h%u.example},", n, n);
         buf_append_str(&text, "]}}, {metadata: {name: r}, spec: {parentRefs: [");
         for (unsigned n = 0; n < rows[i].parents; n++)
             buf_printf(&text, "{name: g, sectionName: l%u},", n);
@@ -495,7 +495,7 @@ static void exactly_the_refused_objects_are_omitted(void **state)
     struct map objects = {0}, none = {0};
     struct map_entry *e;
     const struct certificates certificates = {.by_secret = {.entries = NULL}};
-    const struct quarantine_input live = {{&objects, &none, &none, &none, &none, &none}, &certificates};
+    const struct quarantine_input live = {{&objects, &none, &none, &none, &none, &none, &none}, &certificates};
     for (unsigned bad = 0; bad < 1u << SUSPECTS; bad++) {
         struct quarantine q = {0};
         for (unsigned i = 0; i < SUSPECTS; i++)

@@ -1,0 +1,96 @@
+/* Decides between the claims to a host; see host_owners.h. */
+#include "common/base.h"
+
+#include "netproxy/ingress/host_owners.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PATTERN_BYTES 256
+
+static struct slice namespace_of(const struct json *object) { return json_string_at(object, "metadata.namespace"); }
+
+static bool same_namespace(const struct json *a, const struct json *b)
+{
+    return a != NULL && b != NULL && slice_equal(namespace_of(a), namespace_of(b));
+}
+
+/* The owner of the most specific wildcard that includes the pattern. */
+static const struct host_owner *wider_owner(const struct host_owners *o, struct slice pattern)
+{
+    const struct host_owner *owner = NULL;
+    if (pattern.size > 0 && pattern.data[0] != '*' && slice_find(pattern, '.') < pattern.size)
+        owner = map_get(&o->by_pattern, slice_from(pattern, slice_find(pattern, '.')));
+    for (size_t i = 0; owner == NULL && i < pattern.size; i++) {
+        char wildcard[PATTERN_BYTES];
+        if (pattern.data[i] != '.')
+            continue;
+        (void)snprintf(wildcard, sizeof wildcard, "*%.*s", SLICE_ARGS(slice_from(pattern, i)));
+        owner = map_get(&o->by_pattern, slice_str(wildcard));
+    }
+    return owner;
+}
+
+/* Ingresses divide a host among themselves by paths, and a listener without routes serves no request. */
+static bool yields(const struct host_owner *claimant, const struct host_owner *owner)
+{
+    if (same_namespace(claimant->object, owner->object) || same_namespace(claimant->gateway, owner->gateway))
+        return false;
+    return claimant->kind != OWNER_INGRESS || owner->kind == OWNER_ROUTE;
+}
+
+const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant)
+{
+    struct host_owner *equal = map_get(&o->by_pattern, pattern);
+    const struct host_owner *owner = equal != NULL ? equal : wider_owner(o, pattern);
+    if (owner != NULL && yields(&claimant, owner))
+        return owner;
+    if (equal != NULL && equal->kind != OWNER_LISTENER) {
+        equal->guarded |= claimant.guarded;
+        return NULL;
+    }
+    struct host_owner *added = arena_alloc(o->arena, sizeof *added);
+    *added = claimant;
+    map_put(&o->by_pattern, pattern, added);
+    return NULL;
+}
+
+const char *host_owner_name(const struct host_owner *owner, struct arena *arena)
+{
+    static const char *const kinds[] = {
+        [OWNER_INGRESS] = "Ingress", [OWNER_LISTENER] = "Gateway", [OWNER_ROUTE] = "HTTPRoute"};
+    return arena_printf(arena, "%s %.*s/%.*s", kinds[owner->kind], SLICE_ARGS(namespace_of(owner->object)),
+                        SLICE_ARGS(json_string_at(owner->object, "metadata.name")));
+}
+
+static int longest_first(const void *x, const void *y)
+{
+    const struct slice *a = x, *b = y;
+    return a->size != b->size ? (a->size < b->size) - (a->size > b->size) : slice_compare(*a, *b);
+}
+
+static void print_owner(struct slice key, const struct host_owner *owner, struct buf *out)
+{
+    if (key.size == 0) /* routes without a host name share the unclaimed hosts */
+        buf_append_str(out, "* " OWNER_NONE);
+    else
+        buf_printf(out, "%.*s " OWNER_NAMESPACE, SLICE_ARGS(key), SLICE_ARGS(namespace_of(owner->object)));
+    if (key.size > 0 && owner->gateway != NULL)
+        buf_printf(out, OWNER_GATEWAYS, SLICE_ARGS(namespace_of(owner->gateway)));
+    buf_append_str(out, owner->guarded ? OWNER_GUARDED "\n" : "\n");
+}
+
+/* map_end takes the first line that matches. */
+void host_owners_print(const struct host_owners *o, bool suffixes, struct buf *out)
+{
+    struct slice *patterns = mem_alloc((o->by_pattern.size + 1) * sizeof *patterns);
+    struct map_entry *e;
+    size_t count = 0;
+    for (size_t at = 0; (e = map_next(&o->by_pattern, &at)) != NULL;)
+        if (slice_has_prefix(map_key(e), SLICE("*")) == suffixes)
+            patterns[count++] = map_key(e);
+    qsort(patterns, count, sizeof *patterns, longest_first);
+    for (size_t i = 0; i < count; i++)
+        print_owner(slice_from(patterns[i], suffixes), map_get(&o->by_pattern, patterns[i]), out);
+    mem_free(patterns);
+}
