@@ -24,6 +24,7 @@
 #include "netproxy/dns/dns_config.h"
 #include "netproxy/dns/dns_process.h"
 #include "netproxy/services/firewall.h"
+#include "netproxy/services/forwarding.h"
 #include "netproxy/policy/guard.h"
 #include "netproxy/services/health_ports.h"
 #include "netproxy/services/iptables.h"
@@ -43,7 +44,7 @@
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
 
-enum step { STEP_CLOSED, STEP_CLOSED6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
+enum step { STEP_CLOSED, STEP_CLOSED6, STEP_FORWARD, STEP_FORWARD6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
 
 /* The rules of one IP family. */
 struct stack {
@@ -646,6 +647,8 @@ static void next_step(struct netproxy *n)
         /* Pods may run before the apiservers answer: what they send to others is not to leave as it is. */
         [STEP_CLOSED] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL},
         [STEP_CLOSED6] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL}, /* for good */
+        [STEP_FORWARD] = {"sh", "-c", FORWARDING_IPV4_SCRIPT},
+        [STEP_FORWARD6] = {"sh", "-c", FORWARDING_IPV6_SCRIPT},
         [STEP_LOCALNET] = {"sysctl", "-qw", "net.ipv4.conf.all.route_localnet=1"},
         [STEP_MODULE] = {"modprobe", "-q", "br_netfilter"}, /* no kernel loads it by itself */
         [STEP_BRIDGE] = {"sysctl", "-qw", "net.bridge.bridge-nf-call-iptables=1"},
@@ -657,6 +660,10 @@ static void next_step(struct netproxy *n)
     if (n->step == STEP_CLOSED && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr == NULL))
         n->step++;
     if (n->step == STEP_CLOSED6 && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr6 == NULL))
+        n->step++;
+    if (n->step == STEP_FORWARD && n->cidr == NULL)
+        n->step++;
+    if (n->step == STEP_FORWARD6 && n->cidr6 == NULL)
         n->step++;
     if (n->step == STEP_LOCALNET && n->cidr == NULL) /* nothing of 127.0.0.1 is asked for by others */
         n->step++;
@@ -899,7 +906,8 @@ static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\
 
 bool netproxy_ready(const struct netproxy *n)
 {
-    return n->routes_only ? routes_ready(n->routes, NULL) : n->applied && !lacks_dns(n);
+    return n->routes_only ? routes_ready(n->routes, NULL)
+                          : n->applied && !lacks_dns(n) && guard_problem(n->guard) == NULL;
 }
 
 bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }
@@ -916,6 +924,8 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
         buf_append_str(out, "Services and EndpointSlices have not been listed yet");
+    else if (n->applied && guard_problem(n->guard) != NULL)
+        buf_printf(out, "NetworkPolicies are not enforced: %s", guard_problem(n->guard));
     else if (n->applied)
         buf_append_str(out, "the DNS process has not read all Services yet");
     else

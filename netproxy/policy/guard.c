@@ -25,8 +25,9 @@
 struct side {
     struct policy_index index;
     struct policy_nft nft;
-    bool begun;   /* the kernel's table follows the index */
-    bool cleared; /* the tables of an earlier netproxy are deleted */
+    struct err failure; /* the last one; code 0: none */
+    bool begun;         /* the kernel's table follows the index */
+    bool cleared;       /* the tables of an earlier netproxy are deleted */
 };
 
 struct guard {
@@ -192,6 +193,7 @@ static void read_policy(struct guard *g, struct slice key)
 static void failed(struct guard *g, struct side *s, const struct err *why)
 {
     g->failures++;
+    s->failure = *why;
     s->begun = false;
     g->retry_ms = MIN(MAX(g->retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
     log_error(g->env->log, "cannot apply the NetworkPolicies", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
@@ -203,7 +205,9 @@ static void clear(struct guard *g, struct side *s)
     struct err why;
     s->begun = false;
     s->cleared = policy_nft_clear(&s->nft, &why) == 0;
-    if (!s->cleared)
+    if (s->cleared)
+        s->failure.code = 0;
+    else
         failed(g, s, &why);
 }
 
@@ -291,6 +295,17 @@ bool guard_repair(struct guard *g)
     if (any)
         wake(g, 0);
     return any;
+}
+
+const char *guard_problem(const struct guard *g)
+{
+    if (!informer_synced(g->policies))
+        return "they have not been listed yet";
+    const bool any = informer_objects(g->policies)->size > 0;
+    for (const struct side *s = g->sides; any && s < g->sides + g->count; s++)
+        if (!s->begun || !s->nft.guards)
+            return s->failure.code != 0 ? s->failure.message : "their pods and rules are still being loaded";
+    return NULL;
 }
 
 /* --- life cycle --- */

@@ -15,6 +15,7 @@ struct guard *guard_new(struct env *env, struct kube_client *client, struct back
                         const char *node_name);
 /* Rewrites the tables if another program has changed them, and then returns true. */
 bool guard_repair(struct guard *g);
+const char *guard_problem(const struct guard *g); /* why the policies are not enforced, or NULL */
 void guard_metrics(const struct guard *g, struct buf *out);
 /* The rules stay in the kernel, like those of Services. */
 void guard_close(struct guard *g, void (*closed)(void *arg), void *arg);

@@ -67,6 +67,7 @@ second_subnet() {
     { ip link set "$name.3" netns "$name-4" && on 4 ip addr add "$far.254/24" dev "$name.3" && on 4 ip link set "$name.3" up &&
         on 3 ip addr flush dev eth0 && on 3 ip addr add "$far.3/24" dev eth0 && on 3 ip route add default via "$far.254" &&
         on 1 ip route add "$far.0/24" via "$network.4" && on 2 ip route add "$far.0/24" via "$network.4" &&
+        on 4 sysctl -qw net.ipv4.ip_forward=1 &&
         on 4 nft "add table ip strict; add chain ip strict pass { type filter hook forward priority 0; }
             add rule ip strict pass ip saddr 10.244.0.0/16 counter drop; add rule ip strict pass ip daddr 10.244.0.0/16 counter drop"; } ||
         fail "a second subnet"
@@ -77,11 +78,13 @@ pod_pid() {
     namespace=$(kubectl exec "$1" -- readlink /proc/self/ns/net) && lsns -t net -n -r -o NS,PID | awk -v n="${namespace//[^0-9]/}" '$1 == n { print $2 }'
 }
 
+# A new network namespace inherits the machine's IPv4 settings, so each host gets those of a new Debian 13.
+default_sysctls=(net.ipv4.ip_forward=0 net.ipv4.conf.{all,default,eth0}.route_localnet=0 net.ipv4.conf.all.rp_filter=0 net.ipv4.conf.{default,eth0}.rp_filter=2)
 # The subnet's last number is this story's own among those that run beside it.
 network=172.29.$((RANDOM % 250 + 1))
 ip link add "$name" type bridge && ip addr add "$network.254/24" dev "$name" && ip link set "$name" up || fail "bridge $name"
 for ((i = 1; i <= hosts; i++)); do
     { ip netns add "$name-$i" && ip link add "$name.$i" type veth peer name eth0 netns "$name-$i" && ip link set "$name.$i" master "$name" up &&
         ip -n "$name-$i" link set lo up && ip -n "$name-$i" addr add "$network.$i/24" dev eth0 && ip -n "$name-$i" link set eth0 up &&
-        ip -n "$name-$i" route add default via "$network.254" && on "$i" sysctl -qw net.ipv4.ip_forward=1; } || fail "host $i"
+        ip -n "$name-$i" route add default via "$network.254" && on "$i" sysctl -qw "${default_sysctls[@]}"; } || fail "host $i"
 done
