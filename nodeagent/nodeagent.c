@@ -10,6 +10,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_devices.h"
 #include "nodeagent/node/agent_runtime.h"
+#include "nodeagent/node/netproxy_monitor.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/forward.h"
 #include "nodeagent/runtime/image_node.h"
@@ -64,10 +65,23 @@ static bool pressure_of(void *arg, enum eviction_resource r)
     return evictor_pressure(((struct nodeagent *)arg)->evictor, r);
 }
 
+static const char *network_problem(void *arg) { return netproxy_monitor_problem(((struct nodeagent *)arg)->netproxy); }
+
+static void on_netproxy_changed(void *arg)
+{
+    struct nodeagent *a = arg;
+    if (network_problem(a) == NULL)
+        agent_retry(a);
+    if (a->report != NULL)
+        report_changed(a->report);
+}
+
 static const char *trouble_of(void *arg)
 {
     struct nodeagent *a = arg;
     const char *trouble = agent_runtime_problem(a);
+    if (trouble == NULL)
+        trouble = network_problem(a);
     return trouble != NULL ? trouble : health_problem(&a->health, clock_monotonic_ms(&a->env->clock));
 }
 
@@ -185,6 +199,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     a->worker_options = (struct pod_worker_options){.env = a->env, .runtime = &a->runtime, .client = a->client,
                                                     .events = a->events, .csi = a->csi, .devices = a->devices, .providers = a->providers, .services = &a->services, .host_ip = a->node_ip, .self = a->self, .root = a->root,
                                                     .forgotten = agent_worker_forgotten, .claim_used = claim_used, .resize_judge = resize_judge, .sandbox_tried = on_sandbox_tried, .ended = on_pod_ended, .arg = a};
+    a->worker_options.network_problem = network_problem;
     static const uint32_t bounds_ms[] = {5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10000, 30000, 60000, 120000, 300000};
     a->worker_options.action_seconds = metrics_histogram_of(a->metrics, "kubelet_pod_worker_duration_seconds{operation_type=\"sync\"}",
                                                             "Duration of one action of a pod's worker.", bounds_ms, ARRAY_LEN(bounds_ms));
@@ -220,6 +235,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     char *selector = mem_printf("spec.nodeName=%s", a->name);
     struct informer_options pods = {.path = "/api/v1/pods", .field_selector = selector, .changed = on_changed,
                                     .synced = on_synced, .arg = a, .newest = true};
+    a->netproxy = netproxy_monitor_new(a->env, o->netproxy_address, a->root, on_netproxy_changed, a);
     a->admission = pod_admission_new(a);
     a->absent = absent_pods_new(a);
     a->pods = informer_new(a->client, &pods);
@@ -253,6 +269,7 @@ static void agent_free(struct nodeagent *a)
 {
     MAP_RELEASE_WITH(&a->workers, pod_worker_free);
     MAP_RELEASE_WITH(&a->services, mem_free);
+    netproxy_monitor_free(a->netproxy);
     cgroup_node_free(a->cgroups);
     static_pods_free(a->static_pods);
     plugin_registry_free(a->registry);
@@ -305,6 +322,7 @@ int nodeagent_new(struct env *env, const struct nodeagent_options *o, struct nod
 
 /* A step starts when the one before it has finished, because each part may use those below it. */
 enum close_step {
+    CLOSE_NETPROXY,
     CLOSE_SHUTDOWN,
     CLOSE_EVICTOR,
     CLOSE_STATS,
@@ -335,6 +353,7 @@ static void close_next(void *arg)
         return;
     a->closes_pending = 1;
     switch ((enum close_step)a->close_step++) {
+    case CLOSE_NETPROXY: netproxy_monitor_stop(a->netproxy, close_next, a); break;
     case CLOSE_SHUTDOWN: shutdown_close(a->shutdown, close_next, a); break;
     case CLOSE_EVICTOR:
         a->shutdown = NULL;

@@ -339,11 +339,17 @@ static void sandbox_end(struct runtime_work *w, int status)
     runtime_work_finish(w, status < 0 ? status : runtime_work_pod_write(w, w->request->address));
 }
 
+static void addresses_read(const struct json *network, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX])
+{
+    ret[0] = '\0';
+    addresses_add(ret, json_string_at(network, "ip"), ipv6_first);
+    for (struct json_iterator i = json_iterate(json_get(network, "additional_ips")); json_next(&i);)
+        addresses_add(ret, json_string_at(i.value, "ip"), ipv6_first);
+}
+
 static void on_sandbox_status(struct call *c, int status)
 {
     const struct json *given = json_get(c->query.response, "status");
-    const struct slice address = json_string_at(given, "network.ip"),
-                       second = json_string_at(json_element(json_at(given, "network.additional_ips"), 0), "ip");
     const int pid = cri_info_pid(c->query.response);
     char text[32];
     if (status < 0) {
@@ -353,8 +359,8 @@ static void on_sandbox_status(struct call *c, int status)
     if (c->w.request->pod->host_network)
         (void)snprintf(c->w.request->address, sizeof c->w.request->address, "%s", c->rt->place.node_ip);
     else
-        (void)snprintf(c->w.request->address, sizeof c->w.request->address, "%.*s%s%.*s", SLICE_ARGS(address),
-                       second.size > 0 ? "," : "", (int)second.size, second.size > 0 ? second.data : "");
+        addresses_read(json_get(given, "network"), addresses_begin_with_ipv6(c->rt->place.node_ip),
+                       c->w.request->address);
     (void)snprintf(text, sizeof text, "%d", pid);
     int rv = c->w.request->address[0] != '\0'
                  ? host_write_file(arena_printf(&c->w.arena, "%s/pid", c->directory), slice_str(text), 0640, &c->w.err)

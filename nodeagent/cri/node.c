@@ -13,10 +13,12 @@
 #define SILENT_MS 30000 /* a runtime that is silent this long is down, as for a kubelet */
 #define CNI_DIRECTORY "/etc/cni/net.d"
 #define CNI_FILE "10-keelson.conflist"
+#define CNI_FILE_BYTES_MAX (1024 * 1024)
 
 struct cri_monitor {
     struct runtime_cri *rt;
     struct buf network; /* the agent's built-in CNI configuration */
+    bool network_checked;
     struct timer timer;
     struct cri_query question, sweep;
     uint64_t heard_ms; /* monotonic time of the last response */
@@ -107,6 +109,24 @@ static void network_give(struct cri_monitor *m)
     mem_free(file);
 }
 
+/* The file outlives the node's pod CIDR, MTU, data directory and release. `out` gets the reason why it is still stale. */
+static void network_update(struct cri_monitor *m, char out[ERR_MESSAGE_MAX])
+{
+    char *file = mem_printf("%s/" CNI_FILE, m->network_directory);
+    struct buf stored = {0}, wanted = {0};
+    struct err err;
+    const bool stale = m->network.size > 0 && host_read_file(file, 0, CNI_FILE_BYTES_MAX, &stored, NULL) == 0 &&
+                       netns_conflist_update(buf_slice(&stored), buf_slice(&m->network), &wanted);
+    m->network_checked = !stale || host_write_file(file, buf_slice(&wanted), 0644, &err) == 0;
+    if (!m->network_checked)
+        (void)snprintf(out, ERR_MESSAGE_MAX, "cannot update the CNI configuration: %.200s", err.message);
+    else if (stale)
+        log_info(m->rt->env->log, "updated the CNI configuration of the container runtime", "file=%s", file);
+    buf_release(&stored);
+    buf_release(&wanted);
+    mem_free(file);
+}
+
 /* containerd reports its configuration. Other runtimes may not. */
 static void config_read(struct cri_monitor *m, const struct json *status)
 {
@@ -159,6 +179,8 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
 {
     char text[ERR_MESSAGE_MAX] = "";
     config_read(m, status);
+    if (!m->network_checked)
+        network_update(m, text);
     struct json_iterator at = json_iterate(json_at(status, "status.conditions"));
     while (json_next(&at)) {
         const struct slice type = json_string(json_get(at.value, "type")),

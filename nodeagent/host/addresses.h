@@ -23,6 +23,14 @@ static inline const char *addresses_port(struct arena *arena, const char *host, 
     return arena_printf(arena, "%s%.*s%s:%d", brackets ? "[" : "", SLICE_ARGS(one), brackets ? "]" : "", port);
 }
 
+static inline bool addresses_begin_with_ipv6(const char *addresses)
+{
+    return addresses[strcspn(addresses, ":,")] == ':';
+}
+
+/* Adds an address to a pod's, unless it is invalid or the pod has one of that family. A prefix length is dropped. */
+void addresses_add(char addresses[ADDRESSES_TEXT_MAX], struct slice address, bool ipv6_first);
+
 /* [{"ip":"10.244.1.2"},…] */
 static inline struct json *addresses_list(struct json_doc *d, const char *addresses)
 {

@@ -53,6 +53,7 @@ struct nodeagent {
     struct static_pods *static_pods;
     struct volume_reclaim *reclaim;
     struct health health;
+    struct netproxy_monitor *netproxy; /* NULL: the node has none */
     struct cgroup_node *cgroups;
     struct stats *stats;        /* what its containers use */
     struct evictor *evictor;    /* NULL once it is closed */

@@ -23,6 +23,7 @@ struct nodeagent_options {
     const char *volumes_folder;  /* for local-path volumes; absolute; NULL: ROOT/volumes */
     const char *pod_cidr, *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *self;
     const char *cluster_dns;      /* NULL: none */
+    const char *netproxy_address; /* of its /readyz; NULL or "": it is not monitored */
     const char *cluster_domain;   /* NULL: "cluster.local" */
     const char *resolv_conf;      /* the file that pods inherit DNS settings from; "": none; NULL: the host's */
     int64_t pod_pids_max;         /* processes and threads of one pod; 0 or less: unlimited */

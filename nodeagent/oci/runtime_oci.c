@@ -884,6 +884,8 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
         .conf_dir = o->network.conf_dir == NULL ? NULL : mem_strdup(o->network.conf_dir),
         .mtu = o->network.mtu,
     };
+    rt->network.request_ms = o->request_ms;
+    rt->network.ipv6_first = addresses_begin_with_ipv6(o->node_ip);
     if (rv == 0)
         rv = runtime_oci_upgrade_note(rt, reterr);
     if (rv == 0)

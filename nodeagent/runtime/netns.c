@@ -73,6 +73,29 @@ void netns_conflist_print(const struct netns_options *o, struct buf *out)
     json_doc_free(d);
 }
 
+bool netns_conflist_update(struct slice stored, struct slice current, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *old = NULL, *new = NULL;
+    ASSERT(json_parse(d, current, &new, NULL) == 0);
+    if (json_parse(d, stored, &old, NULL) != 0)
+        old = NULL;
+    struct json *plugins = json_get(new, "plugins");
+    const size_t own_count = json_size(plugins);
+    for (struct json_iterator i = json_iterate(json_get(old, "plugins")); json_next(&i);) {
+        bool own = false;
+        for (size_t k = 0; k < own_count; k++)
+            own |= slice_equal(json_string_at(json_element(plugins, k), "type"), json_string_at(i.value, "type"));
+        if (!own)
+            json_append(plugins, json_copy(d, i.value));
+    }
+    const bool stale = old == NULL || (slice_equal(json_string_at(old, "name"), json_string_at(new, "name")) && !json_equal(old, new));
+    if (stale)
+        json_print_pretty(new, out);
+    json_doc_free(d);
+    return stale;
+}
+
 /* The first by name, as everybody has it who calls plugins. */
 static void on_file(void *arg, const char *name)
 {
@@ -231,20 +254,23 @@ static void finish(struct netns_call *c, int status)
     c->done(c, status, status == 0 ? NULL : &c->err);
 }
 
-/* Of [{"address": "10.244.1.2/24"}, …]; false: there is none. */
-static bool read_addresses(const struct json *ips, char ret[ADDRESSES_TEXT_MAX])
+bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX])
 {
-    struct json_iterator i = json_iterate(ips);
-    size_t size = 0;
     ret[0] = '\0';
-    while (json_next(&i)) {
-        struct slice address = json_string_at(i.value, "address");
-        address.size = slice_find(address, '/');
-        if (address.size == 0 || size + 1 + address.size >= ADDRESSES_TEXT_MAX)
-            return false;
-        size += (size_t)snprintf(ret + size, ADDRESSES_TEXT_MAX - size, "%s%.*s", size == 0 ? "" : ",", SLICE_ARGS(address));
+    for (struct json_iterator i = json_iterate(json_get(result, "ips")); json_next(&i);) {
+        const int64_t index = json_int_at(i.value, "interface", -1);
+        const struct json *interface = index < 0 ? NULL : json_element(json_get(result, "interfaces"), (size_t)index);
+        if (interface == NULL || slice_is(json_string_at(interface, "name"), "eth0"))
+            addresses_add(ret, json_string_at(i.value, "address"), ipv6_first);
     }
-    return size > 0;
+    addresses_add(ret, json_string_at(result, "ip4.ip"), ipv6_first); /* before version 0.3.0 */
+    addresses_add(ret, json_string_at(result, "ip6.ip"), ipv6_first);
+    return ret[0] != '\0';
+}
+
+static unsigned timeout_ms(const struct netns_call *c)
+{
+    return c->portmap_only ? NETNS_REPAIR_TIMEOUT_MS : c->o->request_ms * (c->adding ? 2 : 1);
 }
 
 /* A plugin answers with {"ips": [{"address": "10.244.1.2/24"}]}, or {"msg": …} and an exit code. */
@@ -253,7 +279,7 @@ static int answer_read(struct netns_call *c, const struct proc_exit *exit)
     struct json *answer = NULL;
     int rv = c->run.output.size == 0 ? 0 : json_parse(c->doc, buf_slice(&c->run.output), &answer, NULL);
     if (exit->signal != 0)
-        return err_set(&c->err, ERR_TIMEOUT, "network plugin did not respond within %d s", NETNS_TIMEOUT_MS / 1000);
+        return err_set(&c->err, ERR_TIMEOUT, "network plugin did not respond within %u s (see --runtime-request-timeout)", timeout_ms(c) / 1000);
     if (exit->code != 0) {
         struct slice message = json_string(json_get(answer, "msg"));
         return err_set(&c->err, ERR_UNAVAILABLE, "network plugin: %.*s", (int)MIN(message.size, (size_t)300),
@@ -324,7 +350,7 @@ static void run_plugin(struct netns_call *c, const struct json *plugin)
     put_conf(c, plugin, &c->conf);
     c->run = (struct proc_run){.argv = c->argv, .environment = (const char *const *)c->environment,
                                .input = buf_slice(&c->conf), .stdout_fd = -1, .stderr_fd = -1,
-                               .timeout_ms = NETNS_TIMEOUT_MS, .done = on_done, .data = c};
+                               .timeout_ms = timeout_ms(c), .done = on_done, .data = c};
     proc_run(&c->env->proc, &c->run);
 }
 
@@ -349,7 +375,7 @@ static void go_on(struct netns_call *c)
     }
     if (plugin != NULL)
         run_plugin(c, plugin);
-    else if (c->adding && !read_addresses(json_get(c->result, "ips"), c->address))
+    else if (c->adding && !netns_result_addresses(c->result, c->o->ipv6_first, c->address))
         finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin returned no IP address"));
     else
         finish(c, 0);

@@ -12,7 +12,7 @@
 #include "nodeagent/host/addresses.h"
 #include "nodeagent/pod/pod_spec.h"
 
-#define NETNS_TIMEOUT_MS 30000
+#define NETNS_REPAIR_TIMEOUT_MS 30000 /* of netns_call_portmap */
 
 struct netns_options {
     const char *root;     /* the node's own folder, for the address store */
@@ -20,6 +20,8 @@ struct netns_options {
     const char *plugins;  /* folders of the CNI plugins, with ':' between them */
     const char *conf_dir; /* its first file says which network pods get; NULL: the agent's own */
     unsigned mtu;         /* of pods' interfaces; 0: as the machine makes them */
+    unsigned request_ms;  /* a plugin has this long to remove a pod, and twice as long to add one */
+    bool ipv6_first;      /* the node's primary address is IPv6 */
 };
 
 struct netns_call {
@@ -45,10 +47,15 @@ struct netns_call {
 
 /* `id` names the sandbox; `pid` its first process; `p` is needed during the call only. */
 void netns_add(struct env *env, const struct netns_options *o, const char *id, int pid, const struct pod *p, struct netns_call *c);
+/* The pod's addresses in a result of any CNI version. False: it has none. */
+bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX]);
 /* The name of the file that counts in a folder of CNI's configuration; empty: there is none. */
 void netns_conf_find(const char *folder, struct buf *ret);
 /* The same network as a list of plugins, for another runtime that calls them itself. */
 void netns_conflist_print(const struct netns_options *o, struct buf *out);
+/* Appends what must replace an earlier output of that function, `stored`. Plugins that other programs have chained to it stay.
+ * False: it is up to date, or names another network. */
+bool netns_conflist_update(struct slice stored, struct slice current, struct buf *out);
 /* Gives address and ports back. Harmless when there are none. */
 void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c);
 

@@ -21,7 +21,7 @@
 #define FLUSHED_WAIT_MS 100  /* between the listings, when the jumps from the built-in chains are gone */
 #define MISSING_WAIT_MS 1000 /* when only a pod's rules are missing */
 #define RETRY_MS 5000
-#define WATCH_MS (2 * NETNS_TIMEOUT_MS)
+#define WATCH_MS (2 * NETNS_REPAIR_TIMEOUT_MS)
 
 /* Each line begins with its family. A chain that is missing is a result, and any other error is a failure. */
 static const char list_script[] = "for t in \"$@\"; do\n"

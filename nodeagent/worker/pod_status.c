@@ -416,7 +416,10 @@ static void put_addresses(struct builder *b, struct json *status)
     if (b->observed->address[0] == '\0')
         return;
     json_set_string(b->d, status, "podIP", addresses_first(b->observed->address));
-    json_set(b->d, status, "podIPs", addresses_list(b->d, b->observed->address));
+    char chosen[ADDRESSES_TEXT_MAX] = ""; /* an older agent has recorded all addresses of its pods */
+    for (struct slice rest = slice_str(b->observed->address); rest.size > 0;)
+        addresses_add(chosen, slice_cut(&rest, ','), addresses_begin_with_ipv6(b->observed->address));
+    json_set(b->d, status, "podIPs", addresses_list(b->d, chosen));
 }
 
 /* A final phase frees the pod's devices for the scheduler, so it waits until the node has released them. */

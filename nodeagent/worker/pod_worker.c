@@ -878,6 +878,18 @@ static int claims_check(const struct pod_worker *w, struct err *reterr)
     return 0;
 }
 
+/* Static pods and those in the host's network may be what netproxy needs to recover. */
+static bool waits_for_network(struct pod_worker *w)
+{
+    const char *problem = w->o->network_problem == NULL ? NULL : w->o->network_problem(w->o->arg);
+    if (problem == NULL || w->pod->host_network || w->pod->is_static)
+        return false;
+    tell(w, NULL, true, "NetworkNotReady", "network is not ready: %s", problem);
+    pod_backoff_failed(&w->observed.sandbox_backoff, now_ms(w), false);
+    wake(w);
+    return true;
+}
+
 /* The class may have been deleted since the pod was admitted. */
 static void runtime_class_fetched(struct pod_worker *w)
 {
@@ -1147,6 +1159,8 @@ static void step(struct pod_worker *w)
         fetch(w);
         return;
     case POD_START_SANDBOX:
+        if (waits_for_network(w))
+            return;
         move(w, WORKER_ACTING);
         if (w->pod->runtime_class != NULL)
             fetch(w);

@@ -76,7 +76,8 @@ if [ -e /var/lib/keelson/cluster.json ]; then
     exit
 fi
 echo "groups: $(stat -f -c %T /sys/fs/cgroup), first process: $(cat /proc/1/comm)"
-for ((i = 0; i < 3; i++)); do keelson init --pods && break; done # on a busy machine it may have waited too long: then it goes on
+echo 'arguments: {nodeagent: ["--netproxy-address="]}' >/root/settings.yaml # or the Node would not be Ready
+for ((i = 0; i < 3; i++)); do keelson init --pods --config /root/settings.yaml && break; done # on a busy machine it may have waited too long: then it goes on
 kubectl run web --image=keelson/demo:1 --overrides='{"spec": {"containers": [{"name": "web", "image": "keelson/demo:1", "resources": {"limits": {"memory": "64Mi", "cpu": "1"}}}]}}'
 kubectl wait --for=condition=Ready pod/web --timeout=180s || kubectl describe pod web
 answers

@@ -7,11 +7,12 @@ real=@REAL@ images=@IMAGES@
 arguments=("$@")
 for ((i = 0; i < $#; i++)); do [ "${arguments[i]}" != --root ] || root=${arguments[i + 1]}; done
 folder=$root/containerd
+networks=${0%/*}.cni/${root//\//_}                                         # the node's /etc/cni/net.d, which outlives its data directory
 alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a process that was killed has none
 
 if ! alive "$folder/mounts.pid"; then
     rm -f "$folder/mounts.pid" "$folder/pid"
-    mkdir -p "$folder/cni"
+    mkdir -p "$folder" "$networks" /etc/cni/net.d
     (echo -999 >/proc/self/oom_score_adj) 2>/dev/null && restricted=false || restricted=true # lowering it needs CAP_SYS_RESOURCE
     cat >"$folder/config.toml" <<TOML
 version = 2
@@ -30,14 +31,13 @@ netns_mounts_under_state_dir = true
 config_path = "$folder/registries"
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "/usr/lib/cni"
-conf_dir = "$folder/cni"
 TOML
     # Shared among themselves, as a machine's are: what the agent mounts is there for containers. Shims keep their sockets in /run/containerd.
     if [ -n "${CONTAINERD_ON_HOST:-}" ]; then # the node has a host of its own
         echo 1 >"$folder/mounts.pid"
     else
         unshare -m --propagation private sh -c "mount --make-rshared / && mkdir -p /run/containerd && mount -t tmpfs none /run/containerd &&
-            echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
+            mount --bind '$networks' /etc/cni/net.d && echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
     fi
     until alive "$folder/mounts.pid"; do sleep 0.02; done
 fi

@@ -14,7 +14,7 @@ mkdir -p "$folder"
 jq -n --arg subnet "${flag['pod-cidr']%%,*}" --arg given "$folder/addresses" '{cniVersion: "0.4.0", name: "kubelet", plugins: [
     {type: "bridge", bridge: "kubelet0", isGateway: true, ipMasq: false, hairpinMode: true,
      ipam: {type: "host-local", dataDir: $given, ranges: [[{subnet: $subnet}]], routes: [{dst: "0.0.0.0/0"}]}}, {type: "portmap", capabilities: {portMappings: true}}]}' \
-    >"${flag[root]}/containerd/cni/10-kubelet.conflist"
+    >/etc/cni/net.d/10-kubelet.conflist
 jq -n --arg server "${flag[apiservers]%%,*}" --arg ca "${flag[ca]}" --arg cert "${flag[cert]}" --arg key "${flag[key]}" '{apiVersion: "v1", kind: "Config", "current-context": "c",
     clusters: [{name: "c", cluster: {server: $server, "certificate-authority": $ca}}], users: [{name: "u", user: {"client-certificate": $cert, "client-key": $key}}],
     contexts: [{name: "c", context: {cluster: "c", user: "u"}}]}' >"$folder/kubeconfig"

@@ -560,6 +560,9 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "--registries-conf=" KEELSON_REGISTRIES_FILE, c->directory);
     extra_arguments(p, m, c->nodeagent_arguments);
     proxy_variables(p, c);
+    char netproxy[80]; /* in a variable, which an older agent ignores */
+    host_port(m->address, 10256, netproxy, sizeof netproxy);
+    p->variables[p->variable_count++] = mem_printf("KEELSON_NETPROXY_ADDRESS=%s", netproxy);
 }
 
 static void flag_identity(struct process_plan *p, const struct cluster *c, const char *name)

@@ -1,0 +1,23 @@
+#!/usr/bin/env bash
+# The pod IPs that results of Debian's CNI plugins yield, and a plugin's time limit. Needs root.
+# check-all: network
+own_mounts=1
+. tests/e2e/lib/lib.sh
+[ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
+tools/images.sh build/images >/dev/null || fail "tools/images.sh"
+export KEELSON_CNI_CONF_DIR=$work/net.d
+mkdir "$work/net.d" "$work/plugins"
+printf '#!/bin/sh\n[ "$CNI_COMMAND" != ADD ] || sleep 31\nexec /usr/lib/cni/ptp\n' >"$work/plugins/slow"
+chmod +x "$work/plugins/slow"
+mount --bind "$work/plugins/slow" /usr/lib/cni/vlan || fail "mount" # only this test sees it
+out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+check() { # pod, CNI version, plugin, wanted addresses, subnets
+    jq -n --arg name "$1" --arg version "$2" --arg type "$3" --arg data "$work/addresses" \
+        '{cniVersion: $version, $name, $type, ipam: {type: "host-local", dataDir: $data, ranges: [$ARGS.positional[] | [{subnet: .}]]}}' \
+        --args "${@:5}" >"$work/net.d/10-test.conf"
+    kubectl run "$1" --image=keelson/demo:1 >/dev/null && kubectl wait --for=condition=Ready "pod/$1" --timeout=50s >/dev/null || fail "pod $1 does not start"
+    expect "$1" "^$4$" "$(kubectl get pod "$1" -o 'jsonpath={.status.podIPs[*].ip}')"
+}
+check several 0.4.0 ptp '10.99.1.2 fd00:99::2' fd00:99::/64 10.99.1.0/24 10.99.2.0/24
+check old 0.2.0 ptp 10.99.3.2 10.99.3.0/24
+check slow 0.4.0 vlan 10.99.4.2 10.99.4.0/24

@@ -1,0 +1,87 @@
+/* The pure decisions about a node's pod network: pod IPs, a stale CNI configuration, and netproxy's health. */
+#include "tests/test.h"
+
+#include "common/encoding/yaml.h"
+#include "nodeagent/node/netproxy_monitor.h"
+#include "nodeagent/runtime/netns.h"
+
+static void a_pod_has_the_first_address_of_each_family(void **state UNUSED)
+{
+    static const struct {
+        const char *result;
+        bool ipv6_first;
+        const char *expected;
+    } rows[] = {
+        {"ips: [{address: 10.1.0.2/24}, {address: 10.2.0.2/24}]", false, "10.1.0.2"},
+        {"ips: [{address: 'fd00::2/64'}, {address: 'fd01::2/64'}, {address: 10.1.0.2/24}]", false, "10.1.0.2,fd00::2"},
+        {"ips: [{address: 10.1.0.2/24}, {address: 'FD00:0::2/64'}, {address: 10.2.0.2/24}]", true, "fd00::2,10.1.0.2"},
+        {"{interfaces: [{name: net1}, {name: eth0}], ips: [{address: 10.1.0.2/24, interface: 0}, {address: "
+         "10.2.0.2/24, interface: 1}]}",
+         false, "10.2.0.2"},
+        {"{ip4: {ip: 10.1.0.2/24}, ip6: {ip: 'fd00::2/64'}}", false, "10.1.0.2,fd00::2"},
+        {"ips: [{address: nonsense}, {}]", false, ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json_doc *d = json_doc_new();
+        struct buf text = {0};
+        struct json *result;
+        char addresses[ADDRESSES_TEXT_MAX];
+        assert_ok(yaml_to_json(slice_str(rows[i].result), &text, NULL));
+        assert_ok(json_parse(d, buf_slice(&text), &result, NULL));
+        assert_int_equal(netns_result_addresses(result, rows[i].ipv6_first, addresses), rows[i].expected[0] != '\0');
+        assert_string_equal(addresses, rows[i].expected);
+        buf_release(&text);
+        json_doc_free(d);
+    }
+}
+
+static void a_stale_configuration_keeps_chained_plugins(void **state UNUSED)
+{
+    struct buf current = {0}, updated = {0}, again = {0};
+    const struct slice stale =
+        SLICE("{\"name\":\"keelson\",\"plugins\":[{\"type\":\"bridge\",\"mtu\":1234},{\"type\":\"mesh\"}]}");
+    netns_conflist_print(&(struct netns_options){.root = "/data", .pod_cidr = "10.244.7.0/24", .mtu = 1450}, &current);
+    assert_true(netns_conflist_update(stale, buf_slice(&current), &updated));
+    assert_non_null(strstr(updated.data, "10.244.7.0/24"));
+    assert_non_null(strstr(updated.data, "mesh"));
+    assert_null(strstr(updated.data, "1234"));
+    assert_false(netns_conflist_update(buf_slice(&updated), buf_slice(&current), &again));
+    assert_false(netns_conflist_update(SLICE("{\"name\":\"mine\"}"), buf_slice(&current), &again));
+    assert_true(netns_conflist_update(SLICE("{\"na"), buf_slice(&current), &again));
+    buf_release(&current);
+    buf_release(&updated);
+    buf_release(&again);
+}
+
+/* Counts the changes in ten rounds of probes, one a second. */
+static unsigned changes(unsigned failures, unsigned successes)
+{
+    struct netproxy_health h = {0};
+    unsigned count = 0;
+    for (unsigned i = 0; i < 10 * (failures + successes); i++) {
+        const bool was_down = h.down;
+        netproxy_health_add(&h, i % (failures + successes) >= failures, 1000);
+        count += h.down != was_down;
+    }
+    return count;
+}
+
+static void only_an_outage_of_netproxy_counts(void **state UNUSED)
+{
+    struct netproxy_health paused = {0};
+    assert_int_equal(changes(19, 3), 0);  /* restarts */
+    assert_int_equal(changes(20, 3), 20); /* outages */
+    assert_int_equal(changes(10, 1), 1);  /* a crash loop */
+    netproxy_health_add(&paused, false, 3600000);
+    assert_false(paused.down);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_pod_has_the_first_address_of_each_family),
+        cmocka_unit_test(a_stale_configuration_keeps_chained_plugins),
+        cmocka_unit_test(only_an_outage_of_netproxy_counts),
+    };
+    return RUN_TESTS(tests);
+}
