@@ -93,7 +93,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     const struct json *classes[] = {class};
     const struct view view = {objects_service, objects_slice, objects_certificate, &objects};
     model_make(&(struct model_input){of[0], classes, counts[0], 1, view, NULL}, &m);
-    gateways_make(&(struct gateway_input){classes, of[1], of[2], 1, counts[1], counts[2], NULL, 80, 443, view, NULL},
+    gateways_make(&(struct gateway_input){classes, of[1], of[2], 1, counts[1], counts[2], NULL, 80, 443, .view = view},
                   &m, d, &g);
     *ret = (struct ingress_text){.route_count = m.route_count, .match_count = g.match_count};
     slots_lay(&slots, &m.backends);
@@ -122,7 +122,8 @@ static void ingress_text_release(struct ingress_text *t)
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
 #define NEW_URL "%[var(txn.port)]%[var(txn.new)]%[var(txn.query)] code $"
 
-/* Lines that depend on objects. '$' is a name or a number, '&' an address, '~' one quoted word, '*' a condition. */
+/* Lines that depend on objects. '$' is a name or a number, '&' an address, '~' one quoted word, '*' a condition,
+ * '^' a file, '`' an asterisk. */
 static const char *const main_lines[] = {
     "backend $",
     "    balance $",
@@ -140,6 +141,24 @@ static const char *const main_lines[] = {
     "    acl $ var(txn.prefix) -m beg -- ~",
     "    acl $ req.fhdr($) -m str -- ~",
     "    acl $ url_param($),url_dec -m str -- ~",
+    "    acl owned var(txn.owner) -m found",
+    "    acl $ var(txn.owner) -m sub ` /$/ @$@",
+    "    http-request set-var(txn.owner) var(txn.host),map_str(^)",
+    "    http-request set-var(txn.owner) var($),$(^) unless owned",
+    "    http-request set-var(txn.owner) str(`),map_str(^,`) unless owned",
+    "    http-request set-var(txn.path) str(/..)",
+    ("    http-request set-var(txn.path) path,url_dec,regsub(//+,/,g) unless { path,url_dec,concat(/) -m sub /./ /../ "
+     "}"),
+    "    http-request set-var(txn.path) var(txn.path),lower",
+    "    http-request set-var(txn.path) path",
+    "    http-request set-var(txn.prefix) var(txn.path),concat(/)",
+    "    http-request set-var(txn.prefix) path,concat(/)",
+    "    http-request set-var(txn.backend) var($),concat(,$),$(^) unless found",
+    "    http-request set-var(txn.backend) var($),$(^) unless found",
+    "    http-request set-var(txn.backend) str(`),map_str(^) unless found",
+    "    http-request set-var(txn.forbidden) bool(1) if { var(txn.backend) -m str forbidden }",
+    "    http-request set-var(txn.backend) str(forbidden) if { var(txn.forbidden) -m found } *",
+    "    http-request unset-var(txn.backend)",
     "    http-request set-var(txn.dice) $($) if !found *",
     "    http-request set-var(txn.backend) str($) if !found *",
     "    http-$ set-header $ ~",
@@ -189,6 +208,8 @@ static bool line_matches(struct slice line, const char *pattern)
         const size_t n = *pattern == '$'   ? run_of(line, NAME_BYTES)
                          : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]")
                          : *pattern == '*' ? run_of(line, NAME_BYTES " !{}()")
+                         : *pattern == '^' ? run_of(line, NAME_BYTES "/")
+                         : *pattern == '`' ? slice_has_prefix(line, SLICE("*"))
                          : *pattern == '~' ? quoted_size(line)
                                            : line.size > 0 && line.data[0] == *pattern;
         if (n == 0)
@@ -235,7 +256,9 @@ static bool is_map_line(struct slice line, enum config_map which)
                count_words(line) < 2048 && slice_has_suffix(slice_of(line.data, slice_find(line, ' ')), SLICE(".pem"));
     const size_t size = line.size;
     const struct slice key = slice_cut(&line, ' ');
-    return size < HAPROXY_MAP_LINE_MAX && key.size > 0 && key.data[0] != '#' && line_matches(line, "$");
+    const bool is_owner = which == CONFIG_OWNERS || which == CONFIG_SUFFIX_OWNERS;
+    return size < HAPROXY_MAP_LINE_MAX && key.size > 0 && key.data[0] != '#' && line.size > 0 &&
+           run_of(line, is_owner ? NAME_BYTES "*/@!" : NAME_BYTES) == line.size;
 }
 
 /* The first line that is not what the controller means to write. NULL data if there is none. */
@@ -312,6 +335,11 @@ static const char *const ingress_templates[] = {
                     "s@") "},'addressType':'IPv4','ports':[{'name':'http','port':8080}],'endpoints':[{'addresses':['10."
                           "0.0.1~']}]}," META("Ingress", "i@") "},'spec':{'ingressClassName':'c','rules':[{'host':'h@."
                                                                "example'}],'defaultBackend':" TO("s@") "}}"),
+    (META("Ingress", "i@") ",'annotations':{'haproxy.org/"
+                           "allow-list':'a~'}},'spec':{'ingressClassName':'c','rules':[{'host':'h@.example~','http':{'"
+                           "paths':[{'path':'/a~'}]}}]}}"),
+    (META("Gateway", "g@") "},'spec':{'gatewayClassName':'c','listeners':[{'port':80,'protocol':'HTTP'},{'port':80,'"
+                           "protocol':'HTTP','hostname':'g@.example~'}]}}"),
     (META("Gateway", "g@") "},'spec':{'gatewayClassName':'c','listeners':[{'name':'l~','port':443,'protocol':'HTTPS',"
                            "'hostname':'*.g@.example~','tls':{'certificateRefs':[{'name':'tls~'}]}}]}}," META(
                                "HTTPRoute", "r@") "},'spec':{'parentRefs':[{'name':'g@'}],'rules':[{'backendRefs':[{'"
