@@ -24,6 +24,7 @@
 #define COMMAND_WAIT_MS 30000
 #define SETTLE_MS 100 /* batches bursts of Nodes */
 #define EARLY_MS 500
+#define EARLY_DENIALS_MAX 60
 #define RETRY_MS 5000
 #define RELIST_MS 5000
 #define CHANGES_MAX 5 /* without a Node update; then another program reverts them, or we misread them */
@@ -53,7 +54,8 @@ struct routes {
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
-    bool agreed; /* the routes matched when the listing's hash was agreed_sum */
+    unsigned denials; /* of that call */
+    bool agreed;      /* the routes matched when the listing's hash was agreed_sum */
     uint64_t agreed_sum;
     uint64_t odd_since_ms; /* since when a node has another mode; 0: none has */
     bool warned;
@@ -326,8 +328,9 @@ static void published(struct kube_call *call, int status, struct slice body, con
 {
     struct routes *r = call->data;
     (void)body;
-    /* Another master has just created the ConfigMap, or a new cluster has no kube-system yet. */
-    const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND);
+    /* Another master has just created the ConfigMap, or a new cluster has no kube-system or no Role for it yet. */
+    const bool lacks_role = status == ERR_FORBIDDEN && r->denials++ < EARLY_DENIALS_MAX;
+    const bool early = r->self.master && (status == ERR_EXISTS || status == ERR_NOT_FOUND || lacks_role);
     if (early)
         settle_in(r, EARLY_MS);
     if (status != 0 && !early && !r->close.begun) /* it is retried soon */
