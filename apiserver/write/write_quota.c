@@ -319,7 +319,8 @@ static int decide(struct api_request *r, struct charge *c, struct quota_queue *q
     return code;
 }
 
-/* Events are never counted. Other objects are counted when created, and on the updates that their kind's row names. */
+/* Events are never counted. Other objects are counted when created, on the updates that their kind's row names, and on
+ * those that may bring them into another quota. A status is never refused: the controller counts it. */
 static bool is_counted(const struct api_request *r)
 {
     const struct write *w = r->write;
@@ -327,7 +328,8 @@ static bool is_counted(const struct api_request *r)
     const char *sub = r->route.sub == NULL ? NULL : r->route.sub->name;
     if (w->result.action != VERB_PUT || !k->namespaced || k->expires)
         return false;
-    return w->creating || (k->update_uses_quota != NULL && k->update_uses_quota(sub));
+    return w->creating || (k->update_uses_quota != NULL && k->update_uses_quota(sub)) ||
+           (k == &kind_pod && sub == NULL && quota_pod_moves(w->tree, w->result.object));
 }
 
 /* Charges change quotas all the time, so only their absence goes into the basis. */

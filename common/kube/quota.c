@@ -153,15 +153,27 @@ static void add_service(struct amounts *a, const struct json *spec)
     amounts_set(a, SLICE("services.nodeports"), whole(balanced || slice_is(type, "NodePort") ? ports : 0));
 }
 
+/* Whole bytes. After a failed expansion, the request may be less than what is allocated. */
+static bool storage_of(const struct json *claim, struct quantity *ret)
+{
+    struct quantity allocated;
+    if (quantity_parse(json_string_at(claim, "spec.resources.requests.storage"), ret, NULL) != 0)
+        return false;
+    if (quantity_parse(json_string_at(claim, "status.allocatedResources.storage"), &allocated, NULL) == 0 &&
+        allocated.nano > ret->nano)
+        *ret = allocated;
+    ret->nano = whole(quantity_value(*ret)).nano;
+    return true;
+}
+
 static void add_claim(struct amounts *a, const struct json *claim)
 {
     struct slice class = json_string_at(claim, "spec.storageClassName");
     struct slice old =
         json_string(json_get(json_at(claim, "metadata.annotations"), "volume.beta.kubernetes.io/storage-class"));
-    struct slice text = json_string(json_get(json_at(claim, "spec.resources.requests"), "storage"));
     struct quantity size;
     class = old.size > 0 ? old : class;
-    bool sized = quantity_parse(text, &size, NULL) == 0;
+    bool sized = storage_of(claim, &size);
     amounts_set(a, SLICE("persistentvolumeclaims"), whole(1));
     if (sized)
         amounts_set(a, SLICE("requests.storage"), size);
@@ -353,6 +365,8 @@ static bool has_attributes_class(const struct json *claim, struct slice how, con
     return !any && has_class(SLICE(""), how, values);
 }
 
+static bool has_deadline(const struct json *pod) { return json_int_at(pod, "spec.activeDeadlineSeconds", -1) >= 0; }
+
 static bool in_scope(const struct quota_object *o, struct slice scope, struct slice how, const struct json *values)
 {
     const struct json *spec = json_get(o->tree, "spec");
@@ -360,7 +374,7 @@ static bool in_scope(const struct quota_object *o, struct slice scope, struct sl
         return slice_is(scope, "VolumeAttributesClass") && has_attributes_class(o->tree, how, values);
     if (!is(o, "pods"))
         return false;
-    bool ends = json_int_at(spec, "activeDeadlineSeconds", -1) >= 0;
+    bool ends = has_deadline(o->tree);
     if (slice_is(scope, "Terminating"))
         return ends;
     if (slice_is(scope, "NotTerminating"))
@@ -385,6 +399,9 @@ bool quota_takes(const struct json *spec, const struct quota_object *o)
             return false;
     return true;
 }
+
+/* The fields that decide a pod's other scopes are immutable. */
+bool quota_pod_moves(const struct json *old, const struct json *new) { return has_deadline(old) != has_deadline(new); }
 
 /* --- what pods have to say --- */
 

@@ -29,6 +29,8 @@ bool quota_counts_objects_alone(const char *resource);
 struct amounts quota_usage(struct arena *memory, const struct quota_object *o);
 /* True if the object matches the scopes in the quota's `spec`. */
 bool quota_takes(const struct json *spec, const struct quota_object *o);
+/* True if an update changes the scopes of a pod. */
+bool quota_pod_moves(const struct json *old, const struct json *new);
 /* Every container of a pod without resources of its own must specify the resources in `bounded`, a quota's map of names. Reports "must specify
  * limits.cpu for: a,b; memory for: a", or returns false if nothing is missing. */
 bool quota_misses(const struct quota_object *o, const struct json *bounded, struct buf *out);

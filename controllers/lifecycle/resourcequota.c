@@ -149,12 +149,12 @@ static bool is_bounded(const struct json *hard, const char *resource)
     return false;
 }
 
-/* Adds entries for the limits that count this resource. */
+/* Adds entries for the limits that count this resource. Pods and ResourceClaims share those of extended resources. */
 static void enter(const struct json *hard, const char *resource, struct amounts *used)
 {
     struct json_iterator i = json_iterate(hard);
     while (json_next(&i))
-        if (quota_counts(resource, i.key))
+        if (quota_counts(resource, i.key) && amounts_get(used, i.key) == NULL)
             amounts_set(used, i.key, (struct quantity){0, QUANTITY_DECIMAL});
 }
 
@@ -202,13 +202,13 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
         return;
     }
     const struct json *quota = object_tree(o, plan->doc), *hard = json_at(quota, "spec.hard");
-    struct amounts used = {.memory = &plan->arena};
+    struct amounts used = {.memory = &plan->arena}, kept = used;
     struct counting c = {
         .view = v, .plan = plan, .spec = json_get(quota, "spec"), .used = &used, .namespace = o->namespace};
     for (size_t i = 0; i < resources_count(v->resources); i++) {
         const struct resource *r = resources_at(v->resources, i);
         if (!r->namespaced || r->seen == NULL || r->seen->every_ms > 0 || !is_bounded(hard, r->name) ||
-            keep(v, quota, r->name, &used))
+            keep(v, quota, r->name, &kept))
             continue;
         enter(hard, r->name, &used);
         if (!is_seen(v, o, r->name)) {
@@ -218,6 +218,9 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
         c.resource = r->name;
         view_in(v, r->name, o->namespace, count, &c);
     }
+    for (size_t i = 0; i < kept.count; i++)
+        if (amounts_get(&used, kept.list[i].name) == NULL) /* while claims are not served, pods alone count */
+            amounts_set(&used, kept.list[i].name, kept.list[i].is);
     struct json *status = json_new_object(plan->doc);
     json_set(plan->doc, status, "hard", in_force(plan->doc, hard, &used));
     json_set(plan->doc, status, "used", amounts_to_json(&used, plan->doc));
