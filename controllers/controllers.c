@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/closing.h"
+#include "common/env/beat.h"
 #include "common/kube/client/leader.h"
 #include "controllers/controllers.h"
 #include "controllers/engine/runtime.h"
@@ -16,14 +17,23 @@ struct controllers {
     struct pod_networks pod_networks;
     int64_t finished_pods;
     bool signs, balances, gives_networks;
+    struct steady_clock clock; /* a standby must notice a jump too, since it may lead next */
+    struct timer tick;
     struct closing close;
 };
+
+static void tick(struct timer *t)
+{
+    struct controllers *c = container_of(t, struct controllers, tick);
+    (void)steady_clock_ms(&c->clock, &c->env->clock); /* for its state */
+    loop_timer_start(&c->env->loop, t, beat_delay_ms(&c->env->clock, CONTROLLER_TICK_MS, 0));
+}
 
 static void *start(void *arg)
 {
     struct controllers *c = arg;
     c->runtime = controller_runtime_new(c->env, &(struct controller_runtime_options){
-        .client = c->client, .root_ca = buf_slice(&c->root_ca), .signer = c->signs ? &c->signer : NULL,
+        .client = c->client, .clock = c->clock, .root_ca = buf_slice(&c->root_ca), .signer = c->signs ? &c->signer : NULL,
         .pool = c->balances ? &c->pool : NULL, .pod_networks = c->gives_networks ? &c->pod_networks : NULL, .finished_pods = c->finished_pods});
     return c;
 }
@@ -62,6 +72,8 @@ struct controllers *controllers_new(struct env *env, const struct controllers_op
         .close = close_runtime,
         .arg = c,
     };
+    timer_init(&c->tick, tick);
+    tick(&c->tick);
     c->leader = leader_new(c->client, &lease);
     return c;
 }
@@ -96,5 +108,6 @@ static void leader_closed(void *arg)
 void controllers_close(struct controllers *c, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&c->close, closed, arg);
+    loop_timer_stop(&c->env->loop, &c->tick);
     leader_close(c->leader, leader_closed, c);
 }

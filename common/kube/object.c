@@ -419,9 +419,6 @@ void object_seen(struct object *o, const struct object *before, int64_t now_us)
 
 int64_t object_taint_since(const struct object *o, const struct json *taint)
 {
-    int64_t us;
-    if (time_parse(json_string_at(taint, "timeAdded"), &us) == 0)
-        return us;
     const struct object_taint *seen = find_taint(
         o, taint_hash(json_string_at(taint, "key"), json_string_at(taint, "value"), json_string_at(taint, "effect")));
     return seen == NULL ? o->seen_us

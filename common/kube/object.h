@@ -42,7 +42,7 @@ struct object {
     char *uid, *resource_version;
     char *controller_uid; /* of the owner reference with controller: true; NULL when there is none */
     uint64_t labels_hash; /* differs when the labels do */
-    int64_t seen_us;      /* when a cache got this version, by its own clock; 0: in no cache */
+    int64_t seen_us;      /* when a cache got this version, by the monotonic clock; 0: in no cache */
     int64_t created_us;
     void *place; /* of the cache (cache.h) */
     struct object_label *labels;
@@ -74,7 +74,7 @@ int object_new(struct slice json, struct object **ret, struct err *reterr);
 /* A cache got it at `now_us` in the place of `before` (NULL: there was none), whose knowledge of times it takes over.
  */
 void object_seen(struct object *o, const struct object *before, int64_t now_us);
-/* When the taint, one of this Node's, was added, or first seen where it does not say so. */
+/* When the taint, one of this Node's, was first seen. It is for one without timeAdded. */
 int64_t object_taint_since(const struct object *o, const struct json *taint);
 struct object *object_ref(struct object *o);
 void object_unref(struct object *o); /* NULL is fine */

@@ -130,7 +130,7 @@ static bool is_updated(const struct daemons *s, const struct object *pod)
 
 static bool is_available(struct daemons *s, const struct object *pod)
 {
-    return pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+    return pod_available(s->view, pod, s->min_ready_s, &s->plan->again_ms);
 }
 
 static bool has_capacity(struct daemons *s)
@@ -179,7 +179,7 @@ static void delete_surplus(struct daemons *s, const struct object *pod)
 /* Deletes terminated pods, so that they are replaced. */
 static void replace_ended(struct daemons *s, const struct object *pod)
 {
-    int64_t rest_us = pod->created_us + FAILED_REST_US - s->view->wall_us;
+    int64_t rest_us = view_since_us(s->view, pod, pod->created_us) + FAILED_REST_US - s->view->wall_us;
     if (rest_us > 0) {
         const uint64_t rest_ms = (uint64_t)rest_us / 1000 + 1;
         s->plan->again_ms = s->plan->again_ms == 0 ? rest_ms : MIN(s->plan->again_ms, rest_ms);

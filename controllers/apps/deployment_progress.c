@@ -59,7 +59,7 @@ static int64_t time_left_us(const struct rollout *r, const struct json *conditio
     int64_t since;
     if (time_parse(json_string_at(condition, "lastUpdateTime"), &since) != 0)
         return 0;
-    return MAX(since + deadline_s(r) * 1000000 - r->view->wall_us, (int64_t)0);
+    return MAX(view_since_us(r->view, r->object, since) + deadline_s(r) * 1000000 - r->view->wall_us, (int64_t)0);
 }
 
 static void again_after(struct rollout *r, int64_t us)

@@ -170,7 +170,7 @@ static bool awaited(struct counting *c, const struct object *pod)
     int64_t us;
     if (when == NULL || time_parse(json_string(when), &us) != 0)
         return false;
-    int64_t left_us = us + DELETION_TIMEOUT_US - c->view->wall_us;
+    int64_t left_us = view_since_us(c->view, c->object, us) + DELETION_TIMEOUT_US - c->view->wall_us;
     if (left_us <= 0) {
         char *text =
             arena_printf(&c->plan->arena, "Pod was expected by PDB %s to be deleted but it wasn't", c->object->key);

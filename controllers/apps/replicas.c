@@ -109,7 +109,7 @@ static void write_status(const struct replicas_kind *k, const struct view *v, st
     int64_t min_ready_s = json_int_at(set, "spec.minReadySeconds", 0), ready = 0, available = 0, labeled = 0;
     for (size_t i = 0; i < pods->count; i++) {
         ready += pods->pods[i]->ready == OBJECT_READY;
-        available += pod_available(pods->pods[i], min_ready_s, v->wall_us, &plan->again_ms);
+        available += pod_available(v, pods->pods[i], min_ready_s, &plan->again_ms);
         labeled += pod_has_labels(pods->pods[i], json_at(set, "spec.template.metadata.labels"));
     }
     struct json *status = json_copy(d, json_get(set, "status"));

@@ -30,6 +30,7 @@ static void stale_disruption_reconcile(const struct view *v, struct slice key, s
         return;
     int64_t since_us = 0;
     (void)time_parse(json_string_at(condition, "lastTransitionTime"), &since_us); /* without a time it is stale */
+    since_us = view_since_us(v, pod, since_us);
     if (since_us + STALE_US > v->wall_us) {
         plan->again_ms = (uint64_t)(since_us + STALE_US - v->wall_us) / 1000 + 1;
         return;

@@ -109,7 +109,7 @@ static bool is_wanted(const struct stateful *s, const struct member *m)
 
 static bool is_healthy(struct stateful *s, const struct object *pod)
 {
-    return !pod->deleting && pod->running && pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+    return !pod->deleting && pod->running && pod_available(s->view, pod, s->min_ready_s, &s->plan->again_ms);
 }
 
 static bool is_of(const struct object *pod, const struct revision *r)
@@ -284,7 +284,7 @@ static void write_status(struct stateful *s)
         const struct object *pod = s->members[i].pod;
         bool serves = pod->running && pod->ready == OBJECT_READY;
         ready += serves;
-        available += serves && pod_available(pod, s->min_ready_s, s->view->wall_us, &s->plan->again_ms);
+        available += serves && pod_available(s->view, pod, s->min_ready_s, &s->plan->again_ms);
         current += !pod->deleting && is_of(pod, s->current);
         updated += !pod->deleting && is_of(pod, s->update);
     }

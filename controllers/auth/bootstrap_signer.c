@@ -81,7 +81,8 @@ static void add_signature(void *arg, struct object *o)
     if (!slice_is(field(s->plan, token, "usage-bootstrap-signing"), "true") || !is_token_id(id) || secret.size == 0 ||
         !slice_is(o->name, arena_printf(&s->plan->arena, TOKEN_PREFIX "%s", id.data)))
         return;
-    if ((expiration.size > 0 && time_parse(expiration, &until_us) != 0) || until_us <= s->view->wall_us)
+    if ((expiration.size > 0 && time_parse(expiration, &until_us) != 0) ||
+        view_until_us(s->view, o, until_us) <= s->view->wall_us)
         return;
     struct buf signature = {0};
     sign(id, secret, s->kubeconfig, &signature);

@@ -19,14 +19,14 @@ static bool is_over(const struct json *csr, struct slice type)
     return slice_is(type, "Denied") || slice_is(type, "Failed") || (slice_is(type, "Approved") && csr_is_issued(csr));
 }
 
-static int64_t decided_until_us(const struct json *csr)
+static int64_t decided_until_us(const struct view *v, const struct object *o, const struct json *csr)
 {
     struct json_iterator i = json_iterate(json_at(csr, "status.conditions"));
     int64_t until_us = INT64_MAX, since_us;
     while (json_next(&i))
         if (is_over(csr, json_string_at(i.value, "type")) &&
             time_parse(json_string_at(i.value, "lastUpdateTime"), &since_us) == 0)
-            until_us = MIN(until_us, since_us + HOUR_US);
+            until_us = MIN(until_us, view_since_us(v, o, since_us) + HOUR_US);
     return until_us;
 }
 
@@ -40,14 +40,14 @@ static int64_t certificate_until_us(const struct json *csr)
     return known ? until_s * 1000000 : INT64_MAX;
 }
 
-static int64_t until_us(const struct object *o, const struct json *csr)
+static int64_t until_us(const struct view *v, const struct object *o, const struct json *csr)
 {
     if (json_size(json_at(csr, "status.conditions")) == 0)
-        return o->created_us + 24 * HOUR_US;
-    const int64_t expires_us = certificate_until_us(csr);
+        return view_since_us(v, o, o->created_us) + 24 * HOUR_US;
+    const int64_t expires_us = view_until_us(v, o, certificate_until_us(csr));
     if (expires_us != INT64_MAX && json_get(json_at(csr, "spec.extra"), HOST_SOURCE_EXTRA) != NULL)
         return expires_us;
-    return MIN(decided_until_us(csr), expires_us);
+    return MIN(decided_until_us(v, o, csr), expires_us);
 }
 
 static void cleaner_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -55,7 +55,7 @@ static void cleaner_reconcile(const struct view *v, struct slice key, struct pla
     struct object *o = view_get(v, CSRS, key);
     if (o == NULL || o->deleting)
         return;
-    int64_t until = until_us(o, object_tree(o, plan->doc));
+    int64_t until = until_us(v, o, object_tree(o, plan->doc));
     if (until > v->wall_us) {
         plan->again_ms = until == INT64_MAX ? 0 : (uint64_t)(until - v->wall_us) / 1000 + 1;
         return;

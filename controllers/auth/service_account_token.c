@@ -74,7 +74,8 @@ static bool complete(struct json_doc *d, const struct json *secret, struct json 
  * backoff. */
 static uint64_t next_look_ms(const struct view *v, const struct object *o)
 {
-    return (uint64_t)MAX(MIN((v->wall_us - o->created_us) / 4000, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
+    return (uint64_t)MAX(MIN((v->wall_us - view_since_us(v, o, o->created_us)) / 4000, (int64_t)LOOK_MAX_MS),
+                         (int64_t)LOOK_MIN_MS);
 }
 
 static void token_reconcile(const struct view *v, struct slice key, struct plan *plan)

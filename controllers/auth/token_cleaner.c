@@ -26,7 +26,7 @@ static void cleaner_reconcile(const struct view *v, struct slice key, struct pla
     struct object *o = view_get(v, BOOTSTRAP_TOKENS, key);
     if (o == NULL || o->deleting || !slice_is(o->namespace, "kube-system"))
         return;
-    int64_t until = until_us(object_tree(o, plan->doc));
+    int64_t until = view_until_us(v, o, until_us(object_tree(o, plan->doc)));
     if (until > v->wall_us) {
         plan->again_ms = until == INT64_MAX ? 0 : (uint64_t)(until - v->wall_us) / 1000 + 1;
         return;

@@ -131,7 +131,7 @@ static bool begins(const struct counting *c, const struct object *o, const struc
     int64_t now_us = c->target->view->wall_us, started_us, measured_us = 0;
     if (o->ready == OBJECT_READY_UNSAID || time_parse(json_string_at(pod, "status.startTime"), &started_us) != 0)
         return true;
-    if (now_us >= started_us + STARTS_US)
+    if (now_us >= view_since_us(c->target->view, o, started_us) + STARTS_US)
         return o->ready == OBJECT_NOT_READY && o->ready_since_us < started_us + FIRST_READY_US;
     (void)time_parse(json_string_at(metrics, "timestamp"), &measured_us); /* else it counts as long ago */
     return o->ready == OBJECT_NOT_READY ||

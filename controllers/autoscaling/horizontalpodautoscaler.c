@@ -4,6 +4,7 @@
 #include "common/base.h"
 
 #include "common/kube/fields.h"
+#include "common/saturate.h"
 #include "controllers/autoscaling/autoscaler.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
@@ -18,7 +19,7 @@
 struct autoscaler {
     const struct view *view;
     struct plan *plan;
-    const char *key;
+    const struct object *object;
     const struct json *tree, *spec;
     struct json *status, *annotations; /* the new ones, copies */
     const char *resource;              /* what is scaled */
@@ -155,7 +156,7 @@ static const char *why_no_scale(const struct autoscaler *a, const struct json *r
 /* The caller releases own_selector. */
 static void read_autoscaler(struct autoscaler *a, const struct view *v, struct plan *plan, const struct object *o)
 {
-    *a = (struct autoscaler){.view = v, .plan = plan, .key = o->key, .tree = object_tree(o, plan->doc)};
+    *a = (struct autoscaler){.view = v, .plan = plan, .object = o, .tree = object_tree(o, plan->doc)};
     a->spec = json_get(a->tree, "spec");
     const struct json *reference = json_get(a->spec, "scaleTargetRef");
     const struct resource *custom = custom_of(v, reference);
@@ -193,7 +194,7 @@ static struct autoscaler_target metric_target(const struct autoscaler *a)
                                       .selector = a->selector,
                                       .replicas = a->pace.replicas,
                                       .existing = json_int_at(a->scale, "status.replicas", 0),
-                                      .autoscaler = a->key,
+                                      .autoscaler = a->object->key,
                                       .behavior = json_get(a->spec, "behavior")};
 }
 
@@ -206,7 +207,7 @@ static void each_path(const struct autoscaler *a, autoscaler_path_fn *each, void
     for (struct json_iterator i = json_iterate(json_get(a->spec, "metrics")); json_next(&i);) {
         const char *why, *path = autoscaler_path(&target, i.value, &why); /* the decision reports why */
         if (path != NULL)
-            each(arg, path, a->key);
+            each(arg, path, a->object->key);
     }
 }
 
@@ -445,6 +446,13 @@ static int64_t decide(struct autoscaler *a, struct recommendations *w)
     return replicas;
 }
 
+static void read_notes(const struct autoscaler *a, const char *annotation, struct autoscaler_notes *ret)
+{
+    autoscaler_notes_read(json_string(json_get(a->annotations, annotation)), ret);
+    for (size_t i = 0; i < ret->count; i++)
+        ret->list[i].at_s = view_since_us(a->view, a->object, saturate_us(ret->list[i].at_s)) / 1000000;
+}
+
 static void read_pace(struct autoscaler *a)
 {
     struct autoscaler_pace *p = &a->pace;
@@ -452,8 +460,8 @@ static void read_pace(struct autoscaler *a)
     p->most = json_int_at(a->spec, "maxReplicas", 1);
     p->now_s = a->view->wall_us / 1000000;
     p->behavior = json_get(a->spec, "behavior");
-    autoscaler_notes_read(json_string(json_get(a->annotations, WANTED)), &p->wanted);
-    autoscaler_notes_read(json_string(json_get(a->annotations, CHANGED)), &p->changed);
+    read_notes(a, WANTED, &p->wanted);
+    read_notes(a, CHANGED, &p->changed);
 }
 
 static void evaluate(struct autoscaler *a)

@@ -28,6 +28,7 @@ struct cron_jobs {
     struct finished {
         const struct object *object;
         const struct json *tree;
+        int64_t created_us;
     } *finished;
     size_t finished_count, capacity;
     struct json *active; /* references, as the status lists them */
@@ -61,6 +62,13 @@ static int64_t seconds_at(const struct json *v, const char *path)
 {
     int64_t us = 0;
     return time_parse(json_string_at(v, path), &us) == 0 ? us / 1000000 : 0;
+}
+
+/* A future time ranks below all others, or no later success would replace it. */
+static int64_t rank_at(const struct cron_jobs *c, const struct json *v, const char *path)
+{
+    const int64_t seconds = seconds_at(v, path);
+    return view_is_future(c->view, seconds * 1000000) ? 1 : seconds;
 }
 
 /* --- its Jobs --- */
@@ -114,9 +122,9 @@ static void add_job(void *arg, struct object *o)
         return;
     }
     ARRAY_GROW(c->finished, c->finished_count, c->capacity, 8);
-    c->finished[c->finished_count++] = (struct finished){o, job};
+    c->finished[c->finished_count++] = (struct finished){o, job, view_since_us(c->view, o, o->created_us)};
     struct slice done = json_string_at(job, "status.completionTime");
-    if (done.size > 0 && seconds_at(job, "status.completionTime") > seconds_at(c->status, "lastSuccessfulTime"))
+    if (done.size > 0 && rank_at(c, job, "status.completionTime") > rank_at(c, c->status, "lastSuccessfulTime"))
         json_set_string(c->plan->doc, c->status, "lastSuccessfulTime", done);
     if (listed(c, o->uid) != NULL)
         emit_event(c, "Normal", "SawCompletedJob",
@@ -137,7 +145,7 @@ static void report_missing(struct cron_jobs *c, const struct object *o)
 static int newest_first(const void *x, const void *y)
 {
     const struct finished *a = x, *b = y;
-    int64_t ta = a->object->created_us, tb = b->object->created_us;
+    int64_t ta = a->created_us, tb = b->created_us;
     return ta != tb ? (ta < tb) - (ta > tb) : strcmp(b->object->key, a->object->key);
 }
 
@@ -287,6 +295,8 @@ static void schedule(struct cron_jobs *c, const struct object *o)
     int64_t from = counts_from(c, o);
     if (from == 0)
         return;
+    const int64_t recorded = from;
+    from = MIN(from, view_since_us(c->view, o, from * 1000000) / 1000000); /* times that the clock skipped are missed */
     const int64_t at = due(c, from);
     const int64_t next =
         cron_next(&c->schedule, c->zone, c->schedule.every_seconds > 0 ? last_period(c, from, c->now_s) : c->now_s);
@@ -295,7 +305,7 @@ static void schedule(struct cron_jobs *c, const struct object *o)
     char time[TIME_TEXT_MAX];
     if (next > 0)
         c->plan->again_ms = (uint64_t)(next * 1000 - c->view->wall_us / 1000);
-    if (at == 0)
+    if (at == 0 || at == recorded)
         return;
     time_format(at * 1000000, 0, time);
     if (!has_job(c, at)) {

@@ -152,7 +152,9 @@ static void finish(struct job *j)
         return;
     set(j, j->end_type, "True", j->end_reason, j->end_message);
     if (good) {
-        json_set_time(j->plan->doc, j->status, "completionTime", j->view->wall_us);
+        int64_t started_us = 0; /* the API refuses an earlier completion, also if the start is in the future */
+        (void)time_parse(json_string_at(j->status, "startTime"), &started_us);
+        json_set_time(j->plan->doc, j->status, "completionTime", MAX(j->view->wall_us, started_us));
     }
     emit_event(j, good ? "Normal" : "Warning", good ? "Completed" : j->end_reason,
                good ? "Job completed" : j->end_message);

@@ -188,19 +188,24 @@ static int64_t finished_us(const struct object *pod)
     return last > 0 ? last : MAX(pod->ready_since_us, pod->created_us);
 }
 
+static int64_t unready_us(const struct job *j, const struct object *pod)
+{
+    return view_since_us(j->view, pod, pod->ready_since_us);
+}
+
 /* The backoff after consecutive failures: the time to wait, or 0. */
 static uint64_t back_off(const struct job *j, int64_t index)
 {
     int64_t last_success = 0, last_failure = 0, failures = 0;
     for (size_t i = 0; i < j->count; i++)
         if (j->pods[i].state == JOB_POD_SUCCEEDED && (index < 0 || j->pods[i].index == index))
-            last_success = MAX(last_success, j->pods[i].object->ready_since_us);
+            last_success = MAX(last_success, unready_us(j, j->pods[i].object));
     for (size_t i = 0; i < j->count; i++) {
         const struct job_pod *p = &j->pods[i];
-        if (p->state != JOB_POD_FAILED || (index >= 0 && p->index != index) || p->object->ready_since_us < last_success)
+        if (p->state != JOB_POD_FAILED || (index >= 0 && p->index != index) || unready_us(j, p->object) < last_success)
             continue;
         failures++;
-        last_failure = MAX(last_failure, finished_us(p->object));
+        last_failure = MAX(last_failure, view_since_us(j->view, p->object, finished_us(p->object)));
     }
     if (failures == 0)
         return 0;

@@ -130,7 +130,8 @@ static bool is_past_deadline(struct job *j)
     int64_t started_us;
     if (deadline == NULL || j->suspended || time_parse(json_string_at(j->status, "startTime"), &started_us) != 0)
         return false;
-    int64_t left_us = started_us + saturate_us(json_int_or(deadline, 0)) - j->view->wall_us;
+    int64_t left_us =
+        view_since_us(j->view, j->object, started_us) + saturate_us(json_int_or(deadline, 0)) - j->view->wall_us;
     if (left_us > 0) {
         uint64_t left_ms = (uint64_t)left_us / 1000 + 1;
         j->plan->again_ms = j->plan->again_ms == 0 ? left_ms : MIN(j->plan->again_ms, left_ms);

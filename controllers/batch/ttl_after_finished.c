@@ -21,7 +21,7 @@ static void ttl_reconcile(const struct view *v, struct slice key, struct plan *p
             (void)time_parse(json_string_at(i.value, "lastTransitionTime"), &ended_us);
     if (ttl == NULL || ended_us == 0)
         return;
-    int64_t left_us = ended_us + json_int_or(ttl, 0) * 1000000 - v->wall_us;
+    int64_t left_us = view_since_us(v, o, ended_us) + json_int_or(ttl, 0) * 1000000 - v->wall_us;
     if (left_us > 0)
         plan->again_ms = (uint64_t)left_us / 1000 + 1;
     else

@@ -69,9 +69,9 @@ struct judging {
 };
 
 /* A toleration without a limit wins, and else the shortest one. */
-static int64_t deadline(struct judging *j, const struct json *taint, int64_t since_us)
+static int64_t deadline(struct judging *j, const struct json *taint, const struct object *slice)
 {
-    int64_t seconds = -1;
+    int64_t seconds = -1, since_us;
     for (struct json_iterator i = json_iterate(json_get(j->result, "tolerations")); json_next(&i);) {
         struct json *one = json_new_array(j->doc);
         json_append(one, json_alias(j->doc, i.value));
@@ -82,7 +82,8 @@ static int64_t deadline(struct judging *j, const struct json *taint, int64_t sin
         const int64_t own = MAX(json_int_at(i.value, "tolerationSeconds", 0), (int64_t)0);
         seconds = seconds < 0 ? own : MIN(seconds, own);
     }
-    (void)time_parse(json_string_at(taint, "timeAdded"), &since_us); /* else since the cache has the slice */
+    since_us = time_parse(json_string_at(taint, "timeAdded"), &since_us) == 0 ? view_since_us(j->view, slice, since_us)
+                                                                              : view_seen_us(j->view, slice);
     return saturate_add(since_us, saturate_us(MAX(seconds, (int64_t)0)));
 }
 
@@ -101,7 +102,7 @@ static void see_tainted(void *arg, struct object *slice)
         json_find(json_at(object_tree(slice, j->doc), "spec.devices"), "name", json_string_at(j->result, "device"));
     for (struct json_iterator i = json_iterate(json_get(device, "taints")); json_next(&i);)
         if (taint_has_effect(i.value, "NoExecute"))
-            j->when_us = MIN(j->when_us, deadline(j, i.value, slice->seen_us));
+            j->when_us = MIN(j->when_us, deadline(j, i.value, slice));
 }
 
 static void see_claim(void *arg, struct object *o)

@@ -31,6 +31,7 @@ struct executor {
     struct env *env;
     struct kube_client *client;
     struct informer *const *caches;
+    struct steady_clock *clock;
     size_t in_flight, warm;                    /* requests now; the number that had open connections */
     struct fair_pool by_tenant, by_controller; /* both count every request */
     uint64_t ended_ms;                         /* the last one */
@@ -72,7 +73,7 @@ struct action_call {
 
 static struct plan_action *action_of(const struct action_call *c) { return &c->execution->plan->actions[c->action]; }
 
-static int64_t wall_us(const struct executor *e) { return clock_wall_ms(&e->env->clock) * 1000; }
+static int64_t wall_us(const struct executor *e) { return steady_clock_ms(e->clock, &e->env->clock) * 1000; }
 
 static void join_turns(struct execution *x)
 {
@@ -639,12 +640,14 @@ void executor_run(struct executor *e, struct execution *x)
     advance(x);
 }
 
-struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches)
+struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches,
+                              struct steady_clock *clock)
 {
     struct executor *e = NEW(struct executor);
     e->env = env;
     e->client = client;
     e->caches = caches;
+    e->clock = clock;
     e->by_tenant.capacity = e->by_controller.capacity = CALLS_MAX;
     list_init(&e->executions);
     list_init(&e->turns);

@@ -5,6 +5,7 @@
 
 #include "common/base.h"
 #include "common/env/env.h"
+#include "common/env/steady_clock.h"
 #include "common/kube/client/client.h"
 #include "common/kube/client/informer.h"
 #include "controllers/framework/plan.h"
@@ -30,8 +31,9 @@ struct execution {
     struct list link, turn, calls; /* turn: in its tenant's turns, or among those that wait for the caches */
 };
 
-/* `caches` by index of resource_at; borrowed for its life. */
-struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches);
+/* `caches` by index of resource_at. All are borrowed for its life. */
+struct executor *executor_new(struct env *env, struct kube_client *client, struct informer *const *caches,
+                              struct steady_clock *clock);
 void executor_run(struct executor *e, struct execution *x); /* `done` may be called at once */
 void executor_caches_moved(struct executor *e);             /* a cache has changed, so waiting plans are checked */
 /* True if so many plans of the key's namespace wait for their turn that a new one would be stale when it gets its own. */

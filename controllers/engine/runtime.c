@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/closing.h"
+#include "common/env/beat.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
@@ -138,7 +139,9 @@ struct controller_runtime {
     struct dependents dependents; /* among what was discovered */
     struct executor *executor;
     struct view view;
-    struct timer resync, begin, extras_look;
+    struct timeline timeline;
+    unsigned jumps; /* of its clock, at the last resync */
+    struct timer resync, begin, extras_look, tick;
     uint64_t filling_since_ms; /* when `filling` last rose from 0 */
     uint64_t extras_look_ms; /* not before */
     size_t begun; /* resources whose caches have begun to fill */
@@ -371,7 +374,21 @@ static void resync(struct timer *t)
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
         if (r->runners[i].started)
             begin_look(&r->runners[i]);
+    timeline_sweep(&r->timeline);
     loop_timer_start(&r->env->loop, &r->resync, RESYNC_MS);
+}
+
+/* The timers of schedules are wrong after a jump of the clock. */
+static void tick(struct timer *t)
+{
+    struct controller_runtime *r = container_of(t, struct controller_runtime, tick);
+    (void)steady_clock_ms(&r->timeline.clock, &r->env->clock); /* for its state */
+    if (r->jumps != r->timeline.clock.jumps) {
+        log_warn(r->env->log, "the host's clock has jumped, and the controllers follow it", "jumps=%u", r->timeline.clock.jumps);
+        r->jumps = r->timeline.clock.jumps;
+        resync(&r->resync);
+    }
+    loop_timer_start(&r->env->loop, t, beat_delay_ms(&r->env->clock, CONTROLLER_TICK_MS, 0));
 }
 
 static void start_runner(struct runner *runner)
@@ -466,7 +483,7 @@ static void work(void *arg, struct slice key)
     struct controller_runtime *r = runner->runtime;
     struct plan *plan = plan_new();
     plan->resources = r->view.resources;
-    r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
+    r->view.wall_us = steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000;
     r->view.discovering = is_discovering(r);
     r->view.resources_state = !resource_discovery_rows(r->discovery)->loaded ? RESOURCES_UNKNOWN
                               : resource_discovery_is_due(r->discovery)      ? RESOURCES_OUTDATED
@@ -526,7 +543,7 @@ static void audit_key(void *arg, struct slice key)
 
 void controller_runtime_audit(struct controller_runtime *r, struct buf *out)
 {
-    r->view.wall_us = clock_wall_ms(&r->env->clock) * 1000;
+    r->view.wall_us = steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000;
     r->view.failures = SLICE("");
     for (struct runner *runner = r->runners; runner < r->runners + ARRAY_LEN(r->runners); runner++) {
         struct audit a = {.runner = runner, .out = out};
@@ -756,6 +773,7 @@ static void runtime_free(struct deferred *d)
         workqueue_free(r->runners[i].queue);
     }
     executor_free(r->executor);
+    timeline_release(&r->timeline);
     dependents_release(&r->dependents);
     resource_discovery_free(r->discovery);
     closing_free(r->close, r);
@@ -768,7 +786,12 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     r->env = env;
     r->client = o->client;
     r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
-    r->executor = executor_new(env, o->client, r->informers);
+    r->timeline.clock = o->clock;
+    r->jumps = o->clock.jumps;
+    r->view.timeline = &r->timeline;
+    r->executor = executor_new(env, o->client, r->informers, &r->timeline.clock);
+    timer_init(&r->tick, tick);
+    loop_timer_start(&env->loop, &r->tick, 0);
     timer_init(&r->resync, resync);
     timer_init(&r->extras_look, look_for_extras);
     deferred_init(&r->closed_turn, runtime_free);
@@ -818,6 +841,7 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
     closing_begin(&r->close, closed, arg);
     loop_timer_stop(&r->env->loop, &r->resync);
     loop_timer_stop(&r->env->loop, &r->begin);
+    loop_timer_stop(&r->env->loop, &r->tick);
     loop_timer_stop(&r->env->loop, &r->extras_look);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++) {
         workqueue_pause(r->runners[i].queue, true);

@@ -4,7 +4,10 @@
 
 #include "common/base.h"
 #include "common/env/env.h"
+#include "common/env/steady_clock.h"
 #include "common/kube/client/client.h"
+
+#define CONTROLLER_TICK_MS 9000 /* between readings of the clock; a multiple of the election's period, to share its wakeup */
 
 struct controller_runtime;
 
@@ -20,6 +23,7 @@ struct controller_runtime_options {
     const struct address_pool *pool;         /* NULL: no load balancer gets an address */
     const struct pod_networks *pod_networks; /* NULL: nodes bring the addresses of their pods */
     int64_t finished_pods;                   /* how many stay; 0: 12 500 */
+    struct steady_clock clock;               /* as the process has read it so far */
 };
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o);

@@ -23,12 +23,12 @@ void pod_list_release(struct pod_list *l)
     *l = (struct pod_list){0};
 }
 
-bool pod_available(const struct object *pod, int64_t min_ready_s, int64_t wall_us, uint64_t *again_ms)
+bool pod_available(const struct view *v, const struct object *pod, int64_t min_ready_s, uint64_t *again_ms)
 {
     bool ready = pod->ready == OBJECT_READY;
     if (!ready || min_ready_s == 0)
         return ready;
-    int64_t left_us = pod->ready_since_us + min_ready_s * 1000000 - wall_us;
+    int64_t left_us = view_since_us(v, pod, pod->ready_since_us) + min_ready_s * 1000000 - v->wall_us;
     if (left_us <= 0)
         return true;
     uint64_t left_ms = (uint64_t)left_us / 1000 + 1;

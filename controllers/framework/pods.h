@@ -17,7 +17,7 @@ void pod_list_add(void *list, struct object *pod);
 void pod_list_release(struct pod_list *l);
 
 /* Ready for at least `min_ready_s`; when not yet, *again_ms is lowered to the time left. */
-bool pod_available(const struct object *pod, int64_t min_ready_s, int64_t wall_us, uint64_t *again_ms);
+bool pod_available(const struct view *v, const struct object *pod, int64_t min_ready_s, uint64_t *again_ms);
 /* True if the pod is deleted and its grace period is over, so that only finalizers keep it. */
 bool pod_is_shut_down(const struct object *pod);
 bool pod_has_labels(const struct object *pod, const struct json *labels);

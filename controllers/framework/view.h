@@ -4,6 +4,7 @@
 
 #include "common/base.h"
 #include "common/kube/client/cache.h"
+#include "controllers/framework/timeline.h"
 
 struct address_pool;
 struct pod_networks;
@@ -21,7 +22,8 @@ struct view {
     void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
     enum { RESOURCES_CURRENT, RESOURCES_OUTDATED, RESOURCES_UNKNOWN } resources_state; /* outdated: discovery is due */
     bool discovering; /* `owning` is incomplete, because discovered resources are still loading */
-    int64_t wall_us;
+    int64_t wall_us;  /* by the timeline's clock */
+    struct timeline *timeline;
     struct slice failures;                   /* errors of the last plan for this key, one a line; empty: none */
     struct slice root_ca;                    /* PEM of the API servers' CA; empty: not given */
     const struct signer *signer;             /* NULL: signing is disabled */

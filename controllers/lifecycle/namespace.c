@@ -199,24 +199,24 @@ static bool tell_remaining(const struct view *v, struct plan *plan, struct objec
     return true;
 }
 
-static int64_t terminating_ms(const struct view *v, const struct json *namespace)
+static int64_t terminating_ms(const struct view *v, const struct object *o, const struct json *namespace)
 {
     int64_t since;
     if (time_parse(json_string_at(namespace, "metadata.deletionTimestamp"), &since) != 0)
         since = v->wall_us;
-    return (v->wall_us - since) / 1000;
+    return (v->wall_us - view_since_us(v, o, since)) / 1000;
 }
 
 /* Objects of a resource that is not discovered yet would outlive the namespace. */
-static bool waits_for_discovery(const struct view *v, const struct json *namespace)
+static bool waits_for_discovery(const struct view *v, const struct object *o, const struct json *namespace)
 {
     return v->resources_state == RESOURCES_UNKNOWN ||
-           (v->resources_state == RESOURCES_OUTDATED && terminating_ms(v, namespace) < DISCOVERY_WAIT_MS);
+           (v->resources_state == RESOURCES_OUTDATED && terminating_ms(v, o, namespace) < DISCOVERY_WAIT_MS);
 }
 
-static uint64_t next_look_ms(const struct view *v, const struct json *namespace)
+static uint64_t next_look_ms(const struct view *v, const struct object *o, const struct json *namespace)
 {
-    int64_t quarter = terminating_ms(v, namespace) / 4;
+    int64_t quarter = terminating_ms(v, o, namespace) / 4;
     return (uint64_t)MAX(MIN(quarter, (int64_t)LOOK_MAX_MS), (int64_t)LOOK_MIN_MS);
 }
 
@@ -261,10 +261,10 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
         empty[n++] = resource_path(&plan->arena, r, o->name, (struct slice){0}, NULL);
     }
     empty[n] = NULL;
-    plan->again_ms = next_look_ms(v, namespace);
+    plan->again_ms = next_look_ms(v, o, namespace);
     if (tell_remaining(v, plan, o, namespace) || has_pods(v, o->name) || (v->resources != NULL && v->resources->silent != NULL))
         return;
-    if (waits_for_discovery(v, namespace))
+    if (waits_for_discovery(v, o, namespace))
         plan->again_ms = LOOK_MIN_MS;
     else
         plan_finalize(plan, o->name, without_hold(plan->doc, namespace), empty);

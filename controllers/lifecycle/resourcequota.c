@@ -178,7 +178,7 @@ static bool keep(const struct view *v, const struct json *quota, const char *res
 static bool is_seen(const struct view *v, const struct object *quota, const char *resource)
 {
     return v->version == NULL || v->version(v, resource) >= strtoull(quota->resource_version, NULL, 10) ||
-           v->wall_us - quota->seen_us >= SETTLED_US;
+           v->wall_us - view_seen_us(v, quota) >= SETTLED_US;
 }
 
 /* Limits that cannot be counted, such as of a kind that is not served, are not enforced. */

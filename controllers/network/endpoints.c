@@ -159,7 +159,7 @@ static void write_endpoints(const struct view *v, struct plan *plan, struct obje
         json_remove(json_get(metadata, "annotations"), OVER_CAPACITY);
     if (before != NULL && json_equal(body, before))
         return;
-    service_set_trigger_time(d, metadata, o, l, old);
+    service_set_trigger_time(v, d, metadata, o, l, old);
     if (before == NULL)
         plan_create(plan, "endpoints", o->namespace, body);
     else

@@ -425,7 +425,7 @@ static void write_part(struct slicing *s, const struct part *part)
         json_remove(body, "ports");
     if (part->reused && json_size(s->pods.ports[part->ports]) > 0)
         json_set(d, body, "ports", json_copy(d, s->pods.ports[part->ports]));
-    service_set_trigger_time(d, json_get(body, "metadata"), s->object, &s->pods, o);
+    service_set_trigger_time(s->view, d, json_get(body, "metadata"), s->object, &s->pods, o);
     plan_update(s->plan, SLICES, o->namespace, o->name, NULL, body);
 }
 
@@ -445,7 +445,7 @@ static void create_slice(struct slicing *s, enum ip_family family, size_t ports)
     json_set(d, metadata, "labels", json_copy(d, s->labels));
     json_set(d, metadata, "ownerReferences", controller_reference(d, s->service));
     if (s->count == 0)
-        service_set_trigger_time(d, metadata, s->object, &s->pods, NULL);
+        service_set_trigger_time(s->view, d, metadata, s->object, &s->pods, NULL);
     json_set_str(d, body, "addressType", ip_family_name(family));
     if (ports < s->pods.ports_count && json_size(s->pods.ports[ports]) > 0)
         json_set(d, body, "ports", json_copy(d, s->pods.ports[ports]));

@@ -214,12 +214,12 @@ bool service_pod_matters(const struct object *old, const struct object *new)
            !slice_equal(old->node, new->node) || strcmp(old->uid, new->uid) != 0;
 }
 
-void service_set_trigger_time(struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
+void service_set_trigger_time(const struct view *v, struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
                               const struct object *old)
 {
     int64_t trigger_us = old == NULL ? service->created_us : INT64_MAX;
     for (size_t i = 0; old != NULL && i < l->count; i++)
-        if (l->pods[i].object->ready_since_us / 1000000 >= old->seen_us / 1000000) /* conditions have whole seconds */
+        if (l->pods[i].object->ready_since_us / 1000000 >= view_seen_us(v, old) / 1000000) /* conditions have whole seconds */
             trigger_us = MIN(trigger_us, l->pods[i].object->ready_since_us);
     if (trigger_us > 0 && trigger_us < INT64_MAX)
         json_set_time(d, json_ensure_object(d, metadata, "annotations"), SERVICE_TRIGGER_TIME, trigger_us);

@@ -63,7 +63,7 @@ bool service_pod_matters(const struct object *old, const struct object *new);
 
 /* Sets the annotation by which proxies measure how long a change takes to reach them: the Service's creation for a new object,
  * else the earliest change of a pod's readiness since `old` was written. Without such a change it is removed. */
-void service_set_trigger_time(struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
+void service_set_trigger_time(const struct view *v, struct json_doc *d, struct json *metadata, const struct object *service, const struct service_pods *l,
                               const struct object *old);
 
 /* Equal lists of ports: name, port, protocol and appProtocol, absent as good as empty. */

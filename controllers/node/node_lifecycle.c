@@ -37,10 +37,10 @@ static uint64_t time_left(const struct view *v, const struct object *o, struct p
     int64_t since = 0, grace_us = NODE_GRACE_MS * 1000;
     if (lease != NULL) {
         /* A status that says Ready is news from the agent as well: one that comes back writes it before its Lease. */
-        since = o->ready == OBJECT_READY ? MAX(lease->seen_us, o->seen_us) : lease->seen_us;
+        since = o->ready == OBJECT_READY ? MAX(view_seen_us(v, lease), view_seen_us(v, o)) : view_seen_us(v, lease);
     } else {
         grace_us = NODE_STARTUP_GRACE_MS * 1000;
-        since = o->created_us;
+        since = view_since_us(v, o, o->created_us);
     }
     int64_t left = since + grace_us - v->wall_us;
     return left <= 0 ? 0 : (uint64_t)left / 1000 + 1;

@@ -13,6 +13,7 @@
 #define LOOK_AGAIN_MS 10000 /* the zone may have changed by then */
 
 struct zone {
+    const struct view *view;
     const struct object *node; /* the node to decide on */
     struct slice region, name;
     bool any_ready;       /* in the whole cluster */
@@ -44,7 +45,8 @@ static void count(void *arg, struct object *node)
         return;
     z->ready += ready;
     z->silent += !ready;
-    z->last_us = MAX(z->last_us, node->silenced_us);
+    if (node->silenced_us != 0)
+        z->last_us = MAX(z->last_us, view_since_us(z->view, node, node->silenced_us));
     z->ahead += !ready && node->silenced_us == 0 && waits_longer(node, z->node);
 }
 
@@ -59,7 +61,7 @@ static uint64_t pace(const struct zone *z)
 
 bool node_zone_evicts(const struct view *v, const struct object *node, uint64_t *ret_again_ms)
 {
-    struct zone z = {.node = node, .region = region_of(node), .name = zone_of(node)};
+    struct zone z = {.view = v, .node = node, .region = region_of(node), .name = zone_of(node)};
     view_each(v, "nodes", count, &z);
     uint64_t pace_ms = pace(&z);
     *ret_again_ms = LOOK_AGAIN_MS;

@@ -64,7 +64,7 @@ static uint64_t waits_ms(const struct view *v, const struct object *pod)
     if (json_pick(bytes_slice(pod->json), paths, 1, &made, NULL) != 0 || made.size < 2 ||
         time_parse(slice_of(made.data + 1, made.size - 2), &us) != 0)
         return 0;
-    int64_t age_ms = (v->wall_us - us) / 1000;
+    int64_t age_ms = (v->wall_us - view_since_us(v, pod, us)) / 1000;
     return age_ms >= 0 && age_ms < NODE_COMES_MS ? (uint64_t)(NODE_COMES_MS - age_ms) : 0;
 }
 

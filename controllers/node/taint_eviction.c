@@ -2,6 +2,7 @@
  * tolerationSeconds are over. */
 #include "common/base.h"
 
+#include "common/env/clock.h"
 #include "common/kube/taint.h"
 #include "common/saturate.h"
 #include "controllers/framework/pods.h"
@@ -29,8 +30,16 @@ static const struct controller_watch taint_eviction_watches[] = {
     {0},
 };
 
+static int64_t tainted_us(const struct view *v, const struct object *node, const struct json *taint)
+{
+    int64_t us;
+    if (time_parse(json_string_at(taint, "timeAdded"), &us) == 0)
+        return view_since_us(v, node, us);
+    return view_seen_us(v, node) - (node->seen_us - object_taint_since(node, taint));
+}
+
 /* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */
-static int64_t deadline(const struct object *node, const struct object *pod, const struct tolerations *tolerations, const struct json *taint)
+static int64_t deadline(const struct view *v, const struct object *node, const struct object *pod, const struct tolerations *tolerations, const struct json *taint)
 {
     const struct json *toleration = tolerations_find(tolerations, taint);
     struct slice key = json_string_at(taint, "key");
@@ -42,7 +51,7 @@ static int64_t deadline(const struct object *node, const struct object *pod, con
         seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
     else if (of_node)
         seconds = DEFAULT_TOLERATION_S;
-    return MAX(object_taint_since(node, taint), pod->created_us) + saturate_us(seconds);
+    return MAX(tainted_us(v, node, taint), view_since_us(v, pod, pod->created_us)) + saturate_us(seconds);
 }
 
 static void evict(const struct view *v, struct plan *plan, struct object *o, const struct json *pod)
@@ -72,7 +81,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     tolerations_init(&tolerations, json_at(pod, "spec.tolerations"), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
-            when = MIN(when, deadline(node, o, &tolerations, i.value));
+            when = MIN(when, deadline(v, node, o, &tolerations, i.value));
     tolerations_release(&tolerations);
     if (when <= v->wall_us)
         evict(v, plan, o, pod);

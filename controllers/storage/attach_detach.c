@@ -354,7 +354,7 @@ static bool is_overdue(const struct look *l, const struct object *attachment, co
         plan_patch_metadata(l->plan, ATTACHMENTS, attachment, "annotations", annotations);
         since_us = l->v->wall_us;
     }
-    int64_t left_us = since_us + UNMOUNT_MAX_US - l->v->wall_us;
+    int64_t left_us = view_since_us(l->v, attachment, since_us) + UNMOUNT_MAX_US - l->v->wall_us;
     if (left_us > 0)
         l->plan->again_ms = (uint64_t)left_us / 1000 + 1;
     return left_us <= 0 && l->silent;

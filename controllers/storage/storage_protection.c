@@ -89,8 +89,8 @@ static void protect(const struct protection *p, const struct view *v, struct sli
     }
     if (!o->deleting || rest == NULL || p->in_use(v, o, tree))
         return;
-    int64_t left_us = p->settles ? o->seen_us + SETTLE_US - v->wall_us : 0;
-    if (left_us > 0 && left_us <= SETTLE_US) /* more: the clock was set back */
+    int64_t left_us = p->settles ? view_seen_us(v, o) + SETTLE_US - v->wall_us : 0;
+    if (left_us > 0)
         plan->again_ms = (uint64_t)left_us / 1000 + 1;
     else
         plan_patch_metadata(plan, resource, o, "finalizers", json_size(rest) > 0 ? rest : NULL);

@@ -29,7 +29,7 @@ void fake_view_discover(struct fake_view *v, const struct resource *const *one)
 
 void fake_view_init(struct fake_view *v)
 {
-    *v = (struct fake_view){.view = {.cache = cache_of, .owning = every_discovered_resource, .wall_us = 1700000000000000, .impl = v}};
+    *v = (struct fake_view){.view = {.cache = cache_of, .owning = every_discovered_resource, .wall_us = 1700000000000000, .timeline = &v->timeline, .impl = v}};
     v->caches = mem_zalloc(resource_cache_count() * sizeof v->caches[0]);
     for (size_t i = 0; i < resource_cache_count(); i++)
         if (resource_at(i)->seen != NULL)
@@ -39,6 +39,7 @@ void fake_view_init(struct fake_view *v)
 void fake_view_release(struct fake_view *v)
 {
     map_release(&v->resources.by_name);
+    timeline_release(&v->timeline);
     for (size_t i = 0; i < resource_cache_count(); i++)
         cache_release(&v->caches[i]);
     mem_free(v->caches);
@@ -87,7 +88,7 @@ struct object *fake_view_add(struct fake_view *v, const char *resource, const ch
     keep(resource_find(resource)->seen, slice_str(text), &kept);
     if (object_new(buf_slice(&kept), &o, &err) != 0)
         fail_msg("%s: %s", err.message, text);
-    object_seen(o, cache_get(c, slice_str(o->key)), v->view.wall_us);
+    object_seen(o, cache_get(c, slice_str(o->key)), v->view.wall_us - v->timeline.clock.offset_ms * 1000);
     object_unref(cache_put(c, o));
     buf_release(&kept);
     mem_free(text);

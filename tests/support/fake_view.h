@@ -18,6 +18,7 @@
 
 struct fake_view {
     struct view view;
+    struct timeline timeline;
     struct resources resources; /* of fake_view_discover */
     struct cache *caches; /* by index of resource_at */
 };

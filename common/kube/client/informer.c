@@ -127,7 +127,7 @@ static void upsert(struct informer *i, struct object *o)
         return;
     }
     const bool passes = i->options.passes != NULL && i->options.passes(o);
-    object_seen(o, old, clock_wall_ms(&i->env->clock) * 1000);
+    object_seen(o, old, (int64_t)clock_monotonic_ms(&i->env->clock) * 1000);
     o->list = i->list;
     if (passes) {
         sightings_put(&i->seen, o, i->list);

@@ -20,6 +20,7 @@ struct fixture {
     struct kube_client *client;
     struct informer *caches[128]; /* none: nobody waits for them */
     struct executor *executor;
+    struct steady_clock clock;
     struct http_exchange *held[HELD_MAX];
     size_t held_count, most; /* requests beside each other */
     size_t gather;           /* no response is sent before this many requests have arrived */
@@ -99,7 +100,7 @@ static int setup(void **state)
     snprintf(url, sizeof url, "http://127.0.0.1:%d", http_server_port(f->server));
     f->client = kube_client_new(
         f->env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
-    f->executor = executor_new(f->env, f->client, f->caches);
+    f->executor = executor_new(f->env, f->client, f->caches, &f->clock);
     *state = f;
     return 0;
 }

@@ -1,0 +1,57 @@
+/* See timeline.h. */
+#include "common/base.h"
+
+#include "controllers/framework/timeline.h"
+
+#include "common/saturate.h"
+#include "common/table_hash.h"
+#include "controllers/framework/view.h"
+
+#define SIGHTINGS_MAX 200000 /* beyond it, a future time counts from its object's last change */
+
+void timeline_release(struct timeline *t)
+{
+    map_release(&t->sightings);
+    map_release(&t->older_sightings);
+}
+
+void timeline_sweep(struct timeline *t)
+{
+    map_release(&t->older_sightings);
+    t->older_sightings = t->sightings;
+    t->sightings = (struct map){0};
+}
+
+int64_t view_seen_us(const struct view *v, const struct object *o)
+{
+    return o->seen_us + v->timeline->clock.offset_ms * 1000;
+}
+
+bool view_is_future(const struct view *v, int64_t time_us) { return time_us > v->wall_us + STEADY_STEP_MS * 1000; }
+
+/* A sighting stays valid when the time is no longer in the future, so that an age never decreases. */
+int64_t view_since_us(const struct view *v, const struct object *o, int64_t time_us)
+{
+    struct timeline *t = v->timeline;
+    const int64_t since_us = time_us + steady_clock_skipped_ms(&t->clock, time_us / 1000) * 1000;
+    const bool future = view_is_future(v, since_us);
+    if (!future && t->sightings.size + t->older_sightings.size == 0)
+        return since_us;
+    const uint64_t id[] = {table_hash(slice_str(o->uid)), (uint64_t)time_us};
+    const struct slice key = slice_of(id, sizeof id);
+    const void *known = map_get(&t->sightings, key);
+    known = known != NULL ? known : map_get(&t->older_sightings, key);
+    if (known == NULL && !future)
+        return since_us;
+    const int64_t seen_us = known != NULL ? (intptr_t)known - 1 : o->seen_us;
+    if (t->sightings.size < SIGHTINGS_MAX)
+        (void)map_put(&t->sightings, key, (void *)(intptr_t)(seen_us + 1)); /* a number, and never NULL */
+    return MIN(since_us, seen_us + t->clock.offset_ms * 1000);
+}
+
+int64_t view_until_us(const struct view *v, const struct object *o, int64_t until_us)
+{
+    if (until_us == INT64_MAX || until_us < o->created_us) /* the two times come from different clocks */
+        return until_us;
+    return saturate_add(until_us, view_since_us(v, o, o->created_us) - o->created_us);
+}

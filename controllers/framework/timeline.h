@@ -1,0 +1,31 @@
+/* Places the times in objects on the controllers' clock. Those times come from many hosts, and any host's clock may be
+ * wrong for a while. A reconcile compares a recorded time with `wall_us` only through these functions. */
+#ifndef CONTROLLERS_FRAMEWORK_TIMELINE_H
+#define CONTROLLERS_FRAMEWORK_TIMELINE_H
+
+#include "common/base.h"
+#include "common/env/steady_clock.h"
+#include "common/kube/object.h"
+#include "common/map.h"
+
+struct view;
+
+/* Zero-initialised is ready for use. */
+struct timeline {
+    struct steady_clock clock;
+    /* An object's uid and a future time in it → when that was first seen, by the monotonic clock. */
+    struct map sightings, older_sightings;
+};
+
+void timeline_release(struct timeline *t);
+void timeline_sweep(struct timeline *t); /* forgets the sightings that were not needed since the last sweep */
+
+int64_t view_seen_us(const struct view *v, const struct object *o); /* when the cache got this version */
+bool view_is_future(const struct view *v, int64_t time_us);         /* by more than clocks usually differ */
+/* When something happened that `o` records at `time_us`. Time that the clock has skipped does not count as its age.
+ * A future time counts from when it was first seen. */
+int64_t view_since_us(const struct view *v, const struct object *o, int64_t time_us);
+/* When something expires that was created with `o`, to last until `until_us`. */
+int64_t view_until_us(const struct view *v, const struct object *o, int64_t until_us);
+
+#endif
