@@ -133,11 +133,7 @@ static bool is_available(struct daemons *s, const struct object *pod)
     return pod_available(s->view, pod, s->min_ready_s, &s->plan->again_ms);
 }
 
-static bool has_capacity(struct daemons *s)
-{
-    s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
-    return !s->plan->cut;
-}
+static bool has_capacity(struct daemons *s) { return plan_has_capacity(s->plan, 2 * BURST); }
 
 static void create(struct daemons *s, struct slice node)
 {

@@ -117,11 +117,7 @@ static bool is_of(const struct object *pod, const struct revision *r)
     return slice_equal(object_label(pod, SLICE(STATEFULSET_REVISION_LABEL)), r->object->name);
 }
 
-static bool has_capacity(struct stateful *s)
-{
-    s->plan->cut = s->plan->cut || s->plan->count >= 2 * BURST;
-    return !s->plan->cut;
-}
+static bool has_capacity(struct stateful *s) { return plan_has_capacity(s->plan, 2 * BURST); }
 
 static bool is_name_taken(const struct stateful *s, int64_t ordinal)
 {

@@ -141,6 +141,8 @@ bool statefulset_claims(const struct view *v, struct plan *p, const struct json 
         }
         if (claim != NULL)
             continue;
+        if (!plan_has_capacity(p, PLAN_ACTIONS_MAX))
+            return false;
         char *made = arena_printf(&p->arena, "create Claim %s Pod %.*s-%lld in StatefulSet %.*s success", name,
                                   SLICE_ARGS(owner), (long long)ordinal, SLICE_ARGS(owner));
         char *failed =

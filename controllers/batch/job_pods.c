@@ -98,11 +98,7 @@ void job_pod_release(struct plan *plan, const struct object *pod)
 
 /* --- removing --- */
 
-static bool has_capacity(struct job *j)
-{
-    j->plan->cut = j->plan->cut || j->plan->count >= 3 * BURST;
-    return !j->plan->cut;
-}
+static bool has_capacity(struct job *j) { return plan_has_capacity(j->plan, 3 * BURST); }
 
 static void delete(struct job *j, const struct object *o)
 {
@@ -323,7 +319,7 @@ void job_pods_create(struct job *j, int64_t n)
     }
     if (j->indexed)
         create_indexed(j, MIN(n, (int64_t)BURST));
-    for (int64_t i = 0; !j->indexed && i < MIN(n, (int64_t)BURST); i++)
+    for (int64_t i = 0; !j->indexed && i < MIN(n, (int64_t)BURST) && has_capacity(j); i++)
         create(j, -1);
     j->plan->cut = j->plan->cut || n > BURST;
 }

@@ -2,6 +2,7 @@
  * status. The pod owns them. */
 #include "common/base.h"
 
+#include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
 #include "common/kube/resource_claim.h"
 #include "controllers/devices/devices.h"
@@ -11,6 +12,7 @@
 #define COMPONENT "resource_claim"
 #define FAILED "FailedResourceClaimCreation"
 #define ALIAS "resource.kubernetes.io/pod-claim-name"
+#define BURST 500
 #define BASE_MAX 57 /* of generateName */
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
@@ -44,7 +46,20 @@ struct making {
     const struct object *pod;
     struct map by_alias, by_name; /* the claims that the pod controls */
     struct json *status;          /* the patch */
+    size_t missing;               /* references to templates that do not exist */
 };
+
+/* Without a tree, since each claim is as large as its template. */
+static struct slice alias_of(const struct object *claim)
+{
+    static const char *const path[] = {"metadata.annotations"};
+    struct slice annotations, name, value;
+    (void)json_pick(bytes_slice(claim->json), path, 1, &annotations, NULL); /* the cache has checked it */
+    for (size_t at = 0; json_pick_member(annotations, &at, &name, &value);)
+        if (slice_is(json_unquoted(name), ALIAS))
+            return json_unquoted(value);
+    return SLICE("");
+}
 
 static void note_claim(void *arg, struct object *claim)
 {
@@ -52,8 +67,7 @@ static void note_claim(void *arg, struct object *claim)
     if (claim->controller_uid == NULL || strcmp(claim->controller_uid, m->pod->uid) != 0 ||
         !slice_equal(claim->namespace, m->pod->namespace))
         return;
-    const struct json *annotations = json_at(object_tree(claim, m->plan->doc), "metadata.annotations");
-    (void)map_put(&m->by_alias, json_string(json_get(annotations, ALIAS)), claim); /* any of several will do */
+    (void)map_put(&m->by_alias, alias_of(claim), claim); /* any of several will do */
     (void)map_put(&m->by_name, claim->name, claim);
 }
 
@@ -71,10 +85,12 @@ static char *base_name(struct arena *memory, struct slice pod, struct slice alia
 static void create(struct making *m, const struct claim_reference *r)
 {
     struct plan *p = m->plan;
-    const struct json *about = plan_about(p, "pods", m->pod);
     const char *what = arena_printf(&p->arena, "PodResourceClaim %.*s: ", SLICE_ARGS(r->alias));
     const char *key = arena_printf(&p->arena, "%.*s/%.*s", SLICE_ARGS(m->pod->namespace), SLICE_ARGS(r->template));
     const struct object *template = view_get(m->view, CLAIM_TEMPLATES, slice_str(key));
+    if (template == NULL && m->missing++ >= PLAN_TOLD_MAX) /* events must not fill the plan */
+        return;
+    const struct json *about = plan_about(p, "pods", m->pod);
     if (template == NULL) {
         plan_event_once(
             p, about, COMPONENT, "Warning", FAILED,
@@ -104,7 +120,8 @@ static void ensure(void *arg, const struct claim_reference *r)
         return;
     const struct object *claim = map_get(&m->by_alias, r->alias);
     if (claim == NULL) {
-        create(m, r);
+        if (plan_has_capacity(m->plan, BURST))
+            create(m, r);
         return;
     }
     struct json_doc *d = m->plan->doc;

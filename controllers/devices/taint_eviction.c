@@ -61,7 +61,7 @@ static const struct controller_watch eviction_watches[] = {
 
 struct judging {
     const struct view *view;
-    struct json_doc *doc;
+    struct json_doc *doc; /* of the slice at hand */
     const struct object *pod;
     const struct json *result; /* the allocated device at hand */
     int64_t generation;        /* the newest of its pool */
@@ -98,17 +98,17 @@ static void see_tainted(void *arg, struct object *slice)
     struct judging *j = arg;
     if (slice_generation(slice) != j->generation)
         return;
+    j->doc = json_doc_new();
     const struct json *device =
         json_find(json_at(object_tree(slice, j->doc), "spec.devices"), "name", json_string_at(j->result, "device"));
     for (struct json_iterator i = json_iterate(json_get(device, "taints")); json_next(&i);)
         if (taint_has_effect(i.value, "NoExecute"))
             j->when_us = MIN(j->when_us, deadline(j, i.value, slice));
+    json_doc_free(j->doc);
 }
 
-static void see_claim(void *arg, struct object *o)
+static void see_devices(struct judging *j, const struct json *claim)
 {
-    struct judging *j = arg;
-    const struct json *claim = object_tree(o, j->doc);
     if (!resource_claim_is_reserved_for(claim, j->pod->uid))
         return;
     for (struct json_iterator i = json_iterate(json_at(claim, "status.allocation.devices.results")); json_next(&i);) {
@@ -125,10 +125,17 @@ static void see_claim(void *arg, struct object *o)
     }
 }
 
+static void see_claim(void *arg, struct object *o)
+{
+    struct json_doc *d = json_doc_new();
+    see_devices(arg, object_tree(o, d));
+    json_doc_free(d);
+}
+
 static void eviction_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
     const struct object *pod = view_get(v, "pods", key);
-    struct judging j = {.view = v, .doc = plan->doc, .pod = pod, .when_us = INT64_MAX};
+    struct judging j = {.view = v, .pod = pod, .when_us = INT64_MAX};
     if (pod == NULL || pod->deleting || pod->ended || pod->node.size == 0 || !view_is_filled(v, RESOURCE_SLICES))
         return;
     pod_each_resource_claim(v, pod, see_claim, &j);

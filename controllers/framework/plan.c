@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/encoding/json_budget.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/event.h"
 #include "common/kube/object.h"
@@ -13,6 +14,7 @@ struct plan *plan_new(void)
 {
     struct plan *p = NEW(struct plan);
     p->doc = json_doc_new();
+    p->budget = (struct work_budget){.work = SIZE_MAX, .bytes = PLAN_BYTES_MAX};
     return p;
 }
 
@@ -27,6 +29,12 @@ void plan_free(struct plan *p)
     mem_free(p);
 }
 
+bool plan_has_capacity(struct plan *p, size_t actions_max)
+{
+    p->cut = p->cut || p->count >= actions_max || p->budget.exceeded;
+    return !p->cut;
+}
+
 static struct plan_action *append(struct plan *p)
 {
     ARRAY_GROW(p->actions, p->count, p->capacity, 4);
@@ -38,12 +46,13 @@ static struct plan_action *add(struct plan *p, enum plan_kind kind, const char *
                                struct slice name, const char *subresource)
 {
     if (p->count == PLAN_ACTIONS_MAX) {
-        p->cut = true;
+        p->cut = p->overflowed = true;
         return NULL;
     }
     const struct resource *r = resources_find(p->resources, resource);
     ASSERT(r != NULL);
     struct plan_action *a = append(p);
+    json_doc_charge(p->doc, &p->budget); /* from the first write on */
     /* A discovered one may go before the plan has ended. */
     *a = (struct plan_action){.kind = kind,
                               .resource = resource_find(resource) == r ? r->name : arena_strdup(&p->arena, slice_str(r->name))};
@@ -74,19 +83,19 @@ struct slice plan_error_text(struct slice error)
 
 void plan_told(struct plan *p, const struct plan_told *told)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         p->actions[p->count - 1].told = arena_dup(&p->arena, told, sizeof *told);
 }
 
 void plan_without_grace(struct plan *p)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         json_set_int(p->doc, p->actions[p->count - 1].body, "gracePeriodSeconds", 0);
 }
 
 void plan_exact(struct plan *p, const struct object *o)
 {
-    if (p->cut || p->count == 0)
+    if (p->overflowed || p->count == 0)
         return;
     struct plan_action *a = &p->actions[p->count - 1];
     const char *where = a->kind == PLAN_DELETE ? "preconditions" : "metadata";
@@ -267,7 +276,7 @@ void plan_finalize(struct plan *p, struct slice name, struct json *body, const c
 
 void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_count)
 {
-    if (p->cut || p->count == 0)
+    if (p->overflowed || p->count == 0)
         return;
     p->actions[p->count - 1].owners = owners;
     p->actions[p->count - 1].owner_count = owner_count;
@@ -275,13 +284,13 @@ void plan_if_gone(struct plan *p, const struct plan_owner *owners, size_t owner_
 
 void plan_if_empty(struct plan *p, const char *const *collections)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         p->actions[p->count - 1].empty = collections;
 }
 
 void plan_if_allowed(struct plan *p, const struct plan_review *reviews, size_t review_count)
 {
-    if (p->cut || p->count == 0)
+    if (p->overflowed || p->count == 0)
         return;
     p->actions[p->count - 1].reviews = arena_dup(&p->arena, reviews, review_count * sizeof reviews[0]);
     p->actions[p->count - 1].review_count = review_count;
@@ -289,19 +298,19 @@ void plan_if_allowed(struct plan *p, const struct plan_review *reviews, size_t r
 
 void plan_signed(struct plan *p, const struct pki_signing *signing)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         p->actions[p->count - 1].signing = arena_dup(&p->arena, signing, sizeof *signing);
 }
 
 void plan_waits(struct plan *p)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         p->actions[p->count - 1].waits = true;
 }
 
 void plan_always(struct plan *p)
 {
-    if (!p->cut && p->count > 0)
+    if (!p->overflowed && p->count > 0)
         p->actions[p->count - 1].always = true;
 }
 

@@ -6,12 +6,14 @@
 #include "common/buf.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "common/work_budget.h"
 
 struct object;
 struct pki_signing;
 struct resources;
 
 #define PLAN_ACTIONS_MAX 1024
+#define PLAN_BYTES_MAX ((size_t)4 << 20) /* that a plan may grow after its first write */
 #define PLAN_FAILURES_BYTES_MAX 4096
 #define PLAN_TOLD_MAX 10 /* events of one reason that each say their own; what is told beyond that is counted in one */
 
@@ -79,12 +81,17 @@ struct plan {
     struct plan_tally tallies[4]; /* more reasons than these are not counted together */
     bool is_terse;        /* one event stands for all successes with the same reason */
     bool cut;             /* more was wanted than fits: the key is reconciled again after these */
+    bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
+    struct work_budget budget;
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
     struct buf failures;  /* of those carried out: why, one a line, as far as PLAN_FAILURES_BYTES_MAX reach */
 };
 
 struct plan *plan_new(void);
 void plan_free(struct plan *p);
+/* Every loop that builds bodies asks before each one. False: the plan has `actions_max` actions or has spent its budget, and is
+ * cut. The first write always fits, so that every reconcile makes progress. */
+bool plan_has_capacity(struct plan *p, size_t actions_max);
 
 /* The path of a collection or of an object of a resource the runtime knows (resource.h); in the plan's arena. */
 void plan_create(struct plan *p, const char *resource, struct slice namespace, struct json *body);

@@ -75,6 +75,7 @@ static const struct controller_watch quota_watches[] = {
 struct counting {
     const struct view *view;
     struct plan *plan;
+    struct json_doc *doc; /* of the object that is being counted */
     const char *resource;
     const struct json *spec;
     struct amounts *used; /* has an entry for each limit that is counted */
@@ -89,7 +90,7 @@ static const struct json *get_related(const struct quota_view *view, const char 
     if (strcmp(resource, "pods") == 0)
         name = slice_str(arena_printf(&c->plan->arena, "%.*s/%.*s", SLICE_ARGS(c->namespace), SLICE_ARGS(name)));
     const struct object *o = view_get(c->view, resource, name);
-    return o == NULL ? NULL : object_tree(o, c->plan->doc);
+    return o == NULL ? NULL : object_tree(o, c->doc);
 }
 
 static void add_claim(void *arg, struct object *claim)
@@ -124,7 +125,7 @@ static void await_expiry(struct counting *c, const struct json *pod)
 static void count(void *arg, struct object *o)
 {
     struct counting *c = arg;
-    struct json_doc *d = json_doc_new();
+    struct json_doc *d = c->doc = json_doc_new();
     const struct quota_view related = {get_related, list_claims, c};
     struct quota_object one = {.view = &related, .resource = c->resource, .now_us = c->view->wall_us};
     if (!quota_counts_objects_alone(c->resource))

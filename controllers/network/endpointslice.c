@@ -394,7 +394,7 @@ static bool has_labels(const struct object *o, const struct json *labels)
 static bool may_write(struct slicing *s)
 {
     s->plan->cut = s->plan->cut || s->written == WRITES_MAX;
-    return !s->plan->cut && s->written++ < WRITES_MAX;
+    return plan_has_capacity(s->plan, PLAN_ACTIONS_MAX) && s->written++ < WRITES_MAX;
 }
 
 /* It says that nobody is behind the Service. */

@@ -226,7 +226,7 @@ static void mirror_reconcile(const struct view *v, struct slice key, struct plan
             mirror_subset(&m, i.value, "IPv6");
         }
     }
-    for (const struct mirrored *s = m.slices; s != NULL; s = s->next)
+    for (const struct mirrored *s = m.slices; s != NULL && plan_has_capacity(plan, PLAN_ACTIONS_MAX); s = s->next)
         write(&m, s);
     map_release(&m.unused);
 }

@@ -88,7 +88,7 @@ static void ephemeral_reconcile(const struct view *v, struct slice key, struct p
     const struct json *pod = object_tree(o, plan->doc);
     struct json_iterator i = json_iterate(json_at(pod, "spec.volumes"));
     while (json_next(&i))
-        if (json_get(i.value, "ephemeral") != NULL)
+        if (json_get(i.value, "ephemeral") != NULL && plan_has_capacity(plan, PLAN_ACTIONS_MAX))
             ensure_claim(v, plan, o, pod, i.value);
 }
 
