@@ -3,15 +3,14 @@
 
 #include "scheduler/cycle/allocator.h"
 
-#include "common/cel/device_selector.h"
 #include "common/kube/node_selector.h"
 #include "common/kube/resource_claim.h"
 #include "common/kube/taint.h"
 
 #define STEPS_LOOKUP 8       /* a member of a JSON object */
 #define STEPS_QUANTITY 30    /* a capacity with its policy */
-#define STEPS_EVALUATION 200 /* a selector, besides its estimated cost */
-#define STEPS_COMPILATION 5000
+#define STEPS_EVALUATION 200 /* a selector, besides the work that CEL counts */
+#define STEP_WORK 5
 /* Most searches never go back. Looking ahead pays only for those that do. */
 #define RETREATS_BEFORE_LOOKAHEAD 4
 
@@ -21,9 +20,14 @@ struct cursor {
     size_t slice, device;
 };
 
+static void charge(struct allocator *a, size_t steps)
+{
+    (void)work_budget_spend(a->budget, steps * STEP_WORK, 0); /* the search pauses before its next node or selector */
+}
+
 static void spend(struct allocator *a, size_t steps)
 {
-    a->budget -= (int64_t)steps;
+    charge(a, steps);
     a->steps += steps;
     if (a->steps > SEARCH_STEPS_MAX && a->stop == SEARCH_NOTHING)
         a->stop = SEARCH_TOO_HARD;
@@ -107,32 +111,39 @@ static struct device *next_device(struct allocator *a, struct cursor *at)
 
 /* --- selectors --- */
 
-/* False: the budget is spent. The last piece of work may exceed it, so that every cycle makes progress. */
-static bool afford(struct allocator *a, uint64_t steps)
+/* A selector that has begun runs to its own limit, so that every cycle makes progress. */
+static bool afford(struct allocator *a)
 {
-    if (a->budget <= 0) {
+    if (allocator_is_paused(a)) {
         a->stop = SEARCH_UNFINISHED;
         return false;
     }
-    a->budget -= (int64_t)MIN(steps, (uint64_t)SEARCH_BUDGET);
+    charge(a, STEPS_EVALUATION);
     return true;
 }
 
-static enum filter_result test(struct allocator *a, struct demand_selector *s, const struct device *d)
+static enum filter_result test(struct allocator *a, struct demand_selector *s, struct slice namespace,
+                               const struct device *d)
 {
+    struct device_filters *filters = &a->devices->filters;
     if (s->filter == NULL) {
-        a->budget -= (int64_t)(STEPS_LOOKUP + s->expression.size / 16);
-        s->filter = device_filters_find(&a->devices->filters, s->expression);
+        charge(a, STEPS_LOOKUP + s->expression.size / 16);
+        s->filter = device_filters_find(filters, namespace, s->expression);
     }
-    if (s->filter == NULL && afford(a, STEPS_COMPILATION + s->expression.size * 50))
-        s->filter = device_filters_compile(&a->devices->filters, s->expression);
+    if (filters->recent_bytes > FILTERS_POD_BYTES_MAX) {
+        a->stop = SEARCH_ERROR;
+        (void)err_set(&a->error, ERR_INVALID, "the pod's selectors take more than %zu MiB; use fewer or smaller ones",
+                      FILTERS_POD_BYTES_MAX >> 20);
+        return FILTER_UNKNOWN;
+    }
+    if (s->filter == NULL && afford(a))
+        s->filter = device_filters_compile(filters, namespace, s->expression, a->budget);
     if (s->filter == NULL)
         return FILTER_UNKNOWN;
     const enum filter_result known = device_filter_known(s->filter, d->number);
-    if (known != FILTER_UNKNOWN ||
-        !afford(a, STEPS_EVALUATION + 2 * MIN(device_selector_cost(s->filter->selector), (uint64_t)SEARCH_BUDGET)))
+    if (known != FILTER_UNKNOWN || !afford(a))
         return known;
-    return device_filter_evaluate(s->filter, d->number, d->slice->pool->driver, d->json);
+    return device_filter_evaluate(s->filter, d->number, d->slice->pool->driver, d->json, a->budget);
 }
 
 /* *ret_last: the last selector that was tested. */
@@ -142,7 +153,7 @@ static enum filter_result test_all(struct allocator *a, const struct device_opti
     enum filter_result result = FILTER_MATCHES;
     for (size_t i = 0; i < o->selector_count && result == FILTER_MATCHES; i++) {
         spend(a, 1);
-        result = test(a, &o->selectors[i], d);
+        result = test(a, &o->selectors[i], i < o->class_selector_count ? SLICE("") : a->namespace, d);
         *ret_last = i;
     }
     return result;

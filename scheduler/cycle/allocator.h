@@ -12,7 +12,7 @@
 #include "scheduler/cycle/snapshot.h"
 
 #define SEARCH_STEPS_MAX 200000
-#define SEARCH_BUDGET 500000 /* for all nodes of one cycle */
+#define SEARCH_WORK (5 * WORK_PER_MS) /* of a cycle's budget; then no further node or selector is begun */
 
 enum search_outcome {
     SEARCH_FOUND,
@@ -28,11 +28,13 @@ struct device_pick {
     const struct device_option *option;
 };
 
-/* Zero-initialised but for the first three members. It serves any number of searches. */
+/* Zero-initialised but for the first four members. It serves any number of searches. */
 struct allocator {
     struct devices *devices;
     struct arena *memory;
-    int64_t budget;
+    struct work_budget *budget;
+    struct slice namespace;    /* of the pod */
+    size_t pause_at;           /* it pauses when the budget has no more work than this */
     struct err error;          /* after SEARCH_ERROR */
     struct device_pick *picks; /* after SEARCH_FOUND, in the order of the requests */
     size_t pick_count, pick_capacity;
@@ -47,6 +49,12 @@ struct allocator {
     size_t steps, retreats;
     enum search_outcome stop; /* SEARCH_NOTHING while it goes on */
 };
+
+static inline void allocator_resume(struct allocator *a)
+{
+    a->pause_at = a->budget->work - MIN(a->budget->work, SEARCH_WORK);
+}
+static inline bool allocator_is_paused(const struct allocator *a) { return a->budget->work <= a->pause_at; }
 
 enum search_outcome allocator_search(struct allocator *a, const struct device_demand *demand,
                                      const struct node_info *node);

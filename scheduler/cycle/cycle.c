@@ -4,6 +4,8 @@
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/plugins/plugins.h"
 
+#define TOO_COSTLY "the pod takes too much work to schedule; use fewer affinity terms, spread constraints or claims"
+
 bool plugin_filters(const struct pod_info *pod, size_t place)
 {
     return pod->profile == NULL || !pod->profile->without_filter[place];
@@ -58,25 +60,35 @@ bool cycle_fits_uncached(struct cycle *c, const struct node_info *node)
     now.memory = (struct arena){0};
     now.obstacle = NULL;
     now.anew = true;
+    struct work_budget *budget = &c->pod->budget;
+    const struct work_budget left = *budget;
+    if (left.exceeded)
+        return false;
+    budget->work += cycle_work_ordinary(c->snapshot);
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
         if (p->of_pods && !c->skips[i])
             now.skips[i] = p->pre_filter(&now, &now.state[i], &now.obstacle) == PRE_FILTER_SKIP;
     }
+    const bool affordable = cycle_spend_on_node(c->pod, node);
+    budget->work = MIN(budget->work, left.work);
+    budget->bytes = left.bytes; /* the counts are freed below */
     const uint8_t before = c->verdicts[node->slot];
-    const bool stands = !refused(&now, node, true) && !refused(&now, node, false);
+    const bool stands = affordable && !refused(&now, node, true) && !refused(&now, node, false);
     c->verdicts[node->slot] = before;
     arena_clear(&now.memory);
     return stands;
 }
 
-/* Applies the filters that depend only on the node. */
-static void begin_with_nodes(struct cycle *c)
+/* Applies the filters that depend only on the node. False: the budget is spent, and the next cycle continues. */
+static bool begin_with_nodes(struct cycle *c)
 {
     const struct table *t = c->table;
     if (t->used > 0 && c->pod->only_node.size == 0) {
-        memcpy(c->verdicts, shapes_of(c->snapshot, c->pod)->verdicts, t->used);
-        return;
+        const struct shape *shape = shapes_of(c->snapshot, c->pod);
+        if (shape != NULL)
+            memcpy(c->verdicts, shape->verdicts, t->used);
+        return shape != NULL;
     }
     size_t affinity = 0;
     while (scheduler_plugins()[affinity] != &plugin_node_affinity)
@@ -88,6 +100,7 @@ static void begin_with_nodes(struct cycle *c)
         c->verdicts[only->slot] = 0;
         (void)refused(c, only, true);
     }
+    return true;
 }
 
 /* False if no node can fit the pod. */
@@ -98,9 +111,9 @@ static bool look_at_pod(struct cycle *c)
         const char *why = NULL; /* a disabled plugin's objection does not count */
         enum pre_filter response = p->pre_filter == NULL ? PRE_FILTER_LOOK : p->pre_filter(c, &c->state[i], &why);
         c->skips[i] = response == PRE_FILTER_SKIP || !plugin_filters(c->pod, i);
-        if (response == PRE_FILTER_NEVER && !c->skips[i]) {
-            ASSERT(why != NULL);
-            c->obstacle = why;
+        if (c->pod->budget.exceeded || (response == PRE_FILTER_NEVER && !c->skips[i])) {
+            c->obstacle = c->pod->budget.exceeded ? TOO_COSTLY : why;
+            ASSERT(c->obstacle != NULL);
             c->obstacle_of = p;
             return false;
         }
@@ -125,9 +138,15 @@ bool cycle_filter(struct cycle *c, struct snapshot *s, struct pod_info *pod)
     *c = (struct cycle){.snapshot = s, .table = &s->table, .pod = pod};
     c->verdicts = arena_alloc(&c->memory, used + 1);
     domains_begin(s);
+    cycle_work_begin(s, pod);
     if (!look_at_pod(c))
         return false;
-    begin_with_nodes(c);
+    if (!begin_with_nodes(c)) {
+        pod->unfinished = true;
+        c->obstacle = TOO_COSTLY;
+        c->obstacle_of = &plugin_node_affinity;
+        return false;
+    }
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++) {
         const struct plugin *p = scheduler_plugins()[i];
         ASSERT(i < PLUGINS_MAX);

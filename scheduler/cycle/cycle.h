@@ -7,6 +7,7 @@
 #include "common/mem.h"
 #include "scheduler/cycle/profile.h"
 #include "scheduler/cycle/snapshot.h"
+#include "scheduler/cycle/work.h"
 
 #define LEADERS_MAX 4
 #define VERDICT_ABSENT 254 /* the slot has no node */

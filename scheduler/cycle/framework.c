@@ -77,6 +77,14 @@ void decision_release(struct decision *d)
     d->victims = NULL;
 }
 
+bool framework_pre_enqueue(const struct snapshot *s, struct pod_info *pod)
+{
+    for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
+        if (scheduler_plugins()[i]->pre_enqueue != NULL && plugin_filters(pod, i) && !scheduler_plugins()[i]->pre_enqueue(s, pod))
+            return false;
+    return true;
+}
+
 void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, struct decision *ret)
 {
     struct cycle c;
@@ -92,6 +100,7 @@ void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, s
     } else if (c.obstacle != NULL) {
         ret->obstacle = c.obstacle;
         ret->failed = pod->devices != NULL && pod->devices->failed;
+        ret->unfinished = pod->unfinished && !ret->failed;
         ret->storage_helps = c.obstacle_of->storage_helps;
         while (scheduler_plugins()[place] != c.obstacle_of)
             place++;

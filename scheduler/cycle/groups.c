@@ -4,6 +4,10 @@
 #include "common/mem.h"
 #include "scheduler/cycle/snapshot.h"
 
+#include <stdio.h>
+
+#define LABEL_WORK 64 /* of finding the terms that require a label */
+
 /* --- crowds --- */
 
 void crowd_join(struct crowd *c, struct placed_pod *p, unsigned seat)
@@ -88,10 +92,29 @@ static void demanded(const struct selector_term *t, struct buf *ret)
         buf_printf(ret, "%s=%s", t->key, t->values[0]);
 }
 
-static void change_lists(struct groups *g, const struct pod_group *group,
-                         void (*change)(struct map *lists, struct slice label, struct listed one))
+typedef void change_fn(struct map *lists, struct slice label, struct listed one);
+
+static void lists_free(struct map *lists)
 {
-    struct buf label = {0};
+    MAP_RELEASE_WITH(lists, list_free);
+    mem_free(lists);
+}
+
+static void change_crossing(struct groups *g, struct slice label, struct listed one, change_fn *change)
+{
+    struct map *lists = map_get(&g->crossing, label);
+    if (lists == NULL) {
+        lists = NEW(struct map);
+        (void)map_put(&g->crossing, label, lists); /* it was not there */
+    }
+    change(lists, one.group->namespace, one);
+    if (lists->size == 0)
+        lists_free(map_remove(&g->crossing, label));
+}
+
+static void change_lists(struct groups *g, const struct pod_group *group, change_fn *change)
+{
+    struct buf label = {0}, key = {0};
     struct json_iterator i = json_iterate(group->labels);
     while (json_next(&i)) {
         buf_reset(&label);
@@ -103,9 +126,14 @@ static void change_lists(struct groups *g, const struct pod_group *group,
         buf_reset(&label);
         for (size_t n = 0; n < pods->count && label.size == 0; n++)
             demanded(&pods->terms[n], &label);
-        change(&g->requesting, label.size == 0 ? SLICE("") : buf_slice(&label),
-               (struct listed){group, &group->terms.all[t]});
+        const struct listed one = {group, &group->terms.all[t]};
+        buf_reset(&key);
+        buf_printf(&key, "%.*s/%s", SLICE_ARGS(group->namespace), label.size == 0 ? "" : label.data);
+        change(&g->requesting, buf_slice(&key), one);
+        if (pod_term_crosses_namespaces(one.term))
+            change_crossing(g, slice_from(buf_slice(&key), group->namespace.size + 1), one, change);
     }
+    buf_release(&key);
     buf_release(&label);
 }
 
@@ -175,6 +203,7 @@ void groups_release(struct groups *g)
     MAP_RELEASE_WITH(&g->all, group_free);
     MAP_RELEASE_WITH(&g->labelled, list_free);
     MAP_RELEASE_WITH(&g->requesting, list_free);
+    MAP_RELEASE_WITH(&g->crossing, lists_free);
 }
 
 /* Finds the shortest list that contains all of the selector's matches. NULL means that nothing can match. */
@@ -198,39 +227,80 @@ static bool shortest(const struct groups *g, const struct selector *s, const str
     return any;
 }
 
-void groups_matching(const struct groups *g, const struct selector *s, groups_each_fn *each, void *arg)
+void groups_matching(const struct groups *g, const struct selector *s, struct work_budget *budget, groups_each_fn *each,
+                     void *arg)
 {
+    const size_t work = pod_selector_work(s);
     const struct group_list *some;
     struct map_entry *e;
     if (shortest(g, s, &some)) {
-        for (size_t i = 0; some != NULL && i < some->count; i++)
+        for (size_t i = 0; some != NULL && i < some->count && work_budget_spend(budget, work, 0); i++)
             if (selector_matches_json(s, some->all[i].group->labels))
                 each(arg, some->all[i].group);
         return;
     }
-    for (size_t at = 0; (e = map_next(&g->all, &at)) != NULL;)
+    for (size_t at = 0; (e = map_next(&g->all, &at)) != NULL && work_budget_spend(budget, work, 0);)
         if (selector_matches_json(s, ((const struct pod_group *)e->value)->labels))
             each(arg, e->value);
 }
 
-static void notify_all(const struct map *lists, struct slice label, groups_each_term_fn *each, void *arg)
+struct visit {
+    struct groups *groups;
+    struct slice namespace;
+    struct work_budget *budget;
+    struct map shares; /* another namespace → struct work_budget * */
+    groups_each_term_fn *each;
+    void *arg;
+};
+
+static void visit_list(const struct visit *v, const struct group_list *l, struct work_budget *budget)
 {
-    const struct group_list *l = map_get(lists, label);
-    for (size_t i = 0; l != NULL && i < l->count; i++)
-        each(arg, l->all[i].group, l->all[i].term);
+    for (size_t i = 0; l != NULL && i < l->count; i++) {
+        if (!work_budget_spend(budget, pod_term_work(l->all[i].term) + l->all[i].group->crowd.count, 0))
+            return;
+        v->each(v->arg, l->all[i].group, l->all[i].term);
+    }
 }
 
-void groups_requesting(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg)
+static void visit_foreign(struct visit *v, struct slice namespace, const struct group_list *l)
 {
-    struct buf label = {0};
-    struct json_iterator i = json_iterate(labels);
+    struct work_budget *share = map_get(&v->shares, namespace);
+    if (share == NULL) {
+        share = NEW(struct work_budget);
+        share->work = GROUPS_FOREIGN_WORK;
+        (void)map_put(&v->shares, namespace, share); /* it was not there */
+    }
+    visit_list(v, l, share);
+    if (share->exceeded)
+        (void)snprintf(v->groups->overrun, sizeof v->groups->overrun, "%.*s", SLICE_ARGS(namespace));
+}
+
+/* `key` is one of `requesting`. */
+static void visit_label(struct visit *v, struct slice key)
+{
+    const struct map *lists = map_get(&v->groups->crossing, slice_from(key, v->namespace.size + 1));
+    struct map_entry *e;
+    visit_list(v, map_get(&v->groups->requesting, key), v->budget);
+    for (size_t at = 0; lists != NULL && (e = map_next(lists, &at)) != NULL;)
+        if (!slice_equal(map_key(e), v->namespace))
+            visit_foreign(v, map_key(e), e->value);
+}
+
+void groups_requesting(struct groups *g, struct slice namespace, const struct json *labels, struct work_budget *budget,
+                       groups_each_term_fn *each, void *arg)
+{
+    struct visit v = {.groups = g, .namespace = namespace, .budget = budget, .each = each, .arg = arg};
+    struct buf key = {0};
     if (g->requesting.size == 0)
         return;
-    notify_all(&g->requesting, SLICE(""), each, arg);
-    while (json_next(&i)) {
-        buf_reset(&label);
-        buf_printf(&label, "%.*s=%.*s", SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)));
-        notify_all(&g->requesting, buf_slice(&label), each, arg);
+    buf_append_slice(&key, namespace);
+    buf_append_char(&key, '/');
+    visit_label(&v, buf_slice(&key));
+    for (struct json_iterator i = json_iterate(labels); json_next(&i) && work_budget_spend(budget, LABEL_WORK, 0);) {
+        key.size = namespace.size + 1;
+        buf_printf(&key, "%.*s=%.*s", SLICE_ARGS(i.key), SLICE_ARGS(json_string(i.value)));
+        visit_label(&v, buf_slice(&key));
     }
-    buf_release(&label);
+    buf_release(&key);
+    MAP_RELEASE_WITH(&v.shares, mem_free);
 }

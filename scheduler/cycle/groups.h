@@ -32,7 +32,9 @@ struct pod_group {
 struct groups {
     struct map all;        /* key → struct pod_group * */
     struct map labelled;   /* "app=web" → a list of the groups with that label */
-    struct map requesting; /* the groups' terms, by a label that the term requires; "": any */
+    struct map requesting; /* the groups' terms, by "NAMESPACE/" and a label that the term requires, if any */
+    struct map crossing;   /* that label → a map of namespaces to their terms that may match pods of other namespaces */
+    char overrun[64];      /* the last namespace whose terms exceeded their share of a cycle; empty: none */
 };
 
 void groups_release(struct groups *g);
@@ -41,10 +43,14 @@ struct pod_group *groups_find(struct groups *g, const char *key, const struct js
 void groups_drop_empty(struct groups *g, struct pod_group *group);
 
 typedef void groups_each_fn(void *arg, const struct pod_group *group);
-/* Visits the groups whose labels match the selector, in all namespaces. */
-void groups_matching(const struct groups *g, const struct selector *s, groups_each_fn *each, void *arg);
-/* Visits the groups' terms that may match pods with these labels. */
+/* Visits the groups whose labels match the selector, in all namespaces. It stops when the budget is exceeded. */
+void groups_matching(const struct groups *g, const struct selector *s, struct work_budget *budget, groups_each_fn *each,
+                     void *arg);
+/* Visits the groups' terms that may match such a pod. Those of its own namespace are charged to the budget. Each other
+ * namespace has GROUPS_FOREIGN_WORK, and its further terms are ignored, so that it cannot keep the pod from running. */
+#define GROUPS_FOREIGN_WORK (2 * WORK_PER_MS)
 typedef void groups_each_term_fn(void *arg, const struct pod_group *group, const struct pod_term *term);
-void groups_requesting(const struct groups *g, const struct json *labels, groups_each_term_fn *each, void *arg);
+void groups_requesting(struct groups *g, struct slice namespace, const struct json *labels, struct work_budget *budget,
+                       groups_each_term_fn *each, void *arg);
 
 #endif

@@ -58,6 +58,8 @@ struct plugin {
      * answers are kept for all pods of a template (shapes.h). */
     bool of_node;
     bool of_pods; /* what pre_filter leaves depends on the pods that are there */
+    /* False: the pod waits without a cycle, a condition or an event. NULL: it never does. */
+    bool (*pre_enqueue)(const struct snapshot *s, struct pod_info *pod);
     /* Looks once at what is the same for all nodes; what it leaves in *ret_state is in the cycle's memory. *ret_why
      * lives as long. NULL: it always looks. */
     enum pre_filter (*pre_filter)(struct cycle *c, void **ret_state, const char **ret_why);

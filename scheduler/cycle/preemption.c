@@ -139,7 +139,7 @@ static bool look_at(struct trial *t, struct cost *ret)
     for (size_t i = 0; i < t->count; i++)
         if (!t->stays[i])
             snapshot_put_back(t->c->snapshot, t->lower[i]);
-    return helps;
+    return helps && !t->c->pod->budget.exceeded; /* else it has not found out which pods can stay */
 }
 
 static void keep(const struct trial *t, const struct cost *cost, struct preemption *ret)
@@ -161,7 +161,7 @@ void preemption_find(struct cycle *c, struct preemption *ret, preemption_each_fn
     size_t tried = 0;
     *ret = (struct preemption){.node = NULL};
     t->c = c;
-    for (uint32_t i = 0; i < c->table->used && tried < most; i++) {
+    for (uint32_t i = 0; i < c->table->used && tried < most && !c->pod->budget.exceeded; i++) {
         const struct plugin *p = cycle_refused_at(c, i);
         t->node = c->snapshot->by_slot[i];
         if (p == NULL || !p->eviction_helps || !could_fit(c, i) || !look_at(t, &cost))

@@ -79,10 +79,10 @@ static void judge(struct shape *shape, struct cycle *c, const struct node_info *
     }
 }
 
-const struct shape *shapes_of(struct snapshot *s, const struct pod_info *pod)
+const struct shape *shapes_of(struct snapshot *s, struct pod_info *pod)
 {
     struct shape *shape = find(&s->shapes, pod->shape);
-    struct cycle c = {.snapshot = s, .table = &s->table, .pod = (struct pod_info *)(uintptr_t)pod}; /* only read */
+    struct cycle c = {.snapshot = s, .table = &s->table, .pod = pod};
     shape->last_use = ++s->shapes.uses;
     if (shape->slots < s->table.capacity)
         widen(shape, s->table.capacity);
@@ -91,10 +91,12 @@ const struct shape *shapes_of(struct snapshot *s, const struct pod_info *pod)
     const uint8_t *end = shape->verdicts + s->table.used;
     for (uint8_t *at = shape->verdicts; (at = memchr(at, VERDICT_UNKNOWN, (size_t)(end - at))) != NULL; at++) {
         uint32_t slot = (uint32_t)(at - shape->verdicts);
-        if (s->table.there[slot])
+        if (!s->table.there[slot])
+            *at = VERDICT_ABSENT;
+        else if (cycle_spend_on_node(pod, s->by_slot[slot]))
             judge(shape, &c, s->by_slot[slot]);
         else
-            *at = VERDICT_ABSENT;
+            return NULL;
     }
     return shape;
 }

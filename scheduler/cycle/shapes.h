@@ -29,8 +29,8 @@ struct shapes {
     uint64_t uses;
 };
 
-/* Returns the shape with a verdict for every slot. Valid until the next call. */
-const struct shape *shapes_of(struct snapshot *s, const struct pod_info *pod);
+/* Returns the shape with a verdict for every slot. Valid until the next call. NULL: the pod's budget is spent. */
+const struct shape *shapes_of(struct snapshot *s, struct pod_info *pod);
 void shapes_forget(struct shapes *all, uint32_t slot); /* the node or its usage has changed */
 void shapes_release(struct shapes *all);
 

@@ -480,6 +480,7 @@ void pod_info_release(struct pod_info *pod)
     mem_free(pod->claims);
     mem_free(pod->group);
     mem_free(pod->obstacle);
+    mem_free(pod->awaited_claim);
     mem_free(pod->choice);
     json_doc_free(pod->doc);
 }

@@ -8,6 +8,7 @@
 #include "common/kube/object.h"
 #include "common/list.h"
 #include "common/map.h"
+#include "common/work_budget.h"
 #include "scheduler/state/budgets.h"
 #include "scheduler/state/devices.h"
 #include "scheduler/cycle/domains.h"
@@ -90,9 +91,12 @@ struct pod_info {
     bool deleting;
     bool restarts_all; /* it needs FEATURE_RESTART_ALL */
     bool unfinished;   /* a plugin ran out of time in its cycle */
+    struct work_budget budget;                   /* of its cycle; see work.h */
+    size_t work_max, node_work, container_count; /* node_work: of its node selector and affinity, on one node */
     struct needs requests;
     uint32_t device_backed; /* the set of requests that a DeviceClass provides on the nodes that have none */
     const struct json *resource_claims; /* NULL: none */
+    char *awaited_claim;                /* the key of one that PreEnqueue waits for; NULL: none */
     struct pod_devices *devices;        /* NULL: it needs none, or no cycle has looked */
     int64_t felt[2]; /* of CPU and memory, as scores count them */
     const struct json *tolerations, *node_selector, *required_affinity, *preferred_affinity; /* NULL: none */

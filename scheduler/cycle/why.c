@@ -147,6 +147,8 @@ static void look(struct looking *l)
         const struct node_info *node = l->c->snapshot->by_slot[i];
         if (node == NULL || !node->known)
             continue;
+        if (!cycle_spend_on_node(l->c->pod, node))
+            return; /* the other nodes are counted with the rest */
         const struct alike one = ask_all(l->c, node);
         size_t at = 0;
         while (at < l->sort_count && l->sorts[at].plugins != one.plugins)
@@ -360,10 +362,11 @@ void why_nowhere(struct snapshot *s, const struct object *pod, const struct json
                  struct buf *out)
 {
     struct pod_info info;
-    struct cycle c;
+    struct cycle c = {.obstacle = d->obstacle};
     struct looking *l = NEW(struct looking);
     pod_info_read(s, &info, pod, tree);
-    (void)cycle_filter(&c, s, &info); /* it fits nowhere, as before */
+    if (c.obstacle == NULL)
+        (void)cycle_filter(&c, s, &info); /* it fits nowhere, as before */
     l->c = &c;
     buf_printf(out, "{\"nodes\":%zu", s->known);
     if (c.obstacle != NULL) {

@@ -7,6 +7,7 @@
 
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 10000
+#define COSTLY_MS 5
 #define CONTINUATIONS_MAX 500 /* of one pod; each takes some milliseconds */
 
 struct waiting {
@@ -37,6 +38,7 @@ static void waiting_free(struct waiting *w)
 void backlog_release(struct backlog *b)
 {
     MAP_RELEASE_WITH(&b->pods, waiting_free);
+    map_release(&b->rests);
     map_release(&b->storage);
 }
 
@@ -93,6 +95,32 @@ static struct waiting *waiting_of(struct backlog *b, const char *key)
         map_put(&b->pods, slice_str(key), w);
     }
     return w;
+}
+
+void backlog_hold(struct backlog *b, const struct pod_info *pod)
+{
+    struct waiting *w = waiting_of(b, pod->key);
+    note_help(w, NULL, pod);
+    w->woken = true; /* it does not count as unschedulable */
+    w->priority = pod->priority;
+    w->storage = mem_realloc(w->storage, sizeof w->storage[0]);
+    w->storage[w->storage_count++] = hash_of(RESOURCE_CLAIM, slice_str(pod->awaited_claim));
+}
+
+void backlog_charge(struct backlog *b, const struct pod_info *pod, uint64_t now_ms)
+{
+    const uint64_t spent_ms = cycle_work_spent(pod) / WORK_PER_MS;
+    if (spent_ms < COSTLY_MS)
+        return;
+    (void)map_put(&b->rests, pod->namespace, (void *)(uintptr_t)(now_ms + spent_ms)); /* a number */
+    b->rested_ms = MAX(b->rested_ms, now_ms + spent_ms);
+}
+
+uint64_t backlog_rest_ms(struct backlog *b, struct slice namespace, uint64_t now_ms)
+{
+    if (b->rests.size > 0 && now_ms >= b->rested_ms)
+        map_release(&b->rests);
+    return MAX((uint64_t)(uintptr_t)map_get(&b->rests, namespace), now_ms) - now_ms;
 }
 
 bool backlog_continue(struct backlog *b, const char *key)

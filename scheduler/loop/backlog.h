@@ -22,8 +22,10 @@ struct backlog {
     unsigned backoff_min_ms, backoff_max_ms; /* 0: 1 and 10 s */
     struct map pods;                         /* key → struct waiting * */
     struct map storage;                      /* hashes of the storage objects that changed since the last wake-up */
-    bool room, nodes, pods_came; /* since then: a pod left its node; a node accepts more; a pod got a node */
+    bool room, nodes, pods_came; /* since then: a pod left its node; a node accepts more; pods count differently */
     bool devices;                /* since then: devices were published or freed, or a DeviceClass changed */
+    struct map rests;            /* namespace → the end of its rest, as a pointer */
+    uint64_t rested_ms;          /* the end of the last one */
 };
 
 void backlog_release(struct backlog *b);
@@ -31,6 +33,10 @@ void backlog_release(struct backlog *b);
  * the pod's generation is new. */
 bool backlog_put(struct backlog *b, const char *key, const char *text, const struct decision *d,
                  const struct pod_info *pod, uint64_t now_ms);
+void backlog_hold(struct backlog *b, const struct pod_info *pod); /* until its awaited claim changes */
+/* After a costly cycle, the pod's namespace rests for as long, so that the pods of others overtake its next ones. */
+void backlog_charge(struct backlog *b, const struct pod_info *pod, uint64_t now_ms);
+uint64_t backlog_rest_ms(struct backlog *b, struct slice namespace, uint64_t now_ms); /* what is left of that */
 /* Records that the pod's cycle ran out of time. False if that has happened too often to continue at once. */
 bool backlog_continue(struct backlog *b, const char *key);
 struct told *backlog_told(struct backlog *b, const char *key); /* for a pod in the backlog */

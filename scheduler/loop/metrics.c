@@ -65,6 +65,8 @@ void scheduler_metrics_decided(struct scheduler_metrics *m, struct slice pod, co
 {
     struct pending_pod *p = pending(m, pod);
     p->attempts++;
+    p->since_ns = p->gated ? begun_ns : p->since_ns;
+    p->gated = false;
     p->begun_ns = begun_ns;
     p->refused_by = d->refused_by;
     observe(&m->algorithm_ns, &of_attempt, seconds(begun_ns, now_ns));

@@ -42,6 +42,7 @@ struct scheduler_session {
     struct why_teller teller;
     struct scheduler_metrics metrics;
     struct timer wake, flush;
+    uint64_t quiet_until_ms; /* for warn_of_overrun */
     size_t informers_open;
     size_t replacing; /* caches that hold a part of a new list */
     struct deferred closed_turn;
@@ -195,6 +196,16 @@ static bool pending(const struct scheduler_session *s, const struct object *pod,
            json_size(json_at(tree, "spec.schedulingGates")) == 0;
 }
 
+static void warn_of_overrun(struct scheduler_session *s)
+{
+    char *namespace = s->snapshot.groups.overrun;
+    if (namespace[0] == '\0' || now_ms(s) < s->quiet_until_ms)
+        return;
+    log_warn(s->env->log, "a namespace has too many affinity terms for other namespaces, and some are ignored", "namespace=%s", namespace);
+    s->quiet_until_ms = now_ms(s) + SCHEDULER_FLUSH_MS;
+    namespace[0] = '\0';
+}
+
 /* True when the pod's key is held by its binding, or by who is asked about it, from now on. Takes `d` and `advice`. */
 static bool place(struct scheduler_session *s, struct object *pod, struct json_doc *d, const struct json *tree,
                   struct advice *advice)
@@ -207,12 +218,22 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     info.profile = scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName"));
     info.shape = info.shape * 31 + (uint64_t)(info.profile - s->config->profiles);
     info.advice = advice;
+    if (!framework_pre_enqueue(&s->snapshot, &info)) {
+        backlog_hold(&s->backlog, &info);
+        scheduler_metrics_gated(&s->metrics, slice_str(pod->key));
+        advice_free(advice);
+        pod_info_release(&info);
+        json_doc_free(d);
+        return false;
+    }
     if (advice == NULL && consult(&s->consultations, &s->snapshot, &info)) {
         pod_info_release(&info);
         json_doc_free(d);
         return true;
     }
     schedule_cycle(&s->snapshot, &info, random_u64(&s->env->random), &decision);
+    backlog_charge(&s->backlog, &info, now_ms(s));
+    warn_of_overrun(s);
     if (decision.nominated != NULL && advice != NULL && advice->victims == NULL &&
         consult_victims(&s->consultations, &s->snapshot, &info, advice)) {
         decision_release(&decision);
@@ -253,15 +274,42 @@ static void forget(struct scheduler_session *s, struct slice key, const struct j
         scheduler_metrics_forget(&s->metrics, key);
 }
 
+static int64_t priority_of(const struct object *pod)
+{
+    static const char *const paths[] = {"spec.priority"};
+    struct slice text = {NULL, 0};
+    return json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10)
+                                                                                          : 0;
+}
+
+/* True if the pod's namespace rests. The pod is then queued for later. */
+static bool postpone(struct scheduler_session *s, const struct object *pod)
+{
+    const struct slice key = slice_str(pod->key);
+    const uint64_t rest_ms = backlog_rest_ms(&s->backlog, pod->namespace, now_ms(s));
+    if (rest_ms == 0 || map_get(&s->advice, key) != NULL)
+        return false;
+    workqueue_add_after(s->queue, key, rest_ms);
+    workqueue_rank(s->queue, key, priority_of(pod));
+    workqueue_done(s->queue, key, true);
+    return true;
+}
+
+/* The slot of the pod's node; UINT32_MAX: it has none. */
+static uint32_t slot_of(const struct placed_pod *p) { return p == NULL ? UINT32_MAX : p->node->slot; }
+
 static void work(void *arg, struct slice key)
 {
     struct scheduler_session *s = arg;
     struct object *pod = informer_get(s->informers[PODS], key);
+    if (pod != NULL && postpone(s, pod))
+        return;
     struct json_doc *d = json_doc_new();
     const struct json *tree = pod == NULL ? NULL : object_tree(pod, d);
     const struct placed_pod *there = map_get(&s->snapshot.placed, key);
     const bool ours = pod != NULL && pending(s, pod, tree), placed = there != NULL && !there->nominated;
-    if (there != NULL && there->nominated) /* what was kept for it is its own */
+    const uint32_t nominated = placed ? UINT32_MAX : slot_of(there);
+    if (nominated != UINT32_MAX) /* what was kept for it is its own */
         snapshot_remove_pod(&s->snapshot, key);
     struct advice *advice = map_remove(&s->advice, key);
     bool held = false;
@@ -272,6 +320,10 @@ static void work(void *arg, struct slice key)
     } else {
         json_doc_free(d);
         advice_free(advice);
+    }
+    if (nominated != UINT32_MAX && pod != NULL && nominated != slot_of(map_get(&s->snapshot.placed, slice_str(pod->key)))) {
+        s->backlog.room = true;
+        wake_soon(s);
     }
     if (!held)
         workqueue_done(s->queue, key, true);
@@ -311,14 +363,6 @@ static bool asks_anew(const struct object *old, const struct object *new)
            !slice_equal(before[1], now[1]);
 }
 
-static int64_t priority_of(const struct object *pod)
-{
-    static const char *const paths[] = {"spec.priority"};
-    struct slice text = {NULL, 0};
-    return json_pick(bytes_slice(pod->json), paths, 1, &text, NULL) == 0 && text.size > 0 ? strtoll(text.data, NULL, 10)
-                                                                                          : 0;
-}
-
 /* What is needed of a pod with a node is in the snapshot. */
 static bool has_node(const struct object *pod) { return pod->node.size > 0; }
 
@@ -355,9 +399,13 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
     s->backlog.pods_came |= has_node(new) && !new->ended && (there == NULL || there->assumed);
     const bool was_there = there != NULL && !there->assumed;
     const uint64_t content = was_there ? there->content : 0;
+    const uint32_t slot = slot_of(there);
+    const bool replaced = there != NULL && strcmp(there->uid, new->uid) != 0;
     snapshot_set_pod(&s->snapshot, new);
-    there = was_there ? map_get(&s->snapshot.placed, slice_str(new->key)) : NULL;
-    s->backlog.room |= there != NULL && there->generation > 1 && there->content != content && !new->deleting; /* a resize */
+    there = there != NULL ? map_get(&s->snapshot.placed, slice_str(new->key)) : NULL;
+    const bool moved = replaced || slot != slot_of(there), differs = was_there && there != NULL && there->content != content;
+    s->backlog.pods_came |= moved || differs; /* terms match its labels, and spreading ignores it once it terminates */
+    s->backlog.room |= moved || (differs && there->generation > 1 && !new->deleting); /* a resize */
     if (new->deleting)
         bindings_forget(&s->bindings, slice_str(new->key));
     s->backlog.room |= s->snapshot.placed.size < taken || (is_resized(old) && !is_resized(new));
@@ -394,6 +442,8 @@ static void node_changed(void *arg, struct object *old, struct object *new)
     if (new == NULL) {
         snapshot_remove_node(&s->snapshot, old->name);
         bindings_look(&s->bindings); /* some may be bound for it */
+        s->backlog.pods_came = true; /* its pods and its topology domain no longer count */
+        wake_soon(s);
     } else if (snapshot_set_node(&s->snapshot, new)) {
         s->backlog.nodes = true;
         wake_soon(s);

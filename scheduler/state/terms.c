@@ -85,6 +85,19 @@ void pod_terms_release(struct pod_terms *t)
     *t = (struct pod_terms){0};
 }
 
+bool pod_term_crosses_namespaces(const struct pod_term *t)
+{
+    for (struct json_iterator i = json_iterate(t->namespaces); json_next(&i);)
+        if (!slice_equal(json_string(i.value), t->own_namespace))
+            return true;
+    return t->selects_namespaces;
+}
+
+size_t pod_term_work(const struct pod_term *t)
+{
+    return pod_selector_work(&t->pods) + pod_selector_work(&t->of_namespaces) + 4 * json_size(t->namespaces);
+}
+
 static bool covers(const struct pod_term *t, const struct map *namespaces, struct slice namespace)
 {
     struct json_iterator i = json_iterate(t->namespaces);

@@ -6,6 +6,7 @@
 #include "common/encoding/json.h"
 #include "common/kube/selector.h"
 #include "common/map.h"
+#include "common/work_budget.h"
 
 /* One term: a selector of pods, their namespaces, and a topology key. */
 struct pod_term {
@@ -31,6 +32,12 @@ void pod_terms_release(struct pod_terms *t);
 /* `namespaces`: name → struct object * of the Namespaces; NULL: none is known. */
 bool pod_term_matches(const struct pod_term *t, const struct map *namespaces, struct slice namespace,
                       const struct json *labels);
+
+bool pod_term_crosses_namespaces(const struct pod_term *t);
+
+/* The work of one match, in the units of a budget. */
+static inline size_t pod_selector_work(const struct selector *s) { return 16 + 24 * s->count; }
+size_t pod_term_work(const struct pod_term *t);
 
 /* Returns the LabelSelector plus the pod's own values of `keys`, as matchLabelKeys defines it. */
 const struct json *selector_with_own(const struct json *selector, const struct json *keys, const struct json *labels,

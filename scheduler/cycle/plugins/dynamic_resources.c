@@ -19,6 +19,39 @@ int64_t dynamic_resources_timeout_us(const struct pod_info *pod)
     return (pod->profile != NULL ? pod->profile->device_timeout_ms : DEVICE_TIMEOUT_MS) * 1000;
 }
 
+/* --- PreEnqueue --- */
+
+static bool is_owned(const struct object *claim, const struct pod_info *pod)
+{
+    return claim->controller_uid != NULL && strcmp(claim->controller_uid, pod->uid) == 0;
+}
+
+struct awaiting {
+    const struct devices *devices;
+    struct pod_info *pod;
+};
+
+static void await_reference(void *arg, const struct claim_reference *r)
+{
+    const struct awaiting *a = arg;
+    if (a->pod->awaited_claim != NULL || (r->name.size == 0 && !r->awaited))
+        return;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(a->pod->namespace), SLICE_ARGS(r->name));
+    const struct object *o = devices_claim(a->devices, key);
+    if (o == NULL || o->deleting || (r->template.size > 0 && !is_owned(o, a->pod)))
+        a->pod->awaited_claim = key;
+    else
+        mem_free(key);
+}
+
+/* No node helps a pod that lacks a claim, so autoscalers of nodes must not see it as unschedulable. */
+static bool pre_enqueue(const struct snapshot *s, struct pod_info *pod)
+{
+    if (pod->resource_claims != NULL && s->devices.served && json_size(pod->resource_claims) <= POD_CLAIMS_MAX)
+        resource_claim_references(pod->tree, await_reference, &(struct awaiting){&s->devices, pod});
+    return pod->awaited_claim == NULL;
+}
+
 /* --- PreFilter: the pod's claims --- */
 
 /* Keeps the first obstacle. */
@@ -44,11 +77,11 @@ static struct device_claim *add_claim(struct device_state *s, struct slice name)
     const struct object *o = devices_claim(&s->snapshot->devices, key);
     struct device_claim *c = &p->claims[p->count++];
     *c = (struct device_claim){.key = key, .name = key + s->pod->namespace.size + 1};
-    if (o != NULL) {
+    if (o != NULL && cycle_spend_on_tree(s->pod, o)) {
         c->uid = arena_strdup(&p->memory, slice_str(o->uid));
         c->tree = object_tree(o, p->doc);
         c->allocation = json_at(c->tree, "status.allocation");
-        c->owned = o->controller_uid != NULL && strcmp(o->controller_uid, s->pod->uid) == 0;
+        c->owned = is_owned(o, s->pod);
     }
     return c;
 }
@@ -58,28 +91,15 @@ static bool is_promised(const struct device_state *s, const struct device_claim 
     return c->allocation == NULL && map_get(&s->snapshot->devices.holdings, slice_str(c->key)) != NULL;
 }
 
-static void object_to_foreign(struct device_state *s, const struct device_claim *c)
-{
-    object_to(s->pod->devices, "ResourceClaim %s was not created for Pod %s (Pod is not owner)", c->key, s->pod->key);
-}
-
 static void read_reference(void *arg, const struct claim_reference *r)
 {
     struct device_state *s = arg;
     struct pod_devices *p = s->pod->devices;
     int64_t left_us;
-    if (r->awaited)
-        object_to(p, "pod \"%s\": ResourceClaim not created yet", s->pod->key);
     struct device_claim *c = r->name.size == 0 ? NULL : add_claim(s, r->name);
     if (c == NULL)
         return;
-    if (c->tree == NULL)
-        object_to(p, "could not find ResourceClaim \"%s\"", c->key);
-    else if (json_at(c->tree, "metadata.deletionTimestamp") != NULL)
-        object_to(p, "resourceclaim \"%s\" is being deleted", c->name);
-    else if (r->template.size > 0 && !c->owned)
-        object_to_foreign(s, c);
-    else if (is_promised(s, c))
+    if (is_promised(s, c))
         object_to(p, "resource claim %s is in the process of being allocated", c->key);
     else if (json_size(json_at(c->tree, "status.reservedFor")) >= RESOURCE_CLAIM_CONSUMERS_MAX &&
              !resource_claim_is_reserved_for(c->tree, s->pod->uid))
@@ -119,7 +139,7 @@ static void add_extended_claim(struct device_state *s)
     }
     c->extended = true;
     if (c->tree != NULL && !c->owned)
-        object_to_foreign(s, c);
+        object_to(p, "ResourceClaim %s was not created for Pod %s (Pod is not owner)", c->key, s->pod->key);
     else if (c->tree != NULL || is_promised(s, c))
         object_to(p, "waiting for the deletion of the extended resource claim \"%s\" of an earlier attempt", c->name);
     read_resources(s);
@@ -194,7 +214,7 @@ static void look_at_claims(struct device_state *s, size_t references)
     resource_claim_references(s->pod->tree, read_reference, s);
     if (s->pod->device_backed != 0)
         add_extended_claim(s);
-    if (p->obstacle != NULL)
+    if (p->obstacle != NULL || s->pod->budget.exceeded)
         return;
     devices_settle(&s->snapshot->devices);
     const struct demand_variant *v = variant_of(s, 0);
@@ -223,7 +243,10 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     p->doc = json_doc_new();
     s->snapshot = c->snapshot;
     s->pod = c->pod;
-    s->allocator = (struct allocator){.devices = &c->snapshot->devices, .memory = &p->memory, .budget = SEARCH_BUDGET};
+    s->allocator = (struct allocator){.devices = &c->snapshot->devices,
+                                      .memory = &p->memory,
+                                      .budget = &c->pod->budget,
+                                      .namespace = c->pod->namespace};
     look_at_claims(s, references);
     *ret_why = p->obstacle;
     return p->obstacle == NULL ? PRE_FILTER_LOOK : PRE_FILTER_NEVER;
@@ -254,7 +277,7 @@ enum search_outcome dynamic_resources_search(struct device_state *s, const struc
     struct device_verdict *known = &v->memo->nodes[node->slot];
     if (known->at < MAX(MAX(node->changed_at, d->roaming.changed_at), host != NULL ? host->changed_at : 0)) {
         const enum search_outcome outcome =
-            s->allocator.budget <= 0 ? SEARCH_UNFINISHED : allocator_search(&s->allocator, &v->demand, node);
+            allocator_is_paused(&s->allocator) ? SEARCH_UNFINISHED : allocator_search(&s->allocator, &v->demand, node);
         s->pod->unfinished |= outcome == SEARCH_UNFINISHED;
         if (outcome == SEARCH_UNFINISHED || outcome == SEARCH_ERROR)
             return outcome;
@@ -288,6 +311,7 @@ static void filter(struct cycle *c, void *state, struct span span, uint8_t mark)
     struct devices *d = &c->snapshot->devices;
     uint32_t slot = d->next_slot >= span.begin && d->next_slot < span.end ? d->next_slot : span.begin;
     int32_t score;
+    allocator_resume(&s->allocator);
     for (uint32_t n = span.begin; n < span.end; n++, slot = slot + 1 == span.end ? span.begin : slot + 1) {
         if (c->verdicts[slot] != 0)
             continue;
@@ -348,8 +372,10 @@ static const char *reserve(struct snapshot *snapshot, struct pod_info *pod, cons
         return NULL;
     struct device_state *s = p->state;
     const struct demand_variant *v = dynamic_resources_variant(s, node);
-    p->state = NULL; /* it points into the snapshot, which changes from here on */
-    s->allocator.budget = SEARCH_BUDGET;
+    p->state = NULL;              /* it points into the snapshot, which changes from here on */
+    pod->work_max += SEARCH_WORK; /* the cycle may have spent everything */
+    pod->budget.work += SEARCH_WORK;
+    allocator_resume(&s->allocator);
     if (allocator_search(&s->allocator, &v->demand, node) != SEARCH_FOUND)
         return "timed out trying to allocate devices"; /* the results of its selectors had left the cache */
     prng_seed(&prng, hash_bytes(slice_str(pod->uid)) + (uint64_t)snapshot->wall_us + snapshot->devices.clock);
@@ -376,6 +402,7 @@ static void unreserve(struct snapshot *s, struct pod_info *pod)
 
 const struct plugin plugin_dynamic_resources = {
     .name = "DynamicResources",
+    .pre_enqueue = pre_enqueue,
     .pre_filter = pre_filter,
     .fits = fits,
     .filter = filter,

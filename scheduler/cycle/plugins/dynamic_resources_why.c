@@ -26,7 +26,7 @@ static bool find_shortage(struct device_state *s, const struct device_demand *de
         bool served = false;
         for (size_t n = r->count; n-- > 0 && !served;) {
             *ret = (struct shortage){.option = &r->options[n], .alternatives = r->count - 1};
-            if (s->allocator.budget <= 0 || !allocator_census(&s->allocator, ret->option, node, &ret->census))
+            if (allocator_is_paused(&s->allocator) || !allocator_census(&s->allocator, ret->option, node, &ret->census))
                 return false;
             ret->missing = missing_of(ret->option, &ret->census);
             served = ret->missing == 0;
@@ -144,7 +144,7 @@ void dynamic_resources_explain(struct cycle *c, void *state, const struct node_i
         return;
     }
     if (!s->explains) /* comparing all nodes may have spent it, and only a few are explained */
-        s->allocator.budget = SEARCH_BUDGET;
+        allocator_resume(&s->allocator);
     s->explains = true;
     const enum search_outcome outcome = dynamic_resources_search(s, node, &score);
     const struct demand_variant *v = dynamic_resources_variant(s, node);

@@ -4,7 +4,8 @@
 
 #include "scheduler/cycle/framework.h"
 
-#define TALLIES_MAX 64 /* topology keys in one decision; further ones are added to the last of their type */
+#define READING_FACTOR 4 /* reading a term takes so many times the work of matching it */
+#define TALLIES_MAX 64   /* topology keys in one decision; further ones are added to the last of their type */
 
 /* A count for each topology domain. */
 struct tally {
@@ -32,6 +33,7 @@ struct looking {
     const struct pod_term *term;
     struct tally *into;
     int32_t weight;
+    size_t work; /* of matching one group */
 };
 
 static struct tally new_tally(struct cycle *c, struct slice key)
@@ -43,9 +45,8 @@ static struct tally new_tally(struct cycle *c, struct slice key)
 
 static struct tally *tally_by(struct cycle *c, struct tally *all, size_t *count, struct slice key)
 {
-    const struct domains *domains = domains_by(c->snapshot, key);
     for (size_t i = 0; i < *count; i++)
-        if (all[i].domains == domains)
+        if (slice_equal(all[i].key, key))
             return &all[i];
     if (*count < TALLIES_MAX)
         all[(*count)++] = new_tally(c, key);
@@ -79,7 +80,8 @@ static bool is_wanted(const struct cycle *c, const struct affinity *a, struct sl
 static void count_wanted(void *arg, const struct pod_group *group)
 {
     const struct looking *l = arg;
-    if (!is_wanted(l->cycle, l->state, group->namespace, group->labels))
+    if (!work_budget_spend(&l->cycle->pod->budget, l->work + l->state->beside_count * group->crowd.count, 0) ||
+        !is_wanted(l->cycle, l->state, group->namespace, group->labels))
         return;
     for (size_t i = 0; i < l->state->beside_count; i++)
         count(&group->crowd, &l->state->beside[i], 1);
@@ -88,18 +90,25 @@ static void count_wanted(void *arg, const struct pod_group *group)
 static void count_meant(void *arg, const struct pod_group *group)
 {
     const struct looking *l = arg;
-    if (means(l->cycle, l->term, group))
+    if (work_budget_spend(&l->cycle->pod->budget, l->work + group->crowd.count, 0) && means(l->cycle, l->term, group))
         count(&group->crowd, l->into, l->weight);
 }
 
 static void look_at_own_terms(struct cycle *c, struct affinity *a)
 {
     const struct pod_term *first = NULL;
+    size_t all_work = 0;
     a->beside = arena_alloc(&c->memory, a->terms.count * sizeof a->beside[0]);
     a->apart = arena_alloc(&c->memory, a->terms.count * sizeof a->apart[0]);
     for (size_t i = 0; i < a->terms.count; i++) {
         const struct pod_term *t = &a->terms.all[i];
+        const size_t work = pod_term_work(t);
+        if (!work_budget_spend(&c->pod->budget, READING_FACTOR * work, 0) ||
+            !cycle_spend_on_column(c->pod, c->snapshot))
+            return;
+        all_work += work;
         struct looking l = {.cycle = c,
+                            .work = work,
                             .state = a,
                             .term = t,
                             .weight = t->weight == 0 ? 1
@@ -115,13 +124,14 @@ static void look_at_own_terms(struct cycle *c, struct affinity *a)
         if (t->weight == 0)
             *l.into = new_tally(c, t->key);
         if (!t->nobody)
-            groups_matching(&c->snapshot->groups, &t->pods, count_meant, &l);
+            groups_matching(&c->snapshot->groups, &t->pods, &c->pod->budget, count_meant, &l);
     }
     if (first == NULL)
         return;
     a->own_kind = is_wanted(c, a, c->pod->namespace, c->pod->labels);
     if (!first->nobody)
-        groups_matching(&c->snapshot->groups, &first->pods, count_wanted, &(struct looking){.cycle = c, .state = a});
+        groups_matching(&c->snapshot->groups, &first->pods, &c->pod->budget, count_wanted,
+                        &(struct looking){.cycle = c, .state = a, .work = all_work});
     for (size_t i = 0; i < a->beside_count; i++)
         for (uint32_t d = 1; d <= a->beside[i].domains->count; d++)
             a->neighbours += a->beside[i].counts[d];
@@ -156,7 +166,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
     a->terms = pod_terms_read(c->pod->tree, c->pod->doc);
     if (a->terms.count > 0)
         look_at_own_terms(c, a);
-    groups_requesting(&c->snapshot->groups, c->pod->labels, look_at_their_term,
+    groups_requesting(&c->snapshot->groups, c->pod->namespace, c->pod->labels, &c->pod->budget, look_at_their_term,
                       &(struct looking){.cycle = c, .state = a});
     pod_terms_release(&a->terms);
     return a->beside_count + a->apart_count + a->repelling_count > 0 ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;

@@ -8,6 +8,9 @@
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/plugins/plugins.h"
 
+#define TOLERATION_WORK 48
+#define READING_FACTOR 4 /* reading a selector takes so many times the work of matching it */
+
 struct constraint {
     struct slice key;
     const struct domains *domains;
@@ -40,7 +43,8 @@ static const uint32_t *nodes_that_count(struct cycle *c, const struct json *json
     if (!affinity && !taints && state->count == 1)
         return t->domains->of;
     uint32_t *of = arena_alloc(&c->memory, c->table->used * sizeof of[0]);
-    for (uint32_t i = 0; i < c->table->used; i++) {
+    const size_t work = state->count + (affinity ? pod->node_work : 0) + (taints ? TOLERATION_WORK * json_size(pod->tolerations) : 0);
+    for (uint32_t i = 0; i < c->table->used && work_budget_spend(&c->pod->budget, work, 0); i++) {
         const struct node_info *node = c->snapshot->by_slot[i];
         bool counts = t->domains->of[i] != 0;
         for (size_t n = 0; n < state->count; n++)
@@ -78,7 +82,7 @@ static void count_crowd(const struct crowd *crowd, struct constraint *t)
 static void count_group(void *arg, const struct pod_group *group)
 {
     const struct counting *n = arg;
-    if (slice_equal(group->namespace, n->cycle->pod->namespace))
+    if (slice_equal(group->namespace, n->cycle->pod->namespace) && work_budget_spend(&n->cycle->pod->budget, group->crowd.count, 0))
         count_crowd(&group->crowd, n->of);
 }
 
@@ -104,8 +108,8 @@ static void count_pods(struct cycle *c, const struct json *json, const struct sp
     t->self = any && selector_matches_json(&s, c->pod->labels);
     t->of = nodes_that_count(c, json, state, t);
     find_domains(c, t);
-    if (any)
-        groups_matching(&c->snapshot->groups, &s, count_group, &(struct counting){c, t});
+    if (any && work_budget_spend(&c->pod->budget, READING_FACTOR * pod_selector_work(&s), 0))
+        groups_matching(&c->snapshot->groups, &s, &c->pod->budget, count_group, &(struct counting){c, t});
     find_least(t, t->hard ? json_int_at(json, "minDomains", 1) : 1);
     selector_release(&s);
 }
@@ -160,7 +164,7 @@ static enum pre_filter pre_filter(struct cycle *c, void **ret_state, const char 
         hard |= t->hard;
     }
     i = json_iterate(constraints);
-    for (size_t n = 0; json_next(&i); n++)
+    for (size_t n = 0; json_next(&i) && cycle_spend_on_column(c->pod, c->snapshot); n++)
         count_pods(c, i.value, state, d, &state->all[n]);
     json_doc_free(d);
     return hard ? PRE_FILTER_LOOK : PRE_FILTER_SKIP;

@@ -58,14 +58,16 @@ static int by_size(const void *a, const void *b)
                                             : slice_compare(x->object->name, y->object->name);
 }
 
-static void find_free(const struct storage *s, struct pod_claim *c, const struct json *claim)
+static void find_free(const struct storage *s, struct pod_claim *c, const struct json *claim,
+                      struct work_budget *budget)
 {
     struct selector labels = {0};
     const struct json *selector = json_at(claim, "spec.selector");
     struct map_entry *e;
     if (selector != NULL && selector_from_json(selector, &labels, NULL) != 0)
         return;
-    for (size_t at = 0; (e = map_next(&s->free, &at)) != NULL;) {
+    for (size_t at = 0;
+         (e = map_next(&s->free, &at)) != NULL && work_budget_spend(budget, pod_selector_work(&labels), 0);) {
         const struct free_volume *v = e->value;
         if (!slice_equal(v->facts.class, c->facts.class) || !storage_satisfies(&v->facts, &c->facts) ||
             !object_matches(v->object, &labels) || storage_is_given(s, v->object))
@@ -98,8 +100,10 @@ static const struct object *kept_for(const struct storage *s, const struct pod_c
     return NULL;
 }
 
-static void look_for_volume(const struct storage *s, struct pod_claim *c, const struct json *claim, struct json_doc *d)
+static void look_for_volume(const struct storage *s, struct pod_claim *c, const struct json *claim,
+                            struct pod_info *pod)
 {
+    struct json_doc *d = pod->doc;
     const struct promise *p = storage_promise(s, c->object->uid);
     c->kept = kept_for(s, c, d);
     c->only_node = json_string(json_get(json_at(claim, "metadata.annotations"), SELECTED_NODE));
@@ -108,7 +112,7 @@ static void look_for_volume(const struct storage *s, struct pod_claim *c, const 
     else if (p != NULL)
         c->only_node = slice_str(p->node);
     else if (c->only_node.size == 0)
-        find_free(s, c, claim);
+        find_free(s, c, claim, &pod->budget);
 }
 
 static int by_need(const void *a, const void *b)
@@ -118,8 +122,9 @@ static int by_need(const void *a, const void *b)
 }
 
 /* False if the claim has no volume and the scheduler cannot choose one. */
-static bool learn(const struct storage *s, struct pod_claim *c, const struct json *claim, struct json_doc *d)
+static bool learn(const struct storage *s, struct pod_claim *c, const struct json *claim, struct pod_info *pod)
 {
+    struct json_doc *d = pod->doc;
     storage_facts_of_claim(claim, &c->facts);
     c->volume_name = json_string_at(claim, "spec.volumeName");
     c->bound = c->volume_name.size > 0 && slice_is(json_string_at(claim, "status.phase"), "Bound");
@@ -133,7 +138,7 @@ static bool learn(const struct storage *s, struct pod_claim *c, const struct jso
     if (c->volume_name.size > 0 || !slice_is(json_string_at(c->class, "volumeBindingMode"), "WaitForFirstConsumer"))
         return false;
     c->reporting = drivers_track_capacity(&s->drivers, json_string_at(c->class, "provisioner")) ? &s->drivers : NULL;
-    look_for_volume(s, c, claim, d);
+    look_for_volume(s, c, claim, pod);
     return true;
 }
 
@@ -144,11 +149,13 @@ static const char *look_up(const struct snapshot *s, struct pod_info *pod)
     for (size_t i = 0; i < pod->claim_count; i++) {
         struct pod_claim *c = &pod->claims[i];
         c->object = storage_claim(&s->storage, c->key);
+        if (!cycle_spend_on_tree(pod, c->object))
+            return NULL; /* the cycle reports it */
         const struct json *claim = c->object == NULL ? NULL : object_tree(c->object, pod->doc);
         const char *reason = why_not(pod, c, claim);
         if (reason != NULL)
             return reason;
-        all = learn(&s->storage, c, claim, pod->doc) && all;
+        all = learn(&s->storage, c, claim, pod) && all;
     }
     /* Small claims choose first, which leaves the large volumes to the claims that need them. */
     qsort(pod->claims, pod->claim_count, sizeof pod->claims[0], by_need);
