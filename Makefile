@@ -239,7 +239,7 @@ $(B)/tests/cost/steps.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
 $(B)/cost: $(call objects,$(wildcard tests/cost/*.c)) $(B)/libsamples.a $(LIBS)
 	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen
 
-$(B)/unit/mutator_sim_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
+$(B)/unit/mutator_sim_test $(B)/unit/reductions_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
 $(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(call objects,$(source))))
 $(UNITS): $(SUPPORT) $(B)/libsim.a $(JEPSEN_LIB) $(LIBS)
 	@mkdir -p $(@D)

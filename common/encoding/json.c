@@ -2,6 +2,7 @@
 
 #include "common/encoding/json.h"
 #include "common/encoding/json_budget.h"
+#include "common/encoding/json_kept.h"
 #include "common/encoding/json_threads.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -136,6 +137,8 @@ struct json_doc *json_doc_new(void)
 
 void json_doc_free(struct json_doc *d)
 {
+    if (JSON_KEPT_CHECKS)
+        json_kept_end(d);
     while (d != NULL && d->blocks != NULL) {
         struct block *next = d->blocks->next;
         if (d->pool != NULL && d->blocks->size == POOLED_BYTES)
@@ -429,6 +432,8 @@ int json_parse(struct json_doc *d, struct slice text, struct json **ret, struct 
     if (code != 0)
         return code;
     *ret = adopt(d, parsed);
+    if (JSON_KEPT_CHECKS)
+        json_kept_parsed(text.data, d, *ret);
     yyjson_doc_free(parsed);
     return 0;
 }
@@ -628,6 +633,8 @@ struct json *json_get_slice(const struct json *object, struct slice key)
         if (length(at) == key.size && (key.size == 0 || same_bytes(at->uni.str, key.data, key.size)))
             return json(at->next);
     }
+    if (JSON_KEPT_CHECKS)
+        json_kept_check(object, key);
     return NULL;
 }
 
@@ -635,7 +642,10 @@ struct json *json_at(const struct json *v, const char *path)
 {
     while (path != NULL && v != NULL) {
         const char *end = strchrnul(path, '.');
+        const struct json *parent = v;
         v = json_get_slice(v, slice_of(path, (size_t)(end - path)));
+        if (JSON_KEPT_CHECKS && v == NULL && *end == '.')
+            json_kept_check(parent, slice_str(path));
         path = *end == '.' ? end + 1 : NULL;
     }
     return json(val(v));

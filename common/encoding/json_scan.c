@@ -2,6 +2,7 @@
  * of the quotes which bytes lie inside strings, and counting the brackets outside where it ends. */
 #include "common/base.h"
 
+#include "common/encoding/json_kept.h"
 #include "common/encoding/json_scan.h"
 
 #ifdef __x86_64__
@@ -306,6 +307,9 @@ int json_pick(struct slice text, const char *const *paths, size_t n, struct slic
     if (text.size == 0 || text.data[0] != '{' || pick_level(&p, text, all, &end) != 0 ||
         skip_blanks(text, end) != text.size)
         return err_set(reterr, ERR_CORRUPT, "not a JSON object, or a truncated one");
+    for (size_t i = 0; JSON_KEPT_CHECKS && i < n; i++)
+        if (ret_values[i].data == NULL)
+            json_kept_check(text.data, slice_str(paths[i]));
     return 0;
 }
 

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/encoding/json_kept.h"
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/object.h"
@@ -436,6 +437,8 @@ void object_unref(struct object *o)
 {
     if (o == NULL || --o->references > 0)
         return;
+    if (JSON_KEPT_CHECKS)
+        json_kept_end(o->json->data);
     bytes_unref(o->json);
     mem_free(o);
 }

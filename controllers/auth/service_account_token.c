@@ -96,7 +96,7 @@ static void token_reconcile(const struct view *v, struct slice key, struct plan 
     }
     struct json *body = json_new_object(d), *metadata = json_ensure_object(d, body, "metadata");
     struct json *data = json_ensure_object(d, body, "data");
-    bool lacks = uid.size == 0 || json_get(json_get(secret, "data"), "token") == NULL;
+    bool lacks = uid.size == 0 || json_string_at(secret, "data.token").size == 0;
     lacks = complete(d, secret, data, "ca.crt", v->root_ca) || lacks;
     lacks = complete(d, secret, data, "namespace", o->namespace) || lacks;
     if (!lacks || json_bool_at(secret, "immutable", false))

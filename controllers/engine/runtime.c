@@ -93,6 +93,8 @@ static const struct controller *const controllers_table[] = {
     &controller_ttl_after_finished,
 };
 
+const struct controller *controller_at(size_t index) { return index < ARRAY_LEN(controllers_table) ? controllers_table[index] : NULL; }
+
 struct runner {
     struct controller_runtime *runtime;
     const struct controller *controller;

@@ -12,6 +12,7 @@
 struct controller_runtime;
 
 struct address_pool;
+struct controller;
 struct pod_networks;
 struct signer;
 
@@ -25,6 +26,8 @@ struct controller_runtime_options {
     int64_t finished_pods;                   /* how many stay; 0: 12 500 */
     struct steady_clock clock;               /* as the process has read it so far */
 };
+
+const struct controller *controller_at(size_t index); /* of the table; NULL past its end */
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o);
 void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca); /* and looks at every object again */

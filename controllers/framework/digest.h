@@ -5,10 +5,13 @@
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "common/encoding/json.h"
 
 /* Keeps the metadata without managedFields, generateName and most annotations, the node, status and claims, the
- * containers' ports and requests, and tolerations other than the default ones. */
+ * containers' ports and requests, and the tolerations. */
 void digest_pod(struct slice json, struct buf *out);
+/* A cached pod's tolerations. Read them only through this, because the default ones are stored as a marker. */
+const struct json *digest_tolerations(const struct json *pod, struct json_doc *d);
 /* Keeps the metadata, and the data only of the ConfigMaps that this process writes. */
 void digest_config_map(struct slice json, struct buf *out);
 

@@ -110,15 +110,18 @@ static size_t list_claims(const struct quota_view *view, const struct json *cons
 }
 
 /* A pod that is stuck in its termination stops counting a grace period after its deadline, and nothing reports that. */
-static void await_expiry(struct counting *c, const struct json *pod)
+static void await_expiry(struct counting *c, const struct object *o, struct quota_object *pod)
 {
+    const int64_t grace_us = saturate_us(json_int_at(pod->tree, "metadata.deletionGracePeriodSeconds", 0));
     int64_t us;
-    if (time_parse(json_string_at(pod, "metadata.deletionTimestamp"), &us) != 0)
+    if (time_parse(json_string_at(pod->tree, "metadata.deletionTimestamp"), &us) != 0)
         return;
-    us = saturate_add(us, saturate_us(json_int_at(pod, "metadata.deletionGracePeriodSeconds", 0)));
-    if (us < c->view->wall_us)
+    pod->now_us +=
+        us - grace_us - view_since_us(c->view, o, us - grace_us); /* by the clock that recorded the deletion */
+    us = saturate_add(us, grace_us);
+    if (us < pod->now_us)
         return;
-    const uint64_t ms = (uint64_t)(us - c->view->wall_us) / 1000 + 1;
+    const uint64_t ms = (uint64_t)(us - pod->now_us) / 1000 + 1;
     c->plan->again_ms = c->plan->again_ms == 0 ? ms : MIN(c->plan->again_ms, ms);
 }
 
@@ -131,7 +134,7 @@ static void count(void *arg, struct object *o)
     if (!quota_counts_objects_alone(c->resource))
         one.tree = object_tree(o, d);
     if (o->deleting && !o->ended && strcmp(c->resource, "pods") == 0)
-        await_expiry(c, one.tree);
+        await_expiry(c, o, &one);
     if (quota_takes(c->spec, &one)) {
         struct amounts own = quota_usage(&c->plan->arena, &one);
         for (size_t i = 0; i < own.count; i++)

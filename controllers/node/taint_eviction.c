@@ -5,11 +5,9 @@
 #include "common/env/clock.h"
 #include "common/kube/taint.h"
 #include "common/saturate.h"
+#include "controllers/framework/digest.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/shared.h"
-
-/* What admission gives a pod that says nothing of its node going away; pods from before it count the same. */
-#define DEFAULT_TOLERATION_S 300
 
 static void node_keys(const struct view *v, struct object *node, controller_add_fn *add, void *arg)
 {
@@ -42,25 +40,21 @@ static int64_t tainted_us(const struct view *v, const struct object *node, const
 static int64_t deadline(const struct view *v, const struct object *node, const struct object *pod, const struct tolerations *tolerations, const struct json *taint)
 {
     const struct json *toleration = tolerations_find(tolerations, taint);
-    struct slice key = json_string_at(taint, "key");
-    bool of_node = slice_is(key, TAINT_NOT_READY) || slice_is(key, TAINT_UNREACHABLE);
     int64_t seconds = 0;
     if (toleration != NULL && json_get(toleration, "tolerationSeconds") == NULL)
         return INT64_MAX;
     if (toleration != NULL)
         seconds = MAX(json_int_at(toleration, "tolerationSeconds", 0), (int64_t)0);
-    else if (of_node)
-        seconds = DEFAULT_TOLERATION_S;
     return MAX(tainted_us(v, node, taint), view_since_us(v, pod, pod->created_us)) + saturate_us(seconds);
 }
 
-static void evict(const struct view *v, struct plan *plan, struct object *o, const struct json *pod)
+static void evict(const struct view *v, struct plan *plan, struct object *o)
 {
     char *message = arena_printf(&plan->arena, "Marking for deletion Pod %s", o->key);
     pod_plan_disruption(v, plan, o, json_new_object(plan->doc), "DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint");
     plan_delete(plan, "pods", o->namespace, o->name, o->uid);
     plan_waits(plan);
-    plan_event(plan, pod, "taint-eviction-controller", "Normal", "TaintManagerEviction", message, v->wall_us);
+    plan_event(plan, plan_about(plan, "pods", o), "taint-eviction-controller", "Normal", "TaintManagerEviction", message, v->wall_us);
 }
 
 static void taint_eviction_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -78,13 +72,13 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
     struct json_iterator i = json_iterate(taints);
     struct tolerations tolerations;
-    tolerations_init(&tolerations, json_at(pod, "spec.tolerations"), taints);
+    tolerations_init(&tolerations, digest_tolerations(pod, plan->doc), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
             when = MIN(when, deadline(v, node, o, &tolerations, i.value));
     tolerations_release(&tolerations);
     if (when <= v->wall_us)
-        evict(v, plan, o, pod);
+        evict(v, plan, o);
     else if (when < INT64_MAX)
         plan->again_ms = (uint64_t)(when - v->wall_us) / 1000 + 1;
 }

@@ -62,21 +62,13 @@ static void waited(struct timer *t)
 }
 
 /* Drops the schema, which is most of a CRD. */
-static void keep_conditions(struct slice json, struct buf *out)
-{
-    static const char *const paths[] = {"metadata.name", "metadata.uid", "metadata.resourceVersion",
-                                        "status.conditions"};
-    struct slice v[ARRAY_LEN(paths)];
-    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* the informer reports the parse error */
-        return;
-    }
-    digest_begin(out, v[0], v[1], v[2]);
-    buf_append_char(out, '}');
-    digest_open(out, "\"status\"", '{');
-    digest_put(out, "\"conditions\"", v[3]);
-    buf_append_str(out, "}}");
-}
+static const struct digest_field definition_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "status.conditions"},
+};
+static const struct digest definition_table = {DIGEST_FIELDS(definition_fields)};
+
+static void keep_conditions(struct slice json, struct buf *out) { digest_write(&definition_table, json, out); }
 
 /* An established CRD is served. */
 static bool is_established(const struct object *definition)

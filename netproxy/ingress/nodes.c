@@ -9,22 +9,14 @@
 
 #include <stdlib.h>
 
-void nodes_digest(struct slice json, struct buf *out)
-{
-    static const char *const paths[] = {"metadata.name", "metadata.uid", "metadata.resourceVersion",
-                                        "status.conditions", "status.addresses"};
-    struct slice v[ARRAY_LEN(paths)];
-    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* the informer reports the parse error */
-        return;
-    }
-    digest_begin(out, v[0], v[1], v[2]);
-    buf_append_char(out, '}');
-    digest_open(out, "\"status\"", '{');
-    digest_put(out, "\"conditions\"", v[3]);
-    digest_put(out, "\"addresses\"", v[4]);
-    buf_append_str(out, "}}");
-}
+static const struct digest_field node_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "status.conditions"},
+    {.path = "status.addresses"},
+};
+static const struct digest node_table = {DIGEST_FIELDS(node_fields)};
+
+void nodes_digest(struct slice json, struct buf *out) { digest_write(&node_table, json, out); }
 
 bool nodes_same(const struct object *old, const struct object *new)
 {

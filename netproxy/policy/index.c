@@ -787,21 +787,6 @@ void policy_index_release(struct policy_index *b)
 
 /* --- digests --- */
 
-#define METADATA "metadata.name", "metadata.namespace", "metadata.uid", "metadata.resourceVersion"
-#define METADATA_COUNT 4
-
-static void put_metadata(struct buf *out, const struct slice v[METADATA_COUNT], struct slice labels)
-{
-    digest_open(out, "\"metadata\"", '{');
-    digest_put(out, "\"name\"", v[0]);
-    digest_put(out, "\"namespace\"", v[1]);
-    digest_put(out, "\"uid\"", v[2]);
-    digest_put(out, "\"resourceVersion\"", v[3]);
-    digest_put(out, "\"labels\"", labels);
-    buf_append_char(out, '}');
-}
-
-/* Replaces the containers with the list of their named ports. */
 static void put_ports(struct buf *out, struct slice containers, bool sidecars)
 {
     static const char *const paths[] = {"ports", "restartPolicy"}, *const port_paths[] = {"name"};
@@ -812,57 +797,59 @@ static void put_ports(struct buf *out, struct slice containers, bool sidecars)
             continue;
         for (size_t i = 0; json_pick_element(v[0], &i, &port);)
             if (json_pick(port, port_paths, 1, &name, NULL) == 0 && name.size > 0) {
-                digest_separate(out);
+                if (out->data[out->size - 1] != '[')
+                    buf_append_char(out, ',');
                 buf_append_slice(out, port);
             }
     }
 }
 
+/* Replaces the containers with the list of their named ports. */
+static void write_named_ports(const struct digest_source *s, struct slice containers, struct buf *out)
+{
+    buf_append_char(out, '[');
+    put_ports(out, containers, false);
+    put_ports(out, digest_value(s, "spec.initContainers"), true);
+    buf_append_char(out, ']');
+}
+
+enum { HAS_ADDRESS = 1, DUAL_STACK = 2 };
+
 /* A hostNetwork pod has no address of its own, so it cannot be distinguished from its node. */
-void policy_digest_pod(struct slice json, struct buf *out)
+static unsigned pod_traits(const struct digest_source *s)
 {
-    static const char *const paths[] = {METADATA,           "metadata.labels", "spec.nodeName",
-                                        "spec.hostNetwork", "spec.containers", "spec.initContainers",
-                                        "status.phase",     "status.podIP",    "status.podIPs"};
-    struct slice v[ARRAY_LEN(paths)];
-    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* the informer reports the parse error */
-        return;
-    }
-    const struct slice *rest = &v[METADATA_COUNT];
-    buf_append_char(out, '{');
-    put_metadata(out, v, rest[0]);
-    digest_open(out, "\"spec\"", '{');
-    digest_put(out, "\"nodeName\"", rest[1]);
-    digest_open(out, "\"containers\"", '[');
-    put_ports(out, rest[3], false);
-    put_ports(out, rest[4], true);
-    buf_append_str(out, "]}");
-    digest_open(out, "\"status\"", '{');
-    digest_put(out, "\"phase\"", rest[5]);
-    if (!slice_is(rest[2], "true")) {
-        digest_put(out, "\"podIP\"", rest[6]);
-        if (memchr(rest[7].data == NULL ? "" : rest[7].data, ',', rest[7].size) != NULL) /* dual-stack */
-            digest_put(out, "\"podIPs\"", rest[7]);
-    }
-    buf_append_str(out, "}}");
+    if (slice_is(digest_value(s, "spec.hostNetwork"), "true"))
+        return 0;
+    return HAS_ADDRESS | (digest_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0);
 }
 
-static void digest(struct slice json, const char *part, struct buf *out)
-{
-    const char *const paths[] = {METADATA, part};
-    struct slice v[ARRAY_LEN(paths)];
-    const bool labels = strcmp(part, "metadata.labels") == 0;
-    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json);
-        return;
-    }
-    buf_append_char(out, '{');
-    put_metadata(out, v, labels ? v[METADATA_COUNT] : (struct slice){NULL, 0});
-    if (!labels)
-        digest_put(out, "\"spec\"", v[METADATA_COUNT]);
-    buf_append_char(out, '}');
-}
+static const struct digest_field pod_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "metadata.labels"},
+    {.path = "spec.nodeName"},
+    {.path = "spec.hostNetwork", .when = DIGEST_NEVER},
+    {.path = "spec.initContainers", .when = DIGEST_NEVER},
+    {.path = "spec.containers", .write = write_named_ports},
+    {.path = "status.phase"},
+    {.path = "status.podIP", .when = HAS_ADDRESS},
+    {.path = "status.podIPs", .when = DUAL_STACK},
+};
+static const struct digest pod_table = {DIGEST_FIELDS(pod_fields), .traits = pod_traits};
 
-void policy_digest_namespace(struct slice json, struct buf *out) { digest(json, "metadata.labels", out); }
-void policy_digest_policy(struct slice json, struct buf *out) { digest(json, "spec", out); }
+static const struct digest_field namespace_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "metadata.labels"},
+};
+static const struct digest namespace_table = {DIGEST_FIELDS(namespace_fields)};
+
+static const struct digest_field rules_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "spec"},
+};
+static const struct digest rules_table = {DIGEST_FIELDS(rules_fields)};
+
+void policy_digest_pod(struct slice json, struct buf *out) { digest_write(&pod_table, json, out); }
+
+void policy_digest_namespace(struct slice json, struct buf *out) { digest_write(&namespace_table, json, out); }
+
+void policy_digest_policy(struct slice json, struct buf *out) { digest_write(&rules_table, json, out); }

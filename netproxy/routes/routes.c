@@ -71,28 +71,17 @@ struct routes {
 
 /* --- Nodes --- */
 
-static void digest_node(struct slice json, struct buf *out)
-{
-    static const char *const paths[] = {"metadata.name", "metadata.uid",     "metadata.resourceVersion",
-                                        "spec.podCIDR",  "status.addresses", "metadata.annotations",
-                                        "spec.podCIDRs"};
-    struct slice v[ARRAY_LEN(paths)];
-    if (json_pick(json, paths, ARRAY_LEN(paths), v, NULL) != 0) {
-        buf_append_slice(out, json); /* the informer reports the parse error */
-        return;
-    }
-    digest_begin(out, v[0], v[1], v[2]);
-    if (v[5].size > 0 && memmem(v[5].data, v[5].size, MODE_ANNOTATION, strlen(MODE_ANNOTATION)) != NULL)
-        digest_put(out, "\"annotations\"", v[5]);
-    buf_append_char(out, '}');
-    digest_open(out, "\"spec\"", '{');
-    digest_put(out, "\"podCIDR\"", v[3]);
-    digest_put(out, "\"podCIDRs\"", v[6]);
-    buf_append_char(out, '}');
-    digest_open(out, "\"status\"", '{');
-    digest_put(out, "\"addresses\"", v[4]);
-    buf_append_str(out, "}}");
-}
+static const char *const node_annotations[] = {MODE_ANNOTATION, HOST_WIREGUARD_ANNOTATION, NULL};
+static const struct digest_field node_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "metadata.annotations", .keys = node_annotations},
+    {.path = "spec.podCIDR"},
+    {.path = "spec.podCIDRs"},
+    {.path = "status.addresses"},
+};
+static const struct digest node_table = {DIGEST_FIELDS(node_fields)};
+
+static void digest_node(struct slice json, struct buf *out) { digest_write(&node_table, json, out); }
 
 static struct slice internal_address(const struct json *node)
 {

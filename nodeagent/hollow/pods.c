@@ -39,50 +39,30 @@ struct pod_call {
 
 /* --- pure --- */
 
-void hollow_digest(struct slice pod, struct buf *out)
+enum { UNOBSERVED = 1, STARTING = 2 }; /* see unobserved(); only the first status needs the containers */
+
+static unsigned pod_traits(const struct digest_source *s)
 {
-    enum { NAME, NAMESPACE, UID, VERSION, DELETED, NODE, POLICY, CONTAINERS, PHASE, IP, GENERATION, OBSERVED, PATHS };
-    static const char *const paths[PATHS] = {
-        [NAME] = "metadata.name",
-        [NAMESPACE] = "metadata.namespace",
-        [UID] = "metadata.uid",
-        [VERSION] = "metadata.resourceVersion",
-        [DELETED] = "metadata.deletionTimestamp",
-        [NODE] = "spec.nodeName",
-        [POLICY] = "spec.restartPolicy",
-        [CONTAINERS] = "spec.containers",
-        [PHASE] = "status.phase",
-        [IP] = "status.podIP",
-        [GENERATION] = "metadata.generation",
-        [OBSERVED] = "status.observedGeneration",
-    };
-    struct slice v[PATHS];
-    if (json_pick(pod, paths, PATHS, v, NULL) != 0) {
-        buf_append_slice(out, pod); /* the informer reports the parse error */
-        return;
-    }
-    buf_append_char(out, '{');
-    digest_open(out, "\"metadata\"", '{');
-    digest_put(out, "\"name\"", v[NAME]);
-    digest_put(out, "\"namespace\"", v[NAMESPACE]);
-    digest_put(out, "\"uid\"", v[UID]);
-    digest_put(out, "\"resourceVersion\"", v[VERSION]);
-    digest_put(out, "\"deletionTimestamp\"", v[DELETED]);
-    if (!slice_equal(v[GENERATION], v[OBSERVED])) /* see unobserved() */
-        digest_put(out, "\"generation\"", v[GENERATION]);
-    buf_append_char(out, '}');
-    digest_open(out, "\"spec\"", '{');
-    digest_put(out, "\"nodeName\"", v[NODE]);
-    if (!slice_is(v[PHASE], "\"Running\"")) { /* only the first status needs these */
-        digest_put(out, "\"restartPolicy\"", v[POLICY]);
-        digest_put(out, "\"containers\"", v[CONTAINERS]);
-    }
-    buf_append_char(out, '}');
-    digest_open(out, "\"status\"", '{');
-    digest_put(out, "\"phase\"", v[PHASE]);
-    digest_put(out, "\"podIP\"", v[IP]);
-    buf_append_str(out, "}}");
+    return (slice_equal(digest_value(s, "metadata.generation"), digest_value(s, "status.observedGeneration"))
+                ? 0
+                : UNOBSERVED) |
+           (slice_is(digest_value(s, "status.phase"), "\"Running\"") ? 0 : STARTING);
 }
+
+static const struct digest_field pod_fields[] = {
+    DIGEST_IDENTITY,
+    {.path = "metadata.deletionTimestamp"},
+    {.path = "metadata.generation", .when = UNOBSERVED},
+    {.path = "spec.nodeName"},
+    {.path = "spec.restartPolicy", .when = STARTING},
+    {.path = "spec.containers", .when = STARTING},
+    {.path = "status.phase"},
+    {.path = "status.podIP"},
+    {.path = "status.observedGeneration", .when = DIGEST_NEVER},
+};
+static const struct digest pod_table = {DIGEST_FIELDS(pod_fields), .traits = pod_traits};
+
+void hollow_digest(struct slice pod, struct buf *out) { digest_write(&pod_table, pod, out); }
 
 static size_t address_index(const struct hollow_node *n, struct slice address)
 {

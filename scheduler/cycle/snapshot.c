@@ -429,7 +429,8 @@ static bool restarts_all(const struct json *containers)
     return false;
 }
 
-void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object *pod, const struct json *tree)
+/* What the pod occupies, which is all that the cache keeps of one with a node. */
+static void read_occupant(struct snapshot *s, struct pod_info *ret, const struct object *pod, const struct json *tree)
 {
     const struct json *metadata = json_get(tree, "metadata"), *spec = json_get(tree, "spec");
     *ret = (struct pod_info){
@@ -445,19 +446,25 @@ void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object
         .deleting = pod->deleting,
         .created_us = pod->created_us,
         .priority = json_int_or(json_get(spec, "priority"), 0),
-        .tolerations = json_get(spec, "tolerations"),
-        .node_selector = json_get(spec, "nodeSelector"),
-        .node_name = json_string(json_get(spec, "nodeName")),
-        .resource_claims = json_get(spec, "resourceClaims"),
-        .restarts_all = restarts_all(json_get(spec, "containers")) || restarts_all(json_get(spec, "initContainers")),
     };
     read_requests(s, ret);
+    ret->port_count = host_ports_read(tree, ret->ports);
+    ret->claims = claims_of(pod, tree, &ret->claim_count);
+}
+
+void pod_info_read(struct snapshot *s, struct pod_info *ret, const struct object *pod, const struct json *tree)
+{
+    const struct json *spec = json_get(tree, "spec");
+    read_occupant(s, ret, pod, tree);
+    ret->tolerations = json_get(spec, "tolerations");
+    ret->node_selector = json_get(spec, "nodeSelector");
+    ret->node_name = json_string(json_get(spec, "nodeName"));
+    ret->resource_claims = json_get(spec, "resourceClaims");
+    ret->restarts_all = restarts_all(json_get(spec, "containers")) || restarts_all(json_get(spec, "initContainers"));
     const struct json *affinity = json_at(spec, "affinity.nodeAffinity");
     ret->required_affinity = json_get(affinity, "requiredDuringSchedulingIgnoredDuringExecution");
     ret->preferred_affinity = json_get(affinity, "preferredDuringSchedulingIgnoredDuringExecution");
     ret->only_node = only_node(ret->required_affinity);
-    ret->port_count = host_ports_read(tree, ret->ports);
-    ret->claims = claims_of(pod, tree, &ret->claim_count);
     ret->shape = shape_of(ret, pod);
 }
 
@@ -503,7 +510,7 @@ void snapshot_set_pod(struct snapshot *s, const struct object *pod)
         return;
     struct json_doc *d = json_doc_new();
     struct pod_info info;
-    pod_info_read(s, &info, pod, object_tree(pod, d));
+    read_occupant(s, &info, pod, object_tree(pod, d));
     place(s, &info, pod->node, false)->content = content;
     pod_info_release(&info);
     json_doc_free(d);

@@ -2,6 +2,7 @@
  * Nothing is sent to the kernel. */
 #include "common/base.h"
 
+#include "common/kube/client/digest.h"
 #include "tests/samples/samples.h"
 
 #include "netproxy/services/backend.h"
@@ -18,8 +19,7 @@ static struct object *digested(const struct json *tree, void (*digest)(struct sl
     struct buf text = {0}, kept = {0};
     struct object *o = NULL;
     json_print(tree, &text);
-    digest(buf_slice(&text), &kept);
-    ASSERT(object_new(buf_slice(&kept), &o, NULL) == 0);
+    ASSERT(digest_object(digest, buf_slice(&text), &kept, &o, NULL) == 0);
     buf_release(&text);
     buf_release(&kept);
     return o;

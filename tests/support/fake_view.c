@@ -1,6 +1,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/digest.h"
 #include "common/mem.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
@@ -11,7 +12,8 @@ static struct cache *cache_of(const struct view *view, const char *resource)
 {
     const struct fake_view *v = view->impl;
     size_t index = resource_index(resource);
-    return resource_at(index)->seen == NULL ? NULL : &v->caches[index];
+    const struct resource_seen *seen = resource_at(index)->seen;
+    return seen == NULL ? NULL : v->shows_unreduced && seen->digest != NULL ? &v->unreduced[index] : &v->caches[index];
 }
 
 static void every_discovered_resource(const struct view *v, struct slice owner_uid UNUSED, view_resource_fn *each, void *arg)
@@ -34,14 +36,18 @@ void fake_view_init(struct fake_view *v)
     for (size_t i = 0; i < resource_cache_count(); i++)
         if (resource_at(i)->seen != NULL)
             v->caches[i] = (struct cache){.indexed = true, .selects = resource_at(i)->seen->selects, .references = resource_at(i)->seen->references};
+    v->unreduced = mem_dup(v->caches, resource_cache_count() * sizeof v->caches[0]);
 }
 
 void fake_view_release(struct fake_view *v)
 {
     map_release(&v->resources.by_name);
     timeline_release(&v->timeline);
-    for (size_t i = 0; i < resource_cache_count(); i++)
+    for (size_t i = 0; i < resource_cache_count(); i++) {
         cache_release(&v->caches[i]);
+        cache_release(&v->unreduced[i]);
+    }
+    mem_free(v->unreduced);
     mem_free(v->caches);
 }
 
@@ -52,8 +58,6 @@ static void keep(const struct resource_seen *seen, struct slice text, struct buf
     if (seen->metadata_only && json_pick(text, paths, 1, &metadata, NULL) == 0)
         buf_printf(out, "{\"kind\":\"PartialObjectMetadata\",\"apiVersion\":\"meta.k8s.io/v1\",\"metadata\":%.*s}",
                    SLICE_ARGS(metadata));
-    else if (seen->digest != NULL)
-        seen->digest(text, out);
     else
         buf_append_slice(out, text);
 }
@@ -85,10 +89,17 @@ struct object *fake_view_add(struct fake_view *v, const char *resource, const ch
     struct object *o = NULL;
     struct err err;
     assert_non_null(c);
-    keep(resource_find(resource)->seen, slice_str(text), &kept);
+    const struct resource_seen *seen = resource_find(resource)->seen;
+    const int64_t now_us = v->view.wall_us - v->timeline.clock.offset_ms * 1000;
+    keep(seen, slice_str(text), &kept);
     if (object_new(buf_slice(&kept), &o, &err) != 0)
         fail_msg("%s: %s", err.message, text);
-    object_seen(o, cache_get(c, slice_str(o->key)), v->view.wall_us - v->timeline.clock.offset_ms * 1000);
+    if (seen->digest != NULL) {
+        object_seen(o, NULL, now_us);
+        object_unref(cache_put(&v->unreduced[resource_index(resource)], o));
+        assert_ok(digest_object(seen->digest, slice_str(text), &kept, &o, NULL));
+    }
+    object_seen(o, cache_get(c, slice_str(o->key)), now_us);
     object_unref(cache_put(c, o));
     buf_release(&kept);
     mem_free(text);
@@ -99,6 +110,7 @@ void fake_view_remove(struct fake_view *v, const char *resource, const char *key
 {
     struct object *o = cache_remove(cache_of(&v->view, resource), slice_str(key));
     assert_non_null(o);
+    object_unref(cache_remove(&v->unreduced[resource_index(resource)], slice_str(key)));
     object_unref(o);
 }
 
@@ -107,6 +119,8 @@ struct plan *fake_view_reconcile(struct fake_view *v, const struct controller *c
     struct plan *p = plan_new();
     p->resources = v->view.resources;
     c->reconcile(&v->view, slice_str(key), p);
+    if (!v->skips_checks)
+        fake_view_check(v, c, key, p);
     return p;
 }
 

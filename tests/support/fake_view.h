@@ -21,6 +21,9 @@ struct fake_view {
     struct timeline timeline;
     struct resources resources; /* of fake_view_discover */
     struct cache *caches; /* by index of resource_at */
+    struct cache *unreduced; /* the same, of the resources that have a digest */
+    bool shows_unreduced;
+    bool skips_checks; /* of fake_view_check, in a test with very many reconciles */
 };
 
 void fake_view_init(struct fake_view *v);
@@ -35,6 +38,9 @@ void fake_view_remove(struct fake_view *v, const char *resource, const char *key
 
 /* Runs one reconcile; the plan is the caller's to free. */
 struct plan *fake_view_reconcile(struct fake_view *v, const struct controller *c, const char *key);
+/* fake_view_reconcile calls this. It fails the test unless the controller plans the same with unreduced objects, and after
+ * the clock has jumped a year ahead; and if it would wait for a clock that has jumped a year back. */
+void fake_view_check(struct fake_view *v, const struct controller *c, const char *key, const struct plan *plan);
 /* The keys that a change of the object leads to, each followed by a blank, in `out`. */
 void fake_view_keys(struct fake_view *v, const struct controller *c, const char *resource, struct object *o,
                     struct buf *out);

@@ -1,20 +1,51 @@
-/* Writes JSON text from pieces of another text (json_scan.h), for caches that keep only a few fields of many
- * objects. Each call adds the comma that it needs. Names are passed with their quotes. */
+/* Reduces JSON text to the fields that a table lists, for caches that keep a little of many objects. The result has the
+ * object's shape. In sanitized builds, a lookup of a field that the table does not list is a failed assertion. */
 #ifndef COMMON_KUBE_CLIENT_DIGEST_H
 #define COMMON_KUBE_CLIENT_DIGEST_H
 
 #include "common/base.h"
 #include "common/buf.h"
+#include "common/err.h"
 
-/* Starts a new member or element. */
-void digest_separate(struct buf *out);
-/* Appends a member with the value verbatim, or nothing if the value is empty. */
-void digest_put(struct buf *out, const char *name, struct slice value);
-/* `bracket` is '{' or '['. The caller closes it. */
-void digest_open(struct buf *out, const char *name, char bracket);
-/* Starts an object with the metadata that every cache needs, and leaves `metadata` open. */
-void digest_begin(struct buf *out, struct slice name, struct slice uid, struct slice version);
-/* Appends a list with one member of each element of `list`. Elements without that member are left out. */
-void digest_elements(struct buf *out, const char *name, struct slice list, const char *path, const char *member);
+struct digest_source; /* the object or element that is being reduced */
+struct object;
+
+/* Traits of a source. A table defines its own in the lower bits, and nested tables inherit those. */
+#define DIGEST_DROP (1u << 31)  /* the element is left out */
+#define DIGEST_WHOLE (1u << 30) /* it is kept whole, except for managedFields */
+#define DIGEST_NEVER (1u << 29) /* no source has it: for a field that only the table's own functions read */
+
+/* Fields with the same parent are adjacent. A list or map of which nothing is kept is left out. */
+struct digest_field {
+    const char *path;        /* "spec.nodeName" */
+    unsigned when;           /* it is kept if the source has one of these traits; 0: always */
+    unsigned whole;          /* with one of these, `of` does not apply */
+    const struct digest *of; /* reduces the value, or each element of a list */
+    const char *const *keys; /* of a map: those to keep, ended by NULL */
+    void (*write)(const struct digest_source *s, struct slice value, struct buf *out); /* appends another value */
+};
+
+struct digest {
+    const struct digest_field *fields;
+    size_t count;
+    const char *kind;                                  /* written with the apiVersion "v1"; NULL: neither is kept */
+    unsigned (*traits)(const struct digest_source *s); /* may be NULL */
+};
+
+#define DIGEST_FIELDS(array) .fields = (array), .count = ARRAY_LEN(array)
+/* clang-format off */
+#define DIGEST_IDENTITY \
+    {.path = "metadata.name"}, {.path = "metadata.namespace"}, {.path = "metadata.uid"}, {.path = "metadata.resourceVersion"}
+/* clang-format on */
+
+/* False: the text is no object. It is then appended as it is, so that its reader reports the error. */
+bool digest_write(const struct digest *d, struct slice json, struct buf *out);
+/* The JSON text of a field in the source's table; empty: absent. */
+struct slice digest_value(const struct digest_source *s, const char *path);
+bool digest_contains(const struct digest_source *s, const char *path, const char *text);
+
+/* object_new of what `reduce` keeps. If that is NULL, it keeps all but managedFields. `scratch` is overwritten. */
+int digest_object(void (*reduce)(struct slice json, struct buf *out), struct slice json, struct buf *scratch,
+                  struct object **ret, struct err *reterr);
 
 #endif

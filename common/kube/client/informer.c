@@ -3,6 +3,7 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/digest.h"
 #include "common/kube/client/sightings.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
@@ -253,12 +254,7 @@ static void pause_over(struct timer *t)
 
 static int read_object(struct informer *i, struct slice text, struct object **ret, struct err *reterr)
 {
-    buf_reset(&i->kept);
-    if (i->options.digest != NULL)
-        i->options.digest(text, &i->kept);
-    else
-        object_without_managers(text, &i->kept);
-    return object_new(buf_slice(&i->kept), ret, reterr);
+    return digest_object(i->options.digest, text, &i->kept, ret, reterr);
 }
 
 static void is_whole(struct informer *i)

@@ -777,12 +777,12 @@ static void pods_are_evicted_after_their_toleration(void **state)
     assert_int_equal(p->count + p->again_ms, 0);
     plan_free(p);
     p = fake_view_reconcile(v, &controller_taint_eviction, "ns/mute");
-    assert_in_range(p->again_ms, 290000, 290100);
+    assert_int_equal(fake_plan_count(p, PLAN_DELETE), 1);
     plan_free(p);
-    add_tolerating(v, "usual", /* the cache omits these */
+    add_tolerating(v, "usual", /* the cache has a marker for these */
                    "{\"key\":\"node.kubernetes.io/not-ready\",\"operator\":\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300},"
                    "{\"key\":\"node.kubernetes.io/unreachable\",\"operator\":\"Exists\",\"effect\":\"NoExecute\",\"tolerationSeconds\":300}");
-    assert_null(strstr(view_get(&v->view, "pods", SLICE("ns/usual"))->json->data, "tolerations"));
+    assert_null(strstr(view_get(&v->view, "pods", SLICE("ns/usual"))->json->data, "tolerationSeconds"));
     p = fake_view_reconcile(v, &controller_taint_eviction, "ns/usual");
     assert_in_range(p->again_ms, 290000, 290100);
     plan_free(p);

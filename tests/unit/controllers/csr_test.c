@@ -647,10 +647,11 @@ static void an_issued_request_goes_with_its_certificate(void **state)
         base64_append(&text, buf_slice(&pem));
         time_format(f->view.view.wall_us, 0, now);
         fake_view_add(&f->view, CSRS,
-                      "{\"metadata\":{\"name\":\"c\",\"uid\":\"u\"},\"spec\":{\"extra\":{%s}},\"status\":{"
+                      "{\"metadata\":{\"name\":\"c\",\"uid\":\"u\",\"creationTimestamp\":\"%s\"},\"spec\":{\"extra\":{%"
+                      "s}},\"status\":{"
                       "\"certificate\":\"%s\",\"conditions\":[{"
                       "\"type\":\"Approved\",\"lastUpdateTime\":\"%s\"}]}}",
-                      extras[i], text.data, now);
+                      now, extras[i], text.data, now);
         struct plan *p = fake_view_reconcile(&f->view, &controller_csr_cleaner, "c");
         assert_int_equal(p->again_ms, kept_ms[i]);
         assert_int_equal(p->count, 0);

@@ -82,6 +82,13 @@
 #define NEAR(more, how) SERVICE(more, "'selector':{'app':'a'},'ports':[{'port':80}],'trafficDistribution':'" how "'")
 #define BACKEND POD("a", LABELED, "'nodeName':'n'", "'podIP':'10.1.0.1'," READY)
 
+#define QUOTA(hard) OBJECT("resourcequotas", "v1", "ResourceQuota", "q", "", "'spec':{'hard':{" hard "}}")
+#define SIZED "'resources':{'requests':{'storage':'1.1Gi'}}"
+#define UNREACHABLE NODE("n", "'taints':[{'key':'node.kubernetes.io/unreachable','effect':'NoExecute'}]")
+#define TOLERATES(key)                                                                                                 \
+    "{'key':'node.kubernetes.io/" key "','operator':'Exists','effect':'NoExecute','tolerationSeconds':300}"
+#define WITH_GPU POD("a", "", "'containers':[{'resources':{'requests':{'a.com/gpu':'1'}}}]", "")
+
 struct row {
     const char *name;
     const struct controller *controller;
@@ -96,6 +103,25 @@ struct row {
 };
 
 static const struct row rows[] = {
+    {"pods count for an extended resource", &controller_resourcequota, "ns/q",
+     .objects = {QUOTA("'requests.a.com/gpu':'2'"), WITH_GPU}, .has = {"'used':{'requests.a.com/gpu':'1'}"}},
+    {"also while claims are not served", &controller_resourcequota, "ns/q", .mixed = true,
+     .objects = {QUOTA("'requests.a.com/gpu':'2'}},'status':{'used':{'requests.a.com/gpu':'2'"), WITH_GPU},
+     .has = {"'used':{'requests.a.com/gpu':'1'}"}},
+    {"a PVC counts in whole bytes", &controller_resourcequota, "ns/q",
+     .objects = {QUOTA("'requests.storage':'9Gi'"), PVC("", SIZED, "")},
+     .has = {"'used':{'requests.storage':'1181116007'}"}},
+    {"a larger allocation counts", &controller_resourcequota, "ns/q",
+     .objects = {QUOTA("'requests.storage':'9Gi'"), PVC("", SIZED, "'allocatedResources':{'storage':'3Gi'}")},
+     .has = {"'used':{'requests.storage':'3Gi'}"}},
+    {"the default tolerations last 300 seconds", &controller_taint_eviction, "ns/a",
+     .objects = {UNREACHABLE,
+                 POD("a", "", "'nodeName':'n','tolerations':[" TOLERATES("not-ready") "," TOLERATES("unreachable") "]",
+                     "")},
+     .has = {"again 300001"}},
+    {"a pod without them goes at once", &controller_taint_eviction, "ns/a",
+     .objects = {UNREACHABLE, POD("a", "", "'nodeName':'n'", "")}, .has = {"delete ns/a"}},
+
     {"a refused pod is a condition", &controller_replicaset, "ns/r", .objects = {REPLICA_SET("", "1", "")},
      .failures = REFUSED, .has = {"'type':'ReplicaFailure'", "'reason':'FailedCreate','message':'exceeded quota'"}},
     {"the condition goes with the need", &controller_replicaset, "ns/r", .objects = {REPLICA_SET("", "0", FAILURE)},

@@ -89,7 +89,8 @@ static void claims_stay_for_a_moment(void **state)
     assert_int_equal(p->count, 0);
     assert_true(p->again_ms > 0 && p->again_ms <= 1001);
     plan_free(p);
-    v->view.wall_us -= 3600 * INT64_C(1000000); /* a clock that was set back holds up nobody */
+    v->view.wall_us -= 3600 * INT64_C(1000000);    /* a clock that was set back holds up nobody */
+    v->timeline.clock.offset_ms -= 3600000 + 1000; /* a second has passed */
     assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), "null", 0);
 }
 

@@ -30,11 +30,11 @@ static void which_go(void **state)
         assert_ok(time_parse(SLICE("2023-11-14T22:13:20Z"), &v.view.wall_us));
         buf_append(&until, "", 0);
         base64_append(&until, slice_str(cases[i].until));
-        buf_printf(
-            &json,
-            "{\"metadata\":{\"name\":\"t\",\"namespace\":\"%s\",\"uid\":\"u\",\"resourceVersion\":\"7\"},\"type\":"
-            "\"bootstrap.kubernetes.io/token\",\"data\":{\"token-secret\":\"c2VjcmV0\",\"expiration\":\"%s\"}}",
-            cases[i].namespace, until.data);
+        buf_printf(&json,
+                   "{\"metadata\":{\"name\":\"t\",\"namespace\":\"%s\",\"uid\":\"u\",\"resourceVersion\":\"7\","
+                   "\"creationTimestamp\":\"2023-11-14T22:00:00Z\"},\"type\":"
+                   "\"bootstrap.kubernetes.io/token\",\"data\":{\"token-secret\":\"c2VjcmV0\",\"expiration\":\"%s\"}}",
+                   cases[i].namespace, until.data);
         digest_bootstrap_token(buf_slice(&json), &seen);
         assert_null(strstr(seen.data, "c2VjcmV0"));
         fake_view_add(&v, BOOTSTRAP_TOKENS, "%s", seen.data);

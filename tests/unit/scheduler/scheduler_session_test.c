@@ -984,9 +984,80 @@ static void a_volume_must_have_the_claims_attributes(void **state)
     stop(&w);
 }
 
+static void a_pod_waits_in_silence_for_its_claim(void **state)
+{
+    struct world w;
+    begin_devices(&w, state, "");
+    add_sharer(w.f, "p", "");
+    assert_text(w.f, PODS "/p", "PodScheduled", false);
+    assert_text(w.f, "/api/v1/events", "FailedScheduling", false);
+    assert_metric(&w, "scheduler_pending_pods{queue=\"gated\"} 1\n");
+    add_user(w.f, "a", "");
+    assert_has(w.f, PODS "/p", "'nodeName'");
+    stop(&w);
+}
+
+#define PLAIN(metadata, spec) "{'metadata':{" metadata "},'spec':{" spec ",'containers':[{'name':'c','image':'i:1'}]}}"
+#define OF_TIER(tier) "'topologyKey':'host','labelSelector':{'matchLabels':{'tier':'" tier "'}}"
+#define TERM(sort, tier)                                                                                               \
+    "'affinity':{'" sort "':{'requiredDuringSchedulingIgnoredDuringExecution':[{" OF_TIER(tier) "}]}}"
+#define SPREAD "'topologySpreadConstraints':[{'maxSkew':1,'whenUnsatisfiable':'DoNotSchedule'," OF_TIER("web") "}]"
+#define RELABEL "PATCH " PODS "/other", "{'metadata':{'labels':{'tier':'db'}}}"
+
+static void a_change_of_another_object_wakes_a_pod(void **state)
+{
+    static const char *const rows[][3] = {
+        {TERM("podAffinity", "db"), RELABEL},  {TERM("podAntiAffinity", "web"), RELABEL}, {SPREAD, RELABEL},
+        {SPREAD, "DELETE " PODS "/other", ""}, {SPREAD, "DELETE /api/v1/nodes/n2", ""},
+    };
+    struct world w;
+    begin_devices(&w, state, "");
+    make(w.f, "PATCH /api/v1/nodes/n2", "{'spec':{'unschedulable':true}}");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        make(w.f, "POST " PODS, PLAIN("'name':'other','labels':{'tier':'web'}", "'nodeName':'n1'"));
+        make(w.f, "POST " PODS, PLAIN("'name':'p','labels':{'tier':'web'}", "%s"), rows[i][0]);
+        assert_has(w.f, PODS "/p", "Unschedulable");
+        make(w.f, rows[i][1], "%s", rows[i][2]);
+        assert_has(w.f, PODS "/p", "'nodeName':'n1'");
+        make(w.f, "DELETE " PODS "?gracePeriodSeconds=0", "%s", "");
+    }
+    stop(&w);
+}
+
+static long version_of(struct fixture *f, const char *line)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *o = NULL;
+    assert_int_equal(ask(f, line, "", d, &o), 200);
+    const long version = strtol(json_string_at(o, "metadata.resourceVersion").data, NULL, 10);
+    json_doc_free(d);
+    return version;
+}
+
+static void other_namespaces_overtake_costly_pods(void **state)
+{
+    struct world w;
+    begin(&w, state, "none");
+    make(w.f, "POST " DRA "/deviceclasses", "{'metadata':{'name':'gpu'}}");
+    add_slice(w.f, "s", "p", 1, "'nodeName':'n1','devices':[{'name':'d'}]");
+    add_user(w.f, "costly",
+             WANTS(",'selectors':[{'cel':{'expression':'device.driver.matches(r\\'\\\\pL{900}\\' + \\'\\')'}}]"));
+    make(w.f, "POST " PODS, PLAIN("'name':'next'", "'priority':0"));
+    make(w.f, "POST /api/v1/namespaces/kube-system/pods", PLAIN("'name':'other'", "'priority':0"));
+    start(&w);
+    assert_has(w.f, PODS "/next", "'nodeName'");
+    assert_has(w.f, "/api/v1/namespaces/kube-system/pods/other", "'nodeName'");
+    assert_true(version_of(w.f, "GET /api/v1/namespaces/kube-system/pods/other") <
+                version_of(w.f, "GET " PODS "/next"));
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_pod_waits_in_silence_for_its_claim, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_change_of_another_object_wakes_a_pod, setup, teardown),
+        cmocka_unit_test_setup_teardown(other_namespaces_overtake_costly_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(two_pods_want_one_volume, setup, teardown),
         cmocka_unit_test_setup_teardown(controllers_work_before_and_after_claims_are_served, setup, teardown),
         cmocka_unit_test_setup_teardown(devices_come_late_and_a_hard_claim_stops_no_other, setup, teardown),

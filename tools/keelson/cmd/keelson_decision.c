@@ -150,6 +150,8 @@ static void print_without_event(const struct json *pod, struct buf *out)
         buf_append_char(out, '\n');
         return;
     }
+    if (json_size(json_at(pod, "spec.resourceClaims")) > 0 && json_at(pod, "spec.nodeName") == NULL)
+        buf_append_str(out, "It is not scheduled while one of its ResourceClaims is missing or being deleted.\n");
     i = json_iterate(json_at(pod, "status.conditions"));
     while (json_next(&i))
         if (slice_is(json_string_at(i.value, "type"), "PodScheduled") && json_string_at(i.value, "message").size > 0)
