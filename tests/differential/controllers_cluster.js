@@ -36,6 +36,7 @@ for (const [kind, facts] of [
   ...group('apiextensions.k8s.io/v1', 'CustomResourceDefinition', false),
   ...group('coordination.k8s.io/v1', 'Lease'),
   ...group('example.com/v1', 'Herd'),
+  ...group('resource.k8s.io/v1', 'ResourceClaim'),
   ...group('scheduling.k8s.io/v1', 'PriorityClass', false),
   ...group('storage.k8s.io/v1', 'CSINode StorageClass', false),
 ])

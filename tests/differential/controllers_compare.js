@@ -8,7 +8,7 @@ const { EventEmitter, once } = require('events');
 const { setTimeout: pause } = require('timers/promises');
 const { servers, read } = require('./client.js');
 const { Cluster, pathOf } = require('./controllers_cluster.js');
-const { generated } = require('./controllers_generated.js');
+const { generated, wakings, quotaMoves } = require('./controllers_generated.js');
 const { scenarios } = require('./controllers_scenarios.js');
 const { begin, deleteContent, deleteNamespace, herds, workload } = require('./controllers_steps.js');
 const { viewOf, differences, pendingIn } = require('./controllers_view.js');
@@ -149,6 +149,7 @@ async function main() {
   const seeds = Array.from({ length: setting('SEEDS', 500) }, (_, i) => setting('SEED', 1) + i);
   const queue = [
     ...Object.entries(scenarios).map(([name, list]) => [name, [...list, deleteNamespace]]),
+    ...quotaMoves().map(([name, list]) => [name, [...list, deleteContent]]),
     ...seeds.map(seed => [`seed ${seed}`, [...generated(seed), deleteContent]]),
   ].filter(([name]) => only.test(name));
   const count = { passed: 0, failed: 0, replayed: 0 };
@@ -172,6 +173,9 @@ async function main() {
     }
   };
   await Promise.all(Array.from({ length: AT_ONCE }, player));
+  // One at a time, because the pods and nodes of another scenario would wake a waiting pod.
+  for (const [name, list] of wakings()) if (only.test(name)) queue.push([name, [...list, deleteContent]]);
+  await player(undefined, 0);
   for (const { line } of process.argv[2] ? [] : accepted.filter(one => one.needed && !one.used)) {
     console.log(`FAILED controllers_accepted.txt: this pattern matches nothing: ${line}`);
     count.failed++;

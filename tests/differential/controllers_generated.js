@@ -134,4 +134,37 @@ function generated(seed) {
   return [...(others.length > 0 ? [create(...others)] : []), create(workload), ...Array.from({ length: CHANGES }, () => pick(...menu)()), ...last];
 }
 
-module.exports = { generated };
+/** Every pair of an obstacle and a change of another object that removes it, by name. */
+function wakings() {
+  const tier = name => ({ labels: { tier: name } });
+  const term = name => ({ topologyKey: 'kubernetes.io/hostname', labelSelector: { matchLabels: { tier: name } } });
+  const requires = (sort, one) => ({ affinity: { [sort]: { requiredDuringSchedulingIgnoredDuringExecution: [one] } } });
+  const relabel = patch('Pod', 'other', { metadata: tier('db') });
+  const obstacles = {
+    affinity: [requires('podAffinity', term('db')), relabel],
+    'anti-affinity': [requires('podAntiAffinity', term('web')), relabel, remove('Pod', 'other')],
+    spread: [{ topologySpreadConstraints: [{ maxSkew: 1, whenUnsatisfiable: 'DoNotSchedule', ...term('web') }] }, relabel, nodes.delete('b')],
+    claim: [{ resourceClaims: [{ name: 'a', resourceClaimName: 'c' }] }, create(s.object('ResourceClaim', 'c', { spec: {} }))],
+  };
+  const before = together(nodes.cordon('b'), create(s.pod('other', { nodeName: '@-a' }, tier('web'))));
+  const isPlaced = scene => Boolean(scene.objects.get('Pod').get('p').spec.nodeName);
+  return Object.entries(obstacles).flatMap(([name, [spec, ...changes]]) =>
+    changes.map((change, i) => [`waking: ${name} ${i}`, [before, create(s.pod('p', spec, tier('web'))), s.awaiting(change, isPlaced)]]),
+  );
+}
+
+/** Every update that brings an object into a quota, with a quota that is full and one that is not. */
+function quotaMoves() {
+  const claim = s.object('PersistentVolumeClaim', 'c', { spec: s.claimSpec({ resources: { requests: { storage: '1.1Gi' } } }) });
+  const change = (name, body) => patch('PersistentVolumeClaim', name, body);
+  const bound = s.awaiting(create(s.storageClass(), claim), scene => scene.objects.get('PersistentVolumeClaim').get('c')?.status.phase === 'Bound');
+  const gold = { scopeSelector: { matchExpressions: [{ scopeName: 'VolumeAttributesClass', operator: 'In', values: ['gold'] }] } };
+  const moves = {
+    deadline: [create(s.pod('p')), n => s.quota({ pods: `${n}` }, { scopes: ['Terminating'] }), patch('Pod', 'p', { spec: { activeDeadlineSeconds: 9999 } })],
+    class: [bound, n => s.quota({ persistentvolumeclaims: `${n}` }, gold), change('c', { spec: { volumeAttributesClassName: 'gold' } })],
+    allocation: [bound, n => s.quota({ 'requests.storage': `${2 + n}G` }), change('c/status', { status: { allocatedResources: { storage: '3G' } } })],
+  };
+  return Object.entries(moves).flatMap(([name, [first, quota, move]]) => [0, 1].map(n => [`quota move: ${name} ${n}`, [first, create(quota(n)), move]]));
+}
+
+module.exports = { generated, wakings, quotaMoves };

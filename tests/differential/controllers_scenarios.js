@@ -306,6 +306,14 @@ const scenarios = {
     pods.exit(0, 0),
     together(remove('ConfigMap', 'a'), remove('Service', 'w'), remove('PersistentVolumeClaim', 'c')),
   ],
+  'quota: an extended resource': [
+    create(s.quota({ 'requests.example.com/gpu': '1' })),
+    ...['p', 'q'].map(name => create(pod(name, { containers: containers('one', { resources: { limits: { 'example.com/gpu': '1' } } }) }))),
+  ],
+  'taint eviction: no default toleration': [
+    create(pod('p', { tolerations: [{ key: 'node.kubernetes.io/not-ready', value: 'x', effect: 'NoExecute' }] })),
+    awaiting(nodes.report('a', 'False'), none('Pod')),
+  ],
   'quota: scopes': [
     create(pod('p'), pod('q', { activeDeadlineSeconds: 9999 })),
     create(s.quota({ pods: '5' }, { scopes: ['Terminating'] })),
