@@ -77,12 +77,12 @@ void decision_release(struct decision *d)
     d->victims = NULL;
 }
 
-bool framework_pre_enqueue(const struct snapshot *s, struct pod_info *pod)
+uint32_t framework_pre_enqueue(const struct snapshot *s, struct pod_info *pod)
 {
     for (size_t i = 0; scheduler_plugins()[i] != NULL; i++)
         if (scheduler_plugins()[i]->pre_enqueue != NULL && plugin_filters(pod, i) && !scheduler_plugins()[i]->pre_enqueue(s, pod))
-            return false;
-    return true;
+            return UINT32_C(1) << i;
+    return 0;
 }
 
 void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, struct decision *ret)

@@ -32,7 +32,8 @@ struct decision {
 };
 void decision_release(struct decision *d);
 
-bool framework_pre_enqueue(const struct snapshot *s, struct pod_info *pod); /* false: the pod gets no cycle yet */
+/* The plugin that keeps the pod from its cycle, as in `refused_by`; 0: none. */
+uint32_t framework_pre_enqueue(const struct snapshot *s, struct pod_info *pod);
 
 /* `random` decides among equals. Ends with decision_release. */
 void schedule_cycle(struct snapshot *s, struct pod_info *pod, uint64_t random, struct decision *ret);

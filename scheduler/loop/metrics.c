@@ -56,7 +56,12 @@ void scheduler_metrics_queued(struct scheduler_metrics *m, struct slice pod, uin
     p->gated = false;
 }
 
-void scheduler_metrics_gated(struct scheduler_metrics *m, struct slice pod) { pending(m, pod)->gated = true; }
+void scheduler_metrics_gated(struct scheduler_metrics *m, struct slice pod, uint32_t plugins)
+{
+    struct pending_pod *p = pending(m, pod);
+    p->gated = true;
+    p->refused_by = plugins;
+}
 
 void scheduler_metrics_forget(struct scheduler_metrics *m, struct slice pod) { mem_free(map_remove(&m->pods, pod)); }
 
@@ -144,12 +149,13 @@ static void print_pods(const struct scheduler_metrics *m, struct buf *out)
 static void print_waiting(const struct scheduler_metrics *m, const char *profile, const struct waiting_pods *waiting,
                           struct buf *out)
 {
-    size_t refused[PLUGINS_MAX] = {0}, gated = 0;
+    size_t refused[PLUGINS_MAX] = {0}, gated = 0, by_gates = 0;
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&m->pods, &at)) != NULL;) {
         const struct pending_pod *p = e->value;
         gated += p->gated;
-        for (size_t i = 0; i < PLUGINS_MAX && !p->gated; i++)
+        by_gates += p->gated && p->refused_by == 0;
+        for (size_t i = 0; i < PLUGINS_MAX; i++)
             refused[i] += p->refused_by >> i & 1;
     }
     print_type("pending_pods", "gauge", out);
@@ -166,7 +172,7 @@ static void print_waiting(const struct scheduler_metrics *m, const char *profile
             buf_printf(out, "scheduler_unschedulable_pods{plugin=\"%s\",profile=\"%s\"} %zu\n", p->name, profile,
                        refused[i]);
     }
-    buf_printf(out, "scheduler_unschedulable_pods{plugin=\"SchedulingGates\",profile=\"%s\"} %zu\n", profile, gated);
+    buf_printf(out, "scheduler_unschedulable_pods{plugin=\"SchedulingGates\",profile=\"%s\"} %zu\n", profile, by_gates);
 }
 
 void scheduler_metrics_print(const struct scheduler_metrics *m, const char *profile, const struct waiting_pods *waiting,

@@ -36,7 +36,8 @@ struct scheduler_metrics {
 
 void scheduler_metrics_release(struct scheduler_metrics *m);
 void scheduler_metrics_queued(struct scheduler_metrics *m, struct slice pod, uint64_t now_ns);
-void scheduler_metrics_gated(struct scheduler_metrics *m, struct slice pod);
+void scheduler_metrics_gated(struct scheduler_metrics *m, struct slice pod,
+                             uint32_t plugins); /* 0: by scheduling gates */
 /* The pod is deleted or belongs to another scheduler. For a pod that was just bound, call scheduler_metrics_ended. */
 void scheduler_metrics_forget(struct scheduler_metrics *m, struct slice pod);
 /* Records the decision of a cycle. */

@@ -218,9 +218,10 @@ static bool place(struct scheduler_session *s, struct object *pod, struct json_d
     info.profile = scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName"));
     info.shape = info.shape * 31 + (uint64_t)(info.profile - s->config->profiles);
     info.advice = advice;
-    if (!framework_pre_enqueue(&s->snapshot, &info)) {
+    const uint32_t held_by = framework_pre_enqueue(&s->snapshot, &info);
+    if (held_by != 0) {
         backlog_hold(&s->backlog, &info);
-        scheduler_metrics_gated(&s->metrics, slice_str(pod->key));
+        scheduler_metrics_gated(&s->metrics, slice_str(pod->key), held_by);
         advice_free(advice);
         pod_info_release(&info);
         json_doc_free(d);
@@ -269,7 +270,7 @@ static void forget(struct scheduler_session *s, struct slice key, const struct j
                        scheduler_config_find(s->config, json_string_at(tree, "spec.schedulerName")) != NULL;
     backlog_remove(&s->backlog, key);
     if (gated)
-        scheduler_metrics_gated(&s->metrics, key);
+        scheduler_metrics_gated(&s->metrics, key, 0);
     else
         scheduler_metrics_forget(&s->metrics, key);
 }
