@@ -236,6 +236,8 @@ static struct rests rests_below(const struct picking *p, struct rests r, struct 
     for (uint64_t left = name.size == 0 ? 0 : r.paths; left != 0; left &= left - 1) {
         const unsigned i = (unsigned)__builtin_ctzll(left);
         const char *path = p->paths[i] + r.from;
+        if (path[0] != name.data[0]) /* true for nearly all */
+            continue;
         size_t same = 0;
         while (same < name.size && path[same] == name.data[same] && path[same] != '\0')
             same++;
