@@ -118,6 +118,7 @@ int main(int argc, char **argv)
     struct fake_view v;
     struct buf keys = {0};
     fake_view_init(&v);
+    v.skips_checks = true;
     for (size_t i = 0; i < 1000; i++)
         fake_view_add(&v, "nodes", "{\"metadata\":{\"name\":\"node-%zu\"}}", i);
     fake_view_add(&v, "replicasets.apps",

@@ -181,6 +181,9 @@ static void scopes(void **state)
         mem_free(spec);
         mem_free(pod);
     }
+    make_quota(f, "s", "{'hard':{'pods':'0'},'scopes':['Terminating']}", BOTH("{'pods':'0'}", "{'pods':'0'}"));
+    expect(f, "POST " NS "/pods", POD("moves", "{}"), 201, "");
+    expect(f, "PATCH " NS "/pods/moves", "{'spec':{'activeDeadlineSeconds':5}}", 403, "exceeded quota");
 }
 
 /* --- races --- */
