@@ -130,7 +130,8 @@ function pendingIn(scene) {
     const served = scene.objects.get('Node').has(pod.spec.nodeName) && !scene.silent.has(pod.spec.nodeName);
     const stops = deletionTimestamp && !pod.metadata.annotations?.lingers && pod.metadata.deletionGracePeriodSeconds > 0;
     if (served && (stops || (!deletionTimestamp && pod.status.phase === 'Pending'))) return 'a pod awaits its node';
-    if (!pod.spec.nodeName && pod.status.phase === 'Pending' && !pod.status.conditions?.length) return 'a pod awaits the scheduler';
+    const mayBeHeld = pod.spec.resourceClaims; // without its claim it gets no condition
+    if (!pod.spec.nodeName && pod.status.phase === 'Pending' && !pod.status.conditions?.length && !mayBeHeld) return 'a pod awaits the scheduler';
     if (hasEnded(pod) && !deletionTimestamp && ownerReferences?.[0].kind === 'DaemonSet') return 'a daemon awaits its replacement';
   }
   return all(scene, 'Job').some(job => isInBackoff(scene, job)) ? 'a Job awaits its next pod' : undefined;
