@@ -112,6 +112,9 @@ class Cluster {
   watch(kind) {
     const url = `${this.server.url}${pathOf(kind)}?watch=true&resourceVersion=${this.versions.get(kind)}`;
     this.server.client.get(url, { agent: false, headers: { Authorization: 'Bearer admin' } }, response => {
+      // kube-apiserver can be ready before its watch caches are.
+      const delay = response.statusCode === 429 && Number(response.headers['retry-after']);
+      if (delay) return response.resume().on('end', () => setTimeout(() => this.watch(kind), delay * 1000));
       if (response.statusCode !== 200) throw new Error(`${url}: ${response.statusCode}`);
       let rest = '';
       response.setEncoding('utf8');
