@@ -39,8 +39,9 @@ static void assert_same(const struct controller *c, const struct plan *plan, str
 
 static struct plan *after_jump(struct view v, const struct controller *c, const char *key, int64_t jump_ms)
 {
-    struct timeline t = {
-        .clock = {.offset_ms = jump_ms, .gaps = {{INT64_MIN, v.wall_us / 1000, jump_ms}}, .gap_count = jump_ms > 0}};
+    struct timeline t = {.clock = {.offset_ms = v.timeline->clock.offset_ms + jump_ms,
+                                   .gaps = {{INT64_MIN, v.wall_us / 1000, jump_ms}},
+                                   .gap_count = jump_ms > 0}};
     v.timeline = &t;
     v.wall_us += jump_ms * 1000;
     struct plan *p = reconcile(&v, c, key);
