@@ -242,7 +242,7 @@ static void digests(void **state)
          "{" KEPT_METADATA
          ",\"addressType\":\"IPv4\",\"ports\":[{\"port\":1}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\"],"
          "\"conditions\":{\"ready\":true},\"hostname\":\"h\",\"nodeName\":\"n\"},{}]}");
-    kept(digest_endpoint_slice, "{" METADATA ",\"endpoints\":null}", "{" KEPT_METADATA ",\"endpoints\":[]}");
+    kept(digest_endpoint_slice, "{" METADATA ",\"endpoints\":null}", "{" KEPT_METADATA "}");
     kept(digest_endpoint_slice, "7", "7");
 }
 
