@@ -9,9 +9,10 @@
 /* --- a host whose node has a server certificate and a netproxy --- */
 
 static struct {
-    bool due;          /* both certificates */
-    unsigned requests; /* for them */
-    unsigned rewrites; /* of admin.kubeconfig */
+    bool due;                    /* both certificates */
+    int64_t ahead_s, ca_ahead_s; /* by how much they and their CA were issued in the future */
+    unsigned requests;           /* for them */
+    unsigned rewrites;           /* of admin.kubeconfig */
     struct pki_fixture pki;
 } host;
 
@@ -25,8 +26,9 @@ size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX])
 
 int certificate_validity(const struct cluster *c, const char *file, struct validity *ret, struct err *reterr)
 {
-    (void)c, (void)file, (void)reterr;
-    *ret = (struct validity){.since_s = host.due ? 0 : time(NULL), .until_s = time(NULL) + 86400};
+    (void)c, (void)reterr;
+    const int64_t at_s = time(NULL) + (strcmp(file, "ca") == 0 ? host.ca_ahead_s : host.ahead_s);
+    *ret = (struct validity){.since_s = host.due ? 0 : at_s, .until_s = at_s + 86400};
     return 0;
 }
 
@@ -62,6 +64,7 @@ struct api *api_open(const struct api_options *o) { return (void)o, NULL; }
 void api_close(struct api *a) { (void)a; }
 bool leaf_is_current(const struct cluster *c, const struct leaf *l) { return (void)c, (void)l, true; }
 bool pair_is_interrupted(const struct cluster *c, const char *file) { return (void)c, (void)file, false; }
+void node_certificate_fall_back(const struct cluster *c, const char *file) { (void)c, (void)file; }
 void pair_finish(const struct cluster *c, const char *file) { (void)c, (void)file; }
 
 int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr)
@@ -134,9 +137,24 @@ static void a_pending_server_certificate_does_not_stop_the_others(void **state)
     assert_int_equal(host.requests, 2);
 }
 
+static void a_certificate_from_the_future_is_due(void **state)
+{
+    static const struct {
+        int64_t ahead_s, ca_ahead_s;
+        bool due;
+    } rows[] = {{200, 0, false}, {400, 0, true}, {31536000, 0, true}, {31536000, 31536000, false}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        host.ahead_s = rows[i].ahead_s;
+        host.ca_ahead_s = rows[i].ca_ahead_s;
+        const int64_t due_s = renewal_due_s(*state);
+        assert_int_equal(due_s <= time(NULL), rows[i].due);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_certificate_from_the_future_is_due, setup, teardown),
         cmocka_unit_test_setup_teardown(a_kubeconfig_older_than_its_certificate_is_rewritten, setup, teardown),
         cmocka_unit_test_setup_teardown(a_pending_server_certificate_does_not_stop_the_others, setup, teardown),
     };

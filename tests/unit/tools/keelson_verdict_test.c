@@ -92,6 +92,11 @@ static void backups(void **state UNUSED)
     check(&f, "a backup is overdue: the last one was taken at 2027-01-15T06:54:00Z", NULL);
     f.backup_s = 0;
     check(&f, NULL, NULL);
+    f.backup_s = 3600;
+    f.backups = parsed(&f, "{\"taken\":\"2027-01-15T08:00:30Z\"}");
+    check(&f, NULL, NULL);
+    f.backups = parsed(&f, "{\"taken\":\"2027-01-16T08:00:00Z\"}");
+    check(&f, "the time of the last backup is in the future: 2027-01-16T08:00:00Z", NULL);
     json_doc_free(f.d);
 }
 
@@ -109,6 +114,8 @@ static void other_masters(void **state UNUSED)
     check(&f, "the certificate admin of h3 has not been renewed, and expires at 2027-01-15T08:01:00Z", NULL);
     json_set_str(f.d, reports, "0000000000000002", "{\"failures\":{\"certificates\":\"wrong key\"}}");
     check(&f, "the supervisor of h2 fails at its task certificates: wrong key", NULL);
+    json_set_str(f.d, reports, "0000000000000002", "{\"newest\":{\"file\":\"admin\",\"since\":1800003600}}");
+    check(&f, "the certificate admin of h2 is not valid yet: it was issued at 2027-01-15T09:00:00Z", NULL);
 #define LATE                                                                                                           \
     "\"annotations\":{\"keelson.io/report\":\"{\\\"certificate\\\":{\\\"file\\\":\\\"node\\\",\\\"late\\\":1}}\"}"
     f.nodes = parsed(&f, "[{\"metadata\":{\"name\":\"a\",\"labels\":{\"" IDENTITIES_LABEL "\":\"\"}," LATE "}},"

@@ -95,6 +95,39 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
+{
+    char *path = mem_printf("%s/%s", c->directory, name);
+    int rv = file_write(path, content, 0600, reterr);
+    if (rv == 0)
+        rv = file_sync(path, reterr);
+    mem_free(path);
+    return rv;
+}
+
+bool state_read(const struct cluster *c, const char *name, struct buf *out)
+{
+    char *path = mem_printf("%s/%s", c->directory, name);
+    const bool found = text_file_read(path, out, NULL) == 0;
+    mem_free(path);
+    return found;
+}
+
+bool state_exists(const struct cluster *c, const char *name)
+{
+    char *path = mem_printf("%s/%s", c->directory, name);
+    const bool exists = access(path, F_OK) == 0;
+    mem_free(path);
+    return exists;
+}
+
+void state_remove(const struct cluster *c, const char *name)
+{
+    char *path = mem_printf("%s/%s", c->directory, name);
+    (void)unlink(path); /* it may not exist */
+    mem_free(path);
+}
+
 /* Retries, because the supervisor holds the lock briefly while it starts a process. */
 static bool lock_soon(int fd)
 {

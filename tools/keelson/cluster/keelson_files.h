@@ -22,6 +22,11 @@ void directory_remove(const char *path);
 /* Creates the directory if necessary, and stores its absolute path in `c`. */
 int directory_prepare(const char *directory, struct cluster *c, struct err *reterr);
 int subdirectories_make(const struct cluster *c, struct err *reterr); /* creates pki, data, pids and logs */
+/* `name` is relative to the cluster's directory. Only root can read what state_write writes, and it is synced. */
+int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr);
+bool state_read(const struct cluster *c, const char *name, struct buf *out); /* appends; false: it cannot be read */
+bool state_exists(const struct cluster *c, const char *name);
+void state_remove(const struct cluster *c, const char *name);
 /* Takes the lock until this process exits. Waits up to three seconds for another holder. */
 int cluster_lock(const char *directory, struct err *reterr);
 /* Returns a descriptor that holds the lock until it is closed, or -1 if another process holds it. */

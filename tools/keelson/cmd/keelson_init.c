@@ -14,6 +14,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_generated.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
 static int create(struct cluster *c, struct err *reterr)
 {
@@ -84,6 +85,7 @@ int keelson_token(struct keelson_args a)
     int rv = cluster_open(a, flags, KEELSON_TOKEN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
+    clocks_warn(&c);
     struct tls *tls = NULL;
     struct api *api = c.installed && c.masters > 0 ? install_admin(&c, &tls, NULL) : NULL;
     rv = api == NULL ? err_set(&err, ERR_BAD_REQUEST,

@@ -36,8 +36,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
-
-#define CLOCK_S 60 /* tolerated difference between the clocks */
+#include "tools/keelson/install/keelson_clocks.h"
 
 struct joining {
     struct cluster *c;
@@ -106,23 +105,12 @@ static int find_ca(struct joining *j, struct err *reterr)
 
 /* --- a node --- */
 
-static int check_clock(int64_t since_s, struct err *reterr)
-{
-    const int64_t late = since_s - time(NULL);
-    return llabs(late) <= CLOCK_S
-               ? 0
-               : err_set(reterr, ERR_BAD_REQUEST,
-                         "the clock of this host is %lld minutes %s the cluster's: set it (timedatectl set-ntp true), "
-                         "and run this again",
-                         (llabs(late) + 30) / 60, late > 0 ? "behind" : "ahead of");
-}
-
-/* True for a node that was off until its certificates expired. */
+/* True for a node whose certificate has expired, or is not valid yet. */
 static bool is_locked_out(const struct cluster *c)
 {
     struct validity validity;
     return c->masters == 0 && !c->witness &&
-           (certificate_validity(c, "node", &validity, NULL) != 0 || validity.until_s <= time(NULL));
+           (certificate_validity(c, "node", &validity, NULL) != 0 || !validity_covers(&validity, time(NULL)));
 }
 
 static void remove_pki(const struct cluster *c, const char *name, const char *ending)
@@ -161,11 +149,11 @@ static int join_node(struct joining *j, struct err *reterr)
     token_print(&j->token, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("requesting this node's certificates\n");
-    int rv = configure_join(a, &j->given, j->c, reterr);
+    int rv = clocks_compare(a, reterr);
+    if (rv >= 0)
+        rv = configure_join(a, &j->given, j->c, reterr);
     if (rv == 0)
         rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
-    if (rv == 0)
-        rv = check_clock(since_s, reterr);
     api_close(a);
     buf_release(&text);
     struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;
@@ -197,7 +185,9 @@ static int take_cas(struct joining *j, struct err *reterr)
     token_print(&plain, &text);
     struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
     (void)printf("fetching the cluster's CAs\n");
-    int rv = token_take_cas(a, &j->token, j->c, reterr);
+    int rv = clocks_compare(a, reterr);
+    if (rv >= 0)
+        rv = token_take_cas(a, &j->token, j->c, reterr);
     api_close(a);
     buf_release(&text);
     return rv == 0 ? certificates_issue(j->c, reterr) : rv;
@@ -326,7 +316,8 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
     const uint64_t own = j->c->masters > 0 || j->c->witness ? epoch_of(slice_str(j->c->id)) : 0;
     int rv = MIN(status, 0);
     j->epoch = is_known ? epoch_of(buf_slice(&id)) : 0;
-    if (is_known && j->epoch < MAX(own, epoch_seen(j->c)))
+    const uint64_t newest = MAX(own, epoch_seen(j->c));
+    if (is_known && j->epoch < newest && !epoch_corrects(j->epoch, newest))
         rv = err_set(reterr, ERR_CONFLICT,
                      "the master at %s is obsolete: this host knows a later recovery or restore of the cluster. Use "
                      "the command that keelson token prints on a current master",

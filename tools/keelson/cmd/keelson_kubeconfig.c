@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
 /* The name is written into YAML unescaped, so it must not contain special characters. */
 static bool is_plain(const char *name)
@@ -25,6 +26,7 @@ static int print(const struct cluster *c, const char *user, const char *group, i
 {
     struct buf ca = {0}, certificate = {0}, key = {0}, text = {0};
     char endpoint[320];
+    clocks_warn(c);
     plan_public_endpoint(c, endpoint, sizeof endpoint);
     int rv = pki_read(c, "ca.crt", &ca, reterr);
     if (rv == 0)

@@ -86,13 +86,13 @@ static int evict_all(struct api *a, const char *name, struct buf *last, struct e
 static int drain(struct api *a, const char *name, struct err *reterr)
 {
     struct buf last = {0};
-    const time_t end = time(NULL) + DRAIN_S;
+    const uint64_t end_ms = monotonic_ms() + DRAIN_S * 1000ULL;
     int left = cordon(a, name, true, reterr);
     if (left == 0)
         (void)printf("%s is cordoned\n", name);
     while (left >= 0 && (left = evict_all(a, name, &last, reterr)) > 0) {
         (void)fflush(stdout);
-        if (time(NULL) >= end)
+        if (monotonic_ms() >= end_ms)
             left = err_set(reterr, ERR_TIMEOUT, "%d pods are left on %s after %d minutes%s%s", left, name, DRAIN_S / 60,
                            last.size == 0 ? "" : ": ", last.size == 0 ? "" : last.data);
         else

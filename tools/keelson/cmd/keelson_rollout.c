@@ -86,9 +86,9 @@ static int follow_in_turn(struct api *a, const char *directory, struct json_doc 
     if (lock < 0)
         return TASK_PENDING;
     int rv = cluster_load(directory, &c, reterr);
-    if (rv == 0 && upgrade_lease_acquire(a, c.host, FOLLOW_LEASE_S, reterr) == 0) {
+    if (rv == 0 && upgrade_lease_acquire(a, &c, FOLLOW_LEASE_S, reterr) == 0) {
         rv = follow(a, &c, d, reterr);
-        upgrade_lease_release(a);
+        upgrade_lease_release(a, &c);
     }
     (void)close(lock);
     return rv == 0 ? TASK_PENDING : rv; /* another master may have had the Lease */
@@ -237,12 +237,12 @@ static int begin_round(const struct rollout *r, const struct config *g, enum rou
     struct json_doc *d = json_doc_new();
     struct shared published;
     struct cluster wanted;
-    int waits = 0, rv = upgrade_lease_acquire(r->a, r->c->host, UPGRADE_WAIT_S, reterr);
+    int waits = 0, rv = upgrade_lease_acquire(r->a, r->c, UPGRADE_WAIT_S, reterr);
     if (rv == 0) {
         rv = shared_fetch(r->a, r->c, d, &published, reterr);
         waits = rv == 0 ? plan_round(r, g, round, &published, &wanted, reterr) : rv;
         rv = waits < 0 ? waits : change_and_publish(r, &wanted, &published, d, reterr);
-        upgrade_lease_release(r->a);
+        upgrade_lease_release(r->a, r->c);
     }
     json_doc_free(d);
     return rv == 0 ? waits : rv;
@@ -317,12 +317,12 @@ static int apply_here(struct cluster *c, const struct config *g, struct api *a, 
     struct cluster wanted = *c;
     config_overlay(g, &wanted);
     wanted.encrypt_secrets &= c->encrypt_secrets; /* that needs the other masters */
-    int rv = a == NULL ? 0 : upgrade_lease_acquire(a, c->host, UPGRADE_WAIT_S, reterr);
+    int rv = a == NULL ? 0 : upgrade_lease_acquire(a, c, UPGRADE_WAIT_S, reterr);
     if (rv != 0)
         return rv;
     rv = change_host(c, &wanted, reterr);
     if (a != NULL)
-        upgrade_lease_release(a);
+        upgrade_lease_release(a, c);
     return rv;
 }
 

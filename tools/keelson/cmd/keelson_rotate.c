@@ -92,7 +92,7 @@ static int make_one(const struct cluster *c, size_t at, struct json_doc *d, stru
     (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
     char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
          *key = mem_printf("%s/pki/%s.key", c->directory, file);
-    int rv = ca_make(c, other, title, reterr);
+    int rv = ca_make_successor(c, file, other, title, reterr);
     if (rv == 0)
         rv = pki_read(c, files[0], &text, reterr);
     json_set_string(d, one, "old", buf_slice(&text));
@@ -226,7 +226,7 @@ static int poll_witness(const struct rotation *e, const char *host, enum rotatio
 static int master_advance(struct rotation *e, const struct member_state *m, enum rotation_step step, struct err *reterr)
 {
     const char *host = m->name;
-    const time_t end = time(NULL) + WAIT_S;
+    const uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
     int rv = 0;
     if (step_at(e, "done.", host) >= step)
         return 0;
@@ -238,7 +238,7 @@ static int master_advance(struct rotation *e, const struct member_state *m, enum
         rv = rotation_follow(e->c, reterr);
     while (rv == 0 && (!m->witness || (rv = poll_witness(e, host, step, reterr)) == 0) &&
            (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
-        if (time(NULL) > end)
+        if (monotonic_ms() > end_ms)
             rv = err_set(reterr, ERR_TIMEOUT,
                          "the master %s has not completed this step after %d minutes: check keelson logs keeper there, "
                          "then run this command again to resume",
@@ -288,7 +288,7 @@ static int look_at_nodes(const struct rotation *e, enum rotation_step step, stru
 static int nodes_advance(struct rotation *e, enum rotation_step step, struct err *reterr)
 {
     struct nodes_seen now;
-    time_t end = time(NULL) + WAIT_S;
+    uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
     int rv = rotation_step_of(json_string_at(e->data, "nodes")) < step
                  ? set_data(e, "nodes", rotation_step_name(step), reterr)
                  : 0;
@@ -297,11 +297,11 @@ static int nodes_advance(struct rotation *e, enum rotation_step step, struct err
             (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
             (void)fflush(stdout);
             printed = now.done;
-            end = time(NULL) + WAIT_S;
+            end_ms = monotonic_ms() + WAIT_S * 1000ULL;
         }
         if (now.behind == 0)
             break;
-        if (time(NULL) > end)
+        if (monotonic_ms() > end_ms)
             rv = err_set(reterr, ERR_TIMEOUT,
                          "these nodes have not completed this step after %d minutes: %s. Check keelson logs keeper "
                          "there and upgrade hosts of an older release, then run this command again to resume",

@@ -8,6 +8,7 @@
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
+#include <stdlib.h>
 
 #include "common/mem.h"
 #include "tools/keelson/cmd/keelson_changes.h"
@@ -21,15 +22,18 @@
 #include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/cluster/keelson_host.h"
 
 #define RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
 #define FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
 #define OLDER_NODES_S 10    /* the longest that a rolled-back node waits for its permissions */
 #define EXIT_PENDING 3
+#define JUMP_S 5        /* of the wall clock, after which all tasks are planned again */
+#define AFTER_JUMP_S 10 /* the longest that a task waits then */
 
 static const struct task {
     const char *name;
-    int64_t (*due_s)(const struct cluster *c); /* 0: nothing to do at present */
+    int64_t (*due_s)(const struct cluster *c); /* by the wall clock; 0: nothing to do at present */
     int (*run)(const struct cluster *c, struct err *reterr);
     int64_t pause_s;                                  /* after it has succeeded; 0: due_s decides */
     bool if_retired;                                  /* it also runs on an obsolete or removed master */
@@ -49,10 +53,12 @@ static const struct task {
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
 
+/* Times are those of steady_s. */
 struct progress {
     int64_t next_s;    /* 0: call due_s */
     int64_t started_s; /* of its last run */
     bool is_settled;   /* that run has left nothing pending, and no input has changed since it started */
+    bool clock_jumped; /* since then */
     unsigned failures;
     uint64_t runs;
     pid_t pid; /* 0: not running */
@@ -60,23 +66,48 @@ struct progress {
 
 struct tasks {
     struct progress of[ARRAY_LEN(table)];
+    int64_t wall_offset_s; /* from steady_s, at the last check */
 };
+
+static int64_t steady_s(void) { return (int64_t)(monotonic_ms() / 1000) + 1; }
 
 struct tasks *tasks_new(const struct cluster *c)
 {
     for (size_t i = 0; c->installed && i < ARRAY_LEN(table); i++)
         report_task(c, table[i].name, NULL);
-    return NEW(struct tasks);
+    struct tasks *all = NEW(struct tasks);
+    all->wall_offset_s = time(NULL) - steady_s();
+    return all;
+}
+
+/* What is due by the wall clock may be different now. A machine that wakes from suspension sees a jump too. */
+static void notice_jump(struct tasks *all)
+{
+    const int64_t offset_s = time(NULL) - steady_s(), jump_s = offset_s - all->wall_offset_s;
+    all->wall_offset_s = offset_s;
+    if (llabs(jump_s) < JUMP_S)
+        return;
+    (void)fprintf(stderr, "the clock of this host has jumped by %lld s\n", (long long)jump_s);
+    for (struct progress *p = all->of; p < all->of + ARRAY_LEN(table); p++)
+        *p = (struct progress){.clock_jumped = true, .runs = p->runs, .pid = p->pid};
+}
+
+static int64_t plan_next_s(const struct cluster *c, const struct task *t, const struct progress *p, int64_t now_s)
+{
+    if (p->runs == 0 && t->is_due_at_start != NULL && t->is_due_at_start(c))
+        return now_s;
+    const int64_t due_s = t->due_s(c), delay_s = MAX(due_s - time(NULL), (int64_t)0);
+    return due_s == 0 ? 0 : now_s + (p->clock_jumped ? MIN(delay_s, (int64_t)AFTER_JUMP_S) : delay_s);
 }
 
 static bool is_due(const struct cluster *c, const struct task *t, struct progress *p)
 {
-    const int64_t now_s = time(NULL);
+    const int64_t now_s = steady_s();
     if (p->next_s == 0)
-        p->next_s = p->runs == 0 && t->is_due_at_start != NULL && t->is_due_at_start(c) ? now_s : t->due_s(c);
-    if (p->next_s == 0 || time(NULL) < p->next_s)
+        p->next_s = plan_next_s(c, t, p, now_s);
+    if (p->next_s == 0 || now_s < p->next_s)
         return false;
-    if (p->is_settled && now_s >= p->started_s && now_s < p->started_s + TASK_SKIPPED_S)
+    if (p->is_settled && now_s < p->started_s + TASK_SKIPPED_S)
         return false;
     if (t->if_retired || standing_known(c) == STANDING_MEMBER)
         return true;
@@ -96,6 +127,7 @@ static int run(const struct cluster *c, const struct task *t, unsigned failures)
 void tasks_check(struct tasks *all, const struct cluster *c, unsigned changed, void (*started)(void *arg, int pid),
                  void *arg)
 {
+    notice_jump(all);
     for (size_t i = 0; c->installed && i < ARRAY_LEN(table); i++) {
         struct progress *p = &all->of[i];
         p->is_settled &= (changed & table[i].inputs) == 0;
@@ -107,7 +139,8 @@ void tasks_check(struct tasks *all, const struct cluster *c, unsigned changed, v
         if (pid < 0) /* the next check retries */
             continue;
         p->pid = pid;
-        p->started_s = time(NULL);
+        p->started_s = steady_s();
+        p->clock_jumped = false;
         p->is_settled = table[i].inputs != 0;
         p->runs++;
         started(arg, pid);
@@ -126,7 +159,7 @@ void tasks_exited(struct tasks *all, int pid, int status)
         p->is_settled &= code == 0;
         p->failures = failed ? p->failures + 1 : 0;
         const int64_t pause_s = failed ? RETRY_S << MIN(p->failures - 1, 4u) : table[i].pause_s;
-        p->next_s = pause_s > 0 ? time(NULL) + pause_s : 0;
+        p->next_s = pause_s > 0 ? steady_s() + pause_s : 0;
     }
 }
 

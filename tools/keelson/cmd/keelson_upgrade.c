@@ -25,7 +25,8 @@
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
-#define LEASE_S 180 /* how long a master that dies during its upgrade blocks the others */
+#define LEASE_S 180                    /* how long a master that dies during its upgrade blocks the others */
+#define SEEN_FILE "pids/upgrade-lease" /* "MONOTONIC-MS VERSION" */
 #define LAG_MAX 1000
 
 /* --- old processes --- */
@@ -65,27 +66,39 @@ static struct json *new_lease(struct json_doc *d, const char *holder, struct sli
     return lease;
 }
 
-static bool is_free(const struct json *lease, const char *host)
+/* The holder's clock may be wrong, so this host measures how long it has seen the same version. The measurement is in a file, because a supervisor waits in several runs. */
+static bool has_expired(const struct cluster *c, struct slice version)
 {
-    struct slice holder = json_string_at(lease, "spec.holderIdentity");
-    int64_t since_us;
-    return holder.size == 0 || slice_is(holder, host) ||
-           time_parse(json_string_at(lease, "spec.renewTime"), &since_us) != 0 ||
-           since_us / 1000000 + LEASE_S < (int64_t)time(NULL);
+    struct buf seen = {0};
+    char *rest = NULL, *text = mem_printf("%llu %.*s", (unsigned long long)monotonic_ms(), SLICE_ARGS(version));
+    const uint64_t since_ms = state_read(c, SEEN_FILE, &seen) ? strtoull(seen.data, &rest, 10) : 0;
+    const bool is_same = rest != NULL && *rest == ' ' && slice_is(version, rest + 1) && since_ms <= monotonic_ms();
+    if (!is_same)
+        (void)state_write(c, SEEN_FILE, slice_str(text), NULL); /* otherwise the wait times out */
+    buf_release(&seen);
+    mem_free(text);
+    return is_same && monotonic_ms() - since_ms > LEASE_S * 1000ULL;
+}
+
+static bool is_free(const struct json *lease, const struct cluster *c)
+{
+    const struct slice holder = json_string_at(lease, "spec.holderIdentity");
+    return holder.size == 0 || slice_is(holder, c->host) ||
+           has_expired(c, json_string_at(lease, "metadata.resourceVersion"));
 }
 
 /* Returns 0 if this host now holds the Lease, and 1 if `ret_holder` does. */
-static int lease_try(struct api *a, const char *host, char *ret_holder, size_t size, struct err *reterr)
+static int lease_try(struct api *a, const struct cluster *c, char *ret_holder, size_t size, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *lease, *response;
     int status = api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, reterr), rv = 1;
     if (status == 404)
-        status = api_request(a, "POST", LEASES, new_lease(d, host, (struct slice){0}), d, &response, reterr);
-    else if (status == 200 && is_free(lease, host))
+        status = api_request(a, "POST", LEASES, new_lease(d, c->host, (struct slice){0}), d, &response, reterr);
+    else if (status == 200 && is_free(lease, c))
         status =
             api_request(a, "PUT", LEASES "/" LEASE,
-                        new_lease(d, host, json_string_at(lease, "metadata.resourceVersion")), d, &response, reterr);
+                        new_lease(d, c->host, json_string_at(lease, "metadata.resourceVersion")), d, &response, reterr);
     else if (status == 200)
         status = 409;
     if (status < 0)
@@ -99,11 +112,11 @@ static int lease_try(struct api *a, const char *host, char *ret_holder, size_t s
     return rv;
 }
 
-int upgrade_lease_acquire(struct api *a, const char *host, unsigned wait_s, struct err *reterr)
+int upgrade_lease_acquire(struct api *a, const struct cluster *c, unsigned wait_s, struct err *reterr)
 {
     char holder[64], printed[64] = "";
     for (unsigned waited = 0; waited < wait_s; waited++) {
-        int rv = lease_try(a, host, holder, sizeof holder, reterr);
+        int rv = lease_try(a, c, holder, sizeof holder, reterr);
         if (rv != 1)
             return rv;
         if (strcmp(holder, printed) != 0)
@@ -116,12 +129,13 @@ int upgrade_lease_acquire(struct api *a, const char *host, unsigned wait_s, stru
                    wait_s / 60);
 }
 
-void upgrade_lease_release(struct api *a)
+void upgrade_lease_release(struct api *a, const struct cluster *c)
 {
     struct json_doc *d = json_doc_new();
     struct json *lease, *response;
     struct err err;
-    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200) /* otherwise it expires */
+    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200 && /* otherwise it expires */
+        slice_is(json_string_at(lease, "spec.holderIdentity"), c->host))
         (void)api_request(a, "PUT", LEASES "/" LEASE,
                           new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")), d, &response, &err);
     json_doc_free(d);
@@ -194,7 +208,7 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
 {
     struct tls *tls;
     struct api *a = install_admin(c, &tls, reterr);
-    int rv = a == NULL ? ERR_TLS : upgrade_lease_acquire(a, c->host, UPGRADE_WAIT_S, reterr);
+    int rv = a == NULL ? ERR_TLS : upgrade_lease_acquire(a, c, UPGRADE_WAIT_S, reterr);
     if (rv == 0) {
         rv = masters_check_health(c, reterr);
         if (rv == 0)
@@ -203,7 +217,7 @@ static int upgrade_master(struct cluster *c, struct err *reterr)
             rv = permissions_publish(a, c, reterr);
         if (rv == 0)
             rv = restart(c, &c->members[0], reterr);
-        upgrade_lease_release(a);
+        upgrade_lease_release(a, c);
     }
     api_close(a);
     tls_unref(tls);

@@ -10,8 +10,8 @@
 
 /* --- keelson_upgrade.c --- */
 /* The Lease that a master holds while it restarts processes. `a` is an administrator. */
-int upgrade_lease_acquire(struct api *a, const char *host, unsigned wait_s, struct err *reterr);
-void upgrade_lease_release(struct api *a);
+int upgrade_lease_acquire(struct api *a, const struct cluster *c, unsigned wait_s, struct err *reterr);
+void upgrade_lease_release(struct api *a, const struct cluster *c); /* if this host holds it */
 /* Counts the member's processes that run another release, and prints them if `names`. */
 unsigned count_old(const struct cluster *c, const struct member *m, bool names);
 /* Checks that all stores respond and have caught up. ERR_UNAVAILABLE names one that has not. */

@@ -18,9 +18,11 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/keelson_task.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEPT 10
+#define STAMP_SIZE 32
 #define LOOK_S 60
 #define NEW_MASTER_S 240 /* less than the time after which a missing backup is reported */
 #define CLAIM_S 900      /* a master that has not finished by then has failed */
@@ -232,23 +234,44 @@ static void set_time(struct record *r, const char *key)
 
 /* --- the periodic task --- */
 
-/* The file names sort by time. */
+static void print_stamp(time_t at_s, char ret[STAMP_SIZE])
+{
+    struct tm parts;
+    (void)strftime(ret, STAMP_SIZE, "%Y%m%dT%H%M%SZ", gmtime_r(&at_s, &parts));
+}
+
+static bool has_future_name(const char *path)
+{
+    char limit[STAMP_SIZE];
+    const char *name = strrchr(path, '/') + 1;
+    struct tm unused;
+    print_stamp(time(NULL) + CLOCKS_APART_S, limit);
+    return strptime(name, "%Y%m%dT%H%M%SZ", &unused) != NULL && strcmp(name, limit) > 0;
+}
+
+static void list_files(const glob_t *found, bool future, struct json_doc *d, struct json *list)
+{
+    for (size_t i = 0; i < found->gl_pathc; i++) {
+        struct stat file;
+        if (has_future_name(found->gl_pathv[i]) != future || stat(found->gl_pathv[i], &file) != 0)
+            continue;
+        struct json *one = json_new_object(d);
+        json_set_str(d, one, "file", found->gl_pathv[i]);
+        json_set_int(d, one, "bytes", file.st_size);
+        json_set_int(d, one, "taken", file.st_mtime);
+        json_append(list, one);
+    }
+}
+
+/* The file names sort by time. Those in the future were written before the clock was set back. */
 struct json *backups_here(const struct cluster *c, struct json_doc *d)
 {
     struct json *list = json_new_array(d);
     char *pattern = mem_printf("%s/backups/*.backup", c->directory);
     glob_t found;
     if (glob(pattern, 0, NULL, &found) == 0) {
-        for (size_t i = 0; i < found.gl_pathc; i++) {
-            struct json *one = json_new_object(d);
-            struct stat file;
-            if (stat(found.gl_pathv[i], &file) != 0)
-                continue;
-            json_set_str(d, one, "file", found.gl_pathv[i]);
-            json_set_int(d, one, "bytes", file.st_size);
-            json_set_int(d, one, "taken", file.st_mtime);
-            json_append(list, one);
-        }
+        list_files(&found, true, d, list);
+        list_files(&found, false, d, list);
         globfree(&found);
     }
     mem_free(pattern);
@@ -266,7 +289,31 @@ static bool has_recent_backup(const struct cluster *c, struct json_doc *d)
 {
     const struct json *all = backups_here(c, d);
     return json_size(all) > 0 &&
-           time(NULL) - json_int_at(json_element(all, json_size(all) - 1), "taken", 0) < c->backup_s;
+           time_is_recent(json_int_at(json_element(all, json_size(all) - 1), "taken", 0), time(NULL), c->backup_s);
+}
+
+/* Hashes all keys and settings that a backup holds beside the store. */
+static void hash_handover(const struct cluster *c, char ret[TLS_SHA256_TEXT])
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    (void)handover_print(c, d, all, NULL); /* the hash then differs, and the backup reports the error */
+    json_print(all, &text);
+    tls_sha256_text(buf_slice(&text), ret);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+/* Masters take a change one at a time, so only the one that took the backup compares all of it. */
+static bool has_other_handover(const struct cluster *c, const struct json *record)
+{
+    char hash[TLS_SHA256_TEXT];
+    const struct slice recorded = json_string_at(record, "handover"), generation = json_string_at(record, "generation");
+    if (!slice_is(json_string_at(record, "by"), c->host))
+        return generation.size > 0 && strtoul(generation.data, NULL, 10) < c->generation;
+    hash_handover(c, hash);
+    return !slice_is(recorded, hash);
 }
 
 /* Says why the recorded backup no longer protects the cluster; NULL: it does. An older release records no IDs. */
@@ -283,13 +330,21 @@ static const char *why_outdated(const struct cluster *c, const struct json *reco
         return "that master has been removed or replaced";
     if (slice_is(json_string_at(record, "by"), c->host) && file.size > 0 && access(file.data, F_OK) != 0)
         return "the file is gone";
-    return NULL;
+    return has_other_handover(c, record) ? "the CAs, the settings or the release have changed since" : NULL;
+}
+
+/* Two masters whose clocks disagree would each find the other's backup out of date, again and again. So a time in the future stays in the record as "previous" when it is replaced. */
+static bool is_recent(const struct cluster *c, const struct record *r)
+{
+    return time_is_recent(time_of(r, "taken"), time(NULL), c->backup_s) ||
+           (!slice_is(json_string_at(r->data, "by"), c->host) &&
+            time_is_recent(time_of(r, "previous"), time(NULL), c->backup_s));
 }
 
 static bool is_due(const struct cluster *c, const struct record *r)
 {
     struct members_state masters;
-    if (time(NULL) - time_of(r, "taken") >= c->backup_s)
+    if (!is_recent(c, r))
         return true;
     (void)members_fetch(c, &masters, NULL); /* an empty list counts as unknown */
     return why_outdated(c, r->data, &masters) != NULL;
@@ -297,10 +352,8 @@ static bool is_due(const struct cluster *c, const struct record *r)
 
 int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr)
 {
-    char stamp[32];
-    const time_t now_s = time(NULL);
-    struct tm parts;
-    (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%SZ", gmtime_r(&now_s, &parts));
+    char stamp[STAMP_SIZE];
+    print_stamp(time(NULL), stamp);
     buf_printf(ret_path, "%s/backups", c->directory);
     const int rv = directory_make(ret_path->data, 0700, reterr);
     buf_printf(ret_path, "/%s%s.backup", stamp, suffix);
@@ -310,10 +363,16 @@ int backup_save_here(const struct cluster *c, const char *suffix, struct buf *re
 static int take(const struct cluster *c, struct record *r, struct err *reterr)
 {
     struct buf path = {0};
+    char hash[TLS_SHA256_TEXT], room[DECIMAL_TEXT_SIZE];
+    hash_handover(c, hash); /* first, so that a change meanwhile causes another backup */
     const int rv = backup_save_here(c, "", &path, reterr);
     if (rv == 0) {
         remove_old(c, r->d);
+        const bool was_ahead = time_is_future(time_of(r, "taken"), time(NULL));
+        json_set_string(r->d, r->data, "previous", was_ahead ? json_string_at(r->data, "taken") : SLICE(""));
         set_time(r, "taken");
+        json_set_str(r->d, r->data, "handover", hash);
+        json_set_string(r->d, r->data, "generation", decimal_text(c->generation, room));
         json_set_str(r->d, r->data, "by", c->host);
         json_set_str(r->d, r->data, "cluster", c->id);
         json_set_str(r->d, r->data, "member", c->members[0].store_id);
@@ -352,7 +411,7 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
     const bool copies = mine && c->backup_command[0] != '\0' && json_string(json_get(r->data, "failure")).size > 0;
     const struct slice claims = json_string(json_get(r->data, "claims"));
     const bool claimed = claims.size > 0 && !slice_is(claims, c->host) &&
-                         now_s - time_of(r, "claimed") < MIN((unsigned)CLAIM_S, c->backup_s);
+                         time_is_recent(time_of(r, "claimed"), now_s, MIN((unsigned)CLAIM_S, c->backup_s));
     const bool due = !claimed && is_due(c, r);
     int rv = 0;
     if (!due && !copies)
@@ -385,7 +444,7 @@ bool backup_is_due_at_start(const struct cluster *c)
 {
     struct stat key;
     char *path = mem_printf("%s/backup.key", c->directory);
-    const bool is = stat(path, &key) == 0 && time(NULL) - key.st_mtime >= NEW_MASTER_S;
+    const bool is = stat(path, &key) == 0 && !time_is_recent(key.st_mtime, time(NULL), NEW_MASTER_S);
     mem_free(path);
     return is;
 }

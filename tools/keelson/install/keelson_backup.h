@@ -4,7 +4,7 @@
  *
  *   due ──(a master writes its name into "claims")──▶ taken ──(backup command)──▶ copied, or "failure" has the error
  *
- * A backup is also due when the last one is from before a recovery, or its master has been replaced. While the store
+ * A backup is also due when the last one is from before a recovery or a change of keys or settings, or its master has been replaced. While the store
  * refuses writes, no master can claim a backup, so each takes its own. */
 #ifndef TOOLS_KEELSON_BACKUP_H
 #define TOOLS_KEELSON_BACKUP_H

@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
 #define EPOCH_DIGITS 12
 #define EPOCH_MARK "0e90c4ed"
@@ -23,6 +24,12 @@ uint64_t epoch_of(struct slice cluster_id)
         return 0;
     memcpy(digits, cluster_id.data, EPOCH_DIGITS);
     return strtoull(digits, NULL, 16);
+}
+
+bool epoch_corrects(uint64_t epoch, uint64_t known)
+{
+    return epoch > 0 && !time_is_future((int64_t)(epoch / 1000), time(NULL)) &&
+           time_is_future((int64_t)(known / 1000), time(NULL));
 }
 
 int epoch_advance(struct cluster *c, struct err *reterr)

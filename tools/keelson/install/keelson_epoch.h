@@ -15,6 +15,8 @@
 #define EPOCH_FILE "%s.epoch" /* beside the load balancer's list of masters: the newest epoch that it has seen */
 
 uint64_t epoch_of(struct slice cluster_id);
+/* True if the store with `epoch` was made after the one with `known`, although its epoch is lower: the clock was ahead when `known` was made. */
+bool epoch_corrects(uint64_t epoch, uint64_t known);
 /* Replaces c->id with an ID of a later epoch. */
 int epoch_advance(struct cluster *c, struct err *reterr);
 

@@ -5,18 +5,19 @@
 
 #include <signal.h>
 #include <stdio.h>
-#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
+#include <stdlib.h>
 
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
-#define DONE_FILE "%s/pids/identities" /* exists while the label is set */
-#define LABEL_AGAIN_S 3600             /* a Node that was deleted registers again without the label */
+#define DONE_FILE "pids/identities" /* exists while the label is set, and has the time of that */
+#define LABEL_AGAIN_S 3600          /* a Node that was deleted registers again without the label */
 
 static struct api *open_as_node(const struct cluster *c, struct tls **ret_tls, struct err *reterr)
 {
@@ -121,29 +122,27 @@ static bool programs_are_replaced(const struct cluster *c)
 
 int64_t identities_due_s(const struct cluster *c)
 {
-    struct stat done;
-    char *path = mem_printf(DONE_FILE, c->directory);
-    const bool is_done = stat(path, &done) == 0;
-    const int64_t now_s = time(NULL);
-    mem_free(path);
+    struct buf done = {0};
+    const bool is_done = state_read(c, DONE_FILE, &done);
+    const int64_t now_s = time(NULL), done_s = done.size == 0 ? 0 : strtoll(done.data, NULL, 10);
+    buf_release(&done);
     if (c->nodes == 0 && !plan_routes_only(c))
         return 0;
     if (programs_are_replaced(c))
         return is_done ? now_s : 0;
-    return !is_done || done.st_mtime + LABEL_AGAIN_S < now_s ? now_s : 0;
+    return time_is_recent(done_s, now_s, LABEL_AGAIN_S) ? 0 : now_s;
 }
 
 static int declare(const struct cluster *c, bool on, struct err *reterr)
 {
     struct tls *tls = NULL;
     struct api *a = c->nodes == 0 ? NULL : open_as_node(c, &tls, reterr);
-    char *path = mem_printf(DONE_FILE, c->directory);
+    char room[DECIMAL_TEXT_SIZE];
     int rv = c->nodes == 0 ? 0 : a == NULL ? ERR_TLS : node_label_set(a, c->host, IDENTITIES_LABEL, on, reterr);
     if (rv == 0 && on)
-        rv = file_write(path, SLICE(""), 0644, reterr);
+        rv = state_write(c, DONE_FILE, decimal_text(time(NULL), room), reterr);
     else if (rv == 0)
-        (void)unlink(path); /* it may not exist */
-    mem_free(path);
+        state_remove(c, DONE_FILE);
     api_close(a);
     tls_unref(tls);
     return rv;

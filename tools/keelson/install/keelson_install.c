@@ -453,7 +453,7 @@ int install_reset_balancer(const struct cluster *c, uint64_t epoch, struct err *
     char *masters = mem_printf("%s/apiservers", c->directory);
     /* The load balancer reads both files only when it starts. */
     int rv = member_end(c, plan_find(c, "balance"), SIGTERM, false, reterr);
-    if (rv == 0 && epoch > epoch_load(masters))
+    if (rv == 0 && (epoch > epoch_load(masters) || epoch_corrects(epoch, epoch_load(masters))))
         rv = epoch_save(masters, epoch, reterr);
     (void)unlink(masters); /* a new host has none */
     mem_free(masters);

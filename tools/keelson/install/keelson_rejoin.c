@@ -114,7 +114,8 @@ static bool balancer_is_lost(const struct cluster *c, struct tls *tls, uint64_t 
     struct err why;
     plan_endpoint(c, balancer, sizeof balancer);
     struct api *a = api_open(&(struct api_options){.address = balancer, .tls = tls, .timeout_ms = PROBE_MS});
-    const bool is_lost = epoch > epoch_seen(c) || api_request(a, "GET", "/readyz", NULL, d, &health, &why) != 200;
+    const bool is_lost = epoch > epoch_seen(c) || epoch_corrects(epoch, epoch_seen(c)) ||
+                         api_request(a, "GET", "/readyz", NULL, d, &health, &why) != 200;
     api_close(a);
     json_doc_free(d);
     return is_lost;

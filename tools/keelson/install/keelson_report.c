@@ -16,6 +16,7 @@
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
+#include "tools/keelson/install/keelson_clocks.h"
 
 #define LOOK_S 10
 #define REPEAT_S 3600 /* in case the ConfigMap was deleted */
@@ -59,8 +60,14 @@ static void add_certificate(void *arg, const char *file, int64_t until_s)
 {
     const struct making *m = arg;
     struct validity validity;
-    if (certificate_validity(m->c, file, &validity, NULL) != 0 ||
-        certificate_late_s(&validity) >= json_int_at(m->report, "certificate.late", INT64_MAX))
+    if (certificate_validity(m->c, file, &validity, NULL) != 0)
+        return;
+    if (validity.since_s > json_int_at(m->report, "newest.since", 0)) {
+        struct json *newest = json_ensure_object(m->d, m->report, "newest");
+        json_set_str(m->d, newest, "file", file);
+        json_set_int(m->d, newest, "since", validity.since_s);
+    }
+    if (certificate_late_s(&validity) >= json_int_at(m->report, "certificate.late", INT64_MAX))
         return;
     struct json *certificate = json_ensure_object(m->d, m->report, "certificate");
     json_set_str(m->d, certificate, "file", file);
@@ -121,7 +128,7 @@ static bool is_published(const char *path, struct slice text)
 {
     struct buf before = {0};
     struct stat file;
-    const bool is = stat(path, &file) == 0 && time(NULL) - file.st_mtime < REPEAT_S &&
+    const bool is = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), REPEAT_S) &&
                     text_file_read(path, &before, NULL) == 0 && slice_equal(buf_slice(&before), text);
     buf_release(&before);
     return is;

@@ -4,10 +4,11 @@
  *
  *   host          the master's name
  *   certificate   file, until, late, ca: the certificate whose renewal is overdue first, with times in Unix seconds
+ *   newest        file, since: the certificate that was issued last
  *   failures      for each task of the supervisor that keeps failing, its last error
  *   backups       file, bytes, taken: the backups on that master
  *
- * A node publishes only `certificate`, in the annotation REPORT_ANNOTATION of its Node. */
+ * A node publishes only `certificate` and `newest`, in the annotation REPORT_ANNOTATION of its Node. */
 #ifndef TOOLS_KEELSON_REPORT_H
 #define TOOLS_KEELSON_REPORT_H
 

@@ -9,6 +9,8 @@
 #include "common/mem.h"
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_report.h"
+#include "tools/keelson/install/keelson_clocks.h"
+#include "tools/keelson/pki/keelson_certificates.h"
 
 #define BEHIND_MAX 10000 /* log entries */
 #define BACKUP_GRACE_S 300
@@ -174,6 +176,20 @@ static bool judge_certificate(const char *host, const struct json *certificate, 
     return true;
 }
 
+static bool judge_newest(const char *host, const struct json *newest, int64_t now_s, const struct verdict *v)
+{
+    char since[TIME_TEXT_MAX];
+    const struct validity validity = {.since_s = MIN(json_int_at(newest, "since", 0), INT64_MAX / 1000000)};
+    if (!validity_is_future(&validity, now_s))
+        return false;
+    time_format(validity.since_s * 1000000, 0, since);
+    report(v,
+           mem_printf("the certificate %.*s of %s is not valid yet: it was issued at %s",
+                      SLICE_ARGS(json_string_at(newest, "file")), host, since),
+           mem_strdup("set the clocks of all hosts (timedatectl set-ntp true); the supervisor then replaces it"));
+    return true;
+}
+
 void verdict_on_report(const char *host, const struct json *host_report, int64_t now_s, const struct verdict *v)
 {
     struct json_iterator i = json_iterate(json_get(host_report, "failures"));
@@ -185,6 +201,7 @@ void verdict_on_report(const char *host, const struct json *host_report, int64_t
                           "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
                           host));
     (void)judge_certificate(host, json_get(host_report, "certificate"), now_s, v);
+    (void)judge_newest(host, json_get(host_report, "newest"), now_s, v);
 }
 
 const struct json *facts_report(const struct facts *f, const struct member_state *m)
@@ -222,7 +239,8 @@ static void judge_node_reports(const struct facts *f, const struct verdict *v)
         if (text.size == 0 || json_get(json_at(i.value, "metadata.labels"), IDENTITIES_LABEL) == NULL ||
             !node_is_ready(i.value) || is_master(f, name) || json_parse(f->d, text, &node_report, NULL) != 0)
             continue;
-        count += judge_certificate(name.data, json_get(node_report, "certificate"), f->now_s, v);
+        count += judge_certificate(name.data, json_get(node_report, "certificate"), f->now_s, v) ||
+                 judge_newest(name.data, json_get(node_report, "newest"), f->now_s, v);
     }
 }
 
@@ -232,6 +250,9 @@ static void judge_backups(const struct facts *f, const struct verdict *v)
     int64_t taken_us;
     const bool any = time_parse(taken, &taken_us) == 0;
     const int64_t due_s = any ? taken_us / 1000000 + f->backup_s : f->created_s;
+    if (f->backup_s != 0 && any && time_is_future(taken_us / 1000000, f->now_s))
+        report(v, mem_printf("the time of the last backup is in the future: %.*s", SLICE_ARGS(taken)),
+               mem_strdup("set the clocks of all masters (timedatectl set-ntp true); a new backup follows"));
     if (f->backup_s == 0 || due_s == 0 || f->now_s < due_s + BACKUP_GRACE_S)
         return;
     report(v,

@@ -23,6 +23,18 @@ struct validity {
     int64_t since_s, until_s;
 };
 
+#define CERTIFICATE_BACKDATED_S 300 /* a certificate is valid this long before since_s */
+
+static inline bool validity_is_future(const struct validity *v, int64_t now_s)
+{
+    return v->since_s > now_s + CERTIFICATE_BACKDATED_S;
+}
+
+static inline bool validity_covers(const struct validity *v, int64_t now_s)
+{
+    return !validity_is_future(v, now_s) && now_s < v->until_s;
+}
+
 /* --- keelson_pki.c --- */
 size_t leaves_of(const struct cluster *c, struct leaf ret[LEAVES_MAX]); /* for an installed host, only its own */
 int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr); /* needs the CA's key on this host */
@@ -35,7 +47,8 @@ int certificates_make(const struct cluster *c, struct err *reterr);
 int certificates_issue(const struct cluster *c, struct err *reterr);
 /* Creates the front proxy's CA and certificate in a cluster that has none. */
 int front_proxy_make(const struct cluster *c, struct err *reterr);
-int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr);
+/* Creates a CA whose validity starts no later than that of the CA `old`, in case this host's clock is ahead. */
+int ca_make_successor(const struct cluster *c, const char *old, const char *file, const char *name, struct err *reterr);
 /* True if the current CA has signed it, for the current addresses. False if a file cannot be read. */
 bool leaf_is_current(const struct cluster *c, const struct leaf *l);
 /* Reissues the nodes' server certificates that are not current, for clusters whose supervisor does not renew them. */
@@ -54,8 +67,12 @@ int certificate_validity(const struct cluster *c, const char *file, struct valid
 int node_certificate(struct api *a, const struct cluster *c, const char *file, bool server, int64_t *ret_since_s,
                      struct err *reterr);
 
+/* If the certificate is not valid now but the one that it replaced is, swaps them. A node needs that after the whole cluster's clocks were ahead, because it cannot request a certificate without a valid one. */
+void node_certificate_fall_back(const struct cluster *c, const char *file);
+
 /* --- keelson_renew.c: the supervisor's task --- */
 int64_t renewal_due_s(const struct cluster *c); /* when to call renewal_run, in seconds since 1970 */
+int64_t certificate_due_s(const struct validity *v);
 /* When its renewal counts as overdue: halfway between the time at which it is due and its expiry. */
 int64_t certificate_late_s(const struct validity *v);
 int renewal_run(const struct cluster *c, struct err *reterr);

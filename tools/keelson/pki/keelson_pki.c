@@ -265,12 +265,25 @@ bool leaf_is_current(const struct cluster *c, const struct leaf *l)
     return is;
 }
 
-int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr)
+static int ca_make_since(const struct cluster *c, const char *file, const char *name, int64_t since_s,
+                         struct err *reterr)
 {
     char certificate[PATH_SIZE], key[PATH_SIZE];
     path_of(c, file, "crt", certificate);
     path_of(c, file, "key", key);
-    return pki_make_ca(name, now_s(), CA_DAYS, certificate, key, reterr);
+    return pki_make_ca(name, since_s, CA_DAYS + (unsigned)((now_s() - since_s) / 86400), certificate, key, reterr);
+}
+
+static int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr)
+{
+    return ca_make_since(c, file, name, now_s(), reterr);
+}
+
+int ca_make_successor(const struct cluster *c, const char *old, const char *file, const char *name, struct err *reterr)
+{
+    struct validity validity;
+    const int rv = certificate_validity(c, old, &validity, reterr);
+    return rv == 0 ? ca_make_since(c, file, name, MIN(validity.since_s, now_s()), reterr) : rv;
 }
 
 /* Aggregated API servers authenticate the apiservers by this certificate. An older cluster gets it when it is

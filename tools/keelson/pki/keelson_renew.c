@@ -19,9 +19,21 @@
 
 #define LOOK_AGAIN_S 3600 /* at the latest, in case the files were replaced or the clock was set */
 
-static int64_t due_s(const struct validity *l) { return l->since_s + (l->until_s - l->since_s) / 3 * 2; }
+int64_t certificate_due_s(const struct validity *v) { return v->since_s + (v->until_s - v->since_s) / 3 * 2; }
 
-int64_t certificate_late_s(const struct validity *v) { return due_s(v) + (v->until_s - due_s(v)) / 2; }
+int64_t certificate_late_s(const struct validity *v)
+{
+    return certificate_due_s(v) + (v->until_s - certificate_due_s(v)) / 2;
+}
+
+/* A certificate that is not valid yet is due at once. But if the CA is not valid yet either, the clock is behind now. */
+static int64_t renew_at_s(const struct cluster *c, const struct validity *v, int64_t now_s)
+{
+    struct validity ca;
+    const bool was_ahead = validity_is_future(v, now_s) && certificate_validity(c, "ca", &ca, NULL) == 0 &&
+                           !validity_is_future(&ca, now_s);
+    return was_ahead ? now_s : certificate_due_s(v);
+}
 
 /* Lists the host's CAs and the certificates that they signed. */
 static size_t files_of(const struct cluster *c, struct leaf leaves[LEAVES_MAX], const char *ret[LEAVES_MAX + 3])
@@ -48,7 +60,7 @@ int64_t renewal_due_s(const struct cluster *c)
         struct validity validity;
         const bool good = certificate_validity(c, leaves[i].file, &validity, NULL) == 0 &&
                           (c->masters == 0 || leaf_is_current(c, &leaves[i])); /* a node cannot sign it itself */
-        first_s = MIN(first_s, good ? due_s(&validity) : now_s);
+        first_s = MIN(first_s, good ? renew_at_s(c, &validity, now_s) : now_s);
     }
     return first_s;
 }
@@ -63,8 +75,12 @@ static int ask(const struct cluster *c, const struct leaf *l, struct err *reterr
     plan_endpoint(c, endpoint, sizeof endpoint);
     if (certificate_validity(c, "node", &validity, reterr) != 0 || validity.until_s <= time(NULL))
         return err_set(reterr, ERR_UNAUTHORIZED,
-                       "this node's certificate expired while the host was off: run keelson token on a master, and "
-                       "join again with the command that it prints");
+                       "this node's certificate has expired by this host's clock. If that is right, run keelson token "
+                       "on a master, and join again with the command that it prints");
+    if (validity_is_future(&validity, time(NULL)))
+        return err_set(reterr, ERR_UNAUTHORIZED,
+                       "this node's certificate is not valid yet by this host's clock. If that is right, run keelson "
+                       "token on a master, and join again with the command that it prints");
     struct tls *tls = cluster_identity(c, "ca", "node", reterr);
     if (tls == NULL)
         return ERR_TLS;
@@ -124,11 +140,15 @@ int certificates_renew(const struct cluster *c, bool rotated, struct err *reterr
     bool admin = false;
     int rv = 0;
     struct err pending = {0};
+    for (size_t i = 0, count = leaves_of(c, leaves); c->masters == 0 && i < count; i++)
+        if (!leaves[i].server)
+            node_certificate_fall_back(c, leaves[i].file);
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++) {
         const struct leaf *l = &leaves[i];
         struct validity validity;
         char until[TIME_TEXT_MAX];
-        if (certificate_validity(c, l->file, &validity, NULL) == 0 && due_s(&validity) > time(NULL) &&
+        const int64_t now_s = time(NULL);
+        if (certificate_validity(c, l->file, &validity, NULL) == 0 && renew_at_s(c, &validity, now_s) > now_s &&
             (!rotated || leaf_is_current(c, l)))
             continue;
         rv = c->masters > 0 || c->witness ? leaf_issue(c, l, reterr) : ask(c, l, reterr);
@@ -162,16 +182,17 @@ static void validity_print(const struct cluster *c, const char *file, struct buf
         return;
     }
     const int64_t left_s = validity.until_s - now_s;
-    const bool late = now_s >= certificate_late_s(&validity);
+    const bool late = now_s >= certificate_late_s(&validity), early = validity_is_future(&validity, now_s);
     char until[TIME_TEXT_MAX], left[32];
     time_format(validity.until_s * 1000000, 0, until);
     if (left_s >= 2 * 86400 || left_s <= 0)
         (void)snprintf(left, sizeof left, "%lld", (long long)(MAX(left_s, (int64_t)0) / 86400));
     else
         (void)snprintf(left, sizeof left, "%.2f", (double)left_s / 86400);
-    if (c->installed || late)
+    if (c->installed || late || early)
         buf_printf(out, "%-28s %-10s %s%s\n", file, left, until,
                    left_s <= 0 ? "  EXPIRED"
+                   : early     ? "  NOT VALID YET"
                    : late      ? "  EXPIRES SOON"
                                : "");
 }
