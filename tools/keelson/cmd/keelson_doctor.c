@@ -316,6 +316,7 @@ static void second_master(const struct members_state *s)
 static void no_master(struct doctor *d, const struct err *why)
 {
     char *remedy = mem_printf("on a master: keelson doctor\n"
+                              "a node that has missed a CA rotation needs the next two steps too\n"
                               "if the masters have been replaced or moved, on a master: keelson token\n"
                               "if the masters have been replaced or moved, on %s: the printed command",
                               d->c->host);

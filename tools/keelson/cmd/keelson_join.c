@@ -5,7 +5,7 @@
  *                     └─▶ witness: like a master, but keep only the store CA's key ─┘
  *
  * An installed host uses its own credentials instead (keelson_rejoin.c), unless they are of no use: a node's have
- * expired, or a master is obsolete or removed. */
+ * expired or are from another CA, or a master is obsolete or removed. */
 #include "common/base.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/install/keelson_configure.h"
@@ -37,6 +37,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
 #include "tools/keelson/install/keelson_clocks.h"
+#include "tools/keelson/pki/keelson_lineage.h"
 
 struct joining {
     struct cluster *c;
@@ -46,6 +47,8 @@ struct joining {
     const char *hash;
     struct join_token token;
     struct buf ca;
+    char first_ca[PKI_HASH_TEXT]; /* keelson_lineage.h; "": an older release has published `ca` */
+    bool is_revoked;              /* `ca` has not signed the certificates of this installed host */
     struct config given;
 };
 
@@ -55,12 +58,9 @@ struct joining {
 static bool find_hashed(const struct joining *j, const struct buf *all, struct slice *ret)
 {
     char hash[PKI_HASH_TEXT];
-    for (const char *at = all->data, *next; at != NULL; at = next) {
-        next = *at == '\0' ? NULL : strstr(at + 1, "-----BEGIN");
-        *ret = next == NULL ? slice_str(at) : slice_of(at, (size_t)(next - at));
+    for (struct slice rest = buf_slice(all); lineage_next_ca(&rest, ret);)
         if (pki_key_hash(*ret, hash, NULL) == 0 && strcmp(hash, j->hash) == 0)
             return true;
-    }
     return false;
 }
 
@@ -76,6 +76,8 @@ static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
     if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
         (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
     const struct json *cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
+    const struct slice first = json_string(json_get(json_at(map, "metadata.annotations"), LINEAGE_ANNOTATION));
+    (void)snprintf(j->first_ca, sizeof j->first_ca, "%s", first.size > 0 ? first.data : "");
     buf_reset(&j->ca);
     if (rv == 0 &&
         (base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) != 0 || j->ca.size == 0))
@@ -93,14 +95,19 @@ static int find_ca(struct joining *j, struct err *reterr)
     int rv = fetch_cas(j, NULL, reterr);
     if (rv == 0 && !find_hashed(j, &j->ca, &hashed))
         rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
-    char *trusted = mem_slice_dup(hashed), *path = mem_printf("%s/pki/ca.crt", j->c->directory);
+    char *trusted = mem_slice_dup(hashed);
     if (rv == 0 && hashed.size < j->ca.size)
         rv = fetch_cas(j, trusted, reterr);
-    if (rv == 0)
-        rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
     mem_free(trusted);
-    mem_free(path);
     return rv;
+}
+
+static int save_ca(const struct joining *j, struct err *reterr)
+{
+    char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
+    const int rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
+    mem_free(path);
+    return rv == 0 ? lineage_save(j->c, slice_str(j->first_ca), reterr) : rv;
 }
 
 /* --- a node --- */
@@ -296,14 +303,35 @@ static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
     return 0;
 }
 
-static int same_cluster(const struct joining *j, struct buf *ca, struct err *reterr)
+/* After one rotation, the cross certificate shows it too, which is all that older releases offer. */
+static bool has_same_origin(struct joining *j, const struct buf *own_ca)
 {
+    char first[PKI_HASH_TEXT];
+    struct err why;
+    lineage_read(j->c, first);
+    return (first[0] != '\0' && strcmp(first, j->first_ca) == 0) || fetch_cas(j, own_ca->data, &why) == 0;
+}
+
+/* Sets j->ca and j->is_revoked. */
+static int same_cluster(struct joining *j, struct err *reterr)
+{
+    struct buf own = {0};
     struct slice unused;
-    const int rv = pki_read(j->c, "ca.crt", ca, reterr);
-    if (rv != 0 || find_hashed(j, ca, &unused))
-        return rv;
-    return err_set(reterr, ERR_EXISTS,
-                   "this host belongs to another cluster: keelson down removes it from there and deletes its data");
+    int rv = pki_read(j->c, "ca.crt", &own, reterr);
+    const bool knows_ca = rv == 0 && find_hashed(j, &own, &unused);
+    if (rv == 0)
+        rv = knows_ca ? fetch_cas(j, own.data, reterr) : find_ca(j, reterr);
+    if (!knows_ca && (rv == ERR_IDENTITY || (rv == 0 && !has_same_origin(j, &own))))
+        rv = err_set(reterr, ERR_EXISTS,
+                     "this host belongs to another cluster: keelson down removes it from there and deletes its data");
+    j->is_revoked = rv == 0 && lineage_is_revoked(j->c, buf_slice(&j->ca));
+    if (knows_ca && rv != 0) { /* a master without a quorum cannot read cluster-info */
+        buf_reset(&j->ca);
+        buf_append_slice(&j->ca, buf_slice(&own));
+        rv = 0;
+    }
+    buf_release(&own);
+    return rv;
 }
 
 /* Masters of older releases do not report their store's ID. */
@@ -333,7 +361,9 @@ static int with_token(struct joining *j, bool is_installed, struct err *reterr)
     int rv = find_ca(j, reterr);
     if (rv == 0)
         rv = check_epoch(j, buf_slice(&j->ca), reterr);
-    if (rv == 0 && is_installed && is_locked_out(c))
+    if (rv == 0)
+        rv = save_ca(j, reterr);
+    if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
         rv = rejoin_stop(c, reterr);
     if (rv == 0)
         rv = c->masters > 0 || c->witness ? join_store(j, is_installed, reterr) : join_node(j, reterr);
@@ -368,13 +398,16 @@ static int take_new_address(const struct install_options *o, struct joining *j, 
 static int check_master(struct joining *j, struct err *reterr)
 {
     struct cluster *c = j->c;
-    struct buf ca = {0};
-    int rv = same_cluster(j, &ca, reterr);
+    const uint64_t own = epoch_of(slice_str(c->id));
+    int rv = same_cluster(j, reterr);
     if (rv == 0)
-        rv = check_epoch(j, buf_slice(&ca), reterr);
-    if (rv == 0 && (c->masters > 0 || c->witness) && j->epoch > epoch_of(slice_str(c->id)))
+        rv = check_epoch(j, buf_slice(&j->ca), reterr);
+    if (rv != 0 || (c->masters == 0 && !c->witness))
+        return rv;
+    if (j->epoch > own || epoch_corrects(j->epoch, own))
         standing_record(c, STANDING_OBSOLETE);
-    buf_release(&ca);
+    else if (j->is_revoked) /* a rotation includes all members */
+        standing_record(c, STANDING_REMOVED);
     return rv;
 }
 
@@ -390,13 +423,15 @@ static int join_installed(const struct install_options *o, struct joining *j, st
     if (rv != 0)
         return rv;
     const enum standing standing = standing_check(c);
-    if (standing == STANDING_MEMBER && !locked_out) {
+    if (standing == STANDING_MEMBER && !locked_out && !j->is_revoked) {
         (void)printf("this host has already joined\n");
         return rejoin(
             c, &(struct rejoin_options){has_token ? j->address : NULL, j->epoch, j->from[0] != '\0' ? j->from : NULL},
             reterr);
     }
-    const char *why = locked_out ? "has already joined, but its certificates have expired" : standing_text(standing);
+    const char *why = standing != STANDING_MEMBER ? standing_text(standing)
+                      : locked_out ? "has already joined, but its certificates have expired or are not valid yet"
+                                   : "has already joined, but the cluster no longer trusts the CA of its certificates";
     if (!has_token)
         return err_set(reterr, ERR_CONFLICT, "this host %s: use the command that keelson token%s prints on a master",
                        why, locked_out ? "" : " --master");

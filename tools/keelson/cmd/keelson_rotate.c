@@ -308,8 +308,13 @@ static int nodes_advance(struct rotation *e, enum rotation_step step, struct err
                          WAIT_S / 60, now.names);
         sleep_ms(1000);
     }
-    if (rv == 0 && now.away > 0)
+    if (rv == 0 && now.away > 0 && step != ROTATION_ALONE)
         (void)printf("  not Ready, and will catch up when they return: %s\n", now.names);
+    else if (rv == 0 && now.away > 0)
+        (void)printf("  not Ready, and still trust the old CA: %s\n", now.names);
+    if (rv == 0 && step == ROTATION_ALONE && (rv = look_at_nodes(e, ROTATION_ISSUE, &now, reterr)) == 0 && now.away > 0)
+        (void)printf("  without new certificates, and must join again with a command of keelson token: %s\n",
+                     now.names);
     return rv;
 }
 
@@ -398,7 +403,9 @@ static int finish(struct rotation *e, bool force, struct err *reterr)
     if (rv == 0) /* deleted last: while it exists, a rerun resumes */
         rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
     if (rv == 0)
-        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n");
+        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n"
+                     "A new backup follows within a minute, unless backups are disabled. Older backups hold the keys "
+                     "of the old CAs, and a restore of one makes those CAs valid again.\n");
     return rv;
 }
 

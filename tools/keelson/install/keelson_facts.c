@@ -95,6 +95,8 @@ void facts_collect(const struct cluster *c, struct api *a, struct facts *ret)
         ret->reports = json_get(get(a, REPORTS_PATH, ret), "data");
         ret->backups = json_get(get(a, BACKUPS_PATH, ret), "data");
         ret->rotation = json_get(get(a, ROTATION_MAPS "/" ROTATION_NAME, ret), "data");
+        if (ret->rotation == NULL && get(a, ROTATION_SECRETS "/" ROTATION_NAME, ret) != NULL)
+            ret->rotation = json_new_object(ret->d); /* it was interrupted between its two objects */
     }
     ret->now_s = time(NULL);
 }

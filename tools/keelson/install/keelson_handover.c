@@ -20,9 +20,10 @@ static const char *const authorities[] = {
     "front-proxy-ca.crt",
     "front-proxy-ca.key",
     "service-account.key",
+    "ca.first", /* keelson_lineage.h */
     "ca.cross", /* exists only after a CA rotation */
 };
-#define OPTIONAL 1 /* the number of optional files at the end */
+#define OPTIONAL 2 /* the number of optional files at the end */
 
 static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIONAL; }
 #define WITNESS_FILES 4 /* a witness gets only the first files, and deletes ca.key after it has joined */
@@ -104,11 +105,12 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
                      c->ipv6 ? '4' : '6', c->members[0].address);
     for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_FILES : ARRAY_LEN(authorities)); i++) {
         struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
-        if (is_optional(i) && text.size == 0)
-            continue;
         char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
-        rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
-                            : file_write(file, text, 0600, reterr);
+        if (is_optional(i) && text.size == 0)
+            (void)unlink(file); /* it would belong to other CAs */
+        else
+            rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
+                                : file_write(file, text, 0600, reterr);
         mem_free(file);
     }
     if (rv == 0 && !c->witness)

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
+#define NO_PROXY "\nproxy: {disabled: true}\n"
 #define TOKENS GROUP("system:bootstrappers:kubeadm:default-node-token")
 #define CERTIFICATE_REQUESTS "system:certificates.k8s.io:certificatesigningrequests"
 
@@ -44,6 +45,32 @@ static int make_map(struct api *a, const char *name, const char *key, char *text
     return rv;
 }
 
+/* Calico's operator searches the text for "podSubnet: RANGE", so it has block style and no quotes. */
+static char *with_networking(const struct cluster *c, struct slice configuration)
+{
+    char pods[RANGES_TEXT_MAX], services[RANGES_TEXT_MAX];
+    return mem_printf("%.*snetworking:\n  dnsDomain: %s\n  podSubnet: %s\n  serviceSubnet: %s\n",
+                      SLICE_ARGS(configuration), plan_domain(c), plan_ranges(c, RANGE_PODS, pods),
+                      plan_ranges(c, RANGE_SERVICES, services));
+}
+
+/* Older releases wrote no ranges. They are appended if the text still ends as those wrote it. */
+static int add_networking(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map, *response;
+    int status = api_request(a, "GET", CONFIGMAPS "/kubeadm-config", NULL, d, &map, reterr);
+    const struct slice old = json_string_at(map, "data.ClusterConfiguration");
+    if (slice_has_suffix(old, SLICE(NO_PROXY)) && strstr(old.data, "networking") == NULL) {
+        char *text = with_networking(c, old);
+        json_set_str(d, json_get(map, "data"), "ClusterConfiguration", text);
+        status = api_request(a, "PUT", CONFIGMAPS "/kubeadm-config", map, d, &response, reterr);
+        mem_free(text);
+    }
+    json_doc_free(d);
+    return status == 409 ? 0 : api_result(status, reterr); /* another master has done it */
+}
+
 int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -54,9 +81,11 @@ int kubeadm_publish(struct api *a, const struct cluster *c, struct err *reterr)
     json_doc_free(d);
     if (rv == 0)
         rv = make_map(a, "kubeadm-config", "ClusterConfiguration",
-                      mem_printf("apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"
-                                 "kubernetesVersion: " KUBE_PLAIN_VERSION "\nproxy: {disabled: true}\n"),
+                      with_networking(c, SLICE("apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n"
+                                               "kubernetesVersion: " KUBE_PLAIN_VERSION NO_PROXY)),
                       reterr);
+    if (rv == 0)
+        rv = add_networking(a, c, reterr);
     if (rv == 0) /* kubeadm's own defaults, but API servers verify a kubelet's certificate, so the CA must sign it */
         rv = make_map(a, "kubelet-config", "kubelet",
                       mem_printf("apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\n"

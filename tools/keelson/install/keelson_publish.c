@@ -13,6 +13,7 @@
 #include "tools/keelson/install/keelson_token.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/install/keelson_wait.h"
+#include "tools/keelson/pki/keelson_lineage.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
 #define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
@@ -68,6 +69,9 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
         plan_ca_line(buf_slice(&ca), &kubeconfig);
     json_set_str(d, json_ensure_object(d, map, "metadata"), "name", "cluster-info");
     json_set_string(d, json_ensure_object(d, map, "data"), "kubeconfig", buf_slice(&kubeconfig));
+    char first[PKI_HASH_TEXT];
+    lineage_read(c, first);
+    json_set_str(d, json_ensure_object(d, map, "metadata.annotations"), LINEAGE_ANNOTATION, first);
     json_print(map, &text);
     if (rv == 0)
         rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);

@@ -20,6 +20,7 @@
 #include "tools/keelson/cluster/keelson_sandbox.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/pki/keelson_lineage.h"
 
 /* Polling intervals while no rotation is in progress. There may be thousands of nodes. */
 #define LOOK_S 10
@@ -286,7 +287,11 @@ static int take_step(const struct cluster *c, struct api *a, const struct json *
                      struct err *reterr)
 {
     struct leaf leaves[LEAVES_MAX];
-    int rv = c->masters > 0 ? take_all(c, a, step, reterr) : take_public(c, data, step, reterr);
+    char first[PKI_HASH_TEXT];
+    lineage_read(c, first);
+    int rv = lineage_save(c, slice_str(first), reterr);
+    if (rv == 0)
+        rv = c->masters > 0 ? take_all(c, a, step, reterr) : take_public(c, data, step, reterr);
     if (rv == 0 && c->witness)
         rv = take_store(c, data, step, reterr);
     if (rv == 0)
