@@ -468,6 +468,7 @@ static void child_main(const struct cluster *c, const struct member *m, const st
     if (fd < 0 || null_fd < 0)
         child_fail(report_fd, log);
     (void)setsid();
+    (void)signal(SIGHUP, SIG_DFL); /* the command may ignore it */
     (void)dup2(null_fd, 0);
     (void)dup2(fd, 1);
     (void)dup2(fd, 2);

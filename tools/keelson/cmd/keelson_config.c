@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
+#include <signal.h>
 
 #include "common/mem.h"
 #include "tools/keelson/cluster/keelson_files.h"
@@ -15,6 +16,8 @@
 #include "tools/keelson/install/keelson_configure.h"
 #include "tools/keelson/install/keelson_ranges.h"
 #include "tools/keelson/install/keelson_unfinished.h"
+
+#define LOCK_TRIES 40 /* of three seconds each */
 
 /* --- a host that is not installed --- */
 
@@ -127,6 +130,18 @@ static void print_settings(const struct cluster *c)
     buf_release(&text);
 }
 
+/* Waits for a change that is in progress: the supervisor's, or that of a command that has lost its terminal. */
+static int lock(const struct cluster *c, struct err *reterr)
+{
+    int rv = cluster_lock(c->directory, reterr);
+    for (unsigned i = 0; rv == ERR_BUSY && i < LOCK_TRIES && (i > 0 || state_exists(c, UNFINISHED_APPLY)); i++) {
+        if (i == 0)
+            (void)fprintf(stderr, "waiting for an earlier change of this host's settings\n");
+        rv = cluster_lock(c->directory, reterr);
+    }
+    return rv;
+}
+
 static int load(const char *verb, const char *directory, struct cluster *c, struct err *reterr)
 {
     int rv = cluster_load(directory, c, reterr);
@@ -134,7 +149,7 @@ static int load(const char *verb, const char *directory, struct cluster *c, stru
         return err_set(reterr, ERR_BAD_REQUEST, "%s holds a cluster of keelson up, whose settings are its flags",
                        c->directory);
     if (rv == 0 && strcmp(verb, "apply") == 0) {
-        rv = geteuid() == 0 ? cluster_lock(c->directory, reterr)
+        rv = geteuid() == 0 ? lock(c, reterr)
                             : err_set(reterr, ERR_PERMISSION, "run this as root: it restarts this host's services");
         if (rv == 0) /* the supervisor may have changed it before the lock */
             rv = cluster_load(directory, c, reterr);
@@ -146,22 +161,43 @@ static int load(const char *verb, const char *directory, struct cluster *c, stru
     return rv;
 }
 
-/* A failure is reported to the user, so it leaves only the record of an earlier interruption. */
-static int apply(struct cluster *c, const struct config *g, struct err *reterr)
+/* Returns 1 if the same command was interrupted before. */
+static int record_command(const struct cluster *c, const struct config *g, struct err *reterr)
 {
-    struct buf arguments = {0};
-    char *path = mem_printf(UNFINISHED_APPLY_FILE, c->directory), *file = realpath(g->file, NULL);
-    const bool resumes = access(path, F_OK) == 0;
+    struct buf arguments = {0}, earlier = {0};
+    char *file = realpath(g->file, NULL);
     buf_append_str(&arguments, "config apply");
     unfinished_append(&arguments, file != NULL ? file : g->file);
-    int rv = resumes ? 0 : file_write(path, buf_slice(&arguments), 0644, reterr);
-    if (rv == 0)
-        rv = rollout_apply(c, g, reterr);
-    if (rv == 0 || (rv != ERR_CANCELED && !resumes))
-        (void)unlink(path); /* it may not exist */
+    int rv = state_read(c, UNFINISHED_APPLY, &earlier) && slice_equal(buf_slice(&earlier), buf_slice(&arguments));
+    if (rv == 0 && earlier.size > 0)
+        (void)fprintf(stderr, "keelson: warning: keelson %s was interrupted: run it again if you still want it\n",
+                      earlier.data);
+    if (rv == 0) {
+        rollout_forget(c);
+        rv = state_write(c, UNFINISHED_APPLY, buf_slice(&arguments), reterr);
+    }
     buf_release(&arguments);
-    mem_free(path);
+    buf_release(&earlier);
     free(file);
+    return rv;
+}
+
+/* A failure is reported to the user, so it leaves only the record of an earlier interruption that is not undone. */
+static int apply(struct cluster *c, const struct config *g, struct err *reterr)
+{
+    struct err why;
+    (void)signal(SIGHUP, SIG_IGN); /* a lost terminal must not leave a change half done */
+    const int resumes = record_command(c, g, reterr);
+    if (resumes < 0)
+        return resumes;
+    if (rollout_undo(c, &why) != 0) /* this change may repair the host */
+        (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
+    struct cluster wanted = *c;
+    config_overlay(g, &wanted);
+    print_changes(c, &wanted, false);
+    const int rv = rollout_apply(c, g, reterr);
+    if (rv == 0 || rv == ERR_INVALID || (rv != ERR_CANCELED && !resumes))
+        state_remove(c, UNFINISHED_APPLY);
     return rv;
 }
 
@@ -183,8 +219,8 @@ static int run(const char *verb, const struct config *g, const char *directory, 
         print_settings(&wanted);
         return 0;
     }
-    if (is_installed && g->file != NULL)
-        print_changes(&c, &wanted, !applies);
+    if (is_installed && g->file != NULL && !applies)
+        print_changes(&c, &wanted, true);
     rv = applies ? apply(&c, g, reterr) : 0;
     if (rv == 0)
         (void)printf("%s is %s\n", g->file == NULL ? "cluster.json" : g->file, applies ? "applied" : "valid");

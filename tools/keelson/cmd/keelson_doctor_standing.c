@@ -4,13 +4,13 @@
 #include "tools/keelson/cmd/keelson_doctor.h"
 
 #include "common/mem.h"
-#include "common/text_file.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_standing.h"
 #include "tools/keelson/install/keelson_unfinished.h"
 
-static void report_unfinished(struct doctor *d, const char *arguments)
+static void report_unfinished(void *arg, const char *arguments)
 {
+    struct doctor *d = arg;
     char *remedy = mem_printf("on %s: keelson %s", d->c->host, arguments);
     doctor_report(d, remedy, "keelson %.*s is still running on this host, or has not finished",
                   (int)strcspn(arguments, " "), arguments);
@@ -25,16 +25,6 @@ static bool unfinished(struct doctor *d, const char *command)
         report_unfinished(d, arguments.data);
     buf_release(&arguments);
     return is;
-}
-
-static void unfinished_apply(struct doctor *d)
-{
-    struct buf arguments = {0};
-    char *path = mem_printf(UNFINISHED_APPLY_FILE, d->c->directory);
-    if (text_file_read(path, &arguments, NULL) == 0 && arguments.size > 0)
-        report_unfinished(d, arguments.data);
-    buf_release(&arguments);
-    mem_free(path);
 }
 
 /* init, and all commands of older releases, leave no record but `exists`. */
@@ -143,7 +133,7 @@ enum doctor_scope doctor_standing(struct doctor *d)
         return DOCTOR_ALL;
     if (unfinished(d, "down") || retired(d) || unfinished(d, "snapshot") || unfinished(d, "recover") || lost_address(d))
         return DOCTOR_MACHINE;
-    unfinished_apply(d);
+    unfinished_changes(d->c, report_unfinished, d);
     /* These need a working cluster, so its problems are shown too. */
     return unfinished(d, "join") || never_finished(d) || pod_range(d) ? DOCTOR_CLUSTER : DOCTOR_ALL;
 }

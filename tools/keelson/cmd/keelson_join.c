@@ -361,6 +361,8 @@ static int with_token(struct joining *j, bool is_installed, struct err *reterr)
     int rv = find_ca(j, reterr);
     if (rv == 0)
         rv = check_epoch(j, buf_slice(&j->ca), reterr);
+    if (rv == 0 && !is_installed) /* so that keelson down finds the keys */
+        rv = unfinished_begin(c, "join", reterr);
     if (rv == 0)
         rv = save_ca(j, reterr);
     if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
@@ -370,6 +372,7 @@ static int with_token(struct joining *j, bool is_installed, struct err *reterr)
     if (rv != 0 && !is_installed) {
         remove_master_keys(c);
         remove_pki(c, "node", "key");
+        unfinished_end(c);
     }
     if (rv == 0)
         rv = unfinished_begin(c, "join", reterr);

@@ -16,6 +16,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
 #define VOLUMES "data/node/volumes" /* of an installed host, relative to its directory */
 
@@ -52,6 +53,19 @@ static void remove_except(const char *path, const char *kept)
         (void)closedir(directory);
 }
 
+/* The record of the command goes last, so that another run finds the rest. */
+static void last_files_remove(const struct cluster *c)
+{
+    state_remove(c, "admin.kubeconfig");
+    state_remove(c, "rsctl.env");
+    if (!state_exists(c, "backups")) /* otherwise the backups still need the key */
+        state_remove(c, "backup.key");
+    state_remove(c, ".lock");
+    state_remove(c, "cluster.json");
+    unfinished_end(c);
+    (void)rmdir(c->directory);
+}
+
 /* Removes the files that keelson created, and the directory itself only if it is then empty. */
 static void files_remove(const struct cluster *c, bool keep_volumes)
 {
@@ -63,19 +77,36 @@ static void files_remove(const struct cluster *c, bool keep_volumes)
     mem_free(data);
     mem_free(volumes);
     static const char *const names[] = {
-        "pki",     "pids",    "logs",           "apiservers", "apiservers.epoch", "admin.kubeconfig", "rsctl.env",
-        "nemesis", "retired", "former-masters", ".lock",      "cluster.json",     "unfinished"};
+        "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "nemesis",
+        "retired", "former-masters", "former-nodes", UNFINISHED_APPLY, UNFINISHED_REMOVE,  UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         directory_remove(path);
         mem_free(path);
     }
-    char *backups = mem_printf("%s/backups", c->directory), *key = mem_printf("%s/backup.key", c->directory);
-    if (access(backups, F_OK) != 0) /* otherwise the backups still need the key */
-        (void)unlink(key);
-    mem_free(backups);
-    mem_free(key);
-    (void)rmdir(c->directory);
+    last_files_remove(c);
+}
+
+/* For a host without cluster.json on which join, restore or down was interrupted. It may have the cluster's keys. */
+static bool remains_remove(const char *directory)
+{
+    static const char *const empty[] = {"data", "pids", "logs"};
+    struct cluster c = {0};
+    (void)snprintf(c.directory, sizeof c.directory, "%s", directory);
+    if (state_exists(&c, "cluster.json") ||
+        !(unfinished_is(&c, "join") || unfinished_is(&c, "snapshot") || unfinished_is(&c, "down")) ||
+        cluster_lock(directory, NULL) != 0 || state_exists(&c, "cluster.json"))
+        return false;
+    char path[sizeof c.directory + 8];
+    (void)snprintf(path, sizeof path, "%s/pki", c.directory);
+    directory_remove(path);
+    for (size_t i = 0; i < ARRAY_LEN(empty); i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", c.directory, empty[i]);
+        (void)rmdir(path); /* volumes stay */
+    }
+    last_files_remove(&c);
+    (void)printf("removed what an interrupted command has left in %s\n", directory);
+    return true;
 }
 
 int keelson_down(struct keelson_args a)
@@ -97,7 +128,12 @@ int keelson_down(struct keelson_args a)
          .help = "on a master or a witness: continue even if it cannot leave the membership, or if the last master "
                  "cannot save a backup"},
         {0}};
-    int rv = cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
+    struct flags_result given;
+    if (take_flags(a, flags, &given, &err) < 0)
+        return complain(&err) + 1;
+    const bool is_done = given.argument_count == 0 && remains_remove(directory);
+    flags_release(&given);
+    int rv = is_done ? 0 : cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
     if (rv >= 0)
         return rv;
     if (c.networked && geteuid() != 0) {

@@ -5,6 +5,8 @@
 #include <stdio.h>
 
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
 void members_print(const struct members_state *s)
 {
@@ -24,12 +26,26 @@ void members_print(const struct members_state *s)
                      member_needed(s));
 }
 
+/* The supervisors do what an interrupted removal has left. */
+static bool was_removed(const struct cluster *c, const char *word)
+{
+    struct buf record = {0};
+    const bool was = state_read(c, UNFINISHED_REMOVE, &record) && slice_is(buf_slice(&record), word);
+    buf_release(&record);
+    return was;
+}
+
 static int remove_one(const struct cluster *c, const struct members_state *s, const char *word)
 {
     const struct member_state *m;
     struct own_store own;
     struct err err;
-    if (membership_find(s, word, &m, &err) != 0)
+    const int rv = membership_find(s, word, &m, &err);
+    if (rv == ERR_NOT_FOUND && was_removed(c, word)) {
+        (void)printf("%s is no longer a master\n", word);
+        return 0;
+    }
+    if (rv != 0)
         return complain(&err);
     own_store_read(c, &own);
     if (c->installed && m->id == own.id) {
@@ -37,6 +53,7 @@ static int remove_one(const struct cluster *c, const struct members_state *s, co
                       "keelson: %s is this host: run keelson down here, or run this command on another master\n", word);
         return 1;
     }
+    (void)state_write(c, UNFINISHED_REMOVE, slice_str(word), NULL); /* a full disk must not prevent the removal */
     if (membership_remove(c, s, m, &err) != 0)
         return complain(&err);
     if (c->installed && membership_forget(c, s, m, &err) != 0)
@@ -65,8 +82,11 @@ int keelson_master(struct keelson_args a)
     }
     if (members_fetch(&c, &s, &err) != 0)
         return complain(&err);
-    if (removes)
-        return remove_one(&c, &s, name);
+    if (removes) {
+        rv = remove_one(&c, &s, name);
+        state_remove(&c, UNFINISHED_REMOVE);
+        return rv;
+    }
     members_print(&s);
     return 0;
 }

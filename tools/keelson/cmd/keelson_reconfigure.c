@@ -18,11 +18,11 @@
 #include "tools/keelson/install/keelson_marks.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 
-#define PENDING_FILE "%s/pids/reconfiguring" /* the processes that may not have the saved settings yet */
+#define PREVIOUS_FILE "pids/settings.previous"
+#define PENDING_FILE "pids/reconfiguring" /* the processes that may not have the saved settings yet */
 #define READY_MS 60000
 #define LOOK_MS 200
 #define PROBE_MS 2000
-#define LOG_LINES 20
 
 /* --- processes --- */
 
@@ -76,15 +76,13 @@ static bool is_stopped(const struct cluster *c, const struct cluster *wanted, co
 
 void reconfigure_processes(const struct cluster *c, const struct cluster *wanted, struct buf *out)
 {
-    char *path = mem_printf(PENDING_FILE, c->directory);
     struct buf pending = {0};
-    (void)text_file_read(path, &pending, NULL); /* it exists only after an interruption */
+    (void)state_read(c, PENDING_FILE, &pending); /* it exists only after an interruption */
     for (const struct process *p = processes; p < processes + ARRAY_LEN(processes); p++)
         if ((pending.size > 0 && list_has(pending.data, slice_str(p->name))) ||
             (settings_restart(c, wanted, p->name) && !is_stopped(c, wanted, p->name)))
             list_append(out, slice_str(p->name));
     buf_release(&pending);
-    mem_free(path);
 }
 
 /* Returns the HTTP status of its /readyz, or an error. */
@@ -112,22 +110,6 @@ bool reconfigure_host_serves(const struct cluster *c)
     return (c->masters > 0 || c->witness) && probe(c, &processes[c->witness ? 0 : 1], &why) == 200;
 }
 
-/* A program that cannot start prints "NAME: reason". Under systemd, lines of systemd follow that. */
-static int report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
-{
-    struct buf log = {0};
-    struct slice reason = SLICE("its log has the reason");
-    log_tail(c, m, name, LOG_LINES, &log);
-    for (struct slice rest = buf_slice(&log); rest.size > 0;) {
-        struct slice line = slice_cut(&rest, '\n');
-        if (slice_is(slice_cut(&line, ':'), name) && line.size > 0)
-            reason = slice_trim(line);
-    }
-    (void)err_set(reterr, ERR_INVALID, "%s exited: %.*s", name, (int)MIN(reason.size, (size_t)250), reason.data);
-    buf_release(&log);
-    return ERR_INVALID;
-}
-
 /* Without `needs_ready`, any response is enough: the process was not ready before either. */
 static int await_ready(const struct cluster *c, const struct member *m, const struct process *p, bool needs_ready,
                        struct err *reterr)
@@ -139,7 +121,7 @@ static int await_ready(const struct cluster *c, const struct member *m, const st
         const unsigned restarts = restarts_of(c, m, p->name);
         /* A unit has no process while it is being prepared, but systemd counts each exit. */
         if (c->units ? restarts > before : process_state(c, m, p->name, NULL) == PROCESS_DIED)
-            return report_exit(c, m, p->name, reterr);
+            return install_report_exit(c, m, p->name, reterr);
         if (status == 200 || (status > 0 && !needs_ready))
             return 0;
         if (status == ERR_CANCELED)
@@ -246,23 +228,69 @@ static bool switch_back(const struct cluster *c, const struct cluster *failed, c
     return rv == 0;
 }
 
+/* --- the previous settings --- */
+
+int reconfigure_save(const struct cluster *c, const char *name, struct err *reterr)
+{
+    struct buf text = {0};
+    plan_print(c, &text);
+    const int rv = state_write(c, name, buf_slice(&text), reterr);
+    buf_release(&text);
+    return rv;
+}
+
+bool reconfigure_load(struct cluster *c, const char *name)
+{
+    struct buf text = {0};
+    struct cluster saved;
+    struct err why;
+    const bool found = state_read(c, name, &text) && plan_parse(buf_slice(&text), &saved, &why) == 0;
+    buf_release(&text);
+    if (!found)
+        return false;
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (!s->fixed)
+            memcpy(setting_field(s, c), setting_field(s, &saved), s->size);
+    c->has_encryption_key = saved.has_encryption_key;
+    c->generation = saved.generation;
+    return true;
+}
+
+bool reconfigure_previous(const struct cluster *c, struct cluster *ret)
+{
+    *ret = *c;
+    return reconfigure_load(ret, PREVIOUS_FILE) && ret->generation == c->generation;
+}
+
+bool reconfigure_is_unproven(const struct cluster *c)
+{
+    return state_exists(c, PREVIOUS_FILE) && state_exists(c, PENDING_FILE);
+}
+
+void reconfigure_commit(const struct cluster *c) { state_remove(c, PREVIOUS_FILE); }
+
+/* --- a change --- */
+
 int reconfigure(struct cluster *c, const struct cluster *wanted, struct err *reterr)
 {
-    char *pending = mem_printf(PENDING_FILE, c->directory);
     struct buf names = {0}, touched = {0};
+    const bool is_first = !state_exists(c, PREVIOUS_FILE);
     reconfigure_processes(c, wanted, &names);
-    int rv = update_objects(c, wanted, reterr);
+    int rv = is_first ? reconfigure_save(c, PREVIOUS_FILE, reterr) : 0;
     if (rv == 0)
-        rv = file_write(pending, buf_slice(&names), 0644, reterr);
+        rv = update_objects(c, wanted, reterr);
+    if (rv == 0)
+        rv = state_write(c, PENDING_FILE, buf_slice(&names), reterr);
     if (rv == 0) {
         rv = switch_to(c, wanted, names.size > 0 ? names.data : "", &touched, reterr);
         if (rv == 0 || switch_back(c, wanted, touched.size > 0 ? touched.data : "", reterr))
-            (void)unlink(pending); /* otherwise the next change restarts more than it needs to */
+            state_remove(c, PENDING_FILE);
     }
+    if (rv != 0 && is_first && !state_exists(c, PENDING_FILE))
+        reconfigure_commit(c);
     if (rv == 0)
         *c = *wanted;
     buf_release(&names);
     buf_release(&touched);
-    mem_free(pending);
     return rv;
 }

@@ -27,6 +27,8 @@
 #define FOLLOW_LEASE_S 20  /* for which a supervisor waits for the Lease, while it blocks its host's commands */
 #define PROGRESS_MS 240000 /* for one master: a restart, the restart with its old settings, and a lost Lease */
 #define LOOK_MS 500
+#define UNDO_S 20                      /* for which a supervisor leaves an interrupted change to the operator */
+#define BASE_FILE "pids/settings.base" /* `base`, until all masters have completed the round */
 
 struct rollout {
     struct cluster *c;
@@ -49,9 +51,49 @@ static int change_host(struct cluster *c, const struct cluster *wanted, struct e
 /* The generation is saved last, so that a supervisor repeats a change that was interrupted. */
 static int take_generation(struct api *a, struct cluster *c, unsigned generation, struct err *reterr)
 {
+    reconfigure_commit(c);
     c->generation = generation;
     const int rv = cluster_save(c, reterr);
     return rv == 0 ? shared_confirm(a, c, generation, NULL, reterr) : rv;
+}
+
+/* --- interrupted changes --- */
+
+int rollout_undo(struct cluster *c, struct err *reterr)
+{
+    struct cluster previous;
+    int rv = 0;
+    if (reconfigure_previous(c, &previous)) {
+        (void)printf("restoring the settings from before an interrupted change\n");
+        (void)fflush(stdout);
+        rv = change_host(c, &previous, reterr);
+    }
+    if (rv == 0)
+        reconfigure_commit(c);
+    return rv;
+}
+
+void rollout_forget(const struct cluster *c) { state_remove(c, BASE_FILE); }
+
+int64_t rollout_undo_due_s(const struct cluster *c) { return reconfigure_is_unproven(c) ? time(NULL) + UNDO_S : 0; }
+
+int rollout_undo_run(const struct cluster *c, struct err *reterr)
+{
+    struct cluster now;
+    struct tls *tls = NULL;
+    const int lock = reconfigure_is_unproven(c) ? cluster_try_lock(c->directory) : -1;
+    if (lock < 0)
+        return 0;
+    int rv = cluster_load(c->directory, &now, reterr);
+    if (rv == 0)
+        rv = rollout_undo(&now, reterr);
+    struct api *a = rv == 0 && c->masters > 0 ? install_admin(c, &tls, NULL) : NULL;
+    if (a != NULL)
+        upgrade_lease_release(a, c);
+    api_close(a);
+    tls_unref(tls);
+    (void)close(lock);
+    return rv;
 }
 
 /* --- the supervisor --- */
@@ -87,7 +129,9 @@ static int follow_in_turn(struct api *a, const char *directory, struct json_doc 
         return TASK_PENDING;
     int rv = cluster_load(directory, &c, reterr);
     if (rv == 0 && upgrade_lease_acquire(a, &c, FOLLOW_LEASE_S, reterr) == 0) {
-        rv = follow(a, &c, d, reterr);
+        rv = rollout_undo(&c, reterr);
+        if (rv == 0)
+            rv = follow(a, &c, d, reterr);
         upgrade_lease_release(a, &c);
     }
     (void)close(lock);
@@ -215,6 +259,17 @@ static int change_and_publish(const struct rollout *r, struct cluster *wanted, c
 
 enum round { ROUND_FIRST, ROUND_ENCRYPT, ROUND_BACK };
 
+/* If an interrupted run of this command has published its change, the way back leads to the settings before that. */
+static int keep_base(struct cluster *base, struct err *reterr)
+{
+    struct cluster earlier = *base;
+    if (reconfigure_load(&earlier, BASE_FILE) && earlier.generation + 1 >= base->generation) {
+        earlier.generation = base->generation;
+        *base = earlier;
+    }
+    return reconfigure_save(base, BASE_FILE, reterr);
+}
+
 /* Returns 1 if encryption has to wait for the next round. */
 static int plan_round(const struct rollout *r, const struct config *g, enum round round, const struct shared *published,
                       struct cluster *ret, struct err *reterr)
@@ -223,11 +278,13 @@ static int plan_round(const struct rollout *r, const struct config *g, enum roun
     if (round == ROUND_BACK)
         return 0;
     *r->base = *r->c;
-    const int rv = shared_take_newer(published, r->base, reterr);
+    int rv = shared_take_newer(published, r->base, reterr);
     *ret = *r->base;
     config_overlay(g, ret);
     const bool waits = round == ROUND_FIRST && ret->encrypt_secrets && !r->base->encrypt_secrets;
     ret->encrypt_secrets &= !waits;
+    if (rv == 0)
+        rv = keep_base(r->base, reterr);
     return rv != 0 ? rv : waits;
 }
 
@@ -255,6 +312,8 @@ static int run_round(const struct rollout *r, const struct config *g, enum round
     if (waits < 0)
         return waits;
     const int rv = await_masters(r, waits == 1, reterr);
+    if (rv == 0)
+        rollout_forget(r->c);
     if (rv != ERR_INVALID)
         return rv == 0 ? waits : rv;
     (void)printf("a master cannot use the settings: restoring the previous ones on all masters\n");
@@ -321,6 +380,8 @@ static int apply_here(struct cluster *c, const struct config *g, struct api *a, 
     if (rv != 0)
         return rv;
     rv = change_host(c, &wanted, reterr);
+    if (rv == 0)
+        reconfigure_commit(c);
     if (a != NULL)
         upgrade_lease_release(a, c);
     return rv;

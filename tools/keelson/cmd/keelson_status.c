@@ -18,6 +18,8 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/keelson_leaders.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "common/mem.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
 #define REQUEST_MS 3000
 
@@ -66,6 +68,25 @@ static void add_problem(void *arg, const char *remedy, const char *problem)
     json_append(all->problems, one);
 }
 
+static void add_unfinished(void *arg, const char *arguments)
+{
+    char *remedy = mem_printf("on %s: keelson %s", ((struct responses *)arg)->facts.host, arguments);
+    char *problem = mem_printf("keelson %.*s is still running on this host, or has not finished",
+                               (int)strcspn(arguments, " "), arguments);
+    add_problem(arg, remedy, problem);
+    mem_free(remedy);
+    mem_free(problem);
+}
+
+static void add_died(struct responses *all, const struct row *r)
+{
+    char *remedy = mem_printf("on %s: keelson logs %s", all->facts.host, r->name);
+    char *problem = mem_printf("%s of %s has exited unexpectedly", r->name, all->facts.host);
+    add_problem(all, remedy, problem);
+    mem_free(remedy);
+    mem_free(problem);
+}
+
 static void ask_cluster(const struct cluster *c, struct responses *all)
 {
     const struct verdict v = {add_problem, all};
@@ -82,6 +103,11 @@ static void ask_cluster(const struct cluster *c, struct responses *all)
     if (!c->installed || (c->masters == 0 && !c->witness))
         return;
     all->problems = json_new_array(all->facts.d);
+    struct buf arguments = {0};
+    if (unfinished_read(c, &arguments))
+        add_unfinished(all, arguments.data);
+    buf_release(&arguments);
+    unfinished_changes(c, add_unfinished, all);
     verdict_give(&all->facts, &v);
     verdict_on_report(c->host, report_make(c, all->facts.d), all->facts.now_s, &v);
 }
@@ -321,6 +347,9 @@ int keelson_status(struct keelson_args a)
         died |= rows[i].state == PROCESS_DIED;
     struct responses api;
     ask_cluster(&c, &api);
+    for (size_t i = 0; api.problems != NULL && i < count; i++)
+        if (rows[i].state == PROCESS_DIED)
+            add_died(&api, &rows[i]);
     if (json)
         print_json(&c, rows, count, &api);
     else

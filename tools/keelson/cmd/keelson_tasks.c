@@ -50,6 +50,7 @@ static const struct task {
     {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS,
      backup_is_due_at_start},
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
+    {"undo", rollout_undo_due_s, rollout_undo_run, .inputs = 0},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
 

@@ -22,6 +22,8 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases"
 #define LEASE "keelson-upgrade"
@@ -199,8 +201,13 @@ static int restart(struct cluster *c, const struct member *m, struct err *reterr
 {
     (void)printf("restarting the processes of this %s\n", m->name);
     (void)fflush(stdout);
+    char *record = mem_printf("upgrade\n%s", m->name);
+    int rv = state_write(c, UNFINISHED_UPGRADE, slice_str(record), reterr);
+    mem_free(record);
+    if (rv != 0)
+        return rv;
     apiserver_end(c, m);
-    int rv = member_end(c, m, SIGTERM, false, reterr);
+    rv = member_end(c, m, SIGTERM, false, reterr);
     return rv == 0 ? install_start(c, reterr) : rv;
 }
 
@@ -239,11 +246,31 @@ static bool lacks_netproxy(const struct cluster *c)
            process_state(c, m, "netproxy", NULL) != PROCESS_RUNNING;
 }
 
+/* A master that serves is restarted only in its turn. Other processes may still be exiting, so they are stopped first. */
+static int resume(struct cluster *c, struct err *reterr)
+{
+    struct buf record = {0};
+    struct tls *tls = NULL;
+    const char *name = state_read(c, UNFINISHED_UPGRADE, &record) ? strchr(record.data, '\n') : NULL;
+    const struct member *m = name == NULL ? NULL : plan_find(c, name + 1);
+    buf_release(&record);
+    (void)printf("resuming an interrupted upgrade\n");
+    const int rv = m == NULL || (m == &c->members[0] && reconfigure_host_serves(c)) ? install_start(c, reterr)
+                                                                                    : restart(c, m, reterr);
+    struct api *a = rv == 0 && c->masters > 0 ? install_admin(c, &tls, NULL) : NULL;
+    if (a != NULL)
+        upgrade_lease_release(a, c);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
 static int upgrade_host(struct cluster *c, struct err *reterr)
 {
     struct err why;
-    bool any = false;
-    int rv = 0;
+    (void)signal(SIGHUP, SIG_IGN); /* a lost terminal must not leave processes stopped */
+    bool any = state_exists(c, UNFINISHED_UPGRADE);
+    int rv = any ? resume(c, reterr) : 0;
     /* Before the restarts, which then need not be repeated. The supervisor tries again later. */
     if (!c->witness && !c->own_identities && identities_obtain(c, &why) != 0)
         (void)printf("%s\n", why.message);
@@ -263,6 +290,8 @@ static int upgrade_host(struct cluster *c, struct err *reterr)
         (void)printf("starting netproxy, which routes this master to pods\n");
         rv = member_start(c, &c->members[0], reterr);
     }
+    if (rv == 0)
+        state_remove(c, UNFINISHED_UPGRADE);
     if (rv == 0)
         (void)printf(any ? "this host runs the installed release\n"
                          : "this host runs the installed release: nothing to do\n");

@@ -36,6 +36,9 @@
 #define SERVES_MS 60000
 #define READY_MS 120000
 #define LOOK_MS 500
+#define START_LOOK_MS 100
+#define LISTENS_MS 5000
+#define LOG_LINES 20
 #define MASTERS_PATH "/api/v1/namespaces/default/endpoints/kubernetes"
 
 /* --- this host's name and address --- */
@@ -273,7 +276,8 @@ int install_check_same(const struct install_options *o, const struct cluster *c,
 /* An interrupted or older `keelson down` may have left these. */
 static void remove_stale_files(const struct cluster *c)
 {
-    static const char *const names[] = {"apiservers", "apiservers.epoch", "former-masters", "unfinished"};
+    static const char *const names[] = {"apiservers", "apiservers.epoch", "former-masters",  "former-nodes",
+                                        "unfinished", UNFINISHED_APPLY,   UNFINISHED_UPGRADE};
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         char *path = mem_printf("%s/%s", c->directory, names[i]);
         (void)unlink(path); /* it usually does not exist */
@@ -377,12 +381,6 @@ struct api *install_admin(const struct cluster *c, struct tls **ret_tls, struct 
     return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
 }
 
-static bool responds(const struct json *response)
-{
-    (void)response;
-    return true;
-}
-
 static int await(const struct cluster *c, const char *ca, const char *identity, const char *address, const char *path,
                  bool (*is)(const struct json *response), unsigned ms, struct err *reterr)
 {
@@ -484,6 +482,72 @@ static int await_vote(const struct cluster *c, struct err *reterr)
                    log_location(c, place, sizeof place));
 }
 
+/* A program that cannot start prints "NAME: reason". Under systemd, lines of systemd follow that. */
+int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr)
+{
+    struct buf log = {0};
+    struct slice reason = SLICE("its log has the reason");
+    log_tail(c, m, name, LOG_LINES, &log);
+    for (struct slice rest = buf_slice(&log); rest.size > 0;) {
+        struct slice line = slice_cut(&rest, '\n');
+        if (slice_is(slice_cut(&line, ':'), name) && line.size > 0)
+            reason = slice_trim(line);
+    }
+    (void)err_set(reterr, ERR_INVALID, "%s exited: %.*s", name, (int)MIN(reason.size, (size_t)250), reason.data);
+    buf_release(&log);
+    return ERR_INVALID;
+}
+
+static const char *const master_processes[] = {"raftstore", "apiserver", "controllers", "scheduler"};
+
+/* systemd restarts a unit by itself, so one exit is not a failure yet. */
+static int check_exits(const struct cluster *c, const unsigned *restarts, struct err *reterr)
+{
+    const struct member *m = &c->members[0];
+    for (size_t i = 0; i < ARRAY_LEN(master_processes); i++)
+        if (c->units ? restarts_of(c, m, master_processes[i]) > restarts[i] + 1
+                     : process_state(c, m, master_processes[i], NULL) == PROCESS_DIED)
+            return install_report_exit(c, m, master_processes[i], reterr);
+    return 0;
+}
+
+/* From a plain health port any response is enough: the process has accepted its arguments. */
+static int await_process(const struct cluster *c, const struct api_options *o, const unsigned *restarts,
+                         struct err *reterr)
+{
+    const unsigned limit_ms = o->plain ? LISTENS_MS : SERVES_MS;
+    struct api *a = api_open(o);
+    int rv = 0;
+    for (const uint64_t end_ms = monotonic_ms() + limit_ms; rv == 0; sleep_ms(c->units ? LOOK_MS : START_LOOK_MS)) {
+        const int status = api_text(a, "/readyz", NULL, reterr);
+        if (status == 200 || (status > 0 && o->plain))
+            break;
+        rv = status == ERR_CANCELED ? status : check_exits(c, restarts, reterr);
+        if (rv == 0 && monotonic_ms() >= end_ms)
+            rv = err_wrap(reterr, ERR_TIMEOUT, "timed out after %u s", limit_ms / 1000);
+    }
+    api_close(a);
+    return o->plain && rv == ERR_TIMEOUT ? 0 : rv; /* its arguments may name another port */
+}
+
+static int await_master(const struct cluster *c, struct err *reterr)
+{
+    char own[80];
+    unsigned restarts[ARRAY_LEN(master_processes)];
+    struct tls *tls = cluster_identity(c, "ca", "admin", reterr);
+    const struct api_options ports[] = {{.address = own, .tls = tls},
+                                        {.address = "127.0.0.1:10257", .plain = true},
+                                        {.address = "127.0.0.1:10259", .plain = true}};
+    int rv = tls == NULL ? ERR_TLS : 0;
+    plan_api_address(&c->members[0], own, sizeof own);
+    for (size_t i = 0; i < ARRAY_LEN(restarts); i++)
+        restarts[i] = restarts_of(c, &c->members[0], master_processes[i]);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(ports); i++)
+        rv = await_process(c, &ports[i], restarts, reterr);
+    tls_unref(tls);
+    return rv;
+}
+
 int install_start(struct cluster *c, struct err *reterr)
 {
     char place[600];
@@ -494,11 +558,9 @@ int install_start(struct cluster *c, struct err *reterr)
             c->pod_cidr[0] != '\0') /* the first master's node needs the API to get its pod CIDR */
             rv = member_start(c, &c->members[i], reterr);
     if (rv == 0 && c->masters > 0) {
-        char own[80];
-        ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
         (void)printf("waiting for this master to be ready\n");
         (void)fflush(stdout);
-        rv = await(c, "ca", "admin", own, "/readyz", responds, SERVES_MS, reterr);
+        rv = await_master(c, reterr);
         if (rv != 0)
             rv =
                 err_wrap(reterr, rv, "this master did not become ready (see %s)", log_location(c, place, sizeof place));

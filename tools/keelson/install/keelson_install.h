@@ -46,6 +46,9 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr);
 /* Starts all processes of the host. Waits until its master is ready, its node is Ready, or its witness votes. */
 int install_start(struct cluster *c, struct err *reterr);
 
+/* Returns ERR_INVALID with the reason that the process has printed before it exited. */
+int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr);
+
 /* After the other masters were lost: starts this host so that it never uses them again, removes what joining hosts
  * learn of them, and waits until the API names only this master. */
 int install_start_alone(struct cluster *c, struct err *reterr);

@@ -139,9 +139,6 @@ int install_finish(struct cluster *c, struct err *reterr)
         if (rv == 0)
             rv = install_start(c, reterr);
     }
-    c->exists = true;
-    if (rv == 0)
-        rv = cluster_save(c, reterr);
     if (rv == 0)
         rv = backup_key_make(c, key, reterr);
     if (rv == 0) {
@@ -152,6 +149,11 @@ int install_finish(struct cluster *c, struct err *reterr)
             (void)printf("Restoring a backup requires this key, which is in %s/backup.key but in no backup. Keep a "
                          "copy off this host:\n  %s\n\n",
                          c->directory, key);
+        (void)fflush(stdout); /* once `exists` is saved, no run prints the key again */
+        c->exists = true;
+        rv = cluster_save(c, reterr);
+    }
+    if (rv == 0) {
         (void)printf("With three masters, the cluster survives the loss of one. To add a master, run this on it within "
                      "an hour:\n");
         rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);

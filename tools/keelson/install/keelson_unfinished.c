@@ -56,6 +56,19 @@ int unfinished_refuse(const struct cluster *c, const char *command, struct err *
     return rv;
 }
 
+void unfinished_changes(const struct cluster *c, void (*see)(void *arg, const char *arguments), void *arg)
+{
+    static const char *const files[] = {UNFINISHED_UPGRADE, UNFINISHED_APPLY};
+    for (size_t i = 0; i < ARRAY_LEN(files); i++) {
+        struct buf text = {0};
+        if (state_read(c, files[i], &text) && text.size > 0) {
+            text.data[strcspn(text.data, "\n")] = '\0';
+            see(arg, text.data);
+        }
+        buf_release(&text);
+    }
+}
+
 void unfinished_append(struct buf *out, const char *word)
 {
     static const char plain[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._:-";

@@ -13,8 +13,12 @@ bool unfinished_read(const struct cluster *c, struct buf *out);   /* appends the
 bool unfinished_is(const struct cluster *c, const char *command); /* compares the first word */
 /* ERR_CONFLICT names an unfinished command other than `command`. */
 int unfinished_refuse(const struct cluster *c, const char *command, struct err *reterr);
-/* The same record for `keelson config apply FILE`. It has its own file, because it must not block other commands. */
-#define UNFINISHED_APPLY_FILE "%s/unfinished-apply"
+/* Commands that must not block others keep the same record in a file of their own. */
+#define UNFINISHED_APPLY "unfinished-apply"
+#define UNFINISHED_REMOVE "unfinished-remove"   /* it has only the name of the master */
+#define UNFINISHED_UPGRADE "unfinished-upgrade" /* its second line names the member that is being restarted */
+/* Calls `see` with the arguments of each of those that has left this host half changed. */
+void unfinished_changes(const struct cluster *c, void (*see)(void *arg, const char *arguments), void *arg);
 /* Appends a space and `word`, quoted if a shell would change it. */
 void unfinished_append(struct buf *out, const char *word);
 
