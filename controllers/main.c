@@ -8,6 +8,7 @@
 struct process {
     struct controllers *controllers;
     const char *signing_certificate, *signing_key, *signing_duration, *balancer_addresses, *cluster_cidr;
+    bool unannounced;
     int64_t finished_pods;
     bool allocates;
     struct pod_network_sizes node_parts;
@@ -26,6 +27,9 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         code = signer_init(&signer, c->signing_certificate, c->signing_key, c->signing_duration, reterr);
     if (code == 0 && c->balancer_addresses != NULL)
         code = address_pool_parse(slice_str(c->balancer_addresses), &pool, reterr);
+    else if (code == 0 && c->unannounced)
+        code = err_set(reterr, ERR_BAD_REQUEST, "--load-balancer-unannounced requires --load-balancer-addresses");
+    pool.unannounced = c->unannounced;
     if (code == 0 && c->allocates)
         code = pod_networks_parse(c->cluster_cidr, &c->node_parts, &pods, reterr);
     if (code == 0)
@@ -74,6 +78,7 @@ int main(int argc, char **argv)
         {"cluster-signing-key-file", FLAG_TEXT, &c.signing_key, "PEM file of the signing CA's private key", 0, NULL},
         {"cluster-signing-duration", FLAG_TEXT, &c.signing_duration, "maximum validity of a signed certificate", 0, NULL},
         {"load-balancer-addresses", FLAG_TEXT, &c.balancer_addresses, "address pool for LoadBalancer Services: IPv4 or IPv6 ranges (FIRST-LAST) or CIDRs, separated by commas", 0, NULL},
+        {"load-balancer-unannounced", FLAG_BOOL, &c.unannounced, "assign the addresses of LoadBalancer Services, but let no node take them, as in a trial restore", 0, NULL},
         {"allocate-node-cidrs", FLAG_BOOL, &c.allocates, "allocate a pod CIDR from --cluster-cidr to each Node", 0, NULL},
         {"cluster-cidr", FLAG_TEXT, &c.cluster_cidr, "CIDR of the pod network; for dual-stack, two separated by a comma", 0, NULL},
         {"node-cidr-mask-size", FLAG_INT, &c.node_parts.bits, "prefix length of a Node's pod CIDR in a single-stack cluster (default 24 for IPv4, 64 for IPv6)", 0, NULL},

@@ -12,6 +12,7 @@
 struct address_pool {
     struct ip_range ranges[ADDRESS_RANGES_MAX];
     size_t count;
+    bool unannounced; /* no node is chosen to announce its addresses */
 };
 
 /* "10.9.0.10-10.9.0.50,10.9.1.0/28,fd00:9::7". ERR_BAD_REQUEST names the part that is wrong. */

@@ -319,7 +319,7 @@ static void balance(struct balancing *b, struct balanced *s)
         choose_address(b, s);
     /* The address is written after the finalizer is seen. Without the finalizer, the address would never be
      * released. */
-    if (write_metadata(b->plan, s, true, s->address.size == 0 ? SLICE("") : elect(b, s)))
+    if (write_metadata(b->plan, s, true, s->address.size == 0 || b->view->pool->unannounced ? SLICE("") : elect(b, s)))
         return;
     if (write_address(b->plan, s) && s->address.size != 0)
         plan_event(b->plan, about, COMPONENT, "Normal", "EnsuredLoadBalancer", "Ensured load balancer",

@@ -43,6 +43,7 @@ static const struct fact {
     FACT(INSTALLED "units", JSON_BOOL, units, true),
     FACT(INSTALLED "witness", JSON_BOOL, witness, false),
     FACT(INSTALLED "encryptionKey", JSON_BOOL, has_encryption_key, false),
+    FACT(INSTALLED "trial", JSON_BOOL, trial, false),
     FACT(INSTALLED "generation", JSON_NUMBER, generation, false),
 };
 

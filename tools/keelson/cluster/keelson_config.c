@@ -240,6 +240,7 @@ void config_overlay(const struct config *g, struct cluster *c)
     if (config_value(g, setting_find("dualStack")) == NULL || c->masters == 0)
         c->dual_stack |= has_two_ranges(c);
     c->has_encryption_key |= c->encrypt_secrets;
+    c->trial &= !g->ends_trial;
 }
 
 static int refuse(const struct config *g, const char *key, struct err *reterr, const char *format, ...)

@@ -13,6 +13,7 @@ struct config {
     const char *file;  /* its name, for errors; NULL: there is none */
     struct buf source; /* its text */
     bool joins;        /* they are for a host that joins a cluster */
+    bool ends_trial;   /* keelson_trial.h */
     struct config_value {
         enum { GIVEN_NOT, GIVEN_IN_FILE, GIVEN_AS_FLAG } given;
         struct buf text;

@@ -216,7 +216,9 @@ void plan_endpoint(const struct cluster *c, char *text, size_t size)
 
 void plan_public_endpoint(const struct cluster *c, char *text, size_t size)
 {
-    if (c->installed) /* a DNS name or a virtual address outlives the first master */
+    if (c->trial) /* the name and the virtual address point to the original */
+        plan_api_address(&c->members[0], text, size);
+    else if (c->installed) /* a DNS name or a virtual address outlives the first master */
         host_port(c->public_name[0] != '\0'       ? c->public_name
                   : c->virtual_address[0] != '\0' ? c->virtual_address
                                                   : c->members[0].address,
@@ -596,6 +598,11 @@ static void plan_netproxy(const struct cluster *c, const struct member *m, struc
     extra_arguments(p, m, c->netproxy_arguments);
 }
 
+bool plan_has_address_pool(const struct cluster *c)
+{
+    return strstr(c->controllers_arguments, "load-balancer-addresses") != NULL;
+}
+
 bool plan_routes_only(const struct cluster *c)
 {
     return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
@@ -707,6 +714,8 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
         flag_ranges(&ret[n - 1], "cluster-cidr", c, RANGE_PODS);
     }
     extra_arguments(&ret[n - 1], m, c->controllers_arguments);
+    if (c->trial && plan_has_address_pool(c))
+        arg(&ret[n - 1], "--load-balancer-unannounced");
     plan_client(c, m, begin(c, ret, &n, "scheduler", "scheduler"), "scheduler", PORT_SCHEDULER);
     extra_arguments(&ret[n - 1], m, c->scheduler_arguments);
     return n;

@@ -79,6 +79,7 @@ struct cluster {
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
+    bool trial; /* a restored copy beside an original that may be alive (keelson_trial.h) */
     bool strict_rules, encrypt_secrets;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
     unsigned generation;     /* of the published settings that this master has (keelson_shared.h) */
@@ -132,7 +133,8 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
 bool plan_has_node(const struct cluster *c, const struct member *m); /* true if it runs pods */
 /* True for an installed master without pods, whose netproxy only maintains the routes to pods. */
 bool plan_routes_only(const struct cluster *c);
-unsigned plan_pod_subnet(const struct member *m); /* x of its pods' subnet 10.244.x.0/24 */
+bool plan_has_address_pool(const struct cluster *c); /* for load balancers, in the controllers' arguments */
+unsigned plan_pod_subnet(const struct member *m);    /* x of its pods' subnet 10.244.x.0/24 */
 void plan_netns(const struct cluster *c, const struct member *m, char *text, size_t size);
 void plan_veth(const struct cluster *c, const struct member *m, char *text, size_t size);
 void plan_bridge(const struct cluster *c, char *text, size_t size);

@@ -649,6 +649,8 @@ void shared_settings_print(const struct cluster *c, struct json_doc *d, struct j
             json_set(d, object, shared_name(s), setting_to_json(s, c, d));
     json_set_bool(d, object, "encryptionKey", c->has_encryption_key);
     json_set_int(d, object, "generation", c->generation);
+    /* By cluster ID, because a restored store holds the settings that the original has published. */
+    json_set_bool(d, json_ensure_object(d, object, "trial"), c->id, c->trial);
 }
 
 int shared_settings_take(const struct json *object, struct cluster *c, struct err *reterr)
@@ -659,6 +661,7 @@ int shared_settings_take(const struct json *object, struct cluster *c, struct er
             return err_wrap(reterr, ERR_CORRUPT, "the cluster's setting %s", s->key);
     }
     c->has_encryption_key = json_bool_at(object, "encryptionKey", c->has_encryption_key);
+    c->trial = json_bool(json_get(json_get(object, "trial"), c->id), c->trial);
     c->generation = (unsigned)json_int_at(object, "generation", c->generation);
     return 0;
 }

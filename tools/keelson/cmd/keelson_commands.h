@@ -27,7 +27,8 @@ int keelson_kubeconfig(struct keelson_args a);
 #define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
 int keelson_pki(struct keelson_args a);
 #define KEELSON_SNAPSHOT_USAGE                                                                                         \
-    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--address IP] [--pods]"
+    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--address IP] [--pods] [--trial] "  \
+    "[--take-over]"
 int keelson_snapshot(struct keelson_args a);
 #define KEELSON_RECOVER_USAGE "recover"
 int keelson_recover(struct keelson_args a);

@@ -25,6 +25,7 @@
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cmd/keelson_trial.h"
 
 #define REQUEST_MS 5000
 #define SYNCS 20
@@ -473,6 +474,7 @@ int keelson_doctor(struct keelson_args a)
         .c = &c,
         .api = tls == NULL ? NULL
                            : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+    trial_print(&c);
     const enum doctor_scope scope = doctor_standing(&d);
     for (size_t i = 0; i < ARRAY_LEN(checks); i++)
         if (checks[i].scope <= scope)

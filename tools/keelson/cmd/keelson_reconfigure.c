@@ -61,6 +61,8 @@ static bool settings_restart(const struct cluster *c, const struct cluster *want
     for (const struct setting *s = settings; s->key != NULL; s++)
         if (s->restarts != NULL && list_has(s->restarts, slice_str(process)) && setting_differs(s, c, wanted))
             return true;
+    if (strcmp(process, "controllers") == 0)
+        return c->trial != wanted->trial && plan_has_address_pool(wanted);
     return c->has_encryption_key != wanted->has_encryption_key && strcmp(process, "apiserver") == 0;
 }
 
@@ -175,18 +177,22 @@ static int update_objects(const struct cluster *from, const struct cluster *to, 
 {
     const bool marks =
         to->nodes > 0 && (strcmp(from->labels, to->labels) != 0 || strcmp(from->taints, to->taints) != 0);
-    if (!marks && !names_differ(from, to))
+    const bool moves = names_differ(from, to) || from->trial != to->trial;
+    if (!marks && !moves)
         return 0;
     char address[80];
     struct tls *tls = cluster_identity(to, "ca", to->masters > 0 ? "admin" : "node", reterr);
     if (tls == NULL)
         return ERR_TLS;
-    plan_endpoint(to, address, sizeof address);
+    if (from->trial) /* the load balancer may just have started */
+        plan_api_address(&to->members[0], address, sizeof address);
+    else
+        plan_endpoint(to, address, sizeof address);
     struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
     int rv = marks ? marks_update(a, from, to, reterr) : 0;
     if (rv == 0 && names_differ(from, to))
         rv = reserved_publish(a, to, reterr);
-    if (rv == 0 && names_differ(from, to))
+    if (rv == 0 && moves)
         rv = install_publish_ca(a, to, reterr);
     api_close(a);
     tls_unref(tls);
@@ -252,6 +258,7 @@ bool reconfigure_load(struct cluster *c, const char *name)
         if (!s->fixed)
             memcpy(setting_field(s, c), setting_field(s, &saved), s->size);
     c->has_encryption_key = saved.has_encryption_key;
+    c->trial = saved.trial;
     c->generation = saved.generation;
     return true;
 }

@@ -367,7 +367,7 @@ static bool gives_shared_settings(const struct config *g)
     for (const struct setting *s = settings; s->key != NULL; s++)
         if (s->scope == SCOPE_CLUSTER && !s->fixed && config_value(g, s) != NULL)
             return true;
-    return false;
+    return g->ends_trial;
 }
 
 /* `a` NULL: without the Lease. */

@@ -18,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
+#include <sys/stat.h>
 
 #include "common/env/clock.h"
 #include "common/process/flags.h"
@@ -27,8 +28,12 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cmd/keelson_trial.h"
+
+#define SOURCE_FILE "pids/restored-from" /* identifies the backup whose data the store has */
 
 struct restoring {
+    enum trial_wish wish;
     struct install_options install;
     const char *file;
     struct archive archive;
@@ -42,7 +47,7 @@ static int unpack(struct restoring *r, const char *path, struct err *reterr)
 {
     struct buf block = {0};
     FILE *f = fopen(path, "we");
-    int rv = f == NULL ? err_set_errno(reterr, errno, "write %s", path) : 0;
+    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
     while (rv == 0 && !r->archive.ended) {
         buf_reset(&block);
         rv = archive_take(&r->archive, &block, reterr);
@@ -72,9 +77,9 @@ static int restore_store(struct restoring *r, struct err *reterr)
     if (rv == 0)
         rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
                       "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
+    (void)unlink(snapshot);
     if (rv == 0 && rename(r->half, r->store) != 0)
         rv = err_set_errno(reterr, errno, "write %s", r->store);
-    (void)unlink(snapshot);
     mem_free(snapshot);
     mem_free(rsctl);
     mem_free(members);
@@ -94,6 +99,8 @@ static int record_command(const struct restoring *r, struct err *reterr)
     buf_append_str(&arguments, "snapshot restore");
     unfinished_append(&arguments, file != NULL ? file : r->file);
     buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    if (r->wish != TRIAL_IF_ALIVE)
+        unfinished_append(&arguments, r->wish == TRIAL_ALWAYS ? "--trial" : "--take-over");
     int rv = backup_key_keep(r->c, key, reterr);
     if (rv == 0)
         rv = unfinished_begin(r->c, arguments.data, reterr);
@@ -110,6 +117,9 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
         rv = ranges_admit_host(c, reterr);
     if (rv == 0)
         rv = epoch_advance(c, reterr);
+    if (rv == 0)
+        rv = trial_check_address(c, all, r->wish, reterr);
+    c->trial = true; /* until trial_decide */
     ip_host_port(slice_str(c->members[0].address), 6443, c->apiservers, sizeof c->apiservers);
     if (rv == 0)
         rv = certificates_issue(c, reterr);
@@ -129,6 +139,47 @@ static int open_backup(struct restoring *r, struct json_doc *d, struct json **re
     return rv;
 }
 
+/* The nonce after the first block is random for each backup. */
+static struct slice source_of(const struct restoring *r) { return slice_of(r->archive.nonce, sizeof r->archive.nonce); }
+
+static int check_resumption(const struct restoring *r, struct err *reterr)
+{
+    struct buf source = {0};
+    const bool differs = state_read(r->c, SOURCE_FILE, &source) && !slice_equal(buf_slice(&source), source_of(r));
+    buf_release(&source);
+    if (differs)
+        return err_set(reterr, ERR_EXISTS,
+                       "an interrupted restore has put the data of another backup on this host: keelson doctor prints "
+                       "the command that completes it, and keelson down deletes it");
+    if (r->wish == TRIAL_ALWAYS && !r->c->trial)
+        return err_set(reterr, ERR_CONFLICT,
+                       "--trial: an interrupted restore has already replaced the original: run keelson down first");
+    return 0;
+}
+
+/* Until the store is in place, a restore starts from the beginning. */
+static int put_in_place(struct restoring *r, const struct json *all, bool is_new, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    r->store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
+    r->half = mem_printf("%s.restoring", r->store);
+    const bool has_store = access(r->store, F_OK) == 0;
+    if (has_store && is_new)
+        return err_set(reterr, ERR_EXISTS, "%s holds the data of another store: move it away", r->store);
+    int rv = has_store ? check_resumption(r, reterr) : 0;
+    if (rv == 0)
+        rv = record_command(r, reterr);
+    if (rv != 0 || has_store)
+        return rv;
+    rv = make_master(r, all, reterr);
+    if (rv == 0)
+        rv = state_write(c, SOURCE_FILE, source_of(r), reterr);
+    if (rv != 0)
+        return rv;
+    (void)printf("restoring the store\n");
+    return restore_store(r, reterr);
+}
+
 static int restore(struct restoring *r, struct err *reterr)
 {
     struct cluster *c = r->c;
@@ -141,22 +192,14 @@ static int restore(struct restoring *r, struct err *reterr)
         (c->exists || epoch_of(slice_str(c->id)) == 0 || !install_is_founder(c)))
         rv = err_set(reterr, ERR_EXISTS, "%s already holds a cluster: restore the backup on an empty host",
                      c->directory);
-    const bool is_new = rv == 0;
     if (rv >= 0)
-        rv = record_command(r, reterr);
-    if (rv == 0 && is_new)
-        rv = make_master(r, all, reterr);
+        rv = put_in_place(r, all, rv == 0, reterr);
+    if (rv == 0)
+        rv = install_start_alone(c, reterr);
+    if (rv == 0)
+        rv = trial_decide(c, all, r->wish, reterr);
     json_doc_free(d);
-    if (rv < 0)
-        return rv;
-    r->store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
-    r->half = mem_printf("%s.restoring", r->store);
-    (void)printf("restoring the store\n");
-    if (access(r->store, F_OK) != 0)
-        rv = restore_store(r, reterr);
-    else
-        rv = 0;
-    return rv == 0 ? install_start_alone(c, reterr) : rv;
+    return rv;
 }
 
 /* --- the command --- */
@@ -167,7 +210,10 @@ static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err 
     struct buf file = {0};
     if (archive_key_parse(slice_str(text), ret, NULL) == 0)
         return 0;
-    int rv = access(text, F_OK) == 0 ? text_file_read(text, &file, reterr) : 0;
+    /* A mistyped key must not be printed as the name of a file. */
+    const bool is_name = strpbrk(text, "/.") != NULL ||
+                         (strlen(text) < ARCHIVE_KEY_SIZE && text[strspn(text, "0123456789abcdefABCDEF")] != '\0');
+    int rv = is_name || access(text, F_OK) == 0 ? text_file_read(text, &file, reterr) : 0;
     if (rv == 0)
         rv = archive_key_parse(buf_slice(&file), ret, reterr);
     buf_release(&file);
@@ -185,9 +231,11 @@ static int run_restore(struct restoring *r, const char *key, struct err *reterr)
     mem_free(r->half);
     if (rv == 0)
         rv = install_finish(r->c, reterr);
-    if (rv == 0)
-        unfinished_end(r->c);
-    return rv;
+    if (rv != 0)
+        return rv;
+    unfinished_end(r->c);
+    trial_print(r->c);
+    return 0;
 }
 
 /* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
@@ -211,6 +259,18 @@ static int verify_store(struct restoring *r, struct buf *status, struct err *ret
     return rv;
 }
 
+static int print_needed_files(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    struct buf files = {0}, file = {0};
+    const int rv = handover_take_settings(all, c, reterr);
+    handover_needed_files(c, &files);
+    for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
+        (void)printf("a restore also needs %s, which is not in the backup\n", file.data);
+    buf_release(&files);
+    buf_release(&file);
+    return rv;
+}
+
 static int run_verify(struct restoring *r, const char *key, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
@@ -229,6 +289,8 @@ static int run_verify(struct restoring *r, const char *key, struct err *reterr)
     if (rv == 0)
         (void)printf("%s is intact: %lld keys at revision %lld\n", r->file,
                      (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
+    if (rv == 0)
+        rv = print_needed_files(all, r->c, reterr);
     archive_close(&r->archive);
     mem_free(own_key);
     buf_release(&text);
@@ -304,11 +366,26 @@ static int run_save(const char *directory, const char *file, struct cluster *c, 
     return rv;
 }
 
+static int run_take_over(const char *directory, struct cluster *c, struct err *reterr)
+{
+    int rv = cluster_load(directory, c, reterr);
+    if (rv == 0 && (!c->installed || c->masters == 0 || epoch_of(slice_str(c->id)) == 0))
+        return err_set(reterr, ERR_BAD_REQUEST, "--take-over without a backup is for the host of an earlier restore");
+    if (rv == 0)
+        rv = cluster_lock(c->directory, reterr);
+    if (rv == 0) /* the supervisor may have changed it before the lock */
+        rv = cluster_load(directory, c, reterr);
+    if (rv == 0)
+        rv = unfinished_refuse(c, "", reterr);
+    return rv == 0 ? trial_take_over(c, reterr) : rv;
+}
+
 int keelson_snapshot(struct keelson_args a)
 {
     struct cluster c = {0};
     struct restoring r = {.install = {.directory = KEELSON_STATE_DIR, .master = true}, .c = &c};
     const char *key = NULL;
+    bool trial = false, take_over = false;
     const struct flag flags[] = {
         {.name = "key",
          .type = FLAG_TEXT,
@@ -324,6 +401,16 @@ int keelson_snapshot(struct keelson_args a)
          .target = &r.install.host,
          .help = "restore: name of this host's Node; default: the hostname"},
         {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: also run pods on this master"},
+        {.name = "trial",
+         .type = FLAG_BOOL,
+         .target = &trial,
+         .help = "restore: take no address of the original cluster and run no backup command; default: only if the "
+                 "original responds"},
+        {.name = "take-over",
+         .type = FLAG_BOOL,
+         .target = &take_over,
+         .help = "restore: replace the original cluster even if it responds, and stop its masters; without FILE and "
+                 "--key, end a trial in that way"},
         {.name = "dir", .type = FLAG_TEXT, .target = &r.install.directory, .help = "state directory of this host"},
         {0},
     };
@@ -335,6 +422,9 @@ int keelson_snapshot(struct keelson_args a)
     const char *verb = count > 0 ? result.arguments[0] : "";
     r.file = count == 2 ? result.arguments[1] : NULL;
     flags_release(&result);
+    if (trial + take_over > (strcmp(verb, "restore") == 0 ? 1 : 0))
+        return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
     int rv;
     if (strcmp(verb, "save") == 0 && count == 2 && key == NULL)
         rv = run_save(r.install.directory, r.file, &c, &err);
@@ -344,6 +434,8 @@ int keelson_snapshot(struct keelson_args a)
         rv = run_verify(&r, key, &err);
     else if (strcmp(verb, "restore") == 0 && count == 2 && key != NULL)
         rv = run_restore(&r, key, &err);
+    else if (take_over && count == 1 && key == NULL)
+        rv = run_take_over(r.install.directory, &c, &err);
     else
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     return rv == 0 ? 0 : complain(&err);

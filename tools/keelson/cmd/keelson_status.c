@@ -20,6 +20,7 @@
 #include "tools/keelson/cmd/keelson_commands.h"
 #include "common/mem.h"
 #include "tools/keelson/install/keelson_unfinished.h"
+#include "tools/keelson/cmd/keelson_trial.h"
 
 #define REQUEST_MS 3000
 
@@ -192,6 +193,8 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     json_set_str(d, all, "host", c->host);
     json_set_str(d, all, "folder", c->directory);
     json_set_str(d, all, "endpoint", endpoint);
+    if (c->trial)
+        json_set_bool(d, all, "trial", true);
     struct listing processes = list_in(d, all, "processes");
     for (size_t i = 0; i < count; i++) {
         struct json *made = add(&processes);
@@ -317,6 +320,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
                          ? "it restarts automatically after a delay, or "
                          : "");
+    trial_print(c);
     if (api->problems != NULL)
         print_verdict(api->problems);
 }

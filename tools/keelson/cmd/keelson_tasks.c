@@ -23,6 +23,7 @@
 #include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_trial.h"
 
 #define RETRY_S 4           /* after the first failure; then doubled each time, up to about a minute */
 #define FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
@@ -43,7 +44,7 @@ static const struct task {
     {"standing", standing_due_s, standing_run, STANDING_LOOK_S, true, .inputs = CHANGE_FILES | CHANGE_STORE},
     {"certificates", renewal_due_s, renewal_run, .if_retired = true},
     {"rotation", rotation_due_s, rotation_run, .inputs = CHANGE_FILES | CHANGE_ROTATION},
-    {"virtual-address", virtual_address_due_s, virtual_address_run, .inputs = 0},
+    {VIRTUAL_ADDRESS_TASK, virtual_address_due_s, virtual_address_run, .inputs = 0},
     {"identities", identities_due_s, identities_run, .inputs = 0},
     {"permissions", permissions_due_s, permissions_publish_run, .pause_s = INT32_MAX},
     {"older-nodes", permissions_due_s, permissions_follow_run, OLDER_NODES_S, .inputs = CHANGE_PERMISSIONS},
@@ -51,6 +52,7 @@ static const struct task {
      backup_is_due_at_start},
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
     {"undo", rollout_undo_due_s, rollout_undo_run, .inputs = 0},
+    {"trial", trial_due_s, trial_run, .inputs = 0},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
 

@@ -14,13 +14,17 @@
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_neighbor.h"
-#include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/pki/keelson_certificates.h"
 #include "tools/keelson/cluster/keelson_files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/keelson_duplicate.h"
+#include "tools/keelson/install/keelson_former.h"
+#include "tools/keelson/install/keelson_report.h"
 
 #define LEASE "keelson-virtual-address"
-#define BEGIN_S 60
+#define RESPONSE_MS 200   /* for another holder */
+#define ASK_AGAIN_MS 5000 /* while this master holds the address */
+#define IN_USE "the virtual address %s is in use by the machine with the MAC address %.17s"
 #define LOOK_MS 1000
 #define PROBE_MS 900
 #define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
@@ -90,9 +94,7 @@ int virtual_address_is_free(const char *address, struct err *reterr)
         (void)host_output(&text, NULL, "ip", "neigh", "show", "to", address, "dev", device, NULL);
         const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
         if (who != NULL)
-            rv =
-                err_set(reterr, ERR_ADDRESS_IN_USE,
-                        "the virtual address %s is in use by the machine with the MAC address %.17s", address, who + 7);
+            rv = err_set(reterr, ERR_ADDRESS_IN_USE, IN_USE, address, who + 7);
         buf_release(&text);
     }
     return rv;
@@ -113,7 +115,10 @@ struct holder {
     char url[96], device[IF_NAMESIZE];
     struct timer look;
     unsigned failures, announcements;
-    bool has, ends;
+    struct ip address;
+    struct timer ask; /* runs while this master has the Lease */
+    int responses;    /* of duplicate_ask, while `asks` */
+    bool asks, has, ends, is_contested;
 };
 
 /* An IPv6 address is deprecated at once, so that the host's own connections do not come from it. */
@@ -131,13 +136,60 @@ static void renew(struct holder *h)
     h->announcements -= h->announcements > 0;
 }
 
-static void *take(void *arg)
+static void assign(struct holder *h)
 {
-    struct holder *h = arg;
     h->has = true;
     h->announcements = ANNOUNCEMENTS;
     log_info(h->env->log, "this master holds the virtual address", "address=%s", h->c->virtual_address);
     renew(h);
+}
+
+static void release(struct holder *h)
+{
+    char address[80];
+    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
+    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* otherwise it expires soon */
+    h->has = false;
+    log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);
+}
+
+/* `mac` is the other holder's; NULL: there is none. */
+static void set_contested(struct holder *h, const char *mac)
+{
+    struct err why;
+    if (mac != NULL && !h->is_contested) {
+        (void)err_set(&why, ERR_ADDRESS_IN_USE, IN_USE, h->c->virtual_address, mac);
+        log_error(h->env->log, "another machine has the virtual address", "mac=%s", mac);
+        report_task(h->c, VIRTUAL_ADDRESS_TASK, &why);
+    } else if (mac == NULL) {
+        report_task(h->c, VIRTUAL_ADDRESS_TASK, NULL);
+    }
+    h->is_contested = mac != NULL;
+}
+
+static void ask(struct timer *t)
+{
+    struct holder *h = container_of(t, struct holder, ask);
+    char mac[DUPLICATE_MAC_TEXT];
+    h->asks = !h->asks;
+    if (h->asks) {
+        h->responses = duplicate_ask(&h->address, h->device);
+        loop_timer_start(&h->env->loop, t, RESPONSE_MS);
+        return;
+    }
+    const bool found = duplicate_found(h->responses, &h->address, mac);
+    if (found && h->has && former_has_precedence(h->c))
+        release(h);
+    else if (!found && (!h->has || h->is_contested)) /* neighbors may have learned the other holder */
+        assign(h);
+    set_contested(h, found ? mac : NULL);
+    loop_timer_start(&h->env->loop, t, found ? LOOK_MS : ASK_AGAIN_MS);
+}
+
+static void *take(void *arg)
+{
+    struct holder *h = arg;
+    ask(&h->ask);
     return h;
 }
 
@@ -145,11 +197,13 @@ static void *take(void *arg)
 static void give_up(void *session, void (*closed)(void *arg), void *arg)
 {
     struct holder *h = session;
-    char address[80];
-    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
-    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* otherwise it expires soon */
-    h->has = false;
-    log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);
+    if (h->has)
+        release(h);
+    if (h->asks && h->responses >= 0)
+        (void)close(h->responses);
+    h->asks = false;
+    loop_timer_stop(&h->env->loop, &h->ask);
+    set_contested(h, NULL);
     closed(arg);
 }
 
@@ -222,30 +276,9 @@ static void look(struct timer *t)
     http_call_start(&h->env->http, &h->probe);
 }
 
-/* While no master holds the Lease, any machine that responds at the address is a foreign one. */
-static int check_first(const struct cluster *c, struct tls *tls, struct err *reterr)
-{
-    char address[80];
-    plan_endpoint(c, address, sizeof address);
-    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
-    struct json_doc *d = json_doc_new();
-    struct json *lease;
-    int status = -1;
-    for (int n = 0; status < 0 && n < BEGIN_S; n++) { /* this host may just have been started */
-        if (n > 0)
-            sleep_ms(1000);
-        status = api_request(a, "GET", "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/" LEASE, NULL, d,
-                             &lease, reterr);
-    }
-    const bool held = status == 200 && json_string_at(lease, "spec.holderIdentity").size > 0;
-    json_doc_free(d);
-    api_close(a);
-    return status < 0 ? status : held ? 0 : virtual_address_is_free(c->virtual_address, reterr);
-}
-
 int64_t virtual_address_due_s(const struct cluster *c)
 {
-    return c->masters > 0 && c->virtual_address[0] != '\0' ? time(NULL) : 0;
+    return c->masters > 0 && !c->trial && c->virtual_address[0] != '\0' ? time(NULL) : 0;
 }
 
 int virtual_address_run(const struct cluster *c, struct err *reterr)
@@ -258,23 +291,22 @@ int virtual_address_run(const struct cluster *c, struct err *reterr)
     h.tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
     if (h.tls == NULL)
         return rv != 0 ? rv : ERR_TLS;
-    rv = check_first(c, h.tls, reterr);
-    if (rv == 0) {
-        const char *const endpoints[] = {endpoint};
-        plan_api_address(&c->members[0], own, sizeof own);
-        (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
-        (void)snprintf(h.url, sizeof h.url, "https://%s/readyz", own);
-        h.uv = uv_env_new("keeper", LOG_INFO);
-        uv_env_add_http(h.uv);
-        h.env = uv_env_env(h.uv);
-        h.client = kube_client_new(
-            h.env, &(struct kube_client_options){
-                       .endpoints = endpoints, .endpoint_count = 1, .tls = h.tls, .user_agent = "keelson-keeper"});
-        tls_watch_start(&h.credentials, h.env);
-        tls_watch_add(&h.credentials, h.tls);
-        timer_init(&h.look, look);
-        loop_timer_start(&h.env->loop, &h.look, 0);
-        uv_env_run(h.uv, NULL, NULL);
-    }
+    (void)ip_read(slice_str(c->virtual_address), &h.address); /* it was checked above */
+    const char *const endpoints[] = {endpoint};
+    plan_api_address(&c->members[0], own, sizeof own);
+    (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
+    (void)snprintf(h.url, sizeof h.url, "https://%s/readyz", own);
+    h.uv = uv_env_new("keeper", LOG_INFO);
+    uv_env_add_http(h.uv);
+    h.env = uv_env_env(h.uv);
+    h.client = kube_client_new(
+        h.env, &(struct kube_client_options){
+                   .endpoints = endpoints, .endpoint_count = 1, .tls = h.tls, .user_agent = "keelson-keeper"});
+    tls_watch_start(&h.credentials, h.env);
+    tls_watch_add(&h.credentials, h.tls);
+    timer_init(&h.look, look);
+    loop_timer_start(&h.env->loop, &h.look, 0);
+    timer_init(&h.ask, ask);
+    uv_env_run(h.uv, NULL, NULL);
     return rv; /* the exit frees memory and connections */
 }

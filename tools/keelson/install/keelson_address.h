@@ -4,7 +4,9 @@
  *   apiserver ready ──▶ candidate ──wins the Lease──▶ holds the address ──loses the Lease, or not ready──▶ releases it
  *
  * The address expires in the kernel a few seconds after its last renewal. So a dead or hung process loses it before
- * another master can win the Lease. */
+ * another master can win the Lease.
+ *
+ * A copy of the cluster has a Lease of its own. So the winner takes the address only while no other machine has it, and keeps asking. Of two holders, a restored cluster that has not taken over gives way. */
 #ifndef TOOLS_KEELSON_ADDRESS_H
 #define TOOLS_KEELSON_ADDRESS_H
 
@@ -20,6 +22,7 @@ int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], str
  * it. */
 int virtual_address_is_free(const char *address, struct err *reterr);
 
+#define VIRTUAL_ADDRESS_TASK "virtual-address"
 int64_t virtual_address_due_s(const struct cluster *c);               /* 0: there is none */
 int virtual_address_run(const struct cluster *c, struct err *reterr); /* runs until the setting changes */
 

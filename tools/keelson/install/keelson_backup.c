@@ -19,6 +19,8 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/keelson_task.h"
 #include "tools/keelson/install/keelson_clocks.h"
+#include "tools/keelson/install/keelson_former.h"
+#include "tools/keelson/install/keelson_membership.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEPT 10
@@ -123,12 +125,27 @@ static int store_save(const struct cluster *c, const char *path, struct err *ret
     return rv;
 }
 
+/* A restore needs them before its store starts. */
+static void add_masters(const struct cluster *c, struct json_doc *d, struct json *all)
+{
+    struct own_store own;
+    struct store_addresses known;
+    struct json *list = json_new_array(d);
+    own_store_read(c, &own);
+    membership_addresses(c, &own, &known);
+    store_addresses_add_own(&known, c);
+    for (size_t i = 0; i < known.count; i++)
+        json_append(list, json_new_str(d, known.list[i]));
+    json_set(d, all, "masters", list);
+}
+
 static int put_handover(const struct cluster *c, struct archive *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
     struct buf text = {0};
     int rv = handover_print(c, d, all, reterr);
+    add_masters(c, d, all);
     json_print(all, &text);
     if (rv == 0 && text.size > ARCHIVE_BLOCK)
         rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", ARCHIVE_BLOCK);
@@ -377,7 +394,10 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
         json_set_str(r->d, r->data, "cluster", c->id);
         json_set_str(r->d, r->data, "member", c->members[0].store_id);
         json_set_str(r->d, r->data, "file", path.data);
-        json_set_str(r->d, r->data, "failure", c->backup_command[0] == '\0' ? "" : "the backup command runs");
+        json_set_str(r->d, r->data, "failure",
+                     c->backup_command[0] == '\0' ? ""
+                     : c->trial                   ? "a trial runs no backup command"
+                                                  : "the backup command runs");
         (void)fprintf(stderr, "backup taken: %s\n", path.data);
     }
     buf_release(&path);
@@ -397,7 +417,11 @@ static int copy(const struct cluster *c, struct record *r, struct err *reterr)
     }
     buf_append_slice(&script, rest);
     char *path = mem_printf("%.*s", SLICE_ARGS(file));
-    int rv = host_run(reterr, "sh", "-c", script.data, "backup-command", path, NULL);
+    int rv = former_has_precedence(c) ? former_check_gone(c, true, reterr) : 0;
+    if (rv != 0)
+        (void)err_wrap(reterr, rv, "the backup command waits until the original stops, or for " FORMER_TAKE_OVER);
+    else
+        rv = host_run(reterr, "sh", "-c", script.data, "backup-command", path, NULL);
     json_set_str(r->d, r->data, "failure", rv == 0 ? "" : reterr->message);
     mem_free(path);
     buf_release(&script);
@@ -408,7 +432,8 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
 {
     const int64_t now_s = time(NULL);
     const bool mine = slice_is(json_string(json_get(r->data, "by")), c->host);
-    const bool copies = mine && c->backup_command[0] != '\0' && json_string(json_get(r->data, "failure")).size > 0;
+    const bool copies =
+        mine && c->backup_command[0] != '\0' && !c->trial && json_string(json_get(r->data, "failure")).size > 0;
     const struct slice claims = json_string(json_get(r->data, "claims"));
     const bool claimed = claims.size > 0 && !slice_is(claims, c->host) &&
                          time_is_recent(time_of(r, "claimed"), now_s, MIN((unsigned)CLAIM_S, c->backup_s));
@@ -426,7 +451,7 @@ static int backup(const struct cluster *c, struct api *a, struct record *r, stru
             return MIN(rv, 0);
         json_set_str(r->d, r->data, "claims", "");
     }
-    if (c->backup_command[0] != '\0')
+    if (c->backup_command[0] != '\0' && !c->trial)
         rv = copy(c, r, reterr);
     struct err why;
     int written = record_write(a, r, &why);

@@ -14,8 +14,13 @@
 #include "tools/keelson/install/keelson_identities.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_task.h"
+#include "tools/keelson/install/keelson_membership.h"
+#include "tools/keelson/install/keelson_unfinished.h"
 
 #define FORMER_FILE "%s/former-masters" /* the store's revision at that time, then HOST:PORT in each line */
+#define NODES_FILE "former-nodes"       /* after a restore: JSON with the renewTime of each node's Lease, by its UID */
+#define REPLACED (-1)                   /* in place of the revision */
+#define NEVER_REPLACED INT64_MAX
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 #define REMEMBER_S (30 * 86400) /* afterwards other hosts probably have their addresses */
 #define ASK_MS 1000
@@ -55,14 +60,38 @@ static int64_t revision_of(const struct json *object)
     return version.size == 0 ? 0 : strtoll(version.data, NULL, 10);
 }
 
+static int remember_nodes(const struct cluster *c, const struct json *leases, struct json_doc *d, struct err *reterr)
+{
+    struct json *nodes = json_new_object(d);
+    struct buf text = {0};
+    for (struct json_iterator i = json_iterate(json_get(leases, "items")); json_next(&i);)
+        json_set_slice(d, nodes, json_string_at(i.value, "metadata.uid"),
+                       json_new_string(d, json_string_at(i.value, "spec.renewTime")));
+    json_print(nodes, &text);
+    const int rv = state_write(c, NODES_FILE, buf_slice(&text), reterr);
+    buf_release(&text);
+    return rv;
+}
+
+int former_decide(const struct cluster *c, enum former_rule rule, struct err *reterr)
+{
+    struct store_addresses all = {0};
+    (void)read_file(c, &all);
+    return write_file(c, rule == FORMER_REPLACED ? REPLACED : NEVER_REPLACED, &all, reterr);
+}
+
 int former_remember(struct api *a, const struct cluster *c, struct err *reterr)
 {
     struct store_addresses all = {0};
     struct json_doc *d = json_doc_new();
     struct json *leases;
-    int rv = api_result(api_request(a, "GET", LEASES "?limit=1", NULL, d, &leases, reterr), reterr);
+    int rv = api_result(api_request(a, "GET", LEASES, NULL, d, &leases, reterr), reterr);
     if (rv == 0)
         rv = reserved_addresses(a, &all, reterr);
+    if (rv == 0 && unfinished_is(c, "snapshot"))
+        rv = remember_nodes(c, leases, d, reterr);
+    else if (rv == 0)
+        state_remove(c, NODES_FILE);
     (void)read_file(c, &all); /* of an interrupted attempt, or an earlier recovery */
     if (rv == 0)
         rv = write_file(c, revision_of(leases), &all, reterr);
@@ -76,25 +105,82 @@ static bool is_before(const struct json *lease, const char *field, uint64_t epoc
     return time_parse(json_string_at(lease, field), &us) != 0 || us / 1000 < (int64_t)epoch;
 }
 
-/* Looks for a Lease of another host that was created before this epoch, and has been renewed in it. The
- * revision proves that also if the node's clock is ahead. */
-static bool has_taken_over(const struct cluster *c, uint64_t epoch, int64_t revision)
+/* True for a Lease that was created before this epoch, and has been renewed in it. Without `nodes`, only times tell. */
+static bool has_moved(const struct json *lease, const struct json *nodes, uint64_t epoch)
 {
+    if (nodes == NULL)
+        return is_before(lease, "metadata.creationTimestamp", epoch) && !is_before(lease, "spec.renewTime", epoch);
+    const struct json *renewed = json_get_slice(nodes, json_string_at(lease, "metadata.uid"));
+    return renewed != NULL && !slice_equal(json_string(renewed), json_string_at(lease, "spec.renewTime"));
+}
+
+bool former_is_replaced(const struct cluster *c)
+{
+    struct store_addresses unused = {0};
+    const int64_t revision = read_file(c, &unused);
+    if (revision == REPLACED || revision == NEVER_REPLACED)
+        return revision == REPLACED;
+    struct buf text = {0};
     struct tls *tls = NULL;
     struct err why;
     struct api *a = install_admin(c, &tls, &why);
     struct json_doc *d = json_doc_new();
-    struct json *list = NULL;
+    struct json *list = NULL, *nodes = NULL;
     bool has = false;
+    if (state_read(c, NODES_FILE, &text) && json_parse(d, buf_slice(&text), &nodes, NULL) != 0)
+        nodes = NULL;
     if (a != NULL) /* an error lists no Leases */
         (void)api_request(a, "GET", LEASES, NULL, d, &list, &why);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); !has && json_next(&i);)
         has = !slice_is(json_string_at(i.value, "metadata.name"), c->host) && revision_of(i.value) > revision &&
-              is_before(i.value, "metadata.creationTimestamp", epoch) && !is_before(i.value, "spec.renewTime", epoch);
+              has_moved(i.value, nodes, epoch_of(slice_str(c->id)));
+    buf_release(&text);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
     return has;
+}
+
+static bool is_forgotten(const struct cluster *c)
+{
+    return time(NULL) - (int64_t)(epoch_of(slice_str(c->id)) / 1000) > REMEMBER_S;
+}
+
+bool former_has_precedence(const struct cluster *c)
+{
+    return state_exists(c, NODES_FILE) && !is_forgotten(c) && !former_is_replaced(c);
+}
+
+int former_probe(const struct cluster *c, const struct store_addresses *all, bool needs_quorum, struct err *reterr)
+{
+    struct buf ca = {0};
+    int rv = needs_quorum ? pki_read(c, "ca.crt", &ca, reterr) : 0;
+    for (size_t i = 0; rv == 0 && i < all->count; i++) {
+        const struct slice host = membership_host(slice_str(all->list[i]));
+        struct buf id = {0};
+        struct err why;
+        char address[80];
+        if (slice_is(host, c->members[0].address))
+            continue;
+        ip_host_port(host, 6443, address, sizeof address);
+        struct api *a = api_open(&(struct api_options){.address = address, .ca = ca.data, .timeout_ms = SEND_MS});
+        const int status = api_text(a, "/readyz?store-id", &id, &why);
+        if (status == ERR_CANCELED)
+            rv = err_set(reterr, status, "%s", why.message);
+        else if ((needs_quorum ? status == 200 : status > 0) && !slice_is(buf_slice(&id), c->id))
+            rv = err_set(reterr, ERR_CONFLICT, "a master of the original cluster responds at %s", address);
+        buf_release(&id);
+        api_close(a);
+    }
+    buf_release(&ca);
+    return rv;
+}
+
+int former_check_gone(const struct cluster *c, bool needs_quorum, struct err *reterr)
+{
+    struct store_addresses all = {0};
+    (void)read_file(c, &all);
+    return former_probe(c, &all, needs_quorum, reterr);
 }
 
 /* Sends `id`, unless it is "". Returns the HTTP status or an error, and the epoch that the store has. */
@@ -143,12 +229,12 @@ int former_notify(const struct cluster *c, const struct members_state *current, 
     struct store_addresses all = {0}, former = {0};
     struct members_state lists[STORE_ADDRESSES_MAX];
     int rv = 0;
-    if (time(NULL) - (int64_t)(epoch / 1000) > REMEMBER_S)
+    if (c->trial || is_forgotten(c))
         return 0;
     for (size_t i = 0; i < current->count; i++)
         store_addresses_add(&all, slice_str(current->list[i].address));
     const size_t current_count = all.count;
-    const int64_t revision = read_file(c, &all);
+    (void)read_file(c, &all);
     for (size_t i = current_count; i < all.count; i++)
         store_addresses_add(&former, slice_str(all.list[i]));
     members_ask(c, &former, true, ASK_MS, lists);
@@ -156,7 +242,7 @@ int former_notify(const struct cluster *c, const struct members_state *current, 
         if (lists[i].count == 0 || epoch_of(slice_str(lists[i].cluster)) >= epoch)
             continue;
         rv = remember_members(c, &lists[i], reterr);
-        if (rv == 0 && has_taken_over(c, epoch, revision))
+        if (rv == 0 && former_is_replaced(c))
             rv = notify(c, former.list[i], reterr);
     }
     return rv == 0 && former.count > 0 ? TASK_PENDING : rv;

@@ -3,7 +3,7 @@
  * sends it the new cluster ID at FORMER_PATH, where that host's supervisor reads it. This needs no quorum, and works
  * for a witness too. The other members of that store are added to the file.
  *
- * It does so only once a node of the old cluster uses the new one. Otherwise a trial restore could stop the cluster
+ * It does so only once the new cluster has taken over: a node of the old one uses it, or the operator has said so. Otherwise a trial restore could stop the cluster
  * that the backup was taken from. */
 #ifndef TOOLS_KEELSON_FORMER_H
 #define TOOLS_KEELSON_FORMER_H
@@ -12,6 +12,7 @@
 #include "tools/keelson/cluster/keelson_api.h"
 #include "tools/keelson/cluster/keelson_members.h"
 
+#define FORMER_TAKE_OVER "keelson snapshot restore --take-over"
 #define FORMER_PATH "/v3/keelson/successor"
 
 /* Adds the addresses that the masters have reserved so far. `a` is an administrator. */
@@ -20,5 +21,15 @@ int former_remember(struct api *a, const struct cluster *c, struct err *reterr);
 int former_notify(const struct cluster *c, const struct members_state *current, struct err *reterr);
 /* The epoch that a successor has sent to this host's store; 0: none. */
 uint64_t former_successor(const struct cluster *c);
+
+enum former_rule { FORMER_REPLACED, FORMER_NEVER_REPLACED };
+/* Records the operator's decision, which overrides the nodes. */
+int former_decide(const struct cluster *c, enum former_rule rule, struct err *reterr);
+bool former_is_replaced(const struct cluster *c);
+/* True on the host of a recent restore, until the cluster has taken over. */
+bool former_has_precedence(const struct cluster *c);
+/* ERR_CONFLICT names an API server of another store on one of these hosts. With `needs_quorum`, only a ready one with this cluster's CA counts. It sends no credentials. */
+int former_probe(const struct cluster *c, const struct store_addresses *all, bool needs_quorum, struct err *reterr);
+int former_check_gone(const struct cluster *c, bool needs_quorum, struct err *reterr); /* on the remembered hosts */
 
 #endif

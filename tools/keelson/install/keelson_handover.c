@@ -44,6 +44,61 @@ static void encryption_file(struct slice arguments, char *ret, size_t size)
     buf_release(&item);
 }
 
+static bool names_input_file(struct slice flag)
+{
+    static const char *const endings[] = {"-file", "-config", "-ca", "-cert", "-key"};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++)
+        if (slice_has_prefix(flag, SLICE("--")) && slice_has_suffix(flag, slice_str(endings[i])))
+            return !slice_is(flag, ENCRYPTION_FLAG);
+    return false;
+}
+
+static void add_input_files(struct slice arguments, struct buf *out)
+{
+    struct buf item = {0};
+    while (list_next(&arguments, &item)) {
+        struct slice value = buf_slice(&item);
+        if (!names_input_file(slice_cut(&value, '=')))
+            continue;
+        if (strchr(item.data, '=') == NULL && list_next(&arguments, &item))
+            value = buf_slice(&item);
+        while (value.size > 0)
+            list_append(out, slice_cut(&value, ','));
+    }
+    buf_release(&item);
+}
+
+void handover_needed_files(const struct cluster *c, struct buf *out)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->is_arguments && s->scope == SCOPE_CLUSTER)
+            add_input_files(slice_str(setting_field(s, c)), out);
+}
+
+/* Files in the host's directory may not have been written yet. If one stays missing, its process names it. */
+static int check_needed_files(const struct cluster *c, struct err *reterr)
+{
+    struct buf files = {0}, file = {0}, missing = {0};
+    char *own = mem_printf("%s/", c->directory);
+    handover_needed_files(c, &files);
+    for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
+        if (file.data[0] == '/' && !slice_has_prefix(buf_slice(&file), slice_str(own)) &&
+            strstr(file.data, "{master}") == NULL && access(file.data, F_OK) != 0)
+            buf_printf(&missing, "%s%s", missing.size > 0 ? ", " : "", file.data);
+    const int rv =
+        missing.size == 0
+            ? 0
+            : err_set(
+                  reterr, ERR_NOT_FOUND,
+                  "the cluster's arguments name files that this host lacks: %.350s. Copy them here, and run this again",
+                  missing.data);
+    buf_release(&files);
+    buf_release(&file);
+    buf_release(&missing);
+    mem_free(own);
+    return rv;
+}
+
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
 {
     struct json *files = json_ensure_object(d, all, "files"), *encryption;
@@ -90,19 +145,27 @@ static int take_encryption(const struct json *all, const struct cluster *c, stru
     return rv;
 }
 
-int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
+int handover_take_settings(const struct json *all, struct cluster *c, struct err *reterr)
 {
     const struct slice id = json_string_at(all, "id");
-    int rv = id.size == sizeof c->id - 1
-                 ? shared_settings_take(json_get(all, "settings") != NULL ? json_get(all, "settings") : all, c, reterr)
-                 : err_set(reterr, ERR_CORRUPT, "the cluster's ID is missing");
-    if (rv != 0)
-        return err_wrap(reterr, rv, "the token or backup is invalid");
+    if (id.size != sizeof c->id - 1)
+        return err_set(reterr, ERR_CORRUPT, "the token or backup is invalid: the cluster's ID is missing");
     memcpy(c->id, id.data, sizeof c->id);
+    const int rv = shared_settings_take(json_get(all, "settings") != NULL ? json_get(all, "settings") : all, c, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the token or backup is invalid");
+}
+
+int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    int rv = handover_take_settings(all, c, reterr);
+    if (rv != 0)
+        return rv;
     if (json_bool_at(all, "ipv6", false) != c->ipv6) /* the cluster's Services use that IP family */
         rv = err_set(reterr, ERR_BAD_REQUEST,
                      "the masters use IPv%c, but this host's address is %s: choose another one with --address",
                      c->ipv6 ? '4' : '6', c->members[0].address);
+    if (rv == 0 && !c->witness)
+        rv = check_needed_files(c, reterr);
     for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_FILES : ARRAY_LEN(authorities)); i++) {
         struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
         char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);

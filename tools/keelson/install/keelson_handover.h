@@ -13,4 +13,9 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
 /* Writes the files, and copies the cluster's settings into `c`. */
 int handover_take(const struct json *all, struct cluster *c, struct err *reterr);
 
+/* Takes only the ID and the settings, and writes no file. */
+int handover_take_settings(const struct json *all, struct cluster *c, struct err *reterr);
+/* Appends, as a list, the files that the cluster's arguments name and that are not handed over. */
+void handover_needed_files(const struct cluster *c, struct buf *out);
+
 #endif

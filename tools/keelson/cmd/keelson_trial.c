@@ -1,0 +1,154 @@
+/* Begins and ends a trial; see keelson_trial.h. */
+#include "common/base.h"
+#include "tools/keelson/cmd/keelson_trial.h"
+
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/keelson_files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/keelson_reconfigure.h"
+#include "tools/keelson/install/keelson_address.h"
+#include "tools/keelson/install/keelson_former.h"
+#include "tools/keelson/install/keelson_install.h"
+#include "tools/keelson/install/keelson_unfinished.h"
+
+#define LOOK_S 5
+#define RELEASE_MS 6000 /* for which a master that has just stopped may still have the virtual address */
+#define AGAIN_MS 500
+#define NODE_ANNOTATION "keelson.io/load-balancer-node"
+
+/* Returns true if this host's address is among them. Backups of older releases list none. */
+static bool read_masters(const struct cluster *c, const struct json *backup, struct store_addresses *ret)
+{
+    ret->count = 0;
+    for (struct json_iterator i = json_iterate(json_get(backup, "masters")); json_next(&i);)
+        store_addresses_add(ret, json_string(i.value));
+    const size_t count = ret->count;
+    store_addresses_add_own(ret, c);
+    return ret->count == count;
+}
+
+int trial_check_address(const struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr)
+{
+    struct store_addresses masters;
+    struct err why;
+    if (wish == TRIAL_NEVER || !read_masters(c, backup, &masters) ||
+        former_probe(c, &masters, wish == TRIAL_IF_ALIVE, &why) == 0)
+        return 0;
+    return err_set(reterr, why.code,
+                   "%.200s, and would stop if the backup were restored at %s, where it has had a master: use another "
+                   "address for a trial, or add --take-over",
+                   why.message, c->members[0].address);
+}
+
+/* At an old master's address, trial_check_address has found no quorum, and the remaining masters stop by themselves. */
+static int check_original_gone(const struct cluster *c, const struct json *backup, struct err *reterr)
+{
+    struct store_addresses masters;
+    int rv = read_masters(c, backup, &masters) ? 0 : former_check_gone(c, false, reterr);
+    if (rv != 0 || c->virtual_address[0] == '\0')
+        return rv;
+    const uint64_t end_ms = monotonic_ms() + RELEASE_MS;
+    while ((rv = virtual_address_is_free(c->virtual_address, reterr)) == ERR_ADDRESS_IN_USE && monotonic_ms() < end_ms)
+        sleep_ms(AGAIN_MS);
+    return rv == ERR_ADDRESS_IN_USE ? ERR_CONFLICT : 0;
+}
+
+/* The controllers do this too, but a node with the name of an old one may start before they lead. */
+static int withdraw_load_balancers(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, reterr);
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL, *patch = json_new_object(d), *response;
+    json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), NODE_ANNOTATION, "");
+    int rv = a == NULL ? ERR_TLS
+                       : api_result(api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer",
+                                                NULL, d, &list, reterr),
+                                    reterr);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
+        if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host))
+            continue;
+        char *path = kube_path("/api/v1/namespaces/%.*s/services/%.*s",
+                               SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                               SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+        rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
+        mem_free(path);
+    }
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* No other master has joined yet, so nothing is published. */
+static int end_here(struct cluster *c, struct err *reterr)
+{
+    struct cluster wanted = *c;
+    wanted.trial = false;
+    const int rv = reconfigure(c, &wanted, reterr);
+    if (rv == 0)
+        reconfigure_commit(c);
+    return rv;
+}
+
+int trial_decide(struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr)
+{
+    int rv = 0;
+    if (wish != TRIAL_IF_ALIVE)
+        rv = former_decide(c, wish == TRIAL_NEVER ? FORMER_REPLACED : FORMER_NEVER_REPLACED, reterr);
+    else if (c->trial)
+        rv = check_original_gone(c, backup, reterr);
+    if (rv == ERR_CONFLICT)
+        (void)printf("%s, so this restore is a trial\n", reterr->message);
+    else if (rv != 0)
+        return rv;
+    if (rv == ERR_CONFLICT || wish == TRIAL_ALWAYS)
+        return c->nodes > 0 ? withdraw_load_balancers(c, reterr) : 0;
+    (void)printf("this cluster replaces the original%s\n",
+                 c->backup_command[0] == '\0' ? "" : ", and runs its backup command");
+    return end_here(c, reterr);
+}
+
+int trial_take_over(struct cluster *c, struct err *reterr)
+{
+    int rv = former_decide(c, FORMER_REPLACED, reterr);
+    rollout_forget(c);
+    if (rv == 0)
+        rv = rollout_undo(c, reterr);
+    if (rv == 0)
+        rv = rollout_apply(c, &(struct config){.ends_trial = true}, reterr);
+    if (rv == 0)
+        (void)printf("this cluster replaces the original, whose masters stop\n");
+    (void)fflush(stdout);
+    return rv;
+}
+
+void trial_print(const struct cluster *c)
+{
+    if (c->trial && c->masters > 0)
+        (void)printf("note: this cluster is a trial restore: it takes no virtual address or load balancer address, and "
+                     "runs no backup command\n"
+                     "    to replace the original, run " FORMER_TAKE_OVER " on the restored host\n");
+}
+
+int64_t trial_due_s(const struct cluster *c) { return c->trial && c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+
+int trial_run(const struct cluster *c, struct err *reterr)
+{
+    struct cluster now;
+    const int lock =
+        c->trial && !unfinished_is(c, "snapshot") && former_is_replaced(c) ? cluster_try_lock(c->directory) : -1;
+    if (lock < 0)
+        return 0;
+    int rv = cluster_load(c->directory, &now, reterr);
+    if (rv == 0)
+        rv = trial_take_over(&now, reterr);
+    (void)close(lock);
+    return rv;
+}
