@@ -6,6 +6,7 @@
 #include "apiserver/auth/authz/rbac.h"
 #include "apiserver/write/write.h"
 #include "apiserver/write/write_parts.h"
+#include "common/env/clock.h"
 
 /* Kinds that only ask about the caller need no more than a name. */
 static struct slice text_at(const struct json *o, const char *path)
@@ -174,6 +175,9 @@ static int rules_review(struct api_request *r, struct json *o)
 
 static int self_review(struct api_request *r, struct json *o)
 {
+    char now[TIME_TEXT_MAX];
+    time_format(clock_wall_ms(&r->api->env->clock) * 1000, 0, now);
+    json_set_str(r->doc, json_ensure_object(r->doc, o, "metadata"), "creationTimestamp", now);
     user_json(r->doc, &r->user, json_ensure_object(r->doc, o, "status.userInfo"));
     return 0;
 }
