@@ -124,6 +124,13 @@ for wanted in '<h1>Passed' 'Longest outage<b>[0-9]' '>leader</text>' 'cut: [a-z]
 done
 grep -qE '<script|src=|href=' <<<"$page" && fail "the report is not self-contained"
 
+step "a fault that gets no turn"
+chaos_start run --faults partition,kill --time 1h --for 10m --rate 40 --out "$work/runs"
+until_true 120 "one fault" printed '^ *[0-9]+ s  (cut|kill)' 1
+chaos_ends USR1 0
+expect "the faults" "^faults: 1 injected, 1 not run" "$out"
+expect "the banner" "faults (partition .not run: kill|kill .not run: partition)" "$(grep '<header' "$folder/report.html")"
+
 step "the other faults"
 chaos_start run --faults damage,loss,restart --allow-damage --workload append --time 1h --for 1s --rate 40 --out "$work/runs"
 until_true 240 "three faults" printed '^ *[0-9]+ s  (flip|drop|stop)' 3
