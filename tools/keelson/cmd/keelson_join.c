@@ -161,6 +161,8 @@ static int join_node(struct joining *j, struct err *reterr)
         rv = configure_join(a, &j->given, j->c, reterr);
     if (rv == 0)
         rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
+    if (rv == 0) /* API servers of older releases do not report their time */
+        rv = clocks_check(since_s, reterr);
     api_close(a);
     buf_release(&text);
     struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;

@@ -16,10 +16,12 @@
 #include "tools/keelson/install/keelson_former.h"
 #include "tools/keelson/install/keelson_install.h"
 #include "tools/keelson/install/keelson_unfinished.h"
+#include "tools/keelson/install/keelson_epoch.h"
 
 #define LOOK_S 5
 #define RELEASE_MS 6000 /* for which a master that has just stopped may still have the virtual address */
 #define AGAIN_MS 500
+#define ADDRESSES_ANNOTATION "keelson.io/addresses-before-trial"
 #define NODE_ANNOTATION "keelson.io/load-balancer-node"
 
 /* Returns true if this host's address is among them. Backups of older releases list none. */
@@ -60,17 +62,13 @@ static int check_original_gone(const struct cluster *c, const struct json *backu
 }
 
 /* The controllers do this too, but a node with the name of an old one may start before they lead. */
-static int withdraw_load_balancers(const struct cluster *c, struct err *reterr)
+static int withdraw_load_balancers(struct api *a, const struct cluster *c, struct json_doc *d, struct err *reterr)
 {
-    struct tls *tls = NULL;
-    struct api *a = install_admin(c, &tls, reterr);
-    struct json_doc *d = json_doc_new();
     struct json *list = NULL, *patch = json_new_object(d), *response;
     json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), NODE_ANNOTATION, "");
-    int rv = a == NULL ? ERR_TLS
-                       : api_result(api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer",
-                                                NULL, d, &list, reterr),
-                                    reterr);
+    int rv = api_result(
+        api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", NULL, d, &list, reterr),
+        reterr);
     for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
         if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host))
             continue;
@@ -80,6 +78,68 @@ static int withdraw_load_balancers(const struct cluster *c, struct err *reterr)
         rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
         mem_free(path);
     }
+    return rv;
+}
+
+/* Moves a Node's addresses into an annotation, or back. NULL: there is nothing to do. */
+static struct json *addresses_patch(const struct json *node, bool hides, struct json_doc *d)
+{
+    const struct json *current = json_at(node, "status.addresses");
+    const struct slice hidden = json_string(json_get(json_at(node, "metadata.annotations"), ADDRESSES_ANNOTATION));
+    struct json *patch = json_new_object(d), *addresses = json_new_null(d);
+    struct buf text = {0};
+    if (hides ? json_size(current) == 0 : hidden.size == 0 || json_parse(d, hidden, &addresses, NULL) != 0)
+        return NULL;
+    if (hides)
+        json_print(current, &text);
+    json_set(d, json_ensure_object(d, patch, "metadata.annotations"), ADDRESSES_ANNOTATION,
+             hides ? json_new_string(d, buf_slice(&text)) : json_new_null(d));
+    if (hides || json_size(current) == 0)
+        json_set(d, json_ensure_object(d, patch, "status"), "addresses", addresses);
+    buf_release(&text);
+    return patch;
+}
+
+/* Without its addresses, the API servers cannot reach a node, and hosts get no route to its pods. */
+static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list, *response;
+    int rv = api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &list, reterr), reterr);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        const struct json *patch = addresses_patch(i.value, hides, d);
+        char *path = kube_path("/api/v1/nodes/%.*s/status", SLICE_ARGS(name));
+        if (patch != NULL && (c->nodes == 0 || !slice_is(name, c->host)))
+            rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
+        mem_free(path);
+    }
+    json_doc_free(d);
+    return rv;
+}
+
+static int reveal_nodes(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int detach(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = install_admin(c, &tls, reterr);
+    struct json_doc *d = json_doc_new();
+    int rv = a == NULL ? ERR_TLS : withdraw_load_balancers(a, c, d, reterr);
+    if (rv == 0)
+        rv = hide_nodes(a, c, true, reterr);
+    if (rv == 0) /* it has learned the old masters from the restored Endpoints, and would keep probing them */
+        rv = install_reset_balancer(c, epoch_of(slice_str(c->id)), reterr);
+    if (rv == 0)
+        rv = member_start(c, plan_find(c, "balance"), reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
@@ -91,7 +151,9 @@ static int end_here(struct cluster *c, struct err *reterr)
 {
     struct cluster wanted = *c;
     wanted.trial = false;
-    const int rv = reconfigure(c, &wanted, reterr);
+    int rv = reveal_nodes(c, reterr); /* the backup may be of a trial */
+    if (rv == 0)
+        rv = reconfigure(c, &wanted, reterr);
     if (rv == 0)
         reconfigure_commit(c);
     return rv;
@@ -109,7 +171,7 @@ int trial_decide(struct cluster *c, const struct json *backup, enum trial_wish w
     else if (rv != 0)
         return rv;
     if (rv == ERR_CONFLICT || wish == TRIAL_ALWAYS)
-        return c->nodes > 0 ? withdraw_load_balancers(c, reterr) : 0;
+        return detach(c, reterr);
     (void)printf("this cluster replaces the original%s\n",
                  c->backup_command[0] == '\0' ? "" : ", and runs its backup command");
     return end_here(c, reterr);
@@ -119,6 +181,8 @@ int trial_take_over(struct cluster *c, struct err *reterr)
 {
     int rv = former_decide(c, FORMER_REPLACED, reterr);
     rollout_forget(c);
+    if (rv == 0)
+        rv = reveal_nodes(c, reterr);
     if (rv == 0)
         rv = rollout_undo(c, reterr);
     if (rv == 0)

@@ -1,6 +1,6 @@
 /* A restored cluster is a trial while its original may be alive. A trial takes no virtual address and no load balancer address, runs no backup command, notifies no old master, and names its own address in join commands and kubeconfigs.
  *
- *   restore ──▶ trial ──nothing of the original responds, one of its nodes joins, or --take-over──▶ the cluster
+ *   restore ──▶ trial ──nothing of the original responds, one of its hosts joins, or --take-over──▶ the cluster
  *
  * Only the restore itself looks for the original, so that a later outage of it does not end the trial. */
 #ifndef TOOLS_KEELSON_TRIAL_H

@@ -21,6 +21,7 @@
 #include "tools/keelson/install/keelson_clocks.h"
 #include "tools/keelson/install/keelson_former.h"
 #include "tools/keelson/install/keelson_membership.h"
+#include "tools/keelson/install/keelson_rotation.h"
 
 #define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
 #define KEPT 10
@@ -316,6 +317,7 @@ static void hash_handover(const struct cluster *c, char ret[TLS_SHA256_TEXT])
     struct json *all = json_new_object(d);
     struct buf text = {0};
     (void)handover_print(c, d, all, NULL); /* the hash then differs, and the backup reports the error */
+    json_set_bool(d, all, "rotating", rotation_is_in_progress(c)); /* the store has the old CAs until its end */
     json_print(all, &text);
     tls_sha256_text(buf_slice(&text), ret);
     buf_release(&text);

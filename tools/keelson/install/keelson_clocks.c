@@ -23,9 +23,12 @@ int clocks_compare(struct api *a, struct err *reterr)
                       &why); /* an error has no time */
     const bool is_known = time_parse(json_string_at(review, "metadata.creationTimestamp"), &theirs_us) == 0;
     json_doc_free(d);
-    if (!is_known)
-        return 1;
-    const int64_t behind_s = theirs_us / 1000000 - time(NULL);
+    return is_known ? clocks_check(theirs_us / 1000000, reterr) : 1;
+}
+
+int clocks_check(int64_t theirs_s, struct err *reterr)
+{
+    const int64_t behind_s = theirs_s - time(NULL);
     if (llabs(behind_s) <= CLOCKS_APART_S)
         return 0;
     return err_set(reterr, ERR_BAD_REQUEST,

@@ -114,12 +114,26 @@ static bool has_moved(const struct json *lease, const struct json *nodes, uint64
     return renewed != NULL && !slice_equal(json_string(renewed), json_string_at(lease, "spec.renewTime"));
 }
 
+/* The other old masters find the new store at that address, and stop. */
+static bool has_old_master(const struct cluster *c, const struct store_addresses *former)
+{
+    struct own_store own;
+    own_store_read(c, &own);
+    for (const struct member_state *m = own.members.list; m < own.members.list + own.members.count; m++)
+        for (size_t i = 0; i < former->count; i++)
+            if (m->id != own.id && strcmp(m->address, former->list[i]) == 0)
+                return true;
+    return false;
+}
+
 bool former_is_replaced(const struct cluster *c)
 {
-    struct store_addresses unused = {0};
-    const int64_t revision = read_file(c, &unused);
+    struct store_addresses former = {0};
+    const int64_t revision = read_file(c, &former);
     if (revision == REPLACED || revision == NEVER_REPLACED)
         return revision == REPLACED;
+    if (has_old_master(c, &former))
+        return true;
     struct buf text = {0};
     struct tls *tls = NULL;
     struct err why;

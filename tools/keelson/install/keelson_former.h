@@ -3,7 +3,7 @@
  * sends it the new cluster ID at FORMER_PATH, where that host's supervisor reads it. This needs no quorum, and works
  * for a witness too. The other members of that store are added to the file.
  *
- * It does so only once the new cluster has taken over: a node of the old one uses it, or the operator has said so. Otherwise a trial restore could stop the cluster
+ * It does so only once the new cluster has taken over: a host of the old one has joined it, or the operator has said so. Otherwise a trial restore could stop the cluster
  * that the backup was taken from. */
 #ifndef TOOLS_KEELSON_FORMER_H
 #define TOOLS_KEELSON_FORMER_H

@@ -429,9 +429,10 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     struct json_doc *d = json_doc_new();
     struct json *response;
     int rv = a == NULL ? ERR_TLS : 0;
-    if (rv == 0) {
-        int status = api_request(a, "DELETE", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d,
-                                 &response, reterr);
+    static const char *const stale[] = {"/api/v1/namespaces/kube-public/configmaps/cluster-info",
+                                        "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade"};
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stale); i++) {
+        int status = api_request(a, "DELETE", stale[i], NULL, d, &response, reterr);
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
     if (rv == 0)

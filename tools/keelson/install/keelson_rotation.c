@@ -22,6 +22,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/pki/keelson_lineage.h"
 
+#define MARK_FILE "pki/exchange"
 /* Polling intervals while no rotation is in progress. There may be thousands of nodes. */
 #define LOOK_S 10
 #define NODE_LOOK_S 15
@@ -146,6 +147,12 @@ static int take_ca(const struct cluster *c, const char *file, const struct json 
 {
     struct buf certificates = {0}, key = {0};
     char name[64];
+    (void)snprintf(name, sizeof name, "%s.crt", file);
+    /* A master that was restored during the rotation starts at the first step, but may have only the new key. */
+    if (step == ROTATION_TRUST && pki_read(c, name, &certificates, NULL) == 0 &&
+        slice_has_prefix(buf_slice(&certificates), json_string_at(a, "new")))
+        step = ROTATION_ISSUE;
+    buf_reset(&certificates);
     both_of(step, json_string_at(a, "old"), json_string_at(a, "new"), &certificates);
     int rv = 0;
     (void)snprintf(name, sizeof name, "%s.key", file);
@@ -226,7 +233,7 @@ static int take_store(const struct cluster *c, const struct json *data, enum rot
 
 /* --- this host's progress: "ID STEP" --- */
 
-static char *mark_path(const struct cluster *c) { return mem_printf("%s/pki/exchange", c->directory); }
+static char *mark_path(const struct cluster *c) { return mem_printf("%s/" MARK_FILE, c->directory); }
 
 static bool is_marked(const struct cluster *c, const char *mark)
 {
@@ -247,16 +254,16 @@ static int set_mark(const struct cluster *c, const char *mark, struct err *reter
     return rv;
 }
 
+bool rotation_is_in_progress(const struct cluster *c) { return state_exists(c, MARK_FILE); }
+
 int64_t rotation_due_s(const struct cluster *c)
 {
-    char *path = mark_path(c);
-    const bool in_progress = access(path, F_OK) == 0;
+    const bool in_progress = rotation_is_in_progress(c);
     struct validity validity;
     int64_t pause_s = in_progress ? 1 : c->masters > 0 || c->witness ? LOOK_S : NODE_LOOK_S;
     /* A node with short-lived certificates polls more often, so that it drops the old CA sooner. */
     if (pause_s == NODE_LOOK_S && certificate_validity(c, "node", &validity, NULL) == 0)
         pause_s = MIN(pause_s, (validity.until_s - validity.since_s) / 60);
-    mem_free(path);
     return time(NULL) + pause_s;
 }
 

@@ -57,6 +57,8 @@ int rotation_witness_clear(const struct cluster *c, struct err *reterr); /* dele
  * administrator, and `published` is the CA of cluster-info. */
 int rotation_join(struct api *a, const struct cluster *c, struct slice published, struct err *reterr);
 
+bool rotation_is_in_progress(const struct cluster *c); /* as far as this host has seen */
+
 /* The supervisor's task. It is pending while the API is unreachable. */
 int64_t rotation_due_s(const struct cluster *c);
 int rotation_run(const struct cluster *c, struct err *reterr);
