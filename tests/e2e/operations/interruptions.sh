@@ -106,3 +106,27 @@ for i in 1 2 3; do
     done
 done
 refuse "doctor" "config apply" "$(host 1 doctor)"
+
+step "the supervisor restores the settings if nobody runs the command again"
+has_old_settings() { grep -aF event-ttl=7m "/proc/$(cut -d ' ' -f 1 "$work/$1/pids/master.apiserver")/cmdline"; } # host
+echo 'arguments: {apiserver: [--token-auth-file=tokens.csv]}' >"$work/change.yaml"
+only_after=$work/1/pids/reconfiguring killed_at apiserver 1 config apply "$work/change.yaml"
+expect "status" "PROBLEM: keelson config is still running" "$(host 1 status)"
+until_true 60 "the API server has them" has_old_settings 1
+until_true 60 "the supervisor is done" flock -n "$work/1/.lock" true
+
+step "another master's Lease expires by the time that it has been seen, whatever its own time is"
+kubectl -n kube-system patch lease keelson-upgrade -p '{"spec":{"holderIdentity":"gone","renewTime":"2001-01-01T00:00:00.000000Z"}}' >/dev/null || fail "patch"
+echo "token,ann,1" >"$work/1/tokens.csv" # the other masters lack it
+for i in 2 3; do succeeds "$i" stop balance; done
+nsenter --net="/run/netns/$name-1" "$bin/keelson" config apply "$work/change.yaml" --dir "$work/1" >"$work/apply.log" 2>&1 &
+helpers+=("$!")
+until_true 30 "the command waits" grep "waiting for gone" "$work/apply.log"
+sed -i 's/^[0-9]*/0/' "$work/1/pids/upgrade-lease"
+
+step "a change that was published before the interruption, and fails on another master, is undone"
+until_true 240 "it is published" grep "waiting for the masters" "$work/apply.log"
+kill -KILL "${helpers[-1]}" && wait "${helpers[-1]}" 2>/dev/null
+for i in 2 3; do succeeds "$i" start balance; done
+is_refused "on m[23]: apiserver exited" 1 config apply "$work/change.yaml"
+for i in 1 2 3; do has_old_settings "$i" >/dev/null || fail "host $i lacks the previous settings"; done

@@ -28,6 +28,14 @@ sed "s/127.0.0.1/$network.1/" "$KUBECONFIG" >"$work/kubeconfig"
 read -ra join < <(on 1 kubeadm token create --print-join-command --kubeconfig "$work/kubeconfig")
 expect "the command" "^kubeadm join $network.1:6443 --token " "${join[*]}"
 
+step "the cluster's ranges, also after an upgrade"
+configuration() { kubectl -n kube-system get configmap kubeadm-config -o 'jsonpath={.data.ClusterConfiguration}' | tr '\n' '|'; }
+ranges='\|networking:\|  dnsDomain: cluster.local\|  podSubnet: 10.244.0.0/16\|  serviceSubnet: 10.96.0.0/[0-9]+\|$'
+expect "kubeadm-config" "$ranges" "$(configuration)"
+kubectl -n kube-system get configmap kubeadm-config -o json | jq '.data[] |= split("networking")[0]' | kubectl replace -f - >/dev/null || fail "replace"
+host 1 stop balance >/dev/null && host 1 start balance >/dev/null || fail "restart the supervisor"
+until_output 30 "they are added" "$ranges" configuration
+
 step "a host with containerd, whose /etc, /run and /var are its own"
 cat >"$work/containerd.toml" <<TOML
 version = 2

@@ -89,6 +89,7 @@ expect "the node's masters" "^$network.4:6443$" "$(jq -r .installed.apiservers "
 at=2 && until_true 30 "the node reaches the restored cluster" request /api/v1/namespaces/default/configmaps/restored && at=4
 has_volume
 until_true 60 "the old master has stopped" test ! -e "$work/1/pids/master.apiserver"
+refuse "the restored cluster" "is a trial" "$(host 4 status)"
 expect "its doctor" "this master is obsolete" "$(host 1 doctor)"
 succeeds 1 stop balance # so that it serves, like a master of an older release
 rm "$work/1/retired" && succeeds 1 start master

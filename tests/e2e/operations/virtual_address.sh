@@ -87,3 +87,11 @@ until_true 20 "the new one answers, and the certificates name it" outside get co
 [ -z "$(who)" ] || fail "the old one is still there: $(who)"
 rm "$work/kubeconfig"
 [ ! -e "$work/two" ] || fail "two masters had it at a time: $(cat "$work/two")"
+
+step "a second holder of an IPv6 address"
+for i in 1 2 3; do host "$i" down --break-quorum >/dev/null 2>&1 || fail "down"; done
+for i in 1 2; do on "$i" ip addr add "fd00:29::$i/64" dev eth0 nodad || fail "an address"; done
+out=$(host 1 init --host alpha --address fd00:29::1 --virtual-address fd00:29::100 2>&1) || fail "init: $out"
+until_output 30 "the master has it" fd00:29::100 on 1 ip addr show dev eth0
+on 2 ip addr add fd00:29::100/128 dev eth0 nodad || fail "a second holder"
+until_output 30 "status reports it" "fd00:29::100 is in use by the machine" host 1 status
