@@ -30,7 +30,7 @@ healthy() { # host
     local said
     said=$(until_true 30 "h$1 is healthy" is_healthy "$1") || fail "$said"
     refuse "the files of h$1" unfinished "$(ls "$work/$1")"
-    ! grep -q '"holderIdentity":"h' <(upgrade_lease "$1") || fail "the upgrade Lease is held"
+    ! grep -q '"holderIdentity":"h' <(upgrade_lease "$1") || fail "the upgrade Lease is held: $(upgrade_lease "$1") $(tail <<<"$out")"
 }
 upgrade_lease() { at=$1 KUBECONFIG=$work/$1/admin.kubeconfig kubectl get --raw /apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade 2>&1; }
 is_empty() { # host

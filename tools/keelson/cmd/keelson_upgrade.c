@@ -29,6 +29,7 @@
 #define LEASE "keelson-upgrade"
 #define LEASE_S 180                    /* how long a master that dies during its upgrade blocks the others */
 #define SEEN_FILE "pids/upgrade-lease" /* "MONOTONIC-MS VERSION" */
+#define RELEASE_TRIES 3
 #define LAG_MAX 1000
 
 /* --- old processes --- */
@@ -131,15 +132,24 @@ int upgrade_lease_acquire(struct api *a, const struct cluster *c, unsigned wait_
                    wait_s / 60);
 }
 
+/* Retries, because the API server has just restarted, and a Lease that stays held blocks the other masters. */
 void upgrade_lease_release(struct api *a, const struct cluster *c)
 {
     struct json_doc *d = json_doc_new();
     struct json *lease, *response;
-    struct err err;
-    if (api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &err) == 200 && /* otherwise it expires */
-        slice_is(json_string_at(lease, "spec.holderIdentity"), c->host))
-        (void)api_request(a, "PUT", LEASES "/" LEASE,
-                          new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")), d, &response, &err);
+    struct err why;
+    int status = 0;
+    for (unsigned i = 0; i < RELEASE_TRIES && status != 200 && status != 404 && status != ERR_CANCELED; i++) {
+        sleep_ms(i == 0 ? 0 : 500);
+        status = api_request(a, "GET", LEASES "/" LEASE, NULL, d, &lease, &why);
+        if (status == 200 && slice_is(json_string_at(lease, "spec.holderIdentity"), c->host))
+            status =
+                api_request(a, "PUT", LEASES "/" LEASE,
+                            new_lease(d, "", json_string_at(lease, "metadata.resourceVersion")), d, &response, &why);
+    }
+    if (status != 200 && status != 404)
+        (void)fprintf(stderr, "keelson: warning: other masters may wait %d minutes for the upgrade lease: %s\n",
+                      LEASE_S / 60, why.message);
     json_doc_free(d);
 }
 
