@@ -237,6 +237,8 @@ static int add_new(struct configuration *c, const struct member *m, struct err *
     added->voter = false;
     if (replaced == NULL)
         added->replaces = 0;
+    else /* the command line of a promoted learner still says --learner, and its lost ID would stay a voter for good */
+        added->automatic |= replaced->voter;
     return 0;
 }
 

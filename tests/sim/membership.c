@@ -159,7 +159,7 @@ static struct sim_node *successor(struct sim *s, struct sim_node *old)
     s->lost = old->id;
     const struct member *m = configuration_member(causes_committed(s), old->id);
     old->lost_vote = m != NULL && m->voter;
-    n->learner = old->learner && !old->was_voter;
+    n->learner = old->learner;
     aim_moment(n, MOMENT_DIRECTORY_LOST);
     n->origin = old->origin;
     n->options.witness = old->options.witness;

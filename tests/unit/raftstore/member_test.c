@@ -142,7 +142,6 @@ static void lost_twice(void **state)
     struct member again = member_of(21, false), third = member_of(22, false), elsewhere = member_of(23, false);
     struct err e;
     (void)state;
-    again.automatic = third.automatic = true;
     again.replaces = 2;
     memcpy(again.peer_address, c.members[1].peer_address, sizeof again.peer_address);
     assert_ok(member_add(&c, &again, &e));
@@ -158,6 +157,7 @@ static void lost_twice(void **state)
     assert_ok(member_add(&c, &third, &e));
     assert_null(configuration_member(&c, 21));
     assert_int_equal(configuration_member(&c, 22)->replaces, 2);
+    assert_true(configuration_member(&c, 22)->automatic); /* it replaces a voter, whatever its flags say */
     assert_true(configuration_adjacent(&before, &c));
     assert_ok(member_promote(&c, 22, true, &e));
     assert_ok(member_remove(&c, 2, &e));
