@@ -6,7 +6,7 @@
 
 #include "apiserver/audit/log.h"
 #include "common/closing.h"
-#include "common/env/clock.h"
+#include "common/env/steady_clock.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -25,6 +25,7 @@ struct audit_log {
     bool exists, busy, cleans;
     struct disk_job job;
     uint64_t quiet_until_ms;
+    struct steady_clock clock; /* a jump of the host's clock must not remove files */
     struct deferred next;
     struct closing close;
 };
@@ -96,14 +97,16 @@ static void see_file(void *arg, const char *name)
         memcpy(f->first, name, size + 1);
 }
 
-static int64_t time_of(const struct audit_log *l, const char *name)
+static int64_t age_ms(struct audit_log *l, const char *name)
 {
     char text[WHEN_SIZE + 2];
     int64_t us = 0;
     memcpy(text, name + l->stem + 1, WHEN_SIZE);
     text[13] = text[16] = ':';
     text[WHEN_SIZE] = 'Z';
-    return time_parse(slice_of(text, WHEN_SIZE + 1), &us) == 0 ? us / 1000 : INT64_MAX;
+    return time_parse(slice_of(text, WHEN_SIZE + 1), &us) == 0
+               ? steady_clock_age_ms(&l->clock, &l->env->clock, us / 1000)
+               : 0;
 }
 
 /* Removes one rotated file that exceeds the count or age limit. False: there is none. */
@@ -114,7 +117,7 @@ static bool remove_one(struct audit_log *l)
     if (disk_list(&l->env->disk, see_file, &f, NULL) != 0 || f.count == 0)
         return false;
     bool many = o->files_max > 0 && f.count > o->files_max;
-    bool old = o->age_max_ms > 0 && time_of(l, f.first) < clock_wall_ms(&l->env->clock) - (int64_t)o->age_max_ms;
+    bool old = o->age_max_ms > 0 && age_ms(l, f.first) > (int64_t)o->age_max_ms;
     if (!many && !old)
         return false;
     memcpy(l->other, f.first, sizeof f.first);
@@ -140,7 +143,7 @@ static void write_some(struct audit_log *l)
     size_t n = take(l);
     if (n == 0) {
         l->cleans = true;
-        name_old(l, clock_wall_ms(&l->env->clock));
+        name_old(l, steady_clock_ms(&l->clock, &l->env->clock));
         submit(l, (struct disk_job){.kind = DISK_RENAME, .name = l->name, .to = l->other, .done = job_done});
         return;
     }
@@ -194,6 +197,7 @@ int audit_log_new(struct env *env, const struct audit_log_options *o, struct aud
     l->stem = dot == NULL ? strlen(o->name) : (size_t)(dot - o->name);
     l->full = o->bytes_max;
     l->cleans = true;
+    (void)steady_clock_ms(&l->clock, &env->clock); /* the first reading sets it */
     deferred_init(&l->next, go_on);
     int code = disk_size(&env->disk, l->name, &l->size, &why);
     l->exists = code == 0;

@@ -5,6 +5,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
+#include "common/env/steady_clock.h"
 #include "common/map.h"
 #include "common/mem.h"
 
@@ -19,6 +20,7 @@
 struct identity {
     struct apiserver *api;
     struct timer timer;
+    struct steady_clock clock;
     struct self_call call;
     char name[32], instance[UUID_TEXT_SIZE];
     bool deleting;
@@ -28,7 +30,7 @@ static void renew(struct timer *t)
 {
     struct identity *s = container_of(t, struct identity, timer);
     char now[TIME_TEXT_MAX];
-    time_format(clock_wall_ms(&s->api->env->clock) * 1000, 6, now);
+    time_format(steady_clock_ms(&s->clock, &s->api->env->clock) * 1000, 6, now);
     buf_reset(&s->call.path);
     buf_printf(&s->call.path, COLLECTION "%s", s->name);
     buf_reset(&s->call.body);
@@ -46,14 +48,15 @@ static void renew(struct timer *t)
     self_send(&s->call, "PATCH");
 }
 
-static bool has_expired(const struct cached *o, int64_t wall_ms)
+static bool has_expired(struct identity *s, const struct cached *o)
 {
     struct json_doc *d = json_doc_new();
     const struct json *lease = cached_parse(o, d);
     int64_t renewed_us;
     const bool expired = slice_is(json_string(json_get(json_at(lease, "metadata.labels"), LABEL)), "kube-apiserver") &&
                          time_parse(json_string_at(lease, "spec.renewTime"), &renewed_us) == 0 &&
-                         (wall_ms - renewed_us / 1000) / 1000 > json_int_at(lease, "spec.leaseDurationSeconds", 0);
+                         steady_clock_age_ms(&s->clock, &s->api->env->clock, renewed_us / 1000) / 1000 >
+                             json_int_at(lease, "spec.leaseDurationSeconds", 0);
     json_doc_free(d);
     return expired;
 }
@@ -67,8 +70,7 @@ static void delete_expired(struct identity *s)
         return;
     struct cached **list = page.objects;
     for (size_t i = 0; i < page.count; i++) {
-        if (!s->deleting && slice_has_prefix(list[i]->name, SLICE("apiserver-")) &&
-            has_expired(list[i], clock_wall_ms(&s->api->env->clock))) {
+        if (!s->deleting && slice_has_prefix(list[i]->name, SLICE("apiserver-")) && has_expired(s, list[i])) {
             s->deleting = true;
             buf_reset(&s->call.path);
             buf_printf(&s->call.path, COLLECTION "%.*s", SLICE_ARGS(list[i]->name));

@@ -9,7 +9,7 @@
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/request/request.h"
-#include "common/env/clock.h"
+#include "common/env/steady_clock.h"
 #include "common/mem.h"
 
 #define SWEEP_MS 300000
@@ -22,6 +22,7 @@ _Static_assert(REMOVED_AT_ONCE <= KV_TXN_OPS_MAX, "one transaction");
 struct old_events {
     struct apiserver *api;
     struct timer timer;
+    struct steady_clock clock;
     struct buf next; /* the key to go on from; empty: the first */
     size_t removed;  /* in this round */
     bool values;     /* the next page is read with them */
@@ -106,10 +107,11 @@ static void sweep_page(struct old_events *e, const struct kv_range_result *page)
 {
     struct apiserver *a = e->api;
     const struct kv *old[REMOVED_AT_ONCE];
-    const int64_t before_us = (clock_wall_ms(&a->env->clock) - (int64_t)a->event_ttl_ms - SLACK_MS) * 1000;
+    const int64_t age_max_ms = (int64_t)a->event_ttl_ms + SLACK_MS;
     size_t n = 0, at;
     for (at = 0; at < page->kv_count && n < REMOVED_AT_ONCE; at++)
-        if (page->kvs[at].lease == 0 && written_us(page->kvs[at].value) < before_us)
+        if (page->kvs[at].lease == 0 &&
+            steady_clock_age_ms(&e->clock, &a->env->clock, written_us(page->kvs[at].value) / 1000) > age_max_ms)
             old[n++] = &page->kvs[at];
     if (at == 0 || (n == 0 && !page->more)) {
         rest(e);
@@ -147,6 +149,7 @@ static void listed(struct apiserver *a, struct store_call *call, int status, con
 static void look(struct timer *t)
 {
     struct old_events *e = container_of(t, struct old_events, timer);
+    (void)steady_clock_ms(&e->clock, &e->api->env->clock); /* also while there is no Event to judge */
     char *first = mem_printf("/registry/%s/", kind_event.storage_prefix);
     char *end = mem_printf("/registry/%s0", kind_event.storage_prefix); /* '0' follows '/' */
     const struct kv_range range = {.span = {e->next.size > 0 ? buf_slice(&e->next) : slice_str(first), slice_str(end)},

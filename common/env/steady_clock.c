@@ -59,3 +59,9 @@ int64_t steady_clock_skipped_ms(const struct steady_clock *s, int64_t recorded_m
             at_ms += g->size_ms;
     return at_ms - recorded_ms;
 }
+
+int64_t steady_clock_age_ms(struct steady_clock *s, struct clock *host, int64_t recorded_ms)
+{
+    const int64_t now_ms = steady_clock_ms(s, host);
+    return now_ms - recorded_ms - steady_clock_skipped_ms(s, recorded_ms);
+}

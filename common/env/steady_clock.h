@@ -1,6 +1,7 @@
 /* A wall clock for decisions that a jump of the host's clock must not break. It follows small steps at once. After a
  * jump it continues by the monotonic clock, and follows only if the new time lasts for STEADY_HOLD_MS. If the host's
- * clock then returns, it follows at once. Its owner reads it at least every STEADY_READ_MS. */
+ * clock then returns, it follows at once. It notices a jump only when it is read, so an owner that must follow in time
+ * reads it every STEADY_READ_MS. */
 #ifndef COMMON_ENV_STEADY_CLOCK_H
 #define COMMON_ENV_STEADY_CLOCK_H
 
@@ -29,5 +30,7 @@ struct steady_clock {
 int64_t steady_clock_ms(struct steady_clock *s, struct clock *host);
 /* What to add to a recorded time, so that its age does not include the time that this clock has skipped. */
 int64_t steady_clock_skipped_ms(const struct steady_clock *s, int64_t recorded_ms);
+/* Reads the clock. The age is without the skipped time. */
+int64_t steady_clock_age_ms(struct steady_clock *s, struct clock *host, int64_t recorded_ms);
 
 #endif

@@ -154,6 +154,35 @@ static void test_files(void **state)
     direct_release(&d);
 }
 
+static int64_t a_year_ahead(void *impl) { return direct_wall(impl) + INT64_C(365) * 86400000; }
+
+static void test_clock_jump_removes_no_file(void **state)
+{
+    static const struct clock_ops ahead = {direct_monotonic, a_year_ahead};
+    static const char recent[] = "audit-2025-11-20T23-59-00.000.log";
+    const struct audit_log_options o = {.name = "audit.log", .bytes_max = 10, .age_max_ms = 600000};
+    struct direct d;
+    struct memory_disk disk;
+    struct audit_log *l = NULL;
+    bool closed = false;
+    (void)state;
+    direct_init(&d);
+    memory_disk_init(&disk, &d.env);
+    memory_disk_put(&disk, recent, SLICE("a minute old\n"));
+    assert_ok(audit_log_new(&d.env, &o, &l, NULL));
+    d.env.clock.ops = &ahead;
+    for (int minute = 0; minute <= 10; minute += 2) {
+        assert_true(audit_log_write(l, SLICE("fills a file")));
+        direct_run_ms(&d, 120000);
+        assert_int_equal(memory_disk_get(&disk, recent) != NULL, minute < 10);
+    }
+    audit_log_close(l, on_closed, &closed);
+    direct_run_ms(&d, 10);
+    assert_true(closed);
+    memory_disk_clear(&disk);
+    direct_release(&d);
+}
+
 /* A disk that never answers costs a bounded piece of memory, and no time. */
 static void swallow(void *impl, struct disk_job *job) { *(struct disk_job **)impl = job; }
 
@@ -386,7 +415,7 @@ static void test_events(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_levels), cmocka_unit_test(test_bad_policies),
-                                       cmocka_unit_test(test_files), cmocka_unit_test(test_bound),
-                                       cmocka_unit_test(test_events)};
+                                       cmocka_unit_test(test_files),  cmocka_unit_test(test_clock_jump_removes_no_file),
+                                       cmocka_unit_test(test_bound),  cmocka_unit_test(test_events)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
