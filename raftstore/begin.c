@@ -52,7 +52,7 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
 {
     struct identity identity;
     struct stored_files files = {0};
-    bool known, founding = o->members->count > 0 && o->join_count == 0;
+    bool known = false, founding = o->members->count > 0 && o->join_count == 0;
     int status = identify(disk, o, &identity, &known, &files, reterr);
     const bool has_state = files.log || files.snapshot;
     if (status == 0 && has_state && identity.member_id == 0)
