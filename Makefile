@@ -235,9 +235,9 @@ $(B)/libsamples.a: $(call objects,$(wildcard tests/samples/*.c))
 	@rm -f $@ && ar rcs $@ $^
 
 # Needs CONFIG=cost.
-$(B)/tests/cost/steps.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
+$(B)/tests/cost/steps.o $(B)/tests/cost/libraries.o: CFLAGS += -O2 -fno-sanitize-coverage=trace-pc
 $(B)/cost: $(call objects,$(wildcard tests/cost/*.c)) $(B)/libsamples.a $(LIBS)
-	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen
+	$(if $(V),,@echo "  LD $@";) $(LINK) -lcmocka -Wl,--wrap=memcpy,--wrap=memmove,--wrap=memcmp,--wrap=memchr,--wrap=memmem,--wrap=strlen,--wrap=regex_new,--wrap=regex_find,--wrap=regex_matches
 
 $(B)/unit/mutator_sim_test $(B)/unit/reductions_test $(B)/unit/apiserver_list_limits_test: $(B)/libsamples.a
 $(foreach source,$(UNIT_SOURCES),$(eval $(B)/unit/$(basename $(notdir $(source))): $(call objects,$(source))))

@@ -1,11 +1,13 @@
 /* Work grows with an object's size and no faster. Each sample (tests/samples) goes through all components with n and
  * with 10 n elements, and the steps of each phase are compared. A phase fails if
- *   - it takes more than 20 times the steps, or
+ *   - it takes more than 20 times the steps or the allocated bytes, or
  *   - one place in the code takes 40 times the steps and many for each element. This finds a loop in a loop while it is
  *     still small beside the linear work.
+ * The samples of products.txt ask for a product, so only a budget can limit them. They have absolute limits instead.
  * Each run is a child process of the prepared cluster, so all begin in the same state.
  *
- *   build/cost/cost [-v] [TEXT...]   the samples whose name has one of the texts; -v prints refusals and all counts */
+ *   build/cost/cost [-v] [-p] [TEXT...]   the samples whose name has one of the texts
+ *     -v prints refusals and all counts. With -p, the objects of neighbours.txt grow too. */
 #include "tests/samples/cluster.h"
 
 #include "apiserver/kinds/kinds.h"
@@ -20,14 +22,18 @@
 #define FEW_AGAIN 160 /* some code begins above 128 elements, which looks like growth from FEW on */
 #define RATIO_MAX 20
 #define SITE_RATIO_MAX 40
-#define SITE_STEPS_MIN 100    /* for each element */
-#define STORED_PERCENT_MIN 80 /* the other samples meet a limit or are invalid, and test the apiserver alone */
+#define SITE_STEPS_MIN 100            /* for each element */
+#define STORED_PERCENT_MIN 80         /* the other samples meet a limit or are invalid, and test the apiserver alone */
+#define BYTES_FREE (1 << 20)          /* small objects fit into blocks that are already there */
+#define PRODUCT_BYTES_MAX (160 << 20) /* held at once */
+#define PRODUCT_STEPS_MAX 3000000000u
 #define SETTLE_MS 1500
 #define TABLE "application/json;as=Table;g=meta.k8s.io;v=v1"
 
 struct run {
     struct sim *sim;
     const struct sample *sample;
+    const struct sample_request *neighbours;
     unsigned few, count; /* `count` is `few`, or ten times that */
     struct json_doc *doc;
     struct json *object, *other; /* `other` shares half of the elements */
@@ -124,6 +130,17 @@ static void create_json(struct run *r)
 }
 
 static void get_table(struct run *r) { (void)request(r, "GET", r->path, "", NULL, SLICE("")); }
+
+/* No term ends the match early, and the object's labels may have grown as well. */
+static void select_by_labels(struct run *r)
+{
+    struct buf query = {0};
+    buf_append_str(&query, "?labelSelector=!z");
+    for (unsigned i = 0; i < r->count / 2; i++)
+        buf_printf(&query, ",!z%u", i);
+    assert_int_equal(request(r, "GET", r->sample->collection, query.data, NULL, SLICE("")), 200);
+    buf_release(&query);
+}
 
 static void update(struct run *r)
 {
@@ -234,18 +251,27 @@ static void planted(struct run *r)
     steps_end();
 }
 
+static void planted_memory(struct run *r)
+{
+    steps_begin(r->steps);
+    mem_free(mem_alloc((size_t)r->count * r->count * 16));
+    steps_end();
+}
+
 struct phase {
     const char *name;
     void (*run)(struct run *r);
     bool needs_object; /* it must be stored */
 };
 
-static const struct phase planted_phases[] = {{"planted loop", planted, false}, {0}};
+static const struct phase planted_phases[][2] = {{{"planted loop", planted, false}},
+                                                 {{"planted allocation", planted_memory, false}}};
 static const struct phase phases[] = {
     {"create from YAML", create_yaml, false},
     {"create from protobuf", create_protobuf, false},
     {"create from JSON", create_json, false},
     {"get as a table", get_table, true},
+    {"list by a long selector", select_by_labels, true},
     {"update", update, true},
     {"merge patch", merge_patch, true},
     {"strategic merge patch", strategic_patch, true},
@@ -282,16 +308,23 @@ static size_t worst_site(const struct steps *few, const struct steps *many, unsi
     return worst;
 }
 
+static bool is_product(const struct run *r) { return slice_has_prefix(slice_str(r->sample->name), SLICE("product-")); }
+
 static bool compare(const struct run *r, const struct phase *p, const struct steps *few, const struct steps *many,
                     bool *shown)
 {
-    const size_t site = worst_site(few, many, r->count);
-    const bool good = many->total <= RATIO_MAX * few->total && site == STEPS_SITES;
+    const size_t site = is_product(r) ? STEPS_SITES : worst_site(few, many, r->count);
+    const bool good = is_product(r)
+                          ? many->total <= PRODUCT_STEPS_MAX && many->peak <= PRODUCT_BYTES_MAX
+                          : many->total <= RATIO_MAX * few->total &&
+                                many->allocated <= RATIO_MAX * few->allocated + BYTES_FREE && site == STEPS_SITES;
     if (r->quiet)
         return good;
     if (!good || r->verbose)
-        printf("%s %s: %s: %" PRIu64 " steps for %u elements, %" PRIu64 " for %u\n", good ? "ok  " : "FAIL",
-               r->sample->name, p->name, few->total, r->few, many->total, r->count);
+        printf("%s %s: %s: %" PRIu64 " steps for %u elements, %" PRIu64 " for %u; %" PRId64 " and %" PRId64
+               " KiB allocated, at most %" PRId64 " held\n",
+               good ? "ok  " : "FAIL", r->sample->name, p->name, few->total, r->few, many->total, r->count,
+               few->allocated >> 10, many->allocated >> 10, many->peak >> 10);
     if (site != STEPS_SITES && !shown[site]) {
         shown[site] = true;
         printf("    one place takes %" PRIu32 " and %" PRIu32 " of them:\n", few->at[site], many->at[site]);
@@ -310,12 +343,14 @@ static bool run_phases(struct run *r, const struct phase *all, struct results *r
     r->path = mem_printf("%s/%.*s", r->sample->collection, SLICE_ARGS(json_string_at(r->object, "metadata.name")));
     r->steps = &steps;
     results->status = 422;
-    if (!send_requests(r->sim, r->sample->before, r->count))
+    if (!send_requests(r->sim, r->neighbours, r->count) || !send_requests(r->sim, r->sample->before, r->count))
         return true;
     for (size_t i = 0; all[i].name != NULL; i++) {
         stored = stored || (all[i].needs_object && r->status < 300 && get_object(r->sim, r->doc, r->path) != NULL);
         if (all[i].needs_object && !stored)
             break;
+        if (is_product(r) && (all[i].run == create_yaml || all[i].run == create_protobuf))
+            continue; /* they would spend the same budget again */
         memset(&steps, 0, sizeof steps);
         all[i].run(r);
         if (r->count == r->few) {
@@ -323,7 +358,7 @@ static bool run_phases(struct run *r, const struct phase *all, struct results *r
             continue;
         }
         good &= compare(r, &all[i], &results->few[i], &steps, results->shown);
-        if (all == phases && results->few[i].total > 0)
+        if (all == phases && !is_product(r) && results->few[i].total > 0)
             results->worst = MAX(results->worst, steps.total * 100 / results->few[i].total);
     }
     results->status = r->status;
@@ -355,6 +390,8 @@ static bool measure_from(struct run r, unsigned few, const struct phase *all, st
 static bool measure(struct run r, const struct phase *all, struct results *results)
 {
     struct run first = r;
+    if (is_product(&r))
+        return measure_from(r, FEW, all, results);
     first.quiet = !r.verbose || r.quiet;
     if (measure_from(first, FEW, all, results))
         return true;
@@ -381,13 +418,20 @@ int main(int argc, char **argv)
     ASSERT(results != MAP_FAILED);
     setlinebuf(stdout);
     samples_load(&samples);
+    if (*texts != NULL && strcmp(*texts, "-p") == 0) {
+        r.neighbours = samples.neighbours;
+        texts++;
+    } else {
+        samples_load_products(&samples);
+    }
     assert_ok(setup(&fixture));
     sim_init(&sim, fixture, 1);
     sim.f->d.log.level = LOG_ERROR;
     assert_true(send_requests(&sim, samples.cluster, 1));
     direct_run_ms(&sim.f->d, 10000); /* what the apiserver does after its start is not part of any phase */
-    if (measure((struct run){.sim = &sim, .sample = samples.all, .quiet = true}, planted_phases, results))
-        fail_msg("the planted loop was not found: is this a build with CONFIG=cost?");
+    for (size_t i = 0; i < ARRAY_LEN(planted_phases); i++)
+        if (measure((struct run){.sim = &sim, .sample = samples.all, .quiet = true}, planted_phases[i], results))
+            fail_msg("the %s was not found: is this a build with CONFIG=cost?", planted_phases[i]->name);
     for (r.sample = samples.all; r.sample < samples.all + samples.count; r.sample++) {
         if (!is_wanted(r.sample->name, texts))
             continue;

@@ -71,6 +71,16 @@ WRAP(size_t, strlen, (const char *text), (text), result)
 
 void steps_begin(struct steps *into) { counting = into; }
 void steps_end(void) { counting = NULL; }
+void steps_add(const void *caller, size_t steps) { count(caller, steps); }
+
+void steps_add_bytes(int64_t bytes)
+{
+    if (counting == NULL)
+        return;
+    counting->allocated += MAX(bytes, (int64_t)0);
+    counting->held += bytes;
+    counting->peak = MAX(counting->peak, counting->held);
+}
 
 void steps_print_callers(size_t site)
 {

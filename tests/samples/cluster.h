@@ -85,6 +85,12 @@ static UNUSED bool send_requests(struct sim *s, const struct sample_request *r, 
     for (; r != NULL && !limited; r = r->next) {
         struct json_doc *d = json_doc_new();
         const struct json *body = sample_expand(d, r->body, 1, count);
+        if (strcmp(r->method, "MANY") == 0) { /* one POST for each element */
+            for (struct json_iterator i = json_iterate(body); json_next(&i);)
+                limited |= !send_requests(s, &(struct sample_request){"POST", r->path, i.value, NULL}, 1);
+            json_doc_free(d);
+            continue;
+        }
         if (strcmp(r->method, "STORE") == 0) {
             store_unchecked(s, r->path, body);
             json_doc_free(d);

@@ -3,6 +3,7 @@
 #include "tests/samples/samples.h"
 
 #include "apiserver/kinds/kinds.h"
+#include "common/decimal.h"
 #include "common/text_file.h"
 
 #define SMALLEST "tests/differential/requests/smallest.txt"
@@ -28,9 +29,27 @@ static struct slice numbered(struct slice text, unsigned n, struct buf *out)
     return buf_slice(out);
 }
 
+/* How often a marker such as "*" or "*16" repeats something. 0: `v` is no such marker. */
+static unsigned repetitions(const struct json *v, struct slice marker, unsigned count)
+{
+    const struct slice text = json_string(v);
+    unsigned fixed;
+    if (!slice_has_prefix(text, marker))
+        return 0;
+    return text.size == marker.size                                             ? count
+           : decimal_parse_strict(slice_from(text, marker.size), 10000, &fixed) ? fixed
+                                                                                : 0;
+}
+
 static struct json *expand(struct json_doc *d, const struct json *v, struct numbers n, struct buf *text)
 {
     const bool array = json_type(v) == JSON_ARRAY;
+    const unsigned kilobytes = repetitions(v, SLICE("$$"), n.count);
+    if (kilobytes > 0) {
+        buf_reset(text);
+        buf_printf(text, "%0*d", (int)kilobytes * 1024, 0);
+        return json_new_string(d, buf_slice(text));
+    }
     if (json_type(v) == JSON_STRING) {
         const struct slice s = numbered(json_string(v), n.now, text);
         return slice_has_prefix(s, SLICE("=")) ? json_new_number(d, slice_from(s, 1)) : json_new_string(d, s);
@@ -39,9 +58,9 @@ static struct json *expand(struct json_doc *d, const struct json *v, struct numb
         return json_copy(d, v);
     struct json *out = array ? json_new_array(d) : json_new_object(d);
     for (struct json_iterator i = json_iterate(v); json_next(&i);) {
-        const bool repeats =
-            array ? slice_is(json_string(i.value), "*") && json_next(&i) : slice_has_prefix(i.key, SLICE("*"));
-        for (unsigned k = 0; k < (repeats ? n.count : 1); k++) {
+        const unsigned times = array ? repetitions(i.value, SLICE("*"), n.count) : n.count;
+        const bool repeats = array ? times > 0 && json_next(&i) : slice_has_prefix(i.key, SLICE("*"));
+        for (unsigned k = 0; k < (repeats ? times : 1); k++) {
             const struct numbers inner = {n.first, n.count, repeats ? n.first + k : n.now};
             struct json *one = expand(d, i.value, inner, text);
             if (array)
@@ -329,10 +348,10 @@ static void walk_kinds(struct samples *s)
     }
 }
 
-static void read_combinations(struct samples *s)
+static void read_combinations(struct samples *s, const char *file)
 {
     struct sample_request *before = NULL, *previous = NULL;
-    for (struct sample_request *r = read_requests(s, "tests/samples/combinations.txt"); r != NULL; r = r->next) {
+    for (struct sample_request *r = read_requests(s, file); r != NULL; r = r->next) {
         if (r->method[0] != '@') {
             before = before == NULL ? r : before;
             previous = r;
@@ -351,8 +370,11 @@ void samples_load(struct samples *ret)
     read_values(ret);
     ret->cluster = read_requests(ret, "tests/samples/cluster.txt");
     walk_kinds(ret);
-    read_combinations(ret);
+    ret->neighbours = read_requests(ret, "tests/samples/neighbours.txt");
+    read_combinations(ret, "tests/samples/combinations.txt");
 }
+
+void samples_load_products(struct samples *s) { read_combinations(s, "tests/samples/products.txt"); }
 
 void samples_release(struct samples *s)
 {

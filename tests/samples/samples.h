@@ -3,7 +3,8 @@
  *
  * A sample is a template. In a list, the element after "*" is repeated. In an object, a member whose key begins with
  * "*" is repeated. In a string, "#" is the number of the repetition and "~" is the same number as two bytes of an IPv4
- * address. A string that begins with "=" becomes a number. The data files write ' for ". */
+ * address. The string "$$" becomes a kilobyte of text for each repetition. "*16" and "$$4" have a fixed
+ * number of repetitions. A string that begins with "=" becomes a number. The data files write ' for ". */
 #ifndef TESTS_SAMPLES_SAMPLES_H
 #define TESTS_SAMPLES_SAMPLES_H
 
@@ -33,11 +34,13 @@ struct samples {
     struct map values; /* values.txt */
     struct sample *all;
     size_t count;
-    const struct sample_request *cluster; /* cluster.txt */
+    const struct sample_request *cluster;    /* cluster.txt */
+    const struct sample_request *neighbours; /* neighbours.txt */
 };
 
 /* Reads the data files, relative to the repository's root. Panics if a kind that can be created has no object there. */
 void samples_load(struct samples *ret);
+void samples_load_products(struct samples *s); /* adds products.txt, whose samples are too large to mutate */
 void samples_release(struct samples *s);
 
 const struct kind *sample_kind(const struct json *object); /* NULL: a custom resource */
