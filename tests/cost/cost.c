@@ -19,7 +19,7 @@
 #include <unistd.h>
 
 #define FEW 64        /* more than the sizes up to which lists are searched without an index */
-#define FEW_AGAIN 160 /* some code begins above 128 elements, which looks like growth from FEW on */
+#define FEW_AGAIN 260 /* some code begins above 128 or 256 elements, which looks like growth from FEW on */
 #define RATIO_MAX 20
 #define SITE_RATIO_MAX 40
 #define SITE_STEPS_MIN 100            /* for each element */
