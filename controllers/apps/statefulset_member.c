@@ -185,12 +185,13 @@ static struct other_owners other_owners(struct json_doc *d, const struct json *r
     return others;
 }
 
-static bool same_references(const struct json *a, const struct json *b)
+/* All of `wanted` but its last element was taken from `was`. */
+static bool same_references(const struct json *wanted, const struct json *was)
 {
-    for (struct json_iterator i = json_iterate(a); json_next(&i);)
-        if (!json_equal(i.value, json_find(b, "uid", json_string_at(i.value, "uid"))))
-            return false;
-    return json_size(a) == json_size(b);
+    if (json_size(wanted) != json_size(was) || json_size(was) == 0)
+        return json_size(wanted) == json_size(was);
+    const struct json *last = json_element(wanted, json_size(wanted) - 1);
+    return json_equal(last, json_find(was, "uid", json_string_at(last, "uid")));
 }
 
 /* A pod that does not exist yet has no uid, so every reference to its name is stale. */
