@@ -317,8 +317,9 @@ void plan_always(struct plan *p)
 void plan_event(struct plan *p, const struct json *object, const char *component, const char *type, const char *reason,
                 const char *message, int64_t wall_us)
 {
-    if (p->count == PLAN_ACTIONS_MAX)
-        return; /* an event never pushes work out */
+    if (p->count == PLAN_ACTIONS_MAX || p->event_count >= PLAN_EVENTS_MAX + (p->count - p->event_count))
+        return; /* a plan full of events would be cut before its first write, and repeat without end */
+    p->event_count++;
     struct event_facts facts = {
         .component = component, .type = type, .reason = reason, .message = message, .wall_us = wall_us, .salt = p->count,
     };

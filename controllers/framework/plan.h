@@ -13,6 +13,7 @@ struct pki_signing;
 struct resources;
 
 #define PLAN_ACTIONS_MAX 1024
+#define PLAN_EVENTS_MAX 100 /* and one more for each write */
 #define PLAN_BYTES_MAX ((size_t)4 << 20) /* that a plan may grow after its first write */
 #define PLAN_FAILURES_BYTES_MAX 4096
 #define PLAN_TOLD_MAX 10 /* events of one reason that each say their own; what is told beyond that is counted in one */
@@ -77,7 +78,7 @@ struct plan {
     struct arena arena;
     struct json_doc *doc; /* bodies live here */
     struct plan_action *actions;
-    size_t count, capacity;
+    size_t count, capacity, event_count;
     struct plan_tally tallies[4]; /* more reasons than these are not counted together */
     bool is_terse;        /* one event stands for all successes with the same reason */
     bool cut;             /* more was wanted than fits: the key is reconciled again after these */

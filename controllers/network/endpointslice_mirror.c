@@ -51,6 +51,7 @@ static const struct controller_watch mirror_watches[] = {
 /* An existing or planned slice. */
 struct mirrored {
     struct object *object; /* NULL: to be created */
+    struct json *tree;
     const char *type;
     const struct json *ports;
     struct json *endpoints; /* NULL: to be deleted */
@@ -140,9 +141,10 @@ static void add_existing(void *arg, struct object *o)
     struct mirroring *m = arg;
     if (o->deleting || !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER))
         return;
-    const struct json *tree = object_tree(o, m->plan->doc);
+    struct json *tree = object_tree(o, m->plan->doc);
     struct mirrored *s = arena_alloc(&m->plan->arena, sizeof *s);
     *s = (struct mirrored){o,
+                           tree,
                            slice_is(json_string_at(tree, "addressType"), "IPv6") ? "IPv6" : "IPv4",
                            json_get(tree, "ports"),
                            NULL,
@@ -187,7 +189,7 @@ static void write(struct mirroring *m, const struct mirrored *s)
     } else if (s->endpoints == NULL) {
         plan_delete(m->plan, SLICES, o->namespace, o->name, o->uid);
     } else {
-        struct json *body = object_tree(o, m->plan->doc);
+        struct json *body = s->tree;
         const struct json *annotations = json_at(body, "metadata.annotations");
         bool same =
             json_equal(json_get(body, "endpoints"), s->endpoints) &&

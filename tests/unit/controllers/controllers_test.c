@@ -54,6 +54,18 @@ static void replicaset_makes_many_in_several_plans(void **state)
     plan_free(p);
 }
 
+static void events_leave_room_for_writes(void **state)
+{
+    struct plan *p = plan_new();
+    (void)state;
+    for (int i = 0; i < 2 * PLAN_ACTIONS_MAX; i++)
+        plan_event(p, json_new_object(p->doc), "test", "Normal", "MissingJob", "gone", 0);
+    plan_delete(p, "pods", SLICE("ns"), SLICE("a"), "uid");
+    assert_int_equal(fake_plan_count(p, PLAN_DELETE), 1);
+    assert_false(p->cut);
+    plan_free(p);
+}
+
 static void replicaset_removes_the_cheapest(void **state)
 {
     struct fake_view *v = *state;
@@ -1007,6 +1019,7 @@ int main(void)
         CASE(every_stored_kind_is_known),
         CASE(replicaset_creates_what_is_missing),
         CASE(replicaset_makes_many_in_several_plans),
+        CASE(events_leave_room_for_writes),
         CASE(replicaset_removes_the_cheapest),
         CASE(replicaset_at_rest_does_nothing),
         CASE(deployment_creates_its_set),
