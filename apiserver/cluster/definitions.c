@@ -242,17 +242,8 @@ static void no_loss(UNUSED struct cache_watcher *w, UNUSED int64_t oldest) {}
 
 struct requesting {
     const struct definitions *definitions;
-    const struct defined *self;
     struct slice group;
 };
-
-static size_t occurrences(const char *names, struct slice name)
-{
-    size_t n = 0;
-    for (struct slice rest = slice_str(names == NULL ? "" : names); rest.size > 0;)
-        n += slice_equal(slice_cut(&rest, '\n'), name);
-    return n;
-}
 
 static bool is_taken(const struct requesting *a, struct slice name, bool of_kind)
 {
@@ -262,7 +253,7 @@ static bool is_taken(const struct requesting *a, struct slice name, bool of_kind
     char *key = name_key(a->group, of_kind, name);
     const size_t accepted = map_counted(&a->definitions->names, slice_str(key));
     mem_free(key);
-    return accepted > occurrences(of_kind ? a->self->kinds : a->self->words, name);
+    return accepted > 0;
 }
 
 static bool resource_is_taken(void *arg, struct slice name) { return is_taken(arg, name, false); }
@@ -408,7 +399,7 @@ static void clean(struct definitions *s, const struct cached *o, struct defined 
 static void reconcile(struct definitions *s, const struct cached *o, struct defined *d, struct json_doc *doc,
                       const struct json *tree)
 {
-    struct requesting requesting = {s, d, json_string_at(tree, "spec.group")};
+    struct requesting requesting = {s, json_string_at(tree, "spec.group")};
     struct custom_taken taken = {resource_is_taken, kind_is_taken, &requesting};
     bool ending = json_at(tree, "metadata.deletionTimestamp") != NULL;
     const struct slice cleanup = slice_str(kind_customresourcedefinition.cleanup);
@@ -421,8 +412,12 @@ static void reconcile(struct definitions *s, const struct cached *o, struct defi
         send_warning(s, o, doc, tree);
         return;
     }
+    count_names(s, d, false, false); /* its own names are no conflict */
+    count_names(s, d, true, false);
     struct json *status = custom_status(doc, tree, &taken, release_serves(&s->api->release, 36),
                                         clock_wall_ms(&s->api->env->clock) * 1000);
+    count_names(s, d, false, true);
+    count_names(s, d, true, true);
     if (status != NULL) {
         struct json *patch = json_new_object(doc);
         json_set(doc, patch, "status", status);

@@ -4,11 +4,14 @@
 #include "apiserver/verbs/admission/policy_types.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/verbs/admission/review.h"
+#include "common/work_budget.h"
 
 #include <stdlib.h>
 
 #define KINDS_CHECKED_MAX 10 /* as in Kubernetes */
 #define WARNING_BYTES_MAX 4096
+#define WORK_MAX (20 * WORK_PER_MS) /* the check runs on the event loop */
+#define BYTES_MAX ((size_t)32 << 20)
 
 struct types {
     struct arena arena;
@@ -157,10 +160,17 @@ static struct json *check_validations(struct json_doc *d, const struct json *spe
     static const char *const members[] = {"expression", "messageExpression"};
     struct json *result = json_new_object(d);
     struct buf text = {0};
+    bool exceeded = false;
     for (struct json_iterator i = json_iterate(json_get(spec, "validations")); json_next(&i);) {
-        for (size_t m = 0; m < ARRAY_LEN(members); m++) {
+        for (size_t m = 0; m < ARRAY_LEN(members) && !exceeded; m++) {
             buf_reset(&text);
             check_expression(scopes, count, json_string_at(i.value, members[m]), &text);
+            exceeded = work_budget_exceeded(work_budget_current());
+            if (exceeded) {
+                buf_reset(&text);
+                buf_append_str(&text,
+                               "the policy is too large: the types of this and later expressions were not checked");
+            }
             if (text.size == 0)
                 continue;
             struct json *warning = json_new_object(d);
@@ -189,12 +199,14 @@ struct json *policy_types_check(struct json_doc *d, const struct json *spec, con
             params = *k;
     }
     qsort(named, count, sizeof(struct kind *), by_name);
+    struct work_budget budget = {.work = WORK_MAX, .bytes = BYTES_MAX}, *outer = work_budget_use(&budget);
     struct scope *scopes = arena_alloc(&x.arena, (count + 1) * sizeof *scopes);
     for (size_t i = 0; i < count; i++) {
         scopes[i].kind = named[i];
         scope_begin(&scopes[i], &x, spec, params);
     }
     struct json *result = check_validations(d, spec, scopes, count);
+    (void)work_budget_use(outer); /* returns `budget` */
     for (size_t i = 0; i < count; i++)
         while (scopes[i].own.fields_count > 0)
             cel_program_free(scopes[i].programs[--scopes[i].own.fields_count]);

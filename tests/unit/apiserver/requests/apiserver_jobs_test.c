@@ -359,6 +359,19 @@ static void slow_work_leaves_the_loop_and_a_worker(void **state)
         assert_answer(&janes[i], 201, "");
 }
 
+static void the_type_check_has_a_budget(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "POST " POLICIES,
+           "{'metadata':{'name':'p'},'spec':{'matchConstraints':{'resourceRules':[{'operations':['CREATE'],"
+           "'apiGroups':[''],'apiVersions':['v1'],'resources':['pods','secrets']}]},'validations':["
+           "{'expression':'object.wrong'},{'expression':'request.name.matches(r\\'\\\\pL{100}\\')'}]}}",
+           201, "");
+    direct_run_ms(&f->d, 2000);
+    expect(f, "GET " POLICIES "/p", "", 200, "undefined field");
+    expect(f, "GET " POLICIES "/p", "", 200, "the policy is too large");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -372,6 +385,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_flood_does_not_keep_the_worker, setup_one, teardown),
         cmocka_unit_test_setup_teardown(workers_shape_responses, setup_two, teardown),
         cmocka_unit_test_setup_teardown(slow_work_leaves_the_loop_and_a_worker, setup_two, teardown),
+        cmocka_unit_test_setup_teardown(the_type_check_has_a_budget, setup_two, teardown),
     };
     return RUN_TESTS(tests);
 }
