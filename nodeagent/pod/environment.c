@@ -11,6 +11,7 @@
 #include "common/saturate.h"
 #include "nodeagent/pod/env_file.h"
 
+#define KEY_COST_BYTES 128 /* the memory of a variable from envFrom, beside its text */
 #define FILE_COST_BYTES (16 * 1024) /* the least that reading a file counts as */
 
 /* --- the downward API --- */
@@ -324,6 +325,7 @@ static int put_all(struct environment *e, const struct environment_options *o, c
     while (json_next(&at) && !is_too_large(e)) {
         char *name = arena_printf(&e->arena, "%s%.*s", all->prefix, SLICE_ARGS(at.key));
         struct slice value;
+        e->bytes += KEY_COST_BYTES;
         if (is_name(slice_str(name)) && pod_data_decode(r, at.value, &e->arena, &value)) {
             put(e, name, value_keep(e, value));
         } else {
