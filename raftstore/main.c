@@ -66,7 +66,7 @@ static void stop(void *arg)
         return;
     p->closing = true;
     tls_watch_stop(&p->credentials);
-    log_info(uv_env_env(p->uv)->log, "stopping", "member=%s", p->member_id);
+    log_info(uv_env_env(p->uv)->log, "stopping", "member=%s", p->member_id != NULL ? p->member_id : "-");
     if (p->http != NULL)
         http_server_close(p->http, http_stopped, p);
     else
