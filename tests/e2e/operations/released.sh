@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
-# What the released version stored opens whole: its data folder and its snapshot give every key as it was written, and a cluster
-# starts on the folder and lists the objects. The files lie beside the repository, or where KEELSON_RELEASED says.
-# Ports 25101-25113.
-released=${KEELSON_RELEASED:-$PWD/../shared/released/format-1}
-[ -e "$released/store.tar.xz" ] || {
-    echo "SKIPPED: $released has nothing of a released version"
+# What earlier releases stored opens whole: each data directory and snapshot has every key as it was written, and a cluster starts on
+# the directory or from the backup. The files are beside the repository, or in KEELSON_RELEASED. Needs root.
+all=${KEELSON_RELEASED:-$PWD/../shared/released}
+[ -e "$all/format-1" ] || {
+    echo "SKIPPED: $all has nothing of a released version"
     exit 77
 }
+own_mounts=1
 . tests/e2e/lib/lib.sh
-old_member=5829e2b6d395bc29 old_cluster=0c04b1bc947d0ad383a871eb2db649c4
+expect "the formats that this test knows" '^format-1 format-3$' "$(cd "$all" && echo *)"
 
-openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=store" -addext 'subjectAltName=IP:127.0.0.1' \
+openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2 -subj "/CN=store" -addext 'subjectAltName=IP:127.0.0.1,IP:172.30.77.23,IP:172.30.77.24,IP:172.30.77.25' \
     -keyout "$work/key" -out "$work/cert" 2>/dev/null || fail "no certificate"
 export RSCTL_CACERT=$work/cert RSCTL_CERT=$work/cert RSCTL_KEY=$work/key RSCTL_ENDPOINTS=127.0.0.1:25102
 
@@ -28,7 +28,6 @@ end_store() {
     wait "$store" || fail "the store ends with $?: $(tail -n 3 "$work/store.log")"
     helpers=()
 }
-revision=$(xz -dc "$released/keys.json.xz" | jq .revision)
 same_keys() { # what, flags of rsctl get…: every key with its revisions, version, lease and value
     rsctl get --prefix "" -w json "${@:2}" >"$work/now.json" || fail "$1: the keys cannot be read"
     xz -dc "$released/keys.json.xz" | jq -S .kvs >"$work/wanted"
@@ -38,23 +37,62 @@ same_keys() { # what, flags of rsctl get…: every key with its revisions, versi
     echo "  $1: $(jq length "$work/got") keys are as they were"
 }
 
-step "the data folder"
-tar -xJf "$released/store.tar.xz" -C "$work" || fail "the released folder cannot be unpacked"
-cp -a "$work/store" "$work/alone"
-run_store "$work/alone" "$old_member" "$old_cluster"
-same_keys "the data folder" --rev "$revision" # it went on for a moment
-expect "a lease" '^found 1 leases' "$(rsctl lease list)"
-end_store
+opens() { # directory, member, cluster, number of leases
+    released=$all/$1 old_member=$2 old_cluster=$3
+    step "$1: the data directory"
+    rm -rf "$work"/{store,alone,restored}
+    tar -xJf "$released/store.tar.xz" -C "$work" || fail "the released directory cannot be unpacked"
+    cp -a "$work/store" "$work/alone"
+    run_store "$work/alone" "$old_member" "$old_cluster"
+    same_keys "the data directory" --rev "$(xz -dc "$released/keys.json.xz" | jq '.revision // .header.revision')" # it went on for a moment
+    expect "the leases" "^found $4 leases" "$(rsctl lease list)"
+    [ -z "${RSCTL_USER:-}" ] || has_users
+    end_store
 
-step "the snapshot"
-xz -dc "$released/snapshot.xz" >"$work/snapshot" || fail "the released snapshot cannot be unpacked"
-rsctl snapshot restore "$work/snapshot" --data-dir "$work/restored" --member-id 00000000000000c1 --cluster-id 000102030405060708090a0b0c0d0e0f \
-    --members 00000000000000c1=127.0.0.1:25101 --clients 00000000000000c1=127.0.0.1:25102 >"$work/said" 2>&1 || fail "$(cat "$work/said")"
-run_store "$work/restored" 00000000000000c1 000102030405060708090a0b0c0d0e0f
-same_keys "the snapshot"
-end_store
+    step "$1: the snapshot"
+    xz -dc "$released/snapshot.xz" >"$work/snapshot" || fail "the released snapshot cannot be unpacked"
+    rsctl snapshot restore "$work/snapshot" --data-dir "$work/restored" --member-id 00000000000000c1 --cluster-id 000102030405060708090a0b0c0d0e0f \
+        --members 00000000000000c1=127.0.0.1:25101 --clients 00000000000000c1=127.0.0.1:25102 >"$work/said" 2>&1 || fail "$(cat "$work/said")"
+    run_store "$work/restored" 00000000000000c1 000102030405060708090a0b0c0d0e0f
+    same_keys "the snapshot"
+    [ -z "${RSCTL_USER:-}" ] || has_users
+    end_store
+}
+has_users() {
+    local user
+    for user in shop late; do
+        expect "$user reads its keys" /old/leased "$(RSCTL_USER=$user:$user-word rsctl get --prefix /old/ --keys-only)"
+        expect "and no others" "permission denied" "$(RSCTL_USER=$user:$user-word rsctl get --prefix /registry/ --keys-only 2>&1)"
+    done
+}
 
-step "a cluster on the data folder"
+export RSCTL_USER=root:root-word
+opens format-3 f6ad559176ad4f15 3403ea88347c29e08051dfdba9182efe '[1-9]'
+
+step "format-3: two members and a witness"
+tar -xJf "$released/witness.tar.xz" -C "$work" || fail "the released directories cannot be unpacked"
+run_member() { # directory, address, flags
+    ip addr add "$2/32" dev lo || fail "the address $2"
+    "$bin/raftstore" --data "$work/witness-cluster/$1" --cluster-id 4b8f97246593aac5fbb356b3fa0f3cfc --listen-peer "$2:2380" --listen-client "$2:2379" \
+        --listen-http "$2:2381" --ca "$work/cert" --cert "$work/cert" --key "$work/key" "${@:3}" >>"$work/store.log" 2>&1 &
+    helpers+=("$!")
+}
+first=172.30.77.23 id=d30667f2bee487bc
+run_member member-1 "$first" --member-id "$id" --members "$id=$first:2380" --clients "$id=$first:2379"
+run_member member-2 172.30.77.24 --join "$first:2379"
+run_member witness 172.30.77.25 --witness --join "$first:2379"
+for address in "$first" 172.30.77.24; do
+    until_output 30 "the keys of $address" ffa1116daacd8b1c rsctl --endpoints "$address:2379" endpoint hashkv
+done
+kill "${helpers[1]}" && wait "${helpers[1]}"
+until_true 30 "one member and the witness take a write" rsctl --endpoints "$first:2379" put /old/new value
+kill "${helpers[0]}" "${helpers[2]}" && wait "${helpers[0]}" "${helpers[2]}"
+helpers=()
+unset RSCTL_USER
+
+opens format-1 5829e2b6d395bc29 0c04b1bc947d0ad383a871eb2db649c4 1
+
+step "format-1: a cluster on the data directory"
 keelson up --masters 1 --nodes 0 >"$work/up" || fail "keelson up: $(cat "$work/up")"
 keelson stop master-1 >/dev/null || fail "keelson stop"
 rm -rf "$CLUSTER_DIR/data/master-1/store"
@@ -83,3 +121,20 @@ until_true 30 "the workloads of the released version begin to act" begun || keel
 # The name of a run ends with its minute: those from before the cluster started were missed.
 missed=$(kubectl get jobs -n keep -o name | awk -F'cj-' -v start="$began" 'NF == 2 && $2 <= start')
 [ -z "$missed" ] || fail "runs of the CronJob were made up: $missed"
+keelson down >/dev/null || fail "keelson down"
+
+step "format-3: a cluster from the backup"
+released=$all/format-3 hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+mount -t tmpfs none /var/lib || fail "mount" # the backup has its encryption configuration there
+succeeds 1 snapshot restore "$released/cluster.backup" --key "$released/backup.key" --host h1
+use 1
+expect "the Secrets" '^kept in plain,kept under aescbc,kept under aesgcm$' \
+    "$(kubectl get secrets -n keep in-plain under-cbc under-gcm -o json | jq -r '[.items[].data.word | @base64d] | join(",")')"
+
+step "format-3: the settings of hosts"
+for role in master node witness; do
+    cp "$released/cluster-$role.json" /var/lib/keelson/cluster.json
+    expect "a $role" "host: .?$(jq -r .installed.host /var/lib/keelson/cluster.json)" "$("$bin/keelson" config show --dir /var/lib/keelson 2>&1)"
+done

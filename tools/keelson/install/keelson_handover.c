@@ -132,6 +132,20 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
     return rv;
 }
 
+/* An empty host lacks the directories that the administrator chose. */
+static int write_with_directories(struct slice path, struct slice text, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 1; rv == 0 && i < path.size; i++) {
+        if (path.data[i] != '/')
+            continue;
+        char *directory = mem_printf("%.*s", (int)i, path.data);
+        rv = directory_make(directory, 0755, reterr);
+        mem_free(directory);
+    }
+    return rv == 0 ? file_write(path.data, text, 0600, reterr) : rv;
+}
+
 static int take_encryption(const struct json *all, const struct cluster *c, struct err *reterr)
 {
     const struct slice path = json_string_at(all, "encryption.path"), text = json_string_at(all, "encryption.text");
@@ -140,7 +154,7 @@ static int take_encryption(const struct json *all, const struct cluster *c, stru
     if (c->has_encryption_key && text.size > 0)
         rv = file_write(own, text, 0600, reterr);
     else if (path.size > 0 && access(path.data, F_OK) != 0) /* an administrator may have copied it already */
-        rv = file_write(path.data, text, 0600, reterr);
+        rv = write_with_directories(path, text, reterr);
     mem_free(own);
     return rv;
 }
