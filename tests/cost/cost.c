@@ -15,6 +15,7 @@
 
 #include <inttypes.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -27,6 +28,7 @@
 #define BYTES_FREE (1 << 20)          /* small objects fit into blocks that are already there */
 #define PRODUCT_BYTES_MAX (160 << 20) /* held at once */
 #define PRODUCT_STEPS_MAX 3000000000u
+#define RUN_SECONDS_MAX 60 /* of CPU time; it ends a reconcile that repeats without end */
 #define SETTLE_MS 1500
 #define TABLE "application/json;as=Table;g=meta.k8s.io;v=v1"
 
@@ -308,7 +310,13 @@ static size_t worst_site(const struct steps *few, const struct steps *many, unsi
     return worst;
 }
 
-static bool is_product(const struct run *r) { return slice_has_prefix(slice_str(r->sample->name), SLICE("product-")); }
+/* Each subset becomes an EndpointSlice, and each write reads its namespace, which is one of the neighbours. */
+static bool is_product(const struct run *r)
+{
+    const struct slice name = slice_str(r->sample->name);
+    return slice_has_prefix(name, SLICE("product-")) ||
+           (r->neighbours != NULL && slice_is(name, "v1/Endpoints subsets"));
+}
 
 static bool compare(const struct run *r, const struct phase *p, const struct steps *few, const struct steps *many,
                     bool *shown)
@@ -370,8 +378,10 @@ static bool run_in_child(struct run *r, const struct phase *all, struct results 
     int status;
     const pid_t child = fork();
     ASSERT(child >= 0);
-    if (child == 0)
+    if (child == 0) {
+        ASSERT(setrlimit(RLIMIT_CPU, &(struct rlimit){RUN_SECONDS_MAX, RUN_SECONDS_MAX}) == 0);
         _exit(run_phases(r, all, results) ? 0 : 1);
+    }
     ASSERT(waitpid(child, &status, 0) == child);
     if (!WIFEXITED(status) || WEXITSTATUS(status) > 1)
         printf("FAIL %s: the run with %u elements ended with wait status %d\n", r->sample->name, r->count, status);
@@ -406,6 +416,14 @@ static bool is_wanted(const char *name, char **texts)
     return *texts == NULL;
 }
 
+/* The store begins to compress after its first megabyte, which would look like growth. */
+static void fill_store(struct sim *s)
+{
+    static const char value[64 * 1024];
+    for (int i = 0; i < 20; i++)
+        direct_put(&s->f->d, SLICE("/filler"), slice_of(value, sizeof value));
+}
+
 int main(int argc, char **argv)
 {
     struct results *results = mmap(NULL, sizeof *results, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
@@ -427,6 +445,7 @@ int main(int argc, char **argv)
     assert_ok(setup(&fixture));
     sim_init(&sim, fixture, 1);
     sim.f->d.log.level = LOG_ERROR;
+    fill_store(&sim);
     assert_true(send_requests(&sim, samples.cluster, 1));
     direct_run_ms(&sim.f->d, 10000); /* what the apiserver does after its start is not part of any phase */
     for (size_t i = 0; i < ARRAY_LEN(planted_phases); i++)
