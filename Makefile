@@ -55,8 +55,8 @@ SUPPORT := $(call objects,$(wildcard tests/support/*.c))
 SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 # What is installed finds the libraries that it carries beside itself (tools/deb.sh).
 RPATH := -Wl,-rpath,'$$ORIGIN'
-# Each unit's program is linked anew; lld takes a third of the time, where there is one.
-LINKER_san := $(if $(shell command -v ld.lld),-fuse-ld=lld)
+# Each unit's program is linked anew; gold takes half of the time, where there is one.
+LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 LINKER_release := -Wl,-z,relro,-z,now
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 

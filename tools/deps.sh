@@ -26,7 +26,7 @@ libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libso
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
-tests="ccache lld libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
