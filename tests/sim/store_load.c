@@ -486,8 +486,8 @@ static void client_begin(struct load *l)
     const char *endpoints[ENDPOINTS_MAX];
     const struct configuration *c = leader == NULL ? NULL : driver_configuration(leader->driver, NULL);
     size_t n = 0;
-    if (c == NULL || c->count == 0)
-        c = &s->nodes[0].options.bootstrap;
+    if (c == NULL || c->count == 0) /* the last client must reach a member, and all founders may have been removed */
+        c = l->store->stopping ? causes_committed(s) : &s->nodes[0].options.bootstrap;
     for (size_t i = 0; i < c->count && n < ENDPOINTS_MAX; i++) {
         (void)snprintf(texts[n], sizeof texts[n], "%.*s", STORE_TEXT_MAX - 1, c->members[i].client_address);
         endpoints[n] = texts[n];
