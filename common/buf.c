@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/buf.h"
+#include "common/loop_only.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -124,6 +125,7 @@ struct bytes *bytes_new(struct slice content)
 
 struct bytes *bytes_ref(struct bytes *b)
 {
+    ASSERT_ON_LOOP();
     ASSERT(b->references > 0);
     b->references++;
     return b;
@@ -134,6 +136,7 @@ void bytes_unref(struct bytes *b)
     if (b == NULL)
         return;
     ASSERT(b->references > 0);
+    ASSERT(b->references == 1 || !thread_is_in_job); /* a job may free what it alone owns */
     if (--b->references == 0)
         mem_free(b);
 }

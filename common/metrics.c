@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/loop_only.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/metrics.h"
@@ -95,18 +96,21 @@ struct metric *metrics_histogram_of(struct metrics *m, const char *name, const c
 
 void metric_add(struct metric *m, int64_t n)
 {
+    ASSERT_ON_LOOP();
     if (m != NULL)
         m->value += n;
 }
 
 void metric_set(struct metric *m, int64_t v)
 {
+    ASSERT_ON_LOOP();
     if (m != NULL)
         m->value = v;
 }
 
 void metric_observe_ns(struct metric *m, uint64_t ns)
 {
+    ASSERT_ON_LOOP();
     size_t i = 0;
     if (m == NULL)
         return;

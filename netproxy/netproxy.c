@@ -16,6 +16,7 @@
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
@@ -982,7 +983,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
 {
     bool command_runs = n->command_runs;
     closing_begin(&n->close, closed, arg);
-    n->state = NETPROXY_CLOSING;
+    TRANSITION(n->state, FROM(NETPROXY_PREPARING, NETPROXY_SERVING), NETPROXY_CLOSING);
     loop_timer_stop(&n->env->loop, &n->settle);
     loop_timer_stop(&n->env->loop, &n->again);
     loop_timer_stop(&n->env->loop, &n->forget);

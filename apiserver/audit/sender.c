@@ -11,6 +11,7 @@
 #include "common/closing.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #include <stdlib.h>
 
@@ -150,7 +151,7 @@ static void responded(struct http_call *c, int status, const struct err *why)
     buf_release(&c->response);
     buf_release(&c->content_type);
     if (may_pass && s->batch.tries < AUDIT_SENDER_TRIES && !s->close.begun) {
-        s->state = PAUSING;
+        TRANSITION(s->state, FROM(SENDING), PAUSING);
         loop_timer_start(&s->env->loop, &s->next, s->batch.pause_ms);
         s->batch.pause_ms = MIN(s->batch.pause_ms + s->batch.pause_ms / 2, PAUSE_MAX_MS);
         return;
@@ -160,7 +161,7 @@ static void responded(struct http_call *c, int status, const struct err *why)
     if (status != 0 && s->close.begun)
         drop_waiting(s);
     buf_release(&s->batch.body);
-    s->state = COLLECTING;
+    TRANSITION(s->state, FROM(SENDING), COLLECTING);
     schedule(s);
 }
 
@@ -198,7 +199,7 @@ static void send_next(struct timer *t)
     }
     if (s->state == COLLECTING)
         batch_make(s);
-    s->state = SENDING;
+    TRANSITION(s->state, FROM(COLLECTING, PAUSING), SENDING);
     s->batch.tries++;
     s->http = endpoint_post(&s->endpoint, s->headers, buf_slice(&s->batch.body));
     s->http.timeout_ms = CALL_MS;

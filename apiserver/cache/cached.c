@@ -8,6 +8,7 @@
 #include "apiserver/fields/names.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/selector_index.h"
+#include "common/loop_only.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -28,12 +29,14 @@ struct json *cached_parse(const struct cached *o, struct json_doc *d)
 
 struct cached *cached_ref(struct cached *o)
 {
+    ASSERT_ON_LOOP();
     o->references++;
     return o;
 }
 
 void cached_unref(struct cached *o)
 {
+    ASSERT(o == NULL || !thread_is_in_job);
     if (o == NULL || --o->references > 0)
         return;
     cached_json_release(o);

@@ -15,6 +15,7 @@
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -66,7 +67,7 @@ struct masters {
 
 static void again(struct masters *m)
 {
-    m->step = MASTERS_IDLE;
+    TRANSITION(m->step, FROM(MASTERS_BEATING, MASTERS_SERVICE, MASTERS_ENDPOINTS, MASTERS_SLICE, MASTERS_SLICE_CREATE), MASTERS_IDLE);
     loop_timer_start(&m->api->env->loop, &m->timer, m->api->bootstrapped ? beat_delay_ms(&m->api->env->clock, MASTER_BEAT_MS, 0) : MASTER_EARLY_MS);
 }
 
@@ -178,7 +179,7 @@ static void write_slice(struct masters *m, bool create)
     if (there) {
         again(m);
     } else {
-        m->step = create ? MASTERS_SLICE_CREATE : MASTERS_SLICE;
+        TRANSITION(m->step, FROM(MASTERS_BEATING, MASTERS_SERVICE, MASTERS_ENDPOINTS, MASTERS_SLICE), create ? MASTERS_SLICE_CREATE : MASTERS_SLICE);
         buf_reset(&m->call.path);
         buf_printf(&m->call.path, "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices%s",
                    create ? "" : "/kubernetes");
@@ -200,7 +201,7 @@ static void write_endpoints(struct masters *m)
     if (agrees(m, &kind_endpoints, "subsets", buf_slice(&subsets))) {
         write_slice(m, false);
     } else {
-        m->step = MASTERS_ENDPOINTS;
+        TRANSITION(m->step, FROM(MASTERS_BEATING, MASTERS_SERVICE), MASTERS_ENDPOINTS);
         buf_reset(&m->call.path);
         buf_append_str(&m->call.path, "/api/v1/namespaces/default/endpoints/kubernetes");
         buf_reset(&m->call.body);
@@ -221,7 +222,7 @@ static void write_service(struct masters *m)
         write_endpoints(m);
         return;
     }
-    m->step = MASTERS_SERVICE;
+    TRANSITION(m->step, FROM(MASTERS_BEATING), MASTERS_SERVICE);
     buf_reset(&m->call.path);
     buf_append_str(&m->call.path, "/api/v1/namespaces/default/services");
     buf_reset(&m->call.body);
@@ -295,7 +296,7 @@ static void masters_beat(struct timer *t)
     b->call.done = beat_done;
     deferred_init(&b->over, beat_over);
     a->ops_open++;
-    m->step = MASTERS_BEATING;
+    TRANSITION(m->step, FROM(MASTERS_IDLE), MASTERS_BEATING);
     buf_printf(&key, LEASE_PREFIX "%s", m->address);
     buf_printf(&value, "{\"address\":\"%s\",\"port\":%d,\"minor\":%u,\"beat\":%" PRIu64 "}", m->address, m->port,
                release_own_minor(a), ++m->beats);

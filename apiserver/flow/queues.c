@@ -3,6 +3,7 @@
 
 #include "apiserver/flow/queues.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #define GUESS_MS 3 /* charged when a request starts, and corrected when it completes */
 
@@ -76,7 +77,7 @@ static void take_seats(struct flow_queues *q, struct flow_place *p, uint64_t now
     queue->busy++;
     q->seats += p->seats;
     q->working_count++;
-    p->state = FLOW_HAS_SEATS;
+    TRANSITION(p->state, FROM(FLOW_OUT, FLOW_WAITS), FLOW_HAS_SEATS);
     p->since_ms = now_ms;
     list_push_back(&q->working, &p->in_level);
 }

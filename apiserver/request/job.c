@@ -4,6 +4,7 @@
 #include "apiserver/request/job.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/json_threads.h"
+#include "common/loop_only.h"
 
 struct job {
     const struct job_ops *ops;
@@ -84,8 +85,11 @@ struct call {
 static void call_unless_closing(void *arg)
 {
     const struct call *c = arg;
+    const bool was_in_job = thread_is_in_job; /* without threads, the job itself makes the call */
+    thread_is_in_job = false;
     if (!c->request->api->closing)
         c->fn(c->arg);
+    thread_is_in_job = was_in_job;
 }
 
 void request_on_loop(struct api_request *r, void (*fn)(void *arg), void *arg)

@@ -3,6 +3,7 @@
 #define COMMON_CLOCK_H
 
 #include "common/base.h"
+#include "common/loop_only.h"
 
 struct clock_ops {
     uint64_t (*monotonic_ns)(void *impl); /* never goes back; origin unspecified */
@@ -14,9 +15,17 @@ struct clock {
     void *impl;
 };
 
-static inline uint64_t clock_monotonic_ns(struct clock *c) { return c->ops->monotonic_ns(c->impl); }
-static inline uint64_t clock_monotonic_ms(struct clock *c) { return c->ops->monotonic_ns(c->impl) / 1000000; }
-static inline int64_t clock_wall_ms(struct clock *c) { return c->ops->wall_ms(c->impl); }
+static inline uint64_t clock_monotonic_ns(struct clock *c)
+{
+    ASSERT_ON_LOOP();
+    return c->ops->monotonic_ns(c->impl);
+}
+static inline uint64_t clock_monotonic_ms(struct clock *c) { return clock_monotonic_ns(c) / 1000000; }
+static inline int64_t clock_wall_ms(struct clock *c)
+{
+    ASSERT_ON_LOOP();
+    return c->ops->wall_ms(c->impl);
+}
 
 /* RFC 3339 in UTC. `digits` of the second's fraction: 0 (metav1.Time), 3 or 6 (MicroTime). */
 #define TIME_TEXT_MAX 40

@@ -3,6 +3,7 @@
 #include "common/env/clock.h"
 #include "common/err.h"
 #include "common/env/log.h"
+#include "common/loop_only.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -13,6 +14,7 @@ static const char *const level_names[] = {"DEBUG", "INFO", "WARN", "ERROR"};
 
 void log_line(struct log *log, enum log_level level, const char *message, const char *fields, ...)
 {
+    ASSERT_ON_LOOP();
     if (log == NULL || level < log->level)
         return;
     char time[TIME_TEXT_MAX], line[LOG_LINE_MAX];

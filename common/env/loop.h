@@ -5,6 +5,7 @@
 #include "common/base.h"
 #include "common/heap.h"
 #include "common/list.h"
+#include "common/loop_only.h"
 
 struct timer {
     void (*fire)(struct timer *t); /* disarmed before the call; may start itself again */
@@ -52,10 +53,23 @@ static inline void deferred_init(struct deferred *d, void (*run)(struct deferred
 
 static inline void loop_timer_start(struct loop *l, struct timer *t, uint64_t delay_ms)
 {
+    ASSERT_ON_LOOP();
     l->ops->timer_start(l->impl, t, delay_ms);
 }
-static inline void loop_timer_stop(struct loop *l, struct timer *t) { l->ops->timer_stop(l->impl, t); }
-static inline void loop_defer(struct loop *l, struct deferred *d) { l->ops->defer(l->impl, d); }
-static inline void loop_undefer(struct loop *l, struct deferred *d) { l->ops->undefer(l->impl, d); }
+static inline void loop_timer_stop(struct loop *l, struct timer *t)
+{
+    ASSERT_ON_LOOP();
+    l->ops->timer_stop(l->impl, t);
+}
+static inline void loop_defer(struct loop *l, struct deferred *d)
+{
+    ASSERT_ON_LOOP();
+    l->ops->defer(l->impl, d);
+}
+static inline void loop_undefer(struct loop *l, struct deferred *d)
+{
+    ASSERT_ON_LOOP();
+    l->ops->undefer(l->impl, d);
+}
 
 #endif

@@ -3,6 +3,7 @@
 #define COMMON_RANDOM_H
 
 #include "common/base.h"
+#include "common/loop_only.h"
 
 struct random_ops {
     void (*fill)(void *impl, void *bytes, size_t size);
@@ -13,7 +14,11 @@ struct random {
     void *impl;
 };
 
-static inline void random_fill(struct random *r, void *bytes, size_t size) { r->ops->fill(r->impl, bytes, size); }
+static inline void random_fill(struct random *r, void *bytes, size_t size)
+{
+    ASSERT_ON_LOOP();
+    r->ops->fill(r->impl, bytes, size);
+}
 static inline uint64_t random_u64(struct random *r)
 {
     uint64_t v;

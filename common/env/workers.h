@@ -29,5 +29,7 @@ struct workers {
 static inline size_t workers_count(const struct workers *w) { return MAX(w->threads, (size_t)1); }
 
 void workers_submit(const struct workers *w, struct loop *loop, struct work *work);
+/* For implementations of the seam: calls `run` under the rule of common/loop_only.h. */
+void work_run(struct work *work);
 
 #endif

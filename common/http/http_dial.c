@@ -4,6 +4,7 @@
 
 #include "common/http/http_dial.h"
 #include "common/http/http_target.h"
+#include "common/transition.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -56,7 +57,7 @@ static void deliver_early(struct deferred *deferred)
 static void tunnel_begin(struct http_dial *d, struct slice early)
 {
     static const struct http_tunnel_ops ops = {tunnel_write, tunnel_pause, tunnel_close};
-    d->state = HTTP_DIAL_TUNNEL;
+    TRANSITION(d->state, FROM(HTTP_DIAL_HEAD), HTTP_DIAL_TUNNEL);
     d->tunnel->ops = &ops;
     d->tunnel->impl = d;
     d->tunnel->pending_bytes = 0;
@@ -117,7 +118,7 @@ static void head_take(struct http_dial *d, struct slice bytes)
         tunnel_begin(d, bytes);
         return;
     }
-    d->state = HTTP_DIAL_BODY;
+    TRANSITION(d->state, FROM(HTTP_DIAL_HEAD), HTTP_DIAL_BODY);
     if (d->on_head != NULL) {
         loop_timer_stop(&d->env->loop, &d->timer); /* the content may take as long as it likes */
         d->on_head(d);
@@ -181,7 +182,7 @@ static void answer(struct http_dial *d, const struct err *why)
     d->response.impl = NULL;
     d->collected = (struct buf){0};
     d->body = buf_slice(&collected);
-    d->state = HTTP_DIAL_IDLE;
+    TRANSITION(d->state, FROM(HTTP_DIAL_HEAD, HTTP_DIAL_BODY), HTTP_DIAL_IDLE);
     d->answered(d, whole ? 0 : why->code, whole ? NULL : why); /* may free `d` */
     http_response_release(&response);
     buf_release(&collected);
@@ -212,8 +213,7 @@ static void on_timeout(struct timer *t)
 void http_dial_start(struct http_dial *d)
 {
     static const struct net_conn_callbacks callbacks = {on_open, on_read, on_close, on_drain, NULL};
-    ASSERT(d->state == HTTP_DIAL_IDLE);
-    d->state = HTTP_DIAL_HEAD;
+    TRANSITION(d->state, FROM(HTTP_DIAL_IDLE), HTTP_DIAL_HEAD);
     http_response_start(&d->response, d->method);
     d->conn = (struct net_conn){.callbacks = &callbacks, .data = d};
     timer_init(&d->timer, on_timeout);

@@ -9,6 +9,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/transition.h"
 #include "common/uv/http_pool.h"
 #include "common/uv/uv_net.h"
 
@@ -496,14 +497,14 @@ static void opening_failed(struct connection *conn, int status, const char *reas
 static void opened(struct connection *conn)
 {
     stop_counting(conn);
-    conn->state = CONNECTION_OPEN;
+    TRANSITION(conn->state, FROM(CONNECTION_CONNECTING, CONNECTION_HANDSHAKING), CONNECTION_OPEN);
     loop_timer_stop(&conn->pool->env->loop, &conn->opening);
     connection_set_idle(conn);
 }
 
 static void handshake_begin(struct connection *conn)
 {
-    conn->state = CONNECTION_HANDSHAKING;
+    TRANSITION(conn->state, FROM(CONNECTION_CONNECTING, CONNECTION_TUNNELING), CONNECTION_HANDSHAKING);
     conn->tls = tls_ref(conn->server->tls);
     conn->tls_changes = tls_own(conn->tls).changes;
     uv_net_start_tls(&conn->net, conn->tls, conn->server->host);
@@ -535,7 +536,7 @@ static void on_open(struct net_conn *net)
     } else if (connect.size == 0) {
         handshake_begin(conn);
     } else {
-        conn->state = CONNECTION_TUNNELING;
+        TRANSITION(conn->state, FROM(CONNECTION_CONNECTING), CONNECTION_TUNNELING);
         http_response_start(&conn->response, "CONNECT");
         net_write(&conn->pool->env->net, net, &connect, 1);
     }

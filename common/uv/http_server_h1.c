@@ -11,6 +11,7 @@
 #include "common/uv/http_server_parts.h"
 #include "common/mem.h"
 #include "common/http/pieces.h"
+#include "common/transition.h"
 
 #include <stdio.h>
 
@@ -145,7 +146,7 @@ static void taken(struct h1 *h)
 /* The core has returned the exchange. */
 static void responded(struct h1 *h)
 {
-    h->state = h->keeps && !(h->left && h->early.size == 0) ? READS_HEAD : LAST;
+    TRANSITION(h->state, FROM(HANDED, STREAMS), h->keeps && !(h->left && h->early.size == 0) ? READS_HEAD : LAST);
     h->ended = h->chunked = h->bare = false;
     http1_forget_body(&h->in);
     http_body_discharge(h->connection, &h->body);
@@ -194,8 +195,7 @@ static void flush_later(struct deferred *d)
 static void begin(struct h1 *h, int status, const struct http_header *headers, size_t n, const char *length)
 {
     const bool sized = length != NULL || http_header_get(headers, n, "Content-Length").size > 0;
-    ASSERT(h->state == HANDED);
-    h->state = STREAMS;
+    TRANSITION(h->state, FROM(HANDED), STREAMS);
     h->chunked = !sized && h->in.request.is_1_1;
     h->keeps = h->keeps && (sized || h->chunked);
     send_head(h, status, headers, n, length);
@@ -292,7 +292,7 @@ static void tunnel_pause(struct http_tunnel *t, bool paused)
 static void tunnel_close(struct http_tunnel *t, bool flush_first)
 {
     struct h1 *h = of_tunnel(t);
-    h->state = LAST;
+    TRANSITION(h->state, FROM(TUNNELS, LAST), LAST);
     h->connection->net.close_gently = flush_first;
     net_close(net_of(h), &h->connection->net, flush_first);
 }
@@ -337,7 +337,7 @@ static void refuse(struct h1 *h, int status, const char *text, bool draining)
     static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
                                                  {SLICE("Retry-After"), SLICE("1")}};
     http_connection_used(h->connection);
-    h->state = HANDED;
+    TRANSITION(h->state, FROM(READS_HEAD, READS_BODY), HANDED);
     h->keeps = false;
     h->draining = draining;
     exchange_respond(&h->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
@@ -367,7 +367,7 @@ static void hand_over(struct h1 *h, void (*handle)(void *core, struct http_excha
 {
     h->x = (struct http_exchange){.ops = &exchange_ops, .request = h->x.request};
     h->x.request.body = body;
-    h->state = HANDED;
+    TRANSITION(h->state, FROM(READS_BODY), HANDED);
     expect_within(h, 0, UNCOUNTED);
     handle(server_of(h)->options.core, &h->x);
 }
@@ -394,7 +394,7 @@ static void check_head(struct h1 *h, size_t arrived)
     int status = 0;
     h->keeps = q->keeps_alive;
     h->bare = strcmp(q->method, "HEAD") == 0;
-    h->state = READS_BODY;
+    TRANSITION(h->state, FROM(READS_HEAD), READS_BODY);
     expect_within(h, s->options.body_ms, HTTP_LIMIT_SLOW_BODY);
     buf_reset(&h->path);
     struct http_request *r = &h->x.request;

@@ -7,6 +7,7 @@
 #include "common/http/http2/serving.h"
 #include "common/uv/http_server_parts.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #include <stdio.h>
 
@@ -126,8 +127,7 @@ static void exchange_respond(struct http_exchange *x, int status, const struct h
     char length[24];
     const struct slice content = shared != NULL ? bytes_slice(shared) : body;
     const bool is_bare = s->is_head || content.size == 0;
-    ASSERT(s->state == STREAM_HANDED);
-    s->state = STREAM_OVER;
+    TRANSITION(s->state, FROM(STREAM_HANDED), STREAM_OVER);
     (void)snprintf(length, sizeof length, "%zu", content.size);
     response(s, status, headers, n, status == 204 || status == 304 ? NULL : length, is_bare);
     if (is_bare)
@@ -143,8 +143,7 @@ static void exchange_respond(struct http_exchange *x, int status, const struct h
 static void exchange_begin(struct http_exchange *x, int status, const struct http_header *headers, size_t n)
 {
     struct stream *s = of_exchange(x);
-    ASSERT(s->state == STREAM_HANDED);
-    s->state = STREAM_BEGUN;
+    TRANSITION(s->state, FROM(STREAM_HANDED), STREAM_BEGUN);
     response(s, status, headers, n, NULL, false);
 }
 
@@ -169,8 +168,7 @@ static void exchange_write(struct http_exchange *x, struct bytes *chunk) { excha
 static void exchange_end(struct http_exchange *x, bool clean)
 {
     struct stream *s = of_exchange(x);
-    ASSERT(s->state == STREAM_BEGUN);
-    s->state = STREAM_OVER;
+    TRANSITION(s->state, FROM(STREAM_BEGUN), STREAM_OVER);
     if (clean)
         http2_exchange_end(&s->exchange, NULL, 0);
     else
@@ -198,7 +196,7 @@ static void refuse(struct stream *s, int status, const char *text)
     static const struct http_header headers[] = {{SLICE("Content-Type"), SLICE("application/json")},
                                                  {SLICE("Retry-After"), SLICE("1")}};
     drop_body(s);
-    s->state = STREAM_HANDED;
+    TRANSITION(s->state, FROM(STREAM_READING), STREAM_HANDED);
     s->deadline_ms = 0;
     exchange_respond(&s->x, status, headers, status == 429 ? 2 : 1, slice_str(text), NULL);
 }
@@ -233,7 +231,7 @@ static bool read_head(struct stream *s)
 static void hand_over(struct stream *s, void (*handle)(void *core, struct http_exchange *x))
 {
     s->x.request.body = buf_slice(&s->body);
-    s->state = STREAM_HANDED;
+    TRANSITION(s->state, FROM(STREAM_READING), STREAM_HANDED);
     s->deadline_ms = 0;
     handle(s->server->options.core, &s->x);
 }

@@ -9,6 +9,7 @@
 #include "common/base.h"
 
 #include "common/env/disk.h"
+#include "common/loop_only.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 
@@ -275,6 +276,7 @@ static void work(void *arg)
 {
     struct lane *l = arg;
     struct uv_disk *d = l->disk;
+    thread_is_in_job = true;
     if (l->bulk)
         (void)setpriority(PRIO_PROCESS, 0, BULK_NICE); /* of this thread only, on Linux; no right to is no harm */
     uv_mutex_lock(&l->mutex);
@@ -405,6 +407,7 @@ _Static_assert(sizeof(uv_thread_t) <= sizeof(uint64_t), "a thread's name fits in
 static void run_aside(void *arg)
 {
     struct disk_aside *a = arg;
+    thread_is_in_job = true;
     a->work(a);
 }
 

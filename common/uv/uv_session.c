@@ -17,6 +17,7 @@
 
 #include "common/buf.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "common/uv/uv_fd.h"
 
 #define CONSOLE_NAME "console"
@@ -124,7 +125,7 @@ static void on_exit_ready(uv_poll_t *poll, int status, int events)
     struct session *s = poll->data;
     s->exit = uv_proc_reap(s->pidfd);
     (void)uv_poll_stop(poll);
-    s->state = SESSION_DRAINING;
+    TRANSITION(s->state, FROM(SESSION_RUNNING), SESSION_DRAINING);
     /* A terminal may be on its way still: what was written to it counts. */
     if (s->streams[STREAM_LISTENER].fd != NULL)
         (void)uv_fd_read_rest(s->streams[STREAM_LISTENER].fd);

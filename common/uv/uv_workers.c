@@ -27,7 +27,7 @@ static void run(uv_work_t *request)
                           getpriority(PRIO_PROCESS, self) + NICENESS); /* jobs run at any priority */
         is_lowered = true;
     }
-    work->run(work);
+    work_run(work);
 }
 
 static void finish(uv_work_t *request, int status)

@@ -12,6 +12,7 @@
 
 #include "common/closing.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "netproxy/ingress/confined.h"
 #include "netproxy/ingress/engine.h"
 #include "netproxy/ingress/last_good.h"
@@ -118,7 +119,7 @@ static void finish(struct deferred *d)
         return;
     }
     e->restores = false;
-    e->state = ENGINE_IDLE;
+    TRANSITION(e->state, FROM(ENGINE_WRITING, ENGINE_LOOKING, ENGINE_FINDING, ENGINE_UPDATING), ENGINE_IDLE);
     if (e->task == TASK_RESUME)
         e->o.resumed(e->o.arg, why.code == 0 ? NULL : &why);
     else
@@ -186,7 +187,7 @@ static void talk(struct engine *e)
 
 static void look(struct engine *e, enum engine_state state)
 {
-    e->state = state;
+    TRANSITION(e->state, FROM(ENGINE_IDLE, ENGINE_WRITING, ENGINE_FINDING), state);
     buf_reset(&e->lines);
     e->line = 0;
     talk(e);
@@ -246,7 +247,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
         (void)err_set(&e->failed, ERR_INVALID, "HAProxy failed to start: %.*s", SLICE_ARGS(alert));
     buf_release(&run->output);
     buf_release(&run->errors);
-    e->state = ENGINE_FINDING;
+    TRANSITION(e->state, FROM(ENGINE_STARTING), ENGINE_FINDING);
     if (e->close.begun || checks(e))
         over(e);
     else
@@ -278,7 +279,7 @@ static void start(struct engine *e, int before)
     e->argv[n] = NULL;
     if (!checks(e))
         unwatch(e); /* its exit is expected now */
-    e->state = ENGINE_STARTING;
+    TRANSITION(e->state, FROM(ENGINE_WRITING, ENGINE_LOOKING), ENGINE_STARTING);
     e->run = (struct proc_run){
         .argv = e->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = START_WAIT_MS, .done = started, .data = e};
     proc_run(&e->env->proc, &e->run);

@@ -14,6 +14,7 @@
 #include "common/kube/path.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "common/uv/uv_route_changes.h"
 #include "netproxy/services/model.h"
 #include "netproxy/routes/routes.h"
@@ -236,7 +237,7 @@ static void commands_finish(struct routes *r, bool good)
         route_table_read(&r->self, buf_slice(&r->commands.output), &r->has);
     commands_release(&r->commands);
     /* A change is followed by a listing, because parts may have failed, or another program may have interfered. */
-    r->state = listed ? ROUTES_IDLE : ROUTES_NEW;
+    TRANSITION(r->state, FROM(ROUTES_LISTING, ROUTES_CHANGING), listed ? ROUTES_IDLE : ROUTES_NEW);
     if (!listed || !r->agreed || r->has.sum != r->agreed_sum)
         settle_in(r, good ? 0 : RETRY_MS);
     part_closed(r);
@@ -280,7 +281,7 @@ static void command_start(struct routes *r)
 
 static void commands_start(struct routes *r, enum routes_state state)
 {
-    r->state = state;
+    TRANSITION(r->state, FROM(ROUTES_NEW, ROUTES_IDLE), state);
     r->open++;
     command_start(r);
 }
@@ -291,7 +292,7 @@ static void change(struct routes *r)
     if (r->has.link[0] == '\0') {
         log_error(r->env->log, "no network interface has this node's address", "address=%s retry_ms=%d",
                   r->self.address, RETRY_MS);
-        r->state = ROUTES_NEW;
+        TRANSITION(r->state, FROM(ROUTES_IDLE), ROUTES_NEW);
         settle_in(r, RETRY_MS);
         return;
     }

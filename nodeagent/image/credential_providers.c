@@ -10,6 +10,7 @@
 
 #include "common/map.h"
 #include "common/text_file.h"
+#include "common/transition.h"
 #include "nodeagent/image/credential_plugin.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/host/host.h"
@@ -100,7 +101,7 @@ static bool is_same_query(const struct credential_query *a, const struct credent
 static void resume(struct credential_query *q)
 {
     list_remove(&q->link);
-    q->state = CREDENTIAL_QUERY_IDLE;
+    TRANSITION(q->state, FROM(CREDENTIAL_QUERY_RUNS, CREDENTIAL_QUERY_WAITS), CREDENTIAL_QUERY_IDLE);
     loop_defer(&q->env->loop, &q->deferred);
 }
 
@@ -202,7 +203,7 @@ static void plugin_run(struct credential_query *q, const struct json *provider)
 
 static void plugin_query(struct credential_query *q, const struct json *provider)
 {
-    q->state = CREDENTIAL_QUERY_RUNS;
+    TRANSITION(q->state, FROM(CREDENTIAL_QUERY_IDLE), CREDENTIAL_QUERY_RUNS);
     LIST_FOR_EACH(at, &q->providers->queries)
     {
         if (is_same_query(container_of(at, struct credential_query, link), q))

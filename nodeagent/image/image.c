@@ -22,6 +22,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "common/transition.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/image/image_access.h"
 #include "nodeagent/image/image_layout.h"
@@ -457,7 +458,7 @@ static void unpack_later_layers(struct job *j)
 static void unpack_next(struct job *j)
 {
     struct image_store *s = j->store;
-    j->state = JOB_LAYER_WAIT;
+    TRANSITION(j->state, FROM(JOB_PULL_WAIT, JOB_PULLING, JOB_LAYER_WAIT, JOB_UNPACKING), JOB_LAYER_WAIT);
     for (; j->layer_next < j->layer_count; j->layer_next++) {
         struct layer *layer = &j->layers[j->layer_next];
         layer->directory = layer->digest;
@@ -647,7 +648,7 @@ static void pull_start(struct job *j)
                                    .done = on_pulled,
                                    .data = j};
     (void)snprintf(j->pull->url, sizeof j->pull->url, "%s", url == NULL ? "" : url);
-    j->state = JOB_PULLING;
+    TRANSITION(j->state, FROM(JOB_PULL_WAIT), JOB_PULLING);
     image_pull_start(j->pull);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/map.h"
 #include "common/crypto/tls.h"
+#include "common/transition.h"
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/image/image_layout.h"
 #include "nodeagent/host/host.h"
@@ -227,7 +228,7 @@ static void on_copied(struct proc_run *run, int status, const struct proc_exit *
 static void copy(struct image_pull *p)
 {
     const char *command[] = {"copy", source_of(p), arena_printf(&p->arena, "oci:%s:image", p->layout), NULL};
-    p->state = IMAGE_PULL_COPY;
+    TRANSITION(p->state, FROM(IMAGE_PULL_RESOLVE), IMAGE_PULL_COPY);
     skopeo_run(p, command, "src-", on_copied);
 }
 
@@ -241,7 +242,7 @@ static void on_fetched(struct image_fetch *f, int status)
 
 static void fetch(struct image_pull *p)
 {
-    p->state = IMAGE_PULL_FETCH;
+    TRANSITION(p->state, FROM(IMAGE_PULL_RESOLVE), IMAGE_PULL_FETCH);
     p->fetch = (struct image_fetch){.registry = manifest_request(p),
                                     .self = p->self,
                                     .layout = p->layout,
@@ -337,7 +338,7 @@ static void on_resolved(struct proc_run *run, int status, const struct proc_exit
 static void resolve(struct image_pull *p)
 {
     const char *command[] = {"--debug", "inspect", "--raw", source_of(p), NULL};
-    p->state = IMAGE_PULL_RESOLVE;
+    TRANSITION(p->state, FROM(IMAGE_PULL_PROVIDERS, IMAGE_PULL_HEAD, IMAGE_PULL_RESOLVE), IMAGE_PULL_RESOLVE);
     skopeo_run(p, command, "", on_resolved);
 }
 
@@ -365,7 +366,7 @@ static void login_try(struct image_pull *p)
         resolve(p);
         return;
     }
-    p->state = IMAGE_PULL_HEAD;
+    TRANSITION(p->state, FROM(IMAGE_PULL_PROVIDERS, IMAGE_PULL_RESOLVE), IMAGE_PULL_HEAD);
     p->head = manifest_request(p);
     p->head.done = on_head;
     image_head_start(&p->head);

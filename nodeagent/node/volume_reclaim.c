@@ -11,6 +11,7 @@
 #include "common/kube/client/informer.h"
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
@@ -78,7 +79,7 @@ static void forget(struct volume_reclaim *r)
 static void rest(struct volume_reclaim *r)
 {
     forget(r);
-    r->state = RECLAIM_RESTING;
+    TRANSITION(r->state, FROM(RECLAIM_REMOVING, RECLAIM_RELEASING), RECLAIM_RESTING);
     if (!r->close.begun)
         loop_defer(&r->env->loop, &r->deferred);
 }
@@ -131,7 +132,7 @@ static void release_finalizer(struct volume_reclaim *r)
     char *path = kube_path("/api/v1/persistentvolumes/%s", r->name);
     char *body = mem_printf("{\"metadata\":{\"uid\":\"%s\",\"resourceVersion\":\"%s\",\"finalizers\":null}}", r->uid,
                             r->version);
-    r->state = RECLAIM_RELEASING;
+    TRANSITION(r->state, FROM(RECLAIM_REMOVING), RECLAIM_RELEASING);
     r->call = (struct kube_call){.done = on_released, .data = r};
     kube_patch(r->client, &r->call, path, KUBE_PATCH_MERGE, slice_str(body));
     mem_free(path);
@@ -163,7 +164,7 @@ static void on_removed(struct proc_run *run, int status, const struct proc_exit 
     if (r->close.begun && r->volumes == NULL) {
         reclaim_free(r);
     } else if (r->close.begun) {
-        r->state = RECLAIM_RESTING;
+        TRANSITION(r->state, FROM(RECLAIM_REMOVING), RECLAIM_RESTING);
     } else if (removed) {
         unmark(r);
         release_finalizer(r);
@@ -191,7 +192,7 @@ static void remove_begin(struct volume_reclaim *r, const struct object *volume, 
         return;
     }
     log_info(r->env->log, "removing the directory of a deleted volume", "folder=%s", directory);
-    r->state = RECLAIM_REMOVING;
+    TRANSITION(r->state, FROM(RECLAIM_RESTING), RECLAIM_REMOVING);
     r->argv[0] = r->self;
     r->argv[1] = "reclaim";
     r->argv[2] = r->directory_of_all;

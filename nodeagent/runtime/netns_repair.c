@@ -12,6 +12,7 @@
 #include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "common/uv/uv_netfilter.h"
 #include "nodeagent/host/host.h"
 
@@ -272,7 +273,7 @@ static bool list_rules(struct netns_repair *r)
     r->words[count] = NULL;
     if (count == ARRAY_LEN(words))
         return false;
-    r->state = REPAIR_LISTING;
+    TRANSITION(r->state, FROM(REPAIR_IDLE, REPAIR_SUSPECTING), REPAIR_LISTING);
     r->list = (struct proc_run){
         .argv = r->words, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = LIST_WAIT_MS, .done = on_listed, .data = r};
     proc_run(&r->env->proc, &r->list);

@@ -8,6 +8,7 @@
 #include "common/encoding/json.h"
 #include "common/kube/query.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "nodeagent/server/session.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/respond.h"
@@ -268,8 +269,7 @@ void session_start(struct session *s)
     const struct pod *p = w == NULL ? NULL : pod_worker_pod(w);
     int index = container_index(p, slice_str(s->container));
     struct err gone = {.code = ERR_UNAVAILABLE, .message = "the container has exited"};
-    ASSERT(s->state == SESSION_BEGUN);
-    s->state = SESSION_SPEAKING;
+    TRANSITION(s->state, FROM(SESSION_BEGUN), SESSION_SPEAKING);
     loop_timer_stop(&a->env->loop, &s->timer);
     if (index < 0 || !pod_worker_runs(w, s->container)) {
         status_send(s, gone.code, &gone);

@@ -4,6 +4,7 @@
 #include "common/kube/fields.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -20,7 +21,7 @@ void pod_backoff_failed(struct pod_backoff *b, uint64_t now_ms, bool at_once)
 void pod_observe_start(const struct pod_container *spec, struct pod_observed_container *c, const struct runtime_call *call,
                        uint64_t now_ms)
 {
-    c->state = POD_CONTAINER_RUNNING;
+    TRANSITION(c->state, FROM(POD_CONTAINER_NEW, POD_CONTAINER_ENDED), POD_CONTAINER_RUNNING);
     c->image_hash = hash_bytes(slice_str(spec->image));
     c->sized = pod_container_limits(spec);
     c->size_unknown = false;
@@ -42,7 +43,7 @@ void pod_observe_start(const struct pod_container *spec, struct pod_observed_con
 
 void pod_observe_end(struct pod_observed_container *c, const struct runtime_exit *exit, uint64_t now_ms)
 {
-    c->state = POD_CONTAINER_ENDED;
+    TRANSITION(c->state, FROM(POD_CONTAINER_RUNNING), POD_CONTAINER_ENDED);
     pod_observe_exit(c, exit);
     c->image_ready = c->fetched = false;
     c->post_starting = c->started = c->ready = false;
@@ -135,7 +136,7 @@ void pod_observe_container_reset(struct pod_observed_container *c)
     const struct runtime_exit exit = {.code = 137, .reset = true, .finished_ms = c->exit->finished_ms, .message = POD_RESET_MESSAGE};
     pod_observe_exit(c, &exit);
     pod_observe_last(c, c);
-    c->state = POD_CONTAINER_NEW;
+    TRANSITION(c->state, FROM(POD_CONTAINER_ENDED), POD_CONTAINER_NEW);
     c->initialized = false;
     (void)snprintf(c->reason, sizeof c->reason, POD_RESET_REASON);
     (void)snprintf(c->message, sizeof c->message, POD_RESET_MESSAGE);

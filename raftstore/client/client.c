@@ -7,6 +7,7 @@
 #include "common/crypto/tls.h"
 #include "common/encoding/wire/frame.h"
 #include "common/env/beat.h"
+#include "common/transition.h"
 #include "raftstore/client/client_internal.h"
 
 static uint64_t now_ms(struct store_client *c) { return clock_monotonic_ms(&c->env->clock); }
@@ -62,7 +63,7 @@ static void send_hello(struct net_conn *net)
     struct buf hello = {0};
     static const uint8_t unknown[STORE_ID_BYTES];
     bool known = memcmp(c->cluster_id, unknown, STORE_ID_BYTES) != 0;
-    c->state = CLIENT_GREETING;
+    TRANSITION(c->state, FROM(CLIENT_CONNECTING), CLIENT_GREETING);
     c->heard_ms = now_ms(c);
     pack_bytes(&hello, slice_of(c->cluster_id, known ? STORE_ID_BYTES : 0));
     pack_uint(&hello, c->formats);
@@ -177,7 +178,7 @@ static void on_close(struct net_conn *net, const struct err *why)
     if (c->state != CLIENT_HANGING_UP)
         err_set(&c->last, why->code, "%s: %s", c->endpoints[c->endpoint], why->message);
     bool was_ready = c->failures == 0 && c->state != CLIENT_CONNECTING;
-    c->state = CLIENT_WAITING;
+    TRANSITION(c->state, FROM(CLIENT_CONNECTING, CLIENT_GREETING, CLIENT_READY, CLIENT_HANGING_UP), CLIENT_WAITING);
     c->failures += !was_ready || c->pinned;
     buf_reset(&c->in);
     c->held = false;
@@ -211,7 +212,7 @@ static void start_connecting(struct timer *t)
 {
     static const struct net_conn_callbacks callbacks = {.on_open = send_hello, .on_read = on_read, .on_close = on_close};
     struct store_client *c = container_of(t, struct store_client, retry);
-    c->state = CLIENT_CONNECTING;
+    TRANSITION(c->state, FROM(CLIENT_WAITING), CLIENT_CONNECTING);
     c->net = (struct net_conn){.callbacks = &callbacks};
     net_connect(&c->env->net, &c->net, &(struct net_connect_options){.address = c->endpoints[c->endpoint], .tls = c->tls,
                                                                      .timeout_ms = connect_timeout_ms(c)});

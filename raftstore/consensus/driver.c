@@ -91,6 +91,7 @@ static void write_done(struct wal_append *a)
         send_message(d, &w->held[i]);
     bool report = w->has_entries && a->last >= a->index && !d->failed;
     uint64_t last = a->last;
+    ASSERT(IMPLIES(report, last <= wal_durable_index(d->wal))); /* only what is synced is acknowledged */
     write_free(w);
     if (report)
         driver_pace_persisted(d, last);
@@ -385,6 +386,7 @@ static void turn(struct deferred *deferred)
 
 static void apply_entry(struct driver *d, const struct entry *e)
 {
+    ASSERT(d->applied < consensus_commit_index(d->consensus));
     if (e->kind == ENTRY_COMMAND)
         d->machine.ops->apply(d->machine.impl, d->applied + 1, e->term, bytes_slice(e->data));
     d->applied++;
@@ -450,6 +452,7 @@ static void apply_turn(struct deferred *deferred)
             break;
     if (d->close.begun || d->failed)
         return;
+    ASSERT(d->snapshot.index <= d->applied && d->applied <= wal_last_index(d->wal));
     read_index_applied(d);
     driver_snapshot_consider(d);
     if (d->applied < consensus_commit_index(d->consensus))

@@ -7,6 +7,7 @@
 #include "raftstore/consensus/driver_parts.h"
 
 #include "common/mem.h"
+#include "common/transition.h"
 #include "raftstore/state/witness.h"
 
 #include <stdio.h>
@@ -506,7 +507,7 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     in->written = end;
     ack(d, in->from, in->index, in->file_id, in->written == in->file_bytes ? in->written - 1 : in->written, false);
     if (in->written == in->file_bytes) {
-        in->state = INCOMING_VERIFY;
+        TRANSITION(in->state, FROM(INCOMING_STAGING), INCOMING_VERIFY);
         work_submit(d, verify_work, verify_done);
     }
 }
@@ -529,7 +530,7 @@ static void incoming_begin(struct driver *d, uint64_t from, const struct peer_me
 {
     struct incoming *in = &d->incoming;
     incoming_drop(d);
-    in->state = INCOMING_STAGING;
+    TRANSITION(in->state, FROM(INCOMING_IDLE), INCOMING_STAGING);
     in->from = from;
     in->index = m->piece.index;
     in->index_term = m->piece.index_term;
@@ -643,6 +644,7 @@ static void installed(struct driver *d)
     struct incoming *in = &d->incoming;
     struct consensus_update u;
     take_over(d, snapfile_info(in->reader));
+    ASSERT(in->state == INCOMING_INSTALL && in->index > d->applied); /* the state never goes back */
     d->applied = in->index;
     d->applied_term = in->index_term;
     d->bytes_since_snapshot = 0;

@@ -12,6 +12,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/wire/frame.h"
+#include "common/transition.h"
 #include "raftstore/consensus/peer_wire.h"
 
 #include <stdio.h>
@@ -152,7 +153,7 @@ static void link_on_open(struct net_conn *c)
         net_close(&l->peer->env->net, c, false);
         return;
     }
-    l->state = LINK_UP;
+    TRANSITION(l->state, FROM(LINK_DIALLING), LINK_UP);
     l->open_ms = clock_monotonic_ms(&l->peer->env->clock);
     buf_reset(&l->out);
     put_hello(l);
@@ -206,7 +207,7 @@ static void link_on_close(struct net_conn *c, const struct err *why)
         settle(p);
         return;
     }
-    l->state = LINK_WAITING;
+    TRANSITION(l->state, FROM(LINK_DIALLING, LINK_UP), LINK_WAITING);
     if (p->close.begun) {
         settle(p);
         return;
@@ -233,7 +234,7 @@ static void link_dial(struct timer *t)
     struct net_connect_options o = {.address = l->tries_moved ? l->moved_to : l->address, .tls = l->peer->tls, .timeout_ms = DIAL_TIMEOUT_MS,
                                     .silence_ms = l->bulk ? 0 : SILENCE_MS};
     l->conn = (struct net_conn){.callbacks = &link_callbacks, .data = l};
-    l->state = LINK_DIALLING;
+    TRANSITION(l->state, FROM(LINK_WAITING), LINK_DIALLING);
     l->open = true;
     net_connect(&l->peer->env->net, &l->conn, &o);
 }

@@ -36,6 +36,7 @@ static void finish(struct driver *d, struct read_index *r, int status)
     list_remove(&r->link);
     d->read_count--;
     if (!is_remote(r)) {
+        ASSERT(IMPLIES(status == 0, r->index <= d->applied)); /* a linearizable read sees all that was committed before it */
         r->done(r, status);
         return;
     }

@@ -1,5 +1,6 @@
 /* Connections and calls of the etcd frontend; see front.h. */
 #include "common/base.h"
+#include "common/transition.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
@@ -278,7 +279,7 @@ static void detect_protocol(struct etcd_connection *c)
     if (c->first.size < 3)
         return;
     if (memcmp(c->first.data, "PRI", 3) == 0) {
-        c->state = CONNECTION_HTTP2;
+        TRANSITION(c->state, FROM(CONNECTION_NEW), CONNECTION_HTTP2);
         c->serving = (struct http2_serving){.begin = on_begin,
                                             .room = on_capacity,
                                             .over = on_over,
@@ -288,7 +289,7 @@ static void detect_protocol(struct etcd_connection *c)
         http2_serving_begin(&c->serving, c->front->env, c->net);
         return;
     }
-    c->state = CONNECTION_PASSTHROUGH;
+    TRANSITION(c->state, FROM(CONNECTION_NEW), CONNECTION_PASSTHROUGH);
     c->passthrough = etcd_passthrough_begin(c->front, c->net);
     if (c->passthrough == NULL)
         frames_guest_close(c->net);

@@ -1,5 +1,6 @@
 /* The session under which this member writes for etcd's clients; see struct etcd_identity in parts.h. */
 #include "common/base.h"
+#include "common/transition.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/parts.h"
 
@@ -99,7 +100,7 @@ static void opened(struct caller *caller, uint64_t id, const struct kv_header *h
     struct slice client = unpack_bytes(&u);
     ASSERT(good && !u.bad && client.size == STORE_ID_BYTES); /* our own state machine encoded it */
     memcpy(i->client, client.data, STORE_ID_BYTES);
-    i->state = IDENTITY_OPEN;
+    TRANSITION(i->state, FROM(IDENTITY_OPENING), IDENTITY_OPEN);
     i->next = 1;
     i->generation++;
     send_waiting(i);
@@ -110,7 +111,7 @@ static void refused(struct caller *caller, uint64_t id, const struct kv_header *
     struct etcd_identity *i = of_caller(caller);
     (void)id;
     (void)h;
-    i->state = IDENTITY_NONE;
+    TRANSITION(i->state, FROM(IDENTITY_OPENING), IDENTITY_NONE);
     LIST_FOR_EACH(at, &i->waiting)
     {
         struct etcd_write *w = container_of(at, struct etcd_write, link);

@@ -8,6 +8,7 @@
  *   Leader, Observe:  following */
 #include "common/base.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
@@ -78,7 +79,7 @@ static void respond_held(struct etcd_place *p, const struct kv_header *h)
     struct etcd_call *c = p->call;
     size_t mark;
     struct buf *out = etcd_response_begin(c, h, &mark);
-    p->state = PLACE_HELD;
+    TRANSITION(p->state, FROM(PLACE_WAITING, PLACE_CHECKING), PLACE_HELD);
     if (p->is_lock) {
         proto_put_bytes(out, 2, buf_slice(&p->key));
     } else {
@@ -275,7 +276,7 @@ static void join(struct etcd_place *p)
     const struct slice key = buf_slice(&p->key);
     const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = key, .value = buf_slice(&p->value), .lease = p->lease}};
     const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {.key = key}}};
-    p->state = PLACE_JOINING;
+    TRANSITION(p->state, FROM(PLACE_GRANTING), PLACE_JOINING);
     write_if(p->call, key, 0, &put, &get);
 }
 
@@ -313,7 +314,7 @@ static void joined(struct etcd_place *p, const struct kv_header *h, const struct
     const bool is_same = old == NULL || p->is_lock || slice_equal(old->value, buf_slice(&p->value));
     p->joined = *h;
     p->created = old == NULL ? h->revision : old->create_revision;
-    p->state = is_same ? PLACE_WAITING : PLACE_PROCLAIMING;
+    TRANSITION(p->state, FROM(PLACE_JOINING), is_same ? PLACE_WAITING : PLACE_PROCLAIMING);
 }
 
 void etcd_place_written(struct etcd_call *c, const struct kv_header *h, struct unpack *u)
@@ -331,7 +332,7 @@ void etcd_place_written(struct etcd_call *c, const struct kv_header *h, struct u
     if (p->state == PLACE_JOINING)
         joined(p, h, &result);
     else
-        p->state = PLACE_WAITING;
+        TRANSITION(p->state, FROM(PLACE_PROCLAIMING), PLACE_WAITING);
     arena_clear(&f->arena);
     if (has_gone) {
         etcd_fail(c, ERR_NOT_FOUND, "election: session expired");

@@ -6,6 +6,7 @@
 #include "raftstore/log/wal_parts.h"
 
 #include "common/mem.h"
+#include "common/transition.h"
 
 #define SEGMENT_BYTES_DEFAULT (64ull * 1024 * 1024)
 #define CACHE_BYTES_DEFAULT (8ull * 1024 * 1024)
@@ -412,7 +413,7 @@ static void rotate(struct wal *w)
     wal_segment_name(h.number, w->name);
     wal_segment_push(w, h.number, h.first_index);
     w->current_nonce = h.nonce;
-    w->writer = WAL_HEADER;
+    TRANSITION(w->writer, FROM(WAL_WAITING), WAL_HEADER);
     w->job = (struct disk_job){.kind = DISK_WRITE, .name = w->name, .bytes = slice_of(w->header, WAL_BLOCK_BYTES),
                                .sync = true, .done = header_done};
     submit(w, &w->job);
@@ -486,6 +487,7 @@ static void batch_done(struct disk_job *job, int status, const struct err *why)
     }
     w->current_used += job->bytes.size;
     w->durable_index = MAX(w->durable_index, w->pending_index);
+    ASSERT(w->base_index <= w->durable_index && w->durable_index <= wal_last_index(w));
     w->pending_index = 0;
     wal_cache_trim(w);
     /* What the callbacks add goes into the next batch together. */
@@ -509,7 +511,7 @@ static void batch_write(struct wal *w, bool seal)
     ASSERT(w->batch.bytes.size <= WAL_BATCH_BYTES_MAX);
     ASSERT(w->current_used + w->batch.bytes.size <= w->current_size);
     w->seal_wanted = false;
-    w->writer = WAL_WRITING;
+    TRANSITION(w->writer, FROM(WAL_IDLE), WAL_WRITING);
     w->job = (struct disk_job){.kind = DISK_WRITE, .name = w->name, .offset = w->current_used,
                                .bytes = buf_slice(&w->batch.bytes), .sync = true, .done = batch_done};
     loop_timer_stop(&w->env->loop, &w->seal);

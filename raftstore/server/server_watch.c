@@ -257,6 +257,7 @@ static void send_revision(struct watch *w, struct revision_events *r)
 {
     struct server *s = w->caller->server;
     size_t at = 0, n, sent = 0;
+    ASSERT(r->revision >= w->next); /* a watch gets each revision once, and in order */
     if (r->count == 1) { /* as a rule */
         if (wants(w, &r->events[0])) {
             send_events(w, r->revision, true, 1, event_bytes(w, r, 0));
@@ -318,6 +319,7 @@ static size_t give_due(struct server *s, struct revision_events *r, size_t most)
     }
     if (!list_empty(&s->due))
         return given;
+    ASSERT(r->revision > s->given);
     s->given = r->revision;
     LIST_FOR_EACH(node, &s->owed)
     {

@@ -266,6 +266,8 @@ static int resolve_path(struct run *run, const struct kv_txn *txn, struct err *r
 static void change(struct run *run, const struct kv *now, struct version *before)
 {
     struct mvcc *m = run->m;
+    ASSERT(now->mod_revision == m->revision + 1);
+    ASSERT_SLOW(before == NULL || before->mod_revision < now->mod_revision); /* a snapshot could not hold it; see mvcc_check */
     struct version *v = version_new(m, now, before);
     struct kv_event event = {.is_delete = !version_live(v), .kv = version_head(v)};
     event.kv.value = version_packed(v) ? arena_slice(run->arena, now->value) : version_value(v, NULL);

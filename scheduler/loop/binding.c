@@ -3,6 +3,7 @@
 
 #include "common/kube/path.h"
 #include "common/mem.h"
+#include "common/transition.h"
 #include "scheduler/loop/binding.h"
 #include "scheduler/cycle/extender.h"
 #include "scheduler/cycle/extender_call.h"
@@ -77,7 +78,7 @@ static void fail(struct flight *f, int status, const struct err *why)
 {
     struct bindings *s = f->all;
     const struct slice key = slice_str(f->binding.pod->key);
-    f->state = FAILED;
+    TRANSITION(f->state, FROM(PRE_BINDING, DELEGATED, BINDING, UNSURE), FAILED);
     leave_waiting(f);
     loop_timer_stop(&s->env->loop, &f->limit);
     framework_unreserve(s->snapshot, &f->pod);
@@ -104,7 +105,7 @@ static void bound(struct kube_call *call, int status, struct slice body, const s
     (void)body;
     const bool unsure = status != 0 && err_http(status) >= 500;
     if (unsure && f->tries < BIND_TRIES_MAX) {
-        f->state = UNSURE;
+        TRANSITION(f->state, FROM(BINDING), UNSURE);
         loop_timer_start(&f->all->env->loop, &f->limit, (uint64_t)BIND_AGAIN_MS << f->tries++);
         return;
     }
@@ -120,7 +121,7 @@ static void bind(struct flight *f)
     const struct object *pod = f->binding.pod;
     struct json_doc *d = json_doc_new();
     struct json *binding = json_new_object(d);
-    f->state = BINDING;
+    TRANSITION(f->state, FROM(PRE_BINDING, DELEGATED, UNSURE), BINDING);
     f->binding.prepared = true;
     loop_timer_stop(&f->all->env->loop, &f->limit);
     json_set_str(d, binding, "apiVersion", "v1");
@@ -174,7 +175,7 @@ static bool delegate(struct flight *f)
     if (i == s->snapshot->extender_count)
         return false;
     f->binder = &s->snapshot->extenders[i];
-    f->state = DELEGATED;
+    TRANSITION(f->state, FROM(PRE_BINDING), DELEGATED);
     f->binding.waited = f->binding.prepared = true;
     loop_timer_stop(&s->env->loop, &f->limit);
     buf_printf(&f->delegate.body, "{\"PodName\":\"%.*s\",\"PodNamespace\":\"%.*s\",\"PodUID\":\"%s\",\"Node\":\"%s\"}",

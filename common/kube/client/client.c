@@ -397,6 +397,7 @@ static struct request *request_new(struct kube_client *c, const char *method, co
 static void start_call(struct kube_client *c, struct kube_call *call, const char *method, const char *path,
                        const char *content_type, struct slice body, bool idempotent)
 {
+    ASSERT(call->impl == NULL); /* it is not in flight, so `done` runs once */
     struct request *r = request_new(c, method, path);
     r->call = call;
     r->content_type = content_type;

@@ -7,6 +7,7 @@
 #include "common/kube/client/sightings.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -227,7 +228,7 @@ static void pause_then(struct informer *i, bool relist)
     if (i->state == INFORMER_CLOSING)
         return;
     forget_pages(i);
-    i->state = INFORMER_PAUSING;
+    TRANSITION(i->state, FROM(INFORMER_LISTING, INFORMER_WATCHING), INFORMER_PAUSING);
     i->relist = relist;
     loop_timer_start(&i->env->loop, &i->pause, i->retry_ms);
     i->retry_ms = MIN(i->retry_ms * 2, (unsigned)INFORMER_RETRY_MAX_MS);
@@ -235,7 +236,7 @@ static void pause_then(struct informer *i, bool relist)
 
 static void begin_list(struct informer *i)
 {
-    i->state = INFORMER_LISTING;
+    TRANSITION(i->state, FROM(INFORMER_LISTING, INFORMER_PAUSING), INFORMER_LISTING);
     i->list++;
     set_text(&i->continuation, (struct slice){0});
     list_next(i);
@@ -298,7 +299,7 @@ static void sweep(struct informer *i)
             loop_defer(&i->env->loop, &i->work);
             return;
         }
-    i->state = INFORMER_REPLACING;
+    TRANSITION(i->state, FROM(INFORMER_SWEEPING), INFORMER_REPLACING);
     replace(i);
 }
 
@@ -350,7 +351,7 @@ static void take_items(struct informer *i)
     } else if (i->items.size > 0) {
         loop_defer(&i->env->loop, &i->work);
     } else if (!i->busy) {
-        i->state = INFORMER_SWEEPING;
+        TRANSITION(i->state, FROM(INFORMER_LISTING), INFORMER_SWEEPING);
         i->at = 0;
         loop_defer(&i->env->loop, &i->work);
     }
@@ -506,7 +507,7 @@ static void watch_closed(struct kube_stream *s, int status, const struct err *wh
 static void watch(struct informer *i)
 {
     struct buf path = {0};
-    i->state = INFORMER_WATCHING;
+    TRANSITION(i->state, FROM(INFORMER_REPLACING, INFORMER_PAUSING), INFORMER_WATCHING);
     i->relist = false;
     i->watched_ms = clock_monotonic_ms(&i->env->clock);
     buf_printf(&path, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s%s", i->path,

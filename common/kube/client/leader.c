@@ -4,6 +4,7 @@
 #include "common/kube/client/elect.h"
 #include "common/kube/client/leader.h"
 #include "common/mem.h"
+#include "common/transition.h"
 
 /*  waiting ──▶ leading (a session) ──▶ ending ──▶ waiting, or leading again when the Lease came back meanwhile */
 enum leader_state { LEADER_WAITING, LEADER_LEADING, LEADER_ENDING };
@@ -23,7 +24,7 @@ static void finish(struct leader *l)
 
 static void begin(struct leader *l)
 {
-    l->state = LEADER_LEADING;
+    TRANSITION(l->state, FROM(LEADER_WAITING), LEADER_LEADING);
     l->session = l->options.start(l->options.arg);
 }
 
@@ -31,7 +32,7 @@ static void ended(void *arg)
 {
     struct leader *l = arg;
     l->session = NULL;
-    l->state = LEADER_WAITING;
+    TRANSITION(l->state, FROM(LEADER_ENDING), LEADER_WAITING);
     if (l->close.begun && l->elector == NULL)
         finish(l);
     else if (!l->close.begun && elector_leads(l->elector))

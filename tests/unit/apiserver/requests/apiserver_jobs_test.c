@@ -61,7 +61,7 @@ static void release_one(void)
     assert_true(pool.count > 0);
     struct work *work = pool.held[0];
     memmove(pool.held, pool.held + 1, --pool.count * sizeof(struct work *));
-    work->run(work);
+    work_run(work);
     work->done(work);
     direct_run_ms(&pool.f->d, 10);
 }

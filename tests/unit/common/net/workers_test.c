@@ -2,9 +2,12 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
+#include "common/metrics.h"
 #include "common/shared_map.h"
+#include "common/transition.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_loop_calls.h"
+#include "tests/support/aborts.h"
 
 #include <pthread.h>
 
@@ -67,6 +70,68 @@ static void test_without_threads_a_job_runs_later(void **state)
     assert_int_equal(p.dones, 1);
     assert_true(pthread_equal(p.ran_on, pthread_self()));
     uv_env_free(uv);
+}
+
+enum use { USE_OWN_BYTES, USE_REF, USE_UNREF, USE_METRIC, USE_LOG, USE_CLOCK, USE_RANDOM, USE_TIMER, USE_DEFER, USES };
+
+static struct {
+    enum use use;
+    struct env *env;
+    struct bytes *shared;
+} user;
+
+static void ignore_timer(struct timer *t) { (void)t; }
+static void ignore_call(struct deferred *d) { (void)d; }
+
+static void use_and_exit(struct work *work)
+{
+    struct timer timer;
+    timer_init(&timer, ignore_timer);
+    deferred_init(&work->later, ignore_call);
+    switch (user.use) {
+    case USE_REF: (void)bytes_ref(user.shared); break;
+    case USE_UNREF: bytes_unref(user.shared); break;
+    case USE_METRIC: metric_add(NULL, 1); break;
+    case USE_LOG: log_info(user.env->log, "a line", "%s", ""); break;
+    case USE_CLOCK: (void)clock_monotonic_ms(&user.env->clock); break;
+    case USE_RANDOM: (void)random_u64(&user.env->random); break;
+    case USE_TIMER: loop_timer_start(&user.env->loop, &timer, 1); break;
+    case USE_DEFER: loop_defer(&user.env->loop, &work->later); break;
+    default: bytes_unref(bytes_new(SLICE("own"))); break;
+    }
+    _exit(0);
+}
+
+static void run_user(void)
+{
+    struct uv_env *uv = uv_env_new("workers-test", LOG_ERROR);
+    user.env = uv_env_env(uv);
+    user.shared = bytes_ref(bytes_new(SLICE("shared")));
+    env_submit(user.env, &(struct work){.run = use_and_exit});
+    uv_env_run(uv, NULL, NULL);
+}
+
+static void test_a_job_may_not_use_what_belongs_to_the_loop(void **state)
+{
+    (void)state;
+    for (user.use = 0; user.use < USES; user.use++)
+        assert_int_equal(aborts(run_user), user.use != USE_OWN_BYTES);
+}
+
+static enum { JOB_NEW, JOB_QUEUED, JOB_RUNNING, JOB_DONE } job_state;
+
+static void end_job(void) { TRANSITION(job_state, FROM(JOB_QUEUED, JOB_RUNNING), JOB_DONE); }
+
+static void test_a_transition_asserts_the_old_state(void **state)
+{
+    (void)state;
+    assert_true(aborts(end_job));
+    TRANSITION(job_state, FROM(JOB_NEW), JOB_QUEUED);
+    assert_false(aborts(end_job));
+    job_state = JOB_RUNNING;
+    end_job();
+    assert_int_equal(job_state, JOB_DONE);
+    assert_true(aborts(end_job));
 }
 
 #define KEYS 2000
@@ -135,6 +200,8 @@ static void test_jobs_share_a_map_and_call_the_loop(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_a_job_may_not_use_what_belongs_to_the_loop),
+        cmocka_unit_test(test_a_transition_asserts_the_old_state),
         cmocka_unit_test(test_jobs_run_at_once_and_end_on_the_loop),
         cmocka_unit_test(test_without_threads_a_job_runs_later),
         cmocka_unit_test(test_jobs_share_a_map_and_call_the_loop),
