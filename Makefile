@@ -1,6 +1,9 @@
-# keelson: one Makefile. CONFIG=release|san|tsan picks the compiler flags and build/<config>/; `make help` lists the targets.
+# keelson: one Makefile. CONFIG=release|san|tsan|cov picks the compiler flags and build/<config>/; `make help` lists the targets.
 CONFIG ?= release
 CC ?= gcc
+ifeq ($(CONFIG),cov)
+CC := clang
+endif
 # ARCH=arm64 on the command line builds for that architecture, into build/arm64. The scripts learn it from tools/target.bash.
 ARCH :=
 export KEELSON_CROSS := $(if $(ARCH),$(filter-out $(shell dpkg --print-architecture),$(ARCH)))
@@ -34,6 +37,10 @@ CFLAGS_release := -O2 -g $(HARDEN)
 # Lines are enough for what a sanitizer says, and compile faster than variables; EXTRA_CFLAGS=-g for a debugger.
 CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer -DKEELSON_SLOW_CHECKS
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
+# The sanitizers and branch coverage, for the long checks. Clang's counters live in a mapped file, so a killed process loses none.
+# Unlike gcc, clang reports NULL + 0, which empty arrays rely on and C2y defines.
+CFLAGS_cov := $(CFLAGS_san) -fno-sanitize=pointer-overflow -fprofile-instr-generate=/dev/null -fcoverage-mapping \
+    -mllvm -runtime-counter-relocation -fcoverage-compilation-dir=. -Qunused-arguments
 # Counts basic blocks, for tests/cost.
 CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
 CFLAGS_fuzz := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
@@ -57,6 +64,7 @@ SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
+LINKER_cov := $(LINKER_san)
 LINKER_release := -Wl,-z,relro,-z,now
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 
@@ -72,7 +80,7 @@ JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 UNIT_SOURCES := $(call find,tests/unit,*_test.c)
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: help deps deps-run all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all clean images demo-images install deb dist jepsen jepsen-full fuzz fuzz-build
+.PHONY: help deps deps-run deps-arm64 all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist jepsen jepsen-full fuzz fuzz-build
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -85,6 +93,9 @@ deps: ## install what build, product and tests need (Debian 12 or 13)
 
 deps-run: # what `make up` needs: no tests, nothing from npm
 	@tools/deps.sh run
+
+deps-arm64: # what `make ARCH=arm64` needs
+	@tools/deps.sh arm64
 
 all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
@@ -164,14 +175,19 @@ lint: all ## the order of directories, banned functions, formatters and linters
 fmt: ## format the sources that lint checks
 	@tools/format.sh
 
-check-all: ## the long checks; PART=name runs one part of at most 30 minutes, PART=list names the parts
+check-all: ## the long checks; PART=changed, PART=status, PART=list, or the names of parts
 	@tests/check-all $(PART)
+
+coverage: ## branch coverage of each directory, from `make test`'s tests and the parts that have run here; PART=names runs those first
+	@tests/check-all $(or $(PART),sanitizers)
+	@tests/checks/coverage.py report
 
 clean: ## remove build/
 	rm -rf build
 
 # What only calls the code under test is compiled in half of the time so. The compiler then knows too little of what a text takes.
 $(B)/tests/unit/%.o: CFLAGS += $(if $(findstring san,$(CONFIG)),-O0 -Wno-format-truncation)
+$(B)/tests/unit/%.o: CFLAGS += $(if $(filter cov,$(CONFIG)),-O0)
 
 # The Makefile holds the flags: an object from before a change of them would lack the hardening.
 $(B)/%.o: %.c Makefile

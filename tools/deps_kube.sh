@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Downloads programs that only tests use into the cache of tools/deps_clients.sh: Helm 3 and 4 and a newer kubectl, as
-# kube/helm-VERSION and kube/kubectl-VERSION; with `long` also Kubernetes' own kubelet, kube-proxy and kubeadm, for `make check-all` and comparative
+# kube/helm-VERSION and kube/kubectl-VERSION; with `long` also actionlint and Kubernetes' own kubelet, kube-proxy and kubeadm, for `make check-all` and comparative
 # benchmarks. They come from conda-forge through micromamba, which only `make check-all` needs.
 #   deps_kube.sh [long]    downloads the missing ones, and prints nothing if all are present
 #   deps_kube.sh folder    prints their directory
 set -euo pipefail
-programs="helm=helm=3.17.3 helm=helm=4.2.0 kubectl=client=1.34.3" # each with its package
+programs="helm=kubernetes-helm=3.17.3 helm=kubernetes-helm=4.2.0 kubectl=kubernetes-client=1.34.3" # each with its package
 folder=$("$(dirname "$0")/deps_clients.sh" folder)/kube
 case "${1:-all}" in
 folder) echo "$folder" && exit ;;
-long) programs+=" kubelet=node=1.34.3 kube-proxy=node=1.34.3 kubeadm=node=1.32.3 kubelet=node=1.32.3" ;;
+long) programs+=" kubelet=kubernetes-node=1.34.3 kube-proxy=kubernetes-node=1.34.3 kubeadm=kubernetes-node=1.32.3 kubelet=kubernetes-node=1.32.3
+    actionlint=actionlint=1.7.12" ;;
 all) ;;
 *) echo "deps: tools/deps_kube.sh [long|folder]" >&2 && exit 1 ;;
 esac
@@ -25,7 +26,7 @@ for one in $programs; do
         exit 0
     }
     fresh=$(mktemp -d "$folder/new.XXXXXX")
-    if ! micromamba create -y -p "$fresh/one" -c conda-forge "kubernetes-$package=$version" >"$fresh/log" 2>&1; then
+    if ! micromamba create -y -p "$fresh/one" -c conda-forge "$package=$version" >"$fresh/log" 2>&1; then
         cat "$fresh/log" >&2
         echo "deps: $name $version could not be downloaded" >&2
         exit 1

@@ -263,10 +263,10 @@ step "$watches idle watches, twice"
 until_true 10 "few requests" few_open
 rss_idle=$(rss)
 idle_watches
-awk "BEGIN{each = ($peak - $rss_idle) / $watches; printf \"  %.1f KB for each idle watch\n\", each; exit !(each < 100)}" || fail "an idle watch takes more than 100 KB"
+awk "BEGIN{each = ($peak - $rss_idle) / $watches; printf \"  %.1f KB for each idle watch\n\", each; exit !(each < 100)}" || is_sanitized || fail "an idle watch takes more than 100 KB"
 first_peak=$peak
 idle_watches # malloc keeps what they held, in pieces: a second time needs little more
-[ "$peak" -lt $((first_peak * 3 / 2 + 20000)) ] || fail "memory has grown from $first_peak KB to $peak KB by opening the watches again"
+[ "$peak" -lt $((first_peak * 3 / 2 + 20000)) ] || is_sanitized || fail "memory has grown from $first_peak KB to $peak KB by opening the watches again"
 
 step "a caller is authenticated before its body is read"
 unfinished() { raw "POST $maps HTTP/1.1\r\nHost: x\r\nContent-Length: 3000000\r\n$1\r\n{" | first_line; }
@@ -320,7 +320,7 @@ as_before() { [ "$(fds)" -le $((fds_before + 4)) ] && [ "$(open_requests)" -le 1
 as_before || awk -v p=":$(printf '%04X' "$port")" 'index($2, p) {print "  server side:", $4, $5}' /proc/net/tcp | sort | uniq -c
 until_true 20 "descriptors ($fds_before before, $(fds) now) and requests ($(open_requests) open) are as before" as_before
 echo "  memory: $rss_before KB before, $(rss) KB after"
-[ "$(rss)" -lt $((first_peak * 3 / 2 + 20000)) ] || fail "memory has grown from $first_peak KB with all watches to $(rss) KB"
+[ "$(rss)" -lt $((first_peak * 3 / 2 + 20000)) ] || is_sanitized || fail "memory has grown from $first_peak KB with all watches to $(rss) KB"
 kill "$plain"
 wait "$plain" || fail "the apiserver did not end well: $(tail -n 5 "$work/plain.log")"
 refuse_output "its log" 'ERROR|PANIC' cat "$work/plain.log"

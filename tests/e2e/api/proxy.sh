@@ -95,7 +95,7 @@ memory_kb() { awk '/^VmRSS/{print $2}' "/proc/$(awk 'NR==1{print $1}' "$CLUSTER_
 before=$(memory_kb)
 ask -m 3 --limit-rate 1M -o /dev/null "$server$prefix/cgi-bin/big" # a reader too slow for it
 after=$(memory_kb)
-[ $((after - before)) -lt 20000 ] || fail "the apiserver grew by $((after - before)) kB under a slow reader"
+[ $((after - before)) -lt 20000 ] || is_sanitized || fail "the apiserver grew by $((after - before)) kB under a slow reader"
 [ "$(ask "$server$prefix/cgi-bin/big" | wc -c)" = 100000000 ] || fail "a hundred megabytes"
 
 step "upgrades"

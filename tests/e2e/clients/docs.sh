@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Runs the commands of the README and the users' pages word for word, or checks that another test runs them
 # (tests/cases/documented_commands). A command without a row fails, and so does a row without a command. Needs root.
+# release build: it types the manual's commands, which name that build
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"

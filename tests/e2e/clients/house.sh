@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: kubectl FULL=1
+# check-all: clients FULL=1
 # The second story: services, rollouts, identity and housekeeping, as a first hour with kubectl touches them; once with all masters
 # and once without the leader's, which is killed in between, by kubectl 1.33, or by three versions with FULL=1. Needs root.
 . tests/e2e/lib/lib.sh

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: kubectl FULL=1
+# check-all: clients FULL=1
 # Command lines of the real kubectl, from the tables tests/cases/kubectl/*.cases: what each prints and what the store holds
 # afterwards. One master, no nodes, no root. By default the whole with kubectl 1.32, and 00_versions.cases with the oldest and the newest;
 # FULL=1 runs the whole with every version, 1.34 included where

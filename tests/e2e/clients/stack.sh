@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Real programs on installed hosts: three masters without pods, two nodes, and a registry with a password. One master is killed halfway.
-# check-all: stack
+# check-all: clients
 # KEELSON_STACK names a directory with programs and charts of other projects (docs/internals/testing.md). Without it, only Debian's programs run,
 # and the test then counts as skipped. Needs root.
 images=$(tests/stack/images.sh) || exit 1 # downloads, so before lib.sh

@@ -68,6 +68,8 @@ is_gone() { # the arguments of kubectl get
     local found
     found=$(kubectl get --ignore-not-found -o name "$@") && [ -z "$found" ]
 }
+# AddressSanitizer holds freed memory back, so a limit on memory applies only without it.
+is_sanitized() { grep -q __asan_init "$bin/rsctl"; }
 # Pods run on the node agent's own runtime, or with E2E_RUNTIME=containerd on one for each node.
 on_containerd() { [ "${E2E_RUNTIME:-own}" = containerd ]; }
 if on_containerd; then

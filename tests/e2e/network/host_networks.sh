@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: hosts
+# check-all: network
 # Hosts of keelson init as people have them: an MTU of 1400 without ICMP, the real systemd-resolved, a resolver on port 53 of all
 # addresses, Docker's FORWARD DROP in both variants of iptables, the real ufw, flushed rules, a native nftables firewall and swap.
 # Needs root, and tools/deps_hosts.sh.

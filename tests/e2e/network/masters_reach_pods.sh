@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: hosts
+# check-all: network
 # Masters without pods reach a webhook, an aggregated API server, a Service and a pod, with each --pod-network. One master shares the
 # node's subnet. The other one is behind a router that drops pod addresses. Needs root.
 #   tests/e2e/network/masters_reach_pods.sh [MODE...]

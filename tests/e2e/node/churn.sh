@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The verdict of tests/bench/churn finds planted leaks, and a short run of that benchmark has none. Needs root.
-# check-all: churn
+# check-all: soak
+# release build: it measures memory
 . tests/e2e/lib/lib.sh
 
 step "planted leaks"

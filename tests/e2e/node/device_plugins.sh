@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Device plugins, from their registration to device nodes in containers; CDI; the pod resources API; restarts of the agent and of the
 # plugin. It also runs with E2E_RUNTIME=containerd and with E2E_AGENT=kubelet. Needs root.
-# check-all: devices
+# check-all: kubelet
 . tests/e2e/lib/devices.bash
 disks_make
 up

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # DRA drivers on a node: claims are prepared before the sandbox and unprepared after their last pod, also across a restart of the
 # agent. It also runs with E2E_RUNTIME=containerd, and with E2E_AGENT=kubelet, where containerd 1.6 ignores CDI devices. Needs root.
-# check-all: devices
+# check-all: kubelet
 . tests/e2e/lib/devices.bash
 disks_make
 up

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Huge pages: the Node's resources, emptyDir volumes and the downward API. The node reads the size of its pool from a file of the test,
 # so the machine's pool stays as it is. tests/machines/huge_pages.sh uses real pages. It also runs with E2E_RUNTIME=containerd. Needs root.
-# check-all: devices
+# check-all: kubelet
 . tests/e2e/lib/devices.bash
 pool=/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages
 echo 8 >"$work/pool" && mount --bind "$work/pool" "$pool" || fail "this test needs a kernel with huge pages of 2 MiB"

@@ -2,7 +2,8 @@
 # The archive of `make dist` on a host that has systemd and none of the package's dependencies: a bare root of Debian 13, booted in
 # namespaces of its own. Needs root and a Debian mirror.
 #   tests/e2e/operations/archive.sh          BARE_ROOT=DIRECTORY keeps the bare root there, and uses it again
-# check-all: dist
+# check-all: package
+# release build: it installs the archive
 online=1
 . tests/e2e/lib/lib.sh
 . tests/e2e/lib/roots.bash

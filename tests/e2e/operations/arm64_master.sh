@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # A master whose programs are for arm64, under qemu-user, runs a Deployment on a node of this machine. It needs `make ARCH=arm64`.
 # check-all: arm64 E2E_PATIENCE=3
+# release build: it runs under an emulator
 . tests/support/arm64.bash # before the home becomes another
 . tests/e2e/lib/lib.sh
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"

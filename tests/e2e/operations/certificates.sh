@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: certificates SECONDS_LONG=1500
+# check-all: soak SECONDS_LONG=1500
 # Certificates never end a cluster: three masters and a node whose certificates are valid for two minutes, under reads, writes, a watch and
 # requests to the node, for longer than any of them. No request fails, nobody is started anew, and everybody shows a certificate
 # that is valid. A node that was off meanwhile joins again. SECONDS_LONG=1800: longer. Needs root.

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # keelson chaos on three installed masters, over a real sshd: the question, partitions, timers that heal after the controlling
 # process was killed, faults without effect, checked runs with their report, and the removal of the load. Needs root.
-# check-all: chaos
+# check-all: faults
 own_mounts=1
 . tests/e2e/lib/lib.sh
 hosts=3 names=('' alpha bravo charlie)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # keelson chaos with the workload statefulset, on two installed masters, a witness and two nodes, over a real sshd. The run is
 # valid while the leader and a node are cut off, and invalid after a volume was emptied and a pod was doubled. Needs root.
-# check-all: chaos
+# check-all: faults
 own_mounts=1
 . tests/e2e/lib/lib.sh
 hosts=5 names=('' alpha bravo charlie delta echo)

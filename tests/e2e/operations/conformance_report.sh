@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # tests/conformance/run passes only if the suite has. The reports are made up, and no cluster runs.
-# check-all: operations
+# check-all: tooling
 . tests/e2e/lib/lib.sh
 . tests/conformance/report.bash
 results=$work CONFORMANCE_TESTS=2

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # Reads the hardening of the release build from its programs.
+# release build: it checks the compiler's protections
 . tests/e2e/lib/lib.sh
 programs=(raftstore apiserver controllers scheduler nodeagent netproxy ingress rsctl keelson)
 case $(uname -m) in

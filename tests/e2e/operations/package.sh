@@ -3,6 +3,7 @@
 # then with systemd, where it also replaces the release 15142c97 and is rolled back. Run by tests/check-all: it loads some hundred packages. Needs root and a Debian mirror.
 #   tests/e2e/operations/package.sh [bookworm] [trixie]          E2E_KEEP=DIRECTORY keeps the root in which it failed
 # check-all: package
+# release build: it installs the package
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
 online=1
 . tests/e2e/lib/lib.sh

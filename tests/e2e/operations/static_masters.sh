@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Masters whose programs are static pods of their own node agents (`make up STATIC=1`): the API shows them, what dies is started again, a
 # killed master comes back, and the cluster starts again with its data. Needs root.
+# release build: it puts the programs into images
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null && tools/images_master.sh build/release/bin build/images >/dev/null || fail "images"

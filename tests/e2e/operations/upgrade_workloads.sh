@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# check-all: upgrade
+# check-all: operations
 # A cluster of the release 15142c97 with every kind of workload is upgraded under writes, and rolled back. No pod is replaced and no
 # container restarts. New fields are served only when all masters have them, and newer rules only warn until strictRules is set.
 # Needs root, and the history for tests/released/build.sh.

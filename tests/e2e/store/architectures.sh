@@ -2,6 +2,7 @@
 # Three members of the store on arm64, under qemu-user. Their data directories move to x86-64 and back, and then members of both
 # architectures form one cluster. It needs `make ARCH=arm64`. Ports 24601-24618.
 # check-all: arm64
+# release build: it runs under an emulator
 port=24600
 . tests/e2e/lib/members.bash
 . tests/support/arm64.bash

@@ -3,7 +3,7 @@
 # hashes; and what a member says to bad input. Ports 22501-22599.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=build/release/bin
+bin=${KEELSON_BIN:-build/release/bin}
 dir=$(mktemp -d)
 declare -A pids
 cleanup() {

@@ -2,7 +2,7 @@
 # The store's keys over HTTP: with client certificates, refused without, and plain on loopback by flag only. Ports 24221-24223.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=build/release/bin
+bin=${KEELSON_BIN:-build/release/bin}
 dir=$(mktemp -d)
 pid=
 cleanup() {

@@ -3,7 +3,7 @@
 # taking writes again by itself. And a quota on the state. Ports 24211-24213.
 set -uo pipefail
 cd "$(dirname "$0")/../../.."
-bin=build/release/bin
+bin=${KEELSON_BIN:-build/release/bin}
 dir=$(mktemp -d)
 pid=
 cleanup() {

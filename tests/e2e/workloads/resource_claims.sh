@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Dynamic resource allocation without node agents: claims from kubectl to bound pods, and back to free devices. The
 # same allocations are expected of keelson's scheduler and of the unmodified kube-scheduler 1.34 on the same master.
-# check-all: devices
+# check-all: kubelet
 peer=$(tests/support/kube_apiserver.sh 1.34.3) || { echo "$peer" && exit 1; } # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
 apply() { kubectl apply -f - >/dev/null <<<"# YAML, although it begins like JSON"$'\n'"$1" || fail "apply: $1"; }

@@ -1,0 +1,197 @@
+# The parts of tests/check-all. A part is a function part_NAME, and the end-to-end tests with a line "# check-all: NAME [VARIABLE=VALUE…]".
+#   step KIND MINUTES NAME COMMAND…     a command with its timeout; steps.bash describes the kinds
+#   tested KIND MINUTES NAME COMMAND…   the same, with KEELSON_BIN set to the build with sanitizers and coverage
+#   e2e MINUTES TEST VARIABLE=VALUE…    the same for an end-to-end test
+#   shown step …                        prints the output also after a pass
+#   builds ARGUMENT…                    runs make before any step
+#   skips PATTERN REASON                allows a skip
+#   covers_everything                   the part's programs record no coverage, so any change of the product makes it stale
+
+# With any of these variables set, a pass is not recorded.
+shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
+
+declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
+    [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
+    [stack]=clients [upgrade]=operations [versions]=api)
+for part in cgroup2-{1..4} operators-{1..3} debian-{12,13}-{1..3}; do merged_into[$part]=${part%%-*}; done
+
+skips_of_make_test() {
+    skips 'unit/(public_tests|cel_public)_test|e2e/released:' "their files are not in the repository"
+    skips 'unit/netproxy_listing_test.*ipvs|unit/runtime_oci_test.*huge' "they need another kernel, which the part machines has"
+}
+
+part_sanitizers() {
+    skips_of_make_test
+    step alone 180 "the tests of make test" env -u E2E_KEEP TEST_CONFIG=cov "TEST_PROFILES=$(profiles_of sanitizers)" tests/run
+}
+
+part_sim() {
+    local seconds=${SIM_SECONDS:-300}
+    builds build/release/{sim,explore}
+    builds "CONFIG=$config" "build/$config/sim"
+    shown step busy $((seconds / 4 + 30)) "new seeds" tests/sim/search "$seconds"
+    shown step busy 60 "new seeds under valgrind" tests/sim/search 60 valgrind -q --error-exitcode=1 build/release/sim
+    shown step busy 60 "new seeds under the sanitizers" tests/sim/search 30 "build/$config/sim"
+    step busy 90 "100 seeds of lost records" build/release/sim --seeds 1-100 --scenario lost_record --members 3
+    shown step busy 120 "every state within four deviations" build/release/explore 4
+    shown step busy 180 "planted faults are found, and contained" sh -c 'tests/sim/planted && tests/sim/planted critical'
+}
+
+part_store() {
+    builds build/release/model
+    e2e 30 disk_loops ROUNDS=60
+    step waits 30 "an acknowledgement before the sync is found" tests/checks/commands early_acknowledgement
+    step busy 90 "10 million random requests against the reference" build/release/model --seed 1001 --operations 10000000
+}
+
+part_jepsen() { tested waits 60 "every workload under several faults" tests/isolated jepsen/campaign selection; }
+
+part_etcd() {
+    tested waits 30 "a real kube-apiserver on members that are killed" tests/isolated tests/machines/kube_apiserver.sh
+    tested waits 30 "the data of a real kube-apiserver moves here" tests/isolated tests/machines/kubernetes_move.sh
+    e2e 30 etcd_ctl FULL=1
+    tested waits 30 "etcdctl 3.5: watches, TLS, users and roles" tests/checks/commands newer_etcdctl
+}
+
+part_cost() {
+    builds CONFIG=cost build/cost/cost
+    builds "CONFIG=$config" "build/$config/unit/mutator_sim_test"
+    step busy 90 "ten times the elements cost at most twenty times the steps" build/cost/cost
+    step busy 90 "the same while related objects grow too" build/cost/cost -p
+    step busy 90 "the mutator" env SEED=1001 SEEDS="${MUTATOR_SEEDS:-100}" "build/$config/unit/mutator_sim_test"
+}
+
+part_threads() {
+    covers_everything
+    builds CONFIG=tsan unit build/tsan/bin/apiserver
+    builds CONFIG=san unit
+    step waits 60 "the API's end-to-end tests under the thread sanitizer" tests/threads/run
+    step waits 60 "unit tests under the thread sanitizer" tests/checks/commands tsan_units
+    step busy 60 "the API server's unit tests with all work in jobs" tests/checks/commands units_with_jobs
+}
+
+part_fuzz() {
+    covers_everything
+    step alone $((${FUZZ_SECONDS:-45} + 30)) "every target" tests/fuzz/run "${FUZZ_SECONDS:-45}"
+}
+
+part_api() {
+    skips guides "it needs clones of other projects in KEELSON_GUIDES"
+    tested waits 30 "the same responses as kube-apiserver" tests/isolated tests/differential/run
+    tested waits 30 "the same versions of custom resources as kube-apiserver" tests/isolated tests/differential/versions
+    step waits 15 "http_edges, with its limits on memory" bash tests/e2e/api/http_edges.sh
+}
+
+part_replicas() {
+    tested waits 45 "the same responses while one replica lags" LAGGING=1 tests/isolated tests/differential/run
+    tested waits 45 "the same authorization while one replica lags" LAGGING=1 tests/differential/rights
+    # Above, two of three requests reach a current replica. Only the written cases depend on earlier writes.
+    tested waits 30 "the written requests while all replicas lag" LAGGING=3 tests/isolated tests/differential/run '^([a-z]+ )?[A-Z_]+ /'
+    tested waits 30 "the written authorization cases while all replicas lag" LAGGING=3 tests/differential/rights '^CASE '
+    step alone 60 "several API servers behave like one under faults" jepsen/campaign replicas
+}
+
+part_controllers() {
+    builds build/release/unit/{controllers,workloads}_sim_test
+    tested waits 90 "the same objects and events as under Kubernetes' controllers" tests/differential/controllers
+    step busy 60 "100 seeds of the controllers" env SEED=1001 SEEDS=100 build/release/unit/controllers_sim_test
+    step busy 60 "100 seeds of workloads" env SEED=1001 SEEDS=100 build/release/unit/workloads_sim_test
+}
+
+part_security() {
+    local file
+    tested waits 30 "the same authorization as kube-apiserver" tests/differential/rights
+    step waits 20 "every guard holds" tests/guards/run
+    step waits 30 "every guard is broken in the release 15142c97" tests/guards/run --released
+    for file in authentication authorization admission audit encryption; do e2e 10 "config_$file" E2E_APISERVER=real; done
+}
+
+part_clients() { skips stack "its last checks need programs and charts of other projects in KEELSON_STACK"; }
+
+part_node() {
+    local test
+    e2e 30 agent_killed PODS=250
+    e2e 15 credential_providers E2E_AGENT=kubelet
+    for test in pods pod_settings exec volumes csi pull_secrets credential_providers eviction static_pods metrics image_command \
+        node_directories; do
+        e2e 15 "$test" E2E_RUNTIME=containerd
+    done
+}
+
+part_kubelet() {
+    local test
+    tested waits 60 "the same pods as under a kubelet" tests/differential/node
+    for test in runtime_classes pod_features device_plugins dra_drivers huge_pages; do e2e 15 "$test" E2E_RUNTIME=containerd; done
+    for test in device_plugins dra_drivers huge_pages; do e2e 15 "$test" E2E_AGENT=kubelet; done
+}
+
+part_network() { tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns; }
+
+part_operations() {
+    e2e 45 released_history RELEASE=15142c97
+    e2e 45 released_history RELEASE=b5602b47
+}
+
+part_operators() {
+    local seed
+    for seed in {1..30}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
+}
+
+part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
+
+part_mutants() {
+    covers_everything
+    step alone 120 "each planted fault is found" tests/mutants/run
+}
+
+part_soak() { covers_everything; }
+part_package() { covers_everything; }
+
+part_conformance() {
+    covers_everything
+    skips KEELSON_SUITE "the suite is not in the repository"
+    step alone 120 "on the built-in runtime" tests/checks/commands suite conformance
+    step alone 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
+}
+
+part_suite() {
+    covers_everything
+    skips KEELSON_SUITE "the suite is not in the repository"
+    skips 'outside Conformance' "the suite skips the features that a storage driver lacks, and what needs ssh or a cloud"
+    step alone 400 "Kubernetes' tests outside Conformance" tests/checks/commands suite others
+}
+
+part_debian() {
+    covers_everything
+    skips_of_make_test
+    step alone 120 "make up and make test on bare Debian 12" tests/machines/bare.sh bookworm
+    step alone 120 "make up and make test on bare Debian 13" tests/machines/bare.sh trixie
+}
+
+part_arm64() {
+    covers_everything
+    builds deps-arm64 build/release/sim
+    builds ARCH=arm64 build unit build/arm64/sim
+    step waits 90 "unit tests" tests/machines/arm64.sh units
+    step busy 60 "the same simulated histories" tests/machines/arm64.sh sim
+    step alone 30 "the package and the archive" tests/machines/arm64.sh packages
+}
+
+# The remaining parts boot a virtual machine.
+part_machines() {
+    covers_everything
+    builds CONFIG=san build/san/unit/netproxy_listing_test
+    step alone 30 "an NFS volume" tests/machines/nfs.sh
+    step alone 30 "containers with cgroup v2, swap and AppArmor" tests/machines/node.sh
+    step alone 30 "a host with systemd and cgroup v2 runs pods" tests/machines/boot.sh
+    step alone 30 "huge pages" tests/machines/huge_pages.sh
+    step alone 30 "the listing of IPVS" tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
+    step alone 60 "Services with IPVS" env MEMORY=5G VIRTUAL_TIME=1 tests/machines/kernel.sh \
+        env KEELSON_PROXY_MODE=ipvs E2E_PATIENCE=20 bash tests/e2e/network/services.sh
+}
+
+part_cgroup2() {
+    local shard
+    covers_everything
+    for shard in 1 2 3 4; do step alone 60 "pods as under a kubelet, $shard of 4" env "SHARD=$shard/4" tests/machines/node.sh pods; done
+}

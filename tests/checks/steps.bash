@@ -1,0 +1,143 @@
+# Runs steps in parallel for tests/run and tests/check-all. Each step has a timeout, and fails on a report of a sanitizer from any
+# process that it started. The log of a failed step stays in $kept.
+# The caller defines step_exited NAME, which runs first, and step_counts NAME STATUS, whose exit code is the step's verdict.
+jobs=${JOBS:-$(($(nproc) + 1))}
+kept=${TEST_LOGS:-$PWD/build/logs}
+log=$(mktemp -d)
+chmod 711 "$log" # programs that drop their privileges write reports too
+gate=""          # a busy step that the other busy steps wait for
+waits_left=() busy_left=() alone_left=()
+declare -A running=([waits]=0 [busy]=0 [alone]=0)
+declare -A kind=() limit=() runs=() began=() # by name
+declare -A evidence=()                       # by name: the directory for reports and profiles; steps that share processes share it
+declare -A profiles=()                       # by name: the directory that keeps its coverage, if that is wanted
+declare -A step_of=()                        # by process ID
+export GOGC=400                              # kubectl starts thousands of times, and would spend a fifth of its time on garbage collection
+
+file_of() { echo "${1//[^A-Za-z0-9_-]/_}"; } # name
+output_of() { echo "$log/$(file_of "$1")"; } # name
+
+# A step of the kind `waits` leaves the CPU idle now and then, so more of them run than there are cores. One that is `busy` yields
+# to those. One that runs `alone` needs an idle machine, or is parallel itself.
+add_step() { # kind, seconds, name, command…
+    local -n queue=$1_left
+    [ -z "${kind[$3]:-}" ] || { echo "two steps have the name $3" >&2 && exit 2; }
+    kind[$3]=$1 limit[$3]=$2 runs[$3]=$(printf '%q ' "${@:4}")
+    evidence[$3]=$(output_of "$3").evidence
+    queue+=("$3")
+}
+
+begin_step() { # kind
+    local -n queue=$1_left
+    local name=${queue[0]} niceness=0 directory file
+    queue=("${queue[@]:1}") directory=${evidence[$name]} file=$(file_of "$name")
+    [ "$1" != busy ] || niceness=19
+    [[ $name != unit/* ]] || niceness=3 # tests with real sockets have real timeouts, which they miss at the lowest priority
+    [ -d "$directory" ] || mkdir -m 1777 "$directory"
+    rm -rf "${kept:?}/$file" "$kept/$file.log"
+    (
+        export ASAN_OPTIONS=log_path=$directory/report:log_exe_name=1:handle_abort=1:quarantine_size_mb=64
+        export UBSAN_OPTIONS=print_stacktrace=1
+        # Processes of one program share a mapped file of counters.
+        export LLVM_PROFILE_FILE=$directory/%c%m.profraw E2E_KEEP=${E2E_KEEP:-$kept/$file}
+        eval "exec nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}" # so that a signal reaches the step itself
+    ) >"$log/$file" 2>&1 </dev/null &
+    step_of[$!]=$name began[$name]=$SECONDS
+    running[$1]=$((running[$1] + 1))
+}
+
+take_reports() { # name; fails if there are any
+    local reports=("${evidence[$1]}"/report.*)
+    [ -e "${reports[0]}" ] || return 0
+    {
+        head -v -n 100 "${reports[@]:0:200}"
+        echo "FAILED: ${#reports[@]} processes wrote a sanitizer's report"
+    } >>"$(output_of "$1")"
+    rm -f "${reports[@]}"
+    return 1
+}
+
+keep_profile() { # name
+    local raw=("${evidence[$1]}"/*.profraw)
+    [ -n "${profiles[$1]:-}" ] && [ -e "${raw[0]}" ] || return 0
+    mkdir -p "${profiles[$1]}"
+    # A process that is killed as it starts may leave half of a file.
+    llvm-profdata merge --sparse --failure-mode=all -o "${profiles[$1]}/$(file_of "$1").profdata" "${raw[@]}"
+}
+
+end_step() { # name, status
+    local name=$1 status=$2 output seconds=$((SECONDS - ${began[$1]}))
+    output=$(output_of "$name")
+    running[${kind[$name]}]=$((running[${kind[$name]}] - 1))
+    echo "$seconds $name" >>"$log/times"
+    step_exited "$name"
+    take_reports "$name" || status=1
+    keep_profile "$name" || status=1
+    rm -rf "$output.evidence"
+    step_counts "$name" "$status"
+    case $? in
+    0) echo "ok     $name ($seconds s)" ;;
+    77) echo "skipped $name: $(tail -n 1 "$output")" ;;
+    *)
+        mkdir -p "$kept" && cp "$output" "$kept/${output##*/}.log"
+        tail -n 300 "$output"
+        echo "FAILED $name ($seconds s): its log is ${kept#"$PWD/"}/${output##*/}.log"
+        ;;
+    esac
+    [ "$name" != "$gate" ] || gate=""
+}
+
+# `wait -n` does not know a step that ended before the call, if bash has reaped it meanwhile. `wait` does.
+await_step() {
+    local pid status one
+    wait -n -p pid "${!step_of[@]}" 2>/dev/null
+    status=$?
+    if [ -z "${pid:-}" ]; then
+        for one in "${!step_of[@]}"; do kill -0 "$one" 2>/dev/null || pid=$one; done
+        [ -n "${pid:-}" ] || { sleep 0.1 && return; }
+        wait "$pid"
+        status=$?
+    fi
+    one=${step_of[$pid]}
+    unset "step_of[$pid]"
+    end_step "$one" "$status"
+}
+
+may_begin_busy() {
+    [ "${#busy_left[@]}" -gt 0 ] || return
+    [ -z "$gate" ] || [ "${running[busy]}" = 0 ] || return
+    [ "${running[busy]}" -lt $((running[waits] == 0 ? jobs : jobs - 1)) ]
+}
+
+run_steps() {
+    while :; do
+        while [ "${#waits_left[@]}" -gt 0 ] && [ "${running[waits]}" -lt "$jobs" ]; do begin_step waits; done
+        while may_begin_busy; do begin_step busy; done
+        [ "${#step_of[@]}" -gt 0 ] || [ "${#alone_left[@]}" = 0 ] || begin_step alone
+        [ "${#step_of[@]}" -gt 0 ] || return 0
+        await_step
+    done
+}
+
+stop_steps() {
+    [ "${#step_of[@]}" = 0 ] || kill "${!step_of[@]}" 2>/dev/null
+    wait
+}
+
+print_slowest() {
+    [ -s "$log/times" ] || return 0
+    echo "the slowest steps, of $SECONDS s in all:"
+    sort -rn "$log/times" | head -n 10 | sed -E 's/^([0-9]+) /    \1 s\t/'
+}
+
+counts_text() { # passed, failed, skipped
+    echo "$1 passed, $2 failed$([ "$3" = 0 ] || echo ", $3 skipped")"
+}
+
+# Sets `programs` to the command prefix with which a script tests a configuration's programs. A test of what only the release build
+# has, such as its memory use or its package, says so in a line "# release build: REASON".
+choose_programs() { # configuration, script
+    programs=(env)
+    [ "$1" = release ] || grep -qs '^# release build: .' "${2:-}" ||
+        programs+=("KEELSON_BIN=$PWD/build/$1/bin" "E2E_PATIENCE=${E2E_PATIENCE:-3}")
+}
