@@ -114,7 +114,7 @@ demo-images: all # of busybox: what a cluster needs without a registry
 
 envtest: $(ENVTEST) $(BINARIES) $(B)/bin/keelson ## build/envtest, for KUBEBUILDER_ASSETS: docs/envtest.md
 
-# What test suites start by these names (tools/keelson/cmd/keelson_envtest.c).
+# What test suites start by these names (tools/keelson/cmd/envtest.c).
 build/envtest/%: tools/envtest/%
 	@install -D $< $@
 build/envtest/kube-apiserver: tools/envtest/etcd

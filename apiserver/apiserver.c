@@ -64,7 +64,7 @@ static void finish_close(struct deferred *d)
     policy_status_free(a->policy_status);
     flow_free(a->flow);
     claims_free(a->repair);
-    unserved_events_free(a->unserved_events);
+    unsupported_events_free(a->unsupported_events);
     expiry_free(a);
     old_events_free(a->old_events);
     compaction_free(a->compaction);
@@ -222,7 +222,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     vault_metrics(a->vault, a->metrics);
     watch_frames_make(a);
     expiry_start(a);
-    unserved_events_start(a);
+    unsupported_events_start(a);
     a->registry = registry_new(&(struct registry_hooks){.unused = close_cache, .arg = a});
     release_start(a, o->emulated_minor, o->strict_rules); /* first, so that the store responds to it first */
     api_set_begins(a->registry);

@@ -67,7 +67,7 @@ static void request_release(struct deferred *d)
     failure_release(&r->failure);
     strict_release(&r->strict);
     strict_release(&r->notes);
-    asked_release(&r->asked);
+    pending_webhooks_release(&r->asked);
     browser_token_release(&r->browser_token);
     flow_forget(r);
     json_doc_free(r->doc);
@@ -445,7 +445,7 @@ void api_identify(struct apiserver *a, const struct http_request *head, struct h
     (void)snprintf(ret->name, sizeof ret->name, "%.*s", SLICE_ARGS(h.name)); /* longer names share by their prefix */
     failure_release(&r.failure);
     basis_release(&r.basis);
-    asked_release(&r.asked);
+    pending_webhooks_release(&r.asked);
     browser_token_release(&r.browser_token);
     json_doc_free(r.doc);
 }

@@ -19,13 +19,13 @@
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
-#include "netproxy/digest.h"
+#include "netproxy/reduce.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_config.h"
 #include "netproxy/dns/dns_process.h"
 #include "netproxy/services/firewall.h"
 #include "netproxy/services/forwarding.h"
-#include "netproxy/policy/guard.h"
+#include "netproxy/policy/enforcer.h"
 #include "netproxy/services/health_ports.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/model.h"
@@ -33,7 +33,7 @@
 #include "netproxy/services/relays.h"
 #include "netproxy/routes/routes.h"
 #include "netproxy/services/warnings.h"
-#include "netproxy/services/watched.h"
+#include "netproxy/services/changed_services.h"
 
 #include <stdio.h>
 
@@ -72,7 +72,7 @@ struct netproxy {
     struct informer *node;   /* NULL: nobody asks for its zone yet */
     char *node_zone;         /* that the node says; NULL: none */
     unsigned unsynced, open; /* open: informers and the server */
-    struct watched watched;
+    struct changed_services watched;
     struct stack stacks[IP_FAMILIES]; /* of the families that pods have, IPv4 first */
     size_t stack_count;
     struct mem_pool pool; /* of documents */
@@ -90,7 +90,7 @@ struct netproxy {
     bool inspects_again;  /* a repair has failed */
     uint64_t repairs;
     struct announcer *announcer;
-    struct guard *guard;
+    struct enforcer *enforcer;
     struct warnings warnings;
     struct health_ports *health_ports;
     struct uv_env *uv;
@@ -163,7 +163,7 @@ static void put_rules(struct netproxy *n, struct stack *s, struct slice key, con
              in_iptables(n, s) ? (void *)n : s->backend);
 }
 
-static void update_service(struct netproxy *n, struct slice key, const struct watched_service *s)
+static void update_service(struct netproxy *n, struct slice key, const struct changed_service *s)
 {
     struct json_doc *d = json_doc_new_in(&n->pool);
     const struct json *service = s->service == NULL ? NULL : object_tree(s->service, d);
@@ -241,7 +241,7 @@ static void iptables_committed(void *arg, int status, const struct err *why)
     } else if (status != 0) {
         log_warn(n->env->log, "cannot remove the rules of another proxy mode", "reason=\"%s\"", why->message);
     }
-    if ((watched_any(&n->watched) || !are_loaded(n)) && !timer_armed(&n->settle))
+    if ((changed_services_any(&n->watched) || !are_loaded(n)) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
@@ -302,14 +302,14 @@ static void update(struct timer *t)
     if (is_new(n))
         commit(n, true);
     struct share share = share_begin(n->env);
-    struct watched_service s;
+    struct changed_service s;
     struct slice key;
     do {
-        if (!watched_next(&n->watched, &key, &s))
+        if (!changed_services_next(&n->watched, &key, &s))
             break;
         update_service(n, key, &s);
     } while (!share_is_over(&share) && pending(n) < TRANSACTION_ELEMENTS);
-    bool more = watched_any(&n->watched);
+    bool more = changed_services_any(&n->watched);
     if (more && (n->by_iptables || !are_loaded(n))) {
         loop_timer_start(&n->env->loop, &n->settle, 0);
         return;
@@ -348,7 +348,7 @@ static void service_changed(void *arg, struct object *old, struct object *new)
     struct netproxy *n = arg;
     if (new != NULL && new->json->size > MODEL_SMALL_SERVICE_BYTES)
         warn_of_excess(n, new);
-    watched_service(&n->watched, old, new);
+    changed_services_put_service(&n->watched, old, new);
     start_update(n);
 }
 
@@ -361,7 +361,7 @@ static void node_changed(void *arg, struct object *old, struct object *new)
         return;
     mem_free(n->node_zone);
     n->node_zone = zone.size == 0 ? NULL : mem_slice_dup(zone);
-    watched_all(&n->watched);
+    changed_services_all(&n->watched);
     start_update(n);
 }
 
@@ -372,7 +372,7 @@ static void learn_zone(struct netproxy *n)
     n->open++;
     n->node = informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
                                                                  .field_selector = itself,
-                                                                 .digest = digest_zone,
+                                                                 .reduce = reduce_zone,
                                                                  .changed = node_changed,
                                                                  .arg = n});
     mem_free(itself);
@@ -381,7 +381,7 @@ static void learn_zone(struct netproxy *n)
 static void slice_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
-    watched_slice(&n->watched, old, new);
+    changed_services_put_slice(&n->watched, old, new);
     if (n->node == NULL && new != NULL && memmem(new->json->data, new->json->size, "\"hints\"", strlen("\"hints\"")) != NULL)
         learn_zone(n);
     start_update(n);
@@ -427,7 +427,7 @@ static void repair_services(struct netproxy *n)
     for (size_t i = 0; all_gone && i < n->stack_count; i++)
         rule_table_release(&n->stacks[i].book);
     if (all_gone)
-        watched_all(&n->watched);
+        changed_services_all(&n->watched);
     if (any)
         reload_services(n);
 }
@@ -452,7 +452,7 @@ static void inspect(struct timer *t)
             note_repair(n, "DNS port");
             rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_served, &why);
         }
-        if (guard_repair(n->guard))
+        if (enforcer_repair(n->enforcer))
             note_repair(n, "network policies");
         repair_services(n);
         if (n->by_iptables)
@@ -498,7 +498,7 @@ static void watch_api(struct netproxy *n)
         backends[i] = n->stacks[i].backend;
     if (n->by_iptables && n->stack_count > 1)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
-    n->guard = guard_new(n->env, n->client, backends, n->stack_count, n->node_name);
+    n->enforcer = enforcer_new(n->env, n->client, backends, n->stack_count, n->node_name);
     n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device});
     if (n->opens_firewall)
         open_firewall(n);
@@ -509,12 +509,12 @@ static void watch_api(struct netproxy *n)
         n->open++;
     }
     n->services = informer_new(n->client, &(struct informer_options){.path = "/api/v1/services",
-                                                                     .digest = digest_service,
+                                                                     .reduce = reduce_service,
                                                                      .changed = service_changed,
                                                                      .synced = synced,
                                                                      .arg = n});
     n->slices = informer_new(n->client, &(struct informer_options){.path = "/apis/discovery.k8s.io/v1/endpointslices",
-                                                                   .digest = digest_endpoint_slice,
+                                                                   .reduce = reduce_endpoint_slice,
                                                                    .changed = slice_changed,
                                                                    .synced = synced,
                                                                    .arg = n});
@@ -558,7 +558,7 @@ static void dns_listening(void *arg)
         log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
-    watched_all(&n->watched);
+    changed_services_all(&n->watched);
     start_update(n);
 }
 
@@ -717,7 +717,7 @@ static void free_all(struct netproxy *n)
         backend_free(n->stacks[i].backend);
         rule_table_release(&n->stacks[i].book);
     }
-    watched_release(&n->watched);
+    changed_services_release(&n->watched);
     mem_pool_release(&n->pool);
     buf_release(&n->conntrack_script);
     mem_free(n->node_name);
@@ -907,7 +907,7 @@ static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\
 bool netproxy_ready(const struct netproxy *n)
 {
     return n->routes_only ? routes_ready(n->routes, NULL)
-                          : n->applied && !lacks_dns(n) && guard_problem(n->guard) == NULL;
+                          : n->applied && !lacks_dns(n) && enforcer_problem(n->enforcer) == NULL;
 }
 
 bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }
@@ -924,8 +924,8 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
         buf_append_str(out, "Services and EndpointSlices have not been listed yet");
-    else if (n->applied && guard_problem(n->guard) != NULL)
-        buf_printf(out, "NetworkPolicies are not enforced: %s", guard_problem(n->guard));
+    else if (n->applied && enforcer_problem(n->enforcer) != NULL)
+        buf_printf(out, "NetworkPolicies are not enforced: %s", enforcer_problem(n->enforcer));
     else if (n->applied)
         buf_append_str(out, "the DNS process has not read all Services yet");
     else
@@ -963,8 +963,8 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out)
         n->announcer == NULL ? 0 : announcer_held(n->announcer), n->routes == NULL ? 0 : routes_held(n->routes),
         n->routes == NULL ? 0 : routes_tunnels(n->routes));
     buf_printf(out, "# TYPE keelson_netproxy_repairs_total counter\nkeelson_netproxy_repairs_total %llu\n", (unsigned long long)n->repairs);
-    if (n->guard != NULL)
-        guard_metrics(n->guard, out);
+    if (n->enforcer != NULL)
+        enforcer_metrics(n->enforcer, out);
     if (n->dns != NULL)
         dns_process_metrics(n->dns, out);
     if (n->dns_config != NULL)
@@ -996,7 +996,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
         if (n->node != NULL)
             informer_close(n->node, part_closed, n);
         announcer_close(n->announcer, part_closed, n);
-        guard_close(n->guard, part_closed, n);
+        enforcer_close(n->enforcer, part_closed, n);
         health_ports_close(n->health_ports, part_closed, n);
         iptables_close(n->iptables, part_closed, n);
     }

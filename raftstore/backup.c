@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "raftstore/backup.h"
 #include "raftstore/log/etcdfile.h"
-#include "raftstore/log/intake.h"
+#include "raftstore/log/state_import.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 
@@ -39,10 +39,10 @@ static void describe_file(struct raftstore_backup *b, const struct snapfile_info
     backup_describe(b);
 }
 
-int raftstore_backup_take(struct intake *t, struct raftstore_backup *ret, struct err *reterr)
+int raftstore_backup_take(struct state_import *t, struct raftstore_backup *ret, struct err *reterr)
 {
     struct raftstore_backup b = {.apply = apply_new(&(struct apply_options){0}), .term = 1};
-    int status = intake_give(t, b.apply, reterr);
+    int status = state_import_give(t, b.apply, reterr);
     if (status != 0) {
         raftstore_backup_release(&b);
         return status;
@@ -56,9 +56,9 @@ int raftstore_backup_take(struct intake *t, struct raftstore_backup *ret, struct
 
 static int open_etcdfile(struct env *env, const char *name, struct raftstore_backup *ret, struct err *reterr)
 {
-    struct intake t;
+    struct state_import t;
     uint64_t file_bytes = 0;
-    intake_init(&t);
+    state_import_init(&t);
     int status = disk_size(&env->disk, name, &file_bytes, reterr);
     if (status == 0)
         status = etcdfile_read(env, name, false, NULL, &t, reterr);
@@ -66,7 +66,7 @@ static int open_etcdfile(struct env *env, const char *name, struct raftstore_bac
         status = raftstore_backup_take(&t, ret, reterr);
     if (status == 0)
         ret->file_bytes = file_bytes;
-    intake_release(&t);
+    state_import_release(&t);
     return status;
 }
 

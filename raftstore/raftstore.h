@@ -69,9 +69,9 @@ struct raftstore_backup {
 };
 /* ERR_CORRUPT, ERR_FORMAT, ERR_NOT_FOUND, ERR_IO; the message names the file. Then there is nothing to release. */
 int raftstore_backup_open(struct env *env, const char *name, struct raftstore_backup *ret, struct err *reterr);
-struct intake;
-/* The same of what came from another store (log/intake.h), out of which it is moved. Its cluster id is zero. ERR_CORRUPT. */
-int raftstore_backup_take(struct intake *t, struct raftstore_backup *ret, struct err *reterr);
+struct state_import;
+/* The same of what came from another store (log/state_import.h), out of which it is moved. Its cluster id is zero. ERR_CORRUPT. */
+int raftstore_backup_take(struct state_import *t, struct raftstore_backup *ret, struct err *reterr);
 void raftstore_backup_release(struct raftstore_backup *b);
 /* Opens and releases it: correct checksums do not prove that a file can be loaded. */
 int raftstore_backup_check(struct env *env, const char *name, struct err *reterr);

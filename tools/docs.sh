@@ -49,7 +49,7 @@ accepted() { # name of the file
 
 unsupported_fields() {
     local rows
-    rows=$(sed -n '/^static const struct row rows\[\] = {$/,/^};$/p' apiserver/verbs/admission/unserved.c | tr -s ' \n' ' ' | sed 's/" "//g' |
+    rows=$(sed -n '/^static const struct row rows\[\] = {$/,/^};$/p' apiserver/verbs/admission/unsupported_fields.c | tr -s ' \n' ' ' | sed 's/" "//g' |
         grep -oP '\{(&kind_\w+|NULL), "[^"]*", \w+, "[^"]*"\}')
     printf '| kind | field | effect |\n|---|---|---|\n'
     sed -E 's/^\{NULL, "/{\&kind_pod, "spec./; s/^\{&kind_(\w+), "([^"]*)", \w+, "(.*)"\}$/| \1 | `\2` | \3 |/; s/``/the whole object/' <<<"$rows"

@@ -12,7 +12,7 @@
 
 #include "apiserver/cache/cache_feed.h"
 #include "apiserver/cache/ordered.h"
-#include "apiserver/cache/sleepers.h"
+#include "apiserver/cache/watcher_index.h"
 #include "apiserver/cache/stored.h"
 #include "apiserver/cache/watch_cache.h"
 #include "apiserver/fields/limits.h"
@@ -77,7 +77,7 @@ struct watch_cache {
     struct buf page_key;
     int64_t page_revision;
     struct list watchers, waiting, wanting; /* wanting: for the next freshness read */
-    struct sleepers sleepers;               /* further watchers */
+    struct watcher_index watcher_index;               /* further watchers */
     struct list reading;                    /* the freshness read in flight serves them */
     bool fresh_in_flight;
     struct list fetching;
@@ -304,9 +304,9 @@ static void push_event(struct watch_cache *c, struct cache_event *e)
     trim_ring(c);
     if (c->head - c->tail == c->ring_capacity)
         grow_ring(c);
-    sleepers_wake(&c->sleepers, e->object, c->head, &c->watchers);
+    watcher_index_wake(&c->watcher_index, e->object, c->head, &c->watchers);
     if (e->previous != NULL)
-        sleepers_wake(&c->sleepers, e->previous, c->head, &c->watchers);
+        watcher_index_wake(&c->watcher_index, e->previous, c->head, &c->watchers);
     *ring_slot(c, c->head++) = e;
     c->ring_bytes += held_by(e);
     if (!timer_armed(&c->pack))
@@ -511,7 +511,7 @@ static void again_fire(struct timer *t)
 
 static void lose_watchers(struct watch_cache *c)
 {
-    sleepers_wake(&c->sleepers, NULL, c->head, &c->watchers);
+    watcher_index_wake(&c->watcher_index, NULL, c->head, &c->watchers);
     LIST_FOR_EACH(node, &c->watchers)
     {
         struct cache_watcher *w = container_of(node, struct cache_watcher, link);
@@ -790,7 +790,7 @@ void watch_cache_demand(struct watch_cache *c, int64_t revision)
 static void unused_fire(struct timer *t)
 {
     struct watch_cache *c = container_of(t, struct watch_cache, unused);
-    if (!c->dormant && (!c->live || !list_empty(&c->watchers) || c->sleepers.groups.size > 0)) {
+    if (!c->dormant && (!c->live || !list_empty(&c->watchers) || c->watcher_index.groups.size > 0)) {
         loop_timer_start(&c->env->loop, &c->unused, DORMANT_AFTER_MS);
         return;
     }
@@ -1030,13 +1030,13 @@ int watch_cache_join(struct watch_cache *c, struct cache_watcher *w, int64_t rev
 void watch_cache_leave(struct cache_watcher *w)
 {
     list_remove(&w->link);
-    sleepers_leave(w);
+    watcher_index_leave(w);
 }
 
 void watch_cache_narrow(struct watch_cache *c, struct cache_watcher *w, const struct selection *s)
 {
     ASSERT(w->group == NULL && !list_empty(&w->link));
-    sleepers_join(&c->sleepers, w, c->kind, s);
+    watcher_index_join(&c->watcher_index, w, c->kind, s);
 }
 
 bool watch_cache_has_read_all(const struct watch_cache *c, const struct cache_watcher *w)
@@ -1057,6 +1057,6 @@ struct cache_event *watch_cache_next(struct watch_cache *c, struct cache_watcher
             return e;
     }
     if (!*ret_lost && w->group != NULL)
-        sleepers_rest(w);
+        watcher_index_rest(w);
     return NULL;
 }

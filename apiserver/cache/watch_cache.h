@@ -105,7 +105,7 @@ struct cache_watcher {
     int64_t after;                                         /* the revision it joined behind */
     void (*wake)(struct cache_watcher *w);                 /* something came, or the revision moved */
     void (*lost)(struct cache_watcher *w, int64_t oldest); /* the cache was rebuilt: this watcher must end with 410 */
-    struct sleeper_group *group;                           /* of watch_cache_narrow; NULL: every event wakes it */
+    struct watcher_group *group;                           /* of watch_cache_narrow; NULL: every event wakes it */
     bool is_asleep;                                        /* it has read everything; `sequence` is then out of date */
 };
 

@@ -11,7 +11,7 @@
 #include "common/base.h"
 
 #include "apiserver/cluster/cluster.h"
-#include "apiserver/request/made.h"
+#include "apiserver/request/computed_response.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
 
@@ -88,7 +88,7 @@ static void answer_one(struct api_request *r, const struct components *c)
         if (!slice_is(r->route.name, c->list[i].name))
             continue;
         print(&c->list[i], &members);
-        made_answer(r, buf_slice(&members));
+        computed_respond(r, buf_slice(&members));
         buf_release(&members);
         return;
     }
@@ -98,18 +98,18 @@ static void answer_one(struct api_request *r, const struct components *c)
 
 static void answer_list(struct api_request *r, const struct components *c, const struct selection *s)
 {
-    struct made_list list;
+    struct computed_list list;
     struct buf members = {0};
-    made_list_begin(&list, r);
+    computed_list_begin(&list, r);
     for (size_t i = 0; i < c->count; i++) {
         const struct cached looked_at = {.name = slice_str(c->list[i].name)}; /* nothing else can be selected by */
         if (!selection_matches(s, r->route.kind, &looked_at))
             continue;
         buf_reset(&members);
         print(&c->list[i], &members);
-        made_list_add(&list, buf_slice(&members));
+        computed_list_add(&list, buf_slice(&members));
     }
-    made_list_answer(&list);
+    computed_list_respond(&list);
     buf_release(&members);
 }
 

@@ -10,7 +10,7 @@
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/proxy/pod_target.h"
-#include "apiserver/request/made.h"
+#include "apiserver/request/computed_response.h"
 #include "common/kube/condition.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -130,21 +130,21 @@ static bool print_pod(const struct json *pod, const struct cached *o, struct buf
 static void answer(struct api_request *r, const struct usages *u)
 {
     bool one = r->route.verb == ROUTE_GET, found = false;
-    struct made_list list = {0};
+    struct computed_list list = {0};
     if (!one)
-        made_list_begin(&list, r);
+        computed_list_begin(&list, r);
     for (size_t i = 0; i < u->count; i++) {
         const char *members = u->subjects[i].members;
         if (members == NULL)
             continue;
         found = true;
         if (one)
-            made_answer(r, slice_str(members));
+            computed_respond(r, slice_str(members));
         else
-            made_list_add(&list, slice_str(members));
+            computed_list_add(&list, slice_str(members));
     }
     if (!one) {
-        made_list_answer(&list);
+        computed_list_respond(&list);
     } else if (!found) {
         failure_not_found(&r->failure, r->route.kind, r->route.name);
         request_fail(r);

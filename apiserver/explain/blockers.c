@@ -8,7 +8,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/explain/explain.h"
 #include "apiserver/explain/finalizers.h"
-#include "apiserver/explain/survey.h"
+#include "apiserver/explain/object_walk.h"
 #include "apiserver/kinds/core/pod_uses.h"
 #include "apiserver/proxy/extension.h"
 #include "apiserver/verbs/managed/managed.h"
@@ -45,7 +45,7 @@ struct blockers {
     bool waits[WAITS_FOR_OBJECTS + 1];    /* what its finalizers wait for */
     const struct kind *defines;           /* for a CRD: the storage version of its objects */
     struct tally tallies[WAITS_FOR_OBJECTS + 1];
-    struct survey survey;
+    struct object_walk walk;
     struct arena arena;
     struct json *items;
 };
@@ -54,7 +54,7 @@ void blockers_free(struct blockers *b)
 {
     if (b == NULL)
         return;
-    survey_release(&b->survey);
+    object_walk_release(&b->walk);
     for (size_t i = 0; i < ARRAY_LEN(b->tallies); i++) {
         map_release(&b->tallies[i].remains);
         map_release(&b->tallies[i].holds);
@@ -135,9 +135,9 @@ static void see_use(void *arg, enum pod_use use, struct slice name)
     s->found |= use == POD_USES_CLAIM && slice_equal(name, s->claim);
 }
 
-static void see(struct survey *survey, const struct kind *k, const struct cached *o, struct slice text)
+static void see(struct object_walk *walk, const struct kind *k, const struct cached *o, struct slice text)
 {
-    struct blockers *b = container_of(survey, struct blockers, survey);
+    struct blockers *b = container_of(walk, struct blockers, walk);
     static const char *const metadata_only[] = {"metadata"}, *const of_pods[] = {"metadata", "spec"};
     const bool pod = b->waits[WAITS_FOR_PODS] && k == &kind_pod;
     struct json_doc *d = json_doc_new();
@@ -390,9 +390,9 @@ static void response(struct blockers *b)
         if (json_get(json_get(b->object, "metadata"), kept[i]) != NULL)
             json_set(d, about, kept[i], json_copy(d, json_get(json_get(b->object, "metadata"), kept[i])));
     json_set(d, list, "object", about);
-    if (b->survey.cut)
+    if (b->walk.cut)
         json_set_bool(d, list, "incomplete", true);
-    if (b->survey.restricted)
+    if (b->walk.restricted)
         json_set_bool(d, list, "restricted", true);
     json_set(d, list, "items", b->items);
     json_print(list, &text);
@@ -401,9 +401,9 @@ static void response(struct blockers *b)
     buf_release(&text);
 }
 
-static void reported(struct survey *survey)
+static void reported(struct object_walk *walk)
 {
-    struct blockers *b = container_of(survey, struct blockers, survey);
+    struct blockers *b = container_of(walk, struct blockers, walk);
     struct api_request *r = b->request;
     size_t before = r->notes.count;
     if (r->x == NULL)
@@ -447,18 +447,18 @@ static void begin(struct blockers *b)
     b->waits[WAITS_FOR_DEPENDENTS] &= b->all;
     b->defines = b->waits[WAITS_FOR_OBJECTS] ? defined_kind(b) : NULL;
     b->items = json_new_array(r->doc);
-    b->survey = (struct survey){.request = b->request, .see = see, .done = reported};
+    b->walk = (struct object_walk){.request = b->request, .see = see, .done = reported};
     if (is_namespace(b))
-        b->survey.namespace = json_string_at(b->object, "metadata.name");
+        b->walk.namespace = json_string_at(b->object, "metadata.name");
     else if (r->route.kind->namespaced)
-        b->survey.namespace = r->route.namespace;
-    b->survey.only = is_namespace(b) || b->waits[WAITS_FOR_DEPENDENTS] ? NULL
-                     : b->waits[WAITS_FOR_PODS]                        ? &kind_pod
-                                                                       : b->defines;
-    if (is_namespace(b) || b->survey.only != NULL || b->waits[WAITS_FOR_DEPENDENTS])
-        survey_start(&b->survey);
+        b->walk.namespace = r->route.namespace;
+    b->walk.only = is_namespace(b) || b->waits[WAITS_FOR_DEPENDENTS] ? NULL
+                   : b->waits[WAITS_FOR_PODS]                        ? &kind_pod
+                                                                     : b->defines;
+    if (is_namespace(b) || b->walk.only != NULL || b->waits[WAITS_FOR_DEPENDENTS])
+        object_walk_start(&b->walk);
     else
-        reported(&b->survey);
+        reported(&b->walk);
 }
 
 static struct blockers *blockers_new(struct api_request *r, const struct json *object)
@@ -495,7 +495,7 @@ static void loaded(struct api_request *r, struct store_call *call, int status, c
 
 void blockers_begin(struct api_request *r)
 {
-    (void)definitions_kinds(r->api); /* the survey visits all served kinds */
+    (void)definitions_kinds(r->api); /* the walk visits all served kinds */
     definitions_missed(r);
     extensions_consult(r);
     request_get(r, r->route.name, loaded);

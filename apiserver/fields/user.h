@@ -8,7 +8,7 @@
 /* Twice what directory services put into a token. Each RBAC binding is compared with all groups. */
 #define USER_GROUPS_MAX 512
 
-struct asked;
+struct pending_webhooks;
 struct basis;
 
 struct user {
@@ -17,8 +17,9 @@ struct user {
     struct slice *groups; /* grown by user_add_group */
     size_t group_count;
     const struct json *extra; /* an object of lists of strings; NULL: none */
-    struct asked *asked;      /* the request's webhook responses (request/asked.h); NULL: webhooks are not called */
-    struct basis *basis;      /* of the request (cache/basis.h), which gets what the authorizers read */
+    struct pending_webhooks
+        *asked; /* the request's webhook responses (request/pending_webhooks.h); NULL: webhooks are not called */
+    struct basis *basis; /* of the request (cache/basis.h), which gets what the authorizers read */
 };
 
 /* The list is allocated in `d`. Copies of a user share it, so only one copy may add groups. Groups beyond

@@ -9,7 +9,7 @@
 #include "apiserver/fields/status.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
-#include "apiserver/request/asked.h"
+#include "apiserver/request/pending_webhooks.h"
 #include "apiserver/request/browser_token.h"
 #include "apiserver/request/job.h"
 #include "apiserver/request/pretty.h"
@@ -64,7 +64,7 @@ struct api_request {
     struct reply *held; /* a response that waits for its confirmation, or NULL */
     struct user user;
     const char *impersonation; /* the verb of the constrained mode that gave `user`; NULL: none */
-    struct asked asked;             /* what others were asked about it */
+    struct pending_webhooks asked;             /* what others were asked about it */
     struct browser_token browser_token;
     struct answer_wait answer_wait; /* for the one that a decision lacked */
     struct audit_event *audit;      /* what is logged of it; NULL: nothing */

@@ -103,7 +103,7 @@ struct apiserver {
     struct expiry *expiry;         /* store leases that Events are attached to */
     struct old_events *old_events; /* NULL until the bootstrap is complete */
     struct repair *repair;         /* of Service allocations; NULL until the bootstrap is complete */
-    struct unserved_events *unserved_events;
+    struct unsupported_events *unsupported_events;
     struct compaction *compaction; /* of the store's history; NULL: disabled */
     struct authorizer *authorizer;
     struct audit *audit; /* NULL: nothing is logged */

@@ -3,7 +3,7 @@
 #include "apiserver/fields/go_text.h"
 #include "apiserver/fields/lookup.h"
 #include "apiserver/fields/patch/patch.h"
-#include "apiserver/fields/spelling.h"
+#include "apiserver/fields/quantity_spelling.h"
 #include "apiserver/fields/user.h"
 #include "apiserver/kinds/kinds.h"
 #include "apiserver/verbs/admission/admission.h"
@@ -128,7 +128,7 @@ void subresource_keep(const struct verb_facts *v, struct json_doc *d, struct jso
         if (kinds_subresource(v->kind, SLICE("status")) != NULL)
             member_keep(d, o, old, "status");
         if (stored->type->rules == NULL)
-            spelling_keep(d, stored->type, o, old);
+            quantity_spelling_keep(d, stored->type, o, old);
         return;
     }
     struct json *made = writes_a_member(p, stored) ? NULL : json_share(d, old);

@@ -21,7 +21,7 @@
 #include "apiserver/fields/convert.h"
 #include "apiserver/request/damaged.h"
 #include "apiserver/verbs/admission/object_warnings.h"
-#include "apiserver/verbs/admission/unserved.h"
+#include "apiserver/verbs/admission/unsupported_fields.h"
 #include "apiserver/write/device_rights.h"
 #include "apiserver/write/write.h"
 #include "apiserver/verbs/subresource.h"
@@ -313,7 +313,7 @@ static void note(struct api_request *r, const struct json *old)
         return;
     /* A create uses the body as it was sent, because defaulting corrects some of these settings. */
     note_new_warnings(r, w->kind == WRITE_CREATE ? w->body : object, old);
-    unserved_note(kinds_stored(r->route.kind), object, old, &r->notes);
+    unsupported_fields_note(kinds_stored(r->route.kind), object, old, &r->notes);
     token_note(r);
 }
 
@@ -676,7 +676,8 @@ static enum stage_end await_authorizer(struct api_request *r)
     if (r->asked.is_cut || r->api->closing) {
         failure_release(&r->failure);
         request_fail_with(r, ERR_UNAVAILABLE,
-                          "the authorization webhook could not be asked; a request may make %d calls", ASKED_MAX);
+                          "the authorization webhook could not be asked; a request may make %d calls",
+                          PENDING_WEBHOOKS_MAX);
         return STAGE_OVER;
     }
     /* A check of a generated name would otherwise be a new one each time. */

@@ -7,7 +7,7 @@
 struct api_request;
 struct apiserver;
 struct repair;
-struct unserved_events;
+struct unsupported_events;
 struct write;
 
 void write_begin(struct api_request *r);
@@ -28,8 +28,8 @@ void claims_start(struct apiserver *a);
 void claims_stop(struct apiserver *a);
 void claims_free(struct repair *p);
 
-/* unserved_events.c: records an Event for a new object that has an unsupported field. */
-void unserved_events_start(struct apiserver *a);
-void unserved_events_free(struct unserved_events *u);
+/* unsupported_events.c: records an Event for a new object that has an unsupported field. */
+void unsupported_events_start(struct apiserver *a);
+void unsupported_events_free(struct unsupported_events *u);
 
 #endif

@@ -19,8 +19,8 @@ void collection_next(struct api_request *r)
         r->is_final = false;
         r->restarts = 0;
         r->work_spent = r->bytes_spent = 0;
-        if (r->asked.count > ASKED_MAX / 2) /* a policy may ask about each object */
-            asked_release(&r->asked);
+        if (r->asked.count > PENDING_WEBHOOKS_MAX / 2) /* a policy may ask about each object */
+            pending_webhooks_release(&r->asked);
         write_load(r);
         return;
     }

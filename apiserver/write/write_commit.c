@@ -165,7 +165,7 @@ static void committed(struct api_request *r, struct store_call *call, int status
     } else {
         r->is_final = true;
         quota_paid(r, call->header.revision);
-        unserved_events_record(r);
+        unsupported_events_record(r);
         write_response(r, r->write->dry_run ? r->write->revision : call->header.revision);
     }
 }

@@ -178,8 +178,8 @@ bool expiry_join(struct api_request *r);
 bool expiry_lost(struct api_request *r, int status);
 void expiry_leave(struct write *w);
 
-/* unserved_events.c: called before each response. It acts only after a create. */
-void unserved_events_record(struct api_request *r);
+/* unsupported_events.c: called before each response. It acts only after a create. */
+void unsupported_events_record(struct api_request *r);
 
 /* The transaction while conditions add to it. Whatever they add lives in `memory`. */
 struct write_txn {

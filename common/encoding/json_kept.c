@@ -92,6 +92,6 @@ void json_kept_check(const void *text_or_value, struct slice path)
     for (size_t i = 0; i < full.size && !kept; i++)
         kept = full.data[i] == '.' && map_get(m->paths, slice_of(full.data, i)) == &whole;
     if (!kept)
-        PANIC("%s is read from an object whose digest does not keep it", full.data);
+        PANIC("%s is read from an object whose reduction does not keep it", full.data);
     buf_release(&full);
 }

@@ -588,7 +588,7 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .field_selector = resource->seen->fields,
         .metadata_only = resource->seen->metadata_only,
         .selects = resource->seen->selects,
-        .digest = resource->seen->digest,
+        .reduce = resource->seen->reduce,
         .changed = changed,
         .synced = synced,
         .replacing = replacing,

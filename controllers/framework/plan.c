@@ -159,7 +159,7 @@ void plan_update(struct plan *p, const char *resource, struct slice namespace, s
 {
     const struct resource *r = resources_find(p->resources, resource);
     ASSERT(r != NULL && r->seen != NULL);
-    ASSERT(!r->seen->metadata_only && r->seen->digest == NULL); /* an update writes all of it, and must know all of it */
+    ASSERT(!r->seen->metadata_only && r->seen->reduce == NULL); /* an update writes all of it, and must know all of it */
     struct plan_action *a = add(p, PLAN_UPDATE, resource, namespace, name, subresource);
     if (a != NULL)
         a->body = body;

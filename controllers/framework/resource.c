@@ -3,14 +3,14 @@
 #include "common/buf.h"
 #include "common/kube/path.h"
 #include "common/kube/resource_claim.h"
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/references.h"
 #include "controllers/framework/resource.h"
 
 #include <stdlib.h>
 
-static const struct resource_seen metadata = {.metadata_only = true}, whole = {0}, pods = {.digest = digest_pod, .references = references_of_pod},
-                                  config_maps = {.digest = digest_config_map},
+static const struct resource_seen metadata = {.metadata_only = true}, whole = {0}, pods = {.reduce = reduce_pod, .references = references_of_pod},
+                                  config_maps = {.reduce = reduce_config_map},
                                   selecting = {.selects = CACHE_SELECTS_BY_SELECTOR},
                                   selecting_by_map = {.selects = CACHE_SELECTS_BY_MAP};
 
@@ -108,10 +108,10 @@ static const struct resource resources[] = {
      &late_metadata},
 };
 
-static const struct resource_seen account_tokens = {.digest = digest_account_token,
+static const struct resource_seen account_tokens = {.reduce = reduce_account_token,
                                                     .fields = "type=kubernetes.io/service-account-token"};
 
-static const struct resource_seen bootstrap_tokens = {.digest = digest_bootstrap_token,
+static const struct resource_seen bootstrap_tokens = {.reduce = reduce_bootstrap_token,
                                                       .fields = "type=bootstrap.kubernetes.io/token"};
 
 static const struct resource parts[] = {

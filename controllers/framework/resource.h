@@ -10,7 +10,7 @@
 /* What controllers see of a resource's objects in their view. */
 struct resource_seen {
     bool metadata_only;                                 /* no more is asked of the apiserver */
-    void (*digest)(struct slice json, struct buf *out); /* the parts that are kept (digest.h); NULL: all of it */
+    void (*reduce)(struct slice json, struct buf *out); /* the parts that are kept (reduce.h); NULL: all of it */
     enum cache_selects selects;                         /* by its spec.selector */
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
     unsigned timeout_ms;    /* of such a list */

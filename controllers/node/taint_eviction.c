@@ -5,7 +5,7 @@
 #include "common/env/clock.h"
 #include "common/kube/taint.h"
 #include "common/saturate.h"
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/pods.h"
 #include "controllers/framework/shared.h"
 
@@ -72,7 +72,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
     const struct json *taints = json_at(object_tree(node, plan->doc), "spec.taints");
     struct json_iterator i = json_iterate(taints);
     struct tolerations tolerations;
-    tolerations_init(&tolerations, digest_tolerations(pod, plan->doc), taints);
+    tolerations_init(&tolerations, reduced_tolerations(pod, plan->doc), taints);
     while (json_next(&i))
         if (taint_has_effect(i.value, "NoExecute"))
             when = MIN(when, deadline(v, node, o, &tolerations, i.value));

@@ -10,7 +10,7 @@
 
 /* --- keys --- */
 
-/* The cache keeps only a volume's template or its claim (digest.h). */
+/* The cache keeps only a volume's template or its claim (reduce.h). */
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {
     static const char *const list[] = {"spec.volumes"}, *const path[] = {"ephemeral"};

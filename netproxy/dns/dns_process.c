@@ -53,7 +53,7 @@ static void send_message(struct dns_process *p, struct buf *message)
     buf_release(message);
 }
 
-void dns_process_put(struct dns_process *p, struct slice key, const struct watched_service *s)
+void dns_process_put(struct dns_process *p, struct slice key, const struct changed_service *s)
 {
     struct buf message = {0};
     buf_append_str(&message, "{\"key\":");

@@ -15,7 +15,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "netproxy/dns/dns.h"
-#include "netproxy/services/watched.h"
+#include "netproxy/services/changed_services.h"
 
 #define DNS_CHILD_FLAG "--dns-child" /* followed by LISTEN DOMAIN OWN ADDRESS [UPSTREAM…] */
 #define DNS_CHILD_METRICS_MS 1000    /* metrics are also the child's heartbeat */
@@ -34,7 +34,7 @@ struct dns_process_options {
 /* Strings are copied. The program must call dns_child_main when its first argument is DNS_CHILD_FLAG. */
 struct dns_process *dns_process_new(struct env *env, const struct dns_process_options *o);
 /* These three do nothing until the child listens. */
-void dns_process_put(struct dns_process *p, struct slice key, const struct watched_service *s);
+void dns_process_put(struct dns_process *p, struct slice key, const struct changed_service *s);
 void dns_process_forward(struct dns_process *p, struct slice data); /* valid for dns_config_parse; empty: none */
 void dns_process_complete(struct dns_process *p);
 bool dns_process_serves(const struct dns_process *p); /* the child has read all Services */

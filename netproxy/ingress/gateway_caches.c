@@ -3,7 +3,7 @@
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "netproxy/ingress/gateway_caches.h"
@@ -62,13 +62,13 @@ static void waited(struct timer *t)
 }
 
 /* Drops the schema, which is most of a CRD. */
-static const struct digest_field definition_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field definition_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "status.conditions"},
 };
-static const struct digest definition_table = {DIGEST_FIELDS(definition_fields)};
+static const struct reduction definition_table = {REDUCE_FIELDS(definition_fields)};
 
-static void keep_conditions(struct slice json, struct buf *out) { digest_write(&definition_table, json, out); }
+static void keep_conditions(struct slice json, struct buf *out) { reduce_write(&definition_table, json, out); }
 
 /* An established CRD is served. */
 static bool is_established(const struct object *definition)
@@ -120,7 +120,7 @@ struct gateway_caches *gateway_caches_new(struct env *env, struct kube_client *c
     g->definition = informer_new(
         client, &(struct informer_options){.path = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions",
                                            .field_selector = "metadata.name=httproutes.gateway.networking.k8s.io",
-                                           .digest = keep_conditions,
+                                           .reduce = keep_conditions,
                                            .changed = definition_changed,
                                            .synced = definition_synced,
                                            .arg = g});

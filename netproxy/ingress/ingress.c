@@ -573,7 +573,7 @@ static void watch_api(struct ingress *n, const char *node_selector)
                              .changed = secret_changed},
         [WATCHED_NODES] = {.path = "/api/v1/nodes",
                            .label_selector = node_selector[0] == '\0' ? NULL : node_selector,
-                           .digest = nodes_digest,
+                           .reduce = nodes_reduce,
                            .changed = node_changed},
     };
     n->unsynced = WATCHED_COUNT;

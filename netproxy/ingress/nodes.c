@@ -2,21 +2,21 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/object.h"
 #include "common/mem.h"
 #include "netproxy/ingress/nodes.h"
 
 #include <stdlib.h>
 
-static const struct digest_field node_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field node_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "status.conditions"},
     {.path = "status.addresses"},
 };
-static const struct digest node_table = {DIGEST_FIELDS(node_fields)};
+static const struct reduction node_table = {REDUCE_FIELDS(node_fields)};
 
-void nodes_digest(struct slice json, struct buf *out) { digest_write(&node_table, json, out); }
+void nodes_reduce(struct slice json, struct buf *out) { reduce_write(&node_table, json, out); }
 
 bool nodes_same(const struct object *old, const struct object *new)
 {

@@ -7,7 +7,7 @@
 #include "common/buf.h"
 #include "common/map.h"
 
-void nodes_digest(struct slice json, struct buf *out); /* keeps the fields that are needed */
+void nodes_reduce(struct slice json, struct buf *out); /* keeps the fields that are needed */
 struct object;
 bool nodes_same(const struct object *old, const struct object *new); /* equal for nodes_addresses */
 /* `nodes` is name → struct object *. Appends status.loadBalancer.ingress with the Ready nodes, sorted by name. If

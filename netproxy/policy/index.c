@@ -2,7 +2,7 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/selector.h"
 #include "common/mem.h"
 #include "netproxy/services/model.h"
@@ -785,7 +785,7 @@ void policy_index_release(struct policy_index *b)
     mem_free(b->node_name);
 }
 
-/* --- digests --- */
+/* --- reductions --- */
 
 static void put_ports(struct buf *out, struct slice containers, bool sidecars)
 {
@@ -805,51 +805,51 @@ static void put_ports(struct buf *out, struct slice containers, bool sidecars)
 }
 
 /* Replaces the containers with the list of their named ports. */
-static void write_named_ports(const struct digest_source *s, struct slice containers, struct buf *out)
+static void write_named_ports(const struct reduce_source *s, struct slice containers, struct buf *out)
 {
     buf_append_char(out, '[');
     put_ports(out, containers, false);
-    put_ports(out, digest_value(s, "spec.initContainers"), true);
+    put_ports(out, reduce_value(s, "spec.initContainers"), true);
     buf_append_char(out, ']');
 }
 
 enum { HAS_ADDRESS = 1, DUAL_STACK = 2 };
 
 /* A hostNetwork pod has no address of its own, so it cannot be distinguished from its node. */
-static unsigned pod_traits(const struct digest_source *s)
+static unsigned pod_traits(const struct reduce_source *s)
 {
-    if (slice_is(digest_value(s, "spec.hostNetwork"), "true"))
+    if (slice_is(reduce_value(s, "spec.hostNetwork"), "true"))
         return 0;
-    return HAS_ADDRESS | (digest_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0);
+    return HAS_ADDRESS | (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0);
 }
 
-static const struct digest_field pod_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field pod_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.labels"},
     {.path = "spec.nodeName"},
-    {.path = "spec.hostNetwork", .when = DIGEST_NEVER},
-    {.path = "spec.initContainers", .when = DIGEST_NEVER},
+    {.path = "spec.hostNetwork", .when = REDUCE_NEVER},
+    {.path = "spec.initContainers", .when = REDUCE_NEVER},
     {.path = "spec.containers", .write = write_named_ports},
     {.path = "status.phase"},
     {.path = "status.podIP", .when = HAS_ADDRESS},
     {.path = "status.podIPs", .when = DUAL_STACK},
 };
-static const struct digest pod_table = {DIGEST_FIELDS(pod_fields), .traits = pod_traits};
+static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .traits = pod_traits};
 
-static const struct digest_field namespace_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field namespace_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.labels"},
 };
-static const struct digest namespace_table = {DIGEST_FIELDS(namespace_fields)};
+static const struct reduction namespace_table = {REDUCE_FIELDS(namespace_fields)};
 
-static const struct digest_field rules_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field rules_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "spec"},
 };
-static const struct digest rules_table = {DIGEST_FIELDS(rules_fields)};
+static const struct reduction rules_table = {REDUCE_FIELDS(rules_fields)};
 
-void policy_digest_pod(struct slice json, struct buf *out) { digest_write(&pod_table, json, out); }
+void policy_reduce_pod(struct slice json, struct buf *out) { reduce_write(&pod_table, json, out); }
 
-void policy_digest_namespace(struct slice json, struct buf *out) { digest_write(&namespace_table, json, out); }
+void policy_reduce_namespace(struct slice json, struct buf *out) { reduce_write(&namespace_table, json, out); }
 
-void policy_digest_policy(struct slice json, struct buf *out) { digest_write(&rules_table, json, out); }
+void policy_reduce_policy(struct slice json, struct buf *out) { reduce_write(&rules_table, json, out); }

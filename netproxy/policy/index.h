@@ -1,7 +1,7 @@
 /* Indexes all NetworkPolicies, pods and namespaces, and derives the rules for this node's pods in one IP family:
  * sets of addresses and ports, a chain for each policy and direction, and the chains that apply to each pod. Pods of
  * one namespace with the same labels and named ports form a class, and selectors are evaluated once per class. So
- * adding or removing a pod changes only a few set elements. Policies with the same peers share a set. Pure. guard.c
+ * adding or removing a pod changes only a few set elements. Policies with the same peers share a set. Pure. enforcer.c
  * calls this. */
 #ifndef NETPROXY_POLICY_INDEX_H
 #define NETPROXY_POLICY_INDEX_H
@@ -58,7 +58,7 @@ void policy_index_init(struct policy_index *b, enum ip_family family, const char
                        const struct policy_table *table, void *arg);
 void policy_index_release(struct policy_index *b); /* emits no changes */
 
-/* These take objects from informers that use the policy_digest_… functions. */
+/* These take objects from informers that use the policy_reduce_… functions. */
 void policy_index_pod(struct policy_index *b, const struct object *pod);
 void policy_index_no_pod(struct policy_index *b, struct slice key);
 void policy_index_namespace(struct policy_index *b, const struct object *space);
@@ -70,8 +70,8 @@ void policy_index_no_policy(struct policy_index *b, struct slice key);
 /* Replays everything into an empty table. */
 void policy_index_all(struct policy_index *b);
 
-void policy_digest_pod(struct slice json, struct buf *out);
-void policy_digest_namespace(struct slice json, struct buf *out);
-void policy_digest_policy(struct slice json, struct buf *out);
+void policy_reduce_pod(struct slice json, struct buf *out);
+void policy_reduce_namespace(struct slice json, struct buf *out);
+void policy_reduce_policy(struct slice json, struct buf *out);
 
 #endif

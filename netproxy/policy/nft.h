@@ -1,5 +1,5 @@
 /* The nftables side of NetworkPolicies, in a table separate from that of Services. The table of an earlier netproxy
- * stays active until the new one is complete and replaces it, so there are two table names. guard.c calls this. */
+ * stays active until the new one is complete and replaces it, so there are two table names. enforcer.c calls this. */
 #ifndef NETPROXY_POLICY_NFT_H
 #define NETPROXY_POLICY_NFT_H
 

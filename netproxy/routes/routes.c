@@ -8,7 +8,7 @@
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
@@ -72,16 +72,16 @@ struct routes {
 /* --- Nodes --- */
 
 static const char *const node_annotations[] = {MODE_ANNOTATION, HOST_WIREGUARD_ANNOTATION, NULL};
-static const struct digest_field node_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field node_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.annotations", .keys = node_annotations},
     {.path = "spec.podCIDR"},
     {.path = "spec.podCIDRs"},
     {.path = "status.addresses"},
 };
-static const struct digest node_table = {DIGEST_FIELDS(node_fields)};
+static const struct reduction node_table = {REDUCE_FIELDS(node_fields)};
 
-static void digest_node(struct slice json, struct buf *out) { digest_write(&node_table, json, out); }
+static void reduce_node(struct slice json, struct buf *out) { reduce_write(&node_table, json, out); }
 
 static struct slice internal_address(const struct json *node)
 {
@@ -513,7 +513,7 @@ struct routes *routes_new(const struct routes_options *o)
                                                                     .arg = r});
     r->nodes = informer_new(
         o->client, &(struct informer_options){
-                       .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
+                       .path = "/api/v1/nodes", .reduce = reduce_node, .changed = changed, .synced = synced, .arg = r});
     loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
     return r;
 }

@@ -3,7 +3,7 @@
 
 #include "common/map.h"
 #include "common/mem.h"
-#include "common/uv/uv_carry.h"
+#include "common/uv/uv_port_proxy.h"
 #include "netproxy/services/relays.h"
 
 #include <stdio.h>
@@ -25,7 +25,7 @@ struct relays {
 /* One address and port of a Service, or a node port. */
 struct port {
     struct relays *owner;
-    struct uv_carry *carry;
+    struct uv_port_proxy *carry;
     uint16_t number; /* the port that netproxy listens on */
     struct turns turns;
     struct rule_endpoint *endpoints;
@@ -59,9 +59,9 @@ const struct rule_endpoint *turns_take(struct turns *t, bool only_local)
     return NULL;
 }
 
-static struct carry_address address_of(const struct rule_endpoint *e)
+static struct port_proxy_address address_of(const struct rule_endpoint *e)
 {
-    struct carry_address a = {.port = e->port};
+    struct port_proxy_address a = {.port = e->port};
     (void)model_address(slice_str(e->address), &a.address); /* the model has validated it */
     return a;
 }
@@ -84,7 +84,7 @@ static bool is_inside(const struct relays *r, uint32_t client)
 static bool is_there(const struct port *p, const struct known *k)
 {
     for (size_t i = 0; i < p->turns.count; i++) {
-        const struct carry_address a = address_of(&p->endpoints[i]);
+        const struct port_proxy_address a = address_of(&p->endpoints[i]);
         if (a.address == k->address && a.port == k->port)
             return true;
     }
@@ -103,7 +103,7 @@ static void forget_clients(struct port *p, uint64_t now_ms)
     }
 }
 
-static void remember(struct port *p, uint32_t client, struct carry_address a, uint64_t now_ms)
+static void remember(struct port *p, uint32_t client, struct port_proxy_address a, uint64_t now_ms)
 {
     const struct slice key = slice_of(&client, sizeof client);
     struct known *k = map_get(&p->known, key);
@@ -118,7 +118,7 @@ static void remember(struct port *p, uint32_t client, struct carry_address a, ui
     *k = (struct known){a.address, a.port, now_ms + (uint64_t)p->affinity_s * 1000};
 }
 
-static bool choose(void *arg, struct carry_address client, unsigned failed, struct carry_address *ret)
+static bool choose(void *arg, struct port_proxy_address client, unsigned failed, struct port_proxy_address *ret)
 {
     struct port *p = arg;
     const uint64_t now_ms = clock_monotonic_ms(&p->owner->env->clock);
@@ -126,7 +126,7 @@ static bool choose(void *arg, struct carry_address client, unsigned failed, stru
     if (failed >= p->turns.count || !may_come(p, client.address))
         return false;
     if (failed == 0 && k != NULL && k->until_ms > now_ms && is_there(p, k)) {
-        *ret = (struct carry_address){k->address, k->port};
+        *ret = (struct port_proxy_address){k->address, k->port};
     } else {
         const struct rule_endpoint *e =
             turns_take(&p->turns, p->external_local && !is_inside(p->owner, client.address));
@@ -144,7 +144,7 @@ static bool choose(void *arg, struct carry_address client, unsigned failed, stru
 static void port_free(struct port *p)
 {
     struct map_entry *e;
-    uv_carry_free(p->carry);
+    uv_port_proxy_free(p->carry);
     for (size_t at = 0; (e = map_next(&p->known, &at)) != NULL;)
         mem_free(e->value);
     map_release(&p->known);
@@ -158,10 +158,10 @@ static struct port *port_new(struct relays *r, const struct rule *rule)
     struct port *p = NEW(struct port);
     struct err why;
     p->owner = r;
-    const struct carry_options o = {.udp = rule->protocol == RULE_UDP, .choose = choose, .arg = p};
+    const struct port_proxy_options o = {.udp = rule->protocol == RULE_UDP, .choose = choose, .arg = p};
     int rv = rule->protocol == RULE_SCTP
                  ? err_set(&why, ERR_BAD_REQUEST, "the userspace mode does not support SCTP: use nftables or iptables")
-                 : uv_carry_new(r->uv, &o, &p->carry, &p->number, &why);
+                 : uv_port_proxy_new(r->uv, &o, &p->carry, &p->number, &why);
     if (rv != 0)
         log_error(r->env->log, "cannot proxy a Service port", "port=%s reason=\"%s\"", rule->comment, why.message);
     return p;
@@ -188,9 +188,9 @@ static void port_set(struct port *p, const struct rule *rule)
     p->restricted = rule->restricted;
     p->affinity_s = rule->affinity_seconds;
     for (size_t i = 0; i < old_count; i++) {
-        const struct carry_address a = address_of(&old[i]);
+        const struct port_proxy_address a = address_of(&old[i]);
         if (p->carry != NULL && !is_there(p, &(struct known){.address = a.address, .port = a.port}))
-            uv_carry_forget(p->carry, a);
+            uv_port_proxy_forget(p->carry, a);
     }
     mem_free(old);
 }

@@ -1,5 +1,5 @@
 /* Writes Warning Events about stored objects that netproxy cannot serve. An Event is named after the object's
- * version, so all nodes together create only one. netproxy.c, guard.c and dns_config.c call this. */
+ * version, so all nodes together create only one. netproxy.c, enforcer.c and dns_config.c call this. */
 #ifndef NETPROXY_SERVICES_WARNINGS_H
 #define NETPROXY_SERVICES_WARNINGS_H
 

@@ -30,10 +30,10 @@ struct hollow_nodes {
 /* NULL: no hollow node has that name. */
 struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name);
 
-/* Appends the status patch that a hollow node sends for a pod. `kept` is the output of hollow_digest. */
+/* Appends the status patch that a hollow node sends for a pod. `kept` is the output of hollow_reduce. */
 void hollow_running(struct slice kept, const char *address, const char *node_address, int64_t now_us, struct buf *out);
 /* Keeps only the fields that are needed to run the pod; see struct informer_options. */
-void hollow_digest(struct slice pod, struct buf *out);
+void hollow_reduce(struct slice pod, struct buf *out);
 /* Allocates a pod address of the node. False: all are taken. */
 bool hollow_address_take(struct hollow_node *n, char ret[16]);
 /* Marks a pod's address as taken or free. Ignores addresses outside the node's range. */

@@ -5,7 +5,7 @@
 #include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/path.h"
 #include "common/kube/client/workqueue.h"
@@ -41,16 +41,16 @@ struct pod_call {
 
 enum { UNOBSERVED = 1, STARTING = 2 }; /* see unobserved(); only the first status needs the containers */
 
-static unsigned pod_traits(const struct digest_source *s)
+static unsigned pod_traits(const struct reduce_source *s)
 {
-    return (slice_equal(digest_value(s, "metadata.generation"), digest_value(s, "status.observedGeneration"))
+    return (slice_equal(reduce_value(s, "metadata.generation"), reduce_value(s, "status.observedGeneration"))
                 ? 0
                 : UNOBSERVED) |
-           (slice_is(digest_value(s, "status.phase"), "\"Running\"") ? 0 : STARTING);
+           (slice_is(reduce_value(s, "status.phase"), "\"Running\"") ? 0 : STARTING);
 }
 
-static const struct digest_field pod_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field pod_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.deletionTimestamp"},
     {.path = "metadata.generation", .when = UNOBSERVED},
     {.path = "spec.nodeName"},
@@ -58,11 +58,11 @@ static const struct digest_field pod_fields[] = {
     {.path = "spec.containers", .when = STARTING},
     {.path = "status.phase"},
     {.path = "status.podIP"},
-    {.path = "status.observedGeneration", .when = DIGEST_NEVER},
+    {.path = "status.observedGeneration", .when = REDUCE_NEVER},
 };
-static const struct digest pod_table = {DIGEST_FIELDS(pod_fields), .traits = pod_traits};
+static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .traits = pod_traits};
 
-void hollow_digest(struct slice pod, struct buf *out) { digest_write(&pod_table, pod, out); }
+void hollow_reduce(struct slice pod, struct buf *out) { reduce_write(&pod_table, pod, out); }
 
 static size_t address_index(const struct hollow_node *n, struct slice address)
 {
@@ -252,7 +252,7 @@ static void run(struct pod_call *c, const struct object *o, struct hollow_node *
     mem_free(status);
 }
 
-/* The digest has a generation only while the status lacks it. API servers of 1.32 drop observedGeneration, and then the
+/* The reduction has a generation only while the status lacks it. API servers of 1.32 drop observedGeneration, and then the
  * patch changes nothing and causes no further event. */
 static bool unobserved(const struct object *o)
 {
@@ -303,7 +303,7 @@ struct hollow_pods *hollow_pods_new(struct env *env, struct kube_client *client,
     p->queue = workqueue_new(env, CALLS_MAX, work, p);
     p->informer = informer_new(client, &(struct informer_options){.path = "/api/v1/pods",
                                                                   .field_selector = "spec.nodeName!=",
-                                                                  .digest = hollow_digest,
+                                                                  .reduce = hollow_reduce,
                                                                   .changed = changed,
                                                                   .arg = p});
     return p;

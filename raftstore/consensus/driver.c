@@ -411,10 +411,10 @@ static void replay(struct driver *d)
     if (d->replay_last == 0)
         return;
     if (d->applied < d->replay_last) {
-        growth_go_on(&d->growth, &d->env->disk);
+        prefault_continue(&d->growth, &d->env->disk);
         return;
     }
-    growth_end(&d->growth, &d->env->disk);
+    prefault_end(&d->growth, &d->env->disk);
     d->replay_last = 0;
 }
 
@@ -532,7 +532,7 @@ static void wal_failed(void *arg, const struct err *why) { driver_fail(arg, why)
 
 static void driver_free(struct driver *d)
 {
-    growth_end(&d->growth, &d->env->disk);
+    prefault_end(&d->growth, &d->env->disk);
     consensus_free(d->consensus);
     driver_snapshot_release(d);
     mem_free(d->entries);
@@ -675,7 +675,7 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
     if (state.tail_cut)
         log_warn(env->log, "truncated an incomplete batch from the log", "member=%016llx", (unsigned long long)o->member_id);
     d->bytes_since_snapshot = 0; /* counted as entries are applied again */
-    if (wal_bytes_after(d->wal, d->snapshot.index) >= GROWTH_FROM_BYTES)
+    if (wal_bytes_after(d->wal, d->snapshot.index) >= PREFAULT_FROM_BYTES)
         d->replay_last = wal_last_index(d->wal);
     rv = start_consensus(d, &state, reterr);
     wal_state_release(&state);

@@ -5,7 +5,7 @@
 #include "common/closing.h"
 #include "raftstore/consensus/driver.h"
 #include "raftstore/consensus/peer_wire.h"
-#include "raftstore/log/growth.h"
+#include "raftstore/log/prefault.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/log/wal.h"
 
@@ -141,7 +141,7 @@ struct driver {
 
     uint64_t applied, applied_term;
     uint64_t replay_last; /* of the entries that the log held at the start, when they are many; 0: they are applied again */
-    struct growth growth; /* meanwhile */
+    struct prefault growth; /* meanwhile */
     enum { CATCH_UP_WAITING, CATCH_UP_READING, CATCH_UP_DONE } catch_up; /* after the start; it waits for a leader */
     struct read_index catch_up_read;
     enum role last_role;

@@ -93,7 +93,7 @@ int driver_snapshot_load(struct driver *d, const struct wal_options *o, struct w
     }
     if (rv != 0)
         return rv;
-    *ret_opening = wal_open_begin(d->env, o, r != NULL && snapfile_info(r)->file_bytes >= GROWTH_FROM_BYTES);
+    *ret_opening = wal_open_begin(d->env, o, r != NULL && snapfile_info(r)->file_bytes >= PREFAULT_FROM_BYTES);
     if (r != NULL) {
         rv = snapfile_restore(r, d->machine, reterr);
         if (rv == 0)

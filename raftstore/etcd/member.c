@@ -167,7 +167,7 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
 }
 
 /* Not etcd's. The member keeps the ID of the cluster that has replaced its own, in memory and without consensus, for
- * its host's supervisor (tools/keelson/install/keelson_former.h). An empty request only reads it. */
+ * its host's supervisor (tools/keelson/membership/obsolete_masters.h). An empty request only reads it. */
 void etcd_successor(struct etcd_call *c, struct slice message)
 {
     struct etcd_front *f = etcd_of(c);

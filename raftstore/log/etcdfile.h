@@ -11,7 +11,7 @@
 #include "common/encoding/bolt/writer.h"
 #include "common/env/env.h"
 #include "common/crypto/sha256.h"
-#include "raftstore/log/intake.h"
+#include "raftstore/log/state_import.h"
 #include "raftstore/log/snapfile.h"
 #include "raftstore/state/apply.h"
 
@@ -73,8 +73,8 @@ bool etcdfile_is(struct env *env, const char *name);
 int etcdfile_check(struct env *env, const char *name, struct err *reterr);
 /* Reads a whole file into `t`, which must be new. A database that was copied from a member's data directory has no
  * checksum, which is ERR_INVALID unless `unchecked`. Other errors are ERR_CORRUPT, ERR_FORMAT, ERR_IO and those of
- * intake.h; the message names the file. `change` may be NULL. */
+ * state_import.h; the message names the file. `change` may be NULL. */
 int etcdfile_read(struct env *env, const char *name, bool unchecked, const struct etcdfile_change *change,
-                  struct intake *t, struct err *reterr);
+                  struct state_import *t, struct err *reterr);
 
 #endif

@@ -1,4 +1,4 @@
-/* Reads an etcd snapshot or database into an intake; see etcdfile.h. */
+/* Reads an etcd snapshot or database into a struct state_import; see etcdfile.h. */
 #include "common/base.h"
 #include "common/encoding/bolt/reader.h"
 #include "common/mem.h"
@@ -14,7 +14,7 @@ struct reading {
     const char *name;
     struct bolt bolt;
     const struct etcdfile_change *change;
-    struct intake *into;
+    struct state_import *into;
     uint8_t sum[SHA256_SIZE]; /* of the database, if has_sum */
     bool has_sum;
 };
@@ -123,8 +123,8 @@ static int take_version(struct reading *r, struct slice key, struct slice value,
         return err_set(reterr, ERR_CORRUPT, "the record is not a valid version of a key");
     int status = r->change == NULL ? 0 : r->change->run(r->change->arg, &kv, reterr);
     if (status == 1)
-        intake_pass(r->into, kv.mod_revision);
-    return status == 0 ? intake_version(r->into, &kv, reterr) : MIN(status, 0);
+        state_import_pass(r->into, kv.mod_revision);
+    return status == 0 ? state_import_version(r->into, &kv, reterr) : MIN(status, 0);
 }
 
 static int take_lease(struct reading *r, struct slice key, struct slice value, struct err *reterr)
@@ -140,7 +140,7 @@ static int take_lease(struct reading *r, struct slice key, struct slice value, s
             seconds = (int64_t)f.value;
     if (in.bad)
         return err_set(reterr, ERR_CORRUPT, "the record is not a valid lease");
-    return intake_lease(r->into, id, seconds, reterr);
+    return state_import_lease(r->into, id, seconds, reterr);
 }
 
 static int change_auth(struct reading *r, const struct auth_change *c, struct err *reterr)
@@ -231,7 +231,7 @@ static int take_meta(struct reading *r, struct slice key, struct slice value, st
         return 0;
     if (!revision_of(value, &revision))
         return err_set(reterr, ERR_CORRUPT, "%.*s is not a revision", SLICE_ARGS(key));
-    intake_settle(r->into, 0, revision);
+    state_import_settle(r->into, 0, revision);
     return 0;
 }
 
@@ -274,7 +274,7 @@ int etcdfile_check(struct env *env, const char *name, struct err *reterr)
 }
 
 int etcdfile_read(struct env *env, const char *name, bool unchecked, const struct etcdfile_change *change,
-                  struct intake *t, struct err *reterr)
+                  struct state_import *t, struct err *reterr)
 {
     struct reading r = {.env = env, .name = name, .change = change, .into = t};
     struct bolt_source source = {.read = read_exact, .arg = &r};

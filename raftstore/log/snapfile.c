@@ -6,7 +6,7 @@
 #include "common/buf.h"
 #include "common/mem.h"
 #include "common/encoding/wire/frame.h"
-#include "raftstore/log/growth.h"
+#include "raftstore/log/prefault.h"
 
 #include <inttypes.h>
 #include <lz4.h>
@@ -394,9 +394,9 @@ static void read_pieces(struct disk_aside *a)
 
 int snapfile_restore(struct snapfile_reader *r, struct machine machine, struct err *reterr)
 {
-    const bool large = r->info.file_bytes >= GROWTH_FROM_BYTES;
+    const bool large = r->info.file_bytes >= PREFAULT_FROM_BYTES;
     struct pieces both[2] = {{.aside.work = read_pieces, .reader = r}, {.aside.work = read_pieces, .reader = r}};
-    struct growth growth = {0};
+    struct prefault prefault = {0};
     void *restore = machine.ops->restore_begin(machine.impl);
     int rv = 1;
     for (size_t turn = 0; rv == 1; turn++) {
@@ -405,7 +405,7 @@ int snapfile_restore(struct snapfile_reader *r, struct machine machine, struct e
         if (now->rv == 1 && large)
             disk_aside(&r->env->disk, &next->aside);
         if (large)
-            growth_go_on(&growth, &r->env->disk);
+            prefault_continue(&prefault, &r->env->disk);
         int status = 0;
         for (size_t i = 0; i < now->count && status == 0; i++)
             status = machine.ops->restore_piece(restore, buf_slice(&now->pieces[i]), reterr);
@@ -413,7 +413,7 @@ int snapfile_restore(struct snapfile_reader *r, struct machine machine, struct e
             disk_join(&r->env->disk, &next->aside);
         rv = status != 0 ? status : now->rv < 0 ? err_set(reterr, now->rv, "%s", now->err.message) : now->rv;
     }
-    growth_end(&growth, &r->env->disk);
+    prefault_end(&prefault, &r->env->disk);
     for (size_t i = 0; i < RESTORE_PIECES; i++) {
         buf_release(&both[0].pieces[i]);
         buf_release(&both[1].pieces[i]);

@@ -313,7 +313,7 @@ static struct placed_pod *place(struct snapshot *s, const struct pod_info *pod, 
     p->key = memcpy(p->names, pod->key, key_bytes);
     p->uid = memcpy(p->names + key_bytes, pod->uid, uid_bytes);
     p->node = n;
-    p->load = loads_take(&s->loads, &pod->requests, pod->felt, pod->ports, pod->port_count);
+    p->load = pod_requests_ref(&s->loads, &pod->requests, pod->felt, pod->ports, pod->port_count);
     p->version = pod->version;
     p->generation = pod->generation;
     p->owner = pod->owner;
@@ -346,7 +346,7 @@ void snapshot_remove_pod(struct snapshot *s, struct slice key)
     count_claims(s, p, false);
     leave_crowds(s, p);
     drop_empty_crowds(s, p);
-    loads_give(&s->loads, p->load);
+    pod_requests_unref(&s->loads, p->load);
     placed_free(p);
     drop_if_unused(s, n);
 }
@@ -546,7 +546,7 @@ void snapshot_release(struct snapshot *s)
     }
     map_release(&s->owners);
     groups_release(&s->groups);
-    loads_release(&s->loads);
+    pod_requests_pool_release(&s->loads);
     domains_release(&s->domains);
     budgets_release(&s->budgets);
     map_release(&s->claim_users);

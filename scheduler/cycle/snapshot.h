@@ -13,7 +13,7 @@
 #include "scheduler/state/devices.h"
 #include "scheduler/cycle/domains.h"
 #include "scheduler/cycle/groups.h"
-#include "scheduler/state/loads.h"
+#include "scheduler/state/pod_requests.h"
 #include "scheduler/cycle/shapes.h"
 #include "scheduler/state/storage.h"
 #include "scheduler/state/table.h"
@@ -115,7 +115,7 @@ struct placed_pod {
     char *key; /* in names */
     const char *uid; /* in names */
     struct node_info *node;
-    const struct load *load;
+    const struct pod_requests *load;
     struct pod_group *group;
     uint64_t owner;   /* as in pod_info */
     uint64_t content; /* hash of what its room was counted from */
@@ -155,7 +155,7 @@ struct snapshot {
     struct shapes shapes;
     struct map domains; /* key of a label → struct domains * */
     struct groups groups;
-    struct loads loads;
+    struct pod_requests_pool loads;
     struct map owners;            /* hash of an owner's uid → struct crowd *, its pods */
     struct map budgets;           /* budgets.h */
     const struct map *namespaces; /* name → struct object *; the owner's cache; NULL: none is known */

@@ -8,7 +8,7 @@
 #include "common/mem.h"
 #include "scheduler/loop/backlog.h"
 #include "scheduler/loop/binding.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
 #include "scheduler/loop/metrics.h"
 #include "scheduler/loop/report.h"
@@ -573,7 +573,7 @@ static void start_informers(struct scheduler_session *s)
     const bool whole = extenders_want_pods(s->config->extenders, s->config->extender_count);
     const struct informer_options all[INFORMERS] = {
         [PODS] = {.path = "/api/v1/pods",
-                  .digest = whole ? NULL : scheduler_digest,
+                  .reduce = whole ? NULL : scheduler_reduce,
                   .passes = whole ? NULL : has_node,
                   .gone = pod_gone,
                   .changed = pod_changed},
@@ -581,13 +581,13 @@ static void start_informers(struct scheduler_session *s)
         [NAMESPACES] = {.path = "/api/v1/namespaces", .changed = namespace_changed},
         [BUDGETS] = {.path = "/apis/policy/v1/poddisruptionbudgets", .changed = budget_changed},
         [CLAIMS] = {.path = "/api/v1/persistentvolumeclaims",
-                    .digest = scheduler_digest_storage,
+                    .reduce = scheduler_reduce_storage,
                     .changed = claim_changed},
         [VOLUMES] = {.path = "/api/v1/persistentvolumes",
-                     .digest = scheduler_digest_storage,
+                     .reduce = scheduler_reduce_storage,
                      .changed = volume_changed},
         [CLASSES] = {.path = "/apis/storage.k8s.io/v1/storageclasses",
-                     .digest = scheduler_digest_storage,
+                     .reduce = scheduler_reduce_storage,
                      .changed = class_changed},
         [DRIVERS] = {.path = "/apis/storage.k8s.io/v1/csidrivers", .changed = driver_changed},
         [DRIVER_NODES] = {.path = "/apis/storage.k8s.io/v1/csinodes", .changed = driver_node_changed},

@@ -3,9 +3,9 @@
  *   build/release/bench_cycle [NODES [PODS]]      rows for each sort of pod; a third argument picks one */
 #include "tests/test.h"
 
-#include "common/kube/client/sightings.h"
+#include "common/kube/client/seen_versions.h"
 #include "common/mem.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
 
 #include <stdio.h>
@@ -91,7 +91,7 @@ static struct object *placed(const char *cpu, int node, int i)
     char *name = mem_printf("\"nodeName\":\"node-%05d\",", node);
     struct object *whole = pod("", cpu, name, i), *o;
     struct buf kept = {0};
-    scheduler_digest(bytes_slice(whole->json), &kept);
+    scheduler_reduce(bytes_slice(whole->json), &kept);
     assert_ok(object_new(buf_slice(&kept), &o, NULL));
     buf_release(&kept);
     object_unref(whole);
@@ -206,18 +206,18 @@ static void with_claims(int nodes, int pods)
 static void memory(int nodes, int pods)
 {
     struct snapshot s = {0};
-    struct sightings seen = {0};
+    struct seen_versions seen = {0};
     add_nodes(&s, nodes);
     const size_t before = mem_resident();
     for (int i = 0; i < pods; i++) {
         struct object *o = placed("100m", i % nodes, i);
-        sightings_put(&seen, o, 1);
+        seen_versions_put(&seen, o, 1);
         snapshot_set_pod(&s, o);
         object_unref(o);
     }
     const double taken = (double)(mem_resident() - before);
     printf("memory         %6d nodes %7d pods: %.1f MB, %.0f bytes a pod\n", nodes, pods, taken / 1e6, taken / pods);
-    sightings_release(&seen);
+    seen_versions_release(&seen);
     snapshot_release(&s);
 }
 

@@ -3,7 +3,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json_scan.h"
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 

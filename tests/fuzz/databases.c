@@ -28,13 +28,13 @@ static struct world *world(void)
 static struct apply *read_state(struct world *w, const char *name)
 {
     struct apply *a = apply_new(&(struct apply_options){0});
-    struct intake t;
+    struct state_import t;
     struct err err;
-    intake_init(&t);
+    state_import_init(&t);
     int status = etcdfile_read(w->env, name, true, NULL, &t, &err);
     if (status == 0)
-        status = intake_give(&t, a, &err);
-    intake_release(&t);
+        status = state_import_give(&t, a, &err);
+    state_import_release(&t);
     if (status == 0)
         return a;
     apply_free(a);
@@ -76,7 +76,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     return 0;
 }
 
-static void add_version(struct intake *t, int64_t revision, int64_t create, int64_t number, size_t size)
+static void add_version(struct state_import *t, int64_t revision, int64_t create, int64_t number, size_t size)
 {
     char key[2] = {'k', (char)('a' + revision % 7)}, *value = mem_zalloc(size + 1);
     struct kv kv = {.key = slice_of(key, 2),
@@ -85,11 +85,11 @@ static void add_version(struct intake *t, int64_t revision, int64_t create, int6
                     .create_revision = create,
                     .version = number,
                     .lease = number > 0 && revision % 3 == 0 ? 7 : 0};
-    ASSERT(intake_version(t, &kv, NULL) == 0);
+    ASSERT(state_import_version(t, &kv, NULL) == 0);
     mem_free(value);
 }
 
-static void add_users(struct intake *t)
+static void add_users(struct state_import *t)
 {
     static const struct auth_change changes[] = {
         {.verb = AUTH_ROLE_ADD, .role = SLICE("r")},
@@ -111,22 +111,22 @@ static void add_users(struct intake *t)
 static void add_seed(void (*add)(void *arg, const char *name, struct slice input), void *arg, const char *name,
                      int64_t versions, int64_t compact, size_t size)
 {
-    struct intake t;
+    struct state_import t;
     struct apply *a = apply_new(&(struct apply_options){0});
     struct buf out = {0};
-    intake_init(&t);
-    ASSERT(intake_lease(&t, 7, 60, NULL) == 0);
+    state_import_init(&t);
+    ASSERT(state_import_lease(&t, 7, 60, NULL) == 0);
     for (int64_t i = 2; i < versions + 2; i++)
         add_version(&t, i, 2 + (i - 2) % 7, i % 11 == 0 ? 0 : 1 + (i - 2) / 7, size);
     if (compact > 0)
         add_users(&t);
-    intake_settle(&t, 0, compact);
-    ASSERT(intake_give(&t, a, NULL) == 0);
+    state_import_settle(&t, 0, compact);
+    ASSERT(state_import_give(&t, a, NULL) == 0);
     write_state(a, &out);
     add(arg, name, buf_slice(&out));
     buf_release(&out);
     apply_free(a);
-    intake_release(&t);
+    state_import_release(&t);
 }
 
 void fuzz_seeds(void (*add)(void *arg, const char *name, struct slice input), void *arg)

@@ -2,24 +2,24 @@
  * Nothing is sent to the kernel. */
 #include "common/base.h"
 
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "tests/samples/samples.h"
 
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
-#include "netproxy/digest.h"
+#include "netproxy/reduce.h"
 #include "netproxy/dns/dns_zone.h"
 #include "netproxy/services/iptables_rules.h"
 #include "netproxy/services/ipvs_rules.h"
 #include "netproxy/policy/index.h"
 #include "netproxy/policy/nft.h"
 
-static struct object *digested(const struct json *tree, void (*digest)(struct slice json, struct buf *out))
+static struct object *reduced_copy(const struct json *tree, void (*reduce)(struct slice json, struct buf *out))
 {
     struct buf text = {0}, kept = {0};
     struct object *o = NULL;
     json_print(tree, &text);
-    ASSERT(digest_object(digest, buf_slice(&text), &kept, &o, NULL) == 0);
+    ASSERT(reduce_object(reduce, buf_slice(&text), &kept, &o, NULL) == 0);
     buf_release(&text);
     buf_release(&kept);
     return o;
@@ -81,7 +81,7 @@ static size_t slices_of(const struct object *service, const struct json *all, st
         if (!slice_equal(json_string(json_get(json_at(i.value, "metadata.labels"), "kubernetes.io/service-name")),
                          service->name))
             continue;
-        struct object *slice = digested(i.value, digest_endpoint_slice);
+        struct object *slice = reduced_copy(i.value, reduce_endpoint_slice);
         ret[count++] = object_tree(slice, d);
         object_unref(slice);
     }
@@ -93,7 +93,7 @@ enum round { ROUND_WHOLE, ROUND_HALF, ROUND_WHOLE_AGAIN, ROUND_GONE, ROUNDS };
 static void feed_service(struct proxy *p, const struct json *tree, const struct json *all_slices, enum round round)
 {
     struct json_doc *d = json_doc_new();
-    struct object *o = digested(tree, digest_service);
+    struct object *o = reduced_copy(tree, reduce_service);
     const struct json *service = object_tree(o, d),
                       **slices = mem_alloc((json_size(all_slices) + 1) * sizeof(struct json *));
     const size_t count = slices_of(o, all_slices, d, slices);
@@ -147,20 +147,20 @@ static void feed_policies(const struct json *cluster)
 {
     static const struct {
         const char *plural;
-        void (*digest)(struct slice json, struct buf *out);
+        void (*reduce)(struct slice json, struct buf *out);
         void (*apply)(struct policy_index *b, const struct object *o);
     } steps[] = {
-        {"pods", policy_digest_pod, policy_index_pod},
-        {"networkpolicies", policy_digest_policy, put_policy},
-        {"namespaces", policy_digest_namespace, policy_index_namespace},
-        {"networkpolicies", policy_digest_policy, remove_policy},
+        {"pods", policy_reduce_pod, policy_index_pod},
+        {"networkpolicies", policy_reduce_policy, put_policy},
+        {"namespaces", policy_reduce_namespace, policy_index_namespace},
+        {"networkpolicies", policy_reduce_policy, remove_policy},
     };
     struct policy_index book;
     struct policy_nft table = {.batch = {.family = IP_V4, .table = "policies"}};
     policy_index_init(&book, IP_V4, "n1", &policy_nft_table, &table);
     for (size_t k = 0; k < ARRAY_LEN(steps); k++)
         for (struct json_iterator i = json_iterate(json_get(cluster, steps[k].plural)); json_next(&i);) {
-            struct object *o = digested(i.value, steps[k].digest);
+            struct object *o = reduced_copy(i.value, steps[k].reduce);
             steps[k].apply(&book, o);
             object_unref(o);
         }

@@ -21,7 +21,7 @@ struct fake_view {
     struct timeline timeline;
     struct resources resources; /* of fake_view_discover */
     struct cache *caches; /* by index of resource_at */
-    struct cache *unreduced; /* the same, of the resources that have a digest */
+    struct cache *unreduced; /* the same, of the resources that have a reduction */
     bool shows_unreduced;
     bool skips_checks; /* of fake_view_check, in a test with very many reconciles */
 };

@@ -7,8 +7,8 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/uv/uv_seed.h"
-#include "tools/keelson/cluster/keelson_carried.h"
-#include "tools/keelson/cmd/keelson_commands.h"
+#include "tools/keelson/cluster/bundled_environment.h"
+#include "tools/keelson/cmd/commands.h"
 
 const struct keelson_verb keelson_verbs[] = {
     {.about = "Install a cluster on your hosts"},
@@ -145,7 +145,7 @@ static bool asks_for_help(const char *word) { return strcmp(word, "--help") == 0
 int main(int argc, char **argv)
 {
     uv_seed_tables();
-    carried_enter();
+    bundled_environment_enter();
     bool help = argc > 1 && (asks_for_help(argv[1]) || strcmp(argv[1], "help") == 0);
     const char *name = help && argc > 2 ? argv[2] : argv[1];
     if (argc < 2 || (help && argc == 2)) {

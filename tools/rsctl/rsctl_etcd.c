@@ -75,7 +75,7 @@ void rsctl_taking_end(struct rsctl_taking *t)
     buf_release(&t->value);
 }
 
-int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct intake *t)
+int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct state_import *t)
 {
     const struct etcdfile_change change = {rsctl_take, taking};
     struct err err;

@@ -2,7 +2,7 @@
 #ifndef TOOLS_RSCTL_ETCD_H
 #define TOOLS_RSCTL_ETCD_H
 
-#include "raftstore/log/intake.h"
+#include "raftstore/log/state_import.h"
 #include "raftstore/raftstore.h"
 #include "tools/rsctl/rsctl.h"
 
@@ -29,7 +29,7 @@ void rsctl_taking_end(struct rsctl_taking *t);                   /* prints what 
 
 /* Reads the etcd snapshot or database `name` in env's directory into `t`, according to the flags. Prints any error,
  * and returns an exit code. */
-int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct intake *t);
+int rsctl_read_etcdfile(struct rsctl_taking *taking, struct env *env, const char *name, struct state_import *t);
 
 /* Logs in as --user and sets r->token, for the header "token"; NULL without --user. Prints any error, and returns an
  * exit code. */

@@ -27,7 +27,7 @@
 
 struct import {
     struct rsctl *r;
-    struct intake intake;
+    struct state_import imported;
     struct rsctl_taking taking;
     struct raftstore_options options; /* of the new cluster */
     struct grpc_call watch;
@@ -111,12 +111,12 @@ static int take_event(struct import *m, struct slice event)
     struct kv kv;
     if (!read_event(event, &kv))
         return err_set(&m->why, ERR_CORRUPT, "etcd sent a malformed watch event");
-    if (intake_has(&m->intake, kv.key, kv.mod_revision))
+    if (state_import_has(&m->imported, kv.key, kv.mod_revision))
         return 0;
     int status = rsctl_take(&m->taking, &kv, &m->why);
     if (status == 1)
-        intake_pass(&m->intake, kv.mod_revision);
-    return status == 0 ? intake_version(&m->intake, &kv, &m->why) : MIN(status, 0);
+        state_import_pass(&m->imported, kv.mod_revision);
+    return status == 0 ? state_import_version(&m->imported, &kv, &m->why) : MIN(status, 0);
 }
 
 static void on_events(struct grpc_call *g, struct slice message)
@@ -137,7 +137,7 @@ static void on_events(struct grpc_call *g, struct slice message)
         m->status = err_set(&m->why, ERR_COMPACTED,
                             "etcd has compacted its changes after revision %lld, and its history starts at %lld: start "
                             "again, or make etcd compact less often",
-                            (long long)intake_revision(&m->intake), (long long)compacted);
+                            (long long)state_import_revision(&m->imported), (long long)compacted);
     if (m->status != 0 || canceled)
         grpc_call_cancel(g);
 }
@@ -159,7 +159,7 @@ static void watch(struct import *m)
     size_t create = proto_begin(&m->request, 1);
     proto_put_bytes(&m->request, 1, SLICE("\0"));
     proto_put_bytes(&m->request, 2, SLICE("\0")); /* from that key to the end: all keys */
-    proto_put_uint(&m->request, 3, (uint64_t)intake_revision(&m->intake));
+    proto_put_uint(&m->request, 3, (uint64_t)state_import_revision(&m->imported));
     proto_put_uint(&m->request, 8, 1); /* allow fragmented responses */
     proto_end(&m->request, create);
     m->watch = (struct grpc_call){.address = m->r->endpoints[0],
@@ -239,7 +239,7 @@ static int follow(struct import *m)
             continue;
         }
         responds = true;
-        own = intake_revision(&m->intake);
+        own = state_import_revision(&m->imported);
         if (own >= newest && !level)
             (void)fprintf(
                 stderr,
@@ -257,11 +257,11 @@ static int catch_up(struct import *m, int64_t revision)
 {
     struct clock *clock = &m->r->env->clock;
     uint64_t moved_ms = clock_monotonic_ms(clock), heard_ms = moved_ms;
-    for (int64_t own = intake_revision(&m->intake); own < revision; own = intake_revision(&m->intake)) {
+    for (int64_t own = state_import_revision(&m->imported); own < revision; own = state_import_revision(&m->imported)) {
         if (!import_changes(m))
             return m->status;
         const uint64_t now_ms = clock_monotonic_ms(clock);
-        if (intake_revision(&m->intake) > own)
+        if (state_import_revision(&m->imported) > own)
             moved_ms = heard_ms = now_ms;
         if (now_ms > moved_ms + STILL_MS)
             return err_set(&m->why, ERR_TIMEOUT, "etcd is at revision %lld, but sent no change after %lld",
@@ -289,7 +289,7 @@ static int take_new_lease(struct import *m, int64_t id)
         if (f.number == 4)
             seconds = (int64_t)f.value;
     if (status == 0 && seconds > 0) /* otherwise it has just expired, with its keys */
-        status = intake_lease(&m->intake, id, seconds, &m->why);
+        status = state_import_lease(&m->imported, id, seconds, &m->why);
     buf_release(&request);
     buf_release(&response);
     return status;
@@ -307,12 +307,12 @@ static int take_leases(struct import *m)
         while (status == 0 && proto_next(&lease, &f)) {
             int64_t id = (int64_t)f.value;
             (void)map_put(&alive, slice_of(&id, sizeof id), m);
-            if (leases_find(&m->intake.leases, id) == NULL)
+            if (leases_find(&m->imported.leases, id) == NULL)
                 status = take_new_lease(m, id);
         }
     }
     if (status == 0)
-        intake_keep_leases(&m->intake, is_alive, &alive);
+        state_import_keep_leases(&m->imported, is_alive, &alive);
     map_release(&alive);
     buf_release(&response);
     return status;
@@ -329,7 +329,7 @@ static void check_users(struct import *m)
     if (rsctl_ask_etcd(m->r, "/etcdserverpb.Auth/AuthStatus", SLICE(""), &response, &err) == 0)
         for (struct proto_reader in = proto_reader(buf_slice(&response)); proto_next(&in, &f);)
             revision = f.number == 3 ? f.value : revision;
-    if (revision > m->intake.auth_revision)
+    if (revision > m->imported.auth_revision)
         (void)fprintf(stderr,
                       "rsctl: users or roles changed after the snapshot was taken; those changes are not imported\n");
     buf_release(&response);
@@ -374,7 +374,7 @@ static void remove_directories(const struct import *m)
 static int write_directories(struct import *m, struct raftstore_backup *ret)
 {
     int code =
-        raftstore_backup_take(&m->intake, ret, &m->why) == 0 ? RSCTL_OK : rsctl_complain(m->why.code, m->why.message);
+        raftstore_backup_take(&m->imported, ret, &m->why) == 0 ? RSCTL_OK : rsctl_complain(m->why.code, m->why.message);
     for (size_t i = 0; code == RSCTL_OK && i < m->options.members.count; i++)
         code = write_one(m, i, ret);
     return code;
@@ -440,7 +440,7 @@ static int switch_over(struct import *m, bool *ret_again)
     else
         print_result(m, &b, (double)(clock_monotonic_ms(&m->r->env->clock) - begin_ms) / 1000);
     if (*ret_again)
-        intake_take_back(&m->intake, b.apply);
+        state_import_take_back(&m->imported, b.apply);
     raftstore_backup_release(&b);
     return code;
 }
@@ -454,7 +454,7 @@ static int load(struct import *m)
     if (code == RSCTL_OK && uv_env_add_files(m->r->uv, m->r->flags.data_dir, &err) != 0)
         code = rsctl_complain(err.code, err.message);
     if (code == RSCTL_OK)
-        code = rsctl_read_etcdfile(&m->taking, m->r->env, "etcd.snapshot", &m->intake);
+        code = rsctl_read_etcdfile(&m->taking, m->r->env, "etcd.snapshot", &m->imported);
     (void)unlink(path); /* it may not be there */
     mem_free(path);
     return code;
@@ -513,7 +513,7 @@ static int run(struct import *m)
 int rsctl_import(struct rsctl *r)
 {
     struct import m = {.r = r, .taking = {.r = r}};
-    intake_init(&m.intake);
+    state_import_init(&m.imported);
     timer_init(&m.timer, on_timer);
     int code = parse(&m);
     if (code == RSCTL_OK)
@@ -527,6 +527,6 @@ int rsctl_import(struct rsctl *r)
     loop_timer_stop(&r->env->loop, &m.timer);
     buf_release(&m.request);
     rsctl_taking_end(&m.taking);
-    intake_release(&m.intake);
+    state_import_release(&m.imported);
     return code;
 }

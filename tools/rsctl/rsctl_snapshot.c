@@ -208,17 +208,17 @@ static void print_status(struct rsctl *r, const struct raftstore_backup *b)
 static int load_etcdfile(struct rsctl *r, const char *name, struct raftstore_backup *ret)
 {
     struct rsctl_taking taking = {.r = r};
-    struct intake t;
+    struct state_import t;
     struct err err;
     uint64_t file_bytes = 0;
-    intake_init(&t);
+    state_import_init(&t);
     int code = rsctl_read_etcdfile(&taking, r->env, name, &t);
     if (code == RSCTL_OK && (raftstore_backup_take(&t, ret, &err) != 0 || disk_size(&r->env->disk, name, &file_bytes, &err) != 0))
         code = rsctl_complain(err.code, err.message);
     if (code == RSCTL_OK)
         ret->file_bytes = file_bytes;
     rsctl_taking_end(&taking);
-    intake_release(&t);
+    state_import_release(&t);
     return code;
 }
 

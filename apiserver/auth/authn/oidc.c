@@ -20,7 +20,7 @@ struct oidc {
     const struct oidc_issuer *issuer;
     void (*idle)(void *arg);
     void *arg;
-    char key[RESPONSE_KEY_MAX];         /* identifies its fetches in a request's struct asked */
+    char key[RESPONSE_KEY_MAX];         /* identifies its fetches in a request's struct pending_webhooks */
     char *configuration_url, *keys_url; /* keys_url: NULL until the configuration was read */
     struct jwt_key *keys[OIDC_KEYS_MAX];
     char *ids[OIDC_KEYS_MAX];
@@ -229,9 +229,9 @@ static bool verify(const struct oidc *o, struct slice token, struct slice id, st
 }
 
 /* Keys rotate, so a request with an unknown key waits once for the next fetch. Such fetches are OIDC_PAUSE_MS apart. */
-static void want_keys(struct oidc *o, struct asked *asked)
+static void want_keys(struct oidc *o, struct pending_webhooks *asked)
 {
-    if (asked == NULL || o->closing || asked_find(asked, o->key) != NULL)
+    if (asked == NULL || o->closing || pending_webhooks_find(asked, o->key) != NULL)
         return;
     if (o->fetch == NULL) {
         uint64_t now = clock_monotonic_ms(&o->env->clock),
@@ -239,12 +239,12 @@ static void want_keys(struct oidc *o, struct asked *asked)
         o->fetch = answer_new(o->key);
         loop_timer_start(&o->env->loop, &o->next, from > now ? from - now : 0);
     }
-    (void)asked_add(asked, o->fetch); /* if the list is full, the token is rejected */
+    (void)pending_webhooks_add(asked, o->fetch); /* if the list is full, the token is rejected */
 }
 
 /* ERR_NOT_FOUND: it is no token of this issuer. */
-static int read_claims(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct json **ret,
-                       struct err *reterr)
+static int read_claims(struct oidc *o, struct slice token, struct pending_webhooks *asked, struct json_doc *d,
+                       struct json **ret, struct err *reterr)
 {
     struct buf head = {0}, claims = {0};
     struct json *head_tree = NULL, *tree = NULL;
@@ -268,8 +268,8 @@ static int read_claims(struct oidc *o, struct slice token, struct asked *asked, 
 }
 
 /* OpenID Connect Core, 5.6.2: the token names an endpoint, which returns another token with the groups. */
-static int add_distributed_groups(struct oidc *o, struct json *claims, struct asked *asked, struct json_doc *d,
-                                  struct err *reterr)
+static int add_distributed_groups(struct oidc *o, struct json *claims, struct pending_webhooks *asked,
+                                  struct json_doc *d, struct err *reterr)
 {
     const struct slice name = o->issuer->groups.name;
     const struct json *source_name = name.size == 0 ? NULL : json_get_slice(json_get(claims, "_claim_names"), name);
@@ -296,7 +296,7 @@ static int add_distributed_groups(struct oidc *o, struct json *claims, struct as
     return 0;
 }
 
-int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
+int oidc_token(struct oidc *o, struct slice token, struct pending_webhooks *asked, struct json_doc *d, struct user *ret,
                struct err *reterr)
 {
     struct json *claims = NULL;

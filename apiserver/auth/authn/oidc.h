@@ -1,5 +1,5 @@
 /* One external OpenID Connect issuer, for credentials.c. Its keys are fetched at startup, periodically, and when a
- * token names an unknown key. A fetch never blocks the event loop (request/asked.h). */
+ * token names an unknown key. A fetch never blocks the event loop (request/pending_webhooks.h). */
 #ifndef APISERVER_OIDC_H
 #define APISERVER_OIDC_H
 
@@ -27,7 +27,7 @@ bool oidc_open(const struct oidc *o); /* a fetch is in flight */
 void oidc_free(struct oidc *o);
 
 /* ERR_NOT_FOUND: the token is from another issuer. ERR_UNAUTHORIZED with the reason, or with asked->missing set. */
-int oidc_token(struct oidc *o, struct slice token, struct asked *asked, struct json_doc *d, struct user *ret,
+int oidc_token(struct oidc *o, struct slice token, struct pending_webhooks *asked, struct json_doc *d, struct user *ret,
                struct err *reterr);
 
 #endif

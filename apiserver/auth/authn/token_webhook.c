@@ -49,8 +49,8 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
     return 0;
 }
 
-int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience, struct asked *asked,
-                  struct json_doc *d, struct user *ret, struct err *reterr)
+int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience,
+                  struct pending_webhooks *asked, struct json_doc *d, struct user *ret, struct err *reterr)
 {
     struct buf review = {0};
     token_review_make(version, token, audience, &review);

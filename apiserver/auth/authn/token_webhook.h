@@ -17,7 +17,7 @@ int token_review_read(struct slice answer, const char *audience, struct json_doc
                       struct err *reterr);
 
 /* Also ERR_UNAUTHORIZED with asked->missing set. */
-int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience, struct asked *asked,
-                  struct json_doc *d, struct user *ret, struct err *reterr);
+int token_webhook(struct webhook *w, const char *version, struct slice token, const char *audience,
+                  struct pending_webhooks *asked, struct json_doc *d, struct user *ret, struct err *reterr);
 
 #endif

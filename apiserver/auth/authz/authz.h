@@ -6,7 +6,7 @@
 
 #include "apiserver/fields/status.h"
 #include "apiserver/fields/user.h"
-#include "apiserver/request/asked.h"
+#include "apiserver/request/pending_webhooks.h"
 #include "apiserver/request/route.h"
 #include "common/base.h"
 #include "common/buf.h"

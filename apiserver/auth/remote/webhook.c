@@ -234,7 +234,7 @@ static struct kept *kept_new(struct webhook *w, const char key[TLS_SHA256_TEXT])
     return k;
 }
 
-const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked)
+const struct answer *webhook_ask(struct webhook *w, struct slice review, struct pending_webhooks *asked)
 {
     char key[TLS_SHA256_TEXT];
     if (asked == NULL)
@@ -248,7 +248,7 @@ const struct answer *webhook_ask(struct webhook *w, struct slice review, struct 
     tls_sha256_text(buf_slice(&question), key);
     buf_release(&question);
     /* A response that the request waited for stays valid for it, even with a short TTL. */
-    const struct answer *own = asked_find(asked, key);
+    const struct answer *own = pending_webhooks_find(asked, key);
     if (own != NULL)
         return own;
     struct kept *k = map_get(&w->by_key, slice_str(key));
@@ -258,11 +258,11 @@ const struct answer *webhook_ask(struct webhook *w, struct slice review, struct 
     }
     if (k != NULL && k->answer->here)
         metric_add(w->found, 1);
-    if (k == NULL && asked->count < ASKED_MAX) {
+    if (k == NULL && asked->count < PENDING_WEBHOOKS_MAX) {
         k = kept_new(w, key);
         ask(w, k, review);
     }
-    const bool is_added = k != NULL && asked_add(asked, k->answer);
+    const bool is_added = k != NULL && pending_webhooks_add(asked, k->answer);
     asked->is_cut |= !is_added;
     return is_added && k->answer->here ? k->answer : NULL;
 }

@@ -5,7 +5,7 @@
 
 #include "apiserver/auth/remote/endpoint.h"
 #include "common/base.h"
-#include "apiserver/request/asked.h"
+#include "apiserver/request/pending_webhooks.h"
 #include "common/env/env.h"
 #include "common/metrics.h"
 
@@ -37,6 +37,6 @@ bool webhook_open(const struct webhook *w); /* a call is in flight; false for NU
 void webhook_free(struct webhook *w);       /* when no call is in flight; accepts NULL */
 
 /* The response to a review, borrowed from `asked`. NULL: it is pending (asked->missing), or the call cannot be made. */
-const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked);
+const struct answer *webhook_ask(struct webhook *w, struct slice review, struct pending_webhooks *asked);
 
 #endif

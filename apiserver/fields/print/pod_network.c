@@ -3,17 +3,17 @@
 
 #include "apiserver/fields/print/pod_network.h"
 
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 
-static const struct digest_field container_fields[] = {
+static const struct reduce_field container_fields[] = {
     {.path = "name"},
     {.path = "ports"},
     {.path = "restartPolicy"},
 };
-static const struct digest container_table = {DIGEST_FIELDS(container_fields)};
+static const struct reduction container_table = {REDUCE_FIELDS(container_fields)};
 
-static const struct digest_field pod_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field pod_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.labels"},
     {.path = "spec.nodeName"},
     {.path = "spec.hostNetwork"},
@@ -23,10 +23,10 @@ static const struct digest_field pod_fields[] = {
     {.path = "status.podIP"},
     {.path = "status.podIPs"},
 };
-static const struct digest pod_table = {DIGEST_FIELDS(pod_fields), .kind = "Pod"};
+static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .kind = "Pod"};
 
 void pod_network_print(struct slice json, struct buf *out)
 {
-    const bool reduced = digest_write(&pod_table, json, out);
+    const bool reduced = reduce_write(&pod_table, json, out);
     ASSERT(reduced); /* the cache has parsed these bytes */
 }

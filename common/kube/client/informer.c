@@ -3,8 +3,8 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
-#include "common/kube/client/digest.h"
-#include "common/kube/client/sightings.h"
+#include "common/kube/client/reduce.h"
+#include "common/kube/client/seen_versions.h"
 #include "common/kube/client/share.h"
 #include "common/mem.h"
 
@@ -46,7 +46,7 @@ struct informer {
     struct informer_options options;
     char *path, *selectors; /* selectors: "&fieldSelector=…", encoded */
     struct cache cache;
-    struct sightings seen; /* of objects that have passed */
+    struct seen_versions seen; /* of objects that have passed */
     enum informer_state state;
     bool synced, relist, absent;
     bool failing, holds; /* holds: `replacing` was called with true */
@@ -114,7 +114,7 @@ static void set_holding(struct informer *i, bool holds)
 static bool mark_listed(struct informer *i, struct object *old, const struct object *o)
 {
     if (old == NULL)
-        return sightings_again(&i->seen, o, i->list);
+        return seen_versions_again(&i->seen, o, i->list);
     old->list = i->list;
     return strcmp(old->resource_version, o->resource_version) == 0 && strcmp(old->uid, o->uid) == 0;
 }
@@ -131,10 +131,10 @@ static void upsert(struct informer *i, struct object *o)
     object_seen(o, old, (int64_t)clock_monotonic_ms(&i->env->clock) * 1000);
     o->list = i->list;
     if (passes) {
-        sightings_put(&i->seen, o, i->list);
+        seen_versions_put(&i->seen, o, i->list);
         old = cache_remove(&i->cache, slice_str(o->key));
     } else {
-        (void)sightings_remove(&i->seen, slice_str(o->key)); /* most never were there */
+        (void)seen_versions_remove(&i->seen, slice_str(o->key)); /* most never were there */
         old = cache_put(&i->cache, o);
     }
     report(i, old, o);
@@ -146,7 +146,7 @@ static void upsert(struct informer *i, struct object *o)
 static void remove_key(struct informer *i, struct slice key)
 {
     struct object *old = cache_remove(&i->cache, key);
-    if (old == NULL && sightings_remove(&i->seen, key))
+    if (old == NULL && seen_versions_remove(&i->seen, key))
         i->options.gone(i->options.arg, key);
     if (old == NULL)
         return;
@@ -181,7 +181,7 @@ static bool sweep_next(struct informer *i)
     const struct map_entry *e = map_next(&i->cache.objects, &i->at);
     if (e != NULL && ((const struct object *)e->value)->list == i->list)
         return true;
-    const struct slice key = e != NULL ? map_key(e) : sightings_missing(&i->seen, i->list, &i->seen_at);
+    const struct slice key = e != NULL ? map_key(e) : seen_versions_missing(&i->seen, i->list, &i->seen_at);
     if (key.data == NULL)
         return false;
     buf_append_slice(&i->missing, key);
@@ -254,7 +254,7 @@ static void pause_over(struct timer *t)
 
 static int read_object(struct informer *i, struct slice text, struct object **ret, struct err *reterr)
 {
-    return digest_object(i->options.digest, text, &i->kept, ret, reterr);
+    return reduce_object(i->options.reduce, text, &i->kept, ret, reterr);
 }
 
 static void is_whole(struct informer *i)
@@ -552,7 +552,7 @@ static void informer_free(struct deferred *d)
         }
     }
     cache_release(&i->cache);
-    sightings_release(&i->seen);
+    seen_versions_release(&i->seen);
     buf_release(&i->kept);
     mem_free(i->path);
     mem_free(i->selectors);

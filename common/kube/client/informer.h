@@ -24,7 +24,7 @@ struct informer_options {
     enum cache_selects selects;
     /* Appends what is to be kept of an object; it need not be checked, and what is kept will be. NULL: all but
      * managedFields. */
-    void (*digest)(struct slice json, struct buf *out);
+    void (*reduce)(struct slice json, struct buf *out);
     /* Objects of which whoever is told by `changed` keeps what it needs: the cache lets go of them, and `old` is NULL when
      * they change. NULL: there are none. */
     bool (*passes)(const struct object *o);

@@ -5,15 +5,15 @@
 #include "apiserver/fields/print/pod_network.h"
 #include "common/encoding/json_kept.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "controllers/engine/runtime.h"
-#include "controllers/framework/digest.h"
-#include "netproxy/digest.h"
+#include "controllers/framework/reduce.h"
+#include "netproxy/reduce.h"
 #include "netproxy/policy/index.h"
 #include "netproxy/services/model.h"
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/why.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "tests/samples/samples.h"
 #include "tests/support/fake_view.h"
 
@@ -53,7 +53,7 @@ static struct object *cached(const struct json *tree, reduce_fn *reduce)
 {
     struct buf scratch = {0};
     struct object *o = NULL;
-    assert_ok(digest_object(reduce, print(tree), &scratch, &o, NULL));
+    assert_ok(reduce_object(reduce, print(tree), &scratch, &o, NULL));
     buf_release(&scratch);
     return o;
 }
@@ -164,7 +164,7 @@ static void schedule(struct snapshot *s, const struct json *tree, struct buf *ou
 static void schedule_twin(const struct json *sample, bool reduced, struct buf *out)
 {
     struct snapshot s = {0};
-    struct object *placed = cached(with(sample, "{" RUNNING "}"), reduced ? scheduler_digest : NULL);
+    struct object *placed = cached(with(sample, "{" RUNNING "}"), reduced ? scheduler_reduce : NULL);
     snapshot_set_pod(&s, placed);
     schedule(&s, with(sample, "{'metadata':{'name':'y','uid':'y'},'spec':{'nodeName':null}}"), out);
     object_unref(placed);
@@ -172,7 +172,7 @@ static void schedule_twin(const struct json *sample, bool reduced, struct buf *o
 
 static void schedule_user(const struct json *all_kinds, bool reduced, struct buf *out)
 {
-    reduce_fn *reduce = reduced ? scheduler_digest_storage : NULL;
+    reduce_fn *reduce = reduced ? scheduler_reduce_storage : NULL;
     struct map claims = {0}, volumes = {0}, classes = {0};
     struct snapshot s = {.storage = {.claims = &claims, .volumes = &volumes, .classes = &classes}};
     struct object *volume =
@@ -223,10 +223,10 @@ static void every_cycle_is_the_same(void **state UNUSED)
 static void make_rules(const struct json *all_kinds, bool reduced, struct buf *out)
 {
     struct object *a = cached(with(json_get(all_kinds, "Service"), "{'spec':{'clusterIP':'10.96.0.9'}}"),
-                              reduced ? digest_service : NULL);
+                              reduced ? reduce_service : NULL);
     struct object *b =
         cached(with(json_get(all_kinds, "EndpointSlice"), "{'metadata':{'labels':{'kubernetes.io/service-name':'x'}}}"),
-               reduced ? digest_endpoint_slice : NULL);
+               reduced ? reduce_endpoint_slice : NULL);
     const struct json *service = object_tree(a, samples.doc), *slice = object_tree(b, samples.doc);
     struct rules all;
     model_rules(&(struct model_input){.services = &service,
@@ -255,7 +255,7 @@ static void make_rules(const struct json *all_kinds, bool reduced, struct buf *o
 static void read_for_policies(const struct json *pod, bool reduced, struct buf *out)
 {
     struct object *sent = cached(with(pod, "{" RUNNING "}"), reduced ? pod_network_print : NULL);
-    policy_digest_pod(bytes_slice(sent->json), out);
+    policy_reduce_pod(bytes_slice(sent->json), out);
     object_unref(sent);
 }
 
@@ -287,7 +287,7 @@ static bool aborts(const struct object *o, const struct json *tree, const char *
 
 static void a_lookup_of_a_dropped_field_aborts_sanitized_builds(void **state UNUSED)
 {
-    struct object *pod = cached(parse("{" X ",'spec':{'containers':[{'name':'c'}]}}"), digest_pod);
+    struct object *pod = cached(parse("{" X ",'spec':{'containers':[{'name':'c'}]}}"), reduce_pod);
     const struct json *tree = object_tree(pod, samples.doc),
                       *container = json_element(json_at(tree, "spec.containers"), 0);
     assert_int_equal(aborts(pod, NULL, "spec.hostNetwork"), JSON_KEPT_CHECKS);

@@ -1,7 +1,7 @@
 /* Which bootstrap tokens sign cluster-info. tests/e2e/operations/kubeadm.sh has kubeadm verify a signature. */
 #include "tests/test.h"
 
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
@@ -34,7 +34,7 @@ static void signatures(void **state UNUSED)
             "{\"metadata\":{\"name\":\"%s\",\"namespace\":\"kube-system\",\"uid\":\"u\",\"resourceVersion\":\"7\"},"
             "\"data\":{%s}}",
             cases[i].name, cases[i].data);
-        digest_bootstrap_token(buf_slice(&json), &seen);
+        reduce_bootstrap_token(buf_slice(&json), &seen);
         fake_view_add(&v, BOOTSTRAP_TOKENS, "%s", seen.data);
         fake_view_add(&v, "configmaps",
                       "{\"metadata\":{\"name\":\"cluster-info\",\"namespace\":\"kube-public\",\"uid\":\"m\","

@@ -2,7 +2,7 @@
 
 #include "apiserver/kinds/kinds.h"
 #include "common/env/clock.h"
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
@@ -912,7 +912,7 @@ static void every_namespace_has_an_account_and_the_authority(void **state)
 }
 
 /* What is kept of a pod leads to the same decisions as all of it. */
-static void a_digest_has_the_facts_of_the_whole(void **state)
+static void a_reduction_has_the_facts_of_the_whole(void **state)
 {
     (void)state;
     static const char *const texts[] = {
@@ -931,7 +931,7 @@ static void a_digest_has_the_facts_of_the_whole(void **state)
     for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
         struct object *whole, *part;
         struct buf kept = {0};
-        digest_pod(slice_str(texts[i]), &kept);
+        reduce_pod(slice_str(texts[i]), &kept);
         assert_ok(object_new(slice_str(texts[i]), &whole, NULL));
         assert_ok(object_new(buf_slice(&kept), &part, NULL));
         assert_string_equal(part->key, whole->key);
@@ -1057,7 +1057,7 @@ int main(void)
         CASE(pods_of_a_node_out_of_service_are_freed),
         CASE(the_oldest_finished_pods_go),
         CASE(every_namespace_has_an_account_and_the_authority),
-        CASE(a_digest_has_the_facts_of_the_whole),
+        CASE(a_reduction_has_the_facts_of_the_whole),
         CASE(others_are_not_parsed),
     };
     return RUN_TESTS(tests);

@@ -4,7 +4,7 @@
 #include "common/encoding/base64.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
-#include "controllers/framework/digest.h"
+#include "controllers/framework/reduce.h"
 #include "controllers/framework/resource.h"
 #include "tests/support/fake_view.h"
 
@@ -35,7 +35,7 @@ static void which_go(void **state)
                    "\"creationTimestamp\":\"2023-11-14T22:00:00Z\"},\"type\":"
                    "\"bootstrap.kubernetes.io/token\",\"data\":{\"token-secret\":\"c2VjcmV0\",\"expiration\":\"%s\"}}",
                    cases[i].namespace, until.data);
-        digest_bootstrap_token(buf_slice(&json), &seen);
+        reduce_bootstrap_token(buf_slice(&json), &seen);
         assert_null(strstr(seen.data, "c2VjcmV0"));
         fake_view_add(&v, BOOTSTRAP_TOKENS, "%s", seen.data);
         char *key = mem_printf("%s/t", cases[i].namespace);

@@ -528,17 +528,17 @@ static void exactly_the_refused_objects_are_omitted(void **state)
 static void put_node(struct map *nodes, const char *name, const char *ready, const char *address)
 {
     struct object *o;
-    struct buf digest = {0};
+    struct buf reduced = {0};
     char *text =
         mem_printf("{\"metadata\":{\"name\":\"%s\"},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":"
                    "\"%s\"}],\"addresses\":[{\"type\":\"Hostname\",\"address\":\"%s\"},{\"type\":\"InternalIP\","
                    "\"address\":\"%s\"}]}}",
                    name, ready, name, address);
-    nodes_digest(slice_str(text), &digest);
-    assert_ok(object_new(buf_slice(&digest), &o, NULL));
+    nodes_reduce(slice_str(text), &reduced);
+    assert_ok(object_new(buf_slice(&reduced), &o, NULL));
     object_unref(map_put(nodes, slice_str(name), o));
     mem_free(text);
-    buf_release(&digest);
+    buf_release(&reduced);
 }
 
 static void addresses_of_nodes(void **state)

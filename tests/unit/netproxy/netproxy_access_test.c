@@ -159,7 +159,7 @@ static void a_watch_shows_no_spec(void **state)
     assert_null(strstr(f->watch.body.data, "SECRET"));
 }
 
-static void digest_first_pod(struct fixture *f, const struct net_peer *peer, struct buf *out)
+static void reduce_first_pod(struct fixture *f, const struct net_peer *peer, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
     struct json *list;
@@ -167,7 +167,7 @@ static void digest_first_pod(struct fixture *f, const struct net_peer *peer, str
     assert_int_equal(ask(f, peer, "GET", PODS, ""), 200);
     assert_ok(json_parse(d, buf_slice(&f->last.body), &list, NULL));
     json_print(json_element(json_get(list, "items"), 0), &pod);
-    policy_digest_pod(buf_slice(&pod), out);
+    policy_reduce_pod(buf_slice(&pod), out);
     buf_release(&pod);
     json_doc_free(d);
 }
@@ -175,8 +175,8 @@ static void digest_first_pod(struct fixture *f, const struct net_peer *peer, str
 static void policies_get_all_that_they_use(void **state)
 {
     struct buf whole = {0}, part = {0};
-    digest_first_pod(*state, &admin, &whole);
-    digest_first_pod(*state, &netproxy, &part);
+    reduce_first_pod(*state, &admin, &whole);
+    reduce_first_pod(*state, &netproxy, &part);
     assert_non_null(strstr(whole.data, "\"side\""));
     assert_string_equal(part.data, whole.data);
     buf_release(&whole);

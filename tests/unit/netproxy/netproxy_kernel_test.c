@@ -196,7 +196,7 @@ static void clients_older_than_the_service(void **state)
 #define NAMESPACES (POLICIES / 10)
 #define PODS SERVICES
 #define PODS_HERE 110 /* the first of them */
-#define SHARE_MS 3    /* as the proxy works, see guard.c */
+#define SHARE_MS 3    /* as the proxy works, see enforcer.c */
 
 static struct object *object_from(struct buf *text)
 {

@@ -408,11 +408,11 @@ static void tell(struct world *w, unsigned i, struct slice text)
     struct buf kept = {0};
     struct object *o;
     if (i < SPACES)
-        policy_digest_namespace(text, &kept);
+        policy_reduce_namespace(text, &kept);
     else if (i < SPACES + PODS)
-        policy_digest_pod(text, &kept);
+        policy_reduce_pod(text, &kept);
     else
-        policy_digest_policy(text, &kept);
+        policy_reduce_policy(text, &kept);
     assert_ok(object_new(buf_slice(&kept), &o, NULL));
     if (i < SPACES)
         policy_index_namespace(&w->book, o);

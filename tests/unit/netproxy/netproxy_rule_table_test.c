@@ -2,8 +2,8 @@
 
 #include "netproxy/services/rule_table.h"
 #include "netproxy/services/conntrack.h"
-#include "netproxy/digest.h"
-#include "netproxy/services/watched.h"
+#include "netproxy/reduce.h"
+#include "netproxy/services/changed_services.h"
 
 #include <stdio.h>
 
@@ -176,12 +176,12 @@ static struct object *object(const char *name, const char *service)
     return o;
 }
 
-static void next_is(struct watched *w, const char *key, bool there, size_t slices)
+static void next_is(struct changed_services *w, const char *key, bool there, size_t slices)
 {
-    struct watched_service s;
+    struct changed_service s;
     struct slice found;
-    assert_true(watched_any(w));
-    assert_true(watched_next(w, &found, &s));
+    assert_true(changed_services_any(w));
+    assert_true(changed_services_next(w, &found, &s));
     assert_true(slice_is(found, key));
     assert_int_equal(s.service != NULL, there);
     assert_int_equal(s.slice_count, slices);
@@ -190,24 +190,24 @@ static void next_is(struct watched *w, const char *key, bool there, size_t slice
 static void slices_and_their_services(void **state)
 {
     (void)state;
-    struct watched w = {0};
+    struct changed_services w = {0};
     struct slice key;
-    struct watched_service s;
+    struct changed_service s;
     struct object *web = object("web", ""), *slice = object("web-1", "web"), *moved = object("web-1", "api");
-    watched_slice(&w, NULL, slice);
-    watched_service(&w, NULL, web);
+    changed_services_put_slice(&w, NULL, slice);
+    changed_services_put_service(&w, NULL, web);
     next_is(&w, "ns/web", true, 1);
-    watched_slice(&w, slice, moved); /* while the round goes on */
+    changed_services_put_slice(&w, slice, moved); /* while the round goes on */
     next_is(&w, "ns/web", true, 0);
     next_is(&w, "ns/api", false, 1);
-    assert_false(watched_any(&w));
-    assert_false(watched_next(&w, &key, &s));
-    watched_service(&w, web, NULL);
-    watched_slice(&w, moved, NULL);
+    assert_false(changed_services_any(&w));
+    assert_false(changed_services_next(&w, &key, &s));
+    changed_services_put_service(&w, web, NULL);
+    changed_services_put_slice(&w, moved, NULL);
     next_is(&w, "ns/web", false, 0);
     next_is(&w, "ns/api", false, 0);
     assert_int_equal(w.services.size, 0);
-    watched_release(&w);
+    changed_services_release(&w);
     object_unref(web);
     object_unref(slice);
     object_unref(moved);
@@ -215,10 +215,10 @@ static void slices_and_their_services(void **state)
 
 /* --- what is kept --- */
 
-static void kept(void (*digest)(struct slice json, struct buf *out), const char *text, const char *wanted)
+static void kept(void (*reduce)(struct slice json, struct buf *out), const char *text, const char *wanted)
 {
     struct buf out = {0};
-    digest(slice_str(text), &out);
+    reduce(slice_str(text), &out);
     assert_true(slice_is(buf_slice(&out), wanted));
     buf_release(&out);
 }
@@ -231,19 +231,19 @@ static void kept(void (*digest)(struct slice json, struct buf *out), const char 
     "z\":\"1\"},"                                                                                                      \
     "\"managedFields\":[{}],\"ownerReferences\":[]}"
 
-static void digests(void **state)
+static void reductions(void **state)
 {
     (void)state;
-    kept(digest_service, "{\"kind\":\"Service\"," METADATA ",\"spec\":{\"ports\":[]},\"status\":{}}",
+    kept(reduce_service, "{\"kind\":\"Service\"," METADATA ",\"spec\":{\"ports\":[]},\"status\":{}}",
          "{" KEPT_METADATA ",\"spec\":{\"ports\":[]},\"status\":{}}");
-    kept(digest_endpoint_slice,
+    kept(reduce_endpoint_slice,
          "{" METADATA ",\"addressType\":\"IPv4\",\"ports\":[{\"port\":1}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\"],"
          "\"conditions\":{\"ready\":true},\"nodeName\":\"n\",\"hostname\":\"h\",\"targetRef\":{\"name\":\"p\"}},7,{}]}",
          "{" KEPT_METADATA
          ",\"addressType\":\"IPv4\",\"ports\":[{\"port\":1}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\"],"
          "\"conditions\":{\"ready\":true},\"hostname\":\"h\",\"nodeName\":\"n\"},{}]}");
-    kept(digest_endpoint_slice, "{" METADATA ",\"endpoints\":null}", "{" KEPT_METADATA "}");
-    kept(digest_endpoint_slice, "7", "7");
+    kept(reduce_endpoint_slice, "{" METADATA ",\"endpoints\":null}", "{" KEPT_METADATA "}");
+    kept(reduce_endpoint_slice, "7", "7");
 }
 
 int main(void)
@@ -253,7 +253,7 @@ int main(void)
         cmocka_unit_test(endpoints_keep_their_places),
         cmocka_unit_test(stale_entries),
         cmocka_unit_test(slices_and_their_services),
-        cmocka_unit_test(digests),
+        cmocka_unit_test(reductions),
     };
     return RUN_TESTS(tests);
 }

@@ -18,7 +18,7 @@ static void kept_of(const char *phase, const char *more, struct buf *out)
     buf_append_str(&text, "\"");
     buf_append_str(&text, more);
     buf_append_str(&text, "}}");
-    hollow_digest(buf_slice(&text), out);
+    hollow_reduce(buf_slice(&text), out);
     buf_release(&text);
 }
 
@@ -99,7 +99,7 @@ static void a_running_pod_reports_its_new_generation(void **state)
 {
     (void)state;
     struct buf kept = {0}, patch = {0};
-    hollow_digest(SLICE("{\"metadata\":{\"uid\":\"u\",\"generation\":2},\"status\":{\"phase\":\"Running\","
+    hollow_reduce(SLICE("{\"metadata\":{\"uid\":\"u\",\"generation\":2},\"status\":{\"phase\":\"Running\","
                         "\"observedGeneration\":1}}"),
                   &kept);
     hollow_running(buf_slice(&kept), "100.64.3.9", "198.18.0.4", 0, &patch);

@@ -9,7 +9,7 @@
 #include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/pod_sync.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 
 /* --- the API --- */
 
@@ -209,7 +209,7 @@ static void the_larger_of_both_is_taken(void **state)
             "\"%s\",\"containerStatuses\":[{\"name\":\"b\",\"allocatedResources\":{\"cpu\":\"600m\"}},{\"name\":\"a\","
             "\"allocatedResources\":{\"cpu\":\"100m\"}}]}}",
             rows[i].resize);
-        scheduler_digest(slice_str(text), &kept);
+        scheduler_reduce(slice_str(text), &kept);
         assert_int_equal(strstr(kept.data, "allocatedResources") != NULL, rows[i].resize[0] != '\0');
         assert_ok(json_parse(d, buf_slice(&kept), &pod, NULL));
         struct amounts all = pod_takes(&memory, pod);

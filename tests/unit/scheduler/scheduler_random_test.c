@@ -7,7 +7,7 @@
 #include "common/mem.h"
 #include "common/env/random.h"
 #include "scheduler/cycle/plugins/plugins.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
 #include "tests/support/placement.h"
 
@@ -341,13 +341,13 @@ static void drop_pod(struct world *w, struct pod *p)
     *p = w->pods[--w->pod_count];
 }
 
-/* The cache shows the pod as it is now, which for one with a node is its digest. */
+/* The cache shows the pod as it is now, which for one with a node is its reduction. */
 static void show(struct world *w, struct pod *p)
 {
     struct buf kept = {0};
     struct object *o;
     render(w, p);
-    scheduler_digest(bytes_slice(p->is.object->json), &kept);
+    scheduler_reduce(bytes_slice(p->is.object->json), &kept);
     assert_ok(object_new(buf_slice(&kept), &o, NULL));
     snapshot_set_pod(&w->snapshot, o);
     object_unref(o);

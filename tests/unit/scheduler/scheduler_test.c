@@ -1,7 +1,7 @@
 #include "tests/test.h"
 
 #include "common/mem.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
 
 #include <stdio.h>
@@ -295,7 +295,7 @@ static void a_node_tells_when_it_may_take_more(void **state)
 }
 
 /* What is kept of a pod with a node takes the room that the whole pod takes. */
-static void a_digest_takes_the_same_room(void **state)
+static void a_reduction_takes_the_same_room(void **state)
 {
     (void)state;
     static const char text[] =
@@ -304,7 +304,7 @@ static void a_digest_takes_the_same_room(void **state)
         "{\"cpu\":\"2\"}}},{\"name\":\"b\",\"ports\":[{\"hostPort\":80}]}],\"initContainers\":[{\"resources\":{\"requests\":"
         "{\"memory\":\"1Gi\"}}}],\"overhead\":{\"cpu\":\"1\"}},\"status\":{\"phase\":\"Running\"}}";
     struct buf kept = {0};
-    scheduler_digest(slice_str(text), &kept);
+    scheduler_reduce(slice_str(text), &kept);
     assert_null(strstr(kept.data, "env"));
     struct slice both[] = {slice_str(text), buf_slice(&kept)};
     for (size_t i = 0; i < ARRAY_LEN(both); i++) {
@@ -434,7 +434,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_node_tells_when_it_may_take_more),
-        cmocka_unit_test(a_digest_takes_the_same_room),
+        cmocka_unit_test(a_reduction_takes_the_same_room),
         cmocka_unit_test(one_of_many_nodes_is_found),
         cmocka_unit_test(pods_that_ask_for_other_amounts_are_not_alike),
         cmocka_unit_test(spreads_an_owners_pods),

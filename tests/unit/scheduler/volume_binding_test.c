@@ -3,7 +3,7 @@
 
 #include "common/kube/client/cache.h"
 #include "common/mem.h"
-#include "scheduler/loop/digest.h"
+#include "scheduler/loop/reduce.h"
 #include "scheduler/cycle/framework.h"
 #include "scheduler/cycle/profile.h"
 
@@ -16,16 +16,16 @@ struct cluster {
     const struct profile *profile; /* NULL: the default */
 };
 
-static struct object *object(const char *text, bool digest)
+static struct object *object(const char *text, bool reduce)
 {
     struct buf kept = {0};
     char *json = mem_strdup(text);
     struct object *o;
     for (char *c = json; *c != '\0'; c++)
         *c = *c == '\'' ? '"' : *c;
-    if (digest)
-        scheduler_digest_storage(slice_str(json), &kept);
-    assert_ok(object_new(digest ? buf_slice(&kept) : slice_str(json), &o, NULL));
+    if (reduce)
+        scheduler_reduce_storage(slice_str(json), &kept);
+    assert_ok(object_new(reduce ? buf_slice(&kept) : slice_str(json), &o, NULL));
     buf_release(&kept);
     mem_free(json);
     return o;

@@ -1,7 +1,8 @@
 /* A backup opens with its key, whole and as it was written, or not at all. */
 #include "tests/test.h"
 
-#include "tools/keelson/install/keelson_archive.c" /* NOLINT(bugprone-suspicious-include) */
+#include "tools/keelson/backup/archive.c"  /* NOLINT(bugprone-suspicious-include) */
+#include "tools/keelson/pki/archive_key.c" /* NOLINT(bugprone-suspicious-include) */
 
 static char name[64]; /* of the file; this process' own */
 

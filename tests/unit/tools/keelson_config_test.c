@@ -3,10 +3,10 @@
 #include "tests/test.h"
 
 /* NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/cluster/keelson_cluster_json.c"
-#include "tools/keelson/cluster/keelson_config.c"
-#include "tools/keelson/cluster/keelson_plan.c"
-#include "tools/keelson/cluster/keelson_settings.c"
+#include "tools/keelson/settings/cluster_json.c"
+#include "tools/keelson/settings/config.c"
+#include "tools/keelson/settings/plan.c"
+#include "tools/keelson/settings/settings.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 /* Every setting that is not of SCOPE_IDENTITY differs from its default. */

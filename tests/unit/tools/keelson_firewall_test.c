@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTNEXTLINE(bugprone-suspicious-include) */
-#include "tools/keelson/install/keelson_firewall.c"
+#include "tools/keelson/health/firewall.c"
 
 #define PODS "10.244.0.0/16"
 #define CLOSED                                                                                                         \

@@ -1,9 +1,9 @@
 /* The launcher is a program, not a library: its pure part is compiled in here. */
 #include "tests/test.h"
 
-#include "tools/keelson/cluster/keelson_cluster_json.c"
-#include "tools/keelson/cluster/keelson_plan.c"
-#include "tools/keelson/cluster/keelson_settings.c"
+#include "tools/keelson/settings/cluster_json.c"
+#include "tools/keelson/settings/plan.c"
+#include "tools/keelson/settings/settings.c"
 
 static const uint64_t ids[] = {1, 2, 3, 4, 5, 6, 7};
 

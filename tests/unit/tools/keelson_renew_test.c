@@ -4,7 +4,7 @@
 
 #include "tests/support/pki_fixture.h"
 
-#include "tools/keelson/pki/keelson_renew.c" /* NOLINT(bugprone-suspicious-include) */
+#include "tools/keelson/pki/renew.c" /* NOLINT(bugprone-suspicious-include) */
 
 /* --- a host whose node has a server certificate and a netproxy --- */
 

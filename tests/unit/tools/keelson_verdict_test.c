@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/install/keelson_verdict.c"
+#include "tools/keelson/health/verdict.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 #define NOW_S 1800000000 /* 2027-01-15T08:00:00Z */
@@ -17,9 +17,10 @@ bool node_is_ready(const struct json *node) { return json_get(node, "ready") == 
 
 static void append(void *arg, const char *remedy, const char *problem) { buf_printf(arg, "%s\n%s\n", problem, remedy); }
 
-static struct facts healthy(size_t masters)
+static struct health_probe healthy(size_t masters)
 {
-    struct facts f = {.host = "h1", .now_s = NOW_S, .created_s = NOW_S - 60, .backup_s = 3600, .d = json_doc_new()};
+    struct health_probe f = {
+        .host = "h1", .now_s = NOW_S, .created_s = NOW_S - 60, .backup_s = 3600, .d = json_doc_new()};
     f.masters.count = masters;
     for (size_t i = 0; i < masters; i++) {
         struct member_state *m = &f.masters.list[i];
@@ -30,7 +31,7 @@ static struct facts healthy(size_t masters)
     return f;
 }
 
-static const struct json *parsed(const struct facts *f, const char *text)
+static const struct json *parsed(const struct health_probe *f, const char *text)
 {
     struct json *value;
     assert_ok(json_parse(f->d, slice_str(text), &value, NULL));
@@ -38,7 +39,7 @@ static const struct json *parsed(const struct facts *f, const char *text)
 }
 
 /* `part` NULL: there is no problem. */
-static void check(const struct facts *f, const char *part, const char *absent)
+static void check(const struct health_probe *f, const char *part, const char *absent)
 {
     struct buf text = {0};
     buf_append_str(&text, "\n");
@@ -52,7 +53,7 @@ static void check(const struct facts *f, const char *part, const char *absent)
 
 static void quorum(void **state UNUSED)
 {
-    struct facts f = healthy(5);
+    struct health_probe f = healthy(5);
     check(&f, NULL, NULL);
     f.masters.list[3].responds = f.masters.list[4].responds = false;
     check(&f, "if h5 is permanently lost, on h1: keelson master remove 0000000000000005\n", "recover");
@@ -70,7 +71,7 @@ static void quorum(void **state UNUSED)
 
 static void disks(void **state UNUSED)
 {
-    struct facts f = healthy(3);
+    struct health_probe f = healthy(3);
     f.alarms[1].no_space = true;
     f.masters.list[1].disk_free_bytes = 8 << 20;
     check(&f, "the disk of the master h2 is nearly full: 8 MiB are free\nfree disk space on h2", "refuses");
@@ -83,7 +84,7 @@ static void disks(void **state UNUSED)
 
 static void backups(void **state UNUSED)
 {
-    struct facts f = healthy(3);
+    struct health_probe f = healthy(3);
     f.created_s = NOW_S - 3600;
     check(&f, "no backup has been taken yet", NULL);
     f.backups = parsed(&f, "{\"taken\":\"2027-01-15T06:56:00Z\"}");
@@ -102,7 +103,7 @@ static void backups(void **state UNUSED)
 
 static void other_masters(void **state UNUSED)
 {
-    struct facts f = healthy(3);
+    struct health_probe f = healthy(3);
     struct json *reports = json_new_object(f.d);
     f.reports = reports;
     json_set_str(f.d, reports, "0000000000000009", "{\"failures\":{\"backup\":\"of a removed master\"}}");
@@ -126,7 +127,7 @@ static void other_masters(void **state UNUSED)
 
 static void rotation_and_nodes(void **state UNUSED)
 {
-    struct facts f = healthy(1);
+    struct health_probe f = healthy(1);
     f.rotation = parsed(&f, "{\"id\":\"1\"}");
     check(&f, "not every host has new certificates\non h1: keelson pki rotate-ca\n", "--finish");
     f.rotation = parsed(&f, "{\"id\":\"1\",\"since\":\"2027-01-15T06:00:00Z\"}");

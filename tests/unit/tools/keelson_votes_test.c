@@ -2,7 +2,7 @@
 #include "tests/test.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
-#include "tools/keelson/install/keelson_votes.c"
+#include "tools/keelson/membership/votes.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 /* One letter for each member: m a master, w a witness, l a learner; in upper case if it does not respond. */

@@ -25,9 +25,9 @@
 
 #include "common/mem.h"
 #include "common/process/health.h"
-#include "tools/keelson/cluster/keelson_uplink.h"
-#include "tools/keelson/cluster/keelson_files.h"
-#include "tools/keelson/cluster/keelson_inherit.h"
+#include "tools/keelson/cluster/uplink.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/inherit.h"
 
 #define OUTPUT_MAX (1024 * 1024)
 #define END_WAIT_MS 10000

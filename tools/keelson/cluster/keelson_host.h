@@ -3,7 +3,7 @@
 #ifndef TOOLS_KEELSON_HOST_H
 #define TOOLS_KEELSON_HOST_H
 
-#include "tools/keelson/cluster/keelson_plan.h"
+#include "tools/keelson/settings/plan.h"
 
 enum process_state { PROCESS_STOPPED, PROCESS_RUNNING, PROCESS_DIED };
 
@@ -45,7 +45,7 @@ void haproxies_end(const struct cluster *c, const struct member *m, long spared_
 const char *log_location(const struct cluster *c, char *text, size_t size);
 void log_tail(const struct cluster *c, const struct member *m, const char *process, unsigned lines, struct buf *out);
 
-/* --- keelson_static.c: masters as static pods --- */
+/* --- static.c: masters as static pods --- */
 
 /* Writes a master's manifests and creates its directories. */
 int static_write(const struct cluster *c, const struct member *m, struct err *reterr);
@@ -53,7 +53,7 @@ int static_write(const struct cluster *c, const struct member *m, struct err *re
 int static_label(const struct cluster *c, struct err *reterr);
 int static_possible(const struct cluster *c, struct err *reterr);
 
-/* --- keelson_units.c: the processes of an installed host as systemd units --- */
+/* --- units.c: the processes of an installed host as systemd units --- */
 
 /* True if systemd can run the processes of a host in `directory`. Otherwise `why` gives the reason. */
 bool units_possible(const char *directory, struct err *why);

@@ -1,0 +1,365 @@
+/* Feeds the policy index from informers, and sends its changes to the kernel in time slices; see enforcer.h.
+ *
+ *   idle (no policies) ──▶ listing pods and namespaces ──▶ enforcing ──▶ idle
+ *
+ * If the kernel rejects a change, a new table is built from the whole index. */
+#include "common/base.h"
+
+#include "common/closing.h"
+#include "common/env/clock.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/client/share.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "netproxy/policy/enforcer.h"
+#include "netproxy/policy/index.h"
+#include "netproxy/policy/nft.h"
+#include "netproxy/services/warnings.h"
+
+#define SETTLE_MS 20     /* batches bursts of pods */
+#define RETRY_MIN_MS 100 /* a firewall that is being reloaded flushes more than once */
+#define RETRY_MAX_MS 5000
+#define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are processed until the kernel has this much */
+
+/* The state of one IP family. */
+struct side {
+    struct policy_index index;
+    struct policy_nft nft;
+    struct err failure; /* the last one; code 0: none */
+    bool begun;         /* the kernel's table follows the index */
+    bool cleared;       /* the tables of an earlier netproxy are deleted */
+};
+
+struct enforcer {
+    struct env *env;
+    struct kube_client *client;
+    struct informer *policies, *namespaces, *pods; /* the latter two: NULL while there are no policies */
+    struct map changed, round;                     /* keys of policies; `round` is being processed, from `at` on */
+    size_t at;
+    struct side sides[IP_FAMILIES];
+    size_t count;
+    struct warnings warnings;
+    struct timer settle;
+    uint64_t sent_ms, failures, unread;
+    unsigned open, retry_ms;
+    struct deferred end;
+    struct closing close;
+};
+
+static void end(struct deferred *d)
+{
+    struct enforcer *g = container_of(d, struct enforcer, end);
+    for (size_t i = 0; i < g->count; i++) {
+        policy_index_release(&g->sides[i].index);
+        policy_nft_release(&g->sides[i].nft);
+    }
+    map_release(&g->changed);
+    map_release(&g->round);
+    closing_free(g->close, g);
+}
+
+static void wake(struct enforcer *g, unsigned ms)
+{
+    if (!g->close.begun && !timer_armed(&g->settle))
+        loop_timer_start(&g->env->loop, &g->settle, ms);
+}
+
+static bool any_waits(const struct enforcer *g)
+{
+    for (size_t i = 0; i < g->count; i++)
+        if (policy_nft_waits(&g->sides[i].nft))
+            return true;
+    return false;
+}
+
+/* The first change after a quiet period is sent immediately, because a new pod may already be connecting. */
+static void schedule_send(struct enforcer *g)
+{
+    const uint64_t since_ms = clock_monotonic_ms(&g->env->clock) - g->sent_ms;
+    if (any_waits(g))
+        wake(g, since_ms >= SETTLE_MS ? 0 : (unsigned)(SETTLE_MS - since_ms));
+}
+
+/* --- pods and namespaces: the index keeps what it needs --- */
+
+static bool passes(const struct object *o)
+{
+    (void)o;
+    return true;
+}
+
+static void pod_changed(void *arg, struct object *old, struct object *new)
+{
+    struct enforcer *g = arg;
+    (void)old;
+    for (size_t i = 0; new != NULL &&i < g->count; i++)
+        policy_index_pod(&g->sides[i].index, new);
+    schedule_send(g);
+}
+
+static void pod_gone(void *arg, struct slice key)
+{
+    struct enforcer *g = arg;
+    for (size_t i = 0; i < g->count; i++)
+        policy_index_no_pod(&g->sides[i].index, key);
+    schedule_send(g);
+}
+
+static void namespace_changed(void *arg, struct object *old, struct object *new)
+{
+    struct enforcer *g = arg;
+    (void)old;
+    for (size_t i = 0; new != NULL &&i < g->count; i++)
+        policy_index_namespace(&g->sides[i].index, new);
+    schedule_send(g);
+}
+
+static void namespace_gone(void *arg, struct slice key)
+{
+    struct enforcer *g = arg;
+    for (size_t i = 0; i < g->count; i++)
+        policy_index_no_namespace(&g->sides[i].index, key);
+    schedule_send(g);
+}
+
+static void synced(void *arg) { wake(arg, 0); }
+
+static void learn(struct enforcer *g)
+{
+    g->open += 2;
+    g->namespaces = informer_new(g->client, &(struct informer_options){.path = "/api/v1/namespaces",
+                                                                       .reduce = policy_reduce_namespace,
+                                                                       .passes = passes,
+                                                                       .changed = namespace_changed,
+                                                                       .gone = namespace_gone,
+                                                                       .synced = synced,
+                                                                       .arg = g});
+    g->pods = informer_new(g->client, &(struct informer_options){.path = "/api/v1/pods",
+                                                                 .reduce = policy_reduce_pod,
+                                                                 .passes = passes,
+                                                                 .changed = pod_changed,
+                                                                 .gone = pod_gone,
+                                                                 .synced = synced,
+                                                                 .arg = g});
+}
+
+/* --- policies --- */
+
+static void policy_changed(void *arg, struct object *old, struct object *new)
+{
+    struct enforcer *g = arg;
+    map_put(&g->changed, slice_str(new != NULL ? new->key : old->key), g);
+    wake(g, 0);
+}
+
+/* Changes during a round wait for the next, because a map must not grow while it is iterated. */
+static bool next_policy(struct enforcer *g, struct slice *ret)
+{
+    struct map_entry *e = map_next(&g->round, &g->at);
+    if (e == NULL) {
+        map_release(&g->round);
+        g->round = g->changed;
+        g->changed = (struct map){0};
+        g->at = 0;
+        e = map_next(&g->round, &g->at);
+    }
+    if (e != NULL)
+        *ret = map_key(e);
+    return e != NULL;
+}
+
+static void read_policy(struct enforcer *g, struct slice key)
+{
+    const struct object *policy = informer_get(g->policies, key);
+    struct err why;
+    int rv = 0;
+    for (size_t i = 0; i < g->count; i++)
+        if (policy == NULL)
+            policy_index_no_policy(&g->sides[i].index, key);
+        else
+            rv = policy_index_policy(&g->sides[i].index, policy, &why);
+    if (rv != 0) {
+        g->unread++;
+        log_error(g->env->log, "cannot parse a NetworkPolicy; it allows no traffic", "policy=%.*s reason=\"%s\"",
+                  SLICE_ARGS(key), why.message);
+        char *message =
+            mem_printf("The policy cannot be parsed, so it isolates its pods and allows no traffic: %s", why.message);
+        warnings_post(&g->warnings, policy,
+                      &(struct warning){"networking.k8s.io/v1", "NetworkPolicy", "InvalidNetworkPolicy", message});
+        mem_free(message);
+    }
+}
+
+static void failed(struct enforcer *g, struct side *s, const struct err *why)
+{
+    g->failures++;
+    s->failure = *why;
+    s->begun = false;
+    g->retry_ms = MIN(MAX(g->retry_ms * 2, (unsigned)RETRY_MIN_MS), (unsigned)RETRY_MAX_MS);
+    log_error(g->env->log, "cannot apply the NetworkPolicies", "reason=\"%s\" retry_ms=%u", why->message, g->retry_ms);
+    wake(g, g->retry_ms);
+}
+
+static void clear(struct enforcer *g, struct side *s)
+{
+    struct err why;
+    s->begun = false;
+    s->cleared = policy_nft_clear(&s->nft, &why) == 0;
+    if (s->cleared)
+        s->failure.code = 0;
+    else
+        failed(g, s, &why);
+}
+
+static bool more_policies(const struct enforcer *g)
+{
+    size_t at = g->at;
+    return g->changed.size > 0 || map_next(&g->round, &at) != NULL;
+}
+
+static bool begin(struct enforcer *g, struct side *s)
+{
+    struct err why;
+    if (s->begun)
+        return true;
+    if (policy_nft_begin(&s->nft, &why) != 0) {
+        failed(g, s, &why);
+        return false;
+    }
+    s->begun = true;
+    s->cleared = false;
+    policy_index_all(&s->index);
+    return true;
+}
+
+static size_t waiting(const struct enforcer *g)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < g->count; i++)
+        bytes += nft_batch_waiting(&g->sides[i].nft.batch);
+    return bytes;
+}
+
+static void guard_pods(struct enforcer *g)
+{
+    struct share share = share_begin(g->env);
+    struct slice key;
+    struct err why;
+    bool good = true;
+    for (size_t i = 0; i < g->count; i++)
+        good = begin(g, &g->sides[i]) && good;
+    if (!good)
+        return;
+    while (!share_is_over(&share) && waiting(g) < WAITING_BYTES_MAX && next_policy(g, &key))
+        read_policy(g, key);
+    g->sent_ms = clock_monotonic_ms(&g->env->clock);
+    for (size_t i = 0; i < g->count; i++) {
+        struct side *s = &g->sides[i];
+        if (!policy_nft_waits(&s->nft) || policy_nft_send(&s->nft, !more_policies(g), &why) == 0)
+            continue;
+        failed(g, s, &why);
+        good = false;
+    }
+    if (good && !more_policies(g) && !any_waits(g))
+        g->retry_ms = 0;
+    if (good && (more_policies(g) || any_waits(g) || informer_objects(g->policies)->size == 0))
+        wake(g, 0);
+}
+
+static void settle(struct timer *t)
+{
+    struct enforcer *g = container_of(t, struct enforcer, settle);
+    if (!informer_synced(g->policies))
+        return;
+    if (informer_objects(g->policies)->size == 0 && g->sides[0].index.policies.size == 0) {
+        for (size_t i = 0; i < g->count; i++)
+            if (!g->sides[i].cleared)
+                clear(g, &g->sides[i]);
+    } else if (g->pods == NULL) {
+        learn(g);
+    } else if (informer_synced(g->namespaces) && informer_synced(g->pods)) {
+        guard_pods(g);
+    }
+}
+
+bool enforcer_repair(struct enforcer *g)
+{
+    bool any = false;
+    for (size_t i = 0; i < g->count; i++) {
+        struct side *s = &g->sides[i];
+        if ((s->begun || s->cleared) && policy_nft_is_damaged(&s->nft)) {
+            s->begun = s->cleared = false;
+            any = true;
+        }
+    }
+    if (any)
+        wake(g, 0);
+    return any;
+}
+
+const char *enforcer_problem(const struct enforcer *g)
+{
+    if (!informer_synced(g->policies))
+        return "they have not been listed yet";
+    const bool any = informer_objects(g->policies)->size > 0;
+    for (const struct side *s = g->sides; any && s < g->sides + g->count; s++)
+        if (!s->begun || !s->nft.guards)
+            return s->failure.code != 0 ? s->failure.message : "their pods and rules are still being loaded";
+    return NULL;
+}
+
+/* --- life cycle --- */
+
+struct enforcer *enforcer_new(struct env *env, struct kube_client *client, struct backend *const *backends,
+                              size_t count, const char *node_name)
+{
+    struct enforcer *g = NEW(struct enforcer);
+    g->env = env;
+    g->client = client;
+    for (; g->count < count; g->count++) {
+        struct side *s = &g->sides[g->count];
+        s->nft.backend = backends[g->count];
+        s->nft.batch.family = backend_family(backends[g->count]);
+        policy_index_init(&s->index, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
+    }
+    warnings_init(&g->warnings, env, client);
+    timer_init(&g->settle, settle);
+    deferred_init(&g->end, end);
+    g->open = 2; /* the warnings, and the informer of policies */
+    g->policies = informer_new(client, &(struct informer_options){.path = "/apis/networking.k8s.io/v1/networkpolicies",
+                                                                  .reduce = policy_reduce_policy,
+                                                                  .changed = policy_changed,
+                                                                  .synced = synced,
+                                                                  .arg = g});
+    return g;
+}
+
+void enforcer_metrics(const struct enforcer *g, struct buf *out)
+{
+    buf_printf(out,
+               "# TYPE keelson_netproxy_policies gauge\nkeelson_netproxy_policies %zu\n"
+               "# TYPE keelson_netproxy_policy_pods gauge\nkeelson_netproxy_policy_pods %zu\n"
+               "# TYPE keelson_netproxy_policy_sets gauge\nkeelson_netproxy_policy_sets %zu\n"
+               "# TYPE keelson_netproxy_policy_failures_total counter\nkeelson_netproxy_policy_failures_total %llu\n",
+               g->sides[0].index.policies.size, g->sides[0].index.addresses.size, g->sides[0].index.set_names.size,
+               (unsigned long long)(g->failures + g->unread));
+}
+
+static void part_closed(void *arg)
+{
+    struct enforcer *g = arg;
+    if (--g->open == 0)
+        loop_defer(&g->env->loop, &g->end);
+}
+
+void enforcer_close(struct enforcer *g, void (*closed)(void *arg), void *arg)
+{
+    closing_begin(&g->close, closed, arg);
+    loop_timer_stop(&g->env->loop, &g->settle);
+    warnings_close(&g->warnings, part_closed, g);
+    informer_close(g->policies, part_closed, g);
+    if (g->pods != NULL) {
+        informer_close(g->namespaces, part_closed, g);
+        informer_close(g->pods, part_closed, g);
+    }
+}

@@ -1,0 +1,23 @@
+/* Enforces NetworkPolicies on this node; netproxy.c owns it. While any policy exists, it watches all pods and
+ * namespaces of the cluster, because any pod may be a peer. */
+#ifndef NETPROXY_POLICY_ENFORCER_H
+#define NETPROXY_POLICY_ENFORCER_H
+
+#include "common/base.h"
+#include "common/env/env.h"
+#include "common/kube/client/client.h"
+#include "netproxy/services/backend.h"
+
+struct enforcer;
+
+/* `backends` has one for each IP family of pods; they must outlive the enforcer. The name is copied. */
+struct enforcer *enforcer_new(struct env *env, struct kube_client *client, struct backend *const *backends,
+                              size_t count, const char *node_name);
+/* Rewrites the tables if another program has changed them, and then returns true. */
+bool enforcer_repair(struct enforcer *g);
+const char *enforcer_problem(const struct enforcer *g); /* why the policies are not enforced, or NULL */
+void enforcer_metrics(const struct enforcer *g, struct buf *out);
+/* The rules stay in the kernel, like those of Services. */
+void enforcer_close(struct enforcer *g, void (*closed)(void *arg), void *arg);
+
+#endif

@@ -1,0 +1,13 @@
+/* Reductions for netproxy.c's informers. Of a Service or EndpointSlice they keep what the model and the DNS zone read,
+ * about a third of the text. Of a Node they keep only the labels. */
+#ifndef NETPROXY_REDUCE_H
+#define NETPROXY_REDUCE_H
+
+#include "common/base.h"
+#include "common/buf.h"
+
+void reduce_zone(struct slice json, struct buf *out); /* of a Node */
+void reduce_service(struct slice json, struct buf *out);
+void reduce_endpoint_slice(struct slice json, struct buf *out);
+
+#endif

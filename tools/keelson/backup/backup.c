@@ -1,0 +1,434 @@
+/* Takes and schedules backups; see backup.h. */
+#include "common/base.h"
+#include "tools/keelson/backup/backup.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/backup/handover.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/membership/obsolete_masters.h"
+#include "tools/keelson/membership/membership.h"
+#include "tools/keelson/pki/rotation.h"
+
+#define CONFIGMAPS "/api/v1/namespaces/kube-system/configmaps"
+#define KEPT 10
+#define STAMP_SIZE 32
+#define LOOK_S 60
+#define NEW_MASTER_S 240 /* less than the time after which a missing backup is reported */
+#define CLAIM_S 900      /* a master that has not finished by then has failed */
+
+/* --- one backup --- */
+
+static int store_save(const struct cluster *c, const char *path, struct err *reterr)
+{
+    char address[80];
+    char *rsctl = mem_printf("%s/rsctl", c->programs), *ca = mem_printf("%s/pki/store-ca.crt", c->directory),
+         *cert = mem_printf("%s/pki/store-client.crt", c->directory),
+         *key = mem_printf("%s/pki/store-client.key", c->directory);
+    plan_store_address(&c->members[0], address, sizeof address);
+    int rv = host_run(reterr, rsctl, "snapshot", "save", path, "--endpoints", address, "--cacert", ca, "--cert", cert,
+                      "--key", key, NULL);
+    mem_free(rsctl);
+    mem_free(ca);
+    mem_free(cert);
+    mem_free(key);
+    return rv;
+}
+
+/* A restore needs them before its store starts. */
+static void add_masters(const struct cluster *c, struct json_doc *d, struct json *all)
+{
+    struct own_store own;
+    struct store_addresses known;
+    struct json *list = json_new_array(d);
+    own_store_read(c, &own);
+    membership_addresses(c, &own, &known);
+    store_addresses_add_own(&known, c);
+    for (size_t i = 0; i < known.count; i++)
+        json_append(list, json_new_str(d, known.list[i]));
+    json_set(d, all, "masters", list);
+}
+
+static int put_handover(const struct cluster *c, struct archive *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    int rv = handover_print(c, d, all, reterr);
+    add_masters(c, d, all);
+    json_print(all, &text);
+    if (rv == 0 && text.size > ARCHIVE_BLOCK)
+        rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", ARCHIVE_BLOCK);
+    if (rv == 0)
+        rv = archive_put(a, buf_slice(&text), false, reterr);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int put_store(struct archive *a, const char *path, struct err *reterr)
+{
+    FILE *f = fopen(path, "re");
+    if (f == NULL)
+        return err_set_errno(reterr, errno, "read %s", path);
+    char *block = mem_alloc(ARCHIVE_BLOCK);
+    int rv = 0;
+    for (bool last = false; rv == 0 && !last;) {
+        size_t size = fread(block, 1, ARCHIVE_BLOCK, f);
+        last = size < ARCHIVE_BLOCK;
+        rv = ferror(f) != 0 ? err_set_errno(reterr, errno, "read %s", path)
+                            : archive_put(a, slice_of(block, size), last, reterr);
+    }
+    mem_free(block);
+    (void)fclose(f); /* it was only read */
+    return rv;
+}
+
+int backup_save(const struct cluster *c, const char *path, struct err *reterr)
+{
+    struct archive a = {.file = NULL};
+    char *part = mem_printf("%s.part", path), *store = mem_printf("%s.store", path);
+    int rv = backup_key_bytes(c, a.key, reterr);
+    if (rv == 0)
+        rv = archive_create(&a, part, reterr);
+    if (rv == 0)
+        rv = store_save(c, store, reterr);
+    if (rv == 0)
+        rv = put_handover(c, &a, reterr);
+    if (rv == 0)
+        rv = put_store(&a, store, reterr);
+    archive_close(&a);
+    if (rv == 0 && rename(part, path) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    (void)unlink(store);
+    if (rv != 0)
+        (void)unlink(part);
+    mem_free(part);
+    mem_free(store);
+    return rv;
+}
+
+/* --- the record in the ConfigMap --- */
+
+struct record {
+    struct json_doc *d;
+    struct json *map, *data; /* the ConfigMap; `data` is in it */
+    bool exists;
+};
+
+static int record_read(struct api *a, struct record *r, struct err *reterr)
+{
+    int status = api_request(a, "GET", BACKUPS_PATH, NULL, r->d, &r->map, reterr);
+    if (status != 200 && status != 404)
+        return status < 0 ? status : reterr->code;
+    r->exists = status == 200;
+    if (!r->exists) {
+        r->map = json_new_object(r->d);
+        json_set_str(r->d, json_ensure_object(r->d, r->map, "metadata"), "name", BACKUPS_NAME);
+    }
+    r->data = json_ensure_object(r->d, r->map, "data");
+    return 0;
+}
+
+/* Returns 1 if another master has written the record since it was read. */
+static int record_write(struct api *a, struct record *r, struct err *reterr)
+{
+    struct json *now;
+    int status =
+        api_request(a, r->exists ? "PUT" : "POST", r->exists ? BACKUPS_PATH : CONFIGMAPS, r->map, r->d, &now, reterr);
+    if (status == 409)
+        return 1;
+    if (status < 0 || status >= 300)
+        return status < 0 ? status : reterr->code;
+    r->map = now;
+    r->data = json_ensure_object(r->d, now, "data");
+    r->exists = true;
+    return 0;
+}
+
+static int64_t time_of(const struct record *r, const char *key)
+{
+    int64_t us;
+    return time_parse(json_string(json_get(r->data, key)), &us) == 0 ? us / 1000000 : 0;
+}
+
+static void set_time(struct record *r, const char *key)
+{
+    char text[TIME_TEXT_MAX];
+    time_format((int64_t)time(NULL) * 1000000, 0, text);
+    json_set_str(r->d, r->data, key, text);
+}
+
+/* --- the periodic task --- */
+
+static void print_stamp(time_t at_s, char ret[STAMP_SIZE])
+{
+    struct tm parts;
+    (void)strftime(ret, STAMP_SIZE, "%Y%m%dT%H%M%SZ", gmtime_r(&at_s, &parts));
+}
+
+static bool has_future_name(const char *path)
+{
+    char limit[STAMP_SIZE];
+    const char *name = strrchr(path, '/') + 1;
+    struct tm unused;
+    print_stamp(time(NULL) + CLOCKS_APART_S, limit);
+    return strptime(name, "%Y%m%dT%H%M%SZ", &unused) != NULL && strcmp(name, limit) > 0;
+}
+
+static void list_files(const glob_t *found, bool future, struct json_doc *d, struct json *list)
+{
+    for (size_t i = 0; i < found->gl_pathc; i++) {
+        struct stat file;
+        if (has_future_name(found->gl_pathv[i]) != future || stat(found->gl_pathv[i], &file) != 0)
+            continue;
+        struct json *one = json_new_object(d);
+        json_set_str(d, one, "file", found->gl_pathv[i]);
+        json_set_int(d, one, "bytes", file.st_size);
+        json_set_int(d, one, "taken", file.st_mtime);
+        json_append(list, one);
+    }
+}
+
+/* The file names sort by time. Those in the future were written before the clock was set back. */
+struct json *backups_here(const struct cluster *c, struct json_doc *d)
+{
+    struct json *list = json_new_array(d);
+    char *pattern = mem_printf("%s/backups/*.backup", c->directory);
+    glob_t found;
+    if (glob(pattern, 0, NULL, &found) == 0) {
+        list_files(&found, true, d, list);
+        list_files(&found, false, d, list);
+        globfree(&found);
+    }
+    mem_free(pattern);
+    return list;
+}
+
+static void remove_old(const struct cluster *c, struct json_doc *d)
+{
+    const struct json *all = backups_here(c, d);
+    for (size_t i = 0; i + KEPT < json_size(all); i++)
+        (void)unlink(json_string_at(json_element(all, i), "file").data); /* otherwise the next backup removes it */
+}
+
+static bool has_recent_backup(const struct cluster *c, struct json_doc *d)
+{
+    const struct json *all = backups_here(c, d);
+    return json_size(all) > 0 &&
+           time_is_recent(json_int_at(json_element(all, json_size(all) - 1), "taken", 0), time(NULL), c->backup_s);
+}
+
+/* Hashes all keys and settings that a backup holds beside the store. */
+static void hash_handover(const struct cluster *c, char ret[TLS_SHA256_TEXT])
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    (void)handover_print(c, d, all, NULL); /* the hash then differs, and the backup reports the error */
+    json_set_bool(d, all, "rotating", rotation_is_in_progress(c)); /* the store has the old CAs until its end */
+    json_print(all, &text);
+    tls_sha256_text(buf_slice(&text), ret);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+/* Masters take a change one at a time, so only the one that took the backup compares all of it. */
+static bool has_other_handover(const struct cluster *c, const struct json *record)
+{
+    char hash[TLS_SHA256_TEXT];
+    const struct slice recorded = json_string_at(record, "handover"), generation = json_string_at(record, "generation");
+    if (!slice_is(json_string_at(record, "by"), c->host))
+        return generation.size > 0 && strtoul(generation.data, NULL, 10) < c->generation;
+    hash_handover(c, hash);
+    return !slice_is(recorded, hash);
+}
+
+/* Says why the recorded backup no longer protects the cluster; NULL: it does. An older release records no IDs. */
+static const char *why_outdated(const struct cluster *c, const struct json *record, const struct members_state *masters)
+{
+    const struct slice cluster = json_string_at(record, "cluster"), member = json_string_at(record, "member"),
+                       file = json_string_at(record, "file");
+    bool is_member = member.size == 0 || masters->count == 0;
+    for (size_t i = 0; !is_member && i < masters->count; i++)
+        is_member = masters->list[i].id == strtoull(member.data, NULL, 16);
+    if (cluster.size > 0 && !slice_is(cluster, c->id))
+        return "it is from before the last recovery";
+    if (!is_member)
+        return "that master has been removed or replaced";
+    if (slice_is(json_string_at(record, "by"), c->host) && file.size > 0 && access(file.data, F_OK) != 0)
+        return "the file is gone";
+    return has_other_handover(c, record) ? "the CAs, the settings or the release have changed since" : NULL;
+}
+
+/* Two masters whose clocks disagree would each find the other's backup out of date, again and again. So a time in the future stays in the record as "previous" when it is replaced. */
+static bool is_recent(const struct cluster *c, const struct record *r)
+{
+    return time_is_recent(time_of(r, "taken"), time(NULL), c->backup_s) ||
+           (!slice_is(json_string_at(r->data, "by"), c->host) &&
+            time_is_recent(time_of(r, "previous"), time(NULL), c->backup_s));
+}
+
+static bool is_due(const struct cluster *c, const struct record *r)
+{
+    struct members_state masters;
+    if (!is_recent(c, r))
+        return true;
+    (void)members_fetch(c, &masters, NULL); /* an empty list counts as unknown */
+    return why_outdated(c, r->data, &masters) != NULL;
+}
+
+int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr)
+{
+    char stamp[STAMP_SIZE];
+    print_stamp(time(NULL), stamp);
+    buf_printf(ret_path, "%s/backups", c->directory);
+    const int rv = directory_make(ret_path->data, 0700, reterr);
+    buf_printf(ret_path, "/%s%s.backup", stamp, suffix);
+    return rv == 0 ? backup_save(c, ret_path->data, reterr) : rv;
+}
+
+static int take(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    struct buf path = {0};
+    char hash[TLS_SHA256_TEXT], room[DECIMAL_TEXT_SIZE];
+    hash_handover(c, hash); /* first, so that a change meanwhile causes another backup */
+    const int rv = backup_save_here(c, "", &path, reterr);
+    if (rv == 0) {
+        remove_old(c, r->d);
+        const bool was_ahead = time_is_future(time_of(r, "taken"), time(NULL));
+        json_set_string(r->d, r->data, "previous", was_ahead ? json_string_at(r->data, "taken") : SLICE(""));
+        set_time(r, "taken");
+        json_set_str(r->d, r->data, "handover", hash);
+        json_set_string(r->d, r->data, "generation", decimal_text(c->generation, room));
+        json_set_str(r->d, r->data, "by", c->host);
+        json_set_str(r->d, r->data, "cluster", c->id);
+        json_set_str(r->d, r->data, "member", c->members[0].store_id);
+        json_set_str(r->d, r->data, "file", path.data);
+        json_set_str(r->d, r->data, "failure",
+                     c->backup_command[0] == '\0' ? ""
+                     : c->trial                   ? "a trial runs no backup command"
+                                                  : "the backup command runs");
+        (void)fprintf(stderr, "backup taken: %s\n", path.data);
+    }
+    buf_release(&path);
+    return rv;
+}
+
+/* The file name is passed as the shell's first parameter, so that it stays one word whatever it contains. */
+static int copy(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    struct buf script = {0};
+    struct slice rest = slice_str(c->backup_command), file = json_string(json_get(r->data, "file"));
+    for (const char *at; rest.size > 0; rest = slice_from(rest, (size_t)(at - rest.data) + 2)) {
+        at = memmem(rest.data, rest.size, "{}", 2);
+        if (at == NULL)
+            break;
+        buf_printf(&script, "%.*s\"$1\"", (int)(at - rest.data), rest.data);
+    }
+    buf_append_slice(&script, rest);
+    char *path = mem_printf("%.*s", SLICE_ARGS(file));
+    int rv = obsolete_masters_have_precedence(c) ? obsolete_masters_check_gone(c, true, reterr) : 0;
+    if (rv != 0)
+        (void)err_wrap(reterr, rv,
+                       "the backup command waits until the original stops, or for " OBSOLETE_MASTERS_TAKE_OVER);
+    else
+        rv = host_run(reterr, "sh", "-c", script.data, "backup-command", path, NULL);
+    json_set_str(r->d, r->data, "failure", rv == 0 ? "" : reterr->message);
+    mem_free(path);
+    buf_release(&script);
+    return rv;
+}
+
+static int backup(const struct cluster *c, struct api *a, struct record *r, struct err *reterr)
+{
+    const int64_t now_s = time(NULL);
+    const bool mine = slice_is(json_string(json_get(r->data, "by")), c->host);
+    const bool copies =
+        mine && c->backup_command[0] != '\0' && !c->trial && json_string(json_get(r->data, "failure")).size > 0;
+    const struct slice claims = json_string(json_get(r->data, "claims"));
+    const bool claimed = claims.size > 0 && !slice_is(claims, c->host) &&
+                         time_is_recent(time_of(r, "claimed"), now_s, MIN((unsigned)CLAIM_S, c->backup_s));
+    const bool due = !claimed && is_due(c, r);
+    int rv = 0;
+    if (!due && !copies)
+        return claimed || now_s + TASK_SKIPPED_S - time_of(r, "taken") >= c->backup_s ? TASK_PENDING : 0;
+    if (due) {
+        json_set_str(r->d, r->data, "claims", c->host);
+        set_time(r, "claimed");
+        rv = record_write(a, r, reterr);
+        if (rv == 0 || (rv < 0 && !has_recent_backup(c, r->d)))
+            rv = take(c, r, reterr);
+        if (rv != 0)
+            return MIN(rv, 0);
+        json_set_str(r->d, r->data, "claims", "");
+    }
+    if (c->backup_command[0] != '\0' && !c->trial)
+        rv = copy(c, r, reterr);
+    struct err why;
+    int written = record_write(a, r, &why);
+    if (rv == 0 && written < 0)
+        *reterr = why;
+    return rv == 0 ? MIN(written, 0) : rv;
+}
+
+int64_t backup_due_s(const struct cluster *c)
+{
+    return time(NULL) + (c->backup_s == 0 ? LOOK_S : MIN(LOOK_S, (int64_t)c->backup_s / 4 + 1));
+}
+
+bool backup_is_due_at_start(const struct cluster *c)
+{
+    struct stat key;
+    char *path = mem_printf("%s/backup.key", c->directory);
+    const bool is = stat(path, &key) == 0 && !time_is_recent(key.st_mtime, time(NULL), NEW_MASTER_S);
+    mem_free(path);
+    return is;
+}
+
+int backup_run(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    if (c->masters == 0 || c->backup_s == 0)
+        return 0;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    struct record r = {.d = json_doc_new()};
+    int rv = a == NULL ? ERR_TLS : record_read(a, &r, reterr);
+    if (rv == 0)
+        rv = backup(c, a, &r, reterr);
+    json_doc_free(r.d);
+    api_close(a);
+    tls_unref(tls);
+    return rv >= 0 ? rv : err_wrap(reterr, rv, "backup");
+}
+
+void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,
+                     struct buf *out)
+{
+    const struct slice taken = json_string_at(record, "taken"), failure = json_string_at(record, "failure");
+    const char *outdated = why_outdated(c, record, masters);
+    if (c->backup_s == 0)
+        buf_printf(out, "backups: disabled\n");
+    else if (taken.size == 0)
+        buf_printf(out, "backups: none yet\n");
+    else if (outdated != NULL)
+        buf_printf(out, "backups: a new one is due; the last one was taken at %.*s on %.*s, but %s\n",
+                   SLICE_ARGS(taken), SLICE_ARGS(json_string_at(record, "by")), outdated);
+    else
+        buf_printf(out, "last backup: %.*s, on %.*s: %.*s\n", SLICE_ARGS(taken),
+                   SLICE_ARGS(json_string_at(record, "by")), SLICE_ARGS(json_string_at(record, "file")));
+    if (failure.size > 0)
+        buf_printf(out, "  NOT copied elsewhere: %.*s\n", SLICE_ARGS(failure));
+}

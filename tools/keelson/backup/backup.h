@@ -1,0 +1,38 @@
+/* Backups of a cluster, taken by the supervisor and by `keelson snapshot`. A backup is one encrypted file
+ * (archive.h) with the store's snapshot and the data that a master needs (handover.h). The masters use
+ * the ConfigMap kube-system/keelson-backups to agree on which of them takes the next one:
+ *
+ *   due ──(a master writes its name into "claims")──▶ taken ──(backup command)──▶ copied, or "failure" has the error
+ *
+ * A backup is also due when the last one is from before a recovery or a change of keys or settings, or its master has been replaced. While the store
+ * refuses writes, no master can claim a backup, so each takes its own. */
+#ifndef TOOLS_KEELSON_BACKUP_BACKUP_H
+#define TOOLS_KEELSON_BACKUP_BACKUP_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/settings/settings.h"
+#include "tools/keelson/backup/archive.h"
+
+#define BACKUPS_NAME "keelson-backups"
+#define BACKUPS_PATH "/api/v1/namespaces/kube-system/configmaps/" BACKUPS_NAME
+
+int backup_save(const struct cluster *c, const char *path, struct err *reterr);
+/* Saves it in this host's directory of backups, as TIME`suffix`.backup. The caller releases `ret_path` in any case. */
+int backup_save_here(const struct cluster *c, const char *suffix, struct buf *ret_path, struct err *reterr);
+
+/* The supervisor's task. */
+int64_t backup_due_s(const struct cluster *c);
+/* True unless this master is new, so that a restart of the supervisor retries a backup instead of delaying it. */
+bool backup_is_due_at_start(const struct cluster *c);
+int backup_run(const struct cluster *c, struct err *reterr);
+
+/* Returns the backups in this host's directory, oldest first, as objects with "file", "bytes" and "taken" in Unix seconds. */
+struct json *backups_here(const struct cluster *c, struct json_doc *d);
+/* Appends a line about the last backup. `record` is the ConfigMap's data, and may be NULL. */
+void backup_describe(const struct cluster *c, const struct json *record, const struct members_state *masters,
+                     struct buf *out);
+
+#endif

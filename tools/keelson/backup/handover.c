@@ -1,0 +1,196 @@
+/* Converts a cluster's keys and settings to and from JSON; see handover.h. */
+#include "common/base.h"
+#include "tools/keelson/backup/handover.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/generated.h"
+
+#define ENCRYPTION_FLAG "--encryption-provider-config"
+
+/* The files that a master needs to sign its own certificates and to verify the other masters' tokens. */
+static const char *const authorities[] = {
+    "ca.crt",
+    "ca.key",
+    "store-ca.crt",
+    "store-ca.key",
+    "front-proxy-ca.crt",
+    "front-proxy-ca.key",
+    "service-account.key",
+    "ca.first", /* pki/lineage.h */
+    "ca.cross", /* exists only after a CA rotation */
+};
+#define OPTIONAL 2 /* the number of optional files at the end */
+
+static bool is_optional(size_t at) { return at >= ARRAY_LEN(authorities) - OPTIONAL; }
+#define WITNESS_FILES 4 /* a witness gets only the first files, and deletes ca.key after it has joined */
+
+/* Finds the path of the API servers' encryption configuration; "" if they have none. */
+static void encryption_file(struct slice arguments, char *ret, size_t size)
+{
+    struct buf item = {0};
+    ret[0] = '\0';
+    while (list_next(&arguments, &item)) {
+        struct slice value = buf_slice(&item);
+        if (!slice_is(slice_cut(&value, '='), ENCRYPTION_FLAG))
+            continue;
+        if (value.size == 0 && list_next(&arguments, &item))
+            value = buf_slice(&item);
+        (void)snprintf(ret, size, "%.*s", SLICE_ARGS(value));
+    }
+    buf_release(&item);
+}
+
+static bool names_input_file(struct slice flag)
+{
+    static const char *const endings[] = {"-file", "-config", "-ca", "-cert", "-key"};
+    for (size_t i = 0; i < ARRAY_LEN(endings); i++)
+        if (slice_has_prefix(flag, SLICE("--")) && slice_has_suffix(flag, slice_str(endings[i])))
+            return !slice_is(flag, ENCRYPTION_FLAG);
+    return false;
+}
+
+static void add_input_files(struct slice arguments, struct buf *out)
+{
+    struct buf item = {0};
+    while (list_next(&arguments, &item)) {
+        struct slice value = buf_slice(&item);
+        if (!names_input_file(slice_cut(&value, '=')))
+            continue;
+        if (strchr(item.data, '=') == NULL && list_next(&arguments, &item))
+            value = buf_slice(&item);
+        while (value.size > 0)
+            list_append(out, slice_cut(&value, ','));
+    }
+    buf_release(&item);
+}
+
+void handover_needed_files(const struct cluster *c, struct buf *out)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->is_arguments && s->scope == SCOPE_CLUSTER)
+            add_input_files(slice_str(setting_field(s, c)), out);
+}
+
+/* Files in the host's directory may not have been written yet. If one stays missing, its process names it. */
+static int check_needed_files(const struct cluster *c, struct err *reterr)
+{
+    struct buf files = {0}, file = {0}, missing = {0};
+    char *own = mem_printf("%s/", c->directory);
+    handover_needed_files(c, &files);
+    for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
+        if (file.data[0] == '/' && !slice_has_prefix(buf_slice(&file), slice_str(own)) &&
+            strstr(file.data, "{master}") == NULL && access(file.data, F_OK) != 0)
+            buf_printf(&missing, "%s%s", missing.size > 0 ? ", " : "", file.data);
+    const int rv =
+        missing.size == 0
+            ? 0
+            : err_set(
+                  reterr, ERR_NOT_FOUND,
+                  "the cluster's arguments name files that this host lacks: %.350s. Copy them here, and run this again",
+                  missing.data);
+    buf_release(&files);
+    buf_release(&file);
+    buf_release(&missing);
+    mem_free(own);
+    return rv;
+}
+
+int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    struct json *files = json_ensure_object(d, all, "files"), *encryption;
+    struct buf text = {0};
+    char path[600], encryption_path[600];
+    int rv = 0;
+    json_set_str(d, all, "id", c->id);
+    json_set_bool(d, all, "ipv6", c->ipv6);
+    shared_settings_print(c, d, json_ensure_object(d, all, "settings"));
+    shared_settings_print(c, d, all);
+    plan_encryption_arguments(c, &text);
+    buf_append_str(&text, c->apiserver_arguments);
+    json_set_string(d, all, "apiserverArguments", buf_slice(&text));
+    encryption_file(buf_slice(&text), encryption_path, sizeof encryption_path);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(authorities); i++) {
+        (void)snprintf(path, sizeof path, "%s/pki/%s", c->directory, authorities[i]);
+        if (is_optional(i) && access(path, F_OK) != 0)
+            continue;
+        buf_reset(&text);
+        rv = text_file_read(path, &text, reterr);
+        json_set_string(d, files, authorities[i], buf_slice(&text));
+    }
+    if (rv == 0 && encryption_path[0] != '\0') {
+        buf_reset(&text);
+        rv = text_file_read(encryption_path, &text, reterr);
+        encryption = json_ensure_object(d, all, "encryption");
+        json_set_str(d, encryption, "path", encryption_path);
+        json_set_string(d, encryption, "text", buf_slice(&text));
+    }
+    buf_release(&text);
+    return rv;
+}
+
+/* An empty host lacks the directories that the administrator chose. */
+static int write_with_directories(struct slice path, struct slice text, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 1; rv == 0 && i < path.size; i++) {
+        if (path.data[i] != '/')
+            continue;
+        char *directory = mem_printf("%.*s", (int)i, path.data);
+        rv = directory_make(directory, 0755, reterr);
+        mem_free(directory);
+    }
+    return rv == 0 ? file_write(path.data, text, 0600, reterr) : rv;
+}
+
+static int take_encryption(const struct json *all, const struct cluster *c, struct err *reterr)
+{
+    const struct slice path = json_string_at(all, "encryption.path"), text = json_string_at(all, "encryption.text");
+    char *own = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory);
+    int rv = 0;
+    if (c->has_encryption_key && text.size > 0)
+        rv = file_write(own, text, 0600, reterr);
+    else if (path.size > 0 && access(path.data, F_OK) != 0) /* an administrator may have copied it already */
+        rv = write_with_directories(path, text, reterr);
+    mem_free(own);
+    return rv;
+}
+
+int handover_take_settings(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    const struct slice id = json_string_at(all, "id");
+    if (id.size != sizeof c->id - 1)
+        return err_set(reterr, ERR_CORRUPT, "the token or backup is invalid: the cluster's ID is missing");
+    memcpy(c->id, id.data, sizeof c->id);
+    const int rv = shared_settings_take(json_get(all, "settings") != NULL ? json_get(all, "settings") : all, c, reterr);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "the token or backup is invalid");
+}
+
+int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    int rv = handover_take_settings(all, c, reterr);
+    if (rv != 0)
+        return rv;
+    if (json_bool_at(all, "ipv6", false) != c->ipv6) /* the cluster's Services use that IP family */
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "the masters use IPv%c, but this host's address is %s: choose another one with --address",
+                     c->ipv6 ? '4' : '6', c->members[0].address);
+    if (rv == 0 && !c->witness)
+        rv = check_needed_files(c, reterr);
+    for (size_t i = 0; rv == 0 && i < (c->witness ? WITNESS_FILES : ARRAY_LEN(authorities)); i++) {
+        struct slice text = json_string(json_get(json_get(all, "files"), authorities[i]));
+        char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
+        if (is_optional(i) && text.size == 0)
+            (void)unlink(file); /* it would belong to other CAs */
+        else
+            rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
+                                : file_write(file, text, 0600, reterr);
+        mem_free(file);
+    }
+    if (rv == 0 && !c->witness)
+        rv = take_encryption(all, c, reterr);
+    return rv == 0 ? generated_write(c, reterr) : rv;
+}

@@ -1,0 +1,312 @@
+/* The masters' virtual address; see address.h. */
+#include "common/base.h"
+#include "tools/keelson/balancer/address.h"
+
+#include <netdb.h>
+#include <stdio.h>
+#include <sys/socket.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/kube/client/leader.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_neighbor.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/balancer/duplicate.h"
+#include "tools/keelson/membership/obsolete_masters.h"
+#include "tools/keelson/health/report.h"
+
+#define LEASE "keelson-virtual-address"
+#define RESPONSE_MS 200   /* for another holder */
+#define ASK_AGAIN_MS 5000 /* while this master holds the address */
+#define IN_USE "the virtual address %s is in use by the machine with the MAC address %.17s"
+#define LOOK_MS 1000
+#define PROBE_MS 900
+#define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
+#define ANNOUNCEMENTS 3 /* because one may be lost */
+/* A master that cannot renew the Lease for RENEW_MS releases the address. One that dies just before keeps it for
+ * LIFE_S more. */
+#define LEASE_MS 6000
+#define RENEW_MS 2500
+#define RETRY_MS 800
+#define LIFE_S 3
+_Static_assert(RENEW_MS + LIFE_S * 1000 < LEASE_MS, "two masters could hold the address at the same time");
+
+/* --- validation --- */
+
+int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr)
+{
+    struct ip parsed;
+    struct buf networks = {0};
+    char unused[IF_NAMESIZE];
+    if (!ip_read(slice_str(address), &parsed))
+        return err_set(reterr, ERR_BAD_REQUEST, "the virtual address %s is not an IP address", address);
+    int rv =
+        neighbor_device(address, ret_device == NULL ? unused : ret_device, &networks)
+            ? 0
+            : err_set(reterr, ERR_BAD_REQUEST,
+                      "the virtual address %s is not in any subnet of this host (%.300s), so it would be unreachable",
+                      address, networks.size == 0 ? "it has none" : networks.data);
+    buf_release(&networks);
+    return rv;
+}
+
+/* Binds a datagram socket to the address, or else sends an empty datagram there, which makes the kernel resolve it.
+ * Returns true if this host has the address. */
+static bool is_own_or_probe(const char *address)
+{
+    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_DGRAM};
+    struct addrinfo *any_port = NULL, *discard = NULL;
+    bool own = false;
+    if (getaddrinfo(address, "0", &hints, &any_port) != 0)
+        return false;
+    const int fd = socket(any_port->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    if (fd >= 0 && getaddrinfo(address, "9", &hints, &discard) == 0) {
+        own = bind(fd, any_port->ai_addr, any_port->ai_addrlen) == 0;
+        if (!own)
+            (void)sendto(fd, "", 0, 0, discard->ai_addr, discard->ai_addrlen); /* only the resolution matters */
+        freeaddrinfo(discard);
+    }
+    if (fd >= 0)
+        (void)close(fd);
+    freeaddrinfo(any_port);
+    return own;
+}
+
+int virtual_address_is_free(const char *address, struct err *reterr)
+{
+    char device[IF_NAMESIZE];
+    int rv = virtual_address_check(address, device, reterr);
+    if (rv != 0)
+        return rv;
+    (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* the cached entry may be stale */
+    if (is_own_or_probe(address))
+        rv = err_set(reterr, ERR_ADDRESS_IN_USE,
+                     "the virtual address %s is already assigned to this host: choose an unused address", address);
+    for (int i = 0; rv == 0 && i < 12; i++) {
+        struct buf text = {0};
+        sleep_ms(100);
+        (void)host_output(&text, NULL, "ip", "neigh", "show", "to", address, "dev", device, NULL);
+        const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
+        if (who != NULL)
+            rv = err_set(reterr, ERR_ADDRESS_IN_USE, IN_USE, address, who + 7);
+        buf_release(&text);
+    }
+    return rv;
+}
+
+/* --- the election --- */
+
+struct holder {
+    const struct cluster *c;
+    struct uv_env *uv;
+    struct env *env;
+    struct tls *tls;
+    struct tls_watch credentials;
+    struct kube_client *client;
+    struct leader *leader; /* NULL: this master's apiserver is not ready */
+    bool leaving;          /* leaving the election, temporarily or permanently */
+    struct http_call probe;
+    char url[96], device[IF_NAMESIZE];
+    struct timer look;
+    unsigned failures, announcements;
+    struct ip address;
+    struct timer ask; /* runs while this master has the Lease */
+    int responses;    /* of duplicate_ask, while `asks` */
+    bool asks, has, ends, is_contested;
+};
+
+/* An IPv6 address is deprecated at once, so that the host's own connections do not come from it. */
+static void renew(struct holder *h)
+{
+    char address[80], lifetime[16];
+    struct err why;
+    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
+    (void)snprintf(lifetime, sizeof lifetime, "%d", LIFE_S);
+    if (host_run(&why, "ip", "addr", "replace", address, "dev", h->device, "valid_lft", lifetime, "preferred_lft",
+                 h->c->ipv6 ? "0" : lifetime, h->c->ipv6 ? "nodad" : NULL, NULL) != 0)
+        log_error(h->env->log, "cannot assign the virtual address", "reason=\"%s\"", why.message);
+    else if (h->announcements > 0 && neighbor_announce(h->c->virtual_address, &why) != 0)
+        log_warn(h->env->log, "cannot announce the virtual address", "reason=\"%s\"", why.message);
+    h->announcements -= h->announcements > 0;
+}
+
+static void assign(struct holder *h)
+{
+    h->has = true;
+    h->announcements = ANNOUNCEMENTS;
+    log_info(h->env->log, "this master holds the virtual address", "address=%s", h->c->virtual_address);
+    renew(h);
+}
+
+static void release(struct holder *h)
+{
+    char address[80];
+    (void)snprintf(address, sizeof address, "%s/%d", h->c->virtual_address, h->c->ipv6 ? 128 : 32);
+    (void)host_run(NULL, "ip", "addr", "del", address, "dev", h->device, NULL); /* otherwise it expires soon */
+    h->has = false;
+    log_info(h->env->log, "this master released the virtual address", "address=%s", h->c->virtual_address);
+}
+
+/* `mac` is the other holder's; NULL: there is none. */
+static void set_contested(struct holder *h, const char *mac)
+{
+    struct err why;
+    if (mac != NULL && !h->is_contested) {
+        (void)err_set(&why, ERR_ADDRESS_IN_USE, IN_USE, h->c->virtual_address, mac);
+        log_error(h->env->log, "another machine has the virtual address", "mac=%s", mac);
+        report_task(h->c, VIRTUAL_ADDRESS_TASK, &why);
+    } else if (mac == NULL) {
+        report_task(h->c, VIRTUAL_ADDRESS_TASK, NULL);
+    }
+    h->is_contested = mac != NULL;
+}
+
+static void ask(struct timer *t)
+{
+    struct holder *h = container_of(t, struct holder, ask);
+    char mac[DUPLICATE_MAC_TEXT];
+    h->asks = !h->asks;
+    if (h->asks) {
+        h->responses = duplicate_ask(&h->address, h->device);
+        loop_timer_start(&h->env->loop, t, RESPONSE_MS);
+        return;
+    }
+    const bool found = duplicate_found(h->responses, &h->address, mac);
+    if (found && h->has && obsolete_masters_have_precedence(h->c))
+        release(h);
+    else if (!found && (!h->has || h->is_contested)) /* neighbors may have learned the other holder */
+        assign(h);
+    set_contested(h, found ? mac : NULL);
+    loop_timer_start(&h->env->loop, t, found ? LOOK_MS : ASK_AGAIN_MS);
+}
+
+static void *take(void *arg)
+{
+    struct holder *h = arg;
+    ask(&h->ask);
+    return h;
+}
+
+/* The address is removed before the Lease is released. */
+static void give_up(void *session, void (*closed)(void *arg), void *arg)
+{
+    struct holder *h = session;
+    if (h->has)
+        release(h);
+    if (h->asks && h->responses >= 0)
+        (void)close(h->responses);
+    h->asks = false;
+    loop_timer_stop(&h->env->loop, &h->ask);
+    set_contested(h, NULL);
+    closed(arg);
+}
+
+static void stand(struct holder *h)
+{
+    h->leader = leader_new(h->client, &(struct leader_options){.lease = LEASE,
+                                                               .identity = h->c->host,
+                                                               .lease_ms = LEASE_MS,
+                                                               .renew_ms = RENEW_MS,
+                                                               .retry_ms = RETRY_MS,
+                                                               .start = take,
+                                                               .close = give_up,
+                                                               .arg = h});
+}
+
+static void left(void *arg)
+{
+    struct holder *h = arg;
+    h->leader = NULL;
+    h->leaving = false;
+    if (h->ends)
+        uv_env_stop(h->uv);
+}
+
+static void leave(struct holder *h)
+{
+    if (h->leader != NULL && !h->leaving) {
+        h->leaving = true;
+        leader_close(h->leader, left, h);
+    }
+}
+
+static void probed(struct http_call *call, int status, const struct err *why)
+{
+    struct holder *h = call->data;
+    (void)why; /* logging it would flood the supervisor's log */
+    const bool ready = status == 0 && call->http_status == 200;
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    h->failures = ready ? 0 : h->failures + 1;
+    if (h->ends)
+        return;
+    if (ready && h->leader == NULL)
+        stand(h);
+    else if (h->failures >= FAILURES_MAX)
+        leave(h);
+    loop_timer_start(&h->env->loop, &h->look, LOOK_MS);
+}
+
+static bool is_changed(const struct holder *h)
+{
+    struct cluster now = {0};
+    return cluster_load(h->c->directory, &now, NULL) != 0 || strcmp(now.virtual_address, h->c->virtual_address) != 0;
+}
+
+static void look(struct timer *t)
+{
+    struct holder *h = container_of(t, struct holder, look);
+    if (h->has)
+        renew(h);
+    if (is_changed(h)) {
+        h->ends = true;
+        leave(h);
+        if (h->leader == NULL)
+            uv_env_stop(h->uv);
+        return;
+    }
+    h->probe = (struct http_call){
+        .method = "GET", .url = h->url, .tls = h->tls, .timeout_ms = PROBE_MS, .done = probed, .data = h};
+    http_call_start(&h->env->http, &h->probe);
+}
+
+int64_t virtual_address_due_s(const struct cluster *c)
+{
+    return c->masters > 0 && !c->trial && c->virtual_address[0] != '\0' ? time(NULL) : 0;
+}
+
+int virtual_address_run(const struct cluster *c, struct err *reterr)
+{
+    struct holder h = {.c = c};
+    char own[80], endpoint[96];
+    int rv = virtual_address_check(c->virtual_address, h.device, reterr);
+    if (rv == 0) /* the apiserver's certificate must include the address */
+        rv = renewal_run(c, reterr);
+    h.tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
+    if (h.tls == NULL)
+        return rv != 0 ? rv : ERR_TLS;
+    (void)ip_read(slice_str(c->virtual_address), &h.address); /* it was checked above */
+    const char *const endpoints[] = {endpoint};
+    plan_api_address(&c->members[0], own, sizeof own);
+    (void)snprintf(endpoint, sizeof endpoint, "https://%s", own);
+    (void)snprintf(h.url, sizeof h.url, "https://%s/readyz", own);
+    h.uv = uv_env_new("keeper", LOG_INFO);
+    uv_env_add_http(h.uv);
+    h.env = uv_env_env(h.uv);
+    h.client = kube_client_new(
+        h.env, &(struct kube_client_options){
+                   .endpoints = endpoints, .endpoint_count = 1, .tls = h.tls, .user_agent = "keelson-keeper"});
+    tls_watch_start(&h.credentials, h.env);
+    tls_watch_add(&h.credentials, h.tls);
+    timer_init(&h.look, look);
+    loop_timer_start(&h.env->loop, &h.look, 0);
+    timer_init(&h.ask, ask);
+    uv_env_run(h.uv, NULL, NULL);
+    return rv; /* the exit frees memory and connections */
+}

@@ -1,0 +1,697 @@
+/* The API load balancer, a TCP proxy in front of the masters. It checks each API server's /readyz
+ * and assigns new connections round-robin to the ready ones. It closes the connections of a server that does not
+ * respond, so that clients reconnect to a live one at once. It also closes those of a server that has lost the store,
+ * if another is ready. It never uses a server whose epoch is older than the newest that it has seen (membership/epoch.h).
+ *
+ * It checks every 200 ms while clients connect, send often or wait for a response. Otherwise it checks a ready server
+ * only once a second. */
+#include "common/base.h"
+#include "tools/keelson/membership/epoch.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/env/beat.h"
+#include "common/env/clock.h"
+#include "common/encoding/json.h"
+#include "common/list.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/process/tls_watch.h"
+#include "common/uv/uv_env.h"
+#include "common/uv/uv_notify.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/health_port.h"
+#include "tools/keelson/balancer/balancer.h"
+
+#define TARGETS_MAX 24  /* with former masters; a pair has one bit for each */
+#define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
+#define PROBE_MS 200
+#define IDLE_PROBE_MS 1000
+#define IDLE_SENDS_MAX 4 /* between two probes of an idle target: controllers and schedulers poll their Leases */
+#define BUSY_MS 3000     /* after a new connection: all targets are probed every PROBE_MS */
+#define LEARN_MIN_MS 1000
+#define DRAIN_MS 3000 /* time for requests in flight to finish after a signal */
+#define LEARN_MAX_MS 60000
+#define PROBE_TIMEOUT_MS 1000
+#define FAILURES_UNTIL_DEAD 2 /* consecutive probes without a response */
+#define SETTLE_MS 3000        /* after an outage of the whole store, the servers become ready at different times */
+#define CONNECTIONS_MAX 4096
+#define QUIET_MS 100      /* after a response: no request is in flight */
+#define ROUND_TRIPS_MIN 3 /* of a persistent connection: the first two are the handshake and one request */
+#define PENDING_BYTES_MAX (256 * 1024)
+#define CONNECT_TIMEOUT_MS 1000
+
+enum target_state { TARGET_UNKNOWN, TARGET_READY, TARGET_UNREADY, TARGET_DEAD, TARGET_OBSOLETE };
+
+struct balance;
+
+struct target {
+    struct balance *balance;
+    char address[64], url[112];
+    enum target_state state;
+    unsigned failures;
+    uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
+    uint64_t changed_ms;               /* when it entered its state */
+    unsigned sends;                    /* of clients, since that probe */
+    struct timer timer;
+    struct http_call call;
+    bool calling;
+    struct list pairs;
+};
+
+struct pair {
+    struct balance *balance;
+    struct net_conn client, server;
+    bool client_open, server_open, server_connected; /* not yet closed; connected */
+    struct target *target;
+    uint64_t responded_ms; /* when the server last sent data; 0: the client has sent data since */
+    unsigned round_trips;  /* how often the client has sent data after a response */
+    unsigned tried;        /* bit set of targets */
+    struct buf held;       /* the client's data, until the server is connected */
+    struct list link;
+};
+
+struct balance {
+    const char *resting; /* file that names the target to drain; NULL: none is ever drained */
+    const char *learned; /* file that caches the masters from the API; NULL: the targets are fixed */
+    uint64_t epoch;      /* the newest that any target has had */
+    struct timer learn, drain;
+    unsigned learn_ms; /* interval of discovery, which grows while nothing changes */
+    struct http_call learn_call;
+    char learn_url[160];
+    bool learning;
+    struct uv_env *uv;
+    struct env *env;
+    struct net_listener listeners[LISTENERS_MAX];
+    size_t listening; /* how many of them are open */
+    struct tls *tls;
+    struct tls_watch credentials;
+    struct target targets[TARGETS_MAX];
+    size_t target_count, connections;
+    unsigned next_target;
+    uint64_t busy_until_ms;
+    struct health_port health;
+    bool closing;
+};
+
+/* --- forwarding --- */
+
+static void pair_connect(struct pair *p);
+static void close_check(struct balance *b);
+
+static uint64_t now_ms_of(const struct target *t) { return clock_monotonic_ms(&t->balance->env->clock); }
+
+static void probe_within(struct target *t, uint64_t delay_ms)
+{
+    if (timer_armed(&t->timer) && t->timer.deadline_ms > now_ms_of(t) + delay_ms)
+        loop_timer_start(&t->balance->env->loop, &t->timer, delay_ms);
+}
+
+/* Ends the longer pause of an idle target. */
+static void probe_soon(struct target *t)
+{
+    probe_within(t, PROBE_MS - MIN(now_ms_of(t) - t->probed_ms, (uint64_t)PROBE_MS));
+}
+
+static bool is_idle(const struct target *t)
+{
+    return t->state == TARGET_READY && t->failures == 0 && t->sends <= IDLE_SENDS_MAX &&
+           now_ms_of(t) >= t->balance->busy_until_ms;
+}
+
+/* A response shows that an idle target is alive, so the probe that its request has brought forward can wait. */
+static void probe_later(struct target *t)
+{
+    if (t->sends > 0 && timer_armed(&t->timer) && is_idle(t) && t->idle_until_ms > t->timer.deadline_ms)
+        loop_timer_start(&t->balance->env->loop, &t->timer, t->idle_until_ms - MIN(t->idle_until_ms, now_ms_of(t)));
+}
+
+static void pair_check(struct pair *p)
+{
+    if (p->client_open || p->server_open)
+        return;
+    struct balance *b = p->balance;
+    b->connections--;
+    list_remove(&p->link);
+    buf_release(&p->held);
+    mem_free(p);
+    close_check(b);
+}
+
+static void other_close(struct pair *p, bool flush)
+{
+    struct net *net = &p->balance->env->net;
+    p->client.close_gently = !p->server_open && !p->balance->closing; /* a slow client gets the server's last bytes */
+    if (p->client_open)
+        net_close(net, &p->client, flush);
+    if (p->server_open)
+        net_close(net, &p->server, flush);
+}
+
+static void forward(struct pair *p, struct net_conn *from, struct net_conn *to, struct slice bytes)
+{
+    struct net *net = &p->balance->env->net;
+    net_write(net, to, &bytes, 1);
+    if (to->write_bytes_pending > PENDING_BYTES_MAX)
+        net_read_pause(net, from, true);
+}
+
+static void on_client_open(struct net_conn *c) { (void)c; } /* waits for its server */
+
+static void on_client_read(struct net_conn *c, struct slice bytes)
+{
+    struct pair *p = c->data;
+    p->round_trips += p->round_trips == 0 || p->responded_ms != 0;
+    p->responded_ms = 0;
+    if (p->server_connected) {
+        p->target->sends++;
+        probe_within(p->target, PROBE_MS);
+        forward(p, &p->client, &p->server, bytes);
+        return;
+    }
+    buf_append_slice(&p->held, bytes);
+    if (p->held.size > PENDING_BYTES_MAX)
+        net_read_pause(&p->balance->env->net, c, true);
+}
+
+static void on_client_close(struct net_conn *c, const struct err *why)
+{
+    (void)why;
+    struct pair *p = c->data;
+    p->client_open = false;
+    other_close(p, true);
+    pair_check(p);
+}
+
+static void on_client_drain(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    if (p->server_open && p->server_connected)
+        net_read_pause(&p->balance->env->net, &p->server, false);
+}
+
+static void on_server_open(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    p->server_connected = true;
+    if (p->held.size > 0) {
+        struct slice held = buf_slice(&p->held);
+        net_write(&p->balance->env->net, c, &held, 1);
+        buf_release(&p->held);
+    }
+    if (p->client_open)
+        net_read_pause(&p->balance->env->net, &p->client, false);
+}
+
+static void on_server_read(struct net_conn *c, struct slice bytes)
+{
+    struct pair *p = c->data;
+    p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
+    probe_later(p->target);
+    if (p->client_open)
+        forward(p, &p->server, &p->client, bytes);
+}
+
+static void on_server_drain(struct net_conn *c)
+{
+    struct pair *p = c->data;
+    if (p->client_open)
+        net_read_pause(&p->balance->env->net, &p->client, false);
+}
+
+static void on_server_close(struct net_conn *c, const struct err *why)
+{
+    (void)why;
+    struct pair *p = c->data;
+    bool connected = p->server_connected;
+    p->server_open = p->server_connected = false;
+    p->target->idle_until_ms = 0;
+    probe_soon(p->target);
+    if (!connected && p->client_open && !p->balance->closing) {
+        pair_connect(p); /* nothing was sent yet, so try the next target */
+        return;
+    }
+    other_close(p, true);
+    pair_check(p);
+}
+
+static const struct net_conn_callbacks client_callbacks = {
+    .on_open = on_client_open, .on_read = on_client_read, .on_close = on_client_close, .on_drain = on_client_drain};
+static const struct net_conn_callbacks server_callbacks = {
+    .on_open = on_server_open, .on_read = on_server_read, .on_close = on_server_close, .on_drain = on_server_drain};
+
+/* Chooses round-robin among the ready targets, then among those not known to be dead, then among the dead. After a
+ * recovery, a target that has not responded may be an old master that has just booted. */
+static struct target *target_choose(struct balance *b, unsigned tried)
+{
+    static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
+    unsigned next_target = b->next_target++;
+    for (size_t o = 0; o < ARRAY_LEN(order); o++)
+        for (size_t i = 0; i < b->target_count; i++) {
+            if (b->epoch > 0 && (order[o] == TARGET_UNKNOWN || order[o] == TARGET_DEAD))
+                break;
+            size_t at = (next_target + i) % b->target_count;
+            if (b->targets[at].state == order[o] && (tried >> at & 1) == 0)
+                return &b->targets[at];
+        }
+    return NULL;
+}
+
+static void pair_connect(struct pair *p)
+{
+    struct balance *b = p->balance;
+    struct target *t = target_choose(b, p->tried);
+    if (t == NULL) {
+        other_close(p, false);
+        pair_check(p);
+        return;
+    }
+    p->tried |= 1U << (t - b->targets);
+    p->target = t;
+    list_remove(&p->link);
+    list_push_back(&t->pairs, &p->link);
+    p->server = (struct net_conn){.callbacks = &server_callbacks, .data = p};
+    p->server_open = true;
+    struct net_connect_options o = {.address = t->address, .timeout_ms = CONNECT_TIMEOUT_MS, .patient = true};
+    net_connect(&b->env->net, &p->server, &o);
+}
+
+static struct net_conn *on_accept(struct net_listener *l)
+{
+    struct balance *b = l->data;
+    if (b->connections >= CONNECTIONS_MAX || b->closing)
+        return NULL;
+    struct pair *p = NEW(struct pair);
+    b->connections++;
+    b->busy_until_ms = clock_monotonic_ms(&b->env->clock) + BUSY_MS;
+    for (size_t i = 0; i < b->target_count; i++)
+        probe_soon(&b->targets[i]);
+    p->balance = b;
+    list_init(&p->link);
+    p->client = (struct net_conn){.callbacks = &client_callbacks, .data = p};
+    p->client_open = true;
+    pair_connect(p);
+    return &p->client;
+}
+
+/* --- probing --- */
+
+static void cut(struct target *t, bool flush)
+{
+    LIST_FOR_EACH(at, &t->pairs)
+    {
+        struct pair *p = container_of(at, struct pair, link);
+        if (p->server_connected)
+            other_close(p, flush);
+    }
+}
+
+/* An upgrade names a master in this file before it stops it. The master then gets no new connections, and its idle
+ * ones are closed. */
+static bool draining(const struct target *t)
+{
+    struct buf text = {0};
+    const char *file = t->balance->resting;
+    const bool there = file != NULL && access(file, R_OK) == 0 && text_file_read(file, &text, NULL) == 0 &&
+                       slice_is(buf_slice(&text), t->address);
+    buf_release(&text);
+    return there;
+}
+
+static void close_idle(struct target *t)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&t->balance->env->clock);
+    LIST_FOR_EACH(at, &t->pairs)
+    {
+        struct pair *p = container_of(at, struct pair, link);
+        if (p->server_connected && p->round_trips >= ROUND_TRIPS_MIN && p->responded_ms != 0 &&
+            now_ms - p->responded_ms >= QUIET_MS)
+            other_close(p, true);
+    }
+}
+
+static void state_set(struct target *t, enum target_state state)
+{
+    static const char *const texts[] = {"unknown", "ready", "not ready", "dead", "obsolete"};
+    if (t->state == state)
+        return;
+    t->state = state;
+    t->changed_ms = now_ms_of(t);
+    log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
+    if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
+        cut(t, false);
+    for (size_t i = 0; state == TARGET_UNREADY && i < t->balance->target_count; i++)
+        probe_soon(&t->balance->targets[i]); /* for has_alternative */
+    if (t->balance->learned != NULL && !t->balance->learning) {
+        t->balance->learn_ms = LEARN_MIN_MS;
+        loop_timer_start(&t->balance->env->loop, &t->balance->learn, PROBE_MS);
+    }
+}
+
+static void close_check(struct balance *b)
+{
+    bool calling = false;
+    for (size_t i = 0; i < b->target_count; i++)
+        calling |= b->targets[i].calling;
+    if (b->closing && !calling && b->connections == 0 && b->listening == 0)
+        uv_env_stop(b->uv);
+}
+
+/* A newer epoch makes all other targets obsolete at once, not only at their next probe. */
+static void epoch_take(struct target *t, uint64_t epoch)
+{
+    struct balance *b = t->balance;
+    struct err err;
+    if (epoch <= b->epoch)
+        return;
+    b->epoch = epoch;
+    if (b->learned != NULL && epoch_save(b->learned, b->epoch, &err) != 0)
+        log_warn(b->env->log, "cannot save the cluster's epoch", "why=\"%s\"", err.message);
+    for (size_t i = 0; i < b->target_count; i++)
+        if (&b->targets[i] != t && b->targets[i].state != TARGET_DEAD)
+            state_set(&b->targets[i], TARGET_OBSOLETE);
+}
+
+/* After the first timeout the next probe follows at once, which makes up for an idle target's longer pause. */
+static void probe_again(struct target *t, int status)
+{
+    struct env *env = t->balance->env;
+    const unsigned delay_ms = is_idle(t) ? beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0)
+                              : t->state == TARGET_READY && status == ERR_TIMEOUT ? 0
+                                                                                  : PROBE_MS;
+    t->sends = 0;
+    t->probed_ms = now_ms_of(t);
+    t->idle_until_ms = t->probed_ms + delay_ms;
+    loop_timer_start(&env->loop, &t->timer, delay_ms);
+}
+
+static void target_get(struct target *t, const char *path, void (*done)(struct http_call *, int, const struct err *))
+{
+    (void)snprintf(t->url, sizeof t->url, "https://%s%s", t->address, path); /* fits */
+    t->calling = true;
+    t->call = (struct http_call){.method = "GET",
+                                 .url = t->url,
+                                 .tls = t->balance->tls,
+                                 .timeout_ms = PROBE_TIMEOUT_MS,
+                                 .shares = true,
+                                 .done = done,
+                                 .data = t};
+    http_call_start(&t->balance->env->http, &t->call);
+}
+
+/* False: the load balancer is stopping. */
+static bool target_end_call(struct target *t)
+{
+    t->calling = false;
+    buf_release(&t->call.response);
+    buf_release(&t->call.content_type);
+    close_check(t->balance);
+    return !t->balance->closing;
+}
+
+/* Has another target been seen ready since `t` failed? If not, a move would only interrupt exec sessions. */
+static bool has_alternative(const struct target *t)
+{
+    const struct balance *b = t->balance;
+    for (const struct target *other = b->targets; other < b->targets + b->target_count; other++)
+        if (other->state == TARGET_READY && other->failures == 0 && other->probed_ms > t->changed_ms &&
+            now_ms_of(t) - other->changed_ms >= SETTLE_MS)
+            return true;
+    return false;
+}
+
+/* A server that fails only other checks, as during its shutdown, keeps its connections. */
+static void on_checks(struct http_call *call, int status, const struct err *why)
+{
+    (void)why; /* the next probe counts a failure */
+    struct target *t = call->data;
+    const bool lost = status == 0 && call->response.size > 0 && strstr(call->response.data, "[-]etcd ") != NULL;
+    if (!target_end_call(t))
+        return;
+    if (lost && has_alternative(t))
+        cut(t, true);
+    probe_again(t, status);
+}
+
+static void on_probed(struct http_call *call, int status, const struct err *why)
+{
+    (void)why;
+    struct target *t = call->data;
+    const uint64_t epoch = status == 0 ? epoch_of(buf_slice(&call->response)) : 0;
+    if (!target_end_call(t))
+        return;
+    epoch_take(t, epoch);
+    t->failures = status < 0 ? t->failures + 1 : 0;
+    const bool resting = draining(t);
+    if (resting)
+        close_idle(t);
+    if (status == 0 && epoch < t->balance->epoch)
+        state_set(t, TARGET_OBSOLETE);
+    else if (status == 0)
+        state_set(t, call->http_status == 200 && !resting ? TARGET_READY : TARGET_UNREADY);
+    else if (status == ERR_CONNECT || t->failures >= FAILURES_UNTIL_DEAD)
+        state_set(t, TARGET_DEAD);
+    const bool can_move = !list_empty(&t->pairs) && has_alternative(t);
+    if (can_move && t->state == TARGET_DEAD) /* it got these connections while no target was ready */
+        cut(t, false);
+    if (can_move && status == 0 && call->http_status != 200)
+        target_get(t, "/readyz?verbose", on_checks); /* the store's ID has replaced the checks in this response */
+    else
+        probe_again(t, status);
+}
+
+static void on_probe(struct timer *timer)
+{
+    target_get(container_of(timer, struct target, timer), "/readyz?store-id", on_probed);
+}
+
+/* --- discovery of masters --- */
+
+/* A new slot, or once all are used, that of a former master. NULL: there is none. */
+static struct target *target_slot(struct balance *b)
+{
+    if (b->target_count < TARGETS_MAX) {
+        struct target *t = &b->targets[b->target_count++];
+        t->balance = b;
+        list_init(&t->pairs);
+        timer_init(&t->timer, on_probe);
+        return t;
+    }
+    for (struct target *t = b->targets; t < b->targets + TARGETS_MAX; t++)
+        if ((t->state == TARGET_DEAD || t->state == TARGET_OBSOLETE) && !t->calling)
+            return t;
+    return NULL;
+}
+
+static int target_add(struct balance *b, struct slice address, struct err *reterr)
+{
+    struct target *t = address.size > 0 && address.size < sizeof b->targets[0].address ? target_slot(b) : NULL;
+    if (t == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
+    t->state = TARGET_UNKNOWN;
+    (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
+    loop_timer_start(&b->env->loop, &t->timer, 0);
+    return 0;
+}
+
+static bool target_known(const struct balance *b, struct slice address)
+{
+    for (size_t i = 0; i < b->target_count; i++)
+        if (slice_is(address, b->targets[i].address))
+            return true;
+    return false;
+}
+
+/* A master that has left stays a dead target until this process restarts, because its address may come back. */
+static void learn(struct balance *b, struct slice response)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *endpoints = NULL;
+    struct buf all = {0}, before = {0};
+    (void)json_parse(d, response, &endpoints, NULL); /* invalid JSON lists no masters */
+    struct json_iterator i = json_iterate(json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses"));
+    while (json_next(&i)) {
+        char address[80];
+        ip_host_port(json_string_at(i.value, "ip"), 6443, address, sizeof address);
+        buf_printf(&all, "%s%s", all.size > 0 ? "," : "", address);
+        if (!target_known(b, slice_str(address)) && target_add(b, slice_str(address), NULL) == 0)
+            b->learn_ms = LEARN_MIN_MS;
+    }
+    (void)text_file_read(b->learned, &before, NULL); /* absent at first */
+    if (all.size > 0 && !slice_equal(buf_slice(&all), buf_slice(&before)))
+        (void)file_write(b->learned, buf_slice(&all), 0644, NULL); /* the next discovery writes it again */
+    buf_release(&all);
+    buf_release(&before);
+    json_doc_free(d);
+}
+
+static size_t count_ready(const struct balance *b)
+{
+    size_t ready = 0;
+    for (size_t i = 0; i < b->target_count; i++)
+        ready += b->targets[i].state == TARGET_READY;
+    return ready;
+}
+
+/* A host that knows fewer than three ready masters could lose them all while the cluster keeps its quorum. */
+static bool knows_few(const struct balance *b) { return count_ready(b) < 3; }
+
+static void on_learned(struct http_call *call, int status, const struct err *why)
+{
+    struct balance *b = call->data;
+    (void)why; /* no master is available; retried below */
+    b->learning = false;
+    if (status == 0 && call->http_status == 200 && !b->closing)
+        learn(b, buf_slice(&call->response));
+    buf_release(&call->response);
+    buf_release(&call->content_type);
+    if (!b->closing)
+        loop_timer_start(&b->env->loop, &b->learn, knows_few(b) ? LEARN_MIN_MS : b->learn_ms);
+    b->learn_ms = MIN(b->learn_ms * 2, (unsigned)LEARN_MAX_MS);
+}
+
+static void on_learn(struct timer *timer)
+{
+    struct balance *b = container_of(timer, struct balance, learn);
+    const struct target *t = target_choose(b, 0);
+    if (t == NULL || t->state != TARGET_READY) {
+        loop_timer_start(&b->env->loop, timer, PROBE_MS);
+        return;
+    }
+    (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes",
+                   t->address);
+    b->learning = true;
+    b->learn_call = (struct http_call){.method = "GET",
+                                       .url = b->learn_url,
+                                       .tls = b->tls,
+                                       .timeout_ms = PROBE_TIMEOUT_MS,
+                                       .done = on_learned,
+                                       .data = b};
+    http_call_start(&b->env->http, &b->learn_call);
+}
+
+/* --- startup and shutdown --- */
+
+static void on_listener_closed(struct net_listener *l)
+{
+    struct balance *b = l->data;
+    b->listening--;
+    close_check(b);
+}
+
+static void on_signal(void *arg)
+{
+    struct balance *b = arg;
+    if (b->closing)
+        return;
+    b->closing = true;
+    loop_timer_start(&b->env->loop, &b->drain, DRAIN_MS);
+    for (size_t i = b->listening; i > 0; i--)
+        net_listener_close(&b->env->net, &b->listeners[i - 1]);
+    loop_timer_stop(&b->env->loop, &b->learn);
+    if (b->learning)
+        http_call_cancel(&b->env->http, &b->learn_call);
+    for (size_t i = 0; i < b->target_count; i++) {
+        loop_timer_stop(&b->env->loop, &b->targets[i].timer);
+        if (b->targets[i].calling)
+            http_call_cancel(&b->env->http, &b->targets[i].call);
+    }
+    close_check(b);
+}
+
+/* Connections that outlast a request, such as watches, close when the process exits. */
+static void drained(struct timer *timer) { uv_env_stop(container_of(timer, struct balance, drain)->uv); }
+
+static int targets_add(struct balance *b, const char *list, struct err *reterr)
+{
+    struct slice rest = slice_str(list);
+    while (rest.size > 0) {
+        struct slice one = slice_cut(&rest, ',');
+        int rv = target_known(b, one) ? 0 : target_add(b, one, reterr);
+        if (rv != 0)
+            return rv;
+    }
+    return b->target_count > 0 ? 0 : err_set(reterr, ERR_BAD_REQUEST, "--targets is required: see keelson --help");
+}
+
+/* Addresses after the first may currently belong to another machine. */
+static int listen_all(struct balance *b, const char *addresses, struct err *reterr)
+{
+    int rv = 0;
+    for (struct slice rest = slice_str(addresses); rv == 0 && rest.size > 0;) {
+        struct slice one = slice_cut(&rest, ',');
+        if (b->listening == LISTENERS_MAX)
+            return err_set(reterr, ERR_BAD_REQUEST, "--listen takes at most %d addresses as HOST:PORT", LISTENERS_MAX);
+        struct net_listener *l = &b->listeners[b->listening];
+        char *address = mem_slice_dup(one);
+        *l = (struct net_listener){.on_accept = on_accept, .on_close = on_listener_closed, .data = b};
+        rv = net_listen(&b->env->net, l,
+                        &(struct net_listen_options){
+                            .address = address, .patient = true, .shared = true, .absent = b->listening > 0},
+                        reterr);
+        b->listening += rv == 0;
+        mem_free(address);
+    }
+    return rv;
+}
+
+static bool is_listening(void *arg) { return ((struct balance *)arg)->listening > 0; }
+
+static bool is_ready(void *arg) { return is_listening(arg) && count_ready(arg) > 0; }
+
+static void print_wait(void *arg, struct buf *out)
+{
+    buf_append_str(out, ((struct balance *)arg)->closing ? "it is stopping" : "no API server is ready");
+}
+
+static void print_metrics(void *arg, struct buf *out)
+{
+    const struct balance *b = arg;
+    buf_printf(out, "# TYPE keelson_balance_connections gauge\nkeelson_balance_connections %zu\n", b->connections);
+    buf_append_str(out, "# TYPE keelson_balance_target_ready gauge\n");
+    for (const struct target *t = b->targets; t < b->targets + b->target_count; t++)
+        buf_printf(out, "keelson_balance_target_ready{address=\"%s\"} %d\n", t->address, t->state == TARGET_READY);
+}
+
+int balancer_run(const struct balancer_options *o, struct err *reterr)
+{
+    struct balance *b = NEW(struct balance);
+    b->resting = o->resting;
+    struct tls_options files = {.certificate_file = o->cert, .key_file = o->key, .ca_file = o->ca};
+    int rv = tls_new(&files, &b->tls, reterr);
+    if (rv < 0)
+        goto out;
+    b->uv = uv_env_new("balance", LOG_INFO);
+    uv_env_add_http(b->uv);
+    b->env = uv_env_env(b->uv);
+    timer_init(&b->drain, drained);
+    tls_watch_start(&b->credentials, b->env);
+    tls_watch_add(&b->credentials, b->tls);
+    rv = listen_all(b, o->listen, reterr);
+    if (rv == 0)
+        rv = targets_add(b, o->targets, reterr);
+    if (rv == 0 && o->learned != NULL) {
+        struct buf known = {0};
+        if (text_file_read(o->learned, &known, NULL) == 0)
+            rv = targets_add(b, known.data, reterr);
+        buf_release(&known);
+        b->learned = o->learned;
+        b->epoch = epoch_load(o->learned);
+        b->learn_ms = LEARN_MIN_MS;
+        timer_init(&b->learn, on_learn);
+        loop_timer_start(&b->env->loop, &b->learn, PROBE_MS);
+    }
+    if (rv == 0) {
+        health_port_open(
+            &b->health, b->uv,
+            &(struct health_options){
+                .address = o->listen_http, .ready = is_ready, .waits = print_wait, .metrics = print_metrics, .arg = b});
+        uv_notify_start(b->uv, is_listening, b);
+        uv_env_run(b->uv, on_signal, b);
+    }
+out:
+    tls_watch_stop(&b->credentials);
+    tls_unref(b->tls);
+    return rv; /* the exit frees memory and connections */
+}

@@ -1,0 +1,205 @@
+/* Blocking requests to the API; see api.h. */
+#include "common/base.h"
+#include "tools/keelson/cluster/api.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/env/clock.h"
+#include "common/env/http_client.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
+#include "tools/keelson/cluster/keelson_host.h"
+
+#define REQUEST_MS 10000
+#define AGAIN_MS 250
+
+struct api {
+    struct uv_env *uv;
+    struct api_options options;
+    char address[320], authorization[512];
+    struct http_call call;
+    int status;
+    struct err err;
+    bool interrupted;
+    struct buf *text; /* receives the body of the current response; NULL: nothing does */
+};
+
+struct api *api_open(const struct api_options *o)
+{
+    struct api *a = NEW(struct api);
+    a->options = *o;
+    a->uv = uv_env_new("keelson", LOG_ERROR + 1);
+    uv_env_add_http(a->uv);
+    (void)snprintf(a->address, sizeof a->address, "%s", o->address);
+    a->options.address = a->address;
+    if (o->token != NULL)
+        (void)snprintf(a->authorization, sizeof a->authorization, "Bearer %s", o->token);
+    return a;
+}
+
+void api_close(struct api *a)
+{
+    if (a == NULL)
+        return;
+    uv_env_free(a->uv);
+    mem_free(a);
+}
+
+static void responded(struct http_call *call, int status, const struct err *why)
+{
+    struct api *a = call->data;
+    a->status = status;
+    if (status != 0)
+        a->err = *why;
+    uv_env_stop(a->uv);
+}
+
+static void interrupted(void *arg)
+{
+    struct api *a = arg;
+    if (!a->interrupted)
+        http_call_cancel(&uv_env_env(a->uv)->http, &a->call);
+    a->interrupted = true;
+}
+
+int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
+                struct json **ret, struct err *why)
+{
+    const bool patches = strcmp(method, "PATCH") == 0;
+    struct http_header headers[] = {
+        {SLICE("Content-Type"), patches ? SLICE("application/merge-patch+json") : SLICE("application/json")},
+        {SLICE("Authorization"), slice_str(a->authorization)}};
+    struct buf text = {0};
+    char *url = mem_printf("http%s://%s%s", a->options.plain ? "" : "s", a->options.address, path);
+    if (body != NULL)
+        json_print(body, &text);
+    a->call = (struct http_call){.method = method,
+                                 .url = url,
+                                 .headers = headers,
+                                 .header_count = a->options.token == NULL ? 1 : 2,
+                                 .body = buf_slice(&text),
+                                 .tls = a->options.tls,
+                                 .unverified = a->options.tls == NULL && a->options.ca == NULL,
+                                 .authorities = slice_str(a->options.ca == NULL ? "" : a->options.ca),
+                                 .timeout_ms = a->options.timeout_ms == 0 ? REQUEST_MS : a->options.timeout_ms,
+                                 .done = responded,
+                                 .data = a};
+    http_call_start(&uv_env_env(a->uv)->http, &a->call);
+    uv_env_run(a->uv, interrupted, a);
+    *ret = NULL;
+    int status = a->status != 0 ? a->status : a->call.http_status;
+    if (a->status == 0 && json_parse(d, buf_slice(&a->call.response), ret, NULL) != 0)
+        *ret = NULL; /* /readyz responds with plain text */
+    if (a->interrupted)
+        status = err_set(why, ERR_CANCELED, "interrupted");
+    else if (a->status != 0)
+        status = err_set(why, a->err.code, "%s: %s", a->options.address, a->err.message);
+    else if (status == 401 && a->options.token != NULL)
+        (void)err_set(
+            why, ERR_UNAUTHORIZED,
+            "--token: the token is unknown or has expired: run keelson token on a master to create a new one");
+    else if (status >= 300)
+        (void)err_set(why, ERR_UNAVAILABLE, "%s %s: %d %.*s", method, path, status,
+                      SLICE_ARGS(*ret == NULL ? slice_of(a->call.response.data, MIN(a->call.response.size, (size_t)300))
+                                              : json_string_at(*ret, "message")));
+    if (a->text != NULL)
+        buf_append_slice(a->text, buf_slice(&a->call.response));
+    buf_release(&a->call.response);
+    buf_release(&a->call.content_type);
+    buf_release(&text);
+    mem_free(url);
+    return status;
+}
+
+int api_text(struct api *a, const char *path, struct buf *out, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *unused;
+    a->text = out;
+    const int status = api_request(a, "GET", path, NULL, d, &unused, why);
+    a->text = NULL;
+    json_doc_free(d);
+    return status;
+}
+
+int api_make(struct api *a, const char *path, const char *body, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *object, *response;
+    int status = json_parse(d, slice_str(body), &object, why);
+    if (status == 0)
+        status = api_request(a, "POST", path, object, d, &response, why);
+    json_doc_free(d);
+    return status == 409 || (status >= 200 && status < 300) ? 0 : status < 0 ? status : why->code;
+}
+
+char *api_object_path(const char *collection, const struct json *object)
+{
+    char *name = kube_path("/%.*s", SLICE_ARGS(json_string_at(object, "metadata.name")));
+    char *path = mem_printf("%s%s", collection, name);
+    mem_free(name);
+    return path;
+}
+
+int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *response;
+    char *own = api_object_path(path, object);
+    int status = api_request(a, "POST", path, object, d, &response, why);
+    if (status == 409)
+        status = api_request(a, "PATCH", own, object, d, &response, why);
+    mem_free(own);
+    json_doc_free(d);
+    return api_result(status, why);
+}
+
+int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *response;
+    char *path = kube_path("/api/v1/nodes/%s", node);
+    json_set(d, json_ensure_object(d, patch, "metadata.labels"), label, on ? json_new_str(d, "") : json_new_null(d));
+    const int status = api_request(a, "PATCH", path, patch, d, &response, why);
+    mem_free(path);
+    json_doc_free(d);
+    return api_result(status, why);
+}
+
+int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
+              struct json_doc *d, struct json **ret, struct err *why)
+{
+    struct clock *clock = &uv_env_env(a->uv)->clock;
+    const uint64_t end = clock_monotonic_ms(clock) + timeout_ms;
+    struct err last = {0};
+    for (;;) {
+        int status = api_request(a, "GET", path, NULL, d, ret, &last);
+        if (status == ERR_CANCELED) {
+            *why = last;
+            return status;
+        }
+        if (status == 200 && is(*ret))
+            return 0;
+        if (clock_monotonic_ms(clock) >= end)
+            return err_set(why, ERR_TIMEOUT, "timed out after %u s%s%s", timeout_ms / 1000, status == 200 ? "" : ": ",
+                           status == 200 ? "" : last.message);
+        sleep_ms(AGAIN_MS);
+    }
+}
+
+const struct json *condition_of(const struct json *object, const char *type)
+{
+    struct json_iterator i = json_iterate(json_at(object, "status.conditions"));
+    while (json_next(&i))
+        if (slice_is(json_string_at(i.value, "type"), type))
+            return i.value;
+    return NULL;
+}
+
+bool node_is_ready(const struct json *node)
+{
+    return slice_is(json_string_at(condition_of(node, "Ready"), "status"), "True");
+}

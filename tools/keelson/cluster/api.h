@@ -1,0 +1,51 @@
+/* A blocking client of the Kubernetes API, for commands and supervisor tasks that send one request at a time. */
+#ifndef TOOLS_KEELSON_CLUSTER_API_H
+#define TOOLS_KEELSON_CLUSTER_API_H
+
+#include "common/base.h"
+#include "common/err.h"
+#include "common/encoding/json.h"
+
+struct api;
+struct tls;
+
+struct api_options {
+    const char *address; /* HOST:PORT; copied, like the token */
+    struct tls *tls;     /* borrowed; NULL: the server is verified against `ca`, or not at all */
+    const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
+    const char *token;   /* NULL: none */
+    bool plain;          /* HTTP without TLS, for health checks */
+    unsigned timeout_ms; /* of each request; 0: 10 s */
+};
+
+struct api *api_open(const struct api_options *o);
+void api_close(struct api *a); /* NULL is fine */
+
+/* Returns the HTTP status, or ERR_* if there was no response. PATCH is a merge patch. *ret is the response's JSON,
+ * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. */
+int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
+                struct json **ret, struct err *why);
+/* A GET whose response is plain text, which is appended to `out` unless that is NULL. */
+int api_text(struct api *a, const char *path, struct buf *out, struct err *why);
+/* Turns the result of api_request into 0 for 2xx, or an error. */
+static inline int api_result(int status, const struct err *why)
+{
+    return status < 0 ? status : status < 300 ? 0 : why->code;
+}
+/* Creates an object. Returns 0 if it was created or already exists. */
+int api_make(struct api *a, const char *path, const char *body, struct err *why);
+char *api_object_path(const char *collection, const struct json *object); /* the caller frees it */
+/* Creates the object, or merges it into the one that exists: 0, or an error. */
+int api_ensure(struct api *a, const char *path, const struct json *object, struct err *why);
+/* Sets a label with an empty value, or removes it. */
+int node_label_set(struct api *a, const char *node, const char *label, bool on, struct err *why);
+
+/* Polls `path` every 250 ms until `is` accepts the response. ERR_TIMEOUT includes the last failure. */
+int api_await(struct api *a, const char *path, bool (*is)(const struct json *response), unsigned timeout_ms,
+              struct json_doc *d, struct json **ret, struct err *why);
+
+/* Returns the object's condition of this type, or NULL. */
+const struct json *condition_of(const struct json *object, const char *type);
+bool node_is_ready(const struct json *node);
+
+#endif

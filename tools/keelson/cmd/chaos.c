@@ -1,0 +1,288 @@
+/* keelson chaos: the frontend of jepsen/. It writes the cluster's inventory, and then becomes one of the scripts
+ * there, which own the faults, the load, the question to the user and the report. */
+#include "common/base.h"
+#include "tools/keelson/cmd/commands.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/inventory.h"
+#include "tools/keelson/install/install.h"
+
+/* Not the directory `nemesis`, which would stop the supervisor. */
+#define STATE "%s/pids/chaos"
+#define ARGUMENTS_MAX 24
+#define PARTITION_MS 30000
+#define DURATION_MAX_MS (6 * 3600 * 1000u) /* the checkers hold the whole history in memory */
+
+enum action { PARTITION = 1, RUN = 2, HEAL = 4, INVENTORY = 8 };
+
+struct chaos {
+    enum action action;
+    const char *directory, *inventory, *isolate, *faults, *workload, *out;
+    struct inventory_access access;
+    unsigned for_ms, time_ms;
+    int64_t rate, seed;
+    bool yes, allow_damage;
+    struct arena arena;
+};
+
+static const struct {
+    const char *name;
+    enum action action;
+} actions[] = {{"partition", PARTITION}, {"run", RUN}, {"heal", HEAL}, {"inventory", INVENTORY}};
+
+/* The flags that only some actions take. */
+static const struct {
+    const char *flag;
+    unsigned actions;
+} restricted[] = {
+    {"--isolate", PARTITION},
+    {"--for", PARTITION | RUN},
+    {"--yes", PARTITION | RUN | HEAL},
+    {"--faults", RUN},
+    {"--time", RUN},
+    {"--workload", RUN},
+    {"--rate", RUN},
+    {"--seed", RUN},
+    {"--out", RUN},
+    {"--allow-damage", RUN},
+    {"--inventory", PARTITION | RUN | HEAL},
+};
+
+static bool has_access_flags(const struct chaos *x)
+{
+    return x->access.user != NULL || x->access.options != NULL || x->access.directory != NULL;
+}
+
+static int check_flags(const struct chaos *x, struct keelson_args a, const struct cluster *c, struct err *reterr)
+{
+    for (int i = 1; i < a.argc; i++)
+        for (size_t j = 0; j < ARRAY_LEN(restricted); j++)
+            if (slice_is(slice_of(a.argv[i], strcspn(a.argv[i], "=")), restricted[j].flag) &&
+                (restricted[j].actions & x->action) == 0)
+                return err_set(reterr, ERR_BAD_REQUEST, "%s has no effect on this action: see keelson help chaos",
+                               restricted[j].flag);
+    if (x->for_ms != FLAG_MS_NONE && (x->for_ms == 0 || x->for_ms % 1000 != 0 || x->for_ms > DURATION_MAX_MS))
+        return err_set(reterr, ERR_BAD_REQUEST, "--for must be whole seconds, from 1s to 6h");
+    if (x->time_ms < 10000 || x->time_ms % 1000 != 0 || x->time_ms > DURATION_MAX_MS)
+        return err_set(reterr, ERR_BAD_REQUEST, "--time must be whole seconds, from 10s to 6h");
+    if (x->rate != FLAG_INT_NONE && (x->rate < 1 || x->rate > 10000))
+        return err_set(reterr, ERR_BAD_REQUEST, "--rate must be 1 to 10000");
+    if (has_access_flags(x) && (!c->installed || x->inventory != NULL))
+        return err_set(reterr, ERR_BAD_REQUEST, "--ssh-user, --ssh-options and --remote-dir have no effect %s",
+                       c->installed ? "with --inventory" : "on a cluster of keelson up");
+    if (x->access.directory != NULL && x->access.directory[0] != '/')
+        return err_set(reterr, ERR_BAD_REQUEST, "--remote-dir %s: must be an absolute path", x->access.directory);
+    if (c->installed && c->masters == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "this host is not a master: run this command on a master");
+    return 0;
+}
+
+static int inventory_collect(const struct chaos *x, const struct cluster *c, struct buf *out, struct err *reterr)
+{
+    struct members_state masters;
+    struct json *nodes = NULL;
+    struct tls *tls = NULL;
+    if (!c->installed) {
+        inventory_of_local(c, out);
+        return 0;
+    }
+    int rv = members_fetch(c, &masters, reterr);
+    if (rv != 0)
+        return rv;
+    struct json_doc *d = json_doc_new();
+    struct api *a = cluster_admin(c, &tls, reterr);
+    rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &nodes, reterr), reterr);
+    if (rv != 0 && x->action == HEAL) { /* the fault may be the cause */
+        (void)fprintf(stderr,
+                      "keelson: cannot list the nodes, so only masters are healed; run this again afterwards\n");
+        rv = 0;
+    }
+    if (rv == 0)
+        rv = inventory_of_hosts(c, &masters, json_get(nodes, "items"), &x->access, out, reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* A POSIX lock stays with the script that this process becomes, and not with the timers that the script starts. */
+static int lock(struct chaos *x, const struct cluster *c, struct err *reterr)
+{
+    const char *state = arena_printf(&x->arena, STATE, c->directory), *path = arena_printf(&x->arena, "%s/lock", state);
+    const int rv = directory_make(state, 0700, reterr);
+    if (rv != 0)
+        return rv;
+    const int fd = open(path, O_RDWR | O_CREAT, 0600);
+    if (fd < 0)
+        return err_set_errno(reterr, errno, "open %s", path);
+    if (lockf(fd, F_TLOCK, 0) != 0)
+        return err_set(reterr, ERR_BUSY, "another keelson chaos is running on this host: wait for it, or interrupt it");
+    return 0;
+}
+
+static bool has_unhealed_faults(struct chaos *x, const struct cluster *c)
+{
+    glob_t found;
+    if (glob(arena_printf(&x->arena, STATE "/nemesis/*.undo", c->directory), 0, NULL, &found) != 0)
+        return false;
+    globfree(&found);
+    return true;
+}
+
+/* Healing reuses the inventory of the faults, because a broken cluster may be unable to list its hosts. */
+static int inventory_save(struct chaos *x, const struct cluster *c, const char *path, struct err *reterr)
+{
+    const bool may_reuse = x->action == HEAL && x->inventory == NULL && access(path, F_OK) == 0;
+    struct buf text = {0};
+    if (may_reuse && !has_access_flags(x) && has_unhealed_faults(x, c))
+        return 0;
+    int rv =
+        x->inventory != NULL ? text_file_read(x->inventory, &text, reterr) : inventory_collect(x, c, &text, reterr);
+    if (rv == 0)
+        rv = file_write(path, buf_slice(&text), 0600, reterr);
+    else
+        rv = may_reuse ? 0 : err_wrap(reterr, rv, "list the cluster's hosts");
+    buf_release(&text);
+    return rv;
+}
+
+/* The scripts are next to installed programs, and three levels above those of a build. */
+static const char *script_find(struct chaos *x, const char *programs, const char *name)
+{
+    const char *installed = arena_printf(&x->arena, "%s/jepsen/%s", programs, name),
+               *built = arena_printf(&x->arena, "%s/../../../jepsen/%s", programs, name);
+    return access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed;
+}
+
+static size_t run_arguments(struct chaos *x, const char *inventory, const char **ret)
+{
+    const struct {
+        bool given;
+        const char *flag, *value;
+    } rows[] = {
+        {true, "--inventory", inventory},
+        {true, "--workload", x->workload},
+        {true, "--nemesis", x->faults},
+        {true, "--time", arena_printf(&x->arena, "%u", x->time_ms / 1000)},
+        {true, "--seed", arena_printf(&x->arena, "%lld", (long long)x->seed)},
+        {true, "--out", x->out},
+        {x->rate != FLAG_INT_NONE, "--rate", arena_printf(&x->arena, "%lld", (long long)x->rate)},
+        {x->for_ms != FLAG_MS_NONE, "--for", arena_printf(&x->arena, "%u", x->for_ms / 1000)},
+        {x->allow_damage, "--allow-damage", NULL},
+        {x->yes, "--yes", NULL},
+    };
+    _Static_assert(2 * ARRAY_LEN(rows) + 2 <= ARGUMENTS_MAX, "the script's arguments fit");
+    size_t count = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (rows[i].given)
+            ret[count++] = rows[i].flag;
+        if (rows[i].given && rows[i].value != NULL)
+            ret[count++] = rows[i].value;
+    }
+    return count;
+}
+
+/* Returns only if that fails. */
+static int become_script(struct chaos *x, const struct cluster *c, struct err *reterr)
+{
+    const char *inventory = arena_printf(&x->arena, STATE "/inventory", c->directory), *argv[ARGUMENTS_MAX] = {0};
+    struct cluster own = {0}; /* the cluster may run another release than this command */
+    int rv = programs_find(&own, reterr);
+    if (rv == 0)
+        rv = lock(x, c, reterr);
+    if (rv == 0)
+        rv = inventory_save(x, c, inventory, reterr);
+    if (rv != 0)
+        return rv;
+    argv[0] = script_find(x, own.programs, x->action == RUN ? "run" : "chaos");
+    if (x->action == RUN) {
+        (void)run_arguments(x, inventory, argv + 1);
+    } else {
+        argv[1] = inventory;
+        argv[2] = x->action == HEAL ? "heal" : "partition";
+    }
+    if (x->action == PARTITION) {
+        argv[3] = x->isolate;
+        argv[4] = arena_printf(&x->arena, "%u", (x->for_ms == FLAG_MS_NONE ? PARTITION_MS : x->for_ms) / 1000);
+        argv[5] = x->yes ? "yes" : NULL;
+    }
+    if (setenv("KEELSON_BIN", own.programs, 1) == 0)
+        (void)execv(argv[0], (char *const *)argv);
+    return err_set_errno(reterr, errno, "start %s", argv[0]);
+}
+
+static int inventory_print(const struct chaos *x, const struct cluster *c, struct err *reterr)
+{
+    struct buf text = {0};
+    const int rv = inventory_collect(x, c, &text, reterr);
+    if (rv == 0)
+        (void)fputs(text.data, stdout);
+    buf_release(&text);
+    return rv;
+}
+
+int keelson_chaos(struct keelson_args a)
+{
+    struct chaos x = {.directory = cluster_directory(),
+                      .isolate = "leader",
+                      .faults = "partition,kill",
+                      .workload = "api",
+                      .out = "keelson-chaos",
+                      .for_ms = FLAG_MS_NONE,
+                      .time_ms = 5 * 60 * 1000,
+                      .rate = FLAG_INT_NONE,
+                      .seed = 1};
+    const struct flag flags[] = {
+        {"isolate", FLAG_TEXT, &x.isolate,
+         "partition: hosts to cut off, separated by commas: names, leader, follower, minority, majority or node", 0,
+         NULL},
+        {"for", FLAG_MS, &x.for_ms,
+         "duration of each fault; by default 30s for partition, 3s to 7s for run, and 50s with statefulset", 0, NULL},
+        {"faults", FLAG_TEXT, &x.faults,
+         "run: faults, separated by commas: partition, node, kill, restart, pause, loss, damage; or none", 0, NULL},
+        {"time", FLAG_MS, &x.time_ms, "run: duration of the load with faults", 0, NULL},
+        {"workload", FLAG_TEXT, &x.workload, "run: api, statefulset, register, append, set, lease, lock or election", 0,
+         NULL},
+        {"rate", FLAG_INT, &x.rate, "run: operations per second; by default 100, and 10 with statefulset", 0, NULL},
+        {"seed", FLAG_INT, &x.seed, "run: seed of the order of faults", 0, NULL},
+        {"out", FLAG_TEXT, &x.out, "run: directory for the report and the history", 0, NULL},
+        {"allow-damage", FLAG_BOOL, &x.allow_damage, "run: permit the fault damage, which corrupts a follower's files",
+         0, NULL},
+        {"yes", FLAG_BOOL, &x.yes, "do not ask for confirmation", 0, NULL},
+        {"ssh-user", FLAG_TEXT, &x.access.user,
+         "user on the other hosts; by default root, and any other needs sudo without a password", 0, NULL},
+        {"ssh-options", FLAG_TEXT, &x.access.options,
+         "arguments of ssh, separated by spaces, such as \"-i KEY -p 2222\"", 0, NULL},
+        {"remote-dir", FLAG_TEXT, &x.access.directory,
+         "keelson's directory on the other hosts, with {host} for a host's name; by default as on this one", 0, NULL},
+        {"inventory", FLAG_TEXT, &x.inventory, "file to use instead of the output of keelson chaos inventory", 0, NULL},
+        {"dir", FLAG_TEXT, &x.directory, "directory of the cluster", 0, NULL},
+        {0}};
+    struct cluster c = {0};
+    const char *name = NULL;
+    struct err err;
+    int rv = cluster_open(a, flags, KEELSON_CHAOS_USAGE, &x.directory, &c, &name);
+    if (rv >= 0)
+        return rv;
+    for (size_t i = 0; i < ARRAY_LEN(actions); i++)
+        if (strcmp(name, actions[i].name) == 0)
+            x.action = actions[i].action;
+    rv = x.action == 0
+             ? err_set(&err, ERR_BAD_REQUEST, "unknown action %s: use partition, run, heal or inventory", name)
+             : check_flags(&x, a, &c, &err);
+    if (rv != 0)
+        return complain(&err) + 1;
+    rv = x.action == INVENTORY ? inventory_print(&x, &c, &err) : become_script(&x, &c, &err);
+    arena_clear(&x.arena);
+    /* From a run, 1 would mean that the cluster lost data. */
+    return rv == 0 ? 0 : complain(&err) + (x.action == RUN);
+}

@@ -1,0 +1,171 @@
+/* keelson ingress: starts or stops this host's ingress controller. Its user must be bound to a role that reads
+ * Secrets. A master creates the binding itself; another host prints the command for an administrator. After `ingress
+ * off`, HAProxy exits once its requests in flight are complete. */
+#include "common/base.h"
+#include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/install/identities.h"
+
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+
+#define BINDINGS "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings"
+#define ROLE "keelson:ingress"
+#define READY_TRIES 100
+#define READY_TRY_MS 100
+
+/* The prefix of the ingress' user name. */
+static const char *user_prefix(const struct cluster *c) { return c->own_identities ? HOST_INGRESS : "system:node"; }
+
+/* Does nothing on a host that is not a master, which lacks the permission. */
+static int bind_role(const struct cluster *c, bool on, struct err *reterr)
+{
+    char address[80];
+    struct tls *tls = c->masters == 0 ? NULL : cluster_identity(c, "ca", "admin", reterr);
+    if (tls == NULL)
+        return c->masters == 0 ? 0 : ERR_TLS;
+    plan_endpoint(c, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *response;
+    int rv = 0;
+    if (on) {
+        char *body = mem_printf("{\"metadata\":{\"name\":\"" ROLE ":%s\"},\"roleRef\":{\"apiGroup\":"
+                                "\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":\"" ROLE "\"},"
+                                "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"User\",\"name\":"
+                                "\"%s:%s\"}]}",
+                                c->host, user_prefix(c), c->host);
+        rv = api_make(a, BINDINGS, body, reterr);
+        mem_free(body);
+    } else {
+        char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host);
+        const int status = api_request(a, "DELETE", path, NULL, d, &response, reterr);
+        rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
+        mem_free(path);
+    }
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int await_ready(const struct member *m, struct err *reterr)
+{
+    char address[80];
+    int status = 0;
+    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
+    for (int i = 0; status != 200 && i < READY_TRIES; i++) {
+        struct json_doc *d = json_doc_new();
+        struct json *response;
+        struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
+        if (i > 0)
+            sleep_ms(READY_TRY_MS);
+        status = api_request(a, "GET", "/readyz", NULL, d, &response, reterr);
+        api_close(a);
+        json_doc_free(d);
+    }
+    return status == 200 ? 0 : err_wrap(reterr, ERR_TIMEOUT, "ingress is not ready (keelson logs ingress)");
+}
+
+/* The HTTP status of a list of Ingresses by the user of the ingress, or an error. */
+static int try_list(const struct cluster *c, struct err *reterr)
+{
+    char address[80];
+    struct tls *tls = cluster_identity(c, "ca", c->own_identities ? "ingress" : "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_endpoint(c, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    struct json_doc *d = json_doc_new();
+    struct json *response;
+    const int status =
+        api_request(a, "GET", "/apis/networking.k8s.io/v1/ingresses?limit=1", NULL, d, &response, reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return status;
+}
+
+static int turn_on(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
+{
+    if (access(KEELSON_HAPROXY, X_OK) != 0)
+        return err_set(reterr, ERR_NOT_FOUND, KEELSON_HAPROXY " is missing: apt install haproxy");
+    int rv = bind_role(c, true, reterr);
+    if (rv == 0)
+        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, true, reterr);
+    c->ingress = true;
+    if (rv == 0)
+        rv = cluster_save(c, reterr);
+    if (rv == 0)
+        rv = member_start(c, m, reterr);
+    const int status = rv != 0 ? 0 : try_list(c, reterr);
+    if (status == 403)
+        (void)printf("The ingress controller on this host lacks permissions. Grant them as an administrator:\n  "
+                     "kubectl create clusterrolebinding " ROLE ":%s --clusterrole=" ROLE " --user=%s:%s\n",
+                     c->host, user_prefix(c), c->host);
+    else if (rv == 0)
+        rv = status < 0 ? status : await_ready(m, reterr);
+    if (rv == 0 && status == 200)
+        (void)printf("serving Ingresses at %s, ports 80 and 443\n", m->address);
+    return rv;
+}
+
+static int turn_off(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
+{
+    int rv = process_end(c, m, "ingress", reterr);
+    if (rv != 0)
+        return rv;
+    haproxies_end(c, m, -1);
+    char *state = mem_printf("%s/data/%s/ingress/last-good.pem", c->directory, m->name);
+    (void)unlink(state); /* a later `ingress on` must not serve its routes; it may not exist */
+    mem_free(state);
+    c->ingress = false;
+    rv = cluster_save(c, reterr);
+    if (rv == 0)
+        rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, false, reterr);
+    if (rv == 0)
+        rv = bind_role(c, false, reterr);
+    if (rv == 0 && c->masters == 0)
+        (void)printf("Revoke its permissions as an administrator:\n  kubectl delete clusterrolebinding " ROLE ":%s\n",
+                     c->host);
+    return rv;
+}
+
+int keelson_ingress(struct keelson_args a)
+{
+    struct cluster c = {0};
+    const char *what = NULL;
+    char address[80];
+    struct err err;
+    int rv = cluster_args(a, KEELSON_INGRESS_USAGE, &c, &what);
+    if (rv >= 0)
+        return rv;
+    const bool on = strcmp(what, "on") == 0;
+    const struct member *m = plan_find(&c, "node");
+    if (!on && strcmp(what, "off") != 0)
+        return complain_usage(KEELSON_INGRESS_USAGE);
+    if (!c.installed || m == NULL) {
+        (void)fprintf(
+            stderr,
+            c.installed
+                ? "keelson: the ingress controller needs a host that runs pods, and this one does not\n"
+                : "keelson: this command is for installed hosts: create a local cluster with keelson up --ingress\n");
+        return 1;
+    }
+    struct tls *tls = cluster_identity(&c, "ca", "node", &err);
+    if (tls == NULL)
+        return complain(&err);
+    plan_endpoint(&c, address, sizeof address);
+    struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
+    rv = on ? turn_on(&c, m, api, &err) : turn_off(&c, m, api, &err);
+    api_close(api);
+    tls_unref(tls);
+    return rv == 0 ? 0 : complain(&err);
+}

@@ -1,0 +1,530 @@
+/* keelson join: makes this host a node, a master or a witness.
+ *
+ *   fetch the CA and ─┬─▶ node: request certificates with the token ────────────────┬─▶ get a pod CIDR ──▶ start
+ *   check its hash    ├─▶ master: decrypt the CAs with the token, sign its own ─────┤   (if it runs pods)
+ *                     └─▶ witness: like a master, but keep only the store CA's key ─┘
+ *
+ * An installed host uses its own credentials instead (install/rejoin.c), unless they are of no use: a node's have
+ * expired or are from another CA, or a master is obsolete or removed. */
+#include "common/base.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/install/configure.h"
+#include "tools/keelson/membership/epoch.h"
+#include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/membership/membership.h"
+#include "tools/keelson/install/names.h"
+#include "tools/keelson/install/rejoin.h"
+#include "tools/keelson/pki/rotation.h"
+#include "tools/keelson/membership/retirement.h"
+#include "tools/keelson/install/token.h"
+#include "tools/keelson/cluster/unfinished.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/encoding/base64.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "common/encoding/yaml.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/pki/lineage.h"
+#include "tools/keelson/membership/reserved.h"
+
+struct joining {
+    struct cluster *c;
+    char address[320]; /* of a master, HOST:PORT; "": the command has none, and no token */
+    uint64_t epoch;    /* of that master's store */
+    char from[64];     /* the former address of an installed host that moves; otherwise "" */
+    const char *hash;
+    struct join_token token;
+    struct buf ca;
+    char first_ca[PKI_HASH_TEXT]; /* pki/lineage.h; "": an older release has published `ca` */
+    bool is_revoked;              /* `ca` has not signed the certificates of this installed host */
+    struct config given;
+};
+
+/* --- the CA --- */
+
+/* Finds the certificate with the wanted hash. During a CA rotation there are two, and it may be either. */
+static bool find_hashed(const struct joining *j, const struct buf *all, struct slice *ret)
+{
+    char hash[PKI_HASH_TEXT];
+    for (struct slice rest = buf_slice(all); lineage_next_ca(&rest, ret);)
+        if (pki_key_hash(*ret, hash, NULL) == 0 && strcmp(hash, j->hash) == 0)
+            return true;
+    return false;
+}
+
+/* Sets j->ca. `trusted` is the PEM of a CA; NULL: the server is not verified. */
+static int fetch_cas(struct joining *j, const char *trusted, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = trusted});
+    struct json_doc *d = json_doc_new();
+    struct json *map, *config = NULL;
+    struct buf text = {0};
+    int rv = api_result(
+        api_request(a, "GET", "/api/v1/namespaces/kube-public/configmaps/cluster-info", NULL, d, &map, reterr), reterr);
+    if (rv == 0 && yaml_to_json(json_string_at(map, "data.kubeconfig"), &text, NULL) == 0)
+        (void)json_parse(d, buf_slice(&text), &config, NULL); /* invalid JSON has no CA */
+    const struct json *cluster = json_get(json_element(json_get(config, "clusters"), 0), "cluster");
+    const struct slice first = json_string(json_get(json_at(map, "metadata.annotations"), LINEAGE_ANNOTATION));
+    (void)snprintf(j->first_ca, sizeof j->first_ca, "%s", first.size > 0 ? first.data : "");
+    buf_reset(&j->ca);
+    if (rv == 0 &&
+        (base64_decode(json_string(json_get(cluster, "certificate-authority-data")), &j->ca) != 0 || j->ca.size == 0))
+        rv = err_set(reterr, ERR_CORRUPT, "%s does not publish its CA certificate", j->address);
+    buf_release(&text);
+    json_doc_free(d);
+    api_close(a);
+    return rv;
+}
+
+/* The hash vouches for one certificate. Others are trusted only if a server that this one verifies sends them. */
+static int find_ca(struct joining *j, struct err *reterr)
+{
+    struct slice hashed = {0};
+    int rv = fetch_cas(j, NULL, reterr);
+    if (rv == 0 && !find_hashed(j, &j->ca, &hashed))
+        rv = err_set(reterr, ERR_IDENTITY, "--ca-hash does not match the CA of the cluster at %s", j->address);
+    char *trusted = mem_slice_dup(hashed);
+    if (rv == 0 && hashed.size < j->ca.size)
+        rv = fetch_cas(j, trusted, reterr);
+    mem_free(trusted);
+    return rv;
+}
+
+static int save_ca(const struct joining *j, struct err *reterr)
+{
+    char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
+    const int rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
+    mem_free(path);
+    return rv == 0 ? lineage_save(j->c, slice_str(j->first_ca), reterr) : rv;
+}
+
+/* --- a node --- */
+
+/* True for a node whose certificate has expired, or is not valid yet. */
+static bool is_locked_out(const struct cluster *c)
+{
+    struct validity validity;
+    return c->masters == 0 && !c->witness &&
+           (certificate_validity(c, "node", &validity, NULL) != 0 || !validity_covers(&validity, time(NULL)));
+}
+
+static void remove_pki(const struct cluster *c, const char *name, const char *ending)
+{
+    char *path = mem_printf("%s/pki/%s.%s", c->directory, name, ending);
+    (void)unlink(path); /* it may not exist */
+    mem_free(path);
+}
+
+/* A host that has not become a master must not keep a master's keys. */
+static void remove_master_keys(const struct cluster *c)
+{
+    static const char *const names[] = {"ca",
+                                        "store-ca",
+                                        "front-proxy-ca",
+                                        "service-account",
+                                        "admin",
+                                        "controller-manager",
+                                        "scheduler",
+                                        "kube-proxy",
+                                        "apiserver-kubelet-client",
+                                        "apiserver-master",
+                                        "store-client",
+                                        "store-master",
+                                        "store-witness",
+                                        "front-proxy-client"};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        remove_pki(c, names[i], "key");
+}
+
+static int join_node(struct joining *j, struct err *reterr)
+{
+    struct buf text = {0};
+    int64_t since_s = 0;
+    remove_master_keys(j->c); /* left by an interrupted join --master */
+    token_print(&j->token, &text);
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
+    (void)printf("requesting this node's certificates\n");
+    int rv = clocks_compare(a, reterr);
+    if (rv >= 0)
+        rv = configure_join(a, &j->given, j->c, reterr);
+    if (rv == 0)
+        rv = node_certificate(a, j->c, "node", false, &since_s, reterr);
+    if (rv == 0) /* API servers of older releases do not report their time */
+        rv = clocks_check(since_s, reterr);
+    api_close(a);
+    buf_release(&text);
+    struct tls *tls = rv == 0 ? cluster_identity(j->c, "ca", "node", reterr) : NULL;
+    if (tls == NULL)
+        return rv != 0 ? rv : ERR_TLS;
+    a = api_open(&(struct api_options){.address = j->address, .tls = tls});
+    rv = names_check_node(a, j->c, reterr);
+    if (rv == 0)
+        rv = install_learn_masters(a, j->c, reterr);
+    if (rv == 0)
+        rv = rejoin_pod_range(a, j->c, reterr);
+    if (rv == 0)
+        rv = rejoin_serving_certificate(j->c, tls, a, reterr);
+    if (rv == 0)
+        identities_join(a, j->c);
+    j->c->stores[0] = '\0';
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* --- a master or a witness --- */
+
+static int take_cas(struct joining *j, struct err *reterr)
+{
+    struct buf text = {0};
+    struct join_token plain = j->token;
+    plain.key[0] = '\0'; /* the key is never sent */
+    token_print(&plain, &text);
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = j->ca.data, .token = text.data});
+    (void)printf("fetching the cluster's CAs\n");
+    int rv = clocks_compare(a, reterr);
+    if (rv >= 0)
+        rv = token_take_cas(a, &j->token, j->c, reterr);
+    api_close(a);
+    buf_release(&text);
+    return rv == 0 ? certificates_issue(j->c, reterr) : rv;
+}
+
+static int check_with_masters(struct joining *j, struct api *a, struct err *reterr)
+{
+    if (epoch_of(slice_str(j->c->id)) < j->epoch)
+        return err_set(reterr, ERR_CONFLICT,
+                       "--token is from before the cluster was recovered or restored: create a new one with keelson "
+                       "token --master");
+    int rv = install_learn_masters(a, j->c, reterr);
+    if (rv == 0)
+        rv = names_check_node(a, j->c, reterr);
+    if (rv == 0)
+        rv = configure_join(a, &j->given, j->c, reterr);
+    if (rv == 0)
+        rv = rotation_join(a, j->c, buf_slice(&j->ca), reterr);
+    return rv == 0 ? names_check_master(j->c, reterr) : rv;
+}
+
+/* Keeps the data of a retired store, under a name that no store uses. Its successor needs a new ID. */
+static int set_store_aside(struct cluster *c, struct err *reterr)
+{
+    uint64_t id;
+    char *store = own_store_path(c), *aside = mem_printf("%s.retired.%s", store, c->members[0].store_id);
+    int rv = random_bytes(&id, sizeof id, reterr);
+    if (rv == 0)
+        rv = rejoin_stop(c, reterr);
+    if (rv == 0 && access(store, F_OK) == 0) {
+        rv = rename(store, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", store);
+        if (rv == 0)
+            (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
+                         aside);
+    }
+    if (rv == 0)
+        (void)snprintf(c->members[0].store_id, sizeof c->members[0].store_id, "%016" PRIx64, id);
+    mem_free(store);
+    mem_free(aside);
+    return rv;
+}
+
+static int prepare_master(struct joining *j, struct api *a, struct err *reterr)
+{
+    char own[80], *others = mem_strdup(j->c->apiservers);
+    ip_host_port(slice_str(j->c->members[0].address), 6443, own, sizeof own);
+    (void)snprintf(j->c->apiservers, sizeof j->c->apiservers, "%s,%s", own, others); /* it will serve soon */
+    mem_free(others);
+    int rv = front_proxy_make(j->c, reterr);
+    if (rv == 0 && j->c->nodes > 0)
+        rv = rejoin_pod_range(a, j->c, reterr);
+    return rv;
+}
+
+/* Only an administrator may read the masters' addresses. A witness deletes those credentials right afterwards. */
+static int join_store(struct joining *j, bool is_retired, struct err *reterr)
+{
+    static const struct leaf admin = {"admin", "kubernetes-admin", "system:masters", NULL, "ca", false, true};
+    struct cluster *c = j->c;
+    int rv = take_cas(j, reterr);
+    if (rv == 0 && c->witness)
+        rv = leaf_issue(c, &admin, reterr);
+    struct tls *tls = rv == 0 ? cluster_identity(c, "ca", "admin", reterr) : NULL;
+    struct api *a = tls == NULL ? NULL : api_open(&(struct api_options){.address = j->address, .tls = tls});
+    if (rv == 0)
+        rv = a == NULL ? ERR_TLS : check_with_masters(j, a, reterr);
+    if (rv == 0)
+        rv = c->witness ? reserved_publish(a, c, reterr) : prepare_master(j, a, reterr);
+    if (rv == 0 && is_retired)
+        rv = set_store_aside(c, reterr);
+    if (c->witness) {
+        remove_pki(c, "ca", "key");
+        remove_pki(c, "admin", "crt");
+        remove_pki(c, "admin", "key");
+    }
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* Only once cluster.json exists, because a reserved address keeps the host from joining as a node. */
+static int publish_master(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : permissions_publish(a, c, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* --- the command --- */
+
+static int take_url(const char *url, char *ret, size_t size, struct err *reterr)
+{
+    static const char scheme[] = "https://";
+    struct slice rest = slice_str(url);
+    if (slice_has_prefix(rest, SLICE(scheme)))
+        rest = slice_from(rest, sizeof scheme - 1);
+    while (rest.size > 0 && rest.data[rest.size - 1] == '/')
+        rest.size--;
+    if (rest.size == 0 || rest.size > size - 6 || memchr(rest.data, '/', rest.size) != NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "%s is not a master's address, such as https://10.0.0.11:6443", url);
+    const bool has_port = rest.data[0] == '[' ? rest.data[rest.size - 1] != ']' : slice_find(rest, ':') < rest.size;
+    (void)snprintf(ret, size, "%.*s%s", SLICE_ARGS(rest), has_port ? "" : ":6443");
+    return 0;
+}
+
+/* After one rotation, the cross certificate shows it too, which is all that older releases offer. */
+static bool has_same_origin(struct joining *j, const struct buf *own_ca)
+{
+    char first[PKI_HASH_TEXT];
+    struct err why;
+    lineage_read(j->c, first);
+    return (first[0] != '\0' && strcmp(first, j->first_ca) == 0) || fetch_cas(j, own_ca->data, &why) == 0;
+}
+
+/* Sets j->ca and j->is_revoked. */
+static int same_cluster(struct joining *j, struct err *reterr)
+{
+    struct buf own = {0};
+    struct slice unused;
+    int rv = pki_read(j->c, "ca.crt", &own, reterr);
+    const bool knows_ca = rv == 0 && find_hashed(j, &own, &unused);
+    if (rv == 0)
+        rv = knows_ca ? fetch_cas(j, own.data, reterr) : find_ca(j, reterr);
+    if (!knows_ca && (rv == ERR_IDENTITY || (rv == 0 && !has_same_origin(j, &own))))
+        rv = err_set(reterr, ERR_EXISTS,
+                     "this host belongs to another cluster: keelson down removes it from there and deletes its data");
+    j->is_revoked = rv == 0 && lineage_is_revoked(j->c, buf_slice(&j->ca));
+    if (knows_ca && rv != 0) { /* a master without a quorum cannot read cluster-info */
+        buf_reset(&j->ca);
+        buf_append_slice(&j->ca, buf_slice(&own));
+        rv = 0;
+    }
+    buf_release(&own);
+    return rv;
+}
+
+/* Masters of older releases do not report their store's ID. */
+static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
+{
+    struct api *a = api_open(&(struct api_options){.address = j->address, .ca = ca.data});
+    struct buf id = {0};
+    const int status = api_text(a, "/readyz?store-id", &id, reterr);
+    const bool is_known = status == 200 && id.size == sizeof j->c->id - 1;
+    const uint64_t own = j->c->masters > 0 || j->c->witness ? epoch_of(slice_str(j->c->id)) : 0;
+    int rv = MIN(status, 0);
+    j->epoch = is_known ? epoch_of(buf_slice(&id)) : 0;
+    const uint64_t newest = MAX(own, epoch_seen(j->c));
+    if (is_known && j->epoch < newest && !epoch_corrects(j->epoch, newest))
+        rv = err_set(reterr, ERR_CONFLICT,
+                     "the master at %s is obsolete: this host knows a later recovery or restore of the cluster. Use "
+                     "the command that keelson token prints on a current master",
+                     j->address);
+    buf_release(&id);
+    api_close(a);
+    return rv;
+}
+
+static int with_token(struct joining *j, bool is_installed, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    int rv = find_ca(j, reterr);
+    if (rv == 0)
+        rv = check_epoch(j, buf_slice(&j->ca), reterr);
+    if (rv == 0 && !is_installed) /* so that keelson down finds the keys */
+        rv = unfinished_begin(c, "join", reterr);
+    if (rv == 0)
+        rv = save_ca(j, reterr);
+    if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
+        rv = rejoin_stop(c, reterr);
+    if (rv == 0)
+        rv = c->masters > 0 || c->witness ? join_store(j, is_installed, reterr) : join_node(j, reterr);
+    if (rv != 0 && !is_installed) {
+        remove_master_keys(c);
+        remove_pki(c, "node", "key");
+        unfinished_end(c);
+    }
+    if (rv == 0)
+        rv = unfinished_begin(c, "join", reterr);
+    if (rv == 0)
+        rv = c->masters > 0 ? files_make(c, reterr) : cluster_save(c, reterr);
+    if (rv == 0)
+        rv = install_reset_balancer(c, j->epoch, reterr);
+    if (rv == 0)
+        rv = install_start(c, reterr);
+    return rv == 0 && c->masters > 0 ? publish_master(c, reterr) : rv;
+}
+
+static int take_new_address(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    const char *old = j->c->members[0].address;
+    if (o->address == NULL && !install_has_address(old))
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "this host no longer has its address %s: give the new one with --address", old);
+    (void)snprintf(j->from, sizeof j->from, "%s", old);
+    const int rv = o->address == NULL ? 0 : install_set_address(j->c, o->address, reterr);
+    if (rv != 1)
+        j->from[0] = '\0';
+    return MIN(rv, 0);
+}
+
+static int check_master(struct joining *j, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    const uint64_t own = epoch_of(slice_str(c->id));
+    int rv = same_cluster(j, reterr);
+    if (rv == 0)
+        rv = check_epoch(j, buf_slice(&j->ca), reterr);
+    if (rv != 0 || (c->masters == 0 && !c->witness))
+        return rv;
+    if (j->epoch > own || epoch_corrects(j->epoch, own))
+        retirement_record(c, RETIREMENT_OBSOLETE);
+    else if (j->is_revoked) /* a rotation includes all members */
+        retirement_record(c, RETIREMENT_REMOVED);
+    return rv;
+}
+
+static int join_installed(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    const bool has_token = j->address[0] != '\0', locked_out = is_locked_out(c);
+    int rv = retirement_known(c) == RETIREMENT_NONE ? unfinished_refuse(c, "join", reterr) : 0;
+    if (rv == 0)
+        rv = take_new_address(o, j, reterr);
+    if (rv == 0 && has_token && !locked_out)
+        rv = check_master(j, reterr);
+    if (rv != 0)
+        return rv;
+    const enum retirement standing = retirement_check(c);
+    if (standing == RETIREMENT_NONE && !locked_out && !j->is_revoked) {
+        (void)printf("this host has already joined\n");
+        return rejoin(
+            c, &(struct rejoin_options){has_token ? j->address : NULL, j->epoch, j->from[0] != '\0' ? j->from : NULL},
+            reterr);
+    }
+    const char *why = standing != RETIREMENT_NONE ? retirement_text(standing)
+                      : locked_out ? "has already joined, but its certificates have expired or are not valid yet"
+                                   : "has already joined, but the cluster no longer trusts the CA of its certificates";
+    if (!has_token)
+        return err_set(reterr, ERR_CONFLICT, "this host %s: use the command that keelson token%s prints on a master",
+                       why, locked_out ? "" : " --master");
+    (void)printf("this host %s\n", why);
+    return with_token(j, true, reterr);
+}
+
+static int join(const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    struct cluster *c = j->c;
+    int rv = install_begin(o, c, reterr);
+    if (rv >= 0)
+        rv = rv == 1 ? join_installed(o, j, reterr) : with_token(j, false, reterr);
+    if (rv != 0)
+        return rv;
+    c->exists |= !install_is_founder(c); /* only keelson init completes a founder */
+    rv = cluster_save(c, reterr);
+    if (rv == 0)
+        unfinished_end(c);
+    return rv;
+}
+
+static int take_token(const char *text, const struct install_options *o, struct joining *j, struct err *reterr)
+{
+    const int rv = token_parse(text, &j->token, reterr);
+    if (rv != 0 || (o->master || o->witness) == (j->token.key[0] != '\0'))
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   o->master || o->witness
+                       ? "--token is a node's token: create one for a master with keelson token --master"
+                       : "--token is a master's token: add --master or --witness, or use a node's token");
+}
+
+static bool has_cluster(const char *directory)
+{
+    struct cluster c = {0};
+    return cluster_load(directory, &c, NULL) != ERR_NOT_FOUND;
+}
+
+int keelson_join(struct keelson_args a)
+{
+    struct install_options o = {.moves = true};
+    struct cluster c = {0};
+    struct joining j = {.c = &c, .hash = "", .given = {.joins = true}};
+    const char *token = "";
+    const struct flag flags[] = {
+        {.name = "token",
+         .type = FLAG_TEXT,
+         .target = &token,
+         .help = "join token, as printed by keelson init or keelson token"},
+        {.name = "ca-hash", .type = FLAG_TEXT, .target = &j.hash, .help = "hash of the cluster's CA, as sha256:…"},
+        {.name = "master", .type = FLAG_BOOL, .target = &o.master, .help = "join as a master"},
+        {.name = "witness",
+         .type = FLAG_BOOL,
+         .target = &o.witness,
+         .help = "join as a witness: the third vote for two masters, which needs only a small host"},
+        {0},
+    };
+    struct flags_result result;
+    struct err err;
+    if (configure_take_flags(a, flags, &j.given, &o, &result, &err) < 0)
+        return complain(&err) + 1;
+    const bool pods = o.node;
+    const bool one = result.argument_count == 1 && strncmp(j.hash, "sha256:", 7) == 0;
+    const bool none = result.argument_count == 0 && token[0] == '\0' && j.hash[0] == '\0' && has_cluster(o.directory);
+    int rv = one ? take_url(result.arguments[0], j.address, sizeof j.address, &err) : 0;
+    flags_release(&result);
+    if (!one && !none)
+        return complain_usage(KEELSON_JOIN_USAGE);
+    j.hash += one ? 7 : 0;
+    o.master |= none && pods;
+    o.node = pods || (one && !o.master && !o.witness);
+    o.ipv6 = j.address[0] == '[';
+    if (rv == 0 && o.witness && (o.master || pods))
+        rv = err_set(&err, ERR_BAD_REQUEST, "--witness cannot be combined with --master or --pods");
+    if (rv == 0 && one)
+        rv = take_token(token, &o, &j, &err);
+    if (rv == 0)
+        rv = join(&o, &j, &err);
+    buf_release(&j.ca);
+    config_release(&j.given);
+    if (rv != 0)
+        return complain(&err);
+    (void)printf("joined: %s is a %s\n", c.host,
+                 c.witness        ? "witness"
+                 : c.masters == 0 ? "node"
+                 : c.nodes == 0   ? "master"
+                                  : "master that runs pods");
+    return 0;
+}

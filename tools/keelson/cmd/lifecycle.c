@@ -1,0 +1,239 @@
+/* keelson down, start, stop and kill: they delete a cluster, or start and stop its members. */
+#include "common/base.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/install/leave.h"
+#include "tools/keelson/membership/retirement.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cluster/sandbox.h"
+
+#include <dirent.h>
+#include <signal.h>
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/cluster/unfinished.h"
+
+#define VOLUMES "data/node/volumes" /* of an installed host, relative to its directory */
+
+/* How many persistent volumes are in the directory of an installed host. */
+static size_t volumes_count(const struct cluster *c)
+{
+    char *path = mem_printf("%s/" VOLUMES, c->directory);
+    DIR *directory = c->installed ? opendir(path) : NULL;
+    size_t count = 0;
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
+        count += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+    if (directory != NULL)
+        (void)closedir(directory);
+    mem_free(path);
+    return count;
+}
+
+/* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
+static void remove_except(const char *path, const char *kept)
+{
+    DIR *directory = opendir(path);
+    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;) {
+        if (strcmp(e->d_name, ".") == 0 || strcmp(e->d_name, "..") == 0)
+            continue;
+        char *entry = mem_printf("%s/%s", path, e->d_name);
+        const size_t size = strlen(entry);
+        if (strncmp(kept, entry, size) == 0 && kept[size] == '/')
+            remove_except(entry, kept);
+        else if (!slice_has_prefix(slice_str(entry), slice_str(kept)))
+            directory_remove(entry);
+        mem_free(entry);
+    }
+    if (directory != NULL)
+        (void)closedir(directory);
+}
+
+/* The record of the command goes last, so that another run finds the rest. */
+static void last_files_remove(const struct cluster *c)
+{
+    state_remove(c, "admin.kubeconfig");
+    state_remove(c, "rsctl.env");
+    if (!state_exists(c, "backups")) /* otherwise the backups still need the key */
+        state_remove(c, "backup.key");
+    state_remove(c, ".lock");
+    state_remove(c, "cluster.json");
+    unfinished_end(c);
+    (void)rmdir(c->directory);
+}
+
+/* Removes the files that keelson created, and the directory itself only if it is then empty. */
+static void files_remove(const struct cluster *c, bool keep_volumes)
+{
+    char *data = mem_printf("%s/data", c->directory), *volumes = mem_printf("%s/" VOLUMES, c->directory);
+    if (keep_volumes)
+        remove_except(data, volumes);
+    else
+        directory_remove(data);
+    mem_free(data);
+    mem_free(volumes);
+    static const char *const names[] = {
+        "pki",     "pids",           "logs",         "apiservers",     "apiservers.epoch", "nemesis",
+        "retired", "former-masters", "former-nodes", UNFINISHED_APPLY, UNFINISHED_REMOVE,  UNFINISHED_UPGRADE};
+    for (size_t i = 0; i < ARRAY_LEN(names); i++) {
+        char *path = mem_printf("%s/%s", c->directory, names[i]);
+        directory_remove(path);
+        mem_free(path);
+    }
+    last_files_remove(c);
+}
+
+/* For a host without cluster.json on which join, restore or down was interrupted. It may have the cluster's keys. */
+static bool remains_remove(const char *directory)
+{
+    static const char *const empty[] = {"data", "pids", "logs"};
+    struct cluster c = {0};
+    (void)snprintf(c.directory, sizeof c.directory, "%s", directory);
+    if (state_exists(&c, "cluster.json") ||
+        !(unfinished_is(&c, "join") || unfinished_is(&c, "snapshot") || unfinished_is(&c, "down")) ||
+        cluster_lock(directory, NULL) != 0 || state_exists(&c, "cluster.json"))
+        return false;
+    char path[sizeof c.directory + 8];
+    (void)snprintf(path, sizeof path, "%s/pki", c.directory);
+    directory_remove(path);
+    for (size_t i = 0; i < ARRAY_LEN(empty); i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", c.directory, empty[i]);
+        (void)rmdir(path); /* volumes stay */
+    }
+    last_files_remove(&c);
+    (void)printf("removed what an interrupted command has left in %s\n", directory);
+    return true;
+}
+
+int keelson_down(struct keelson_args a)
+{
+    struct cluster c = {0};
+    struct err err;
+    struct buf left = {0};
+    const char *directory = cluster_directory();
+    bool delete_volumes = false, break_quorum = false;
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
+        {.name = "delete-volumes",
+         .type = FLAG_BOOL,
+         .target = &delete_volumes,
+         .help = "also delete the persistent volumes of an installed host; those of keelson up are always deleted"},
+        {.name = "break-quorum",
+         .type = FLAG_BOOL,
+         .target = &break_quorum,
+         .help = "on a master or a witness: continue even if it cannot leave the membership, or if the last master "
+                 "cannot save a backup"},
+        {0}};
+    struct flags_result given;
+    if (take_flags(a, flags, &given, &err) < 0)
+        return complain(&err) + 1;
+    const bool is_done = given.argument_count == 0 && remains_remove(directory);
+    flags_release(&given);
+    int rv = is_done ? 0 : cluster_open(a, flags, KEELSON_DOWN_USAGE, &directory, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    if (c.networked && geteuid() != 0) {
+        (void)fprintf(stderr, "keelson: the cluster in %s was started by root: run keelson down as root\n",
+                      c.directory);
+        return 1;
+    }
+    if (cluster_lock(c.directory, &err) < 0)
+        return complain(&err);
+    if (c.installed && leave_cluster(&c, break_quorum, delete_volumes ? "down --delete-volumes" : "down", &err) != 0)
+        return complain(&err);
+    for (size_t i = c.member_count; i > 0; i--) /* nodes first, so that their agents do not see the masters fail */
+        if (c.members[i - 1].kind == MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGKILL, true, &err) < 0)
+            (void)complain(&err);
+    for (size_t i = c.member_count; i > 0; i--)
+        if (c.members[i - 1].kind != MEMBER_NODE && member_end(&c, &c.members[i - 1], SIGTERM, true, &err) < 0)
+            (void)complain(&err);
+    network_remove(&c);
+    cgroups_remove(&c);
+    leftovers(&c, &left);
+    if (left.size > 0) {
+        (void)fprintf(stderr, "keelson: these could not be removed; run keelson down again:\n%s", left.data);
+        buf_release(&left);
+        return 1;
+    }
+    if (c.units)
+        sandboxes_uninstall();
+    const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
+    files_remove(&c, volumes > 0);
+    units_unlink(&c);
+    char *backups = mem_printf("%s/backups", c.directory);
+    if (access(backups, F_OK) == 0)
+        (void)printf("cluster in %s is down; its backups and their key are kept there\n", c.directory);
+    else
+        (void)printf("cluster in %s is down%s\n", c.directory, volumes > 0 ? "" : "; nothing is left");
+    if (volumes > 0)
+        (void)printf("persistent volumes kept in %s/" VOLUMES
+                     ": %zu. Pods use them again if this host rejoins under the same "
+                     "name; otherwise delete that directory\n",
+                     c.directory, volumes);
+    mem_free(backups);
+    return 0;
+}
+
+static int with_member(struct keelson_args a, const char *usage, struct cluster *c, const struct member **ret)
+{
+    const char *name = NULL;
+    struct err err;
+    int rv = cluster_args(a, usage, c, &name);
+    if (rv >= 0)
+        return rv;
+    *ret = plan_find(c, name);
+    if (*ret == NULL) {
+        (void)fprintf(stderr,
+                      "keelson: the cluster has no %s: it has master-1 to master-%u, node-1 to node-%u, balance\n",
+                      name, c->masters, c->nodes);
+        return 1;
+    }
+    if (c->networked && geteuid() != 0) {
+        (void)fprintf(stderr, "keelson: the cluster was started by root: run this as root\n");
+        return 1;
+    }
+    return cluster_lock(c->directory, &err) < 0 ? complain(&err) : -1;
+}
+
+int keelson_start(struct keelson_args a)
+{
+    struct cluster c = {0};
+    const struct member *m;
+    struct err err;
+    int rv = with_member(a, "start master-N|node-N|balance [--dir DIR]", &c, &m);
+    if (rv >= 0)
+        return rv;
+    c.exists = true;
+    if (retirement_allows_start(&c, m, true, &err) != 0 || member_start(&c, m, &err) < 0)
+        return complain(&err);
+    (void)printf("%s is started\n", m->name);
+    return 0;
+}
+
+static int end_verb(struct keelson_args a, const char *usage, int signal, bool all, const char *said)
+{
+    struct cluster c = {0};
+    const struct member *m;
+    struct err err;
+    int rv = with_member(a, usage, &c, &m);
+    if (rv >= 0)
+        return rv;
+    if (member_end(&c, m, signal, all, &err) < 0)
+        return complain(&err);
+    (void)printf("%s is %s\n", m->name, said);
+    return 0;
+}
+
+int keelson_stop(struct keelson_args a)
+{
+    return end_verb(a, "stop master-N|node-N|balance [--dir DIR]", SIGTERM, false, "stopped");
+}
+
+int keelson_kill(struct keelson_args a)
+{
+    return end_verb(a, "kill master-N|node-N|balance [--dir DIR]", SIGKILL, true, "killed");
+}

@@ -1,0 +1,73 @@
+/* keelson logs: prints the log of a process on this machine. */
+#include "common/base.h"
+#include "tools/keelson/cmd/commands.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+
+/* Finds the log file or unit of the first process with that name. "master-2.apiserver" selects one of several. */
+static bool find(const struct cluster *c, const char *wanted, char **ret_place)
+{
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(c, &c->members[i], plans);
+        bool found = false;
+        for (size_t j = 0; j < count; j++) {
+            char *whole = mem_printf("%s.%s", c->members[i].name, plans[j].name);
+            if (!found && (strcmp(wanted, plans[j].name) == 0 || strcmp(wanted, whole) == 0)) {
+                *ret_place = c->units ? mem_printf("keelson-%s", plans[j].name)
+                                      : mem_printf("%s/logs/%s.log", c->directory, whole);
+                found = true;
+            }
+            mem_free(whole);
+            plan_release(&plans[j]);
+        }
+        if (found)
+            return true;
+    }
+    return false;
+}
+
+int keelson_logs(struct keelson_args a)
+{
+    const char *directory = cluster_directory();
+    bool follows = false;
+    int64_t lines = 100;
+    const struct flag flags[] = {
+        {.name = "follow", .letter = 'f', .type = FLAG_BOOL, .target = &follows, .help = "keep printing new lines"},
+        {.name = "lines",
+         .letter = 'n',
+         .type = FLAG_INT,
+         .target = &lines,
+         .help = "number of most recent lines to print"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    const char *wanted = NULL;
+    char number[24], *place = NULL;
+    int rv = cluster_open(a, flags, KEELSON_LOGS_USAGE, &directory, &c, &wanted);
+    if (rv >= 0)
+        return rv;
+    if (lines < 0)
+        return complain_usage(KEELSON_LOGS_USAGE);
+    if (!find(&c, wanted, &place)) {
+        (void)fprintf(stderr, "keelson: this machine has no process named %s: keelson status lists the processes\n",
+                      wanted);
+        return 1;
+    }
+    (void)snprintf(number, sizeof number, "%lld", (long long)lines);
+    if (c.units)
+        (void)execlp("journalctl", "journalctl", "-q", "-o", "cat", "-u", place, "-n", number,
+                     follows ? "--follow" : "--no-pager", (char *)NULL);
+    else
+        (void)execlp("tail", "tail", "-n", number, follows ? "-F" : "--", place, (char *)NULL);
+    (void)fprintf(stderr, "keelson: %s: %s\n", c.units ? "journalctl" : "tail", strerror(errno));
+    mem_free(place);
+    return 1;
+}

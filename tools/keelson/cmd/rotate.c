@@ -1,0 +1,481 @@
+/* keelson pki rotate-ca: rotates a cluster's CAs without downtime (pki/rotation.h). This process only publishes
+ * the step that each host should take, and waits for it: one master at a time, then all nodes. The progress is
+ * stored in the cluster, so the command can be resumed at any time on any master.
+ *
+ *   create new CAs ──▶ trust ──▶ issue ──(users fetch new kubeconfigs)──▶ --finish: alone ──▶ done */
+#include "common/base.h"
+#include "tools/keelson/pki/rotation.h"
+
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/pki.h"
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/cluster/keelson_host.h"
+
+#define RBAC_PUBLIC "/apis/rbac.authorization.k8s.io/v1/namespaces/kube-public/"
+#define WAIT_S 300 /* without progress; a node of an older release polls only once a minute */
+#define NAMED_MAX 200
+#define LOOKS 4 /* retries for masters that do not respond */
+
+static const char role[] =
+    "{\"metadata\":{\"name\":\"keelson:authorities\"},\"rules\":[{\"apiGroups\":[\"\"],\"resources\":[\"configmaps\"],"
+    "\"resourceNames\":[\"" ROTATION_NAME "\"],\"verbs\":[\"get\"]}]}";
+static const char binding[] =
+    "{\"metadata\":{\"name\":\"keelson:authorities\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+    "\"Role\",\"name\":\"keelson:authorities\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+    "\"Group\",\"name\":\"system:nodes\"}]}";
+
+struct rotation {
+    const struct cluster *c;
+    struct api *api;
+    struct members_state masters;
+    struct json_doc *d;
+    struct json *data; /* of the ConfigMap, as last read; NULL: there is none */
+};
+
+/* --- the ConfigMap --- */
+
+static int read_data(struct rotation *e, struct err *reterr)
+{
+    struct json *map;
+    json_doc_free(e->d);
+    e->d = json_doc_new();
+    e->data = NULL;
+    int status = api_request(e->api, "GET", ROTATION_MAPS "/" ROTATION_NAME, NULL, e->d, &map, reterr);
+    if (status == 200)
+        e->data = json_ensure_object(e->d, map, "data");
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
+static int set_data(const struct rotation *e, const char *key, const char *value, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *response;
+    json_set_str(d, json_ensure_object(d, patch, "data"), key, value);
+    int status = api_request(e->api, "PATCH", ROTATION_MAPS "/" ROTATION_NAME, patch, d, &response, reterr);
+    json_doc_free(d);
+    return api_result(status, reterr);
+}
+
+static bool is_master(const struct rotation *e, struct slice host)
+{
+    for (size_t i = 0; i < e->masters.count; i++)
+        if (slice_is(host, e->masters.list[i].name))
+            return true;
+    return false;
+}
+
+/* --- new CAs --- */
+
+static int make_one(const struct cluster *c, size_t at, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    const char *name, *file = rotation_ca(at, &name);
+    struct json *one = json_ensure_object(d, all, file);
+    struct buf text = {0}, cross = {0};
+    char files[4][64], other[64], title[96];
+    (void)snprintf(files[0], sizeof files[0], "%s.crt", file);
+    (void)snprintf(other, sizeof other, "%s.made", file);
+    (void)snprintf(files[1], sizeof files[1], "%s.made.crt", file);
+    (void)snprintf(files[2], sizeof files[2], "%s.made.key", file);
+    /* The name must differ from the old CA's, because some clients look a CA up by name alone. */
+    (void)snprintf(title, sizeof title, "%s %llx", name, (unsigned long long)time(NULL));
+    char *certificate = mem_printf("%s/pki/%s.crt", c->directory, file),
+         *key = mem_printf("%s/pki/%s.key", c->directory, file);
+    int rv = ca_make_successor(c, file, other, title, reterr);
+    if (rv == 0)
+        rv = pki_read(c, files[0], &text, reterr);
+    json_set_string(d, one, "old", buf_slice(&text));
+    buf_reset(&text);
+    if (rv == 0)
+        rv = pki_read(c, files[1], &text, reterr);
+    json_set_string(d, one, "new", buf_slice(&text));
+    if (rv == 0)
+        rv = pki_cross_sign(certificate, key, buf_slice(&text), &cross, reterr);
+    json_set_string(d, one, "cross", buf_slice(&cross));
+    buf_reset(&text);
+    if (rv == 0)
+        rv = pki_read(c, files[2], &text, reterr);
+    json_set_string(d, one, "key", buf_slice(&text));
+    for (size_t i = 1; i < 3; i++) { /* from now on they are stored only in the cluster */
+        char *path = mem_printf("%s/pki/%s", c->directory, files[i]);
+        (void)unlink(path);
+        mem_free(path);
+    }
+    mem_free(certificate);
+    mem_free(key);
+    buf_release(&text);
+    buf_release(&cross);
+    return rv;
+}
+
+/* The Secret is created first and only once. A rerun continues with the existing one. */
+static int make_secret(struct rotation *e, struct json_doc *d, struct err *reterr)
+{
+    struct json *all = json_new_object(d), *secret = json_new_object(d), *response;
+    struct buf sealed = {0};
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && rotation_ca(i, NULL) != NULL; i++)
+        rv = make_one(e->c, i, d, all, reterr);
+    if (rv == 0)
+        rv = rotation_seal(e->c, d, all, &sealed, reterr);
+    if (rv == 0) {
+        json_set_str(d, json_ensure_object(d, secret, "metadata"), "name", ROTATION_NAME);
+        json_set_string(d, json_ensure_object(d, secret, "data"), "sealed", buf_slice(&sealed));
+        int status = api_request(e->api, "POST", ROTATION_SECRETS, secret, d, &response, reterr);
+        rv = status == 409 ? 0 : api_result(status, reterr);
+    }
+    buf_release(&sealed);
+    return rv;
+}
+
+static int begin(struct rotation *e, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *secret, *all = NULL, *map = json_new_object(d), *data = json_ensure_object(d, map, "data"), *response;
+    char hash[PKI_HASH_TEXT];
+    (void)printf("creating new CAs\n");
+    int rv = make_secret(e, d, reterr);
+    if (rv == 0)
+        rv = api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr),
+                        reterr);
+    if (rv == 0)
+        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(json_string_at(json_get(all, "ca"), "new"), hash, reterr);
+    if (rv == 0) {
+        json_set_str(d, json_ensure_object(d, map, "metadata"), "name", ROTATION_NAME);
+        json_set_string(d, data, "id", slice_of(hash, ROTATION_ID_DIGITS));
+        json_set_string(d, data, "old", json_string_at(json_get(all, "ca"), "old"));
+        json_set_string(d, data, "new", json_string_at(json_get(all, "ca"), "new"));
+        rv = api_make(e->api, RBAC_PUBLIC "roles", role, reterr);
+    }
+    if (rv == 0)
+        rv = api_make(e->api, RBAC_PUBLIC "rolebindings", binding, reterr);
+    if (rv == 0)
+        rv = api_result(api_request(e->api, "POST", ROTATION_MAPS, map, d, &response, reterr), reterr);
+    json_doc_free(d);
+    return rv == 0 ? read_data(e, reterr) : rv;
+}
+
+/* --- masters --- */
+
+static enum rotation_step step_at(const struct rotation *e, const char *prefix, const char *host)
+{
+    char *key = mem_printf("%s%s", prefix, host);
+    const enum rotation_step step = rotation_step_of(json_string(json_get(e->data, key)));
+    mem_free(key);
+    return step;
+}
+
+static int set_step(const struct rotation *e, const char *prefix, const char *host, enum rotation_step step,
+                    struct err *reterr)
+{
+    char *key = mem_printf("%s%s", prefix, host);
+    int rv = set_data(e, key, rotation_step_name(step), reterr);
+    mem_free(key);
+    return rv;
+}
+
+/* A witness can reach only the store, so its instructions are written there. */
+static int ask_witness(struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
+{
+    static const char *const parts[] = {"old", "new", "cross", "sealed"};
+    struct json_doc *d = json_doc_new();
+    struct json *secret, *all = NULL, *made = json_new_object(d), *store = json_ensure_object(d, made, "store-ca");
+    struct buf text = {0};
+    int rv =
+        api_result(api_request(e->api, "GET", ROTATION_SECRETS "/" ROTATION_NAME, NULL, d, &secret, reterr), reterr);
+    if (rv == 0)
+        rv = rotation_open(e->c, json_string_at(secret, "data.sealed"), d, &all, reterr);
+    for (size_t i = 0; i < ARRAY_LEN(parts); i++)
+        json_set_string(d, store, parts[i], json_string(json_get(json_get(all, "store-ca"), parts[i])));
+    for (size_t i = 0; i < 2; i++)
+        json_set_string(d, made, parts[i], json_string_at(e->data, parts[i]));
+    json_set_string(d, made, "id", json_string_at(e->data, "id"));
+    json_set_str(d, made, "step", rotation_step_name(step));
+    json_print(made, &text);
+    if (rv == 0)
+        rv = rotation_witness_put(e->c, host, buf_slice(&text), reterr);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int poll_witness(const struct rotation *e, const char *host, enum rotation_step step, struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = rotation_witness_get(e->c, host, &text, reterr);
+    struct slice at = buf_slice(&text);
+    if (rv == 0 && slice_equal(slice_cut(&at, ' '), json_string_at(e->data, "id")) && rotation_step_of(at) == step)
+        rv = set_step(e, "done.", host, step, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+static int master_advance(struct rotation *e, const struct member_state *m, enum rotation_step step, struct err *reterr)
+{
+    const char *host = m->name;
+    const uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
+    int rv = 0;
+    if (step_at(e, "done.", host) >= step)
+        return 0;
+    if (m->witness)
+        rv = ask_witness(e, host, step, reterr);
+    else if (step_at(e, "master.", host) < step)
+        rv = set_step(e, "master.", host, step, reterr);
+    if (rv == 0 && strcmp(host, e->c->host) == 0)
+        rv = rotation_follow(e->c, reterr);
+    while (rv == 0 && (!m->witness || (rv = poll_witness(e, host, step, reterr)) == 0) &&
+           (rv = read_data(e, reterr)) == 0 && step_at(e, "done.", host) < step) {
+        if (monotonic_ms() > end_ms)
+            rv = err_set(reterr, ERR_TIMEOUT,
+                         "the master %s has not completed this step after %d minutes: check keelson logs keeper there, "
+                         "then run this command again to resume",
+                         host, WAIT_S / 60);
+        sleep_ms(1000);
+    }
+    if (rv == 0)
+        (void)printf("  %s\n", host);
+    (void)fflush(stdout);
+    return rv;
+}
+
+/* --- nodes --- */
+
+struct nodes_seen {
+    unsigned done, away; /* away: not Ready, and has not completed the step */
+    unsigned behind;     /* Ready */
+    char names[NAMED_MAX];
+};
+
+static int look_at_nodes(const struct rotation *e, enum rotation_step step, struct nodes_seen *ret, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list;
+    int status = api_request(e->api, "GET", "/api/v1/nodes", NULL, d, &list, reterr);
+    struct json_iterator i = json_iterate(json_get(list, "items"));
+    *ret = (struct nodes_seen){.done = 0};
+    while (status == 200 && json_next(&i)) {
+        struct slice name = json_string_at(i.value, "metadata.name"),
+                     note = json_string(json_get(json_at(i.value, "metadata.annotations"), ROTATION_ANNOTATION));
+        if (is_master(e, name))
+            continue;
+        const bool same = slice_equal(slice_cut(&note, ' '), json_string_at(e->data, "id"));
+        if (same && rotation_step_of(note) >= step) {
+            ret->done++;
+            continue;
+        }
+        ret->away += !node_is_ready(i.value);
+        ret->behind += node_is_ready(i.value);
+        const size_t used = strlen(ret->names);
+        (void)snprintf(ret->names + used, sizeof ret->names - used, "%s%.*s", used > 0 ? ", " : "", SLICE_ARGS(name));
+    }
+    json_doc_free(d);
+    return api_result(status, reterr);
+}
+
+static int nodes_advance(struct rotation *e, enum rotation_step step, struct err *reterr)
+{
+    struct nodes_seen now;
+    uint64_t end_ms = monotonic_ms() + WAIT_S * 1000ULL;
+    int rv = rotation_step_of(json_string_at(e->data, "nodes")) < step
+                 ? set_data(e, "nodes", rotation_step_name(step), reterr)
+                 : 0;
+    for (unsigned printed = 0; rv == 0 && (rv = look_at_nodes(e, step, &now, reterr)) == 0;) {
+        if (now.done > printed) {
+            (void)printf("  %u of %u nodes\n", now.done, now.done + now.behind + now.away);
+            (void)fflush(stdout);
+            printed = now.done;
+            end_ms = monotonic_ms() + WAIT_S * 1000ULL;
+        }
+        if (now.behind == 0)
+            break;
+        if (monotonic_ms() > end_ms)
+            rv = err_set(reterr, ERR_TIMEOUT,
+                         "these nodes have not completed this step after %d minutes: %s. Check keelson logs keeper "
+                         "there and upgrade hosts of an older release, then run this command again to resume",
+                         WAIT_S / 60, now.names);
+        sleep_ms(1000);
+    }
+    if (rv == 0 && now.away > 0 && step != ROTATION_ALONE)
+        (void)printf("  not Ready, and will catch up when they return: %s\n", now.names);
+    else if (rv == 0 && now.away > 0)
+        (void)printf("  not Ready, and still trust the old CA: %s\n", now.names);
+    if (rv == 0 && step == ROTATION_ALONE && (rv = look_at_nodes(e, ROTATION_ISSUE, &now, reterr)) == 0 && now.away > 0)
+        (void)printf("  without new certificates, and must join again with a command of keelson token: %s\n",
+                     now.names);
+    return rv;
+}
+
+/* --- steps --- */
+
+static int all_hosts_advance(struct rotation *e, enum rotation_step step, const char *what, struct err *reterr)
+{
+    int rv = 0;
+    (void)printf("%s\n", what);
+    (void)fflush(stdout);
+    for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+        rv = master_advance(e, &e->masters.list[i], step, reterr);
+    return rv == 0 ? nodes_advance(e, step, reterr) : rv;
+}
+
+static int rotate_all(struct rotation *e, struct err *reterr)
+{
+    char now[TIME_TEXT_MAX];
+    int rv = e->data == NULL ? begin(e, reterr) : 0;
+    if (rv == 0)
+        rv = all_hosts_advance(e, ROTATION_TRUST, "1 of 3: hosts trust both the old and the new CAs", reterr);
+    if (rv == 0) /* `keelson token` prints the new CA's hash on a master that has taken the next step */
+        rv = install_publish_ca(e->api, e->c, reterr);
+    if (rv == 0)
+        rv = all_hosts_advance(e, ROTATION_ISSUE, "2 of 3: hosts get certificates from the new CAs", reterr);
+    if (rv == 0)
+        rv = install_publish_ca(e->api, e->c, reterr);
+    if (rv == 0 && json_get(e->data, "since") == NULL) {
+        time_format((int64_t)time(NULL) * 1000000, 0, now);
+        rv = set_data(e, "since", now, reterr);
+    }
+    return rv == 0 ? read_data(e, reterr) : rv;
+}
+
+static void print_next_steps(const struct rotation *e)
+{
+    const struct slice since = json_string_at(e->data, "since");
+    (void)printf(
+        "every host that is up has new certificates, and the old ones are still valid\n\nThe last step invalidates the "
+        "following, "
+        "so replace them first:\n  users' kubeconfigs created before %.*s: keelson kubeconfig [--user NAME --group "
+        "GROUP]\n  copies of a master's admin.kubeconfig: copy it again\n  unused join commands: keelson token "
+        "[--master]\nServiceAccount tokens stay valid. Then run on a master:\n  keelson pki rotate-ca --finish\n",
+        SLICE_ARGS(since));
+}
+
+static int may_finish(const struct rotation *e, bool force, struct err *reterr)
+{
+    struct nodes_seen now;
+    if (e->data == NULL || json_get(e->data, "since") == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "not every host has new certificates yet: run keelson pki rotate-ca without --finish first, and "
+                       "follow its instructions");
+    int rv = look_at_nodes(e, ROTATION_ISSUE, &now, reterr);
+    if (rv == 0 && now.away + now.behind > 0 && !force)
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "these nodes have no new certificates yet, and would have to join again: %s. Start them and run "
+                     "keelson pki rotate-ca, or remove them (kubectl delete node), or add --force",
+                     now.names);
+    for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+        if (step_at(e, "done.", e->masters.list[i].name) < ROTATION_ISSUE)
+            rv =
+                err_set(reterr, ERR_BAD_REQUEST, "the master %s has no new certificates yet: run keelson pki rotate-ca",
+                        e->masters.list[i].name);
+    return rv;
+}
+
+static int drop(const struct rotation *e, const char *path, struct err *reterr)
+{
+    struct json *response;
+    int status = api_request(e->api, "DELETE", path, NULL, e->d, &response, reterr);
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
+static int finish(struct rotation *e, bool force, struct err *reterr)
+{
+    int rv = may_finish(e, force, reterr);
+    if (rv == 0)
+        rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust only the new CAs", reterr);
+    if (rv == 0)
+        rv = install_publish_ca(e->api, e->c, reterr);
+    if (rv == 0)
+        rv = rotation_witness_clear(e->c, reterr);
+    if (rv == 0)
+        rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, reterr);
+    if (rv == 0) /* deleted last: while it exists, a rerun resumes */
+        rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
+    if (rv == 0)
+        (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n"
+                     "A new backup follows within a minute, unless backups are disabled. Older backups hold the keys "
+                     "of the old CAs, and a restore of one makes those CAs valid again.\n");
+    return rv;
+}
+
+/* Retries, because a busy master may miss a request. */
+static int find_masters(struct rotation *e, struct err *reterr)
+{
+    for (unsigned left = LOOKS;; left--) {
+        const char *silent = NULL;
+        int rv = members_fetch(e->c, &e->masters, reterr);
+        for (size_t i = 0; rv == 0 && i < e->masters.count; i++)
+            if (!e->masters.list[i].responds)
+                silent = e->masters.list[i].name;
+        if (rv != 0 || silent == NULL)
+            return rv;
+        if (left == 0)
+            return err_set(
+                reterr, ERR_UNAVAILABLE,
+                "the master %s does not respond: start it, or remove it permanently with keelson master remove",
+                silent);
+        sleep_ms(1000);
+    }
+}
+
+static int rotate(const struct cluster *c, bool finishes, bool force, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct rotation e = {.c = c, .api = cluster_admin(c, &tls, reterr)};
+    int rv = e.api == NULL ? ERR_TLS : find_masters(&e, reterr);
+    if (rv == 0)
+        rv = read_data(&e, reterr);
+    if (rv == 0 && finishes) {
+        rv = finish(&e, force, reterr);
+    } else if (rv == 0) {
+        rv = rotate_all(&e, reterr);
+        if (rv == 0)
+            print_next_steps(&e);
+    }
+    json_doc_free(e.d);
+    api_close(e.api);
+    tls_unref(tls);
+    return rv;
+}
+
+int keelson_pki(struct keelson_args a)
+{
+    const char *directory = KEELSON_STATE_DIR;
+    bool finishes = false, force = false;
+    const struct flag flags[] = {
+        {.name = "finish",
+         .type = FLAG_BOOL,
+         .target = &finishes,
+         .help = "run the last step: stop trusting the old CAs"},
+        {.name = "force",
+         .type = FLAG_BOOL,
+         .target = &force,
+         .help = "with --finish: continue even if some nodes have no new certificates; they must then join again"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "state directory of this host"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct err err;
+    const char *verb = NULL;
+    int rv = cluster_open(a, flags, KEELSON_PKI_USAGE, &directory, &c, &verb);
+    if (rv >= 0)
+        return rv;
+    if (strcmp(verb, "rotate-ca") != 0 || (force && !finishes))
+        return complain_usage(KEELSON_PKI_USAGE);
+    rv = !c.installed || c.masters == 0
+             ? err_set(&err, ERR_BAD_REQUEST,
+                       "run keelson pki rotate-ca on a master that was installed with keelson init or join --master")
+             : rotate(&c, finishes, force, &err);
+    return rv == 0 ? 0 : complain(&err);
+}

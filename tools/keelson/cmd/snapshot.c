@@ -1,0 +1,442 @@
+/* keelson snapshot: saves, lists and verifies backups, or restores the cluster's first master from one on an empty host.
+ *
+ *   open the backup ──▶ plan ──▶ write CAs, issue certificates ──▶ restore the store ──▶ start ──▶ let hosts join
+ *
+ * The store gets a new cluster ID, so that members of the lost cluster cannot rejoin it. A restore resumes if it is run
+ * again after an interruption. */
+#include "common/base.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/backup/handover.h"
+#include "tools/keelson/membership/epoch.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/install/ranges.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/health/verdict.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+#include <sys/stat.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/upgrade/trial.h"
+
+#define SOURCE_FILE "pids/restored-from" /* identifies the backup whose data the store has */
+
+struct restoring {
+    enum trial_wish wish;
+    struct install_options install;
+    const char *file;
+    struct archive archive;
+    struct cluster *c;
+    char *store, *half; /* the data directory, and its temporary name during the restore */
+};
+
+/* --- the store --- */
+
+static int unpack(struct restoring *r, const char *path, struct err *reterr)
+{
+    struct buf block = {0};
+    FILE *f = fopen(path, "we");
+    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
+    while (rv == 0 && !r->archive.ended) {
+        buf_reset(&block);
+        rv = archive_take(&r->archive, &block, reterr);
+        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
+            rv = err_set_errno(reterr, errno, "write %s", path);
+    }
+    if (f != NULL && fclose(f) != 0 && rv == 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    buf_release(&block);
+    return rv;
+}
+
+static int restore_store(struct restoring *r, struct err *reterr)
+{
+    const struct member *m = &r->c->members[0];
+    char peer[80], client[80];
+    ip_host_port(slice_str(m->address), 2380, peer, sizeof peer);
+    ip_host_port(slice_str(m->address), 2379, client, sizeof client);
+    char *snapshot = mem_printf("%s/data/snapshot", r->c->directory), *rsctl = mem_printf("%s/rsctl", r->c->programs),
+         *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client),
+         *data = mem_printf("%s/data/%s", r->c->directory, m->name);
+    install_clear_rsctl_env();
+    directory_remove(r->half); /* left by an interrupted restore */
+    int rv = unpack(r, snapshot, reterr);
+    if (rv == 0)
+        rv = directory_make(data, 0755, reterr);
+    if (rv == 0)
+        rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
+                      "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
+    (void)unlink(snapshot);
+    if (rv == 0 && rename(r->half, r->store) != 0)
+        rv = err_set_errno(reterr, errno, "write %s", r->store);
+    mem_free(snapshot);
+    mem_free(rsctl);
+    mem_free(members);
+    mem_free(clients);
+    mem_free(data);
+    return rv;
+}
+
+/* --- the host --- */
+
+/* Keeps the key first, so that the recorded command does not contain it. */
+static int record_command(const struct restoring *r, struct err *reterr)
+{
+    struct buf arguments = {0};
+    char key[ARCHIVE_KEY_TEXT], *file = realpath(r->file, NULL);
+    archive_key_print(r->archive.key, key);
+    buf_append_str(&arguments, "snapshot restore");
+    unfinished_append(&arguments, file != NULL ? file : r->file);
+    buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    if (r->wish != TRIAL_IF_ALIVE)
+        unfinished_append(&arguments, r->wish == TRIAL_ALWAYS ? "--trial" : "--take-over");
+    int rv = backup_key_keep(r->c, key, reterr);
+    if (rv == 0)
+        rv = unfinished_begin(r->c, arguments.data, reterr);
+    buf_release(&arguments);
+    free(file);
+    return rv;
+}
+
+static int make_master(struct restoring *r, const struct json *all, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    int rv = handover_take(all, c, reterr);
+    if (rv == 0)
+        rv = ranges_admit_host(c, reterr);
+    if (rv == 0)
+        rv = epoch_advance(c, reterr);
+    if (rv == 0)
+        rv = trial_check_address(c, all, r->wish, reterr);
+    c->trial = true; /* until trial_decide */
+    ip_host_port(slice_str(c->members[0].address), 6443, c->apiservers, sizeof c->apiservers);
+    if (rv == 0)
+        rv = certificates_issue(c, reterr);
+    return rv == 0 ? files_make(c, reterr) : rv;
+}
+
+/* Reads the backup's first block, the JSON of backup/handover.h. */
+static int open_backup(struct restoring *r, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = archive_open(&r->archive, r->file, reterr);
+    if (rv == 0)
+        rv = archive_take(&r->archive, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+/* The nonce after the first block is random for each backup. */
+static struct slice source_of(const struct restoring *r) { return slice_of(r->archive.nonce, sizeof r->archive.nonce); }
+
+static int check_resumption(const struct restoring *r, struct err *reterr)
+{
+    struct buf source = {0};
+    const bool differs = state_read(r->c, SOURCE_FILE, &source) && !slice_equal(buf_slice(&source), source_of(r));
+    buf_release(&source);
+    if (differs)
+        return err_set(reterr, ERR_EXISTS,
+                       "an interrupted restore has put the data of another backup on this host: keelson doctor prints "
+                       "the command that completes it, and keelson down deletes it");
+    if (r->wish == TRIAL_ALWAYS && !r->c->trial)
+        return err_set(reterr, ERR_CONFLICT,
+                       "--trial: an interrupted restore has already replaced the original: run keelson down first");
+    return 0;
+}
+
+/* Until the store is in place, a restore starts from the beginning. */
+static int put_in_place(struct restoring *r, const struct json *all, bool is_new, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    r->store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
+    r->half = mem_printf("%s.restoring", r->store);
+    const bool has_store = access(r->store, F_OK) == 0;
+    if (has_store && is_new)
+        return err_set(reterr, ERR_EXISTS, "%s holds the data of another store: move it away", r->store);
+    int rv = has_store ? check_resumption(r, reterr) : 0;
+    if (rv == 0)
+        rv = record_command(r, reterr);
+    if (rv != 0 || has_store)
+        return rv;
+    rv = make_master(r, all, reterr);
+    if (rv == 0)
+        rv = state_write(c, SOURCE_FILE, source_of(r), reterr);
+    if (rv != 0)
+        return rv;
+    (void)printf("restoring the store\n");
+    return restore_store(r, reterr);
+}
+
+static int restore(struct restoring *r, struct err *reterr)
+{
+    struct cluster *c = r->c;
+    struct json_doc *d = json_doc_new();
+    struct json *all;
+    int rv = open_backup(r, d, &all, reterr);
+    if (rv == 0)
+        rv = install_begin(&r->install, c, reterr);
+    if (rv == 1 && !unfinished_is(c, "snapshot") &&
+        (c->exists || epoch_of(slice_str(c->id)) == 0 || !install_is_founder(c)))
+        rv = err_set(reterr, ERR_EXISTS, "%s already holds a cluster: restore the backup on an empty host",
+                     c->directory);
+    if (rv >= 0)
+        rv = put_in_place(r, all, rv == 0, reterr);
+    if (rv == 0)
+        rv = install_start_alone(c, reterr);
+    if (rv == 0)
+        rv = trial_decide(c, all, r->wish, reterr);
+    json_doc_free(d);
+    return rv;
+}
+
+/* --- the command --- */
+
+/* `text` is the key itself, or a file that contains it. */
+static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+{
+    struct buf file = {0};
+    if (archive_key_parse(slice_str(text), ret, NULL) == 0)
+        return 0;
+    /* A mistyped key must not be printed as the name of a file. */
+    const bool is_name = strpbrk(text, "/.") != NULL ||
+                         (strlen(text) < ARCHIVE_KEY_SIZE && text[strspn(text, "0123456789abcdefABCDEF")] != '\0');
+    int rv = is_name || access(text, F_OK) == 0 ? text_file_read(text, &file, reterr) : 0;
+    if (rv == 0)
+        rv = archive_key_parse(buf_slice(&file), ret, reterr);
+    buf_release(&file);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "--key");
+}
+
+static int run_restore(struct restoring *r, const char *key, struct err *reterr)
+{
+    struct archive *a = &r->archive;
+    int rv = take_key(key, a->key, reterr);
+    if (rv == 0)
+        rv = restore(r, reterr);
+    archive_close(a);
+    mem_free(r->store);
+    mem_free(r->half);
+    if (rv == 0)
+        rv = install_finish(r->c, reterr);
+    if (rv != 0)
+        return rv;
+    unfinished_end(r->c);
+    trial_print(r->c);
+    return 0;
+}
+
+/* The decrypted snapshot is written to a private directory, because rsctl reads only files. */
+static int verify_store(struct restoring *r, struct buf *status, struct err *reterr)
+{
+    const char *temporary = getenv("TMPDIR");
+    char *directory = mem_printf("%s/keelson-verify-XXXXXX", temporary == NULL ? "/tmp" : temporary);
+    const bool made = mkdtemp(directory) != NULL;
+    int rv = made ? programs_find(r->c, reterr) : err_set_errno(reterr, errno, "create %s", directory);
+    char *snapshot = mem_printf("%s/snapshot", directory), *rsctl = mem_printf("%s/rsctl", r->c->programs);
+    install_clear_rsctl_env();
+    if (rv == 0)
+        rv = unpack(r, snapshot, reterr);
+    if (rv == 0)
+        rv = host_output(status, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
+    if (made)
+        directory_remove(directory);
+    mem_free(directory);
+    mem_free(snapshot);
+    mem_free(rsctl);
+    return rv;
+}
+
+static int print_needed_files(const struct json *all, struct cluster *c, struct err *reterr)
+{
+    struct buf files = {0}, file = {0};
+    const int rv = handover_take_settings(all, c, reterr);
+    handover_needed_files(c, &files);
+    for (struct slice rest = buf_slice(&files); list_next(&rest, &file);)
+        (void)printf("a restore also needs %s, which is not in the backup\n", file.data);
+    buf_release(&files);
+    buf_release(&file);
+    return rv;
+}
+
+static int run_verify(struct restoring *r, const char *key, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all, *status;
+    struct buf text = {0};
+    char *own_key = mem_printf("%s/backup.key", r->install.directory);
+    int rv = key != NULL || access(own_key, R_OK) == 0
+                 ? take_key(key == NULL ? own_key : key, r->archive.key, reterr)
+                 : err_set(reterr, ERR_BAD_REQUEST, "cannot read %s: give the backup key with --key", own_key);
+    if (rv == 0)
+        rv = open_backup(r, d, &all, reterr);
+    if (rv == 0)
+        rv = verify_store(r, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&text), &status, reterr);
+    if (rv == 0)
+        (void)printf("%s is intact: %lld keys at revision %lld\n", r->file,
+                     (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
+    if (rv == 0)
+        rv = print_needed_files(all, r->c, reterr);
+    archive_close(&r->archive);
+    mem_free(own_key);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int master_load(const char *directory, struct cluster *c, struct err *reterr)
+{
+    const int rv = cluster_load(directory, c, reterr);
+    if (rv != 0 || (c->installed && c->masters > 0))
+        return rv;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "take backups on a master that was installed with keelson init or join --master; for any other "
+                   "cluster, use rsctl snapshot save");
+}
+
+static void print_backups(const char *host, const struct json *backups)
+{
+    struct json_iterator i = json_iterate(backups);
+    while (json_next(&i)) {
+        char taken[TIME_TEXT_MAX];
+        time_format(MIN(MAX(json_int_at(i.value, "taken", 0), (int64_t)0), INT64_MAX / 1000000) * 1000000, 0, taken);
+        (void)printf("%-20s %-20s %12lld %.*s\n", host, taken, (long long)json_int_at(i.value, "bytes", 0),
+                     SLICE_ARGS(json_string_at(i.value, "file")));
+    }
+}
+
+static void print_other_masters(const struct cluster *c)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, NULL);
+    struct health_probe f;
+    health_probe_collect(c, a, &f);
+    for (size_t i = 0; f.api.code == 0 && i < f.masters.count; i++) {
+        const struct member_state *m = &f.masters.list[i];
+        if (strcmp(m->name, c->host) != 0)
+            print_backups(m->name, json_get(health_probe_report(&f, m), "backups"));
+    }
+    if (f.api.code != 0)
+        (void)fprintf(stderr, "keelson: the backups of other masters are unknown: %s\n", f.api.message);
+    health_probe_release(&f);
+    api_close(a);
+    tls_unref(tls);
+}
+
+/* Needs no cluster.json, because `keelson down` keeps the backups. */
+static int run_list(const char *directory, struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    int rv = master_load(directory, c, reterr);
+    if (rv == ERR_NOT_FOUND)
+        (void)snprintf(c->directory, sizeof c->directory, "%s", directory);
+    const struct json *own = backups_here(c, d);
+    if (rv == 0 || json_size(own) > 0) {
+        (void)printf("%-20s %-20s %12s %s\n", "MASTER", "TAKEN", "BYTES", "FILE");
+        print_backups(rv == 0 ? c->host : "-", own);
+        if (rv == 0)
+            print_other_masters(c);
+        rv = 0;
+    }
+    json_doc_free(d);
+    return rv;
+}
+
+static int run_save(const char *directory, const char *file, struct cluster *c, struct err *reterr)
+{
+    int rv = master_load(directory, c, reterr);
+    if (rv == 0)
+        rv = backup_save(c, file, reterr);
+    if (rv == 0)
+        (void)printf("saved: %s\nrestoring it requires the key in %s/backup.key\n", file, c->directory);
+    return rv;
+}
+
+static int run_take_over(const char *directory, struct cluster *c, struct err *reterr)
+{
+    int rv = cluster_load(directory, c, reterr);
+    if (rv == 0 && (!c->installed || c->masters == 0 || epoch_of(slice_str(c->id)) == 0))
+        return err_set(reterr, ERR_BAD_REQUEST, "--take-over without a backup is for the host of an earlier restore");
+    if (rv == 0)
+        rv = cluster_lock(c->directory, reterr);
+    if (rv == 0) /* the supervisor may have changed it before the lock */
+        rv = cluster_load(directory, c, reterr);
+    if (rv == 0)
+        rv = unfinished_refuse(c, "", reterr);
+    return rv == 0 ? trial_take_over(c, reterr) : rv;
+}
+
+int keelson_snapshot(struct keelson_args a)
+{
+    struct cluster c = {0};
+    struct restoring r = {.install = {.directory = KEELSON_STATE_DIR, .master = true}, .c = &c};
+    const char *key = NULL;
+    bool trial = false, take_over = false;
+    const struct flag flags[] = {
+        {.name = "key",
+         .type = FLAG_TEXT,
+         .target = &key,
+         .help = "restore, verify: the backup key that keelson init printed, or a file that contains it; verify "
+                 "defaults to this host's key"},
+        {.name = "address",
+         .type = FLAG_TEXT,
+         .target = &r.install.address,
+         .help = "restore: IP address at which other hosts reach this host"},
+        {.name = "host",
+         .type = FLAG_TEXT,
+         .target = &r.install.host,
+         .help = "restore: name of this host's Node; default: the hostname"},
+        {.name = "pods", .type = FLAG_BOOL, .target = &r.install.node, .help = "restore: also run pods on this master"},
+        {.name = "trial",
+         .type = FLAG_BOOL,
+         .target = &trial,
+         .help = "restore: take no address of the original cluster and run no backup command; default: only if the "
+                 "original responds"},
+        {.name = "take-over",
+         .type = FLAG_BOOL,
+         .target = &take_over,
+         .help = "restore: replace the original cluster even if it responds, and stop its masters; without FILE and "
+                 "--key, end a trial in that way"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &r.install.directory, .help = "state directory of this host"},
+        {0},
+    };
+    struct flags_result result;
+    struct err err;
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    const size_t count = result.argument_count;
+    const char *verb = count > 0 ? result.arguments[0] : "";
+    r.file = count == 2 ? result.arguments[1] : NULL;
+    flags_release(&result);
+    if (trial + take_over > (strcmp(verb, "restore") == 0 ? 1 : 0))
+        return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
+    int rv;
+    if (strcmp(verb, "save") == 0 && count == 2 && key == NULL)
+        rv = run_save(r.install.directory, r.file, &c, &err);
+    else if (strcmp(verb, "list") == 0 && count == 1 && key == NULL)
+        rv = run_list(r.install.directory, &c, &err);
+    else if (strcmp(verb, "verify") == 0 && count == 2)
+        rv = run_verify(&r, key, &err);
+    else if (strcmp(verb, "restore") == 0 && count == 2 && key != NULL)
+        rv = run_restore(&r, key, &err);
+    else if (take_over && count == 1 && key == NULL)
+        rv = run_take_over(r.install.directory, &c, &err);
+    else
+        return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    return rv == 0 ? 0 : complain(&err);
+}

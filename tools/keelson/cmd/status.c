@@ -1,0 +1,365 @@
+/* keelson status: prints this machine's processes and the cluster's state, as text or JSON. On an installed master it
+ * also judges the whole cluster (health/verdict.h). */
+#include "common/base.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/health/verdict.h"
+#include "tools/keelson/doctor/doctor.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "common/env/clock.h"
+#include "common/process/flags.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/leaders.h"
+#include "tools/keelson/cmd/commands.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/upgrade/trial.h"
+#include "tools/keelson/doctor/unreconciled_objects.h"
+
+#define REQUEST_MS 3000
+
+static const char *const states[] = {"stopped", "running", "DIED"};
+
+struct row { /* a process */
+    const struct member *member;
+    char name[32];
+    enum process_state state;
+    int pid;
+    unsigned restarts;
+};
+
+static size_t look(const struct cluster *c, struct row *rows)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(c, &c->members[i], plans);
+        for (size_t j = 0; j < count; j++) {
+            struct row *r = &rows[n++];
+            *r = (struct row){.member = &c->members[i]};
+            (void)snprintf(r->name, sizeof r->name, "%s", plans[j].name);
+            r->state = process_state(c, r->member, r->name, &r->pid);
+            r->restarts = restarts_of(c, r->member, r->name);
+            plan_release(&plans[j]);
+        }
+    }
+    return n;
+}
+
+/* What is known of the cluster beyond this machine's processes. */
+struct responses {
+    struct tls *tls;
+    struct api *api; /* NULL: the API does not respond (see `facts`), or this host is not a master */
+    struct health_probe facts;
+    struct json *problems; /* objects with "problem" and "remedy"; NULL: this host does not judge the cluster */
+};
+
+static void add_problem(void *arg, const char *remedy, const char *problem)
+{
+    struct responses *all = arg;
+    struct json *one = json_new_object(all->facts.d);
+    json_set_str(all->facts.d, one, "problem", problem);
+    json_set_str(all->facts.d, one, "remedy", remedy);
+    json_append(all->problems, one);
+}
+
+static void add_unfinished(void *arg, const char *arguments)
+{
+    char *remedy = mem_printf("on %s: keelson %s", ((struct responses *)arg)->facts.host, arguments);
+    char *problem = mem_printf("keelson %.*s is still running on this host, or has not finished",
+                               (int)strcspn(arguments, " "), arguments);
+    add_problem(arg, remedy, problem);
+    mem_free(remedy);
+    mem_free(problem);
+}
+
+static void add_died(struct responses *all, const struct row *r)
+{
+    char *remedy = mem_printf("on %s: keelson logs %s", all->facts.host, r->name);
+    char *problem = mem_printf("%s of %s has exited unexpectedly", r->name, all->facts.host);
+    add_problem(all, remedy, problem);
+    mem_free(remedy);
+    mem_free(problem);
+}
+
+static void ask_cluster(const struct cluster *c, struct responses *all)
+{
+    const struct verdict v = {add_problem, all};
+    char address[80];
+    *all = (struct responses){.tls = c->masters > 0 ? cluster_identity(c, "ca", "admin", NULL) : NULL};
+    plan_endpoint(c, address, sizeof address);
+    if (all->tls != NULL)
+        all->api = api_open(&(struct api_options){.address = address, .tls = all->tls, .timeout_ms = REQUEST_MS});
+    health_probe_collect(c, all->api, &all->facts);
+    if (all->facts.api.code != 0) {
+        api_close(all->api);
+        all->api = NULL;
+    }
+    if (!c->installed || (c->masters == 0 && !c->witness))
+        return;
+    all->problems = json_new_array(all->facts.d);
+    struct buf arguments = {0};
+    if (unfinished_read(c, &arguments))
+        add_unfinished(all, arguments.data);
+    buf_release(&arguments);
+    unfinished_changes(c, add_unfinished, all);
+    verdict_give(&all->facts, &v);
+    verdict_on_report(c->host, report_make(c, all->facts.d), all->facts.now_s, &v);
+}
+
+static void responses_release(struct responses *all)
+{
+    api_close(all->api);
+    tls_unref(all->tls);
+    health_probe_release(&all->facts);
+}
+
+/* --- as JSON --- */
+
+struct listing {
+    struct json_doc *d;
+    struct json *list;
+};
+
+static struct json *add(struct listing *l)
+{
+    struct json *made = json_new_object(l->d);
+    json_append(l->list, made);
+    return made;
+}
+
+static struct listing list_in(struct json_doc *d, struct json *all, const char *name)
+{
+    struct json *list = json_new_array(d);
+    json_set_slice(d, all, slice_str(name), list);
+    return (struct listing){d, list};
+}
+
+static void add_certificate(void *arg, const char *file, int64_t until_s)
+{
+    struct listing *l = arg;
+    struct json *made = add(l);
+    char until[TIME_TEXT_MAX];
+    time_format(until_s * 1000000, 0, until);
+    json_set_str(l->d, made, "name", file);
+    json_set_str(l->d, made, "until", until);
+    json_set_int(l->d, made, "daysLeft", MAX(until_s - (int64_t)time(NULL), (int64_t)0) / 86400);
+}
+
+static void add_masters(const struct health_probe *f, struct json_doc *d, struct json *all)
+{
+    const struct members_state *s = &f->masters;
+    struct listing l = list_in(d, all, "masters");
+    if (f->store.code != 0) {
+        json_set_str(d, all, "problem", f->store.message);
+        return;
+    }
+    json_set_int(d, all, "term", (int64_t)s->term);
+    if (member_needed(s) != NULL)
+        json_set_str(d, all, "needed", member_needed(s));
+    for (size_t i = 0; i < s->count; i++) {
+        struct json *made = add(&l);
+        json_set_str(d, made, "name", s->list[i].name);
+        json_set_str(d, made, "address", s->list[i].address);
+        json_set_str(d, made, "role", member_role(&s->list[i]));
+        json_set_int(d, made, "behind", (int64_t)s->list[i].lag);
+        json_set_int(d, made, "diskFreeBytes", (int64_t)s->list[i].disk_free_bytes);
+    }
+}
+
+static void add_leaders(const struct cluster *c, struct json_doc *d, struct json *all)
+{
+    struct leaders leads;
+    struct json *made = json_ensure_object(d, all, "leaders");
+    leaders_find(c, &leads);
+    json_set_str(d, made, "store", leads.store);
+    json_set_str(d, made, "controllers", leads.controllers);
+    json_set_str(d, made, "scheduler", leads.scheduler);
+}
+
+static void print_json(const struct cluster *c, const struct row *rows, size_t count, const struct responses *api)
+{
+    char endpoint[80];
+    struct json_doc *d = api->facts.d;
+    struct json *all = json_new_object(d);
+    struct buf text = {0};
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    json_set_str(d, all, "host", c->host);
+    json_set_str(d, all, "folder", c->directory);
+    json_set_str(d, all, "endpoint", endpoint);
+    if (c->trial)
+        json_set_bool(d, all, "trial", true);
+    struct listing processes = list_in(d, all, "processes");
+    for (size_t i = 0; i < count; i++) {
+        struct json *made = add(&processes);
+        json_set_str(d, made, "member", rows[i].member->name);
+        json_set_str(d, made, "address", rows[i].member->address);
+        json_set_str(d, made, "process", rows[i].name);
+        json_set_str(d, made, "state", rows[i].state == PROCESS_DIED ? "died" : states[rows[i].state]);
+        if (rows[i].state == PROCESS_RUNNING)
+            json_set_int(d, made, "pid", rows[i].pid);
+        json_set_int(d, made, "restarts", rows[i].restarts);
+    }
+    if (api->problems != NULL) {
+        json_set(d, all, "problems", api->problems);
+        add_masters(&api->facts, d, all);
+    }
+    if (c->installed && c->masters > 0) {
+        struct listing nodes = list_in(d, all, "nodes");
+        struct json_iterator i = json_iterate(api->facts.nodes);
+        while (json_next(&i)) {
+            struct json *made = add(&nodes);
+            json_set_string(d, made, "name", json_string_at(i.value, "metadata.name"));
+            json_set_bool(d, made, "ready", node_is_ready(i.value));
+        }
+    } else if (!c->installed) {
+        add_leaders(c, d, all);
+    }
+    if (c->masters > 0 && api->api == NULL)
+        json_set_str(d, all, "apiProblem", api->facts.api.message);
+    struct listing certificates = list_in(d, all, "certificates");
+    certificates_each(c, add_certificate, &certificates);
+    json_print_pretty(all, &text);
+    (void)printf("%s\n", text.data);
+    buf_release(&text);
+}
+
+/* --- as text --- */
+
+static const char *named(const char *name) { return name[0] == '\0' ? "an unknown member" : name; }
+
+static void print_leaders(const struct cluster *c)
+{
+    struct leaders l;
+    leaders_find(c, &l);
+    (void)printf("the store is led by %s, controllers by %s, scheduler by %s\n", named(l.store), named(l.controllers),
+                 named(l.scheduler));
+}
+
+static void print_nodes(const struct json *nodes)
+{
+    struct json_iterator i = json_iterate(nodes);
+    for (bool first = true; json_next(&i); first = false) {
+        if (first)
+            (void)printf("%-20s %s\n", "NODE", "STATE");
+        (void)printf("%-20.*s %s\n", SLICE_ARGS(json_string_at(i.value, "metadata.name")),
+                     node_is_ready(i.value) ? "Ready" : "NOT Ready");
+    }
+}
+
+static void print_verdict(const struct json *problems)
+{
+    struct json_iterator i = json_iterate(problems);
+    while (json_next(&i)) {
+        (void)printf("PROBLEM: %s\n", json_string_at(i.value, "problem").data);
+        remedy_print(json_string_at(i.value, "remedy").data);
+    }
+    if (json_size(problems) == 0)
+        (void)printf("the cluster is healthy\n");
+}
+
+static void print_text(const struct cluster *c, const struct row *rows, size_t count, bool died,
+                       const struct responses *api)
+{
+    char endpoint[80], place[600];
+    struct buf idle = {0};
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    if (c->installed)
+        (void)printf("%s, %s of a cluster, in %s\n", c->host,
+                     c->witness        ? "a witness"
+                     : c->masters == 0 ? "a node"
+                     : c->nodes == 0   ? "a master"
+                                       : "a master that runs pods",
+                     c->directory);
+    else
+        (void)printf("cluster %s, https://%s, %u masters, %u nodes\n", c->directory, endpoint, c->masters, c->nodes);
+    size_t width = 16;
+    for (size_t i = 0; i < count; i++)
+        width = MAX(width, strlen(rows[i].member->address)); /* IPv6 addresses are longer */
+    (void)printf("%-12s %-*s %-12s %-8s %-8s %s\n", "MEMBER", (int)width, "ADDRESS", "PROCESS", "STATE", "PID",
+                 "RESTARTS");
+    for (size_t i = 0; i < count; i++) {
+        const struct row *r = &rows[i];
+        char number[16] = "-";
+        if (r->state == PROCESS_RUNNING)
+            (void)snprintf(number, sizeof number, "%d", r->pid);
+        (void)printf("%-12s %-*s %-12s %-8s %-8s %u\n", r->member->name, (int)width, r->member->address, r->name,
+                     states[r->state], number, r->restarts);
+    }
+    if (api->problems != NULL && api->facts.store.code == 0)
+        members_print(&api->facts.masters);
+    if (c->installed)
+        print_nodes(api->facts.nodes);
+    else
+        print_leaders(c);
+    if (c->masters > 0 && api->api == NULL)
+        (void)printf("the API does not respond, so nodes, backups and idle objects are unknown: %s\n",
+                     api->facts.api.message);
+    if (c->installed && api->api != NULL)
+        backup_describe(c, api->facts.backups, &api->facts.masters, &idle);
+    certificates_print(c, &idle);
+    if (idle.size > 0)
+        (void)printf("%s", idle.data);
+    buf_reset(&idle);
+    if (api->api != NULL)
+        unreconciled_objects_print(c, &idle);
+    if (idle.size > 0)
+        (void)printf("%sidle: no controller has acted on them yet, and an upgrade may activate them; begun: they "
+                     "became active long after they were created\n",
+                     idle.data);
+    buf_release(&idle);
+    if (died)
+        (void)printf("a process has died: %s has its last log lines; %skeelson start MEMBER restarts it\n",
+                     log_location(c, place, sizeof place),
+                     c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
+                         ? "it restarts automatically after a delay, or "
+                         : "");
+    trial_print(c);
+    if (api->problems != NULL)
+        print_verdict(api->problems);
+}
+
+int keelson_status(struct keelson_args a)
+{
+    const char *directory = cluster_directory(), *output = "";
+    const struct flag flags[] = {
+        {.name = "output",
+         .letter = 'o',
+         .type = FLAG_TEXT,
+         .target = &output,
+         .help = "output format: json; default: text"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
+        {0},
+    };
+    struct cluster c = {0};
+    struct row rows[KEELSON_MEMBERS_MAX * KEELSON_PROCESSES_MAX];
+    bool died = false;
+    int rv = cluster_open(a, flags, KEELSON_STATUS_USAGE, &directory, &c, NULL);
+    if (rv >= 0)
+        return rv;
+    const bool json = strcmp(output, "json") == 0;
+    if (!json && output[0] != '\0')
+        return complain_usage(KEELSON_STATUS_USAGE);
+    const size_t count = look(&c, rows);
+    for (size_t i = 0; i < count; i++)
+        died |= rows[i].state == PROCESS_DIED;
+    struct responses api;
+    ask_cluster(&c, &api);
+    for (size_t i = 0; api.problems != NULL && i < count; i++)
+        if (rows[i].state == PROCESS_DIED)
+            add_died(&api, &rows[i]);
+    if (json)
+        print_json(&c, rows, count, &api);
+    else
+        print_text(&c, rows, count, died, &api);
+    const bool healthy = !died && json_size(api.problems) == 0;
+    responses_release(&api);
+    return healthy ? 0 : 3;
+}

@@ -1,0 +1,327 @@
+/* keelson up: plans a local cluster, creates its certificates and network, starts its processes, and waits until
+ * every node is Ready. After a failure, nothing is left running. */
+#include "common/base.h"
+#include "tools/keelson/settings/settings.h"
+
+#include <errno.h>
+#include <netinet/in.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/process/flags.h"
+#include "common/mem.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cluster/uplink.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/wait.h"
+#include "tools/keelson/cmd/commands.h"
+
+#define PORT_BASE_FIRST 16400
+#define PORTS_PER_MEMBER 10
+#define NOT_GIVEN FLAG_INT_NONE
+#define INGRESS_DIRECTORY_BYTES_MAX 58 /* plus /data/node-64/ingress this makes 80, the ingress controller's limit */
+
+/* --- plan --- */
+
+static bool port_is_free(unsigned port)
+{
+    struct sockaddr_in address = {
+        .sin_family = AF_INET, .sin_port = htons((uint16_t)port), .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0), on = 1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+    bool free = fd >= 0 && bind(fd, (struct sockaddr *)&address, sizeof address) == 0;
+    if (fd >= 0)
+        (void)close(fd);
+    return free;
+}
+
+/* Without root, every member has its own range of ports on loopback. */
+static int ports_choose(struct cluster *c, struct err *reterr)
+{
+    unsigned base = PORT_BASE_FIRST;
+    for (size_t i = 0; i < c->member_count; i++) {
+        unsigned taken = 1;
+        while (taken > 0 && base < 60000) {
+            taken = 0;
+            for (unsigned p = 0; p < PORTS_PER_MEMBER; p++)
+                taken += !port_is_free(base + p);
+            if (taken > 0)
+                base += PORTS_PER_MEMBER;
+        }
+        if (base >= 60000)
+            return err_set(reterr, ERR_ADDRESS_IN_USE, "no free ports on 127.0.0.1");
+        c->members[i].port_base = base;
+        base += PORTS_PER_MEMBER;
+    }
+    return 0;
+}
+
+static int ingress_possible(const struct cluster *c, unsigned nodes, struct err *reterr)
+{
+    if (nodes == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--ingress needs nodes, and this cluster has none");
+    if (strlen(c->directory) > INGRESS_DIRECTORY_BYTES_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--ingress: the path %s is too long for HAProxy's socket: choose a shorter --dir", c->directory);
+    return access(KEELSON_HAPROXY, X_OK) == 0
+               ? 0
+               : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
+}
+
+static int ipv6_possible(const struct cluster *c, struct err *reterr)
+{
+    if (c->dual_stack)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--ipv6 cannot be combined with --dual-stack: a cluster is either IPv6-only or dual-stack");
+    return c->networked
+               ? 0
+               : err_set(reterr, ERR_BAD_REQUEST,
+                         "--ipv6 needs root: without root, the masters listen on 127.0.0.1 and there are no nodes");
+}
+
+static int plan_make(struct cluster *c, unsigned masters, unsigned nodes, struct err *reterr)
+{
+    uint64_t ids[KEELSON_MASTERS_MAX + 2];
+    struct buf routes = {0};
+    c->networked = geteuid() == 0;
+    if (c->ipv6 && ipv6_possible(c, reterr) != 0)
+        return ERR_BAD_REQUEST;
+    if (!c->networked && nodes > 0)
+        (void)printf("not running as root: starting only masters, on loopback ports\n");
+    if (!c->networked)
+        nodes = 0;
+    c->dns_relay = c->networked && !c->ipv6 && uplink_wants_dns_relay();
+    plan_tag(c->directory, c->tag);
+    int rv = random_bytes(ids, sizeof ids, reterr);
+    if (rv != 0)
+        return rv;
+    rv = programs_find(c, reterr);
+    if (rv == 0 && (nodes > 0 || c->static_masters))
+        rv = images_find(c, reterr);
+    if (rv == 0 && c->static_masters)
+        rv = static_possible(c, reterr);
+    if (rv == 0 && c->ingress)
+        rv = ingress_possible(c, nodes, reterr);
+    if (rv == 0 && c->networked) {
+        rv = host_output(&routes, reterr, "ip", "-o", "addr", NULL);
+        if (rv == 0)
+            rv = host_output(&routes, reterr, "ip", "-4", "route", NULL);
+        if (rv == 0)
+            rv = plan_subnet(c->tag, buf_slice(&routes), &c->subnet, reterr);
+        buf_release(&routes);
+    }
+    if (rv == 0)
+        rv = plan_members(c, masters, nodes, ids, reterr);
+    return rv == 0 && !c->networked ? ports_choose(c, reterr) : rv;
+}
+
+/* --- up --- */
+
+static bool anything_runs(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(c, &c->members[i], plans);
+        bool runs = false;
+        for (size_t j = 0; j < count; j++) {
+            runs |= process_state(c, &c->members[i], plans[j].name, NULL) == PROCESS_RUNNING;
+            plan_release(&plans[j]);
+        }
+        if (runs)
+            return true;
+    }
+    return false;
+}
+
+static int start_all(const struct cluster *c, struct err *reterr)
+{
+    (void)printf("starting %u masters and %u nodes\n", c->masters, c->nodes);
+    int rv = network_make(c, reterr);
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
+        rv = member_start(c, &c->members[i], reterr);
+    if (rv == 0)
+        rv = wait_ready(c, reterr);
+    return rv == 0 && c->static_masters ? static_label(c, reterr) : rv;
+}
+
+static void take_down(const struct cluster *c)
+{
+    for (size_t i = 0; i < c->member_count; i++)
+        (void)member_end(c, &c->members[i], SIGKILL, true, NULL); /* leftovers() reports processes that survive */
+    network_remove(c);
+    cgroups_remove(c);
+    struct buf left = {0};
+    leftovers(c, &left);
+    if (left.size > 0)
+        (void)fprintf(stderr, "keelson: these could not be removed: %s", left.data);
+    buf_release(&left);
+}
+
+static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, struct err *reterr)
+{
+    int rv = 0;
+    if (!known) {
+        rv = plan_make(c, masters, nodes, reterr);
+        if (rv == 0)
+            rv = subdirectories_make(c, reterr);
+        if (rv == 0)
+            rv = certificates_make(c, reterr);
+        if (rv == 0)
+            rv = files_make(c, reterr);
+        if (rv < 0)
+            return rv;
+    } else {
+        (void)printf("the cluster in %s exists and is stopped: starting it with its data\n", c->directory);
+        take_down(c); /* clean up after a reboot or a crash */
+    }
+    rv = front_proxy_make(c, reterr);
+    if (rv == 0)
+        rv = netproxy_certificates_update(c, reterr);
+    if (rv == 0)
+        rv = start_all(c, reterr);
+    if (rv < 0)
+        take_down(c);
+    return rv;
+}
+
+int keelson_up(struct keelson_args a)
+{
+    const char *directory = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
+               *kubeconfig = NULL;
+    int64_t masters = NOT_GIVEN, nodes = NOT_GIVEN;
+    bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
+         ipv6 = false;
+    const struct flag flags[] = {
+        {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3"},
+        {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "number of nodes; default: 2"},
+        {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster; default: .cluster"},
+        {.name = "ephemeral",
+         .type = FLAG_BOOL,
+         .target = &ephemeral,
+         .help = "run one master without nodes in memory, for tests; the command stays in the foreground, and the "
+                 "cluster is deleted when it exits"},
+        {.name = "kubeconfig",
+         .type = FLAG_TEXT,
+         .target = &kubeconfig,
+         .help = "with --ephemeral: path of a link to the kubeconfig, created when the cluster is ready"},
+        {.name = "keep",
+         .type = FLAG_BOOL,
+         .target = &kept,
+         .help = "new cluster: restart processes that exit unexpectedly"},
+        {.name = "static-masters",
+         .type = FLAG_BOOL,
+         .target = &static_masters,
+         .help = "new cluster: run the masters' programs as static pods of their own node agents"},
+        {.name = "load-balancer",
+         .type = FLAG_BOOL,
+         .target = &balances,
+         .help = "new cluster: give Services of type LoadBalancer addresses from the cluster's subnet"},
+        {.name = "dual-stack",
+         .type = FLAG_BOOL,
+         .target = &dual_stack,
+         .help = "new cluster: give Services, pods and nodes both IPv4 and IPv6 addresses"},
+        {.name = "ipv6",
+         .type = FLAG_BOOL,
+         .target = &ipv6,
+         .help = "new cluster: give Services, pods, nodes and masters only IPv6 addresses"},
+        {.name = "ingress",
+         .type = FLAG_BOOL,
+         .target = &ingress,
+         .help = "new cluster: serve Ingresses on ports 80 and 443 of every node"},
+        {.name = "ingress-arguments",
+         .type = FLAG_TEXT,
+         .target = &ingress_arguments,
+         .help = "new cluster: extra arguments for the ingress controllers, such as \"--default-certificate "
+                 "default/any\"; implies --ingress"},
+        {.name = "store-roles",
+         .type = FLAG_TEXT,
+         .target = &roles,
+         .help = "new cluster: extra roles for the store, in the syntax of raftstore --roles"},
+        {.name = "store-arguments",
+         .type = FLAG_TEXT,
+         .target = &arguments,
+         .help = "new cluster: extra arguments for the stores, such as \"--snapshot-log-bytes 1m\""},
+        {.name = "apiserver-arguments",
+         .type = FLAG_TEXT,
+         .target = &api_arguments,
+         .help = "new cluster: extra arguments for the API servers, such as \"--event-ttl 10m\"; {master} is replaced "
+                 "by the master's name"},
+        {0},
+    };
+    struct flags_result result;
+    struct cluster c = {0}, old = {0};
+    struct err err;
+    char endpoint[64];
+    if (take_flags(a, flags, &result, &err) < 0)
+        return complain(&err) + 1;
+    bool stray = result.argument_count > 0;
+    flags_release(&result);
+    if (ephemeral && (directory != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
+                      ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1) ||
+                      (nodes != NOT_GIVEN && nodes != 0))) {
+        (void)fprintf(
+            stderr, "keelson: an ephemeral cluster has one master, no nodes and a temporary directory: omit --masters, "
+                    "--nodes, --load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
+        return 2;
+    }
+    if (!ephemeral && kubeconfig != NULL) {
+        (void)fprintf(stderr,
+                      "keelson: --kubeconfig requires --ephemeral; other clusters have admin.kubeconfig in --dir\n");
+        return 2;
+    }
+    masters = ephemeral ? 1 : masters == NOT_GIVEN ? 3 : masters;
+    nodes = ephemeral ? 0 : nodes == NOT_GIVEN ? 2 : nodes;
+    if (stray || strlen(roles) >= sizeof c.store_roles || strlen(arguments) >= sizeof c.store_arguments ||
+        strlen(api_arguments) >= sizeof c.apiserver_arguments ||
+        strlen(ingress_arguments) >= sizeof c.ingress_arguments || masters < 1 || masters > KEELSON_MASTERS_MAX ||
+        nodes < 0 || nodes > KEELSON_NODES_MAX) {
+        (void)fprintf(stderr,
+                      "keelson: usage: keelson up [--masters 1|3|5] [--nodes 0…%d] [--dir .cluster] [--load-balancer] "
+                      "[--static-masters] [--dual-stack|--ipv6] "
+                      "[--ingress] [--ingress-arguments WORDS] "
+                      "[--store-roles ROLES] [--store-arguments WORDS] [--apiserver-arguments WORDS]\n",
+                      KEELSON_NODES_MAX);
+        return 2;
+    }
+    c.kept = kept && !ephemeral;
+    c.balances = balances;
+    c.static_masters = static_masters;
+    c.dual_stack = dual_stack;
+    c.ipv6 = ipv6;
+    c.ingress = ingress || ingress_arguments[0] != '\0';
+    (void)snprintf(c.ingress_arguments, sizeof c.ingress_arguments, "%s", ingress_arguments);
+    (void)snprintf(c.store_roles, sizeof c.store_roles, "%s", roles);
+    (void)snprintf(c.store_arguments, sizeof c.store_arguments, "%s", arguments);
+    (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
+    if (ephemeral)
+        return ephemeral_up(&c, kubeconfig, &err) < 0 ? complain(&err) : 0;
+    int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
+    if (rv == 0)
+        rv = cluster_lock(c.directory, &err);
+    if (rv < 0)
+        return complain(&err);
+    rv = cluster_load(c.directory, &old, &err);
+    if (rv == 0 && anything_runs(&old)) {
+        if (old.networked)
+            uplink_open(&old); /* a firewall may have been flushed or installed since */
+        (void)printf(
+            "the cluster in %s is running: nothing changed (keelson status shows it, keelson down deletes it)\n",
+            c.directory);
+        return 0;
+    }
+    if (rv < 0 && rv != ERR_NOT_FOUND)
+        return complain(&err);
+    if (rv == 0)
+        c = old;
+    rv = up(&c, (unsigned)masters, (unsigned)nodes, rv == 0, &err);
+    if (rv < 0)
+        return complain(&err);
+    plan_endpoint(&c, endpoint, sizeof endpoint);
+    (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n", endpoint, c.directory);
+    return 0;
+}

@@ -1,0 +1,480 @@
+/* Prints each problem of this machine and its cluster with a remedy. The table `checks` has one
+ * function per check, which prints nothing if it finds no problem. */
+#include "common/base.h"
+#include "tools/keelson/balancer/address.h"
+#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/doctor/doctor.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/health/verdict.h"
+#include "tools/keelson/pki/serving_certificates.h"
+#include "tools/keelson/settings/settings.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
+#include <sys/statvfs.h>
+#include <sys/timex.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/carried.h"
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/upgrade/trial.h"
+
+#define REQUEST_MS 5000
+#define SYNCS 20
+#define SYNC_MS_MAX 20.0 /* every write waits for a sync on a majority of the masters */
+#define UNREACHED "webhooks, aggregated API servers and proxied requests may fail on this master"
+#define RESTARTS_NOTED 5
+#define NAMED_MAX 5 /* problems of one kind that are listed individually */
+
+void remedy_print(const char *remedy)
+{
+    for (struct slice rest = slice_str(remedy); rest.size > 0;) {
+        const struct slice step = slice_cut(&rest, '\n');
+        (void)printf("    %.*s\n", SLICE_ARGS(step));
+    }
+}
+
+void doctor_report(struct doctor *d, const char *remedy, const char *format, ...)
+{
+    va_list args;
+    va_start(args, format);
+    (void)vprintf(format, args);
+    va_end(args);
+    (void)putchar('\n');
+    remedy_print(remedy);
+    d->found++;
+}
+
+void doctor_note(const char *advice, const char *format, ...)
+{
+    va_list args;
+    (void)printf("note: ");
+    va_start(args, format);
+    (void)vprintf(format, args);
+    va_end(args);
+    (void)printf("\n    %s\n", advice);
+}
+
+/* --- the machine --- */
+
+static bool on_path(const char *program)
+{
+    const char *path = getenv("PATH");
+    for (struct slice rest = slice_str(path == NULL ? "/usr/sbin:/usr/bin:/sbin:/bin" : path); rest.size > 0;) {
+        struct slice directory = slice_cut(&rest, ':');
+        char *file = mem_printf("%.*s/%s", SLICE_ARGS(directory), program);
+        bool there = access(file, X_OK) == 0;
+        mem_free(file);
+        if (there)
+            return true;
+    }
+    return false;
+}
+
+static void programs(struct doctor *d)
+{
+    static const struct {
+        const char *name, *package;
+    } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"skopeo", "skopeo"}, {"sysctl", "procps"}};
+    for (size_t i = 0; d->c->nodes > 0 && i < ARRAY_LEN(needed); i++)
+        if (!on_path(needed[i].name))
+            doctor_report(d, "install the package of that name with apt (ip is in iproute2, sysctl in procps)",
+                          "%s is missing, and nodes need it", needed[i].name);
+    if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
+        doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, and the ingress controller needs it");
+    if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
+        doctor_report(d, "apt install wireguard-tools", "wg is missing: this host cannot reach pods on other hosts");
+    if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0 && access(CARRIED_CNI_PLUGINS "/bridge", X_OK) != 0)
+        doctor_report(d, "apt install containernetworking-plugins",
+                      "the CNI plugins are missing from /usr/lib/cni: pods get no network");
+}
+
+static void forwarding(struct doctor *d)
+{
+    struct buf text = {0};
+    if (d->c->nodes > 0 && text_file_read("/proc/sys/net/ipv4/ip_forward", &text, NULL) == 0 && text.data[0] == '0')
+        doctor_report(d, "run sysctl -w net.ipv4.ip_forward=1, and add the setting to /etc/sysctl.d/keelson.conf",
+                      "IPv4 forwarding is off: pods cannot reach other hosts");
+    buf_reset(&text);
+    if (strchr(d->c->pod_cidr, ',') != NULL &&
+        text_file_read("/proc/sys/net/ipv6/conf/all/forwarding", &text, NULL) == 0 && text.data[0] == '0')
+        doctor_report(d,
+                      "run sysctl -w net.ipv6.conf.all.forwarding=1, and add the setting to /etc/sysctl.d/keelson.conf",
+                      "IPv6 forwarding is off: pods cannot reach other hosts over IPv6");
+    buf_release(&text);
+}
+
+/* True if a container's memory limit covers swap. With cgroup v2 it always does since Linux 6.1. */
+static bool accounts_swap(void)
+{
+    return access("/sys/fs/cgroup/cgroup.controllers", F_OK) == 0 ||
+           access("/sys/fs/cgroup/memory/memory.memsw.limit_in_bytes", F_OK) == 0;
+}
+
+static void swap(struct doctor *d)
+{
+    struct buf text = {0};
+    (void)text_file_read("/proc/swaps", &text, NULL); /* absent without CONFIG_SWAP */
+    struct slice devices = buf_slice(&text);
+    (void)slice_cut(&devices, '\n'); /* the heading */
+    const bool is_on = slice_trim(devices).size > 0;
+    const struct slice first = slice_cut(&devices, ' ');
+    if (is_on && d->c->nodes > 0 && !accounts_swap())
+        doctor_report(d, "boot with swapaccount=1; or swapoff -a, and remove it from /etc/fstab",
+                      "swap is on (%.*s) and cgroups do not account for it: containers swap instead of being stopped "
+                      "at their memory limit",
+                      SLICE_ARGS(first));
+    else if (is_on)
+        doctor_note("encrypt it; or swapoff -a, and remove it from /etc/fstab",
+                    "swap is on (%.*s): Secrets in memory can be written to it%s", SLICE_ARGS(first),
+                    d->c->masters > 0 ? ", and a store that is paged out responds late and causes elections" : "");
+    buf_release(&text);
+}
+
+static void space(struct doctor *d)
+{
+    struct statvfs fs;
+    if (statvfs(d->c->directory, &fs) != 0 || fs.f_blocks == 0)
+        return;
+    const unsigned percent = (unsigned)(fs.f_bavail * 100 / fs.f_blocks);
+    const uint64_t free_mb = (uint64_t)fs.f_bavail * fs.f_frsize >> 20;
+    char *remedy = mem_printf("free disk space on %s, for example by deleting logs, unused images or old backups",
+                              d->c->installed ? d->c->host : "this machine");
+    if (percent < 10)
+        doctor_report(d, remedy, "only %llu MiB are free on the disk of %s (%u %%)", (unsigned long long)free_mb,
+                      d->c->directory, percent);
+    mem_free(remedy);
+}
+
+static int by_size(const void *a, const void *b)
+{
+    const double x = *(const double *)a, y = *(const double *)b;
+    return (x > y) - (x < y);
+}
+
+static double now_ms(void)
+{
+    struct timespec t;
+    (void)clock_gettime(CLOCK_MONOTONIC, &t); /* cannot fail */
+    return (double)t.tv_sec * 1e3 + (double)t.tv_nsec / 1e6;
+}
+
+static void syncs(struct doctor *d)
+{
+    static const char page[4096];
+    double ms[SYNCS];
+    size_t n = 0;
+    char *path = mem_printf("%s/.doctor", d->c->directory);
+    int fd = d->c->masters == 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    for (; fd >= 0 && n < SYNCS; n++) {
+        const double began = now_ms();
+        if (write(fd, page, sizeof page) != (ssize_t)sizeof page || fdatasync(fd) != 0)
+            break;
+        ms[n] = now_ms() - began;
+    }
+    if (fd >= 0) {
+        (void)close(fd);
+        (void)unlink(path);
+    }
+    mem_free(path);
+    if (n < SYNCS)
+        return;
+    qsort(ms, SYNCS, sizeof ms[0], by_size);
+    if (ms[SYNCS / 2] > SYNC_MS_MAX)
+        doctor_report(d, "move the store to a dedicated or faster disk: every write to the cluster waits for it",
+                      "the disk takes %.0f ms to sync 4 KiB", ms[SYNCS / 2]);
+}
+
+static void time_set(struct doctor *d)
+{
+    struct timex t = {.modes = 0};
+    if (adjtimex(&t) == TIME_ERROR && (t.status & STA_UNSYNC) != 0)
+        doctor_report(d, "run timedatectl set-ntp true, or chrony: certificates and Leases depend on the clock",
+                      "the clock of this machine is not synchronized");
+}
+
+static void files(struct doctor *d)
+{
+    struct rlimit limit;
+    if (getrlimit(RLIMIT_NOFILE, &limit) == 0 && limit.rlim_max < 65536)
+        doctor_report(d, "raise the hard limit with LimitNOFILE= in the unit, or in /etc/security/limits.conf",
+                      "the limit of open files is only %llu: every watch and every pod needs some",
+                      (unsigned long long)limit.rlim_max);
+}
+
+/* --- this host's part of the cluster --- */
+
+static void report_problem(void *arg, const char *remedy, const char *problem)
+{
+    doctor_report(arg, remedy, "%s", problem);
+}
+
+static void certificates_and_tasks(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    verdict_on_report(d->c->installed ? d->c->host : "this machine", report_make(d->c, doc), time(NULL),
+                      &(struct verdict){report_problem, d});
+    json_doc_free(doc);
+}
+
+static void process(struct doctor *d, const struct member *m, const char *name)
+{
+    const enum process_state state = process_state(d->c, m, name, NULL);
+    const unsigned restarts = restarts_of(d->c, m, name);
+    char *remedy = mem_printf("keelson logs %s shows its last log lines\non %s: keelson start %s", name,
+                              d->c->installed ? d->c->host : "this machine", m->name);
+    if (state == PROCESS_DIED)
+        doctor_report(d, remedy, "%s of %s has exited unexpectedly", name, m->name);
+    else if (state == PROCESS_STOPPED && d->c->installed)
+        doctor_report(d, strchr(remedy, '\n') + 1, "%s of %s is stopped", name, m->name);
+    else if (restarts >= RESTARTS_NOTED)
+        doctor_note("keelson logs shows why it exited", "%s of %s has restarted %u times", name, m->name, restarts);
+    mem_free(remedy);
+}
+
+static void processes(struct doctor *d)
+{
+    for (size_t i = 0; i < d->c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        size_t count = plan_processes(d->c, &d->c->members[i], plans);
+        for (size_t j = 0; j < count; j++) {
+            process(d, &d->c->members[i], plans[j].name);
+            plan_release(&plans[j]);
+        }
+    }
+}
+
+/* Checks netproxy and the ingress controller on this machine's nodes. */
+static void proxies(struct doctor *d)
+{
+    static const struct {
+        const char *name, *effect;
+        unsigned port;
+    } rows[] = {{"netproxy", "Services and DNS may not work there", 10256},
+                {"ingress", "requests for Ingresses may fail there", 10254}};
+    for (size_t i = 0; i < d->c->member_count * ARRAY_LEN(rows); i++) {
+        const struct member *m = &d->c->members[i / ARRAY_LEN(rows)];
+        const char *name = rows[i % ARRAY_LEN(rows)].name;
+        struct json_doc *doc = json_doc_new();
+        struct json *response;
+        struct err err;
+        char address[80];
+        ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
+        const bool is_its = m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && plan_routes_only(d->c));
+        if (is_its &&
+            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* with units, process_state ignores the member */
+            struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
+            if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
+                doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
+                              "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
+                              plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
+            api_close(a);
+        }
+        json_doc_free(doc);
+    }
+}
+
+static void master_routes(struct doctor *d)
+{
+    const struct member *m = &d->c->members[0];
+    if (!d->c->installed || d->c->masters == 0 || d->c->nodes > 0 ||
+        process_state(d->c, m, "apiserver", NULL) != PROCESS_RUNNING)
+        return;
+    if (!plan_routes_only(d->c))
+        doctor_report(
+            d, "route the pod network to this host, or join it again with --pods so that the network plugin runs here",
+            "with --pod-network none a master without pods has no routes to pods, so " UNREACHED);
+    else if (process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
+        doctor_report(d, "keelson upgrade starts it", "netproxy is not running, so " UNREACHED);
+}
+
+static void virtual_address(struct doctor *d)
+{
+    struct err err;
+    if (d->c->masters > 0 && d->c->virtual_address[0] != '\0' &&
+        virtual_address_check(d->c->virtual_address, NULL, &err) != 0)
+        doctor_report(d, "set a different virtualAddress in cluster.json on every master", "%s", err.message);
+}
+
+static void second_master(const struct members_state *s)
+{
+    unsigned voters = 0;
+    for (size_t i = 0; i < s->count; i++)
+        voters += !s->list[i].is_learner;
+    if (voters == 2)
+        doctor_note("join a third master or a witness: keelson token --master",
+                    "the cluster has two masters and loses quorum if either fails");
+}
+
+static void no_master(struct doctor *d, const struct err *why)
+{
+    char *remedy = mem_printf("on a master: keelson doctor\n"
+                              "a node that has missed a CA rotation needs the next two steps too\n"
+                              "if the masters have been replaced or moved, on a master: keelson token\n"
+                              "if the masters have been replaced or moved, on %s: the printed command",
+                              d->c->host);
+    doctor_report(d, remedy, "the API does not respond: %s", why->message);
+    mem_free(remedy);
+}
+
+/* A node asks only the API. */
+static void cluster(struct doctor *d)
+{
+    const struct verdict v = {report_problem, d};
+    struct health_probe f;
+    health_probe_collect(d->c, d->api, &f);
+    if (d->c->masters > 0 || d->c->witness)
+        verdict_give(&f, &v);
+    else if (f.api.code == 0)
+        verdict_on_nodes(&f, &v);
+    else
+        no_master(d, &f.api);
+    second_master(&f.masters);
+    if (f.api.code != 0) { /* the remaining checks would only time out */
+        api_close(d->api);
+        d->api = NULL;
+    }
+    health_probe_release(&f);
+}
+
+/* --- objects in the API --- */
+
+static struct json *ask(struct doctor *d, struct json_doc *doc, const char *path)
+{
+    struct json *response = NULL;
+    struct err err;
+    return d->api != NULL && api_request(d->api, "GET", path, NULL, doc, &response, &err) == 200 ? response : NULL;
+}
+
+static void pod_networks(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json_iterator i = json_iterate(json_get(ask(d, doc, "/api/v1/nodes"), "items"));
+    while (json_next(&i)) {
+        const struct slice mode =
+            json_string(json_get(json_at(i.value, "metadata.annotations"), "keelson.io/pod-network"));
+        if (d->c->installed && (d->c->nodes > 0 || plan_routes_only(d->c)) && !slice_is(mode, d->c->pod_network) &&
+            (mode.size > 0 || strcmp(d->c->pod_network, POD_NETWORK_DEFAULT) != 0))
+            doctor_report(d,
+                          "give all hosts the same podNetwork, with keelson config apply on a master and on each node",
+                          "pods on this host and on %.*s cannot reach each other: the hosts differ in --pod-network",
+                          SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+    }
+    json_doc_free(doc);
+}
+
+static void server_certificates(struct doctor *d)
+{
+    if (d->c->installed && d->c->masters > 0)
+        serving_certificates_check(d->api, d->c, report_problem, d);
+}
+
+#define DAMAGED_PATH "/debug/damaged-objects"
+#define DAMAGED_PAGES_MAX 10000
+
+/* Replaces `path` with that of the next page, or empties it. False if the request failed. */
+static bool damaged_page(struct doctor *d, struct buf *path)
+{
+    struct json_doc *doc = json_doc_new();
+    const struct json *report = ask(d, doc, path->data), *keys = json_get(report, "keys");
+    const int64_t more = json_int_at(report, "count", 0) - (int64_t)json_size(keys);
+    struct json_iterator i = json_iterate(keys);
+    while (json_next(&i))
+        doctor_report(d, "rsctl history KEY shows earlier versions; restore one with rsctl put, or use rsctl del",
+                      "the stored object %.*s is corrupt, so lists omit it", SLICE_ARGS(json_string(i.value)));
+    if (more > 0)
+        (void)printf("and %lld more objects\n", (long long)more);
+    const struct slice next = json_string_at(report, "continue");
+    const bool responded = report != NULL;
+    buf_reset(path);
+    if (next.size > 0)
+        buf_printf(path, DAMAGED_PATH "?continue=%.*s", SLICE_ARGS(next));
+    json_doc_free(doc);
+    return responded;
+}
+
+static void damaged_objects(struct doctor *d)
+{
+    struct buf path = {0};
+    bool complete = true;
+    buf_append_str(&path, DAMAGED_PATH);
+    for (size_t page = 0; path.size > 0 && page < DAMAGED_PAGES_MAX; page++)
+        complete = damaged_page(d, &path) || page == 0; /* a node may not ask, and an older server has no such path */
+    if (!complete || path.size > 0)
+        (void)printf("not all stored objects were checked for corruption\n");
+    buf_release(&path);
+}
+
+static void pods(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json_iterator i =
+        json_iterate(json_get(ask(d, doc, "/api/v1/pods?limit=500&fieldSelector=status.phase%3DPending"), "items"));
+    unsigned waiting = 0;
+    while (json_next(&i)) {
+        const struct json *placed = condition_of(i.value, "PodScheduled");
+        if (slice_is(json_string_at(placed, "status"), "False") && ++waiting <= NAMED_MAX)
+            doctor_report(
+                d, "keelson why pod/NAME -n NAMESPACE shows why each node was rejected",
+                "the pod %.*s/%.*s is unschedulable: %.*s", SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                SLICE_ARGS(json_string_at(i.value, "metadata.name")), SLICE_ARGS(json_string_at(placed, "message")));
+    }
+    if (waiting > NAMED_MAX)
+        (void)printf("and %u more pods\n", waiting - NAMED_MAX);
+    json_doc_free(doc);
+}
+
+static const struct {
+    void (*run)(struct doctor *d);
+    enum doctor_scope scope;
+} checks[] = {
+    {programs, DOCTOR_MACHINE},
+    {forwarding, DOCTOR_MACHINE},
+    {doctor_firewalls, DOCTOR_ALL},
+    {doctor_mtu, DOCTOR_ALL},
+    {doctor_ranges, DOCTOR_ALL},
+    {swap, DOCTOR_MACHINE},
+    {space, DOCTOR_MACHINE},
+    {syncs, DOCTOR_MACHINE},
+    {time_set, DOCTOR_MACHINE},
+    {files, DOCTOR_MACHINE},
+    {certificates_and_tasks, DOCTOR_ALL},
+    {processes, DOCTOR_ALL},
+    {proxies, DOCTOR_ALL},
+    {master_routes, DOCTOR_ALL},
+    {virtual_address, DOCTOR_ALL},
+    {cluster, DOCTOR_CLUSTER},
+    {pod_networks, DOCTOR_ALL},
+    {server_certificates, DOCTOR_ALL},
+    {damaged_objects, DOCTOR_ALL},
+    {pods, DOCTOR_ALL},
+    {doctor_release, DOCTOR_ALL},
+};
+
+unsigned doctor_run(const struct cluster *c)
+{
+    char address[80];
+    /* A node's own certificate cannot list Nodes. */
+    const char *identity = !c->installed || c->masters > 0 ? "admin" : c->own_identities ? "netproxy" : "node";
+    struct tls *tls = c->witness ? NULL : cluster_identity(c, "ca", identity, NULL);
+    plan_endpoint(c, address, sizeof address);
+    struct doctor d = {
+        .c = c,
+        .api = tls == NULL ? NULL
+                           : api_open(&(struct api_options){.address = address, .tls = tls, .timeout_ms = REQUEST_MS})};
+    trial_print(c);
+    const enum doctor_scope scope = doctor_host_state(&d);
+    for (size_t i = 0; i < ARRAY_LEN(checks); i++)
+        if (checks[i].scope <= scope)
+            checks[i].run(&d);
+    api_close(d.api);
+    tls_unref(tls);
+    return d.found;
+}

@@ -1,0 +1,104 @@
+/* Asks the stores and the API for what verdict.c judges. */
+#include "common/base.h"
+#include "tools/keelson/health/verdict.h"
+
+#include <time.h>
+
+#include "common/crypto/tls.h"
+#include "common/env/clock.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/pki/rotation.h"
+
+#define REQUEST_MS 2000
+
+/* Each member reports only its own alarms, through etcd's API. A member that refuses the request has none here. */
+static struct member_alarms alarms_of(const struct member_state *m, struct tls *tls, struct json_doc *d)
+{
+    struct api *a = api_open(&(struct api_options){.address = m->address, .tls = tls, .timeout_ms = REQUEST_MS});
+    struct member_alarms found = {0};
+    struct json *response = NULL;
+    struct err why;
+    (void)api_request(a, "POST", "/v3/maintenance/alarm", json_new_object(d), d, &response, &why);
+    struct json_iterator i = json_iterate(json_get(response, "alarms"));
+    while (json_next(&i)) {
+        found.no_space |= slice_is(json_string_at(i.value, "alarm"), "NOSPACE");
+        found.corrupt |= slice_is(json_string_at(i.value, "alarm"), "CORRUPT");
+    }
+    api_close(a);
+    return found;
+}
+
+/* The store refuses a put in either branch of a transaction, so the branch that is never taken tests it without
+ * changing a key. */
+static void probe_write(const struct cluster *c, struct err *ret)
+{
+    const struct kv_op put = {.kind = KV_OP_PUT, .put = {.key = SLICE("keelson/probe")}};
+    const struct kv_op never = {.kind = KV_OP_TXN, .txn = {.failure = &put, .failure_count = 1}};
+    struct err why;
+    if (members_do(c, &never, NULL, &why) != 0 &&
+        why.code != ERR_PERMISSION) /* with etcd's users, it may lack rights */
+        *ret = why;
+}
+
+static void collect_store(const struct cluster *c, struct health_probe *f)
+{
+    struct err why;
+    bool led = false;
+    if (members_fetch(c, &f->masters, &why) != 0) {
+        f->store = why;
+        return;
+    }
+    struct tls *tls = cluster_identity(c, "store-ca", c->witness ? "store-witness" : "store-client", NULL);
+    for (size_t i = 0; i < f->masters.count; i++) {
+        const struct member_state *m = &f->masters.list[i];
+        led |= m->leads;
+        if (tls != NULL && m->responds)
+            f->alarms[i] = alarms_of(m, tls, f->d);
+    }
+    tls_unref(tls);
+    if (!led)
+        (void)err_set(&f->write, ERR_UNAVAILABLE, "it has no leader");
+    else if (!c->witness && f->masters.needed == 0)
+        probe_write(c, &f->write);
+}
+
+static const struct json *get(struct api *a, const char *path, struct health_probe *f)
+{
+    struct json *response;
+    struct err why;
+    if (f->api.code != 0)
+        return NULL;
+    const int status = api_request(a, "GET", path, NULL, f->d, &response, &why);
+    if (status != 200 && status != 404 && status != 403) /* a node of an older release may not list Nodes */
+        f->api = why;
+    return status == 200 ? response : NULL;
+}
+
+void health_probe_collect(const struct cluster *c, struct api *a, struct health_probe *ret)
+{
+    int64_t created_us;
+    *ret = (struct health_probe){.host = c->installed ? c->host : "this machine",
+                                 .backup_s = c->installed && c->masters > 0 ? c->backup_s : 0,
+                                 .d = json_doc_new()};
+    if (c->masters > 0 || c->witness)
+        collect_store(c, ret);
+    if (a == NULL && !c->witness)
+        (void)err_set(&ret->api, ERR_TLS, "cannot read the certificates in %s/pki", c->directory);
+    if (a != NULL)
+        ret->nodes = json_get(get(a, "/api/v1/nodes?limit=5000", ret), "items");
+    if (a != NULL && c->installed && c->masters > 0) {
+        const struct json *namespace = get(a, "/api/v1/namespaces/kube-system", ret);
+        if (time_parse(json_string_at(namespace, "metadata.creationTimestamp"), &created_us) == 0)
+            ret->created_s = created_us / 1000000;
+        ret->reports = json_get(get(a, REPORTS_PATH, ret), "data");
+        ret->backups = json_get(get(a, BACKUPS_PATH, ret), "data");
+        ret->rotation = json_get(get(a, ROTATION_MAPS "/" ROTATION_NAME, ret), "data");
+        if (ret->rotation == NULL && get(a, ROTATION_SECRETS "/" ROTATION_NAME, ret) != NULL)
+            ret->rotation = json_new_object(ret->d); /* it was interrupted between its two objects */
+    }
+    ret->now_s = time(NULL);
+}
+
+void health_probe_release(struct health_probe *f) { json_doc_free(f->d); }

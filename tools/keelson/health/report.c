@@ -1,0 +1,158 @@
+/* Makes and publishes a host's report; see report.h. */
+#include "common/base.h"
+#include "tools/keelson/health/report.h"
+
+#include <glob.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/membership/epoch.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/membership/clocks.h"
+
+#define LOOK_S 10
+#define REPEAT_S 3600 /* in case the ConfigMap was deleted */
+#define FAILURE_FILE "%s/pids/failing-task.%s"
+#define PUBLISHED_FILE "%s/pids/report"
+
+struct making {
+    const struct cluster *c;
+    struct json_doc *d;
+    struct json *report;
+};
+
+void report_task(const struct cluster *c, const char *task, const struct err *why)
+{
+    char *path = mem_printf(FAILURE_FILE, c->directory, task);
+    if (why == NULL)
+        (void)unlink(path); /* it may not exist */
+    else
+        (void)file_write(path, slice_str(why->message), 0644, NULL); /* the log has the error too */
+    mem_free(path);
+}
+
+static void add_failures(const struct making *m)
+{
+    char *pattern = mem_printf(FAILURE_FILE, m->c->directory, "*");
+    struct json *failures = json_ensure_object(m->d, m->report, "failures");
+    glob_t found;
+    if (glob(pattern, 0, NULL, &found) == 0) {
+        for (size_t i = 0; i < found.gl_pathc; i++) {
+            struct buf text = {0};
+            if (text_file_read(found.gl_pathv[i], &text, NULL) == 0)
+                json_set_string(m->d, failures, found.gl_pathv[i] + strlen(pattern) - 1, buf_slice(&text));
+            buf_release(&text);
+        }
+        globfree(&found);
+    }
+    mem_free(pattern);
+}
+
+static void add_certificate(void *arg, const char *file, int64_t until_s)
+{
+    const struct making *m = arg;
+    struct validity validity;
+    if (certificate_validity(m->c, file, &validity, NULL) != 0)
+        return;
+    if (validity.since_s > json_int_at(m->report, "newest.since", 0)) {
+        struct json *newest = json_ensure_object(m->d, m->report, "newest");
+        json_set_str(m->d, newest, "file", file);
+        json_set_int(m->d, newest, "since", validity.since_s);
+    }
+    if (certificate_late_s(&validity) >= json_int_at(m->report, "certificate.late", INT64_MAX))
+        return;
+    struct json *certificate = json_ensure_object(m->d, m->report, "certificate");
+    json_set_str(m->d, certificate, "file", file);
+    json_set_int(m->d, certificate, "until", until_s);
+    json_set_int(m->d, certificate, "late", certificate_late_s(&validity));
+    json_set_bool(m->d, certificate, "ca", slice_has_suffix(slice_str(file), SLICE("ca")));
+}
+
+struct json *report_make(const struct cluster *c, struct json_doc *d)
+{
+    struct making m = {c, d, json_new_object(d)};
+    json_set_str(d, m.report, "host", c->host);
+    certificates_each(c, add_certificate, &m);
+    add_failures(&m);
+    json_set(d, m.report, "backups", backups_here(c, d));
+    return m.report;
+}
+
+static int publish(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    struct json *map = json_new_object(d);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", REPORTS_NAME);
+    json_set_string(d, json_ensure_object(d, map, "data"), c->members[0].store_id, report);
+    const int rv = a == NULL ? ERR_TLS : api_ensure(a, "/api/v1/namespaces/kube-system/configmaps", map, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int publish_node(const struct cluster *c, struct slice report, struct json_doc *d, struct err *reterr)
+{
+    char endpoint[80];
+    struct tls *tls = cluster_identity(c, "ca", "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    struct api *a = api_open(&(struct api_options){.address = endpoint, .tls = tls});
+    struct json *patch = json_new_object(d), *response;
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
+    json_set_string(d, json_ensure_object(d, patch, "metadata.annotations"), REPORT_ANNOTATION, report);
+    const int status = api_request(a, "PATCH", path, patch, d, &response, reterr);
+    mem_free(path);
+    api_close(a);
+    tls_unref(tls);
+    return status == 200 ? 0 : TASK_PENDING; /* the Node is not Ready then, which other checks report */
+}
+
+static struct json *node_report_make(const struct cluster *c, struct json_doc *d)
+{
+    struct making m = {c, d, json_new_object(d)};
+    certificates_each(c, add_certificate, &m);
+    return m.report;
+}
+
+static bool is_published(const char *path, struct slice text)
+{
+    struct buf before = {0};
+    struct stat file;
+    const bool is = stat(path, &file) == 0 && time_is_recent(file.st_mtime, time(NULL), REPEAT_S) &&
+                    text_file_read(path, &before, NULL) == 0 && slice_equal(buf_slice(&before), text);
+    buf_release(&before);
+    return is;
+}
+
+int64_t report_due_s(const struct cluster *c) { return c->witness ? 0 : time(NULL) + LOOK_S; }
+
+int report_run(const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct buf text = {0};
+    char *path = mem_printf(PUBLISHED_FILE, c->directory);
+    int rv = 0;
+    json_print(c->masters > 0 ? report_make(c, d) : node_report_make(c, d), &text);
+    const size_t size = text.size;
+    buf_printf(&text, "\n%s %s %llu\n", c->id, c->members[0].store_id,
+               (unsigned long long)epoch_seen(c)); /* a restored store has an older report */
+    if (!is_published(path, buf_slice(&text))) {
+        rv = (c->masters > 0 ? publish : publish_node)(c, slice_of(text.data, size), d, reterr);
+        if (rv == 0)
+            rv = file_write(path, buf_slice(&text), 0644, reterr);
+    }
+    mem_free(path);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv >= 0 ? rv : err_wrap(reterr, rv, "publish this host's report");
+}

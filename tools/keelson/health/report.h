@@ -1,0 +1,29 @@
+/* What only a host itself knows about its health. A master's supervisor publishes it, so that `keelson status` and
+ * `keelson snapshot list` on any master see all masters. The ConfigMap kube-system/keelson-reports has one JSON text
+ * for each master, under the ID of its store member:
+ *
+ *   host          the master's name
+ *   certificate   file, until, late, ca: the certificate whose renewal is overdue first, with times in Unix seconds
+ *   newest        file, since: the certificate that was issued last
+ *   failures      for each task of the supervisor that keeps failing, its last error
+ *   backups       file, bytes, taken: the backups on that master
+ *
+ * A node publishes only `certificate` and `newest`, in the annotation REPORT_ANNOTATION of its Node. */
+#ifndef TOOLS_KEELSON_HEALTH_REPORT_H
+#define TOOLS_KEELSON_HEALTH_REPORT_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+#include "tools/keelson/membership/membership.h"
+
+#define REPORT_ANNOTATION "keelson.io/report"
+
+struct json *report_make(const struct cluster *c, struct json_doc *d);
+/* Records that the supervisor's task keeps failing with `why`, or with NULL that it does not. */
+void report_task(const struct cluster *c, const char *task, const struct err *why);
+
+/* The supervisor's task. It writes to the API only when the report has changed, and once an hour. */
+int64_t report_due_s(const struct cluster *c);
+int report_run(const struct cluster *c, struct err *reterr);
+
+#endif

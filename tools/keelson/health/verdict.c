@@ -1,0 +1,293 @@
+/* Turns the facts about a cluster into problems with remedies; see verdict.h. */
+#include "common/base.h"
+#include "tools/keelson/health/verdict.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/env/clock.h"
+#include "common/mem.h"
+#include "tools/keelson/install/identities.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/pki/certificates.h"
+
+#define BEHIND_MAX 10000 /* log entries */
+#define BACKUP_GRACE_S 300
+#define NODES_NAMED_MAX 10
+
+/* Takes ownership of both texts. */
+static void report(const struct verdict *v, char *problem, char *remedy)
+{
+    v->report(v->arg, remedy, problem);
+    mem_free(problem);
+    mem_free(remedy);
+}
+
+/* --- the store --- */
+
+struct votes {
+    size_t voters, responding, needed;
+};
+
+static struct votes votes_of(const struct members_state *s)
+{
+    struct votes n = {0};
+    for (size_t i = 0; i < s->count; i++) {
+        n.voters += !s->list[i].is_learner;
+        n.responding += !s->list[i].is_learner && s->list[i].responds;
+    }
+    n.needed = n.voters / 2 + 1;
+    return n;
+}
+
+/* The responding master with the most data. NULL: only a witness responds. */
+static const struct member_state *best_survivor(const struct members_state *s)
+{
+    const struct member_state *best = NULL;
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+        if (m->responds && !m->witness && !m->is_learner &&
+            (best == NULL || m->applied > best->applied || (m->applied == best->applied && m->last > best->last)))
+            best = m;
+    return best;
+}
+
+static void lost_quorum(const struct health_probe *f, struct votes n, const struct verdict *v)
+{
+    static const char lost[] = "if a quorum cannot return";
+    const struct members_state *s = &f->masters;
+    const struct member_state *best = best_survivor(s);
+    struct buf remedy = {0};
+    for (const struct member_state *m = s->list; m < s->list + s->count; m++)
+        if (!m->responds)
+            buf_printf(&remedy, "once it is up, on %s: keelson doctor\n", m->name);
+    for (const struct member_state *m = s->list; best != NULL && m < s->list + s->count; m++)
+        if (m->responds && m != best)
+            buf_printf(&remedy, "%s, on %s: keelson stop %s\n", lost, m->name, m->witness ? "witness" : "master");
+    if (best != NULL)
+        buf_printf(&remedy, "%s, on %s: keelson recover\nrecovery loses the writes that only the lost masters have",
+                   lost, best->name);
+    else
+        buf_printf(&remedy, "%s, restore a backup with keelson snapshot restore", lost);
+    report(v,
+           mem_printf("the store has no quorum and accepts no writes: %zu of %zu masters respond, and %zu are needed",
+                      n.responding, n.voters, n.needed),
+           mem_strdup(remedy.data));
+    buf_release(&remedy);
+}
+
+/* A witness cannot remove a member. */
+static const char *a_master(const struct health_probe *f)
+{
+    const struct member_state *best = best_survivor(&f->masters);
+    for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
+        if (m->responds && !m->witness && strcmp(m->name, f->host) == 0)
+            return f->host;
+    return best == NULL ? f->host : best->name;
+}
+
+static void judge_master(const struct health_probe *f, size_t at, bool quorum, const struct verdict *v)
+{
+    const struct member_state *m = &f->masters.list[at];
+    if (!m->responds && quorum)
+        report(v, mem_printf("the master %s (%s) does not respond", m->name, m->address),
+               mem_printf("once it is up, on %s: keelson doctor\n"
+                          "if %s is permanently lost, on %s: keelson master remove %016" PRIx64,
+                          m->name, m->name, a_master(f), m->id));
+    if (m->responds && m->lag > BEHIND_MAX)
+        report(v, mem_printf("the master %s is %" PRIu64 " entries behind", m->name, m->lag),
+               mem_strdup("it should catch up automatically; otherwise its disk or network is too slow"));
+    if (f->alarms[at].no_space)
+        report(v,
+               mem_printf("the disk of the master %s is nearly full: %" PRIu64 " MiB are free", m->name,
+                          m->disk_free_bytes >> 20),
+               mem_printf("free disk space on %s, for example by deleting logs or old backups", m->name));
+    if (f->alarms[at].corrupt)
+        report(v, mem_printf("the state of the master %s is damaged, and it serves no clients", m->name),
+               mem_printf("on %s: keelson stop master && keelson start master\n"
+                          "if this happens again, test that host's memory and replace the master",
+                          m->name));
+}
+
+/* Returns false if the store cannot accept writes for lack of members. */
+static bool judge_store(const struct health_probe *f, const struct verdict *v)
+{
+    const struct votes n = votes_of(&f->masters);
+    const bool quorum = n.responding >= n.needed;
+    if (f->store.code != 0) {
+        report(v, mem_strdup(f->store.message), mem_printf("on %s: keelson doctor", f->host));
+        return false;
+    }
+    if (!quorum)
+        lost_quorum(f, n, v);
+    for (size_t i = 0; i < f->masters.count; i++)
+        judge_master(f, i, quorum, v);
+    const char *needed = member_needed(&f->masters);
+    if (needed != NULL)
+        report(v, mem_printf("writes are blocked until %s is back: only that master has the latest entries", needed),
+               mem_printf("once it is up, on %s: keelson doctor", needed));
+    else if (quorum && f->write.code != 0)
+        report(v, mem_printf("the store refuses writes: %s", f->write.message),
+               mem_strdup(f->write.code == ERR_NO_SPACE
+                              ? "free disk space on a majority of the masters, or delete objects; writes then resume"
+                              : "check that the masters reach each other on port 2380"));
+    return quorum && needed == NULL;
+}
+
+/* --- objects in the API --- */
+
+void verdict_on_nodes(const struct health_probe *f, const struct verdict *v)
+{
+    struct json_iterator i = json_iterate(f->nodes);
+    unsigned count = 0;
+    while (json_next(&i)) {
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        if (node_is_ready(i.value) || ++count > NODES_NAMED_MAX)
+            continue;
+        report(v,
+               mem_printf("the node %.*s is not Ready: %.*s", SLICE_ARGS(name),
+                          SLICE_ARGS(json_string_at(condition_of(i.value, "Ready"), "message"))),
+               mem_printf("once it is up, on %.*s: keelson doctor\n"
+                          "if %.*s is permanently lost, on %s: kubectl delete node %.*s",
+                          SLICE_ARGS(name), SLICE_ARGS(name), f->masters.count > 0 ? f->host : "a master",
+                          SLICE_ARGS(name)));
+    }
+    if (count > NODES_NAMED_MAX)
+        report(v, mem_printf("%u more nodes are not Ready", count - NODES_NAMED_MAX),
+               mem_strdup("kubectl get nodes lists them"));
+}
+
+/* Returns true if it reports a problem. */
+static bool judge_certificate(const char *host, const struct json *certificate, int64_t now_s, const struct verdict *v)
+{
+    char until[TIME_TEXT_MAX];
+    if (certificate == NULL || now_s < json_int_at(certificate, "late", INT64_MAX))
+        return false;
+    const int64_t until_s = MIN(MAX(json_int_at(certificate, "until", 0), (int64_t)0), INT64_MAX / 1000000);
+    const struct slice file = json_string_at(certificate, "file");
+    time_format(until_s * 1000000, 0, until);
+    report(
+        v,
+        mem_printf("the certificate %.*s of %s %s %s", SLICE_ARGS(file), host,
+                   until_s <= now_s ? "expired at" : "has not been renewed, and expires at", until),
+        json_bool_at(certificate, "ca", false)
+            ? mem_strdup("on a master: keelson pki rotate-ca")
+            : mem_printf("keelson logs keeper there shows why\nto retry now, on %s: " REMEDY_RESTART_SUPERVISOR, host));
+    return true;
+}
+
+static bool judge_newest(const char *host, const struct json *newest, int64_t now_s, const struct verdict *v)
+{
+    char since[TIME_TEXT_MAX];
+    const struct validity validity = {.since_s = MIN(json_int_at(newest, "since", 0), INT64_MAX / 1000000)};
+    if (!validity_is_future(&validity, now_s))
+        return false;
+    time_format(validity.since_s * 1000000, 0, since);
+    report(v,
+           mem_printf("the certificate %.*s of %s is not valid yet: it was issued at %s",
+                      SLICE_ARGS(json_string_at(newest, "file")), host, since),
+           mem_strdup("set the clocks of all hosts (timedatectl set-ntp true); the supervisor then replaces it"));
+    return true;
+}
+
+void verdict_on_report(const char *host, const struct json *host_report, int64_t now_s, const struct verdict *v)
+{
+    struct json_iterator i = json_iterate(json_get(host_report, "failures"));
+    while (json_next(&i))
+        report(v,
+               mem_printf("the supervisor of %s fails at its task %.*s: %.*s", host, SLICE_ARGS(i.key),
+                          SLICE_ARGS(json_string(i.value))),
+               mem_printf("remove the cause; the supervisor retries within a minute\n"
+                          "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
+                          host));
+    (void)judge_certificate(host, json_get(host_report, "certificate"), now_s, v);
+    (void)judge_newest(host, json_get(host_report, "newest"), now_s, v);
+}
+
+const struct json *health_probe_report(const struct health_probe *f, const struct member_state *m)
+{
+    struct json *host_report;
+    char key[17];
+    (void)snprintf(key, sizeof key, "%016" PRIx64, m->id);
+    const struct slice text = json_string(json_get(f->reports, key));
+    return text.size > 0 && json_parse(f->d, text, &host_report, NULL) == 0 ? host_report : NULL;
+}
+
+static void judge_reports(const struct health_probe *f, const struct verdict *v)
+{
+    for (const struct member_state *m = f->masters.list; m < f->masters.list + f->masters.count; m++)
+        if (m->responds && strcmp(m->name, f->host) != 0)
+            verdict_on_report(m->name, health_probe_report(f, m), f->now_s, v);
+}
+
+static bool is_master(const struct health_probe *f, struct slice name)
+{
+    for (size_t i = 0; i < f->masters.count; i++)
+        if (slice_is(name, f->masters.list[i].name))
+            return true;
+    return false;
+}
+
+/* A node without the label may run an older release, which does not update its report. */
+static void judge_node_reports(const struct health_probe *f, const struct verdict *v)
+{
+    unsigned count = 0;
+    for (struct json_iterator i = json_iterate(f->nodes); count < NODES_NAMED_MAX && json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name"),
+                           text = json_string(json_get(json_at(i.value, "metadata.annotations"), REPORT_ANNOTATION));
+        struct json *node_report;
+        if (text.size == 0 || json_get(json_at(i.value, "metadata.labels"), IDENTITIES_LABEL) == NULL ||
+            !node_is_ready(i.value) || is_master(f, name) || json_parse(f->d, text, &node_report, NULL) != 0)
+            continue;
+        count += judge_certificate(name.data, json_get(node_report, "certificate"), f->now_s, v) ||
+                 judge_newest(name.data, json_get(node_report, "newest"), f->now_s, v);
+    }
+}
+
+static void judge_backups(const struct health_probe *f, const struct verdict *v)
+{
+    const struct slice taken = json_string(json_get(f->backups, "taken"));
+    int64_t taken_us;
+    const bool any = time_parse(taken, &taken_us) == 0;
+    const int64_t due_s = any ? taken_us / 1000000 + f->backup_s : f->created_s;
+    if (f->backup_s != 0 && any && time_is_future(taken_us / 1000000, f->now_s))
+        report(v, mem_printf("the time of the last backup is in the future: %.*s", SLICE_ARGS(taken)),
+               mem_strdup("set the clocks of all masters (timedatectl set-ntp true); a new backup follows"));
+    if (f->backup_s == 0 || due_s == 0 || f->now_s < due_s + BACKUP_GRACE_S)
+        return;
+    report(v,
+           any ? mem_printf("a backup is overdue: the last one was taken at %.*s", SLICE_ARGS(taken))
+               : mem_strdup("no backup has been taken yet"),
+           mem_printf("keelson logs keeper on the masters shows why\nto retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
+                      f->host));
+}
+
+static void judge_rotation(const struct health_probe *f, const struct verdict *v)
+{
+    if (f->rotation == NULL)
+        return;
+    if (json_get(f->rotation, "since") == NULL)
+        report(v, mem_strdup("a CA rotation is in progress or was interrupted: not every host has new certificates"),
+               mem_printf("on %s: keelson pki rotate-ca", f->host));
+    else
+        report(v, mem_strdup("a CA rotation is in progress: the old CAs are still trusted"),
+               mem_printf("on %s: keelson pki rotate-ca\n"
+                          "once all users have new kubeconfigs, on %s: keelson pki rotate-ca --finish",
+                          f->host, f->host));
+}
+
+void verdict_give(const struct health_probe *f, const struct verdict *v)
+{
+    const bool store_works = judge_store(f, v);
+    if (f->api.code != 0) {
+        if (store_works) /* otherwise it is only a consequence */
+            report(v, mem_printf("the API does not respond: %s", f->api.message),
+                   mem_printf("on %s: keelson logs apiserver", f->host));
+        return;
+    }
+    verdict_on_nodes(f, v);
+    judge_reports(f, v);
+    judge_node_reports(f, v);
+    judge_backups(f, v);
+    judge_rotation(f, v);
+}

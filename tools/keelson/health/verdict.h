@@ -1,0 +1,50 @@
+/* Judges a whole cluster of installed hosts, for `keelson status` and `keelson doctor`. health_probe.c collects the
+ * facts, and verdict.c judges them without I/O.
+ *
+ * A remedy has one step in each line. A step that is a command has the form "[CONDITION, ]on HOST: COMMAND", which
+ * tests/e2e/operations/operator_model.sh follows word for word. */
+#ifndef TOOLS_KEELSON_HEALTH_VERDICT_H
+#define TOOLS_KEELSON_HEALTH_VERDICT_H
+
+#include "common/base.h"
+#include "tools/keelson/cluster/api.h"
+#include "tools/keelson/cluster/members.h"
+
+#define REMEDY_RESTART_SUPERVISOR "keelson stop balance && keelson start balance"
+
+struct member_alarms {
+    bool no_space, corrupt;
+};
+
+struct health_probe {
+    const char *host;         /* this one */
+    int64_t now_s, created_s; /* created_s: when the cluster was created; 0: unknown */
+    unsigned backup_s;
+    struct err store; /* why this host's store does not respond; code 0: it does */
+    struct members_state masters;
+    struct member_alarms alarms[STORE_MEMBERS_MAX]; /* in the order of `masters` */
+    struct err write;         /* why the store refuses writes; code 0: it accepts them, or was not asked */
+    struct err api;           /* why the API does not respond; code 0: it does, or was not asked */
+    struct json_doc *d;       /* holds the following, each NULL if it is absent or unknown */
+    const struct json *nodes; /* the items of the list */
+    const struct json *reports, *backups, *rotation; /* the data of their ConfigMaps */
+};
+
+/* `a` is NULL on a witness. Sends no further request to the API after one has failed. Call health_probe_release afterwards. */
+void health_probe_collect(const struct cluster *c, struct api *a, struct health_probe *ret);
+void health_probe_release(struct health_probe *f);
+const struct json *health_probe_report(const struct health_probe *f,
+                                       const struct member_state *m); /* NULL: it has published none */
+
+struct verdict {
+    void (*report)(void *arg, const char *remedy, const char *problem);
+    void *arg;
+};
+
+/* Calls `report` for each problem of the cluster. */
+void verdict_give(const struct health_probe *f, const struct verdict *v);
+/* Judges only the nodes, or only the report of this host (report.h), which may not be published yet. */
+void verdict_on_nodes(const struct health_probe *f, const struct verdict *v);
+void verdict_on_report(const char *host, const struct json *report, int64_t now_s, const struct verdict *v);
+
+#endif

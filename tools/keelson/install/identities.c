@@ -1,0 +1,162 @@
+/* Moves the netproxy, the ingress and the API load balancer of this host to their own certificates, and keeps the
+ * Node's label in step. */
+#include "common/base.h"
+#include "tools/keelson/install/identities.h"
+
+#include <signal.h>
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+#include <stdlib.h>
+
+#include "common/mem.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/membership/clocks.h"
+
+#define DONE_FILE "pids/identities" /* exists while the label is set, and has the time of that */
+#define LABEL_AGAIN_S 3600          /* a Node that was deleted registers again without the label */
+
+static struct api *open_as_node(const struct cluster *c, struct tls **ret_tls, struct err *reterr)
+{
+    char endpoint[80];
+    plan_endpoint(c, endpoint, sizeof endpoint);
+    *ret_tls = cluster_identity(c, "ca", "node", reterr);
+    return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = endpoint, .tls = *ret_tls});
+}
+
+/* --- certificates --- */
+
+/* Under older masters every attempt would leave a pending request. */
+static int check_issuers(struct api *a, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *review = json_new_object(d), *response;
+    struct json *attributes = json_ensure_object(d, review, "spec.resourceAttributes");
+    json_set_str(d, attributes, "group", "certificates.k8s.io");
+    json_set_str(d, attributes, "resource", "certificatesigningrequests");
+    json_set_str(d, attributes, "subresource", "selfnodecomponent");
+    json_set_str(d, attributes, "verb", "create");
+    const int status =
+        api_request(a, "POST", "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews", review, d, &response, reterr);
+    int rv = api_result(status, reterr);
+    if (rv == 0 && !json_bool_at(response, "status.allowed", false))
+        rv = err_set(reterr, ERR_UNAVAILABLE,
+                     "netproxy, ingress and balance use the node's certificate until the masters are upgraded");
+    json_doc_free(d);
+    return rv;
+}
+
+void identities_join(struct api *a, const struct cluster *c)
+{
+    struct err err;
+    int64_t since_s;
+    if (check_issuers(a, &err) != 0 || node_certificate(a, c, "balance", false, &since_s, &err) != 0 ||
+        node_certificate(a, c, "ingress", false, &since_s, &err) != 0 ||
+        node_certificate(a, c, "netproxy", false, &since_s, &err) != 0)
+        (void)printf("%s\n", err.message); /* the supervisor tries again */
+}
+
+int identities_obtain(struct cluster *c, struct err *reterr)
+{
+    int rv = 0;
+    if (c->masters == 0 && !c->own_identities) {
+        struct tls *tls;
+        struct api *a = open_as_node(c, &tls, reterr);
+        rv = a == NULL ? ERR_TLS : check_issuers(a, reterr);
+        api_close(a);
+        tls_unref(tls);
+    }
+    if (rv != 0)
+        return rv;
+    c->own_identities = true; /* so that their certificates count as missing */
+    rv = renewal_run(c, reterr);
+    c->own_identities = cluster_has_identities(c);
+    return rv;
+}
+
+/* --- processes --- */
+
+static bool has_argument(int pid, const char *suffix)
+{
+    struct buf words = {0};
+    char *path = mem_printf("/proc/%d/cmdline", pid);
+    const bool has =
+        text_file_read(path, &words, NULL) == 0 && memmem(words.data, words.size, suffix, strlen(suffix) + 1);
+    buf_release(&words);
+    mem_free(path);
+    return has;
+}
+
+/* systemd or the supervisor starts them again, with the new certificates. */
+static bool terminate_borrowers(const struct cluster *c)
+{
+    static const char *const processes[] = {"netproxy", "ingress", "balance"};
+    bool any = false;
+    for (size_t i = 0; i < ARRAY_LEN(processes); i++) {
+        const struct member *m = plan_find(c, strcmp(processes[i], "balance") == 0 ? "balance"
+                                              : c->nodes > 0                       ? "node"
+                                                                                   : "master");
+        int pid;
+        if (process_state(c, m, processes[i], &pid) == PROCESS_RUNNING &&
+            (has_argument(pid, "/node.key") || has_argument(pid, "/controller-manager.key"))) {
+            (void)fprintf(stderr, "restarting %s with its own certificate\n", processes[i]);
+            (void)kill(pid, SIGTERM); /* it may have exited */
+            any = true;
+        }
+    }
+    return any;
+}
+
+/* --- the supervisor's task --- */
+
+static bool programs_are_replaced(const struct cluster *c)
+{
+    char *program = mem_printf("%s/keelson", c->programs);
+    const bool replaced = process_is_old((int)getpid(), program);
+    mem_free(program);
+    return replaced;
+}
+
+int64_t identities_due_s(const struct cluster *c)
+{
+    struct buf done = {0};
+    const bool is_done = state_read(c, DONE_FILE, &done);
+    const int64_t now_s = time(NULL), done_s = done.size == 0 ? 0 : strtoll(done.data, NULL, 10);
+    buf_release(&done);
+    if (c->nodes == 0 && !plan_routes_only(c))
+        return 0;
+    if (programs_are_replaced(c))
+        return is_done ? now_s : 0;
+    return time_is_recent(done_s, now_s, LABEL_AGAIN_S) ? 0 : now_s;
+}
+
+static int declare(const struct cluster *c, bool on, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = c->nodes == 0 ? NULL : open_as_node(c, &tls, reterr);
+    char room[DECIMAL_TEXT_SIZE];
+    int rv = c->nodes == 0 ? 0 : a == NULL ? ERR_TLS : node_label_set(a, c->host, IDENTITIES_LABEL, on, reterr);
+    if (rv == 0 && on)
+        rv = state_write(c, DONE_FILE, decimal_text(time(NULL), room), reterr);
+    else if (rv == 0)
+        state_remove(c, DONE_FILE);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+int identities_run(const struct cluster *c, struct err *reterr)
+{
+    if (programs_are_replaced(c))
+        return declare(c, false, reterr);
+    struct cluster *now = mem_alloc(sizeof *now);
+    *now = *c;
+    int rv = c->own_identities ? 0 : identities_obtain(now, reterr);
+    if (rv == 0 && !terminate_borrowers(now)) /* otherwise the task is due again at once */
+        rv = declare(now, true, reterr);
+    mem_free(now);
+    return rv;
+}

@@ -1,0 +1,67 @@
+/* The steps of installing a host, which init, join, recover, restore and upgrade share. */
+#ifndef TOOLS_KEELSON_INSTALL_INSTALL_H
+#define TOOLS_KEELSON_INSTALL_INSTALL_H
+
+#include "common/base.h"
+#include "tools/keelson/settings/plan.h"
+#include "tools/keelson/cluster/api.h"
+
+struct config;
+
+struct install_options {
+    const char *directory, *host, *address; /* host and address: NULL to detect them */
+    const struct config *config;            /* the other settings (configure.h); NULL: none */
+    bool master, node, witness;
+    bool ipv6;  /* detect an IPv6 address */
+    bool moves; /* the caller can give an installed host another address */
+};
+
+/* Locks the directory and plans the host. Returns 1 if an earlier command started or finished the installation; `c`
+ * is then its plan, and install_check_same has accepted `o`. */
+int install_begin(const struct install_options *o, struct cluster *c, struct err *reterr);
+/* ERR_CONFLICT names the first option that is set and differs from the installed host `c`. */
+int install_check_same(const struct install_options *o, const struct cluster *c, struct err *reterr);
+/* Returns the ERR_CONFLICT for a flag whose value an installed host cannot take. `has` is the installed value. */
+int install_refuse_change(const char *flag, const char *given, const char *has, struct err *reterr);
+bool install_is_founder(const struct cluster *c); /* its store was created by init, restore or recover */
+
+bool install_has_address(const char *address);
+/* Finds the only address at which other hosts can reach this one. */
+int install_find_address(bool ipv6, char ret[IP_TEXT_MAX], struct err *reterr);
+/* Validates `text` as an address of this host, and sets it in `c`. Returns 1 if `c` had another one. */
+int install_set_address(struct cluster *c, const char *text, struct err *reterr);
+
+/* Stops the load balancer, and makes its next start use only `apiservers`, and no master before this epoch. */
+int install_reset_balancer(const struct cluster *c, uint64_t epoch, struct err *reterr);
+
+/* /readyz succeeds shortly before the apiserver lists itself in the Service kubernetes, which joining hosts read. */
+int install_await_masters(struct api *a, struct err *reterr);
+
+/* Reads the masters' addresses from the API, and sets `apiservers` and `stores`. */
+int install_learn_masters(struct api *a, struct cluster *c, struct err *reterr);
+
+/* Creates the Node, and waits until the controllers have allocated its pod CIDR. */
+int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr);
+
+/* Starts all processes of the host. Waits until its master is ready, its node is Ready, or its witness votes. */
+int install_start(struct cluster *c, struct err *reterr);
+
+/* Returns ERR_INVALID with the reason that the process has printed before it exited. */
+int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr);
+
+/* After the other masters were lost: starts this host so that it never uses them again, removes what joining hosts
+ * learn of them, and waits until the API names only this master. */
+int install_start_alone(struct cluster *c, struct err *reterr);
+
+/* Keeps rsctl from loading another cluster's certificates when it only works on local files. */
+void install_clear_rsctl_env(void);
+
+/* Publishes what other hosts need to join, and prints their join commands. */
+int install_finish(struct cluster *c, struct err *reterr);
+
+/* Creates a token, and prints the `keelson join` command that uses it. `a` is an administrator. */
+int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr);
+/* Publishes the cluster's CA for joining hosts. `a` is an administrator. */
+int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr);
+
+#endif

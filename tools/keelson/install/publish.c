@@ -1,0 +1,168 @@
+/* Publishes what other hosts need to join: permissions, the CA and tokens. init, token, recover, restore and CA
+ * rotation call it. */
+#include "common/base.h"
+#include "tools/keelson/install/install.h"
+
+#include <stdio.h>
+
+#include "common/crypto/pki_request.h"
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/token.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/install/wait.h"
+#include "tools/keelson/pki/lineage.h"
+
+#define RBAC "/apis/rbac.authorization.k8s.io/v1/"
+#define ROLE_OF "\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"ClusterRole\",\"name\":"
+#define GROUP "\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":\"Group\",\"name\":"
+#define BINDING(name, role, group)                                                                                     \
+    {RBAC "clusterrolebindings",                                                                                       \
+     "{\"metadata\":{\"name\":\"" name "\"}," ROLE_OF "\"" role "\"}," GROUP "\"" group "\"}]}"}
+
+/* The permissions of joining hosts, and of nodes afterwards. */
+static const struct {
+    const char *path, *object;
+} permissions[] = {
+    BINDING("keelson:nodes-ask-for-certificates", "system:node-bootstrapper", "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-get-certificates", "system:certificates.k8s.io:certificatesigningrequests:nodeclient",
+            "system:bootstrappers:keelson:nodes"),
+    BINDING("keelson:nodes-renew-certificates", "system:certificates.k8s.io:certificatesigningrequests:selfnodeclient",
+            "system:nodes"),
+    {RBAC "clusterroles", "{\"metadata\":{\"name\":\"keelson:node-server\"},\"rules\":[{\"apiGroups\":["
+                          "\"certificates.k8s.io\"],\"resources\":[\"certificatesigningrequests/selfnodeserver\"],"
+                          "\"verbs\":[\"create\"]}]}"},
+    BINDING("keelson:nodes-serve", "keelson:node-server", "system:nodes"),
+    {RBAC "namespaces/kube-public/roles",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"rules\":[{\"apiGroups\":["
+     "\"\"],\"resources\":[\"configmaps\"],\"resourceNames\":[\"cluster-info\"],"
+     "\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/kube-public/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:cluster-info\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\","
+     "\"kind\":"
+     "\"Role\",\"name\":\"keelson:cluster-info\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"system:anonymous\"}]}"},
+    /* Each host's API load balancer reads the masters' addresses. */
+    {RBAC "namespaces/default/roles",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"rules\":[{\"apiGroups\":[\"\"],"
+     "\"resources\":[\"endpoints\"],\"resourceNames\":[\"kubernetes\"],\"verbs\":[\"get\"]}]}"},
+    {RBAC "namespaces/default/rolebindings",
+     "{\"metadata\":{\"name\":\"keelson:masters\"},\"roleRef\":{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"Role\",\"name\":\"keelson:masters\"},\"subjects\":[{\"apiGroup\":\"rbac.authorization.k8s.io\",\"kind\":"
+     "\"User\",\"name\":\"keelson-balance\"}]}"},
+};
+
+/* Joining hosts read the CA from cluster-info without credentials, as with kubeadm. */
+int install_publish_ca(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d), *response;
+    struct buf ca = {0}, kubeconfig = {0}, text = {0};
+    char address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    buf_printf(&kubeconfig,
+               "apiVersion: v1\nkind: Config\nclusters:\n- name: \"\"\n  cluster:\n    server: https://%s\n", address);
+    if (rv == 0)
+        plan_ca_line(buf_slice(&ca), &kubeconfig);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", "cluster-info");
+    json_set_string(d, json_ensure_object(d, map, "data"), "kubeconfig", buf_slice(&kubeconfig));
+    char first[PKI_HASH_TEXT];
+    lineage_read(c, first);
+    json_set_str(d, json_ensure_object(d, map, "metadata.annotations"), LINEAGE_ANNOTATION, first);
+    json_print(map, &text);
+    if (rv == 0)
+        rv = api_make(a, "/api/v1/namespaces/kube-public/configmaps", text.data, reterr);
+    if (rv == 0) { /* an existing one may have an old CA or address */
+        int status = api_request(a, "PATCH", "/api/v1/namespaces/kube-public/configmaps/cluster-info", map, d,
+                                 &response, reterr);
+        rv = api_result(status, reterr);
+    }
+    buf_release(&ca);
+    buf_release(&kubeconfig);
+    buf_release(&text);
+    json_doc_free(d);
+    return rv;
+}
+
+static int publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    struct buf dns = {0};
+    dns_service_print(c, &dns);
+    int rv = api_make(a, "/api/v1/namespaces/kube-system/services", dns.data, reterr);
+    buf_release(&dns);
+    if (rv == 0) /* before nodes may ask for server certificates */
+        rv = permissions_publish(a, c, reterr);
+    for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
+        rv = api_make(a, permissions[i].path, permissions[i].object, reterr);
+    return rv == 0 ? install_publish_ca(a, c, reterr) : rv;
+}
+
+int install_print_join(struct api *a, const struct cluster *c, bool master, unsigned valid_s, struct err *reterr)
+{
+    struct join_token token;
+    struct buf ca = {0}, text = {0};
+    char hash[PKI_HASH_TEXT], address[320];
+    plan_public_endpoint(c, address, sizeof address);
+    int rv = pki_read(c, "ca.crt", &ca, reterr);
+    if (rv == 0)
+        rv = pki_key_hash(buf_slice(&ca), hash, reterr);
+    if (rv == 0)
+        rv = token_create(a, c, master, valid_s, &token, reterr);
+    if (rv == 0) {
+        token_print(&token, &text);
+        const bool implied = master || strcmp(c->pod_network, POD_NETWORK_DEFAULT) ==
+                                           0; /* a master takes the mode from the existing masters */
+        (void)printf("  keelson join https://%s --token %s --ca-hash sha256:%s%s%s%s\n", address, text.data, hash,
+                     implied ? "" : " --pod-network ", implied ? "" : c->pod_network, master ? " --master" : "");
+    }
+    buf_release(&ca);
+    buf_release(&text);
+    return rv;
+}
+
+int install_finish(struct cluster *c, struct err *reterr)
+{
+    const bool first = !c->exists;
+    char key[ARCHIVE_KEY_TEXT];
+    struct tls *tls;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);
+    if (rv == 0)
+        rv = install_await_masters(a, reterr);
+    if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] == '\0') {
+        rv = install_claim_pods(a, c, reterr);
+        if (rv == 0)
+            rv = cluster_save(c, reterr);
+        if (rv == 0)
+            rv = install_start(c, reterr);
+    }
+    if (rv == 0)
+        rv = backup_key_make(c, key, reterr);
+    if (rv == 0) {
+        char own[80];
+        ip_host_port(slice_str(c->members[0].address), 6443, own, sizeof own);
+        (void)printf("ready: https://%s\nexport KUBECONFIG=%s/admin.kubeconfig\n\n", own, c->directory);
+        if (first)
+            (void)printf("Restoring a backup requires this key, which is in %s/backup.key but in no backup. Keep a "
+                         "copy off this host:\n  %s\n\n",
+                         c->directory, key);
+        (void)fflush(stdout); /* once `exists` is saved, no run prints the key again */
+        c->exists = true;
+        rv = cluster_save(c, reterr);
+    }
+    if (rv == 0) {
+        (void)printf("With three masters, the cluster survives the loss of one. To add a master, run this on it within "
+                     "an hour:\n");
+        rv = install_print_join(a, c, true, TOKEN_MASTER_S, reterr);
+    }
+    if (rv == 0) {
+        (void)printf("To add a node, run this on it within a day:\n");
+        rv = install_print_join(a, c, false, TOKEN_NODE_S, reterr);
+    }
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}

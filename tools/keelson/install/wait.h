@@ -1,0 +1,12 @@
+/* Waits for a cluster of `keelson up` to become ready, and creates its first objects. */
+#ifndef TOOLS_KEELSON_INSTALL_WAIT_H
+#define TOOLS_KEELSON_INSTALL_WAIT_H
+
+#include "tools/keelson/settings/plan.h"
+
+/* Returns when the API responds and every node is Ready. Fails as soon as a process exits. */
+int wait_ready(const struct cluster *c, struct err *reterr);
+/* Appends the JSON of the Service kube-dns. */
+void dns_service_print(const struct cluster *c, struct buf *out);
+
+#endif

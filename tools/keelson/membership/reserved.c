@@ -1,0 +1,73 @@
+/* Each master records its names and addresses, so that the controllers approve no node's certificate for them. The
+ * entry stays while the master is down. Entries with other keys are the administrator's. */
+#include "common/base.h"
+
+#include "common/mem.h"
+#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/pki/serving_certificates.h"
+#include "tools/keelson/membership/reserved.h"
+
+#define MAPS "/api/v1/namespaces/kube-system/configmaps"
+
+int reserved_set(struct api *a, const char *host, struct slice names, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    char *key = mem_printf(HOST_RESERVED_MASTER "%s", host);
+    json_set_str(d, json_ensure_object(d, map, "metadata"), "name", HOST_RESERVED_NAMES);
+    json_set_string(d, json_ensure_object(d, map, "data"), key, names);
+    const int rv = api_ensure(a, MAPS, map, reterr);
+    mem_free(key);
+    json_doc_free(d);
+    return rv;
+}
+
+int reserved_publish(struct api *a, const struct cluster *c, struct err *reterr)
+{
+    const struct ip_range four = plan_range(c, RANGE_SERVICES, IP_V4), six = plan_range(c, RANGE_SERVICES, IP_V6);
+    char services[IP_FAMILIES][IP_NETWORK_TEXT_MAX];
+    ip_network_print(&four, services[IP_V4]);
+    ip_network_print(&six, services[IP_V6]);
+    const char *const words[] = {c->host, c->virtual_address, c->public_name, services[IP_V4], services[IP_V6]};
+    struct buf names = {0};
+    buf_append_str(&names, c->members[0].address);
+    for (size_t i = 0; i < ARRAY_LEN(words); i++)
+        if (words[i][0] != '\0')
+            buf_printf(&names, " %s", words[i]);
+    const int rv = reserved_set(a, c->host, buf_slice(&names), reterr);
+    if (rv == 0)
+        serving_certificates_warn(a, c);
+    buf_release(&names);
+    return rv;
+}
+
+int reserved_addresses(struct api *a, struct store_addresses *all, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map;
+    const int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);) {
+        struct slice words = json_string(i.value);
+        char address[80];
+        ip_host_port(slice_cut(&words, ' '), 2379, address, sizeof address);
+        if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)))
+            store_addresses_add(all, slice_str(address));
+    }
+    json_doc_free(d);
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
+int reserved_remove(struct api *a, const char *host, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *patch = json_new_object(d), *data = json_ensure_object(d, patch, "data"), *map;
+    int status = api_request(a, "GET", MAPS "/" HOST_RESERVED_NAMES, NULL, d, &map, reterr);
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); status == 200 && json_next(&i);)
+        if (slice_has_prefix(i.key, SLICE(HOST_RESERVED_MASTER)) &&
+            (host == NULL || slice_is(slice_from(i.key, strlen(HOST_RESERVED_MASTER)), host)))
+            json_set(d, data, i.key.data, json_new_null(d));
+    if (json_size(data) > 0)
+        status = api_request(a, "PATCH", MAPS "/" HOST_RESERVED_NAMES, patch, d, &map, reterr);
+    json_doc_free(d);
+    return status < 0 ? status : status == 200 || status == 404 ? 0 : reterr->code;
+}

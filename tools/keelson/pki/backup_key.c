@@ -1,0 +1,86 @@
+/* Reads and writes a master's backup.key; see backup_key.h. */
+#include "common/base.h"
+#include "tools/keelson/pki/backup_key.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+
+static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
+{
+    char *path = mem_printf("%s/backup.key", c->directory);
+    int rv = text_file_read(path, out, reterr);
+    while (rv == 0 && out->size > 0 && out->data[out->size - 1] == '\n')
+        out->data[--out->size] = '\0';
+    mem_free(path);
+    return rv;
+}
+
+/* Backups of an earlier cluster on this host may need the key that is replaced. */
+static int set_other_key_aside(const struct cluster *c, const char *path, const char *key, struct err *reterr)
+{
+    struct buf old = {0};
+    char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
+    int rv = 0;
+    if (key_read(c, &old, NULL) == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
+        rv = rename(path, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", path);
+        if (rv == 0)
+            (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
+    }
+    buf_release(&old);
+    mem_free(aside);
+    return rv;
+}
+
+int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr)
+{
+    char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
+    int rv = set_other_key_aside(c, path, key, reterr);
+    if (rv == 0)
+        rv = file_write(path, slice_str(line), 0600, reterr);
+    mem_free(path);
+    mem_free(line);
+    return rv;
+}
+
+int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
+{
+    struct buf old = {0};
+    uint8_t bytes[ARCHIVE_KEY_SIZE];
+    int rv = 0;
+    if (key_read(c, &old, NULL) == 0 && archive_key_parse(buf_slice(&old), bytes, NULL) == 0)
+        (void)snprintf(ret, ARCHIVE_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may still need it */
+    else if ((rv = archive_key_make(ret, reterr)) == 0)
+        rv = backup_key_keep(c, ret, reterr);
+    buf_release(&old);
+    return rv;
+}
+
+int backup_key_bytes(const struct cluster *c, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+{
+    struct buf text = {0};
+    int rv = key_read(c, &text, reterr);
+    if (rv == 0)
+        rv = archive_key_parse(buf_slice(&text), ret, reterr);
+    buf_release(&text);
+    return rv;
+}
+
+int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
+{
+    struct buf key = {0};
+    int rv = key_read(c, &key, reterr);
+    json_set_string(d, all, "backupKey", buf_slice(&key));
+    buf_release(&key);
+    return rv;
+}
+
+int backup_key_take(const struct json *all, const struct cluster *c, struct err *reterr)
+{
+    char key[ARCHIVE_KEY_TEXT];
+    (void)snprintf(key, sizeof key, "%.*s", SLICE_ARGS(json_string_at(all, "backupKey")));
+    return backup_key_keep(c, key, reterr);
+}

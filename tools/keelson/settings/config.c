@@ -1,0 +1,436 @@
+/* Parses, checks and prints a configuration; see config.h. */
+#include "common/base.h"
+#include "tools/keelson/settings/config.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "common/encoding/yaml.h"
+#include "common/mem.h"
+
+#define SHOWN_MAX 100 /* bytes of a user's text in an error */
+
+const char *config_value(const struct config *g, const struct setting *s)
+{
+    const struct config_value *v = &g->values[s - settings];
+    return v->given == GIVEN_NOT ? NULL : v->text.size == 0 ? "" : v->text.data;
+}
+
+void config_release(struct config *g)
+{
+    for (size_t i = 0; i < SETTINGS_MAX; i++)
+        buf_release(&g->values[i].text);
+    buf_release(&g->source);
+}
+
+/* --- errors --- */
+
+static int at_line(const struct config *g, const char *key, const char *below, struct err *reterr)
+{
+    char *path = mem_printf("%s.%s", key, below == NULL ? "" : below);
+    const unsigned line = MAX(yaml_line_of(buf_slice(&g->source), path), 1u);
+    mem_free(path);
+    return err_wrap(reterr, ERR_BAD_REQUEST, "%s: line %u: %.*s", g->file, line, SHOWN_MAX, key);
+}
+
+int config_blame(const struct config *g, const struct setting *s, const char *below, struct err *reterr)
+{
+    if (g->values[s - settings].given == GIVEN_IN_FILE)
+        return at_line(g, s->key, below, reterr);
+    if (g->values[s - settings].given == GIVEN_AS_FLAG)
+        return err_wrap(reterr, ERR_BAD_REQUEST, "--%s", s->flag);
+    return err_wrap(reterr, ERR_BAD_REQUEST, "%s", s->key);
+}
+
+/* --- values --- */
+
+static int add_item(const struct setting *s, struct slice item, struct buf *out, struct err *reterr)
+{
+    struct err why;
+    if (setting_check_item(s, item, &why) != 0) {
+        struct buf quoted = {0};
+        json_print_string(slice_of(item.data, MIN(item.size, (size_t)SHOWN_MAX)), &quoted);
+        (void)err_set(reterr, ERR_BAD_REQUEST, "%s %s", quoted.data, why.message);
+        buf_release(&quoted);
+        return ERR_BAD_REQUEST;
+    }
+    if (setting_is_list(s))
+        list_append(out, item);
+    else
+        buf_append_slice(out, item);
+    return 0;
+}
+
+int config_give_flag(struct config *g, const struct setting *s, const char *text, struct err *reterr)
+{
+    struct config_value *v = &g->values[s - settings];
+    int rv = setting_is_list(s) ? 0 : add_item(s, slice_str(text), &v->text, reterr);
+    for (struct slice rest = slice_str(text); rv == 0 && setting_is_list(s) && rest.size > 0;)
+        rv = add_item(s, slice_cut(&rest, ','), &v->text, reterr);
+    if (rv == 0)
+        rv = setting_check(s, buf_slice(&v->text), reterr);
+    v->given = GIVEN_AS_FLAG;
+    return rv == 0 ? 0 : config_blame(g, s, NULL, reterr);
+}
+
+/* `key` is that of a map's member, or empty. */
+static int add_scalar(const struct setting *s, struct slice key, const struct json *value, struct buf *out,
+                      struct err *reterr)
+{
+    if (json_type(value) == JSON_ARRAY || json_type(value) == JSON_OBJECT)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "a single value is needed here: put text with {, [ or \": \" in quotes");
+    struct buf item = {0};
+    if (key.size > 0)
+        buf_printf(&item, "%.*s=", SLICE_ARGS(key));
+    buf_append_slice(&item, json_type(value) == JSON_STRING ? json_string(value) : SLICE(""));
+    const int rv = add_item(s, item.size == 0 ? SLICE("") : buf_slice(&item), out, reterr);
+    buf_release(&item);
+    return rv;
+}
+
+static int add_member(const struct setting *s, const struct json_iterator *i, struct buf *out, struct err *reterr)
+{
+    if (s->type != SETTING_MULTIMAP || json_type(i->value) != JSON_ARRAY)
+        return add_scalar(s, i->key, i->value, out, reterr);
+    int rv = 0;
+    for (struct json_iterator one = json_iterate(i->value); rv == 0 && json_next(&one);)
+        rv = add_scalar(s, i->key, one.value, out, reterr);
+    return rv;
+}
+
+/* A map may also be written as a list of KEY=VALUE, like its flag. */
+static int read_value(const struct config *g, const struct setting *s, const struct json *value, struct buf *out,
+                      struct err *reterr)
+{
+    const enum json_type type = json_type(value);
+    int rv = 0;
+    if (!setting_is_list(s))
+        rv = add_scalar(s, (struct slice){0}, value, out, reterr);
+    else if (type == JSON_STRING || (type == JSON_OBJECT && s->type == SETTING_LIST))
+        rv = err_set(reterr, ERR_BAD_REQUEST, "must be %s",
+                     s->type == SETTING_LIST ? "a list, such as [first, second]" : "a map, such as {key: value}");
+    for (struct json_iterator i = json_iterate(value); rv == 0 && json_next(&i);) {
+        char room[DECIMAL_TEXT_SIZE];
+        if (add_member(s, &i, out, reterr) != 0)
+            return at_line(g, s->key, i.key.size > 0 ? i.key.data : decimal_text((int64_t)i.position - 1, room).data,
+                           reterr);
+    }
+    if (rv == 0)
+        rv = setting_check(s, buf_slice(out), reterr);
+    return rv == 0 ? 0 : at_line(g, s->key, NULL, reterr);
+}
+
+/* --- keys --- */
+
+/* Appends the keys that may follow `prefix`, which is "" or a group with its dot. */
+static void keys_below(const char *prefix, struct buf *out)
+{
+    struct slice last = {0};
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        if (strncmp(s->key, prefix, strlen(prefix)) != 0)
+            continue;
+        struct slice rest = slice_str(s->key + strlen(prefix));
+        const struct slice name = slice_cut(&rest, '.');
+        if (!slice_equal(name, last))
+            buf_printf(out, "%s%.*s", out->size > 0 ? ", " : "", SLICE_ARGS(name));
+        last = name;
+    }
+}
+
+static int read_setting(struct config *g, const struct setting *s, const struct json *value, struct err *reterr)
+{
+    struct config_value *v = &g->values[s - settings];
+    struct buf overridden = {0};
+    if (v->given == GIVEN_IN_FILE) { /* once with a dot, and once in its group */
+        (void)err_set(reterr, ERR_BAD_REQUEST, "the key is there twice");
+        return at_line(g, s->key, NULL, reterr);
+    }
+    const int rv = read_value(g, s, value, v->given == GIVEN_AS_FLAG ? &overridden : &v->text, reterr);
+    if (v->given == GIVEN_NOT)
+        v->given = GIVEN_IN_FILE;
+    buf_release(&overridden);
+    return rv;
+}
+
+static int read_group(struct config *g, const char *prefix, const struct json *group, struct err *reterr)
+{
+    int rv = 0;
+    for (struct json_iterator i = json_iterate(group); rv == 0 && json_next(&i);) {
+        char *key = mem_printf("%s%.*s", prefix, SLICE_ARGS(i.key)), *inner = mem_printf("%s.", key);
+        struct buf allowed = {0};
+        keys_below(inner, &allowed);
+        if (setting_find(key) != NULL) {
+            rv = read_setting(g, setting_find(key), i.value, reterr);
+        } else if (allowed.size == 0) {
+            keys_below(prefix, &allowed);
+            (void)err_set(reterr, ERR_BAD_REQUEST, "unknown key; the keys here are %s", allowed.data);
+            rv = at_line(g, key, NULL, reterr);
+        } else if (json_type(i.value) == JSON_OBJECT || json_type(i.value) == JSON_NULL) {
+            rv = read_group(g, inner, i.value, reterr);
+        } else {
+            (void)err_set(reterr, ERR_BAD_REQUEST, "must be a map with the keys %s", allowed.data);
+            rv = at_line(g, key, NULL, reterr);
+        }
+        buf_release(&allowed);
+        mem_free(key);
+        mem_free(inner);
+    }
+    return rv;
+}
+
+static int parse_yaml(const struct config *g, struct json_doc *d, struct json **ret, struct err *reterr)
+{
+    static const char prefix[] = "yaml: ";
+    struct buf json = {0};
+    struct err why;
+    int rv = g->source.size > (size_t)CONFIG_BYTES_MAX
+                 ? err_set(&why, ERR_TOO_LARGE, "the file is larger than %d bytes", CONFIG_BYTES_MAX)
+                 : yaml_to_json_texts(buf_slice(&g->source), &json, &why);
+    if (rv == 0)
+        rv = json_parse(d, buf_slice(&json), ret, &why);
+    buf_release(&json);
+    if (rv == 0)
+        return 0;
+    const bool may_be_tab = strstr(why.message, "cannot start any token") != NULL;
+    return err_set(reterr, ERR_BAD_REQUEST, "%s: %s%s", g->file,
+                   why.message + (strncmp(why.message, prefix, strlen(prefix)) == 0 ? strlen(prefix) : 0),
+                   may_be_tab ? ": indent with spaces, not tabs, and quote a value that begins with @, % or `" : "");
+}
+
+int config_parse(struct config *g, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *all = NULL;
+    struct buf twice = {0};
+    int rv = parse_yaml(g, d, &all, reterr);
+    if (rv == 0 && json_type(all) != JSON_OBJECT && json_type(all) != JSON_NULL)
+        rv = err_set(reterr, ERR_BAD_REQUEST,
+                     "%s: line 1: the file must be a map, with lines such as \"audit: Metadata\"", g->file);
+    if (rv == 0 && json_duplicate(all, &twice)) {
+        (void)err_set(reterr, ERR_BAD_REQUEST, "the key is there twice");
+        rv = at_line(g, twice.data, NULL, reterr);
+    }
+    if (rv == 0)
+        rv = read_group(g, "", all, reterr);
+    buf_release(&twice);
+    json_doc_free(d);
+    return rv;
+}
+
+/* --- the settings together --- */
+
+static bool has_two_ranges(const struct cluster *c)
+{
+    return strchr(c->cluster_cidr, ',') != NULL || strchr(c->service_cidr, ',') != NULL;
+}
+
+static bool is_taken(const struct config *g, const struct setting *s, const struct cluster *c)
+{
+    if (g->joins && s->scope == SCOPE_CLUSTER && (s->fixed || host_roles(c) != ON_NODE))
+        return false;
+    return s->scope != SCOPE_IDENTITY && (s->roles & host_roles(c)) != 0;
+}
+
+void config_overlay(const struct config *g, struct cluster *c)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (config_value(g, s) != NULL && is_taken(g, s, c))
+            setting_set(s, c, slice_str(config_value(g, s)));
+    if (config_value(g, setting_find("dualStack")) == NULL || c->masters == 0)
+        c->dual_stack |= has_two_ranges(c);
+    c->has_encryption_key |= c->encrypt_secrets;
+    c->trial &= !g->ends_trial;
+}
+
+static int refuse(const struct config *g, const char *key, struct err *reterr, const char *format, ...)
+    PRINTF_ARGS(4, 5);
+static int refuse(const struct config *g, const char *key, struct err *reterr, const char *format, ...)
+{
+    char text[ERR_MESSAGE_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments); /* a long message is cut */
+    va_end(arguments);
+    (void)err_set(reterr, ERR_BAD_REQUEST, "%s", text);
+    return config_blame(g, setting_find(key), NULL, reterr);
+}
+
+static int check_ranges(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    static const char *const keys[] = {[RANGE_PODS] = "clusterCIDR", [RANGE_SERVICES] = "serviceCIDR"};
+    struct ip_range range;
+    for (size_t i = 0; i < ARRAY_LEN(keys); i++)
+        for (struct slice rest = slice_str(setting_field(setting_find(keys[i]), c)); rest.size > 0;)
+            if (ip_network_read(slice_trim(slice_cut(&rest, ',')), &range) &&
+                !plan_has_family(c, ip_family(&range.first)))
+                return refuse(g, keys[i], reterr, "has an %s range, but the cluster is %s",
+                              ip_family_name(ip_family(&range.first)),
+                              c->ipv6 ? "IPv6-only" : "IPv4-only: set dualStack to true");
+    for (enum ip_family family = IP_V4; family < IP_FAMILIES; family++) {
+        const struct ip_range pods = plan_range(c, RANGE_PODS, family),
+                              services = plan_range(c, RANGE_SERVICES, family);
+        char texts[2][IP_NETWORK_TEXT_MAX];
+        ip_network_print(&pods, texts[0]);
+        ip_network_print(&services, texts[1]);
+        if (ranges_overlap(&pods, &services))
+            return refuse(g, keys[c->service_cidr[0] != '\0'], reterr,
+                          "the pod range %s and the Service range %s must not overlap", texts[0], texts[1]);
+    }
+    return 0;
+}
+
+static int check_ipv6(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    if (c->ipv6 && c->dual_stack)
+        return refuse(g, "dualStack", reterr,
+                      "dual-stack needs a host with an IPv4 address, but this host's address is %s",
+                      c->members[0].address);
+    if (c->virtual_address[0] != '\0' && (strchr(c->virtual_address, ':') != NULL) != c->ipv6)
+        return refuse(g, "virtualAddress", reterr, "must be an IPv%c address, like those of the masters",
+                      c->ipv6 ? '6' : '4');
+    return 0;
+}
+
+static bool has_flag(const char *arguments, const char *name)
+{
+    struct buf item = {0};
+    bool has = false;
+    for (struct slice rest = slice_str(arguments); !has && list_next(&rest, &item);) {
+        struct slice word = slice_from(buf_slice(&item), strspn(item.data, "-"));
+        has = item.data[0] == '-' && slice_is(slice_cut(&word, '='), name);
+    }
+    buf_release(&item);
+    return has;
+}
+
+/* Other hosts and keelson's commands rely on the values that keelson gives these flags. */
+static int check_reserved_flags(const struct config *g, const struct setting *s, struct err *reterr)
+{
+    static const struct {
+        const char *flags, *key; /* key NULL: no setting changes them */
+    } rows[] = {
+        {"cluster-cidr pod-cidr", "clusterCIDR"},
+        {"service-cluster-ip-range cluster-dns dns-address", "serviceCIDR"},
+        {"cluster-domain", "clusterDomain"},
+        {"node-labels", "node.labels"},
+        {"runtime-handlers", "node.runtimeHandlers"},
+        {"register-with-taints", "node.taints"},
+        {"pod-network", "podNetwork"},
+        {"name node-name", "host"},
+        {"root data state", "dataDir"},
+        {"listen listen-http listen-peer listen-client member-id cluster-id members join cleanup help", NULL},
+    };
+    struct buf flag = {0};
+    int rv = 0;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++)
+        for (struct slice rest = slice_str(rows[i].flags); rv == 0 && list_next(&rest, &flag);)
+            if (has_flag(config_value(g, s), flag.data))
+                rv = refuse(g, s->key, reterr, "--%s is reserved for keelson%s%s", flag.data,
+                            rows[i].key == NULL ? "" : ": use the setting ", rows[i].key == NULL ? "" : rows[i].key);
+    buf_release(&flag);
+    return rv;
+}
+
+static int check_apiserver(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    struct buf all = {0};
+    plan_encryption_arguments(c, &all);
+    plan_audit_arguments(c, &all);
+    buf_append_str(&all, c->apiserver_arguments);
+    const int fits = setting_check(setting_find("arguments.apiserver"), buf_slice(&all), reterr);
+    buf_release(&all);
+    if (fits != 0)
+        return refuse(g, "arguments.apiserver", reterr, "is too long together with the flags of encryption and audit");
+    if (c->has_encryption_key && has_flag(c->apiserver_arguments, "encryption-provider-config"))
+        return refuse(g, "encryptSecrets", reterr,
+                      "cannot be combined with --encryption-provider-config in arguments.apiserver, also after it was "
+                      "turned off: stored Secrets may need the keys of either file");
+    if (audit_is_on(c) && has_flag(c->apiserver_arguments, "audit-policy-file"))
+        return refuse(g, "audit", reterr, "must be None with --audit-policy-file in arguments.apiserver");
+    return 0;
+}
+
+int config_check_together(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    int rv = check_ipv6(g, c, reterr);
+    if (rv == 0 && c->masters > 0) /* a node takes the cluster's ranges */
+        rv = check_ranges(g, c, reterr);
+    if (rv == 0)
+        rv = check_apiserver(g, c, reterr);
+    for (const struct setting *s = settings; rv == 0 && s->key != NULL; s++)
+        if (s->is_arguments && config_value(g, s) != NULL)
+            rv = check_reserved_flags(g, s, reterr);
+    if (rv == 0 && (c->mirrors[0] != '\0' || c->insecure_registries[0] != '\0') &&
+        has_flag(c->nodeagent_arguments, "container-runtime-endpoint"))
+        return refuse(g, c->mirrors[0] != '\0' ? "registries.mirrors" : "registries.insecure", reterr,
+                      "has no effect with --container-runtime-endpoint: set it in that runtime's configuration");
+    return rv;
+}
+
+/* --- printing --- */
+
+static void put_scalar(struct slice text, struct buf *out)
+{
+    bool plain = text.size > 0 && !list_has("- null Null NULL", text);
+    for (size_t i = 0; i < text.size; i++)
+        plain = plain && (isalnum((unsigned char)text.data[i]) || strchr("./_-=", text.data[i]) != NULL);
+    if (plain)
+        buf_append_slice(out, text);
+    else
+        json_print_string(text.size == 0 ? SLICE("") : text, out);
+}
+
+static void put_items(const struct setting *s, struct slice list, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *map = json_new_object(d);
+    struct buf item = {0};
+    if (list.size == 0)
+        buf_append_str(out, s->type == SETTING_LIST ? " []" : " {}");
+    while (list_next(&list, &item)) {
+        struct slice value = buf_slice(&item);
+        if (s->type == SETTING_LIST) {
+            buf_append_str(out, "\n    - ");
+            put_scalar(value, out);
+            continue;
+        }
+        const struct slice key = slice_cut(&value, '=');
+        if (s->type == SETTING_MAP || json_get_slice(map, key) == NULL)
+            json_set_slice(d, map, key, s->type == SETTING_MAP ? json_new_string(d, value) : json_new_array(d));
+        if (s->type == SETTING_MULTIMAP)
+            json_append(json_get_slice(map, key), json_new_string(d, value));
+    }
+    for (struct json_iterator i = json_iterate(map); json_next(&i);) {
+        buf_append_str(out, "\n    ");
+        put_scalar(i.key, out);
+        buf_append_str(out, ": ");
+        json_print(i.value, out);
+    }
+    buf_release(&item);
+    json_doc_free(d);
+}
+
+void config_print(const struct cluster *c, struct buf *out)
+{
+    struct slice last_group = {0};
+    struct buf value = {0};
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        struct slice name = slice_str(s->key);
+        const struct slice group = strchr(s->key, '.') == NULL ? SLICE("") : slice_cut(&name, '.');
+        buf_reset(&value);
+        setting_get(s, c, &value);
+        if ((s->roles & host_roles(c)) == 0 || (s->scope == SCOPE_IDENTITY && value.size == 0))
+            continue;
+        if (group.size > 0 && !slice_equal(group, last_group))
+            buf_printf(out, "%.*s:\n", SLICE_ARGS(group));
+        last_group = group;
+        buf_printf(out, "%s%.*s:%s", group.size > 0 ? "  " : "", SLICE_ARGS(name), setting_is_list(s) ? "" : " ");
+        if (setting_is_list(s))
+            put_items(s, buf_slice(&value), out);
+        else
+            put_scalar(buf_slice(&value), out);
+        buf_append_char(out, '\n');
+    }
+    buf_release(&value);
+}

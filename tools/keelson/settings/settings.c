@@ -1,0 +1,667 @@
+/* The table of settings, their rules and their text and JSON forms; see settings.h. */
+#include "common/base.h"
+#include "tools/keelson/settings/settings.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+#include "common/duration.h"
+#include "common/kube/names.h"
+#include "common/kube/node_labels.h"
+#include "common/mem.h"
+
+#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+
+/* --- lists --- */
+
+bool list_next(struct slice *rest, struct buf *item)
+{
+    struct slice word = {0};
+    while (word.size == 0 && rest->size > 0)
+        word = slice_cut(rest, ' ');
+    buf_reset(item);
+    for (size_t i = 0; i < word.size; i++)
+        buf_append_char(item, (char)(word.data[i] == '\t' ? ' ' : word.data[i]));
+    return word.size > 0;
+}
+
+void list_append(struct buf *list, struct slice item)
+{
+    if (list->size > 0)
+        buf_append_char(list, ' ');
+    for (size_t i = 0; i < item.size; i++)
+        buf_append_char(list, (char)(item.data[i] == ' ' ? '\t' : item.data[i]));
+}
+
+bool list_has(const char *list, struct slice item)
+{
+    struct buf one = {0};
+    bool has = false;
+    for (struct slice rest = slice_str(list); !has && list_next(&rest, &one);)
+        has = slice_equal(buf_slice(&one), item);
+    buf_release(&one);
+    return has;
+}
+
+void list_join(const char *list, const char *separator, struct buf *out)
+{
+    struct buf item = {0};
+    const char *before = "";
+    for (struct slice rest = slice_str(list); list_next(&rest, &item); before = separator)
+        buf_printf(out, "%s%s", before, item.data);
+    buf_release(&item);
+}
+
+/* --- rules --- */
+
+static bool consists_of(struct slice text, const char *characters)
+{
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] == '\0' || strchr(characters, text.data[i]) == NULL)
+            return false;
+    return text.size > 0;
+}
+
+static bool is_special_range(const struct ip_range *range)
+{
+    static const char *const special[] = {"0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3",
+                                          "::/16",     "fe80::/10",   "ff00::/8"};
+    struct ip_range one;
+    for (size_t i = 0; i < ARRAY_LEN(special); i++)
+        if (ip_network_read(slice_str(special[i]), &one) && ranges_overlap(&one, range))
+            return true;
+    return false;
+}
+
+/* `bits` has the shortest and the longest prefix of each IP family. */
+static bool are_ranges(struct slice text, const unsigned bits[IP_FAMILIES][2])
+{
+    uint8_t size_before = 0;
+    while (text.size > 0) {
+        const struct slice one = slice_trim(slice_cut(&text, ','));
+        struct ip_range range;
+        struct ip first;
+        if (!ip_network_read(one, &range) || !ip_read(slice_of(one.data, slice_find(one, '/')), &first))
+            return false;
+        const unsigned *limits = bits[ip_family(&first)], prefix = ip_network_bits(&range);
+        if (ip_order(&first, &range.first) != 0 || first.size <= size_before || prefix < limits[0] ||
+            prefix > limits[1] || is_special_range(&range))
+            return false;
+        size_before = first.size;
+    }
+    return true;
+}
+
+/* Each node gets a /24 and a /64, and the controllers number at most 65 536 nodes. */
+static bool are_pod_ranges(struct slice text) { return are_ranges(text, (const unsigned[][2]){{8, 24}, {48, 64}}); }
+
+/* The apiserver allocates from at most a million addresses, and DNS needs the tenth. */
+static bool are_service_ranges(struct slice text)
+{
+    return are_ranges(text, (const unsigned[][2]){{12, 28}, {108, 124}});
+}
+
+static bool is_domain(struct slice text) { return text.size == 0 || name_check_subdomain(text, NULL) == 0; }
+
+static bool is_dns_name(struct slice text)
+{
+    char *lower = mem_slice_dup(text);
+    for (size_t i = 0; i < text.size; i++)
+        lower[i] = (char)tolower((unsigned char)lower[i]);
+    const bool is = is_domain(slice_of(lower, text.size));
+    mem_free(lower);
+    return is;
+}
+
+static bool is_address(struct slice text)
+{
+    struct ip address;
+    return ip_read(text, &address);
+}
+
+static bool is_virtual_address(struct slice text)
+{
+    struct ip address;
+    return text.size == 0 || ip_read(text, &address);
+}
+
+static bool is_host_name(struct slice text) { return text.size > 0 && is_dns_name(text); }
+static bool is_path(struct slice text) { return text.size > 0; }
+static bool is_pod_network(struct slice text) { return list_has("auto routes vxlan wireguard none", text); }
+
+static bool is_audit_level(struct slice text)
+{
+    return text.size == 0 || list_has("None Metadata Request RequestResponse", text);
+}
+
+/* -1: it is no duration. */
+static int64_t seconds_of(struct slice text)
+{
+    char *copy = mem_slice_dup(text);
+    const int64_t s = text.size == 0 ? -1 : duration_parse_s(copy, UINT32_MAX);
+    mem_free(copy);
+    return s;
+}
+
+static bool is_certificate_time(struct slice text)
+{
+    const int64_t s = seconds_of(text);
+    return s >= CERTIFICATE_S_MIN && s <= (int64_t)CERTIFICATE_S_MAX;
+}
+
+static bool is_backup_time(struct slice text)
+{
+    const int64_t s = seconds_of(text);
+    return s == 0 || (s >= BACKUP_S_MIN && s <= (int64_t)BACKUP_S_MAX);
+}
+
+static bool is_backup_command(struct slice text)
+{
+    return text.size == 0 || memmem(text.data, text.size, "{}", 2) != NULL;
+}
+
+/* The words of YAML 1.1. */
+bool setting_is_true(struct slice text) { return list_has("true True TRUE yes Yes YES on On ON", text); }
+
+static bool is_bool(struct slice text)
+{
+    return setting_is_true(text) || list_has("false False FALSE no No NO off Off OFF", text);
+}
+
+static bool is_label(struct slice value)
+{
+    const struct slice key = slice_cut(&value, '=');
+    return value.data != NULL && name_check_qualified(key, NULL) == 0 && name_check_label_value(value, NULL) == 0 &&
+           node_may_set_label(key);
+}
+
+static bool is_taint(struct slice effect)
+{
+    struct slice value = slice_cut(&effect, ':');
+    const struct slice key = slice_cut(&value, '=');
+    return name_check_qualified(key, NULL) == 0 && (value.size == 0 || name_check_label_value(value, NULL) == 0) &&
+           list_has("NoSchedule PreferNoSchedule NoExecute", effect);
+}
+
+static bool is_runtime_handler(struct slice program)
+{
+    return name_check_label(slice_cut(&program, '='), NULL) == 0 && program.size > 0 &&
+           slice_find(program, ',') == program.size &&
+           (program.data[0] == '/' || slice_find(program, '/') == program.size);
+}
+
+static bool is_registry(struct slice text)
+{
+    return consists_of(text, ALPHANUMERIC ".-_:/[]") && text.data[0] != '/' &&
+           memmem(text.data, text.size, "//", 2) == NULL && text.data[text.size - 1] != '/';
+}
+
+struct slice mirror_location(struct slice url)
+{
+    if (!slice_has_prefix(url, SLICE("http://")) && !slice_has_prefix(url, SLICE("https://")))
+        return (struct slice){0};
+    url = slice_from(url, slice_find(url, '/') + 2);
+    url.size -= url.size > 0 && url.data[url.size - 1] == '/';
+    return url;
+}
+
+static bool is_mirror(struct slice url)
+{
+    const struct slice registry = slice_cut(&url, '=');
+    return is_registry(registry) && is_registry(mirror_location(url));
+}
+
+static bool is_proxy(struct slice text)
+{
+    return text.size == 0 || consists_of(mirror_location(text), ALPHANUMERIC ".-_~:[]@%!$&'()*+,;=");
+}
+
+static bool is_proxy_exception(struct slice text) { return consists_of(text, ALPHANUMERIC ".-_:/[]*"); }
+
+/* --- values that a field does not hold as they are --- */
+
+static void pod_ranges(const struct cluster *c, struct buf *out)
+{
+    char text[RANGES_TEXT_MAX];
+    buf_append_str(out, plan_ranges(c, RANGE_PODS, text));
+}
+
+static void service_ranges(const struct cluster *c, struct buf *out)
+{
+    char text[RANGES_TEXT_MAX];
+    buf_append_str(out, plan_ranges(c, RANGE_SERVICES, text));
+}
+
+bool audit_is_on(const struct cluster *c) { return c->audit[0] != '\0' && strcmp(c->audit, "None") != 0; }
+static void audit_level(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, audit_is_on(c) ? c->audit : "None");
+}
+static void cluster_domain(const struct cluster *c, struct buf *out) { buf_append_str(out, plan_domain(c)); }
+static void runs_pods(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, c->nodes > 0 ? "true" : "false");
+}
+
+/* --- the table --- */
+
+#define FIELD(name) .offset = offsetof(struct cluster, name), .size = sizeof((struct cluster *)NULL)->name
+#define ON_ALL (ON_MASTER | ON_NODE | ON_WITNESS)
+#define ARGUMENTS(name, process, path, field, where, on)                                                               \
+    {.key = "arguments." name,                                                                                         \
+     .stored = (path),                                                                                                 \
+     .type = SETTING_LIST,                                                                                             \
+     .scope = (where),                                                                                                 \
+     .roles = (on),                                                                                                    \
+     .is_arguments = true,                                                                                             \
+     .restarts = (process),                                                                                            \
+     FIELD(field)}
+#define PROXY(name, path, field)                                                                                       \
+    {.key = "proxy." name,                                                                                             \
+     .stored = "installed." path,                                                                                      \
+     .scope = SCOPE_HOST,                                                                                              \
+     .roles = ON_MASTER | ON_NODE,                                                                                     \
+     .restarts = "apiserver nodeagent",                                                                                \
+     FIELD(field),                                                                                                     \
+     .is_valid = is_proxy,                                                                                             \
+     .rule = "must be a URL such as http://proxy.example.com:3128"}
+
+/* The members of a group are adjacent. */
+const struct setting settings[] = {
+    {.key = "clusterCIDR",
+     .flag = "cluster-cidr",
+     .stored = "installed.clusterCIDR",
+     .roles = ON_MASTER | ON_NODE,
+     .fixed = true,
+     FIELD(cluster_cidr),
+     .is_valid = are_pod_ranges,
+     .effective = pod_ranges,
+     .rule = "must be a unicast network such as 10.244.0.0/16: IPv4 from /8 to /24, IPv6 from /48 to /64, or both in "
+             "that order with a comma",
+     .help = "range of the pods' addresses, or an IPv4 and an IPv6 range with a comma; default: 10.244.0.0/16"},
+    {.key = "serviceCIDR",
+     .flag = "service-cidr",
+     .stored = "installed.serviceCIDR",
+     .roles = ON_MASTER | ON_NODE,
+     .fixed = true,
+     FIELD(service_cidr),
+     .is_valid = are_service_ranges,
+     .effective = service_ranges,
+     .rule = "must be a unicast network such as 10.96.0.0/16: IPv4 from /12 to /28, IPv6 from /108 to /124, or both "
+             "in that order with a comma",
+     .help = "range of the Services' addresses, or an IPv4 and an IPv6 range with a comma; default: 10.96.0.0/16"},
+    {.key = "clusterDomain",
+     .flag = "cluster-domain",
+     .stored = "installed.clusterDomain",
+     .roles = ON_MASTER | ON_NODE,
+     .fixed = true,
+     FIELD(domain),
+     .is_valid = is_domain,
+     .effective = cluster_domain,
+     .rule = "must be a DNS name in lower case, such as cluster.local",
+     .help = "DNS domain of Services and pods; default: " KEELSON_DOMAIN},
+    {.key = "dualStack",
+     .flag = "dual-stack",
+     .stored = "dualStack",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     .fixed = true,
+     FIELD(dual_stack),
+     .is_valid = is_bool,
+     .rule = "must be true or false",
+     .help = "give Services and pods both IPv4 and IPv6 addresses"},
+    {.key = "podNetwork",
+     .flag = "pod-network",
+     .stored = "installed.podNetwork",
+     .roles = ON_MASTER | ON_NODE,
+     .restarts = "netproxy nodeagent",
+     FIELD(pod_network),
+     .is_valid = is_pod_network,
+     .rule = "must be auto, routes, vxlan, wireguard or none",
+     .help = "how pods reach other hosts: auto (routes within a subnet, VXLAN otherwise), routes, vxlan, wireguard, or "
+             "none (use /etc/cni/net.d); must be the same on all hosts"},
+    {.key = "name",
+     .flag = "name",
+     .stored = "installed.publicName",
+     .roles = ON_MASTER,
+     .was_unchecked = true,
+     FIELD(public_name),
+     .is_valid = is_dns_name,
+     .rule = "must be a DNS name such as k8s.example.com",
+     .help = "DNS name that resolves to all masters"},
+    {.key = "virtualAddress",
+     .flag = "virtual-address",
+     .stored = "installed.virtualAddress",
+     .roles = ON_MASTER,
+     .was_unchecked = true,
+     .restarts = "balance",
+     FIELD(virtual_address),
+     .is_valid = is_virtual_address,
+     .rule = "must be an IP address",
+     .help = "unused IP address in the masters' subnet, which one healthy master holds at a time"},
+    {.key = "certificatesValid",
+     .flag = "certificates-valid",
+     .stored = "installed.certificateSeconds",
+     .type = SETTING_DURATION,
+     .roles = ON_MASTER | ON_WITNESS,
+     .restarts = "controllers",
+     FIELD(certificate_s),
+     .is_valid = is_certificate_time,
+     .rule = "must be a duration from 1m to ten years, such as 90d or 2160h",
+     .help = "validity of new certificates, which are renewed automatically after two thirds of it; default: 365d"},
+    {.key = "encryptSecrets",
+     .flag = "encrypt-secrets",
+     .stored = "installed.encryptSecrets",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     .restarts = "apiserver",
+     FIELD(encrypt_secrets),
+     .is_valid = is_bool,
+     .rule = "must be true or false",
+     .help = "encrypt Secrets in the store"},
+    {.key = "audit",
+     .flag = "audit",
+     .stored = "installed.audit",
+     .roles = ON_MASTER,
+     .restarts = "apiserver",
+     FIELD(audit),
+     .is_valid = is_audit_level,
+     .effective = audit_level,
+     .rule = "must be None, Metadata, Request or RequestResponse",
+     .help = "level of the audit log: None, Metadata, Request or RequestResponse; default: None"},
+    {.key = "strictRules",
+     .stored = "installed.strictRules",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     .restarts = "apiserver",
+     FIELD(strict_rules),
+     .is_valid = is_bool,
+     .rule = "must be true or false"},
+    {.key = "backup.every",
+     .flag = "backup-every",
+     .stored = "installed.backupSeconds",
+     .type = SETTING_DURATION,
+     .roles = ON_MASTER,
+     FIELD(backup_s),
+     .is_valid = is_backup_time,
+     .rule = "must be a duration from 10s to one year, such as 6h or 1d, or 0s",
+     .help = "interval between backups, such as 1h or 1d; 0s disables them; default: 6h"},
+    {.key = "backup.command",
+     .flag = "backup-command",
+     .stored = "installed.backupCommand",
+     .roles = ON_MASTER,
+     .was_unchecked = true,
+     FIELD(backup_command),
+     .is_valid = is_backup_command,
+     .rule = "must contain {} for the file name, as in 'rclone copy {} remote:'",
+     .help = "command that copies each backup off the host, such as 'rclone copy {} remote:'; {} is replaced by the "
+             "file"},
+
+    {.key = "dataDir",
+     .flag = "dir",
+     .scope = SCOPE_IDENTITY,
+     .roles = ON_ALL,
+     .fixed = true,
+     FIELD(directory),
+     .is_valid = is_path,
+     .rule = "must be the path of a directory",
+     .help = "state directory of this host; default: " KEELSON_STATE_DIR},
+    {.key = "host",
+     .flag = "host",
+     .scope = SCOPE_IDENTITY,
+     .roles = ON_ALL,
+     .fixed = true,
+     FIELD(host),
+     .is_valid = is_host_name,
+     .rule = "must be a valid Node name, of letters, digits, '-' and '.'",
+     .help = "name of this host's Node; default: the hostname"},
+    {.key = "address",
+     .flag = "address",
+     .scope = SCOPE_IDENTITY,
+     .roles = ON_ALL,
+     .fixed = true,
+     FIELD(members[0].address),
+     .is_valid = is_address,
+     .rule = "must be an IP address of this host",
+     .help = "IP address at which other hosts reach this host; keelson join moves an installed host to it"},
+    {.key = "pods",
+     .flag = "pods",
+     .type = SETTING_BOOL,
+     .scope = SCOPE_IDENTITY,
+     .roles = ON_MASTER,
+     .fixed = true,
+     FIELD(nodes),
+     .is_valid = is_bool,
+     .effective = runs_pods,
+     .rule = "must be true or false",
+     .help = "also run pods on this master"},
+    {.key = "node.labels",
+     .flag = "node-label",
+     .stored = "installed.nodeLabels",
+     .type = SETTING_MAP,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     FIELD(labels),
+     .is_valid = is_label,
+     .rule = "must be a label such as disk=ssd; of the domains kubernetes.io and k8s.io, a node may set only "
+             "node.kubernetes.io/*, kubelet.kubernetes.io/* and its zone and region: set others with kubectl label",
+     .help = "label of this host's Node, such as disk=ssd; may be repeated"},
+    {.key = "node.taints",
+     .flag = "node-taint",
+     .stored = "installed.nodeTaints",
+     .type = SETTING_LIST,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     FIELD(taints),
+     .is_valid = is_taint,
+     .rule = "must be KEY=VALUE:EFFECT or KEY:EFFECT, with the effect NoSchedule, PreferNoSchedule or NoExecute",
+     .help = "taint of this host's Node, such as gpu=true:NoSchedule; may be repeated"},
+    {.key = "node.runtimeHandlers",
+     .stored = "installed.runtimeHandlers",
+     .type = SETTING_MAP,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     .restarts = "nodeagent",
+     FIELD(runtime_handlers),
+     .is_valid = is_runtime_handler,
+     .rule = "must be a DNS label with the name or absolute path of an OCI runtime without commas, such as fast: "
+             "/opt/bin/crun"},
+    {.key = "registries.mirrors",
+     .stored = "installed.registryMirrors",
+     .type = SETTING_MULTIMAP,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     .restarts = "nodeagent",
+     FIELD(mirrors),
+     .is_valid = is_mirror,
+     .rule = "must be a registry with the URLs of its mirrors, such as docker.io: [https://mirror.example.com]"},
+    {.key = "registries.insecure",
+     .stored = "installed.insecureRegistries",
+     .type = SETTING_LIST,
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     .restarts = "nodeagent",
+     FIELD(insecure_registries),
+     .is_valid = is_registry,
+     .rule = "must be HOST or HOST:PORT, without a scheme"},
+    PROXY("http", "httpProxy", http_proxy),
+    PROXY("https", "httpsProxy", https_proxy),
+    {.key = "proxy.except",
+     .stored = "installed.noProxy",
+     .type = SETTING_LIST,
+     .scope = SCOPE_HOST,
+     .roles = ON_MASTER | ON_NODE,
+     .restarts = "apiserver nodeagent",
+     FIELD(no_proxy),
+     .is_valid = is_proxy_exception,
+     .rule = "must be one host name, domain, address or network, such as .example.com or 10.0.0.0/8"},
+
+    ARGUMENTS("apiserver", "apiserver", "apiserverArguments", apiserver_arguments, SCOPE_CLUSTER, ON_MASTER),
+    ARGUMENTS("controllers", "controllers", "installed.controllersArguments", controllers_arguments, SCOPE_CLUSTER,
+              ON_MASTER),
+    ARGUMENTS("scheduler", "scheduler", "installed.schedulerArguments", scheduler_arguments, SCOPE_CLUSTER, ON_MASTER),
+    ARGUMENTS("store", "raftstore", "storeArguments", store_arguments, SCOPE_HOST, ON_MASTER | ON_WITNESS),
+    ARGUMENTS("nodeagent", "nodeagent", "installed.nodeagentArguments", nodeagent_arguments, SCOPE_HOST, ON_NODE),
+    ARGUMENTS("netproxy", "netproxy", "installed.netproxyArguments", netproxy_arguments, SCOPE_HOST,
+              ON_MASTER | ON_NODE),
+    ARGUMENTS("ingress", "ingress", "ingressArguments", ingress_arguments, SCOPE_HOST, ON_NODE),
+    {0},
+};
+_Static_assert(ARRAY_LEN(settings) <= SETTINGS_MAX, "struct config has a value for each setting");
+
+const struct setting *setting_find(const char *key)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (strcmp(s->key, key) == 0)
+            return s;
+    return NULL;
+}
+
+unsigned host_roles(const struct cluster *c)
+{
+    return (c->masters > 0 ? ON_MASTER : 0u) | (c->nodes > 0 ? ON_NODE : 0u) | (c->witness ? ON_WITNESS : 0u);
+}
+
+/* --- text --- */
+
+int setting_check_item(const struct setting *s, struct slice item, struct err *reterr)
+{
+    for (size_t i = 0; i < item.size; i++)
+        if (item.data[i] == '\0' || (setting_is_list(s) && iscntrl((unsigned char)item.data[i])))
+            return err_set(reterr, ERR_BAD_REQUEST, "must not contain tabs, line breaks or other control characters");
+    if (setting_is_list(s) && item.size == 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "must not be empty");
+    return s->is_valid == NULL || s->is_valid(item) ? 0 : err_set(reterr, ERR_BAD_REQUEST, "%s", s->rule);
+}
+
+static int check_size(const struct setting *s, struct slice text, struct err *reterr)
+{
+    if (s->type == SETTING_BOOL || s->type == SETTING_DURATION || text.size < s->size)
+        return 0;
+    return err_set(reterr, ERR_BAD_REQUEST, "must have at most %zu bytes, but has %zu", s->size - 1, text.size);
+}
+
+int setting_check(const struct setting *s, struct slice text, struct err *reterr)
+{
+    struct buf item = {0};
+    size_t count = 0;
+    int rv = setting_is_list(s) ? 0 : setting_check_item(s, text, reterr);
+    for (struct slice rest = text; rv == 0 && setting_is_list(s) && list_next(&rest, &item);)
+        rv = ++count > LIST_ITEMS_MAX ? err_set(reterr, ERR_BAD_REQUEST, "must have at most %d items", LIST_ITEMS_MAX)
+                                      : setting_check_item(s, buf_slice(&item), reterr);
+    buf_release(&item);
+    return rv == 0 ? check_size(s, text, reterr) : rv;
+}
+
+void setting_set(const struct setting *s, struct cluster *c, struct slice text)
+{
+    if (s->offset == offsetof(struct cluster, nodes)) {
+        c->nodes = setting_is_true(text);
+    } else if (s->type == SETTING_BOOL) {
+        *(bool *)setting_field(s, c) = setting_is_true(text);
+    } else if (s->type == SETTING_DURATION) {
+        *(unsigned *)setting_field(s, c) = (unsigned)seconds_of(text);
+    } else {
+        ASSERT(text.size < s->size);
+        (void)snprintf(setting_field(s, c), s->size, "%.*s", (int)text.size, text.size == 0 ? "" : text.data);
+    }
+}
+
+static void put_duration(unsigned s, struct buf *out)
+{
+    static const struct {
+        char name;
+        unsigned s;
+    } units[] = {{'d', 86400}, {'h', 3600}, {'m', 60}, {'s', 1}};
+    size_t i = s == 0 ? ARRAY_LEN(units) - 1 : 0;
+    while (s % units[i].s != 0)
+        i++;
+    buf_printf(out, "%u%c", s / units[i].s, units[i].name);
+}
+
+void setting_get(const struct setting *s, const struct cluster *c, struct buf *out)
+{
+    if (s->effective != NULL)
+        s->effective(c, out);
+    else if (s->type == SETTING_BOOL)
+        buf_append_str(out, *(bool *)setting_field(s, c) ? "true" : "false");
+    else if (s->type == SETTING_DURATION)
+        put_duration(*(unsigned *)setting_field(s, c), out);
+    else
+        buf_printf(out, "%s", (const char *)setting_field(s, c));
+}
+
+bool setting_differs(const struct setting *s, const struct cluster *a, const struct cluster *b)
+{
+    struct buf one = {0}, other = {0};
+    setting_get(s, a, &one);
+    setting_get(s, b, &other);
+    const bool differs = !slice_equal(buf_slice(&one), buf_slice(&other));
+    buf_release(&one);
+    buf_release(&other);
+    return differs;
+}
+
+/* --- JSON --- */
+
+enum json_type setting_json_type(const struct setting *s)
+{
+    return s->type == SETTING_BOOL ? JSON_BOOL : s->type == SETTING_DURATION ? JSON_NUMBER : JSON_STRING;
+}
+
+struct json *setting_to_json(const struct setting *s, const struct cluster *c, struct json_doc *d)
+{
+    return s->type == SETTING_BOOL       ? json_new_bool(d, *(bool *)setting_field(s, c))
+           : s->type == SETTING_DURATION ? json_new_int(d, *(unsigned *)setting_field(s, c))
+                                         : json_new_str(d, setting_field(s, c));
+}
+
+int setting_from_json(const struct setting *s, const struct json *value, struct cluster *c, struct err *reterr)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    if (json_type(value) != setting_json_type(s))
+        return err_set(reterr, ERR_BAD_REQUEST, "must be %s",
+                       s->type == SETTING_BOOL       ? "true or false"
+                       : s->type == SETTING_DURATION ? "a number of seconds"
+                       : setting_is_list(s)          ? "one string, with spaces between its items"
+                                                     : "a string");
+    const struct slice text = s->type == SETTING_BOOL       ? slice_str(json_bool(value, false) ? "true" : "false")
+                              : s->type == SETTING_DURATION ? decimal_text(json_int_or(value, -1), room)
+                                                            : json_string(value);
+    const int rv = s->was_unchecked ? check_size(s, text, reterr) : setting_check(s, text, reterr);
+    if (rv == 0)
+        setting_set(s, c, text);
+    return rv != 0 && s->type == SETTING_DURATION ? err_set(reterr, rv, "%s, written as a number of seconds", s->rule)
+                                                  : rv;
+}
+
+/* The tokens and backups of older releases use these names, too. */
+static const char *shared_name(const struct setting *s)
+{
+    const char *dot = strrchr(s->stored, '.');
+    return dot == NULL ? s->stored : dot + 1;
+}
+
+void shared_settings_print(const struct cluster *c, struct json_doc *d, struct json *object)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->scope == SCOPE_CLUSTER)
+            json_set(d, object, shared_name(s), setting_to_json(s, c, d));
+    json_set_bool(d, object, "encryptionKey", c->has_encryption_key);
+    json_set_int(d, object, "generation", c->generation);
+    /* By cluster ID, because a restored store holds the settings that the original has published. */
+    json_set_bool(d, json_ensure_object(d, object, "trial"), c->id, c->trial);
+}
+
+int shared_settings_take(const struct json *object, struct cluster *c, struct err *reterr)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++) {
+        const struct json *value = s->scope == SCOPE_CLUSTER ? json_get(object, shared_name(s)) : NULL;
+        if (value != NULL && setting_from_json(s, value, c, reterr) != 0)
+            return err_wrap(reterr, ERR_CORRUPT, "the cluster's setting %s", s->key);
+    }
+    c->has_encryption_key = json_bool_at(object, "encryptionKey", c->has_encryption_key);
+    c->trial = json_bool(json_get(json_get(object, "trial"), c->id), c->trial);
+    c->generation = (unsigned)json_int_at(object, "generation", c->generation);
+    return 0;
+}

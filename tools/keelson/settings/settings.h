@@ -1,0 +1,105 @@
+/* The settings of an installed host. One table (settings.c) has a row for each. It drives the configuration
+ * file, the flags of init and join, cluster.json, and what other masters and backups get. Pure.
+ *
+ * Every value has a text form. A list is words separated by spaces, in which a tab stands for a space; older releases
+ * read extra arguments so. A map is a list of KEY=VALUE. */
+#ifndef TOOLS_KEELSON_SETTINGS_SETTINGS_H
+#define TOOLS_KEELSON_SETTINGS_SETTINGS_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+#include "tools/keelson/settings/plan.h"
+
+#define CERTIFICATE_S_MIN 60
+#define CERTIFICATE_S_MAX (10 * 365 * 86400) /* the validity of the CAs */
+#define CERTIFICATE_S_DEFAULT (365 * 86400)
+#define BACKUP_S_MIN 10
+#define BACKUP_S_MAX (365 * 86400)
+#define BACKUP_S_DEFAULT (6 * 3600)
+
+#define POD_NETWORK_DEFAULT "auto"
+#define POD_NETWORK_IPV6 "routes" /* the only mode that earlier releases have there */
+
+#define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
+
+#define SETTINGS_MAX 40
+#define LIST_ITEMS_MAX 150 /* leaves the rest of KEELSON_ARGS_MAX to keelson's own arguments */
+
+enum setting_type {
+    SETTING_TEXT,
+    SETTING_BOOL,
+    SETTING_DURATION, /* an unsigned number of seconds */
+    SETTING_LIST,
+    SETTING_MAP,
+    SETTING_MULTIMAP, /* a key has a list of values */
+};
+
+enum setting_scope {
+    SCOPE_CLUSTER,  /* the same on all masters */
+    SCOPE_HOST,     /* each host has its own */
+    SCOPE_IDENTITY, /* of a host, too, but install_begin takes it, and cluster.json has it in another form */
+};
+
+enum host_role { ON_MASTER = 1, ON_NODE = 2, ON_WITNESS = 4 };
+
+struct setting {
+    const char *key;    /* in the configuration file; a dot separates a group from its member */
+    const char *flag;   /* of init and join; NULL: none */
+    const char *stored; /* its path in cluster.json */
+    enum setting_type type;
+    enum setting_scope scope;
+    unsigned roles;       /* of the hosts on which it has an effect */
+    bool fixed;           /* it cannot change after the installation */
+    bool was_unchecked;   /* an older release stored any text, so an invalid stored one is only warned of */
+    bool is_arguments;    /* a list for the command line of the process `restarts` */
+    const char *restarts; /* the processes that a change restarts, as a list; NULL: none */
+    size_t offset, size;  /* in struct cluster */
+    bool (*is_valid)(struct slice text);                         /* of the value, or of one item; NULL: any is */
+    void (*effective)(const struct cluster *c, struct buf *out); /* NULL: the field has the value */
+    const char *rule;                                            /* the allowed values: "must be …" */
+    const char *help;                                            /* of the flag */
+};
+
+extern const struct setting settings[]; /* the last row has no key */
+
+const struct setting *setting_find(const char *key); /* NULL: there is none */
+unsigned host_roles(const struct cluster *c);
+static inline bool setting_is_list(const struct setting *s) { return s->type >= SETTING_LIST; }
+static inline void *setting_field(const struct setting *s, const struct cluster *c) { return (char *)c + s->offset; }
+
+/* These return ERR_BAD_REQUEST with the rule that is broken. The caller adds the place. */
+int setting_check_item(const struct setting *s, struct slice item, struct err *reterr);
+int setting_check(const struct setting *s, struct slice text, struct err *reterr);
+void setting_set(const struct setting *s, struct cluster *c, struct slice text);     /* `text` has been checked */
+void setting_get(const struct setting *s, const struct cluster *c, struct buf *out); /* the effective value */
+bool setting_is_true(struct slice text); /* of a boolean that has been checked */
+bool setting_differs(const struct setting *s, const struct cluster *a, const struct cluster *b);
+
+/* The value as cluster.json has it. */
+struct json *setting_to_json(const struct setting *s, const struct cluster *c, struct json_doc *d);
+enum json_type setting_json_type(const struct setting *s);
+int setting_from_json(const struct setting *s, const struct json *value, struct cluster *c, struct err *reterr);
+
+/* The cluster's settings as one object, for other masters and backups. An absent member leaves its setting. */
+void shared_settings_print(const struct cluster *c, struct json_doc *d, struct json *object);
+int shared_settings_take(const struct json *object, struct cluster *c, struct err *reterr); /* ERR_CORRUPT */
+
+bool audit_is_on(const struct cluster *c);
+struct slice mirror_location(struct slice url); /* without its scheme and final slash; empty if it is no HTTP URL */
+
+/* --- lists --- */
+
+bool list_next(struct slice *rest, struct buf *item); /* replaces the content of `item`; false after the last one */
+void list_append(struct buf *list, struct slice item);
+bool list_has(const char *list, struct slice item);
+void list_join(const char *list, const char *separator, struct buf *out);
+
+/* --- plan.c --- */
+
+struct kubeconfig {
+    const char *endpoint, *user; /* endpoint: HOST:PORT */
+    struct slice ca, certificate, key;
+};
+void plan_kubeconfig(const struct kubeconfig *k, struct buf *out);
+
+#endif

@@ -1,0 +1,304 @@
+/* Changes the settings of this host; see reconfigure.h.
+ *
+ *   note the processes ──▶ write the files ──▶ restart each ──ready──▶ done
+ *                                                  └──exits, or is not ready──▶ the same with the old settings */
+#include "common/base.h"
+#include "tools/keelson/upgrade/reconfigure.h"
+
+#include <stdio.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/generated.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/install/identities.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/install/node_labels.h"
+#include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/membership/reserved.h"
+
+#define PREVIOUS_FILE "pids/settings.previous"
+#define PENDING_FILE "pids/reconfiguring" /* the processes that may not have the saved settings yet */
+#define READY_MS 60000
+#define LOOK_MS 200
+#define PROBE_MS 2000
+
+/* --- processes --- */
+
+/* Where each serves /readyz, in the order of their restarts. */
+static const struct process {
+    const char *name;
+    bool on_loopback;
+    unsigned port;
+    const char *identity; /* the certificate for HTTPS; NULL: plain HTTP */
+} processes[] = {
+    {"raftstore", true, 2381, NULL},     {"apiserver", false, 6443, "admin"}, {"balance", true, 6443, "admin"},
+    {"controllers", true, 10257, NULL},  {"scheduler", true, 10259, NULL},    {"netproxy", false, 10256, NULL},
+    {"nodeagent", false, 10250, "node"}, {"ingress", false, 10254, NULL},
+};
+
+/* Returns the member that has this process, or NULL. `ret`, which may be NULL, gets a plan to release. */
+static const struct member *find_process(const struct cluster *c, const char *name, struct process_plan *ret)
+{
+    const struct member *found = NULL;
+    for (size_t i = 0; i < c->member_count; i++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        for (size_t j = 0, count = plan_processes(c, &c->members[i], plans); j < count; j++) {
+            const bool is = found == NULL && strcmp(plans[j].name, name) == 0;
+            found = is ? &c->members[i] : found;
+            if (is && ret != NULL)
+                *ret = plans[j];
+            else
+                plan_release(&plans[j]);
+        }
+    }
+    return found;
+}
+
+static bool settings_restart(const struct cluster *c, const struct cluster *wanted, const char *process)
+{
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (s->restarts != NULL && list_has(s->restarts, slice_str(process)) && setting_differs(s, c, wanted))
+            return true;
+    if (strcmp(process, "controllers") == 0)
+        return c->trial != wanted->trial && plan_has_address_pool(wanted);
+    return c->has_encryption_key != wanted->has_encryption_key && strcmp(process, "apiserver") == 0;
+}
+
+/* A process that `keelson stop` has stopped stays so. One that is new starts if its member runs. */
+static bool is_stopped(const struct cluster *c, const struct cluster *wanted, const char *name)
+{
+    const struct member *m = find_process(c, name, NULL);
+    if (m != NULL)
+        return process_state(c, m, name, NULL) == PROCESS_STOPPED;
+    return find_process(wanted, name, NULL) == NULL ||
+           process_state(c, &c->members[0], "apiserver", NULL) == PROCESS_STOPPED;
+}
+
+void reconfigure_processes(const struct cluster *c, const struct cluster *wanted, struct buf *out)
+{
+    struct buf pending = {0};
+    (void)state_read(c, PENDING_FILE, &pending); /* it exists only after an interruption */
+    for (const struct process *p = processes; p < processes + ARRAY_LEN(processes); p++)
+        if ((pending.size > 0 && list_has(pending.data, slice_str(p->name))) ||
+            (settings_restart(c, wanted, p->name) && !is_stopped(c, wanted, p->name)))
+            list_append(out, slice_str(p->name));
+    buf_release(&pending);
+}
+
+/* Returns the HTTP status of its /readyz, or an error. */
+static int probe(const struct cluster *c, const struct process *p, struct err *why)
+{
+    char address[80];
+    struct tls *tls = p->identity == NULL ? NULL : cluster_identity(c, "ca", p->identity, why);
+    if (p->identity != NULL && tls == NULL)
+        return ERR_TLS;
+    ip_host_port(slice_str(p->on_loopback ? "127.0.0.1" : c->members[0].address), p->port, address, sizeof address);
+    struct api *a =
+        api_open(&(struct api_options){.address = address, .tls = tls, .plain = tls == NULL, .timeout_ms = PROBE_MS});
+    struct json_doc *d = json_doc_new();
+    struct json *response;
+    const int status = api_request(a, "GET", "/readyz", NULL, d, &response, why);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return status;
+}
+
+bool reconfigure_host_serves(const struct cluster *c)
+{
+    struct err why;
+    return (c->masters > 0 || c->witness) && probe(c, &processes[c->witness ? 0 : 1], &why) == 200;
+}
+
+/* Without `needs_ready`, any response is enough: the process was not ready before either. */
+static int await_ready(const struct cluster *c, const struct member *m, const struct process *p, bool needs_ready,
+                       struct err *reterr)
+{
+    const uint64_t end_ms = monotonic_ms() + READY_MS;
+    struct err why;
+    for (unsigned before = restarts_of(c, m, p->name);; sleep_ms(LOOK_MS)) {
+        const int status = probe(c, p, &why);
+        const unsigned restarts = restarts_of(c, m, p->name);
+        /* A unit has no process while it is being prepared, but systemd counts each exit. */
+        if (c->units ? restarts > before : process_state(c, m, p->name, NULL) == PROCESS_DIED)
+            return install_report_exit(c, m, p->name, reterr);
+        if (status == 200 || (status > 0 && !needs_ready))
+            return 0;
+        if (status == ERR_CANCELED)
+            return err_set(reterr, status, "%s", why.message);
+        if (monotonic_ms() >= end_ms)
+            return err_set(reterr, ERR_TIMEOUT, "%s was not ready within %d s: %s", p->name, READY_MS / 1000,
+                           why.message);
+        before = restarts;
+    }
+}
+
+static int restart(const struct cluster *from, const struct cluster *to, const struct process *p, struct err *reterr)
+{
+    struct process_plan plan = {0};
+    struct err why;
+    const struct member *old = find_process(from, p->name, NULL), *m = find_process(to, p->name, &plan);
+    const bool was_unready = old != NULL && probe(from, p, &why) == 503;
+    (void)printf("%s %s\n", m == NULL ? "stopping" : old == NULL ? "starting" : "restarting", p->name);
+    (void)fflush(stdout);
+    int rv = old == NULL ? 0 : process_end(from, old, p->name, reterr);
+    if (rv == 0 && m != NULL)
+        rv = process_start(to, m, &plan, reterr);
+    if (rv == 0 && m != NULL)
+        rv = await_ready(to, m, p, !was_unready, reterr);
+    plan_release(&plan);
+    return rv;
+}
+
+/* --- files and objects --- */
+
+static bool names_differ(const struct cluster *a, const struct cluster *b)
+{
+    return a->masters > 0 &&
+           (strcmp(a->public_name, b->public_name) != 0 || strcmp(a->virtual_address, b->virtual_address) != 0);
+}
+
+static int issue_server_certificates(const struct cluster *c, struct err *reterr)
+{
+    struct leaf leaves[LEAVES_MAX];
+    const int lock = certificates_lock(c, reterr);
+    int rv = lock < 0 ? ERR_IO : 0;
+    for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
+        if (leaves[i].server)
+            rv = leaf_issue(c, &leaves[i], reterr);
+    if (lock >= 0)
+        (void)close(lock);
+    return rv;
+}
+
+static int update_objects(const struct cluster *from, const struct cluster *to, struct err *reterr)
+{
+    const bool marks =
+        to->nodes > 0 && (strcmp(from->labels, to->labels) != 0 || strcmp(from->taints, to->taints) != 0);
+    const bool moves = names_differ(from, to) || from->trial != to->trial;
+    if (!marks && !moves)
+        return 0;
+    char address[80];
+    struct tls *tls = cluster_identity(to, "ca", to->masters > 0 ? "admin" : "node", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    if (from->trial) /* the load balancer may just have started */
+        plan_api_address(&to->members[0], address, sizeof address);
+    else
+        plan_endpoint(to, address, sizeof address);
+    struct api *a = api_open(&(struct api_options){.address = address, .tls = tls});
+    int rv = marks ? node_labels_update(a, from, to, reterr) : 0;
+    if (rv == 0 && names_differ(from, to))
+        rv = reserved_publish(a, to, reterr);
+    if (rv == 0 && moves)
+        rv = install_publish_ca(a, to, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* Appends each process to `touched` before it restarts it. */
+static int switch_to(const struct cluster *from, const struct cluster *to, const char *names, struct buf *touched,
+                     struct err *reterr)
+{
+    int rv = generated_write(to, reterr);
+    if (rv == 0 && names_differ(from, to))
+        rv = issue_server_certificates(to, reterr);
+    if (rv == 0)
+        rv = cluster_save(to, reterr);
+    for (const struct process *p = processes; rv == 0 && p < processes + ARRAY_LEN(processes); p++) {
+        if (!list_has(names, slice_str(p->name)))
+            continue;
+        list_append(touched, slice_str(p->name));
+        rv = restart(from, to, p, reterr);
+    }
+    return rv;
+}
+
+/* Returns true if the host runs with its old settings again. `failure` gets that, or the second error, appended. */
+static bool switch_back(const struct cluster *c, const struct cluster *failed, const char *touched, struct err *failure)
+{
+    const struct err first = *failure;
+    struct buf unused = {0};
+    struct err why;
+    (void)printf("restoring the previous settings\n");
+    int rv = switch_to(failed, c, touched, &unused, &why);
+    if (rv == 0)
+        rv = update_objects(failed, c, &why);
+    (void)err_set(
+        failure, first.code, "%.300s; %s%.150s", first.message,
+        rv == 0 ? "the previous settings are restored" : "with the previous settings: ", rv == 0 ? "" : why.message);
+    buf_release(&unused);
+    return rv == 0;
+}
+
+/* --- the previous settings --- */
+
+int reconfigure_save(const struct cluster *c, const char *name, struct err *reterr)
+{
+    struct buf text = {0};
+    plan_print(c, &text);
+    const int rv = state_write(c, name, buf_slice(&text), reterr);
+    buf_release(&text);
+    return rv;
+}
+
+bool reconfigure_load(struct cluster *c, const char *name)
+{
+    struct buf text = {0};
+    struct cluster saved;
+    struct err why;
+    const bool found = state_read(c, name, &text) && plan_parse(buf_slice(&text), &saved, &why) == 0;
+    buf_release(&text);
+    if (!found)
+        return false;
+    for (const struct setting *s = settings; s->key != NULL; s++)
+        if (!s->fixed)
+            memcpy(setting_field(s, c), setting_field(s, &saved), s->size);
+    c->has_encryption_key = saved.has_encryption_key;
+    c->trial = saved.trial;
+    c->generation = saved.generation;
+    return true;
+}
+
+bool reconfigure_previous(const struct cluster *c, struct cluster *ret)
+{
+    *ret = *c;
+    return reconfigure_load(ret, PREVIOUS_FILE) && ret->generation == c->generation;
+}
+
+bool reconfigure_is_unproven(const struct cluster *c)
+{
+    return state_exists(c, PREVIOUS_FILE) && state_exists(c, PENDING_FILE);
+}
+
+void reconfigure_commit(const struct cluster *c) { state_remove(c, PREVIOUS_FILE); }
+
+/* --- a change --- */
+
+int reconfigure(struct cluster *c, const struct cluster *wanted, struct err *reterr)
+{
+    struct buf names = {0}, touched = {0};
+    const bool is_first = !state_exists(c, PREVIOUS_FILE);
+    reconfigure_processes(c, wanted, &names);
+    int rv = is_first ? reconfigure_save(c, PREVIOUS_FILE, reterr) : 0;
+    if (rv == 0)
+        rv = update_objects(c, wanted, reterr);
+    if (rv == 0)
+        rv = state_write(c, PENDING_FILE, buf_slice(&names), reterr);
+    if (rv == 0) {
+        rv = switch_to(c, wanted, names.size > 0 ? names.data : "", &touched, reterr);
+        if (rv == 0 || switch_back(c, wanted, touched.size > 0 ? touched.data : "", reterr))
+            state_remove(c, PENDING_FILE);
+    }
+    if (rv != 0 && is_first && !state_exists(c, PENDING_FILE))
+        reconfigure_commit(c);
+    if (rv == 0)
+        *c = *wanted;
+    buf_release(&names);
+    buf_release(&touched);
+    return rv;
+}

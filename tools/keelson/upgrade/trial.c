@@ -1,0 +1,220 @@
+/* Begins and ends a trial; see trial.h. */
+#include "common/base.h"
+#include "tools/keelson/upgrade/trial.h"
+
+#include <stdio.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/crypto/tls.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/upgrade/reconfigure.h"
+#include "tools/keelson/balancer/address.h"
+#include "tools/keelson/membership/obsolete_masters.h"
+#include "tools/keelson/install/install.h"
+#include "tools/keelson/cluster/unfinished.h"
+#include "tools/keelson/membership/epoch.h"
+
+#define LOOK_S 5
+#define RELEASE_MS 6000 /* for which a master that has just stopped may still have the virtual address */
+#define AGAIN_MS 500
+#define ADDRESSES_ANNOTATION "keelson.io/addresses-before-trial"
+#define NODE_ANNOTATION "keelson.io/load-balancer-node"
+
+/* Returns true if this host's address is among them. Backups of older releases list none. */
+static bool read_masters(const struct cluster *c, const struct json *backup, struct store_addresses *ret)
+{
+    ret->count = 0;
+    for (struct json_iterator i = json_iterate(json_get(backup, "masters")); json_next(&i);)
+        store_addresses_add(ret, json_string(i.value));
+    const size_t count = ret->count;
+    store_addresses_add_own(ret, c);
+    return ret->count == count;
+}
+
+int trial_check_address(const struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr)
+{
+    struct store_addresses masters;
+    struct err why;
+    if (wish == TRIAL_NEVER || !read_masters(c, backup, &masters) ||
+        obsolete_masters_probe(c, &masters, wish == TRIAL_IF_ALIVE, &why) == 0)
+        return 0;
+    return err_set(reterr, why.code,
+                   "%.200s, and would stop if the backup were restored at %s, where it has had a master: use another "
+                   "address for a trial, or add --take-over",
+                   why.message, c->members[0].address);
+}
+
+/* At an old master's address, trial_check_address has found no quorum, and the remaining masters stop by themselves. */
+static int check_original_gone(const struct cluster *c, const struct json *backup, struct err *reterr)
+{
+    struct store_addresses masters;
+    int rv = read_masters(c, backup, &masters) ? 0 : obsolete_masters_check_gone(c, false, reterr);
+    if (rv != 0 || c->virtual_address[0] == '\0')
+        return rv;
+    const uint64_t end_ms = monotonic_ms() + RELEASE_MS;
+    while ((rv = virtual_address_is_free(c->virtual_address, reterr)) == ERR_ADDRESS_IN_USE && monotonic_ms() < end_ms)
+        sleep_ms(AGAIN_MS);
+    return rv == ERR_ADDRESS_IN_USE ? ERR_CONFLICT : 0;
+}
+
+/* The controllers do this too, but a node with the name of an old one may start before they lead. */
+static int withdraw_load_balancers(struct api *a, const struct cluster *c, struct json_doc *d, struct err *reterr)
+{
+    struct json *list = NULL, *patch = json_new_object(d), *response;
+    json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), NODE_ANNOTATION, "");
+    int rv = api_result(
+        api_request(a, "GET", "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer", NULL, d, &list, reterr),
+        reterr);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
+        if (!slice_is(json_string(json_get(json_at(i.value, "metadata.annotations"), NODE_ANNOTATION)), c->host))
+            continue;
+        char *path = kube_path("/api/v1/namespaces/%.*s/services/%.*s",
+                               SLICE_ARGS(json_string_at(i.value, "metadata.namespace")),
+                               SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+        rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
+        mem_free(path);
+    }
+    return rv;
+}
+
+/* Moves a Node's addresses into an annotation, or back. NULL: there is nothing to do. */
+static struct json *addresses_patch(const struct json *node, bool hides, struct json_doc *d)
+{
+    const struct json *current = json_at(node, "status.addresses");
+    const struct slice hidden = json_string(json_get(json_at(node, "metadata.annotations"), ADDRESSES_ANNOTATION));
+    struct json *patch = json_new_object(d), *addresses = json_new_null(d);
+    struct buf text = {0};
+    if (hides ? json_size(current) == 0 : hidden.size == 0 || json_parse(d, hidden, &addresses, NULL) != 0)
+        return NULL;
+    if (hides)
+        json_print(current, &text);
+    json_set(d, json_ensure_object(d, patch, "metadata.annotations"), ADDRESSES_ANNOTATION,
+             hides ? json_new_string(d, buf_slice(&text)) : json_new_null(d));
+    if (hides || json_size(current) == 0)
+        json_set(d, json_ensure_object(d, patch, "status"), "addresses", addresses);
+    buf_release(&text);
+    return patch;
+}
+
+/* Without its addresses, the API servers cannot reach a node, and hosts get no route to its pods. */
+static int hide_nodes(struct api *a, const struct cluster *c, bool hides, struct err *reterr)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list, *response;
+    int rv = api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &list, reterr), reterr);
+    for (struct json_iterator i = json_iterate(json_get(list, "items")); rv == 0 && json_next(&i);) {
+        const struct slice name = json_string_at(i.value, "metadata.name");
+        const struct json *patch = addresses_patch(i.value, hides, d);
+        char *path = kube_path("/api/v1/nodes/%.*s/status", SLICE_ARGS(name));
+        if (patch != NULL && (c->nodes == 0 || !slice_is(name, c->host)))
+            rv = api_result(api_request(a, "PATCH", path, patch, d, &response, reterr), reterr);
+        mem_free(path);
+    }
+    json_doc_free(d);
+    return rv;
+}
+
+static int reveal_nodes(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : hide_nodes(a, c, false, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+static int detach(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    struct json_doc *d = json_doc_new();
+    int rv = a == NULL ? ERR_TLS : withdraw_load_balancers(a, c, d, reterr);
+    if (rv == 0)
+        rv = hide_nodes(a, c, true, reterr);
+    if (rv == 0) /* it has learned the old masters from the restored Endpoints, and would keep probing them */
+        rv = install_reset_balancer(c, epoch_of(slice_str(c->id)), reterr);
+    if (rv == 0)
+        rv = member_start(c, plan_find(c, "balance"), reterr);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* No other master has joined yet, so nothing is published. */
+static int end_here(struct cluster *c, struct err *reterr)
+{
+    struct cluster wanted = *c;
+    wanted.trial = false;
+    int rv = reveal_nodes(c, reterr); /* the backup may be of a trial */
+    if (rv == 0)
+        rv = reconfigure(c, &wanted, reterr);
+    if (rv == 0)
+        reconfigure_commit(c);
+    return rv;
+}
+
+int trial_decide(struct cluster *c, const struct json *backup, enum trial_wish wish, struct err *reterr)
+{
+    int rv = 0;
+    if (wish != TRIAL_IF_ALIVE)
+        rv = obsolete_masters_decide(
+            c, wish == TRIAL_NEVER ? OBSOLETE_MASTERS_REPLACED : OBSOLETE_MASTERS_NEVER_REPLACED, reterr);
+    else if (c->trial)
+        rv = check_original_gone(c, backup, reterr);
+    if (rv == ERR_CONFLICT)
+        (void)printf("%s, so this restore is a trial\n", reterr->message);
+    else if (rv != 0)
+        return rv;
+    if (rv == ERR_CONFLICT || wish == TRIAL_ALWAYS)
+        return detach(c, reterr);
+    (void)printf("this cluster replaces the original%s\n",
+                 c->backup_command[0] == '\0' ? "" : ", and runs its backup command");
+    return end_here(c, reterr);
+}
+
+int trial_take_over(struct cluster *c, struct err *reterr)
+{
+    int rv = obsolete_masters_decide(c, OBSOLETE_MASTERS_REPLACED, reterr);
+    rollout_forget(c);
+    if (rv == 0)
+        rv = reveal_nodes(c, reterr);
+    if (rv == 0)
+        rv = rollout_undo(c, reterr);
+    if (rv == 0)
+        rv = rollout_apply(c, &(struct config){.ends_trial = true}, reterr);
+    if (rv == 0)
+        (void)printf("this cluster replaces the original, whose masters stop\n");
+    (void)fflush(stdout);
+    return rv;
+}
+
+void trial_print(const struct cluster *c)
+{
+    if (c->trial && c->masters > 0)
+        (void)printf("note: this cluster is a trial restore: it takes no virtual address or load balancer address, and "
+                     "runs no backup command\n"
+                     "    to replace the original, run " OBSOLETE_MASTERS_TAKE_OVER " on the restored host\n");
+}
+
+int64_t trial_due_s(const struct cluster *c) { return c->trial && c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+
+int trial_run(const struct cluster *c, struct err *reterr)
+{
+    struct cluster now;
+    const int lock = c->trial && !unfinished_is(c, "snapshot") && obsolete_masters_are_replaced(c)
+                         ? cluster_try_lock(c->directory)
+                         : -1;
+    if (lock < 0)
+        return 0;
+    int rv = cluster_load(c->directory, &now, reterr);
+    if (rv == 0)
+        rv = trial_take_over(&now, reterr);
+    (void)close(lock);
+    return rv;
+}
