@@ -22,7 +22,7 @@ static bool is_default(struct slice rule)
 
 struct chain_state {
     bool exists;           /* our chain */
-    unsigned rules;        /* of our chain */
+    unsigned rules;        /* rules in our chain */
     unsigned jumps, place; /* to our chain; the number of the last such rule */
     unsigned before;       /* others' rules before the default */
 };

@@ -1,4 +1,4 @@
-/* See work_budget.h. */
+/* Counts a job's work and memory against its budget; see work_budget.h. */
 #include "common/base.h"
 
 #include "common/work_budget.h"

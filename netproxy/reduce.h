@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/buf.h"
 
-void reduce_zone(struct slice json, struct buf *out); /* of a Node */
+void reduce_zone(struct slice json, struct buf *out); /* takes a Node */
 void reduce_service(struct slice json, struct buf *out);
 void reduce_endpoint_slice(struct slice json, struct buf *out);
 

@@ -1,4 +1,5 @@
-/* See kubelet_config.h. Each setting that takes effect is a row of `settings`. */
+/* Reads and prints a KubeletConfiguration; see kubelet_config.h. Each setting that takes effect is a row of
+ * `settings`. */
 #include "common/base.h"
 #include "nodeagent/kubelet_config.h"
 
@@ -28,7 +29,7 @@ enum form {
 static const struct setting {
     const char *path, *flag;
     enum form form;
-    const char *fallback; /* of a HOST or PORT, when only the other is set */
+    const char *fallback; /* for a HOST or PORT, when only the other is set */
 } settings[] = {
     {"address", "listen", HOST, "0.0.0.0"},
     {"port", "listen", PORT, "10250"},

@@ -1,4 +1,10 @@
-/* Builds the audit event of a request, stage by stage, and passes it to the log and the webhook. */
+/* Builds the audit event of a request, stage by stage, and passes it to the log and the webhook.
+ *
+ * Invariants:
+ * - A request has at most one event, also if it is restarted. `r->audit` is NULL if the policy does not log it.
+ * - The policy is consulted once, for the authenticated user, so impersonation cannot lower the level.
+ * - Each stage is logged at most once, and all have the same auditID. audit_over logs the last, and frees the event.
+ * - Auditing never fails or delays a request: an event that the log cannot take is dropped and counted. */
 #include "common/base.h"
 
 #include "apiserver/audit/audit.h"
@@ -51,6 +57,7 @@ int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], 
     return 0;
 }
 
+/* A maximum size of 0 means 100 MiB, as in Kubernetes. */
 static int log_open(struct env *env, const struct audit_flags *f, struct audit_log **ret, struct err *reterr)
 {
     const char *slash = strrchr(f->path, '/'), *given = slash == NULL ? f->path : slash + 1;
@@ -199,6 +206,7 @@ static struct json *object_reference(struct json_doc *d, const struct route *rou
     return ref;
 }
 
+/* The policy's omitManagedFields also applies to the items of a list. */
 static void without_managers(struct json *object)
 {
     struct json_iterator i = json_iterate(json_get(object, "items"));
@@ -238,6 +246,7 @@ static void set_request(struct api_request *r)
     failure_release(&r->failure); /* the handler reports the error itself */
 }
 
+/* As in Kubernetes, a client may choose the ID with Audit-Id, to follow one request through several servers. */
 static void event_make(struct api_request *r, const struct audit_choice *choice)
 {
     const struct http_request *q = &r->x->request;
@@ -325,6 +334,7 @@ static void set_status(struct audit_event *e, int status, struct slice body)
     json_set(e->doc, e->event, "responseStatus", out);
 }
 
+/* Tools that read Kubernetes' audit logs select events by these two annotations. */
 void audit_decided(struct api_request *r, bool allowed, struct slice reason)
 {
     struct audit_event *e = r->audit;
@@ -362,6 +372,7 @@ static bool is_long(const struct route *r)
     return r->verb == ROUTE_WATCH || (r->sub != NULL && (r->sub->connects || strcmp(r->sub->name, "log") == 0));
 }
 
+/* Kubernetes logs ResponseStarted only for long-running requests, whose last stage may be hours away. */
 void audit_started(struct api_request *r, int status)
 {
     if (r->audit == NULL || r->audit->started)
@@ -383,6 +394,7 @@ void audit_answered(struct api_request *r, int status, struct slice body)
         set_object(e, "responseObject", body);
 }
 
+/* A request without a response gets the status and message that Kubernetes records for it. */
 void audit_over(struct api_request *r)
 {
     struct audit_event *e = r->audit;

@@ -17,7 +17,7 @@ struct audit;
 struct audit_flags {
     const char *policy_file, *path; /* NULL: not given */
     int64_t days_max, files_max, megabytes_max;
-    size_t process; /* of a server with several; each but process 0 has a file of its own beside `path` */
+    size_t process; /* this process's number; each but 0 has its own file beside `path` */
     struct audit_sender_flags webhook;
 };
 

@@ -13,9 +13,9 @@ struct audit_log;
 
 struct audit_log_options {
     const char *name;    /* in the directory of env's disk; copied */
-    uint64_t bytes_max;  /* of one file, unless one line is longer */
+    uint64_t bytes_max;  /* size of one file, unless one line is longer */
     unsigned files_max;  /* rotated files to keep; 0: all */
-    uint64_t age_max_ms; /* of rotated files; 0: no limit */
+    uint64_t age_max_ms; /* age of rotated files; 0: no limit */
 };
 
 int audit_log_new(struct env *env, const struct audit_log_options *o, struct audit_log **ret, struct err *reterr);

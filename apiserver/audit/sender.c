@@ -45,7 +45,7 @@ struct audit_sender {
     struct http_call http;
     struct http_header headers[ENDPOINT_HEADERS_MAX];
     struct timer next, give_up;
-    double interval_ms, earned_ms; /* of the throttle: the time for one batch, and when those so far are paid for */
+    double interval_ms, earned_ms; /* throttling: the time for one batch, and when those so far are paid for */
     struct metric *lost[LOSSES];
     uint64_t quiet_until_ms;
     struct closing close;

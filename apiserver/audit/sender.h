@@ -10,7 +10,7 @@
 struct audit_sender;
 struct json;
 
-#define AUDIT_SENDER_BYTES_MAX ((size_t)64 * 1024 * 1024) /* of the waiting events */
+#define AUDIT_SENDER_BYTES_MAX ((size_t)64 * 1024 * 1024) /* size of the waiting events */
 #define AUDIT_SENDER_TRIES 5
 #define AUDIT_SENDER_CLOSE_MS 2000 /* for the waiting events at a shutdown */
 

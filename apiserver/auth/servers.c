@@ -29,7 +29,7 @@ struct auth_servers {
     struct list replaced;
     struct deferred sweep;
     struct config_watch authentication_file, authorization_file;
-    unsigned webhook_count; /* of all time */
+    unsigned webhook_count; /* webhooks created so far; the next one's serial number */
 };
 
 static void client_idle(void *arg)

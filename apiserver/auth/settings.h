@@ -37,7 +37,7 @@ struct auth_settings {
     struct authentication authentication;
     struct auth_file authorization_file, authentication_file;
 
-    struct arena memory;       /* of the strings below */
+    struct arena memory;       /* memory for the strings below */
     struct token_file *tokens; /* NULL: none */
     bool bootstrap_tokens;
     struct tls *proxies; /* the CA of front proxies; NULL: there are none */

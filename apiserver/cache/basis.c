@@ -1,4 +1,4 @@
-/* See basis.h. */
+/* Records the cache reads on which a decision depends; see basis.h. */
 #include "common/base.h"
 
 #include "apiserver/cache/basis.h"

@@ -10,7 +10,7 @@
 #include "apiserver/cache/registry.h"
 #include "common/mem.h"
 
-#define BASIS_KEYS_MAX 16  /* of one cache; further ones become one BASIS_WIDE */
+#define BASIS_KEYS_MAX 16  /* keys per cache; further ones become one BASIS_WIDE */
 #define BASIS_LOSSES_MAX 3 /* after so many, a transaction no longer compares what was read from that cache */
 
 enum basis_type {
@@ -25,7 +25,7 @@ struct basis_read {
     struct watch_cache *cache;
     struct slice key; /* in the cache; of a range: its namespace, or empty */
     int64_t as_of;    /* the result held at this revision; 0: it was unknown */
-    int64_t revision; /* of the object */
+    int64_t revision; /* mod revision of the object */
     enum basis_type type;
 };
 

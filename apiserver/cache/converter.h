@@ -8,7 +8,7 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define CONVERSION_OBJECTS_MAX 500 /* of one call of the webhook; a conversion of more makes several */
+#define CONVERSION_OBJECTS_MAX 500 /* objects per webhook call; more take several calls */
 
 /* Embedded by the caller, which owns it again in `done`. `done` runs once, and never inside `start`. */
 struct conversion {
@@ -16,7 +16,7 @@ struct conversion {
     const struct slice *objects; /* JSON, borrowed until done */
     size_t count;                /* at least one */
     struct buf *converted;       /* `count` buffers of the caller, filled in canonical form if the status is 0 */
-    struct basis *basis;         /* of the request that it is for; NULL: none */
+    struct basis *basis;         /* the request's basis; NULL: none */
     void (*done)(struct conversion *c, int status, const struct err *why);
     void *data;
 };

@@ -12,9 +12,9 @@ struct api_request;
 struct registry;
 
 struct registry_entry {
-    struct list link; /* of the registry, until it is freed */
+    struct list link; /* entry in the registry, until it is freed */
     struct registry *registry;
-    void *registry_arg; /* of the hooks */
+    void *registry_arg; /* passed to the hooks */
     unsigned references;
     const struct kind *kind;
     struct custom_kinds *custom;   /* the owner of `kind`; NULL: it is built in */

@@ -1,4 +1,5 @@
-/* See stored.h. Validation rules are not applied, because earlier releases stored objects that break today's. */
+/* Checks that a stored value is a readable object; see stored.h. Validation rules are not applied, because earlier
+ * releases stored objects that break today's. */
 #include "common/base.h"
 
 #include "apiserver/cache/stored.h"

@@ -1,6 +1,6 @@
-/* See stored_scan.h. Checks syntax and types in one pass, without a tree. It accepts a subset of what schema.c prints:
- * no white space, fields in table order, and sorted maps. Each scan_ function returns the position after what it has
- * accepted, or NULL. */
+/* Scans stored JSON; see stored_scan.h. Checks syntax and types in one pass, without a tree. It accepts a subset of
+ * what schema.c prints: no white space, fields in table order, and sorted maps. Each scan_ function returns the
+ * position after what it has accepted, or NULL. */
 #include "common/base.h"
 
 #include "apiserver/cache/stored_scan.h"

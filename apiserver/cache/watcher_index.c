@@ -1,4 +1,4 @@
-/* See watcher_index.h. Only watch_cache.c calls it. */
+/* Groups idle watchers by the field value that they select; see watcher_index.h. Only watch_cache.c calls it. */
 #include "common/base.h"
 #include "apiserver/cache/watcher_index.h"
 

@@ -7,7 +7,7 @@
 #include "common/buf.h"
 
 struct bootstrap_object {
-    const char *path; /* of the collection */
+    const char *path; /* URL path of the collection */
     const char *kind, *name;
 };
 
@@ -15,7 +15,7 @@ struct bootstrap_object {
 bool bootstrap_object_at(size_t at, struct bootstrap_object *ret);
 struct bootstrap_facts {
     unsigned port;            /* at which the apiserver listens */
-    const char *address;      /* of the Service `kubernetes` */
+    const char *address;      /* cluster IP of the Service `kubernetes` */
     const char *client_ca;    /* PEM; NULL: none */
     const char *proxy_ca;     /* the front-proxy CA, likewise */
     struct front_proxy proxy; /* the headers and allowed names of front proxies */

@@ -15,7 +15,7 @@ struct rule {
     const char *groups; /* "core" is the group without a name */
     const char *resources, *verbs;
     const char *paths; /* non-resource paths, instead of groups and resources */
-    const char *names; /* of the objects; NULL: all */
+    const char *names; /* resourceNames; NULL: all */
 };
 
 #define ALL "create delete deletecollection get list patch update watch"
@@ -167,7 +167,7 @@ static const struct rule self_node_client[] = {
         "authorization.k8s.io", "subjectaccessreviews", "create", NULL, NULL                                           \
     }
 
-/* --- what parts of the system may do, in clusters that are put together from parts --- */
+/* --- roles of separately deployed components --- */
 
 static const struct rule kube_scheduler[] = {
     EVENTS,
@@ -265,7 +265,7 @@ static const struct rule approve_client[] = SIGNER("kube-apiserver-client"),
 #define CONTROLLER "system:controller:"
 
 static const struct controller_role {
-    const char *name; /* of the role and binding; without the common prefix, of the ServiceAccount */
+    const char *name; /* names the role and binding and, without the common prefix, the ServiceAccount */
     struct rule rules[10];
 } controllers[] = {
     {CONTROLLER "attachdetach-controller",

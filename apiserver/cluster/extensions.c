@@ -35,7 +35,7 @@ enum requesting { ASKS_NOTHING, ASKS_RESOURCES, ASKS_OPENAPI, ASKS_OPENAPI_V2 };
 struct probed {
     struct extension e;
     struct extensions *all;
-    int64_t revision;       /* of the object as it was read */
+    int64_t revision;       /* mod revision of the object as it was read */
     uint64_t round;         /* the last scan that saw it */
     bool gone;              /* deleted; the call in flight must complete first */
     struct verdict verdict; /* without a reason: no result yet */
@@ -64,7 +64,7 @@ static struct watch_cache *cache_of(const struct extensions *s)
     return s->api->caches[kinds_index(&kind_apiservice)];
 }
 
-/* --- who there is --- */
+/* --- registered APIServices --- */
 
 static void probed_free(struct probed *t)
 {

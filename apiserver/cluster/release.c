@@ -1,4 +1,4 @@
-/* See release.h.
+/* Reads and raises the Kubernetes version that all masters support; see release.h.
  *
  *   reading ──▶ idle ──all live API servers are newer than the key──▶ listing the store's members ──▶ raising ──▶ idle
  *
@@ -20,11 +20,11 @@ struct release_record {
     struct apiserver *api;
     enum step step;
     unsigned emulated, recorded, created, oldest_live;
-    int64_t revision; /* of the key; 0: it is absent */
+    int64_t revision; /* mod revision of the key; 0: it is absent */
     bool strict, calling;
     struct map hosts; /* the set of the live API servers' addresses */
     struct store_call call;
-    int status; /* of the call */
+    int status; /* result of the call */
     bool all_present;
     struct deferred over; /* the library owns the call until `done` has returned */
     struct timer retry;

@@ -34,7 +34,7 @@ struct usage_ask {
 /* A node or pod that the request selects. */
 struct usage_subject {
     struct cached *object; /* a reference */
-    char *members;         /* of its metrics; NULL: none were reported */
+    char *members;         /* JSON members of its metrics; NULL: none were reported */
 };
 
 struct usages {
@@ -42,7 +42,7 @@ struct usages {
     struct api_request *request;    /* NULL: the client has disconnected */
     struct usage_subject *subjects; /* in order */
     size_t count;
-    struct map by_key; /* of subjects */
+    struct map by_key; /* key → struct usage_subject */
     struct map nodes;  /* name → struct usage_ask *, NULL before the call */
     size_t next, open;
     uint64_t deadline_ms;

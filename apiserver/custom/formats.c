@@ -67,7 +67,7 @@ static bool is_short_name(struct slice text) { return name_check_label(text, NUL
 
 static const struct format {
     const char *name, *pattern;  /* NULL: any text */
-    bool (*holds)(struct slice); /* of a text that matches; NULL: always */
+    bool (*holds)(struct slice); /* a further check of a text that matches; NULL: none */
 } formats[] = {
     {"bsonobjectid", "^" HEX "{24}$", NULL},
     {"byte", "^([A-Za-z0-9+/]{4})*([A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$", NULL},

@@ -13,7 +13,7 @@ struct custom_compiled {
     struct shared_map patterns;  /* struct regex, by their text */
     struct shared_map rules;     /* struct custom_rules, by the address of their list in the schema */
     struct shared_map enums;     /* struct values, by the address of their list */
-    const struct type *metadata; /* of embedded objects; NULL: it is not validated */
+    const struct type *metadata; /* the type of embedded objects' metadata; NULL: it is not validated */
     _Atomic enum { RULES_UNKNOWN, RULES_NONE, RULES_THERE } rules_are;
 };
 void custom_compiled_release(struct custom_compiled *c);
@@ -97,7 +97,7 @@ bool custom_format_fits(struct custom_compiled *compiled, struct slice format, s
 struct custom_budget {
     uint64_t left;
     size_t work; /* the cel_work that its rules have used */
-    bool spent;  /* and told */
+    bool spent;  /* the budget is exhausted, and that has been reported */
     bool warns;  /* only the rules run that cannot refuse an update: those of unchanged values, without oldSelf */
 };
 struct custom_change {

@@ -15,7 +15,7 @@ struct rule {
     bool optional_old;
 };
 struct custom_rules {
-    struct arena arena; /* of the types that the rules are compiled against */
+    struct arena arena; /* memory for the types that the rules are compiled against */
     const struct cel_type *self;
     size_t count;
     struct rule list[];

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BUDGET_OF_OBJECT ((uint64_t)10 * CEL_COST_MAX) /* of all rules together, as in Kubernetes */
+#define BUDGET_OF_OBJECT ((uint64_t)10 * CEL_COST_MAX) /* cost of all rules together, as in Kubernetes */
 
 struct validator {
     struct custom_compiled *compiled;

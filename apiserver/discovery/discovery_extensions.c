@@ -100,7 +100,7 @@ void extensions_into_openapi_v2(struct json_doc *d, struct json *document, const
     for (size_t i = 0; i < n; i++) {
         struct json *more = NULL;
         struct json_iterator path = json_iterate(json_get(document, "paths"));
-        while (json_next(&path)) /* of a version that both have */
+        while (json_next(&path)) /* the extension's paths replace ours for the same version */
             if (extension_has(list[i], path.key))
                 json_iterator_remove(&path);
         if (list[i]->openapi_v2.size > 0 && json_parse(d, buf_slice(&list[i]->openapi_v2), &more, NULL) == 0)

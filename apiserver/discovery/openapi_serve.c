@@ -20,7 +20,7 @@
 #define WARM_PAUSE_MS 10
 
 struct document {
-    const struct kind *first; /* of its group version */
+    const struct kind *first; /* the first kind of its group version */
     char path[128];           /* below /openapi/v3/: "apis/apps/v1" */
     struct bytes *bytes;      /* NULL: not made yet */
     uint64_t hash;

@@ -35,7 +35,7 @@ struct call {
     struct kms *kms;
     void (*then)(struct call *c, const struct err *why); /* `why` is NULL after a success */
     struct buf request;
-    struct seed *seed; /* of a Decrypt */
+    struct seed *seed; /* the seed that a Decrypt call is for */
 };
 
 struct kms {
@@ -51,7 +51,7 @@ struct kms {
     unsigned retry_ms;
     bool healthy;
     struct buf named_key;   /* by the last Status */
-    struct err named_fault; /* of the last Status, if its key is usable nevertheless */
+    struct err named_fault; /* the error in the last Status response, if its key is usable nevertheless */
     struct {
         struct buf trailer, key_id;
         const struct seed *seed; /* NULL: there is none yet */

@@ -24,7 +24,7 @@ struct secret_key {
     enum method method;
     char *prefix; /* "k8s:enc:aesgcm:v1:key1:"; empty for identity */
     struct buf secret;
-    struct kms_key *kms; /* of that method */
+    struct kms_key *kms; /* set only for a KMS provider */
 };
 
 struct kms_key {

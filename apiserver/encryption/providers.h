@@ -12,7 +12,7 @@
 struct providers;
 
 #define PROVIDERS_RULES_MAX 32
-#define PROVIDERS_KEYS_MAX 64                     /* of one rule, all providers together */
+#define PROVIDERS_KEYS_MAX 64                     /* keys per rule, all providers together */
 #define PROVIDERS_NONCE_SIZE ENVELOPE_RANDOM_SIZE /* the most that a provider needs */
 
 /* Parses the YAML. ERR_BAD_REQUEST names an invalid field; also the error of secretbox_load. */

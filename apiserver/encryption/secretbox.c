@@ -1,4 +1,4 @@
-/* The home of libsodium; see secretbox.h. */
+/* Encrypts and decrypts with libsodium, which only this file calls; see secretbox.h. */
 #include "common/base.h"
 
 #include "apiserver/encryption/secretbox.h"

@@ -191,7 +191,7 @@ static void plugins_settle(struct vault *v, bool adopts)
     }
 }
 
-/* Of the current plugins, or else of those that the file adds. */
+/* Checks the KMS plugins in use if `current`, and otherwise those that the changed file adds. */
 static bool are_healthy(const struct vault *v, bool current)
 {
     for (const struct list *node = v->plugins.next; node != &v->plugins; node = node->next) {

@@ -39,7 +39,7 @@ struct tally {
 
 struct blockers {
     struct api_request *request;
-    const struct json *object;            /* of the request's document */
+    const struct json *object;            /* borrowed from the request's document */
     void (*after)(struct api_request *r); /* set for a deletion, which only gets warnings; NULL for a GET */
     bool all;                             /* includes blockers that will clear by themselves */
     bool waits[WAITS_FOR_OBJECTS + 1];    /* what its finalizers wait for */
@@ -70,7 +70,7 @@ static bool may_get(const struct blockers *b, const struct kind *k, struct slice
     return authorizer_may_read(b->request->api->authorizer, &b->request->user, "get", k, SLICE(""), name);
 }
 
-/* --- what has to go first --- */
+/* --- dependents --- */
 
 static void count_holds(struct blockers *b, struct tally *t, const struct json *metadata, struct slice example)
 {
@@ -158,7 +158,7 @@ static void see(struct object_walk *walk, const struct kind *k, const struct cac
     json_doc_free(d);
 }
 
-/* --- what is told --- */
+/* --- the report --- */
 
 /* `holds`: the blocker will not clear by itself. */
 static struct json *item(struct blockers *b, bool holds, struct buf *message)
@@ -420,7 +420,7 @@ static void reported(struct object_walk *walk)
     b->after(r);
 }
 
-/* --- where to look --- */
+/* --- the scope of the search --- */
 
 /* The storage version of a CRD's kind; NULL: it is not served. */
 static const struct kind *defined_kind(const struct blockers *b)

@@ -54,7 +54,7 @@ struct changes {
     struct timer patience;
     int64_t before, deletion; /* the last deletion before that revision; 0: none was seen */
     int64_t readable;         /* the oldest revision that is not compacted, once it is known */
-    int status;               /* of the watch */
+    int status;               /* result of the watch */
 };
 
 static void version_clear(struct version *v)
@@ -395,7 +395,7 @@ static void ask(struct changes *c, int64_t revision)
     store_range(c->request->api->store, &request_op(c->request, got)->call, &range, STORE_TIMEOUT_MS);
 }
 
-/* --- what was there before, under the same name --- */
+/* --- earlier objects with the same name --- */
 
 static void on_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
@@ -474,7 +474,7 @@ static void find_deletion(struct changes *c, int64_t before)
         start_watch(c);
 }
 
-/* --- how far back the caller may look --- */
+/* --- the caller's access to the history --- */
 
 static void got_namespace(struct api_request *r, struct store_call *call, int status, const struct err *why)
 {

@@ -11,7 +11,7 @@ enum finalizer_waits {
     WAITS_FOR_PODS,       /* that use the claim */
     WAITS_FOR_CLAIM,      /* that the volume is bound to */
     WAITS_FOR_DEPENDENTS, /* that block the deletion of their owner */
-    WAITS_FOR_OBJECTS,    /* of the CRD */
+    WAITS_FOR_OBJECTS,    /* the custom resources of the CRD */
 };
 
 struct finalizer {

@@ -64,7 +64,7 @@ static void filled(struct cache_wait *w, int status)
     loop_defer(&s->request->api->env->loop, &s->turn);
 }
 
-/* --- which kinds have any --- */
+/* --- kinds that have objects --- */
 
 static bool may_list(const struct object_walk *s, const struct kind *k)
 {

@@ -19,7 +19,7 @@ struct user {
     const struct json *extra; /* an object of lists of strings; NULL: none */
     struct pending_webhooks
         *asked; /* the request's webhook responses (request/pending_webhooks.h); NULL: webhooks are not called */
-    struct basis *basis; /* of the request (cache/basis.h), which gets what the authorizers read */
+    struct basis *basis; /* records what the authorizers read for the request (cache/basis.h) */
 };
 
 /* The list is allocated in `d`. Copies of a user share it, so only one copy may add groups. Groups beyond

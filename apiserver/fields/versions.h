@@ -14,7 +14,7 @@ struct versions {
     struct map known; /* by version and object */
     struct arena memory;
     size_t count, bytes;
-    const struct kind *from, *to; /* of the wanted conversion; NULL: none is wanted */
+    const struct kind *from, *to; /* source and target of the wanted conversion; NULL: none is wanted */
     struct buf wanted;            /* its object */
 };
 

@@ -7,7 +7,7 @@
 
 #include <stdlib.h>
 
-#define TURN_NS (4 * 1000000) /* of each event-loop iteration, for pieces of long responses and for late requests */
+#define TURN_NS (4 * 1000000) /* per event-loop iteration, for pieces of long responses and for late requests */
 #define LATE_MS 8             /* a request that arrives later in an iteration is scheduled instead of started */
 #define SEND_NS_A_BYTE 1      /* later cost of TLS and the kernel: 0.8 s per GB */
 #define LET_IN 64             /* queued requests of a level that start in one iteration: a few milliseconds */
@@ -21,7 +21,7 @@ void flow_dispatch_soon(struct flow *f)
         loop_defer(&f->api->env->loop, &f->dispatch);
 }
 
-/* --- what is counted --- */
+/* --- accounting --- */
 
 static void observe(struct flow_times *t, uint64_t ms)
 {
@@ -77,7 +77,7 @@ static void forget_piece(struct flow *f, struct flow_ticket *t)
     t->begins = false;
 }
 
-/* --- who comes --- */
+/* --- arriving requests --- */
 
 bool flow_lasts(const struct route *r)
 {
@@ -227,7 +227,7 @@ void flow_forget(struct api_request *r)
     r->flow = NULL;
 }
 
-/* --- who waits --- */
+/* --- queued requests --- */
 
 /* All seats are assigned before any request continues, because a request may change the lists that this iterates
  * over. */

@@ -42,14 +42,14 @@ struct flow {
     struct watch_cache *stored_schemas, *stored_levels;
     struct flow_levels levels;
     struct flow_schema *schemas;    /* in matching order */
-    struct flow_count **counts;     /* of each */
+    struct flow_count **counts;     /* one for each schema */
     size_t schema_count, catch_all; /* catch_all: index of the schema for unmatched requests */
     struct json_doc *doc;           /* what the schemas borrow from */
     struct arena arena;
     uint64_t seen; /* the change count of both caches at the last load; UINT64_MAX: none */
     size_t waiting;
     size_t beginning;          /* requests that have seats and wait to be started */
-    unsigned reads, mutations; /* under way */
+    unsigned reads, mutations; /* requests in flight */
     struct deferred dispatch, work;
     struct timer look; /* expires queued requests; runs while any is waiting */
     uint64_t turn;     /* the event-loop iteration in which spent_ns was used */
@@ -66,7 +66,7 @@ struct flow_ticket {
     struct flow_piece piece;
     void (*go)(struct api_request *r);
     void (*work)(struct api_request *r);
-    uint64_t job_number;           /* of its jobs' pieces */
+    uint64_t job_number;           /* the piece number that all its jobs share */
     uint64_t sent_bytes;           /* by the current piece */
     bool mutates, counted, begins; /* begins: counted in `beginning` */
 };

@@ -10,12 +10,12 @@
 #include "common/mem.h"
 
 #define BATCH_WEIGHT (128 * 1024) /* a batch that has reached it gets no further job: about 2 ms */
-#define BLOCKS_OF_JOB 2           /* of the JSON pool: what an ordinary write takes */
+#define BLOCKS_OF_JOB 2           /* blocks of the JSON pool that an ordinary write takes */
 
 struct queued {
     struct flow_piece piece; /* its level is a reference */
-    struct list link;        /* of a batch, or of the parked jobs */
-    struct fair_claim share; /* of a slow job */
+    struct list link;        /* entry in a batch, or in the parked jobs */
+    struct fair_claim share; /* used only by a slow job */
     struct api_request *request;
     size_t weight;
 };

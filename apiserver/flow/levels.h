@@ -22,7 +22,7 @@ struct flow_level {
     unsigned references; /* held by the configuration and by requests */
     bool quiescing;      /* its object is deleted, but it still has requests */
     unsigned shares, lendable_percent;
-    int64_t borrowing_percent;             /* of the nominal seats; -1: no limit */
+    int64_t borrowing_percent;             /* share of the nominal seats; -1: no limit */
     unsigned nominal, lendable, borrowing; /* seats; borrowing: FLOW_NO_LIMIT */
     struct flow_queues queues;
     struct flow_use {
@@ -35,7 +35,7 @@ struct flow_level {
 struct flow_levels {
     struct flow_level **list;
     size_t count;
-    unsigned seats;                /* of the server */
+    unsigned seats;                /* the server's total */
     uint64_t time[FLOW_RESOURCES]; /* virtual: of the level that ran last */
     size_t piece_count[FLOW_RESOURCES];
     uint64_t requests; /* total requests that had pieces */

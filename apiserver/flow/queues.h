@@ -23,13 +23,13 @@
 enum flow_resource { FLOW_LOOP, FLOW_WORKERS, FLOW_RESOURCES };
 
 struct flow_limits {
-    bool exempt;                   /* nobody waits */
+    bool exempt;                   /* requests never wait */
     unsigned queues, hand, length; /* queues 0: a request that finds no seat is rejected */
 };
 
 struct flow_queue {
-    struct list waiting;           /* of struct flow_place, the oldest first */
-    unsigned length;               /* of that list */
+    struct list waiting;           /* list of struct flow_place, the oldest first */
+    unsigned length;               /* entries in `waiting` */
     unsigned seats;                /* in use and waited for */
     unsigned busy;                 /* requests that have seats */
     uint64_t had;                  /* virtual time: seat-milliseconds */

@@ -16,7 +16,7 @@ struct custom_kind {
 struct custom_kinds {
     unsigned references;
     struct arena arena;
-    struct json_doc *doc; /* of the webhook's clientConfig; NULL: there is none */
+    struct json_doc *doc; /* memory for the webhook's clientConfig; NULL: there is none */
     size_t stored, count; /* stored: index of the storage version */
     struct custom_kind list[];
 };

@@ -8,7 +8,7 @@
 /* Reports the names that other CRDs of the group use. */
 struct custom_taken {
     bool (*resource)(void *arg, struct slice name); /* plural, singular and short names */
-    bool (*kind)(void *arg, struct slice name);     /* of objects and of lists */
+    bool (*kind)(void *arg, struct slice name);     /* covers object kinds and list kinds */
     void *arg;
 };
 

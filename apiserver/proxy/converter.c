@@ -16,7 +16,7 @@
 
 struct converting {
     struct http_call http;
-    struct list link; /* of api->conversions */
+    struct list link; /* entry in api->conversions */
     struct apiserver *api;
     struct conversion *c;
     struct webhook_server server;

@@ -154,7 +154,7 @@ struct json *verdict_conditions(struct json_doc *d, const struct json *api_servi
     return list;
 }
 
-/* --- what its server tells --- */
+/* --- discovery documents --- */
 
 static void copy_strings(struct json_doc *d, const struct json *from, struct json *to, const char *name)
 {

@@ -11,7 +11,7 @@
 struct tls;
 
 struct extension {
-    char *name;                  /* of the APIService: "v1.example.com" */
+    char *name;                  /* name of the APIService: "v1.example.com" */
     struct slice group, version; /* in it */
     char *namespace, *service;
     int port;

@@ -33,7 +33,7 @@ static void index_members(const struct json *object, struct map *ret)
         (void)map_put(ret, i.key, i.value); /* the last duplicate wins */
 }
 
-/* --- what is about one version --- */
+/* --- the paths of one version --- */
 
 /* Definitions refer to each other, so the unvisited ones are kept in a work list. */
 struct pruning {

@@ -18,7 +18,7 @@ struct webhook_user {
 
 struct webhook_users {
     struct map by_name;           /* → struct webhook_user */
-    struct webhook_user *current; /* of the current context; may be NULL */
+    struct webhook_user *current; /* the user of the current context; may be NULL */
 };
 
 static void user_free(struct webhook_user *user)

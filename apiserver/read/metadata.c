@@ -33,8 +33,8 @@
 /* The state of one resource in the stream. */
 struct sent {
     struct metadata_stream *stream;
-    struct list link;             /* of `due`, `ready` or `quiet` */
-    struct registry_entry *entry; /* of the storage version; holds a reference */
+    struct list link;             /* entry in `due`, `ready` or `quiet` */
+    struct registry_entry *entry; /* the storage version's entry; holds a reference */
     struct cache_watcher watcher; /* joined unless it is due */
     int64_t since;                /* the client has everything up to this revision; 0: nothing */
     uint64_t round;               /* the last scan that saw its CRD */
@@ -45,7 +45,7 @@ struct sent {
 
 struct metadata_stream {
     struct api_request *request;
-    struct list link; /* of the apiserver */
+    struct list link; /* entry in the apiserver */
     struct map sent;  /* CRD name → struct sent */
     struct list due, ready, quiet;
     struct sent *waits; /* the first of `due`, whose cache is awaited */
@@ -112,7 +112,7 @@ void metadata_free(struct metadata_stream *s)
     mem_free(s);
 }
 
-/* --- what is sent --- */
+/* --- output --- */
 
 static void send(struct metadata_stream *s, const struct buf *line)
 {
@@ -238,7 +238,7 @@ static void drained(struct http_exchange *x)
         loop_defer(&r->api->env->loop, &r->metadata->turn);
 }
 
-/* --- which resources there are, and their caches --- */
+/* --- resources and their caches --- */
 
 static void wake(struct cache_watcher *w)
 {

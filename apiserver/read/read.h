@@ -19,7 +19,7 @@ int list_options_invalid(struct api_request *r, const char *field,
 
 /* watch.c */
 void watch_begin(struct api_request *r);
-void watch_stream_end(struct watch_stream *w); /* of a stream that has begun */
+void watch_stream_end(struct watch_stream *w); /* the stream must have begun */
 void watch_stream_free(struct watch_stream *w);
 void watch_frames_make(struct apiserver *a);
 void watch_frames_free(struct apiserver *a);

@@ -1,4 +1,4 @@
-/* See damaged.h. */
+/* Reports unreadable stored objects to clients; see damaged.h. */
 #include "common/base.h"
 
 #include "apiserver/cache/stored.h"

@@ -23,7 +23,7 @@ struct api_request;
 /* Each gets the job's `data`. */
 struct job_ops {
     void (*start)(struct api_request *r, void *data); /* gathers what `run` needs of the loop's state; may be NULL */
-    /* It may use what the request owns and what nobody changes. Anything else needs request_on_loop. */
+    /* It may use what the request owns and immutable data. Anything else needs request_on_loop. */
     void (*run)(struct api_request *r, void *data);
     void (*done)(struct api_request *r, void *data); /* r->x is back */
     void (*release)(void *data);                     /* last, also if the others were skipped; may be NULL */

@@ -16,7 +16,7 @@ struct answer {
     bool here;                  /* it has arrived or failed */
     struct buf text;            /* a review's is valid JSON; empty after a failure, which `why` describes */
     struct buf why;
-    struct list waiting; /* of answer_wait */
+    struct list waiting; /* list of answer_wait */
 };
 
 /* Embedded; `done` runs once, never inside answer_wait. */

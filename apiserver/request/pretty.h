@@ -11,6 +11,6 @@ struct pretty {
     bool in_string, escaped, opened; /* opened: the innermost container is still empty */
 };
 
-void pretty_write(struct pretty *p, struct slice piece, struct buf *out); /* of well-formed JSON without white space */
+void pretty_write(struct pretty *p, struct slice piece, struct buf *out); /* takes well-formed, compact JSON */
 
 #endif

@@ -11,7 +11,7 @@ struct shaping {
     bool converts;    /* it is not yet as `kind` reads it */
     int64_t revision; /* 0: the object has its own, or is new in a dry run */
     int64_t now_ms;
-    struct bytes *copy; /* of `object`, for a job */
+    struct bytes *copy; /* keeps `object` for a job */
     struct buf out;
     int code;
     struct err why;

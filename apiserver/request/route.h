@@ -41,8 +41,8 @@ struct route {
     enum route_about about; /* the other members describe a get of the object, which is what is authorized */
     struct slice group, version, resource, namespace, name, subresource; /* borrowed from the path */
     bool nested;             /* the resource follows "namespaces/NAME/", which is valid only for a namespaced kind */
-    struct slice behind;     /* of a proxy: the rest of the path with its '/', or empty; borrowed */
-    const struct kind *kind; /* of a resource that exists; NULL otherwise */
+    struct slice behind;     /* for a proxy: the rest of the path with its '/', or empty; borrowed */
+    const struct kind *kind; /* NULL unless the resource exists */
     const struct subresource *sub; /* NULL: the object itself */
     enum route_verb verb;
 };

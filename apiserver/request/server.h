@@ -17,7 +17,7 @@
 #include "common/metrics.h"
 #include "raftstore/api/client.h"
 
-#define SELF_USER "system:apiserver" /* of the API server's requests to itself */
+#define SELF_USER "system:apiserver" /* sender of the API server's requests to itself */
 
 struct answer_wait;
 struct api_request;
@@ -60,7 +60,7 @@ struct apiserver {
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
-    uint64_t service_cidr_changes;      /* of the cache that its further ranges came from */
+    uint64_t service_cidr_changes;      /* change count of the ServiceCIDR cache when its ranges were read */
     const struct jwt_key *token_key;    /* NULL: no tokens */
     const struct auth_settings *auth;   /* NULL: the defaults */
     struct auth_servers *auth_servers;  /* external token issuers and authorization webhooks */
@@ -70,13 +70,13 @@ struct apiserver {
     unsigned bookmark_ms, repair_ms;
     struct fair_pool request_shares, node_stream_shares, term_shares;
     size_t delete_collection_max;
-    struct registry *registry;                           /* every kind that is served, and its cache */
-    struct watch_cache *caches[KINDS_MAX];               /* of built-in kinds, by kinds_index; NULL: never stored */
-    struct definitions *definitions;                     /* CRDs */
-    struct extensions *extensions;                       /* aggregated servers */
+    struct registry *registry;             /* every kind that is served, and its cache */
+    struct watch_cache *caches[KINDS_MAX]; /* one for each of the built-in kinds, by kinds_index; NULL: never stored */
+    struct definitions *definitions;       /* CRDs */
+    struct extensions *extensions;         /* aggregated servers */
     const char *proxy_certificate_file, *proxy_key_file; /* the client certificate for them; NULL: none */
     const char *proxy_ca;                                /* the front-proxy CA in PEM; NULL: none */
-    struct mem_pool blocks;                              /* of requests' documents */
+    struct mem_pool blocks;                              /* memory for requests' documents */
     struct list requests, ops;
     struct list quota_queues;     /* write_quota.c */
     struct list hook_calls;       /* admission webhook calls in flight */
@@ -102,9 +102,9 @@ struct apiserver {
     unsigned event_ttl_ms;
     struct expiry *expiry;         /* store leases that Events are attached to */
     struct old_events *old_events; /* NULL until the bootstrap is complete */
-    struct repair *repair;         /* of Service allocations; NULL until the bootstrap is complete */
+    struct repair *repair;         /* repairs Service allocations; NULL until the bootstrap is complete */
     struct unsupported_events *unsupported_events;
-    struct compaction *compaction; /* of the store's history; NULL: disabled */
+    struct compaction *compaction; /* compacts the store's history; NULL: disabled */
     struct authorizer *authorizer;
     struct audit *audit; /* NULL: nothing is logged */
     struct flow *flow;   /* priority and fairness */

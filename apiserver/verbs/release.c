@@ -1,4 +1,4 @@
-/* See release.h. */
+/* Keeps writes compatible with older releases; see release.h. */
 #include "common/base.h"
 
 #include "apiserver/verbs/release.h"

@@ -10,7 +10,7 @@
 
 static const char *const lists[] = {"containers", "initContainers"};
 
-/* --- what is taken --- */
+/* --- accepted changes --- */
 
 static bool same_names(const struct json *a, const struct json *b)
 {
@@ -62,7 +62,7 @@ void resize_take(struct json_doc *d, struct json *to, const struct json *from)
         json_set_str(d, json_ensure_object(d, to, "status"), "resize", "Proposed");
 }
 
-/* --- what is refused --- */
+/* --- refused changes --- */
 
 static bool only_compute_differs(const struct json *a, const struct json *b)
 {

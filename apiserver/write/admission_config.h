@@ -11,7 +11,7 @@ struct log;
 struct admission_config {
     struct json_doc *doc;
     const struct json *plugins;                  /* the file's entries */
-    struct security_settings security;           /* of PodSecurity */
+    struct security_settings security;           /* configures PodSecurity */
     struct webhook_users *mutating, *validating; /* credentials for webhooks; may be NULL */
 };
 

@@ -30,7 +30,7 @@ struct claims_comparison {
     struct map leaks_now; /* "key@revision" → comparisons in a row that found it */
     struct map owners;    /* value of an object's keys → its index + 1 */
     size_t object_count;
-    struct claim *claims; /* of all objects, in their order */
+    struct claim *claims; /* the allocations of all objects, in their order */
     size_t claim_count, claim_capacity;
     size_t *first; /* index of each object's first claim, plus an end index */
     size_t first_capacity;
@@ -38,7 +38,7 @@ struct claims_comparison {
     struct holding *all; /* allocated after all objects are added */
     size_t all_count;
     size_t stage, next; /* next: key or object of the stage */
-    struct claims some; /* of the object that is added */
+    struct claims some; /* the allocations of the object that is added */
     struct claim_finding *found;
     size_t found_count, found_max;
 };

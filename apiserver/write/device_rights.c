@@ -1,4 +1,4 @@
-/* See device_rights.h. */
+/* Authorizes changes of a ResourceClaim's status; see device_rights.h. */
 #include "common/base.h"
 
 #include "apiserver/write/device_rights.h"

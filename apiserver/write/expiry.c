@@ -19,7 +19,7 @@ struct expiry {
     uint64_t used_until_ms;
     size_t objects;
     bool requesting;
-    struct list waiting; /* of struct expiry_wait */
+    struct list waiting; /* list of struct expiry_wait */
 };
 
 /* A short TTL gets a short reuse period. */

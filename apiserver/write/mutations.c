@@ -1,4 +1,4 @@
-/* See mutations.h. */
+/* Runs the MutatingAdmissionPolicies of a write; see mutations.h. */
 #include "common/base.h"
 
 #include "apiserver/write/mutations.h"

@@ -207,7 +207,7 @@ static int check_pod(struct api_request *r, struct slice node, const struct json
                           SLICE_ARGS(node), what);
 }
 
-/* --- what has its name, and claims of its pods --- */
+/* --- objects named after the node, and its pods' claims --- */
 
 static int check_named(struct api_request *r, struct slice node, const struct json *object, const struct json *old)
 {

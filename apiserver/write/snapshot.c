@@ -26,7 +26,7 @@ struct parsed {
 
 struct snapshot {
     unsigned references;
-    uint64_t changes; /* of all of them */
+    uint64_t changes; /* change count of all the kinds' caches together */
     struct snapshot_kind of[ARRAY_LEN(kinds)];
     struct expressions *expressions;
 };

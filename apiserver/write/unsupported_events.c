@@ -20,7 +20,7 @@ struct unsupported_event {
 struct unsupported_events {
     struct self_call call;
     struct deferred next;
-    struct list waiting; /* of struct unsupported_event */
+    struct list waiting; /* list of struct unsupported_event */
     size_t count;
 };
 

@@ -28,7 +28,7 @@
 #include <stdio.h>
 
 #define HOOKS_MAX 1000
-#define ANNOTATIONS_MAX 64 /* of one response, for the audit event */
+#define ANNOTATIONS_MAX 64 /* annotations per response, for the audit event */
 
 struct hook {
     const struct json *config;           /* one of `webhooks`, or the spec of a policy */
@@ -52,13 +52,13 @@ struct hooks {
     size_t count, next, pending;
     struct due *due;
     size_t due_count, due_capacity;
-    const struct json *patch; /* of the mutating webhook due[0], not applied yet; NULL: none */
+    const struct json *patch; /* response of the mutating webhook due[0], not applied yet; NULL: none */
 };
 
 /* One call in flight. It may outlive the client's connection. */
 struct hook_call {
     struct http_call http;
-    struct list link; /* of api->hook_calls */
+    struct list link; /* entry in api->hook_calls */
     struct api_request *request;
     struct hook *hook;
     char uid[UUID_TEXT_SIZE];
@@ -94,7 +94,7 @@ void webhooks_cancel(struct apiserver *a)
     http_call_cancel(&a->env->http, &container_of(node, struct hook_call, link)->http);
 }
 
-/* --- what it says --- */
+/* --- responses --- */
 
 static struct api_request *call_over(struct hook_call *c)
 {

@@ -5,7 +5,7 @@
 #include "apiserver/write/write_parts.h"
 #include "common/mem.h"
 
-/* --- what conditions build with --- */
+/* --- building transactions --- */
 
 void txn_compare(struct write_txn *t, struct kv_compare compare)
 {

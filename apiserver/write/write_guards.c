@@ -12,7 +12,7 @@
 /* A key for each terminating namespace. It shows a deletion where the namespace itself changes too often to compare. */
 #define TERMINATING_KEYS "/registry/terminatingnamespaces/"
 #define NAMESPACE_COMPARES 3
-#define NESTED_OPS 2 /* of write_claims.c, which count against the limit of every list */
+#define NESTED_OPS 2 /* operations of write_claims.c, which count against the limit of every list */
 
 /* Every write reads the policies and webhook configurations, whose keys are adjacent. Its first transaction compares
  * these two spans instead of up to six, which saves time and log space. They may hold more, which only costs a retry. */

@@ -16,7 +16,7 @@
 
 struct leading {
     struct slice namespace, name, since, holder;
-    struct buf key; /* of the Lease in the store */
+    struct buf key; /* the Lease's key in the store */
 };
 
 /* False: the request names no Lease, or writes that Lease itself. */

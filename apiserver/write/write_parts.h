@@ -64,16 +64,16 @@ struct snapshot;
 struct write {
     enum write_kind kind;
     size_t stage;            /* index of the stage in write.c */
-    enum stage_end job_end;  /* of the last stage that a job ran */
+    enum stage_end job_end;  /* outcome of the last stage that a job ran */
     const struct json *tree; /* the old object; NULL: there is none, or it is still `unread` */
     struct buf unread;       /* its text, until the stage `change` has parsed it */
     bool unread_is_stored;   /* it lacks the pruning, defaults and conversion of a read */
     bool exists;             /* there is an old object */
     size_t body_bytes, old_bytes;
-    struct work_budget granted, left; /* of the current row of pure stages */
+    struct work_budget granted, left; /* budget of the current row of pure stages */
     bool is_quick;                    /* it was granted less than the request has */
     struct json_doc *mutated;         /* holds the draft after a policy's mutation, or NULL */
-    struct verb_facts facts;          /* of the current attempt */
+    struct verb_facts facts;          /* inputs of the current attempt */
     struct admission_view view;
     struct cel_authorizer asks;      /* the authorizer for CEL expressions */
     struct hooks *hooks;             /* webhooks that are called, or NULL */
@@ -91,7 +91,7 @@ struct write {
     uint64_t queued_ms;
     int quota_attempts;
     uint64_t yields_until_ms; /* write_turn.c; 0: it has not yielded */
-    int64_t lost_revision;    /* of the store, when the last transaction failed */
+    int64_t lost_revision;    /* the store's revision when the last transaction failed */
     struct arena memory;      /* lives as long as the write */
     uint8_t looks
         [CONDITIONS_MAX]; /* for each condition, the index + 1 of its read in the transaction's results; 0: it reads nothing */
@@ -102,8 +102,8 @@ struct write {
     enum patch_type patch;
     bool ignores_read_error; /* a deletion that may remove a damaged object */
     struct delete_options options;
-    struct buf manager; /* of managedFields: the query's fieldManager, or the first word of User-Agent */
-    bool force;         /* of an apply */
+    struct buf manager; /* name in managedFields: the query's fieldManager, or the first word of User-Agent */
+    bool force;         /* an apply overrides conflicts */
     struct spent_budget budget;
     struct {
         int64_t lease, created; /* revisions of the sender's Lease; 0: not looked up yet */
@@ -116,8 +116,8 @@ struct write {
     bool evicting;  /* the deletion that an Eviction asks for */
     bool explained; /* the blockers of a deletion that left its object in place have been reported */
     int attempts;
-    uint64_t account_deadline_ms; /* of a new pod's wait for its ServiceAccount; 0: it has not waited */
-    int64_t revision;             /* of the old object */
+    uint64_t account_deadline_ms; /* end of a new pod's wait for its ServiceAccount; 0: it has not waited */
+    int64_t revision;             /* mod revision of the old object */
     int64_t answered;             /* the revision of the response, once it is known */
     int64_t lease;                /* the object's lease; 0: none */
     struct slice decision;        /* the scheduler's decision that came with an Event; empty: none */
@@ -133,7 +133,7 @@ struct write {
     size_t target_count, target_next;
     int64_t list_revision;
     struct selection selection;
-    int64_t limit;               /* of a deletecollection: only this page of the list; 0: none */
+    int64_t limit;               /* for a deletecollection: only this page of the list; 0: none */
     struct buf start, next_page; /* the first key of the page; the continue token of the next one */
     int64_t remaining;           /* objects after the page; 0: unknown */
     bool collection;

@@ -26,11 +26,11 @@ struct quota {
 
 /* The queue of one namespace. It exists while a write holds it or waits for it. */
 struct quota_queue {
-    struct list link; /* of api->quota_queues */
+    struct list link; /* entry in api->quota_queues */
     struct apiserver *api;
     char *namespace;
     struct api_request *holder;
-    struct list waiting; /* of struct write's `turn` */
+    struct list waiting; /* writes, linked by their `turn` */
     struct quota *quotas;
     size_t count;
     int64_t as_of;   /* `quotas` has every addition and change up to this revision */
@@ -45,7 +45,7 @@ static const struct quota_queue *held(const struct api_request *r)
     return q != NULL && q->holder == r ? q : NULL;
 }
 
-/* --- what is known of quotas --- */
+/* --- known quotas --- */
 
 static void forget(struct quota_queue *q)
 {

@@ -243,7 +243,7 @@ static size_t view_list(const struct admission_view *view, const struct kind *k,
     return l->count;
 }
 
-/* Of a built-in kind without a namespace. Most writes have no job, and need not keep it. */
+/* `k` is built in and cluster-scoped. Most writes have no job, and need not keep the object. */
 static const struct cached *object_named(struct api_request *r, const struct kind *k, struct slice name)
 {
     if (r->job == NULL)

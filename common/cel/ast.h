@@ -7,7 +7,7 @@
 
 /* Limits of an expression, as in Kubernetes. */
 #define CEL_TEXT_MAX 100000 /* characters */
-#define CEL_HEIGHT_MAX 250  /* of the tree, and of nested brackets */
+#define CEL_HEIGHT_MAX 250  /* depth of the tree, and of nested brackets */
 
 enum node_kind {
     NODE_VALUE,
@@ -45,25 +45,25 @@ struct node {
     enum node_kind kind;
     uint32_t position; /* in characters, from 0 */
     uint32_t height;
-    bool member;   /* of a call */
+    bool member;   /* the call has a receiver: a.f(b) */
     bool optional; /* `.?name` and `[?key]`; of a LET: the result is an optional already */
     bool absolute; /* a name with a dot before it */
     struct slice name;
     struct cel_value value;
     struct node **children;
     size_t count;
-    bool *optional_items; /* of lists and maps: `?item`; NULL: none */
+    bool *optional_items; /* for lists and maps: `?item`; NULL: none */
 
     enum loop_kind loop;
-    struct slice variables[2]; /* of a loop, LET or BIND; the second may be empty */
+    struct slice variables[2]; /* for a loop, LET or BIND; the second may be empty */
     uint32_t variables_at;     /* the slot of the first variable */
 
-    enum node_place place; /* of a name */
+    enum node_place place; /* for a name */
     uint32_t slot;
     const struct cel_type *type;
     struct overload *overloads;
     size_t overloads_count;
-    struct regex *regex; /* of a call whose pattern is constant; the program frees it */
+    struct regex *regex; /* for a call whose pattern is constant; the program frees it */
     struct node *next_regex;
 };
 

@@ -7,8 +7,8 @@
 
 /* The access to check. Parts that the expression does not name are empty. */
 struct cel_access {
-    struct slice account_namespace, account_name; /* of a service account; empty: the user of the request */
-    struct slice path;                            /* of a non-resource request */
+    struct slice account_namespace, account_name; /* for a service account; empty: the user of the request */
+    struct slice path;                            /* for a non-resource request */
     struct slice group, resource, subresource, namespace, name;
     struct slice field_selector, label_selector; /* as written */
     struct slice verb;

@@ -14,7 +14,7 @@
 /* About half a second. */
 #define RUN_WORK_MAX ((size_t)256 << 20)
 #define PROGRAM_WORK 4096
-#define CHARACTER_WORK 512 /* of parsing and checking */
+#define CHARACTER_WORK 512 /* work to parse and check one character */
 
 struct cel_program {
     struct arena arena; /* holds everything except the patterns */

@@ -18,7 +18,7 @@
 #include "common/cel/functions.h"
 #include "common/cel/value.h"
 
-#define CEL_COST_MAX 1000000 /* of one evaluation, in Kubernetes' units */
+#define CEL_COST_MAX 1000000 /* cost of one evaluation, in Kubernetes' units */
 
 struct cel_program; /* immutable: many runs may use it */
 
@@ -44,7 +44,7 @@ struct cel_options {
 /* ERR_INVALID: `errors` has the errors and their positions, as cel-go prints them. */
 int cel_compile(struct slice text, const struct cel_options *options, struct cel_program **ret, struct buf *errors);
 void cel_program_free(struct cel_program *p);                         /* NULL is fine */
-const struct cel_type *cel_program_type(const struct cel_program *p); /* of its results */
+const struct cel_type *cel_program_type(const struct cel_program *p); /* the type that it evaluates to */
 
 /* True if the expression has variable.field, variable.?field or has(variable.field). */
 bool cel_selects(const struct cel_program *p, const char *variable, const char *field);

@@ -24,7 +24,7 @@ struct checker {
     struct complaints *complaints;
     struct unify types;
     const struct local *locals;
-    uint32_t depth; /* of locals */
+    uint32_t depth; /* number of locals */
     struct checked *result;
     size_t patterns_size;
     struct cel_run constants; /* makes values that live as long as the program */

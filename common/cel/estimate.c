@@ -555,7 +555,7 @@ static void look_literal(struct estimator *e, const struct node *n, struct estim
 static void look_value(struct estimator *e, const struct node *n, struct estimate *ret)
 {
     if (n->value.kind == CEL_LIST || n->value.kind == CEL_MAP) {
-        look_literal(e, n, ret); /* of constants, folded */
+        look_literal(e, n, ret); /* a literal of constants, which was folded */
     } else if (n->value.kind == CEL_TYPE) {
         ret->cost = 1; /* a name like others */
         ret->place = below(e, (struct place){0}, NULL);

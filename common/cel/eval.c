@@ -281,8 +281,8 @@ static struct cel_value eval_bind(struct cel_run *r, const struct node *n)
 
 /* A loop's range and its results so far. */
 struct loop_state {
-    const struct cel_value *items;   /* of a list */
-    const struct cel_entry *entries; /* of a map */
+    const struct cel_value *items;   /* for a list */
+    const struct cel_entry *entries; /* for a map */
     size_t count;
     struct cel_value *list; /* results, with capacity for all */
     struct cel_entry *map;

@@ -23,7 +23,7 @@ enum cel_kind {
     CEL_TIMESTAMP,
     CEL_TYPE,
     CEL_OPTIONAL,
-    CEL_OPAQUE,  /* of a library or the caller, identified by name */
+    CEL_OPAQUE,  /* a type of a library or the caller, identified by name */
     CEL_OBJECT,  /* types only: a JSON object with declared members */
     CEL_UNKNOWN, /* types only: not inferred yet; `number` identifies it */
 };
@@ -41,14 +41,14 @@ struct cel_field {
 
 struct cel_type {
     enum cel_kind kind;
-    const char *name;                                      /* of objects and opaque types */
+    const char *name;                                      /* for objects and opaque types */
     const struct cel_type *parameters[CEL_PARAMETERS_MAX]; /* a list's element type; a map's key and value types */
     const struct cel_field *fields;
     size_t fields_count;
-    bool open; /* of an object: every field exists, and is dyn */
+    bool open; /* for an object: every field exists, and is dyn */
     unsigned number;
     uint64_t size_max;  /* the largest cel_size that the schema allows; 0 if not applicable */
-    uint64_t bytes_min; /* of the shortest value as JSON */
+    uint64_t bytes_min; /* size of the shortest value as JSON */
 };
 
 /* The type of a kind. The parameters of lists, maps, optionals and types are dyn. */

@@ -25,17 +25,17 @@ struct cel_opaque {
 
 struct cel_value {
     enum cel_kind kind;
-    int32_t nanos; /* of timestamps, never negative */
+    int32_t nanos; /* for timestamps, never negative */
     union {
         bool boolean;
         int64_t integer; /* also a timestamp's seconds since 1970, and a duration's nanoseconds */
         uint64_t natural;
         double real;
-        struct slice text; /* of strings, bytes, and an error's message */
+        struct slice text; /* for strings, bytes, and an error's message */
         struct cel_list *list;
         struct cel_map *map;
         const struct cel_type *type;
-        const struct cel_value *inside; /* of an optional; NULL: none */
+        const struct cel_value *inside; /* for an optional; NULL: none */
         struct {
             const struct cel_opaque *class;
             const void *data;
@@ -61,9 +61,9 @@ struct cel_run {
     bool ended;                 /* the budget is exceeded; nothing absorbs this error */
     const struct cel_value *variables;
     struct cel_value *locals;
-    const struct regex *pattern;  /* of the current call, if it is constant */
+    const struct regex *pattern;  /* the current call's pattern, if it is constant */
     struct cel_pattern *patterns; /* compiled during the run, freed at its end */
-    struct cel_views *views;      /* of JSON containers, each made once */
+    struct cel_views *views;      /* CEL values of JSON containers, each made once */
 };
 
 #define CEL_VALUE_OF(k, member, v) ((struct cel_value){.kind = (k), .member = (v)})

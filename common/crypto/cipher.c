@@ -10,7 +10,7 @@
 struct run {
     struct slice key, about, in;
     const uint8_t *nonce;
-    uint8_t *tag; /* of GCM; NULL: CBC */
+    uint8_t *tag; /* GCM's authentication tag; NULL: CBC */
     bool seals;
 };
 

@@ -1,4 +1,5 @@
-/* See password.h. Only bcrypt's variant "2b" treats every password as Go's does, although Go calls its variant "2a". */
+/* Hashes and verifies passwords; see password.h. Only bcrypt's variant "2b" treats every password as Go's does,
+ * although Go calls its variant "2a". */
 #include "common/base.h"
 
 #include "common/crypto/password.h"

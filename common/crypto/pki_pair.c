@@ -11,7 +11,7 @@
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 
-#define PAIR_BYTES_MAX (1024 * 1024) /* of each; the size limit of a Secret */
+#define PAIR_BYTES_MAX (1024 * 1024) /* for certificate and key each; a Secret's size limit */
 
 /* Finds the first PEM block whose type ends with `wanted`, and lists the types of the skipped blocks. */
 struct search {

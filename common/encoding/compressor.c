@@ -1,6 +1,7 @@
-/* See compressor.h. Texts are grouped by their first bytes, which name their kind, and by their size: a running pod
- * has little of a pending one. One example of each group is the dictionary for the following texts. It is replaced
- * periodically, because texts change over time, but must serve many texts to be worth its memory. */
+/* Compresses similar texts; see compressor.h. Texts are grouped by their first bytes, which name their kind, and by
+ * their size: a running pod has little of a pending one. One example of each group is the dictionary for the following
+ * texts. It is replaced periodically, because texts change over time, but must serve many texts to be worth its
+ * memory. */
 #include "common/base.h"
 
 #include "common/encoding/compressor.h"

@@ -1,4 +1,4 @@
-/* See go_float.h. */
+/* Formats floating-point numbers as Go does; see go_float.h. */
 #include "common/base.h"
 
 #include "common/encoding/go_float.h"

@@ -1,4 +1,4 @@
-/* See json_kept.h. */
+/* Checks lookups in reduced objects; see json_kept.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_kept.h"
@@ -7,7 +7,7 @@
 struct mark {
     const void *address;
     const struct map *paths;
-    struct mark *next; /* of the same document, whose own mark is the first */
+    struct mark *next; /* the next in the same document, whose own mark is the first */
     char prefix[];     /* "spec.containers." */
 };
 

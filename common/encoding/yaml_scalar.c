@@ -1,4 +1,4 @@
-/* See yaml_scalar.h. */
+/* Resolves plain YAML scalars; see yaml_scalar.h. */
 #include "common/base.h"
 
 #include "common/encoding/go_float.h"

@@ -8,9 +8,9 @@ enum scalar_type { SCALAR_STRING, SCALAR_NULL, SCALAR_BOOL, SCALAR_INT, SCALAR_F
 
 struct scalar {
     enum scalar_type type;
-    bool is_negative;   /* of an integer */
-    uint64_t magnitude; /* of an integer; 1 for true */
-    double real;        /* of an integer or a float; it may be infinite or NaN */
+    bool is_negative;   /* for an integer */
+    uint64_t magnitude; /* for an integer; 1 for true */
+    double real;        /* for an integer or a float; it may be infinite or NaN */
 };
 
 struct scalar scalar_resolve(struct slice text); /* `text` is terminated */

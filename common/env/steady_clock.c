@@ -1,4 +1,4 @@
-/* See steady_clock.h.
+/* A wall clock that ignores short jumps; see steady_clock.h.
  *
  *   unread ──▶ following ──a jump──▶ holding ──the clock returns, or the jump has lasted──▶ following */
 #include "common/base.h"

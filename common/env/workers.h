@@ -1,4 +1,4 @@
-/* The worker seam: pure work on other cores, while the loop keeps owning all state.
+/* The interface to workers: pure work on other cores, while the loop keeps owning all state.
  *
  * An environment without threads, such as the simulation, runs each job in a later iteration of its loop. The caller's
  * state can change before the job runs in both cases. */
@@ -12,11 +12,11 @@
 
 /* Embedded in the caller's struct, which must live until `done`. A job cannot be canceled. */
 struct work {
-    /* Runs on any thread. It may use only what the job owns and what nobody changes, and nothing of struct env. */
+    /* Runs on any thread. It may use only what the job owns and immutable data, and nothing of struct env. */
     void (*run)(struct work *work);
     /* Runs once on the loop, after `run` and never within workers_submit. It may free or submit the job. */
     void (*done)(struct work *work);
-    struct deferred later; /* of the seam */
+    struct deferred later; /* private to the implementation of struct workers */
 };
 
 struct workers {

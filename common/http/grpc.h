@@ -8,7 +8,7 @@
 #include "common/env/env.h"
 #include "common/http/http2/http2.h"
 
-#define GRPC_MESSAGE_MAX (4 * 1024 * 1024) /* of a response, as in gRPC's own libraries */
+#define GRPC_MESSAGE_MAX (4 * 1024 * 1024) /* size of a response, as in gRPC's own libraries */
 
 /* clang-format off */
 /*  code                   number  error            name */
@@ -45,14 +45,14 @@ struct grpc_call {
     const char *method;   /* "/csi.v1.Identity/Probe" */
     struct slice request; /* a message */
     const char *token;    /* the header "token", which identifies the user to etcd; NULL: none */
-    unsigned timeout_ms;  /* of the whole call, sent to the server; only a stream may have 0: none */
+    unsigned timeout_ms;  /* duration of the whole call, sent to the server; only a stream may have 0: none */
     /* For a stream: called with each message, which is borrowed and has at most `message_max` bytes. */
     void (*on_message)(struct grpc_call *c, struct slice message);
     size_t message_max;
     /* Called once, never inside a function of this header. `status` is 0 or the error. A server's error reads "rpc
      * error: code = NotFound desc = …". ERR_TOO_LARGE: the response has more than GRPC_MESSAGE_MAX bytes. */
     void (*done)(struct grpc_call *c, int status, const struct err *why);
-    void *data; /* of the caller */
+    void *data; /* for the caller's use */
 
     enum grpc_status code;
     struct buf response; /* the response of a unary call; the caller releases it */

@@ -26,7 +26,7 @@ struct grpc_serving_ops {
 /* A transport other than HTTP/2. It calls `ops` itself, and `gone` through grpc_serving_end, but never inside a
  * function of this header. */
 struct grpc_carrier {
-    size_t message_max; /* of a response; a longer one is an error for the client */
+    size_t message_max; /* size of a response; a longer one is an error for the client */
     void (*message)(struct grpc_serving *g, struct slice message); /* a complete response message */
     size_t (*unsent)(const struct grpc_serving *g);
     void (*finish)(struct grpc_serving *g, enum grpc_status status, struct slice message);
@@ -36,7 +36,7 @@ struct grpc_carrier {
 struct grpc_serving {
     const struct grpc_serving_ops *ops;
     const struct grpc_carrier *carrier; /* NULL: HTTP/2 */
-    size_t message_max;                 /* of a request; a longer one ends the call */
+    size_t message_max;                 /* size of a request; a longer one ends the call */
 
     char method[GRPC_METHOD_MAX]; /* "/etcdserverpb.KV/Range"; "" when it was longer */
     char *token;                  /* "token" or "authorization"; NULL: none */

@@ -15,7 +15,7 @@ struct reader {
     llhttp_t parser;
     struct http1 *h;
     struct http1_limits limits;
-    struct buf texts; /* of the head, one after the other: target, names and values */
+    struct buf texts; /* the strings of the head, one after the other: target, names and values */
     struct http_header *headers;
     size_t header_capacity;
     bool in_body, whole;

@@ -26,11 +26,11 @@ struct http1_request {
     struct slice target; /* borrowed, like all texts, until the next request begins */
     const struct http_header *headers;
     size_t header_count;
-    size_t line_bytes, header_bytes; /* of the head as received; bytes beyond the limit are not kept */
+    size_t line_bytes, header_bytes; /* size of the head as received; bytes beyond the limit are not kept */
     bool too_many_headers;           /* some headers were dropped */
     bool is_1_1, keeps_alive;
     bool has_body;
-    uint64_t length; /* of the body, if Content-Length gives it */
+    uint64_t length; /* size of the body, if Content-Length gives it */
     struct buf body;
 };
 

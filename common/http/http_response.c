@@ -94,7 +94,7 @@ static int on_head_end(llhttp_t *parser)
 static int on_end(llhttp_t *parser)
 {
     struct http_response *r = parser->data;
-    /* llhttp was told to skip the body, so it does not know that only the end of the connection ends this one. */
+    /* llhttp was set to skip the body, so it does not know that only the end of the connection ends this one. */
     r->keeps_alive = r->status != 101 && r->framing != HTTP_BODY_TO_END && llhttp_should_keep_alive(parser) == 1;
     return 0;
 }

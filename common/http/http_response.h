@@ -24,7 +24,7 @@ struct http_response {
     void *impl;
 };
 
-void http_response_start(struct http_response *r, const char *method); /* of the request */
+void http_response_start(struct http_response *r, const char *method); /* `method` is the request's */
 void http_response_release(struct http_response *r);
 
 /* Both consume from the front of `in`. After ERR_FORMAT, do not call them again. */

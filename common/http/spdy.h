@@ -8,8 +8,8 @@
 #include "common/buf.h"
 #include "common/err.h"
 
-#define SPDY_HEADERS_MAX 32               /* of a stream */
-#define SPDY_HEADER_BYTES_MAX (16 * 1024) /* of a header block, decompressed */
+#define SPDY_HEADERS_MAX 32               /* headers per stream */
+#define SPDY_HEADER_BYTES_MAX (16 * 1024) /* size of a header block, decompressed */
 #define SPDY_CONTROL_BYTES_MAX (32 * 1024)
 #define SPDY_STREAM_MAX 0x7fffffffU
 

@@ -26,8 +26,8 @@ struct config_field {
     enum config_type type;
     bool required;                     /* and not empty, unless it is an object */
     const char *values;                /* that a text may have, such as "v1, v1beta1"; NULL: any */
-    const char *why;                   /* of a refusal */
-    const struct config_field *fields; /* of objects; NULL: any */
+    const char *why;                   /* for a refusal */
+    const struct config_field *fields; /* for objects; NULL: any */
 };
 
 struct config_kind {

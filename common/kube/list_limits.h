@@ -5,7 +5,7 @@
 #define COMMON_KUBE_LIST_LIMITS_H
 
 #define POD_VOLUMES_MAX 512
-#define CONTAINER_MOUNTS_MAX 512 /* of volumeMounts, and of volumeDevices */
+#define CONTAINER_MOUNTS_MAX 512 /* length of volumeMounts, and of volumeDevices */
 #define SPREAD_CONSTRAINTS_MAX 64
 #define NODE_TAINTS_MAX 256
 #define CRD_VERSIONS_MAX 128

@@ -248,7 +248,7 @@ static void add_as_extended(struct amounts *a, const struct amounts *by_class, c
             amounts_set(a, extended.list[i].name, extended.list[i].is);
 }
 
-/* Of a request's alternatives, each class counts with its largest. */
+/* Among a request's alternatives, each class counts with its largest. */
 static void add_devices(struct amounts *a, const struct quota_object *o)
 {
     struct amounts by_class = {.memory = a->memory};
@@ -403,7 +403,7 @@ bool quota_takes(const struct json *spec, const struct quota_object *o)
 /* The fields that decide a pod's other scopes are immutable. */
 bool quota_pod_moves(const struct json *old, const struct json *new) { return has_deadline(old) != has_deadline(new); }
 
-/* --- what pods have to say --- */
+/* --- resources that pods must specify --- */
 
 static int by_text(const void *a, const void *b)
 {

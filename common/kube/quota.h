@@ -10,7 +10,7 @@
 struct quota_view {
     /* `resource` is "deviceclasses.resource.k8s.io", or "pods" of the claim's namespace. NULL: there is none. */
     const struct json *(*get)(const struct quota_view *view, const char *resource, struct slice name);
-    size_t (*claims)(const struct quota_view *view, const struct json *const **ret); /* of that namespace */
+    size_t (*claims)(const struct quota_view *view, const struct json *const **ret); /* in that namespace */
     void *impl;
 };
 

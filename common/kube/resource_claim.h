@@ -14,7 +14,7 @@
 struct claim_reference {
     struct slice alias;    /* its name within the pod */
     struct slice template; /* empty: the pod names the claim itself */
-    struct slice name;     /* of the ResourceClaim; empty: the pod needs none, or `awaited` */
+    struct slice name;     /* name of the ResourceClaim; empty: the pod needs none, or `awaited` */
     bool awaited;          /* the pod's status does not name the claim of the template yet */
 };
 

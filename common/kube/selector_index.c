@@ -1,4 +1,4 @@
-/* See selector_index.h. */
+/* Merges a selector's terms by key, and matches them; see selector_index.h. */
 #include "common/base.h"
 
 #include "common/kube/selector_index.h"

@@ -15,8 +15,8 @@
 #include <stdlib.h>
 #include <sys/socket.h>
 
-#define LIST_BYTES_MAX 32768 /* of elements per message; an attribute holds twice as much */
-#define PART_BYTES_MAX 4096  /* of a set, a chain, a rule or one element */
+#define LIST_BYTES_MAX 32768 /* bytes of elements per message; an attribute holds twice as much */
+#define PART_BYTES_MAX 4096  /* size of a set, a chain, a rule or one element */
 #define RESPONSE_BYTES 8192
 #define COMMENT_BYTES_MAX 120
 

@@ -10,20 +10,20 @@
 #include "common/ip.h"
 #include "common/nft/nft_field.h"
 
-#define NFT_NAME_BYTES 128 /* of a chain or set, including the NUL */
+#define NFT_NAME_BYTES 128 /* size of a chain or set, including the NUL */
 #define NFT_KEY_BYTES_MAX 64
 
 /* Pending messages. They may be sent in several transactions, each of which ends where nft_batch_whole
  * was called. Set `family` and `table`, which apply to the messages that follow, and zero the rest. */
 struct nft_batch {
-    enum ip_family family; /* of the table: ip or ip6 */
+    enum ip_family family; /* the table's family: ip or ip6 */
     const char *table;     /* borrowed */
     bool inet;             /* the table has both families; `family` is then that of the addresses in rules */
     struct buf messages;
     struct buf ends; /* size_t offsets at which a transaction may end */
     size_t sent, ends_sent;
     size_t message; /* offset of the last message */
-    size_t list;    /* of the last message's elements, which more of that set may join */
+    size_t list;    /* offset of the last message's elements, which more of that set may join */
     char set[NFT_NAME_BYTES];
     unsigned type;
     struct nftnl_rule *rule; /* from nft_rule until its verdict */

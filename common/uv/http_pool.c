@@ -26,7 +26,7 @@
 #define CONNECT_TIMEOUT_MS 3000
 #define IDLE_MS_MAX 110000                     /* servers close connections that are idle for two minutes */
 #define RESPONSE_RESERVE_MAX (8 * 1024 * 1024) /* a larger Content-Length is not preallocated */
-#define ADDRESSES_MAX 4                        /* of one name */
+#define ADDRESSES_MAX 4                        /* addresses per DNS name */
 #define ADDRESSES_MS_MAX 30000                 /* how long a DNS result is cached */
 #define REASON_MAX 160
 #define CLOSED_EARLY "the connection closed before the response was complete"
@@ -51,7 +51,7 @@ struct server {
     size_t key_size;
     char *host;         /* must be in its certificate */
     char *dialed;       /* the host, its proxy, or the call's `address` */
-    uint16_t port;      /* of `dialed` */
+    uint16_t port;      /* the port at `dialed` */
     struct buf connect; /* the CONNECT request for the proxy; empty: there is no proxy */
     bool is_named;      /* `dialed` is a DNS name, which is resolved periodically */
     char addresses[ADDRESSES_MAX][NET_ADDRESS_MAX];
@@ -103,7 +103,7 @@ struct connection {
         CONNECTION_CLOSED
     } state;
     struct tls *tls;      /* a reference; NULL: plain */
-    unsigned tls_changes; /* of its credentials, when it was opened */
+    unsigned tls_changes; /* change count of its credentials, when it was opened */
     struct timer opening;
     bool counted; /* counted in `opening` */
     uint64_t number, idle_since_ms;
@@ -111,7 +111,7 @@ struct connection {
     struct http_response response;
 };
 
-/* --- which server --- */
+/* --- choosing a server --- */
 
 static bool is_ip(const char *host)
 {

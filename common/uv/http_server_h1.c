@@ -14,12 +14,12 @@
 
 #include <stdio.h>
 
-#define EARLY_MAX (64 * 1024)    /* of pipelined input; then reading pauses */
-#define REQUESTS_MAX 32          /* of one connection in one event-loop iteration */
+#define EARLY_MAX (64 * 1024)    /* size of pipelined input; then reading pauses */
+#define REQUESTS_MAX 32          /* requests per connection in one event-loop iteration */
 #define UNSENT_MAX (512 * 1024)  /* buffered in the connection; beyond it responses wait */
-#define WRITE_BYTES (256 * 1024) /* of a stream, at once */
+#define WRITE_BYTES (256 * 1024) /* bytes of a stream in one write */
 #define PARTS_MAX 64
-#define LINGER_MS 1000             /* of silence, after which a refused client has finished sending */
+#define LINGER_MS 1000             /* time of silence, after which a refused client has finished sending */
 #define UNCOUNTED HTTP_LIMIT_COUNT /* a deadline without a metric */
 
 enum state { READS_HEAD, READS_BODY, HANDED, STREAMS, TUNNELS, LAST };
@@ -31,7 +31,7 @@ struct h1 {
     enum state state;
     bool keeps;           /* keep the connection after this response */
     bool bare;            /* the response to a HEAD, which has no body */
-    bool chunked, ended;  /* of a stream */
+    bool chunked, ended;  /* for a stream */
     bool draining;        /* the client may still be sending; that input is discarded */
     bool silent;          /* no such input arrived between two checks */
     bool left;            /* the client has closed its side or the connection */
@@ -42,7 +42,7 @@ struct h1 {
     struct buf path;
     struct http_body_charge body;
     size_t discarded;
-    struct pieces pieces; /* of the response */
+    struct pieces pieces; /* body of the response */
 
     struct buf early;
     struct deferred go_on, flush;

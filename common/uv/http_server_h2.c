@@ -15,7 +15,7 @@
  * started first. */
 #define LIFE_MIN_MS (15 * 60 * 1000)
 #define LIFE_MORE_MS (15 * 60 * 1000) /* the random addition, so that clients do not all move at once */
-#define HEAD_BYTES 480                /* of a head's texts; a watch holds them until it ends */
+#define HEAD_BYTES 480                /* size of a head's texts; a watch holds them until it ends */
 #define HEADERS_STEP 8                /* most clients send six or seven, and idle watches hold theirs */
 
 struct h2 {

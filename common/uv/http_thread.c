@@ -1,5 +1,6 @@
-/* The home of libmicrohttpd; see http_thread.h. A request's connection is suspended while the loop has the request.
- * The two threads share only the fields that say so, and neither holds the mutex across a call that may block. */
+/* Serves HTTP with libmicrohttpd; see http_thread.h. A request's connection is suspended while the loop has the
+ * request. The two threads share only the fields that say so, and neither holds the mutex across a call that may
+ * block. */
 #include "common/base.h"
 
 #include "common/uv/http_thread.h"
@@ -63,7 +64,7 @@ struct http_thread {
     struct http_thread_options options;
     struct library mhd;
     int port, wake_fd;
-    int stat_fd; /* of the loop's thread in /proc; -1: there is none */
+    int stat_fd; /* stat file of the loop's thread in /proc; -1: there is none */
     clockid_t loop_cpu;
     /* The thread's. */
     struct MHD_Daemon *daemon;

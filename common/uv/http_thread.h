@@ -14,7 +14,7 @@
 #include "common/err.h"
 
 #define HTTP_THREAD_CONNECTIONS_MAX 512        /* further ones wait in the kernel's queue */
-#define HTTP_THREAD_CLIENT_CONNECTIONS_MAX 128 /* of one address; further ones are closed */
+#define HTTP_THREAD_CLIENT_CONNECTIONS_MAX 128 /* connections per address; further ones are closed */
 #define HTTP_THREAD_IDLE_S 30                  /* a connection without traffic is closed */
 #define HTTP_THREAD_BODY_BYTES_MAX (64 * 1024) /* a request's body is discarded; above this the connection is closed */
 

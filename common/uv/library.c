@@ -1,4 +1,4 @@
-/* The home of dlopen; see library.h. */
+/* Loads shared libraries on demand. Only this file calls dlopen; see library.h. */
 #include "common/base.h"
 #include "common/uv/library.h"
 

@@ -13,7 +13,7 @@
 struct loop_sample {
     uint64_t at_ms;      /* monotonic */
     uint64_t iterations; /* that the loop has completed */
-    uint64_t cpu_ms;     /* of the loop's thread */
+    uint64_t cpu_ms;     /* CPU time of the loop's thread */
     bool runnable;       /* that thread runs, or waits for a processor */
 };
 

@@ -33,7 +33,7 @@ struct handshake_step {
     /* Asked on the loop when its turn comes. True: the step ends with ERR_EOF, without work. May be NULL. */
     bool (*client_left)(const struct handshake_step *step);
     void (*done)(struct handshake_step *step); /* on the loop; the step is freed after it */
-    void *data;                                /* of the caller */
+    void *data;                                /* for the caller's use */
 
     int status; /* this and the next four are the results of tls_session_receive */
     struct err why;

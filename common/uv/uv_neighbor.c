@@ -1,4 +1,4 @@
-/* See uv_neighbor.h. */
+/* Announces addresses that move between the machines of a link; see uv_neighbor.h. */
 #include "common/base.h"
 
 #include "common/ip.h"

@@ -1,4 +1,11 @@
-/* A TCP and UDP proxy in user space; see uv_port_proxy.h. */
+/* A TCP and UDP proxy in user space; see uv_port_proxy.h.
+ *
+ * Invariants:
+ * - An end holds at most PIECE_BYTES, and is not read until they are sent. A slow receiver so slows the sender.
+ * - Nothing is read from a client before a backend has accepted, so another backend can be tried without loss.
+ * - A pair closes normally only after both EOFs were passed on. Any error resets both connections.
+ * - `open` counts a pair's handles that libuv has not closed yet. A closing pair is freed when it reaches 0.
+ * - A UDP client has at most one flow, and so one backend. */
 #include "common/base.h"
 
 #include "common/list.h"
@@ -81,7 +88,7 @@ struct pair {
     struct list member;
     struct end ends[SIDES];
     struct port_proxy_address client;
-    struct timer limit; /* of connecting */
+    struct timer limit; /* the connect timeout */
     unsigned failed, open;
     bool connected, closing;
 };
@@ -468,6 +475,7 @@ int uv_port_proxy_new(struct uv_env *uv, const struct port_proxy_options *o, str
     return 0;
 }
 
+/* UDP has no close, so a client that keeps sending would otherwise stay with a removed endpoint. */
 void uv_port_proxy_forget(struct uv_port_proxy *c, struct port_proxy_address gone)
 {
     struct map_entry *e;

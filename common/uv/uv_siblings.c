@@ -1,4 +1,4 @@
-/* See uv_siblings.h. */
+/* Starts and stops the sibling processes of a server; see uv_siblings.h. */
 #include "common/base.h"
 #include "common/uv/uv_siblings.h"
 

@@ -13,7 +13,7 @@ struct uv_env;
 
 /* Zero-initialized is a process without siblings. */
 struct uv_siblings {
-    size_t number;  /* of this process; 0: the first */
+    size_t number;  /* index of this process; 0: the first */
     size_t running; /* in the first: how many of the others have not exited */
     bool failed;    /* one exited with an error, or before uv_siblings_stop */
     /* Private. */

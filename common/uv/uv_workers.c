@@ -1,4 +1,4 @@
-/* The worker seam on libuv's thread pool. The threads start with the first job. */
+/* Implements struct workers on libuv's thread pool. The threads start with the first job. */
 #include "common/base.h"
 
 #include "common/mem.h"

@@ -27,8 +27,8 @@ struct daemons {
     const struct view *view;
     struct plan *plan;
     const struct json *set;
-    struct json *spec;       /* of its pods */
-    struct slice hash;       /* of the current template */
+    struct json *spec;       /* its pods' spec */
+    struct slice hash;       /* revision hash of the current template */
     struct daemon_pod *pods; /* by node; scheduled ones first, then the oldest */
     size_t count, capacity;
     struct pod_list finished;                /* deleted and terminated: they hold no node, only their revision */

@@ -21,7 +21,7 @@ int csr_read(const struct json *csr, struct arena *arena, struct buf *ret_pem, s
     return pki_csr_read(buf_slice(ret_pem), arena, ret, reterr);
 }
 
-/* --- what each signer signs --- */
+/* --- the rules of each signer --- */
 
 static bool uses(const struct json *csr, const char *usage) { return json_has(json_at(csr, "spec.usages"), usage); }
 

@@ -27,7 +27,7 @@ struct autoscaler_target {
 struct autoscaler_recommendation {
     int64_t replicas;
     const char *name;    /* "cpu resource utilization (percentage of request)" */
-    struct json *status; /* of status.currentMetrics */
+    struct json *status; /* an element of status.currentMetrics */
     const char *reason;  /* why the metric failed: "FailedGetResourceMetric"; NULL: it did not */
     const char *what;    /* "cpu resource metric", if it failed */
     const char *message;
@@ -72,8 +72,8 @@ struct autoscaler_pace {
 
 struct autoscaler_step {
     int64_t replicas;
-    const char *able_reason, *able_message;       /* of the condition AbleToScale */
-    const char *limited_reason, *limited_message; /* of ScalingLimited */
+    const char *able_reason, *able_message;       /* for the condition AbleToScale */
+    const char *limited_reason, *limited_message; /* for ScalingLimited */
     bool limited;
 };
 

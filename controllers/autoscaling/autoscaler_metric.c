@@ -34,7 +34,7 @@ struct use {
 
 struct counting {
     const struct autoscaler_target *target;
-    struct map values;                /* of a Pods metric, which has no `resource`: pod name → int64_t * */
+    struct map values;                /* for a Pods metric, which has no `resource`: pod name → int64_t * */
     struct slice resource, container; /* container empty: the whole pod */
     bool share;                       /* a utilization of requests; else a value per pod */
     int64_t aim;                      /* percent, or thousandths */
@@ -185,7 +185,7 @@ static void add_pod_with_value(void *arg, struct object *o)
 /* --- all of them --- */
 
 struct level {
-    double ratio; /* of usage to target */
+    double ratio; /* usage divided by target */
     int64_t percent, average;
     size_t pods;
 };

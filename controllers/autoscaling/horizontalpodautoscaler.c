@@ -25,12 +25,12 @@ struct autoscaler {
     const char *resource;              /* what is scaled */
     struct object *target;
     const struct json *scale;     /* the object with the replica counts: the target, or a custom resource's Scale */
-    struct selector own_selector; /* of such a Scale */
+    struct selector own_selector; /* parsed from a custom resource's Scale */
     const struct selector *selector;
     struct autoscaler_pace pace;
 };
 
-/* --- what it says --- */
+/* --- status and events --- */
 
 static void set(struct autoscaler *a, const char *type, bool is, const char *reason, const char *message)
 {
@@ -69,7 +69,7 @@ static void write_status(struct autoscaler *a)
     plan_waits(a->plan); /* the status is written after the actions that it reports */
 }
 
-/* --- whom it scales --- */
+/* --- the scale target --- */
 
 /* The custom resource of this kind; NULL if unknown. */
 static const struct resource *custom_of(const struct view *v, const struct json *reference)
@@ -297,7 +297,7 @@ static bool awaits_response(const struct autoscaler *a)
     return w.lacks;
 }
 
-/* --- how many pods the metrics want --- */
+/* --- desired replicas --- */
 
 struct recommendations {
     struct autoscaler_recommendation most, wrong; /* the largest one, and the first that failed */

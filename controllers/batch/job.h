@@ -22,7 +22,7 @@ enum job_pod_state {
 struct job_pod {
     struct object *object;
     enum job_pod_state state;
-    int64_t index;    /* of an Indexed Job; -1: none */
+    int64_t index;    /* for an Indexed Job; -1: none */
     int64_t failures; /* earlier failures of its index, with backoffLimitPerIndex */
     int64_t ignored;  /* and those that podFailurePolicy ignored */
     bool tracked;     /* has the finalizer, and the Job is not being deleted */
@@ -52,7 +52,7 @@ struct job {
 void job_pods_collect(struct job *j, const struct selector *s, size_t *ret_claims);
 bool job_pod_is_tracked(const struct object *pod);                 /* it has the finalizer */
 void job_pod_release(struct plan *plan, const struct object *pod); /* removes the finalizer */
-int64_t job_pod_restarts(const struct object *pod);                /* of all containers, init containers included */
+int64_t job_pod_restarts(const struct object *pod); /* sum over all containers, init containers included */
 /* Deletes active pods beyond `wanted`, and those whose index is invalid or taken. They do not count as failures. False
  * if there are none. */
 bool job_pods_remove(struct job *j, int64_t wanted);

@@ -13,7 +13,7 @@
 #define FAILED "FailedResourceClaimCreation"
 #define ALIAS "resource.kubernetes.io/pod-claim-name"
 #define BURST 500
-#define BASE_MAX 57 /* of generateName */
+#define BASE_MAX 57 /* length of generateName */
 
 static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
 {

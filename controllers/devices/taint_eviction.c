@@ -61,11 +61,11 @@ static const struct controller_watch eviction_watches[] = {
 
 struct judging {
     const struct view *view;
-    struct json_doc *doc; /* of the slice at hand */
+    struct json_doc *doc; /* memory for the slice at hand */
     const struct object *pod;
     const struct json *result; /* the allocated device at hand */
     int64_t generation;        /* the newest of its pool */
-    int64_t when_us;           /* of the eviction; INT64_MAX: never */
+    int64_t when_us;           /* time of the eviction; INT64_MAX: never */
 };
 
 /* A toleration without a limit wins, and else the shortest one. */

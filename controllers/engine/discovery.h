@@ -10,7 +10,7 @@
 struct discovered {
     struct resource resource; /* must be first: resources_at returns it */
     struct arena names;
-    void *data;  /* of the caller */
+    void *data;  /* for the caller's use */
     bool served; /* listed in the last response */
 };
 

@@ -19,9 +19,9 @@
 #define CONTROLLER_PERCENT 300 /* three quarters: more than a namespace, so that one cannot stall a controller */
 #define CALLS_MORE 6           /* the growth step: each new connection costs some milliseconds */
 #define CALLS_COLD_MS 60000    /* connections may be closed after this idle time */
-#define TURN_ACTIONS 16        /* of one plan in a row, so that a small set's pods come up and are counted together */
-#define CROWD_PLANS 32         /* waiting in one namespace */
-#define CREATES_MAX 16         /* attempts of one create, within 12 seconds */
+#define TURN_ACTIONS 16 /* actions of one plan in a row, so that a small set's pods come up and are counted together */
+#define CROWD_PLANS 32  /* waiting in one namespace */
+#define CREATES_MAX 16  /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
 #define GONE_MAX 4096 /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
@@ -65,7 +65,7 @@ struct action_call {
     unsigned sent;
     bool unsure; /* an attempt to create got no response */
     struct timer again;
-    const char *name; /* of what it creates */
+    const char *name; /* name of what it creates */
     struct kube_call call;
     struct fair_claim of_tenant, of_controller;
     struct list link;
@@ -502,7 +502,7 @@ static void look_further(struct action_call *c)
     }
 }
 
-/* --- whose turn it is --- */
+/* --- scheduling of plans --- */
 
 /* The next action to begin, or NULL: all have begun, or one waits for the others. */
 static const struct plan_action *next_action(struct execution *x)

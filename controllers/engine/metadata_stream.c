@@ -19,7 +19,7 @@
 #define RETRY_MAX_MS 5000
 #define RETRY_NONE_MS 60000         /* an older API server may be upgraded */
 #define ALONE_MS 10                 /* between the starts of two standalone informers: each opens a connection */
-#define KEPT_BYTES_MAX (256 * 1024) /* of one resource; beyond it the stream restarts */
+#define KEPT_BYTES_MAX (256 * 1024) /* backlog of one resource; beyond it the stream restarts */
 
 /* A resource that the stream or discovery has reported. */
 struct streamed {

@@ -27,7 +27,7 @@ struct poll {
     struct timer timer;
     struct poll_list lists[POLL_LISTS_MAX];
     size_t requesting;
-    struct poll_request *wanted; /* of this round */
+    struct poll_request *wanted; /* the requests of this round */
     size_t wanted_count, wanted_capacity, begun;
     struct map open; /* owner → the number of its requests that have not ended */
     struct arena paths;
@@ -179,7 +179,7 @@ void poll_begin(struct poll *p)
     p->begun = p->wanted_count = 0;
     p->options.lists(p->options.arg, p);
     if (p->open.size > 0)
-        take_over(p); /* of nothing */
+        take_over(p); /* empties the cache */
     if (p->wanted_count == 0)
         end_round(p);
     for (size_t i = 0; i < MIN(p->wanted_count, (size_t)POLL_LISTS_MAX); i++)

@@ -10,13 +10,13 @@
 #include "common/kube/client/client.h"
 
 #define POLL_LISTS_MAX 64           /* read concurrently */
-#define POLL_RESPONSE_MAX (4 << 20) /* of a request with an owner */
+#define POLL_RESPONSE_MAX (4 << 20) /* response size for a request with an owner */
 
 struct poll;
 
 struct poll_options {
     unsigned every_ms;                        /* 0: the caller begins each round */
-    unsigned timeout_ms;                      /* of one request */
+    unsigned timeout_ms;                      /* duration of one request */
     void (*lists)(void *arg, struct poll *p); /* calls poll_add for what this round needs */
     /* Once for each owner whose requests have all ended. Then with NULL, if the round had requests without one. */
     void (*read)(void *arg, const char *owner);

@@ -1,4 +1,4 @@
-/* See timeline.h. */
+/* Converts recorded times to the controllers' clock; see timeline.h. */
 #include "common/base.h"
 
 #include "controllers/framework/timeline.h"

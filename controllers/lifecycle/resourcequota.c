@@ -75,12 +75,12 @@ static const struct controller_watch quota_watches[] = {
 struct counting {
     const struct view *view;
     struct plan *plan;
-    struct json_doc *doc; /* of the object that is being counted */
+    struct json_doc *doc; /* memory for the object that is being counted */
     const char *resource;
     const struct json *spec;
     struct amounts *used; /* has an entry for each limit that is counted */
     struct slice namespace;
-    const struct json **claims; /* of the namespace; read on demand */
+    const struct json **claims; /* ResourceClaims of the namespace; read on demand */
     size_t claim_count, claim_capacity;
 };
 

@@ -14,7 +14,7 @@
 #define MANAGER "endpointslicemirroring-controller.k8s.io"
 #define SKIP_LABEL "endpointslice.kubernetes.io/skip-mirror"
 #define LEADER_ANNOTATION "control-plane.alpha.kubernetes.io/leader" /* marks Endpoints that are only a lock */
-#define ENDPOINTS_MAX 1000 /* of one subset; the rest is left out, as in Kubernetes */
+#define ENDPOINTS_MAX 1000 /* endpoints per subset; the rest is left out, as in Kubernetes */
 
 /* A Service with a selector has its own slices. It is reconciled here only to remove mirrored ones. */
 static void endpoints_keys(const struct view *v, struct object *o, controller_add_fn *add, void *arg)

@@ -20,7 +20,7 @@
 #define EXCLUDED SLICE("node.kubernetes.io/exclude-from-external-load-balancers")
 #define SLICES "endpointslices.discovery.k8s.io"
 
-/* --- whose turn it is --- */
+/* --- keys to reconcile --- */
 
 static bool is_balanced(const struct object *service)
 {
@@ -72,7 +72,7 @@ static const struct controller_watch balancer_watches[] = {
     {0},
 };
 
-/* --- what there is --- */
+/* --- Services and nodes --- */
 
 struct objects {
     struct object **list;

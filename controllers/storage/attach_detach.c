@@ -23,7 +23,7 @@
 #define VOLUME_KEY "volume/"
 #define UNMOUNT_MAX_US (6 * 60 * 1000000LL) /* how long Kubernetes waits for an unresponsive node */
 
-/* --- which nodes --- */
+/* --- nodes to reconcile --- */
 
 static void add_node_of_pod(void *adder, struct object *pod)
 {
@@ -146,7 +146,7 @@ static const struct controller_watch attach_detach_watches[] = {
     {0},
 };
 
-/* --- what a node needs --- */
+/* --- needed attachments --- */
 
 struct look {
     const struct view *v;
@@ -219,7 +219,7 @@ struct attaching {
     const struct view *v;
     struct plan *plan;
     const struct object *volume;
-    const struct json *tree; /* of the volume */
+    const struct json *tree; /* the PersistentVolume */
     struct object **users;   /* unterminated pods on existing nodes */
     size_t count, capacity;
     struct slice holder; /* the only node that has or gets the volume; empty: any may */
@@ -318,7 +318,7 @@ static void attach_volume(const struct view *v, struct slice name, struct plan *
     mem_free(a.users);
 }
 
-/* --- what there is --- */
+/* --- existing attachments --- */
 
 static void keep_attached(struct look *l, const struct json *tree, const struct json *want, const char *volume)
 {

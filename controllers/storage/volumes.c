@@ -122,7 +122,7 @@ const char *volume_mismatch(const struct json *volume, const struct json *claim)
 
 struct choice {
     const struct json *claim;
-    struct selector selector; /* of labels; empty: all */
+    struct selector selector; /* matches labels; empty: all */
     struct object *best;
     struct quantity size;
     size_t modes;

@@ -27,7 +27,7 @@ void volume_annotate(struct json_doc *d, struct json *object, const char *name, 
 
 /* The class of a claim or a volume, from the field or the beta annotation; empty if none. */
 struct slice volume_class_name(const struct json *object);
-struct slice volume_attributes_class(const struct json *object); /* of a claim or a volume; empty if none */
+struct slice volume_attributes_class(const struct json *object); /* takes a claim or a volume; empty if none */
 /* The class of a claim, or NULL. */
 const struct json *volume_class(const struct view *v, struct plan *p, const struct json *claim);
 /* True for the binding mode WaitForFirstConsumer, in which the scheduler chooses the volume. */

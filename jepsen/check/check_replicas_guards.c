@@ -11,7 +11,7 @@
 #include "jepsen/check/replicas.h"
 
 struct changes {
-    const struct attempt **list; /* of one guard, in the order of their invocations */
+    const struct attempt **list; /* the changes of one guard, in the order of their invocations */
     size_t count, capacity;
 };
 

@@ -20,7 +20,7 @@
 struct instance {
     int64_t number, first_end, last_start;
     const struct operation *first, *last;
-    struct instance *next; /* of the same ordinal */
+    struct instance *next; /* the next with the same ordinal */
 };
 
 struct pods {

@@ -10,7 +10,7 @@
 #include <stdio.h>
 
 #define AGAIN_MS 50    /* before another member is tried */
-#define PREFIX_BYTES 5 /* of a gRPC message: the compression flag and the size */
+#define PREFIX_BYTES 5 /* size of a gRPC message: the compression flag and the size */
 
 enum method { RANGE, TXN, COMPACT, GRANT, REVOKE, KEEPALIVE };
 static const char *const methods[] = {"/etcdserverpb.KV/Range",          "/etcdserverpb.KV/Txn",

@@ -65,7 +65,7 @@ struct replica_client {
         enum object_step step;
     } objects[REPLICAS_OBJECTS_EACH];
 
-    int64_t version, opened_ms; /* of a list or a watch */
+    int64_t version, opened_ms; /* for a list or a watch */
     struct edn *items;
     size_t count, capacity;
     struct buf line;

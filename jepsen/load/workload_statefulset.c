@@ -27,7 +27,7 @@ struct client {
     struct kube_call deletion;
     char url[160];
     bool calling;
-    int64_t ordinal; /* of a final read */
+    int64_t ordinal; /* for a final read */
 };
 
 static struct service *shared(struct process *p) { return p->load->shared; }

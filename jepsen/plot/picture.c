@@ -24,7 +24,7 @@
 #define LANE 22.0
 #define LATENCY_HEIGHT 150.0
 #define RATE_HEIGHT 80.0
-#define DECADES 5 /* of latency, from 0.1 ms */
+#define DECADES 5 /* the latency axis, from 0.1 ms */
 #define CELL 3    /* pixels of a point, which stands for all operations that fall into it */
 #define COLUMNS ((size_t)(PLOT_WIDTH / CELL) + 1)
 #define ROWS ((size_t)(LATENCY_HEIGHT / CELL) + 1)

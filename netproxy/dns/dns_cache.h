@@ -14,7 +14,7 @@
 
 struct dns_cache {
     struct map responses; /* transport and query → struct kept * */
-    struct list oldest;   /* of struct kept, oldest first */
+    struct list oldest;   /* list of struct kept, oldest first */
     uint64_t hits, hits_of_nothing;
 };
 

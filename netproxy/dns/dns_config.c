@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #define NAME "kube-dns"
-#define SHOWN_MAX 100 /* of a user's text in a message */
+#define SHOWN_MAX 100 /* length of a user's text in a message */
 #define SHOWN(s) (int)MIN((s).size, (size_t)SHOWN_MAX), (s).size == 0 ? "" : (s).data
 
 struct dns_config {

@@ -9,7 +9,7 @@
 #include <signal.h>
 
 #define SILENCE_MS 30000                        /* a child that hangs is replaced */
-#define PENDING_BYTES_MAX (256 * 1024 * 1024ul) /* of input that the child has not read */
+#define PENDING_BYTES_MAX (256 * 1024 * 1024ul) /* size of input that the child has not read */
 #define LINE_BYTES_MAX 16384                    /* the child is not trusted */
 #define ARGUMENTS_MAX (6 + DNS_UPSTREAMS_MAX)
 

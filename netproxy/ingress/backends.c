@@ -8,7 +8,7 @@
 #include <stdlib.h>
 
 #define TIMEOUT_S_MAX 86400
-#define SERVERS_MAX 4096 /* of one backend */
+#define SERVERS_MAX 4096 /* servers per backend */
 
 /* --- the Service --- */
 

@@ -16,7 +16,7 @@ struct certificates {
 void certificates_put(struct certificates *c, struct slice key, const struct json *secret); /* NULL: it was deleted */
 /* Returns 0, or why the Secret is unusable: ERR_NOT_FOUND, ERR_TLS. */
 int certificates_check(const struct certificates *c, struct slice key, struct err *reterr);
-struct slice certificates_pem(const struct certificates *c, struct slice key);   /* of a valid one; borrowed */
+struct slice certificates_pem(const struct certificates *c, struct slice key);   /* needs a valid one; borrowed */
 struct slice certificates_names(const struct certificates *c, struct slice key); /* the same; a line for each */
 void certificates_copy(const struct certificates *c, struct certificates *ret);  /* into an empty one */
 void certificates_release(struct certificates *c);

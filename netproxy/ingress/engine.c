@@ -43,7 +43,7 @@ struct engine {
     struct last_good *good;
     enum { TASK_LOAD, TASK_CHECK, TASK_UPDATE, TASK_RESUME } task;
     bool restores;     /* the task has finished, and no process runs */
-    struct err result; /* of the task before the restore */
+    struct err result; /* outcome of the task before the restore */
     unsigned jobs;     /* disk jobs in flight */
     struct err failed; /* code 0: no failure */
     struct proc_run run;

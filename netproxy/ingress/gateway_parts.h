@@ -22,7 +22,7 @@ struct listener {
     const char *isolation;           /* the condition that excludes those hosts */
 };
 
-struct listeners { /* of one Gateway */
+struct listeners { /* all belong to one Gateway */
     size_t count;
     struct listener all[];
 };

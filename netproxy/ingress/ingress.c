@@ -53,7 +53,7 @@ struct ingress {
     unsigned unsynced, open; /* open: informers, engine, status writer */
     struct timer settle;
     struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
-    struct mem_pool pool; /* of documents */
+    struct mem_pool pool; /* memory for documents */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
     struct map referenced;      /* Services and Secrets that the last pass looked up */

@@ -9,7 +9,7 @@
 #include "common/env/env.h"
 #include "common/map.h"
 
-#define LAST_GOOD_PREFIX "last-good" /* of its files' names */
+#define LAST_GOOD_PREFIX "last-good" /* its files' names begin with this */
 /* Older releases remove unknown *.pem files, so a rollback leaves no stale keys or routes behind. */
 #define LAST_GOOD_FILE LAST_GOOD_PREFIX ".pem"
 

@@ -9,7 +9,7 @@
 
 struct suspect {
     enum quarantine_kind kind;
-    const struct object *object; /* of the snapshot */
+    const struct object *object; /* borrowed from the snapshot */
 };
 
 struct refusal {

@@ -3,7 +3,7 @@
  *
  *   idle ──begin──▶ checking ──checked, until all remaining objects pass──▶ found ──end──▶ idle
  *
- * The search bisects a snapshot. Changes during the search can neither prolong it nor shift the blame.
+ * The search bisects a snapshot. Changes during the search can neither prolong it nor change its result.
  */
 #ifndef NETPROXY_INGRESS_QUARANTINE_H
 #define NETPROXY_INGRESS_QUARANTINE_H
@@ -43,7 +43,7 @@ struct quarantine {
     size_t count;
     size_t probe;       /* number of suspects in the configuration to check */
     size_t least, most; /* the shortest refused prefix has a length in this range; most > count: none is known */
-    char *reason;       /* of the refusal of `most` suspects */
+    char *reason;       /* why HAProxy refused `most` suspects */
 };
 
 void quarantine_begin(struct quarantine *q, const struct quarantine_input *live);

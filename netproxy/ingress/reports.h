@@ -16,7 +16,7 @@ struct findings {
     struct env *env;
     struct status_writer *writer;
     const char *node_name;
-    size_t rank;           /* of this node; see status_writer.h */
+    size_t rank;           /* position of this node; see status_writer.h */
     const char *addresses; /* JSON: the addresses for the status of Ingresses */
     const struct model *model;
     const struct gateways *gateways;

@@ -10,7 +10,7 @@
 #include "common/encoding/json.h"
 
 struct route_match {
-    size_t path_bytes;  /* of the prefix, without a trailing '/' */
+    size_t path_bytes;  /* size of the prefix, without a trailing '/' */
     bool exact, method; /* the path is exact; the method is matched */
     size_t headers, parameters;
 };

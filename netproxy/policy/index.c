@@ -70,7 +70,7 @@ struct chain {
 
 /* An active policy. */
 struct entry {
-    struct list link; /* of its namespace */
+    struct list link; /* entry in its namespace */
     struct space *space;
     char *spec; /* the original text */
     struct selector pods;

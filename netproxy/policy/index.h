@@ -49,7 +49,7 @@ struct policy_index {
     struct map addresses; /* struct ip → the struct pod * that owns it */
     struct map policies;  /* "namespace/name" → struct entry * */
     struct map set_names; /* description of a set → struct named_set * */
-    struct list sets;     /* of struct named_set: those that span namespaces */
+    struct list sets;     /* list of struct named_set: those that span namespaces */
     unsigned made;        /* counts sets and chains, for unique names */
     size_t displaced;     /* pods that report an address that another pod owns */
 };

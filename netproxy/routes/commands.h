@@ -30,7 +30,7 @@ struct command {
 struct commands {
     struct command *list;
     size_t count, next;
-    unsigned repeats; /* of the next command */
+    unsigned repeats; /* how often the command at `next` has run */
     struct buf output;
     struct arena arena; /* for arguments and inputs */
 };

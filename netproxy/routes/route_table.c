@@ -6,13 +6,13 @@
 
 #include <stdio.h>
 
-#define IPV6_MORE_BYTES 20 /* of the outer header */
+#define IPV6_MORE_BYTES 20 /* additional size of the outer header */
 #define NETWORK_ID "77"
 #define PORT "8472" /* Linux's default; Docker may use 4789 */
 
 static const struct {
     const char *device;
-    unsigned bytes; /* of its headers */
+    unsigned bytes; /* size of its headers */
 } tunnels[TUNNEL_COUNT] = {
     [TUNNEL_VXLAN] = {ROUTE_VXLAN_DEVICE, 50},
     [TUNNEL_WIREGUARD] = {ROUTE_WIREGUARD_DEVICE, 60},

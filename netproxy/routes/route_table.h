@@ -32,7 +32,7 @@
 #define ROUTE_PROTOCOL "77" /* marks our routes; the kernel only stores the number */
 #define ROUTE_VXLAN_DEVICE "keelson-vxlan"
 #define ROUTE_WIREGUARD_DEVICE "keelson-wg"
-#define ROUTE_GROUP "77"     /* of our devices */
+#define ROUTE_GROUP "77"     /* link group of our devices */
 #define ROUTE_POD_TABLE "77" /* the routing table that only pods use */
 #define WIREGUARD_KEY_SIZE 44
 #define ROUTE_MAC_TEXT_MAX 18
@@ -46,7 +46,7 @@ const char *route_mode_name(enum route_mode mode);
 
 struct route_self {
     enum route_mode mode;
-    char address[IP_TEXT_MAX], pods[IP_NETWORK_TEXT_MAX]; /* of this Node: "10.0.0.11", "10.244.1.0/24" */
+    char address[IP_TEXT_MAX], pods[IP_NETWORK_TEXT_MAX]; /* this Node's own: "10.0.0.11", "10.244.1.0/24" */
     const char *all_pods;                                 /* "10.244.0.0/16" */
     bool master; /* without pods; `pods` is its tunnel address, "250.0.0.11/32" */
     bool dual_stack;
@@ -73,7 +73,7 @@ struct route_table {
     struct tunnel_device devices[TUNNEL_COUNT];
     char key[WIREGUARD_KEY_SIZE + 1]; /* this node's public key, or "" */
     char link[IP_NETWORK_TEXT_MAX];   /* "10.0.0.11/24": this node's address on its interface; "": not found */
-    unsigned mtu;                     /* of that interface */
+    unsigned mtu;                     /* that interface's MTU */
     uint64_t sum;                     /* hash of the listing; equal if nothing has changed */
     unsigned tunnels;                 /* routes that use a tunnel */
     unsigned none;                    /* nodes that are left to the network's routers, or have no key yet */

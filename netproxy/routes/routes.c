@@ -46,22 +46,22 @@ struct routes {
     bool masters_overdue; /* an older API server forbids that watch */
     bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
     bool settled;         /* the routes have matched at least once */
-    struct err last;      /* of the last command that failed */
+    struct err last;      /* error of the last command that failed */
     struct route_self self;
-    char master_key[IP_TEXT_MAX]; /* of its entry */
+    char master_key[IP_TEXT_MAX]; /* this master's key in the ConfigMap of masters */
     struct route_table has;
     struct route_changes *kernel;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
-    unsigned denials; /* of that call */
+    unsigned denials; /* how often `publish` was forbidden */
     bool agreed;      /* the routes matched when the listing's hash was agreed_sum */
     uint64_t agreed_sum;
     uint64_t odd_since_ms; /* since when a node has another mode; 0: none has */
     bool warned;
     enum routes_state state;
     struct proc_run command;
-    struct commands commands; /* of the listing or change in progress */
+    struct commands commands; /* the steps of the listing or change in progress */
     struct timer settle, relist;
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informers, command and API call */

@@ -37,7 +37,7 @@ struct announcer {
     enum announcer_state state;
     struct proc_run command;
     const char *words[WORDS_MAX];
-    char *address, *with_bits; /* of the running command */
+    char *address, *with_bits; /* arguments of the running command */
     char device[NEIGHBOR_DEVICE_MAX];
     bool adds; /* otherwise it deletes */
     struct timer again, announce_next;
@@ -61,7 +61,7 @@ struct slice announced_address(const struct json *service, struct slice node_nam
     return here && is_address(ip) ? ip : (struct slice){NULL, 0};
 }
 
-/* --- what is wanted --- */
+/* --- wanted addresses --- */
 
 static void count(struct announcer *a, struct slice address, int by)
 {

@@ -7,7 +7,7 @@
 #include "common/buf.h"
 
 #define CONNTRACK_DIRECTORY "/proc/sys/net/netfilter"
-#define CONNTRACK_ENTRIES_MAX (1 << 24) /* of each flag */
+#define CONNTRACK_ENTRIES_MAX (1 << 24) /* largest value of each flag */
 
 /* 0 leaves the kernel's value. */
 struct conntrack_limits {

@@ -40,7 +40,7 @@ struct firewall {
     struct closing close;
 };
 
-/* --- what to change --- */
+/* --- changes --- */
 
 /* The mark covers connections to a Service where neither end is a pod, such as from a node port to another host. */
 void firewall_changes(const struct firewall_needs *needs, struct slice listing, bool rewrite, struct buf *out)

@@ -13,7 +13,7 @@ struct firewall;
 
 /* What one IP family needs. */
 struct firewall_needs {
-    const char *cidr;        /* of all pods; NULL: they do not have this family */
+    const char *cidr;        /* range of all pods; NULL: they do not have this family */
     const char *dns_address; /* NULL: the cluster DNS does not listen in this family */
     unsigned dns_port;
 };

@@ -26,7 +26,7 @@ struct iptables {
     char *cidr, *node_ip, *scheduler;
     enum iptables_state state;
     bool loaded;
-    const struct rule_table *table; /* of the running transaction */
+    const struct rule_table *table; /* input of the running transaction */
     struct proc_run command;
     struct buf input;
     struct proc_run check;

@@ -15,7 +15,7 @@ extern const char iptables_remove_script[]; /* a shell script that removes the r
 
 struct iptables_options {
     struct env *env;
-    const char *cidr; /* of the pods; copied */
+    const char *cidr; /* range of the pods; copied */
     bool hides_pods;
     struct relays *relays;           /* for the userspace mode; otherwise NULL */
     const char *scheduler, *node_ip; /* for the ipvs mode (ipvs_rules.h); copied; otherwise NULL */

@@ -15,7 +15,7 @@
 
 /* Set `cidr` and zero the rest. */
 struct iptables_rules {
-    const char *cidr;   /* of the pods; borrowed */
+    const char *cidr;   /* range of the pods; borrowed */
     bool hides_pods;    /* masquerade traffic from pods to other destinations */
     struct map changed; /* the ports to rewrite, by "namespace/service:port protocol" */
     struct map chains;  /* same keys → names of their chains, each followed by a space; key "": unassigned */

@@ -17,7 +17,7 @@ struct ipvs_rules {
     const char *scheduler;      /* as in ipvsadm, such as "rr"; borrowed */
     bool hides_pods;
     struct map servers;   /* "-t 10.96.0.1:443" → its options and real servers, a line each */
-    struct map addresses; /* of the device */
+    struct map addresses; /* those assigned to the device */
 };
 
 /* Appends the changes of servers and addresses, and the complete iptables tables. It assumes that the kernel accepts

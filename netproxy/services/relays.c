@@ -37,7 +37,7 @@ struct port {
 };
 
 struct known {
-    uint32_t address; /* of its endpoint */
+    uint32_t address; /* the endpoint that the client was given */
     uint16_t port;
     uint64_t until_ms;
 };

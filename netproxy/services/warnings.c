@@ -1,4 +1,4 @@
-/* See warnings.h. */
+/* Writes Warning Events about objects that netproxy cannot serve; see warnings.h. */
 #include "common/base.h"
 #include "netproxy/services/warnings.h"
 

@@ -18,7 +18,7 @@ struct warnings {
 };
 
 struct warning {
-    const char *api_version, *kind; /* of the object, because the informers drop them */
+    const char *api_version, *kind; /* type of the object, because the informers drop them */
     const char *reason, *message;
 };
 

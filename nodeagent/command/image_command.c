@@ -1,4 +1,4 @@
-/* See image_command.h. */
+/* Imports, lists and removes the images of nodes; see image_command.h. */
 #include "common/base.h"
 #include "nodeagent/command/image_command.h"
 

@@ -22,8 +22,8 @@ struct cri_config_options {
     const char *logs;                      /* the pod's log directory */
     const struct host_facts *host;
 
-    const char *hostname;  /* of the sandbox */
-    struct slice resolver; /* of the sandbox: its /etc/resolv.conf */
+    const char *hostname;  /* name of the sandbox */
+    struct slice resolver; /* the sandbox's /etc/resolv.conf */
 
     unsigned attempt;         /* this field and the following ones are for containers */
     const struct json *image; /* from ImageStatus */

@@ -27,11 +27,11 @@ struct call {
     void (*then)(struct call *c, int status); /* the response is in query.response */
     void (*got)(struct call *c, int status);  /* the image */
     void (*after_snapshots)(struct call *c);
-    const char *image_name; /* of the container, or of the current volume */
+    const char *image_name; /* name of the container, or of the current volume */
     enum pod_pull pull;
     struct json_doc *doc; /* holds what is kept between steps */
     struct json *image, *sandboxes, *config, *logins;
-    struct slice keyring; /* of the pull, with what the providers have added */
+    struct slice keyring; /* credentials of the pull, with what the providers have added */
     struct credential_query credentials;
     size_t next, login_index, volume_index;
     char *directory, *id, *log_directory;

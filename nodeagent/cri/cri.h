@@ -29,7 +29,7 @@ struct runtime_cri_options {
     struct node_amounts reserved;
     struct runtime_policy policy;
     const struct netns_options *network;      /* used if the runtime has no CNI configuration */
-    unsigned gc_high_percent, gc_low_percent; /* of the image filesystem (image_collect.h) */
+    unsigned gc_high_percent, gc_low_percent; /* usage of the image filesystem (image_collect.h) */
     unsigned request_ms;                      /* timeout of a request, except pulls and exec */
     struct credential_providers *providers;   /* outlives the runtime; NULL: none */
     struct runtime_events events;

@@ -29,7 +29,7 @@ struct cri_monitor {
     struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
     struct json_doc *handlers_doc;
-    struct json *handlers; /* of the last Status; NULL: none */
+    struct json *handlers; /* runtime handlers in the last Status; NULL: none */
     size_t next;
 };
 

@@ -29,14 +29,14 @@ struct stream {
     struct http_tunnel tunnel;
     struct spdy *spdy;
     struct buf waiting; /* frames written before the connection was up */
-    struct buf given;   /* of the error stream */
+    struct buf given;   /* contents of the error stream */
     char *address, *target;
     struct http_header headers[4];
     bool is_open[CHANNEL_COUNT];   /* the streams in use */
     bool is_ended[CHANNEL_COUNT];  /* closed by the runtime */
     bool is_closed[CHANNEL_COUNT]; /* by us */
     bool querying, dialing, connected, paused, canceled;
-    char *id, *directory; /* of the container, for attach */
+    char *id, *directory; /* identify the container, for attach */
     int64_t connected_ms;
     bool heard; /* some output has arrived */
     struct timer timer;

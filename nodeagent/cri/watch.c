@@ -273,7 +273,7 @@ bool cri_watch_any(const struct runtime_cri *rt, const char *uid)
     return false;
 }
 
-/* --- what containers write --- */
+/* --- writable layers --- */
 
 static void on_layers(struct cri_query *q, int status, const struct err *why)
 {

@@ -1,4 +1,4 @@
-/* See device_plugins.h. The connection to each plugin has these states:
+/* Tracks device plugins and their devices; see device_plugins.h. The connection to each plugin has these states:
  *
  *   RESTING ──(registered, or after a delay)──▶ GET_OPTIONS ──▶ WATCHING
  *      ▲─────────────(the call ended)────────────────┴─────────────┘
@@ -132,7 +132,7 @@ static void on_expiry(struct timer *t)
     e->all->changed(e->all->arg);
 }
 
-/* Of devices with the same ID the first counts. */
+/* Among devices with the same ID the first counts. */
 static void on_listed(struct grpc_query *q)
 {
     struct entry *e = q->data;

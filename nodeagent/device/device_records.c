@@ -1,5 +1,5 @@
-/* See device_records.h. Files are replaced atomically but not synced: after a power loss no container runs, and each
- * pod is prepared again. */
+/* Stores which devices each pod holds; see device_records.h. Files are replaced atomically but not synced: after a
+ * power loss no container runs, and each pod is prepared again. */
 #include "common/base.h"
 #include "nodeagent/device/device_records.h"
 
@@ -30,7 +30,7 @@ static void on_file(void *arg, const char *name)
 {
     struct device_records *r = arg;
     struct err err = {.message = "it is not an object"};
-    if (name[0] == '.') /* of an interrupted write */
+    if (name[0] == '.') /* left by an interrupted write */
         return;
     struct record *one = record_new();
     char *path = mem_printf("%s/%s", r->directory, name);

@@ -1,4 +1,4 @@
-/* See device_rules.h. Messages are the kubelet's. */
+/* Chooses a pod's devices; see device_rules.h. Messages are the kubelet's. */
 #include "common/base.h"
 #include "nodeagent/device/device_rules.h"
 
@@ -233,7 +233,7 @@ bool device_serves_request(const struct json *device, const char *request)
 struct builder {
     struct json_doc *d;
     struct json *edits;
-    struct map names; /* of CDI devices */
+    struct map names; /* a set of CDI device names */
 };
 
 static void cdi_add(struct builder *b, struct slice name)

@@ -7,7 +7,7 @@
 #include "common/map.h"
 #include "nodeagent/pod/pod_spec.h"
 
-#define DEVICE_LIST_MAX 1024 /* of each list in a plugin's response, and of a container's CDI devices */
+#define DEVICE_LIST_MAX 1024 /* length of each list in a plugin's response, and of a container's CDI devices */
 
 /* A member that is a string, or "": protobuf omits empty strings. */
 const char *device_text(const struct json *object, const char *path);

@@ -189,7 +189,7 @@ void devices_cancel(struct devices_call *c)
     }
 }
 
-/* --- what pods hold --- */
+/* --- devices that pods hold --- */
 
 bool devices_holds(const struct devices *d, const char *uid) { return device_records_get(&d->records, uid) != NULL; }
 

@@ -28,7 +28,7 @@ struct devices_call {
     size_t index;                                                            /* for devices_edit: of the container */
     bool runtime_has_cdi;                                                    /* for devices_edit */
     void (*done)(struct devices_call *c, int status, const struct err *why); /* once, never inside a call */
-    void *data;                                                              /* of the caller */
+    void *data;                                                              /* for the caller's use */
 
     const char *reason;   /* a literal, for the Event of a failure */
     struct json_doc *doc; /* holds `edits`; the caller frees it */

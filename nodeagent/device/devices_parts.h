@@ -37,9 +37,9 @@ struct device_task {
     enum device_wait waits_for;
     const char *lock; /* a resource or a claim's UID, which it holds or waits for; NULL: none */
     bool canceled;
-    int status; /* of the last request, and finally of the call */
+    int status; /* result of the last request, and finally of the call */
     struct err why;
-    const struct json *response; /* of the last request */
+    const struct json *response; /* result of the last request */
 
     struct json_doc *doc; /* holds the trees and texts of the task */
     struct json *work;    /* what is left to do: a list */

@@ -1,5 +1,6 @@
-/* See dra_drivers.h. Each endpoint is asked for its stream of device health, and again whenever that ends. A driver
- * without this service responds with an error, so the call also shows whether the driver is alive. */
+/* Tracks the DRA drivers of this node; see dra_drivers.h. Each endpoint is asked for its stream of device health, and
+ * again whenever that ends. A driver without this service responds with an error, so the call also shows whether the
+ * driver is alive. */
 #include "common/base.h"
 #include "nodeagent/device/dra_drivers.h"
 

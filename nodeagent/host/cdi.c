@@ -1,4 +1,4 @@
-/* See cdi.h. The format is that of the CDI specification, versions 0.3.0 to 1.1.0. */
+/* Resolves CDI devices; see cdi.h. The format is that of the CDI specification, versions 0.3.0 to 1.1.0. */
 #include "common/base.h"
 #include "nodeagent/host/cdi.h"
 
@@ -7,7 +7,7 @@
 
 struct match {
     const char *file;    /* NULL: none yet */
-    struct json *edits;  /* of the device */
+    struct json *edits;  /* containerEdits of the device */
     struct json *common; /* {"edits"} of the whole spec, shared by its devices */
     int priority;
     bool conflicts;
@@ -17,7 +17,7 @@ struct match {
 
 struct member {
     const char *name;
-    bool (*is_valid)(const struct json *v); /* of the value, or of each element */
+    bool (*is_valid)(const struct json *v); /* checks the value, or each element */
     bool is_list, is_required;
     const struct member *members; /* instead of `is_valid`, for objects; ends with {0} */
 };

@@ -11,7 +11,7 @@
 struct cdi_search {
     struct json_doc *doc;
     struct map wanted;  /* "vendor.com/class=name" → its best match so far */
-    struct err problem; /* of a file that may be why a device is missing */
+    struct err problem; /* error in a file that may be why a device is missing */
 };
 
 void cdi_search_want(struct cdi_search *s, const char *name);

@@ -1,4 +1,5 @@
-/* See grpc_listener.h. Only root can reach the socket, so an idle connection is left open. */
+/* Serves gRPC on a unix socket; see grpc_listener.h. Only root can reach the socket, so an idle connection is left
+ * open. */
 #include "common/base.h"
 #include "nodeagent/host/grpc_listener.h"
 

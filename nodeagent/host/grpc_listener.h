@@ -15,7 +15,7 @@ struct grpc_handler {
 struct grpc_listener_options {
     struct env *env;
     const char *directory;               /* created if it is missing; all sockets in it are removed */
-    const char *file;                    /* of the socket */
+    const char *file;                    /* path of the socket */
     const struct grpc_handler *handlers; /* ends with {0}; outlives the listener */
     void *arg;
 };

@@ -32,7 +32,7 @@ struct grpc_method {
 struct grpc_query {
     void (*done)(struct grpc_query *a, int status, const struct err *why); /* as in grpc_call */
     void (*on_message)(struct grpc_query *a); /* for each message of a stream, in `response`; NULL: the call is unary */
-    void *data;                               /* of the caller */
+    void *data;                               /* for the caller's use */
     struct json *response;                    /* valid while a callback runs */
 
     struct grpc_call call; /* private from here on */

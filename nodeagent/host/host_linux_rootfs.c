@@ -22,12 +22,12 @@
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/host/host_linux_parts.h"
 
-#define ACCOUNTS_BYTES_MAX (10 * 1024 * 1024) /* of /etc/passwd and of /etc/group */
+#define ACCOUNTS_BYTES_MAX (10 * 1024 * 1024) /* size of /etc/passwd and of /etc/group */
 #define JSON_BYTES_MAX (16 * 1024 * 1024)
 #define LOOKUP_TRIES_MAX 64 /* any rename or mount on the machine can make the kernel give up a lookup with ".." */
 
 struct rootfs {
-    const char *directory; /* of the attempt */
+    const char *directory; /* the attempt's directory */
     int root;
     const struct json *wanted; /* HOST_ROOTFS.json */
     struct json_doc *doc;

@@ -225,7 +225,7 @@ int host_own_main(int argc, char **argv)
     return 1;
 }
 
-/* --- which files depend on a group --- */
+/* --- files that depend on a group --- */
 
 static bool needs_group(int place, const struct host_group_need *need, unsigned depth, size_t *files_left)
 {

@@ -39,10 +39,10 @@ struct unpack {
     size_t lower_count;
     bool is_alone; /* the layers below are not available */
     bool inherits, has_whiteouts;
-    char parent_name[PATH_MAX], parent[PATH_MAX]; /* of the previous entry: as named, and resolved */
+    char parent_name[PATH_MAX], parent[PATH_MAX]; /* directory of the previous entry: as named, and resolved */
     const struct directory_time *times;
     struct arena arena;
-    const char *path; /* of the entry that is being created */
+    const char *path; /* destination of the entry that is being created */
     struct err err;
 };
 

@@ -1,4 +1,4 @@
-/* See image_tar.h. */
+/* Reads tar archives with libarchive; see image_tar.h. */
 #include "common/base.h"
 #include "nodeagent/host/image_tar.h"
 

@@ -1,4 +1,4 @@
-/* Reads a tar archive, plain or compressed with gzip, zstd, xz or bzip2, entry by entry. This is the home of
+/* Reads a tar archive, plain or compressed with gzip, zstd, xz or bzip2, entry by entry. Only image_tar.c calls
  * libarchive. The library is loaded on first use, because it and its dependencies would otherwise cost memory and
  * start-up time in the agent and in every shim. host_linux_unpack.c calls this. */
 #ifndef NODEAGENT_HOST_IMAGE_TAR_H
@@ -23,7 +23,7 @@ struct image_tar_entry {
     const char *name, *link;
     int64_t mode, uid, gid, mtime_s, mtime_ns;
     uint64_t device;
-    int64_t size_bytes; /* of the file, holes included */
+    int64_t size_bytes; /* size of the file, holes included */
 };
 
 struct image_tar;

@@ -9,7 +9,7 @@
 
 struct plugin {
     char *name, *endpoint;
-    void *data; /* of its type */
+    void *data; /* for the handler of its plugin type */
 };
 
 struct plugin_type {

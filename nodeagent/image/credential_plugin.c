@@ -1,4 +1,4 @@
-/* See credential_plugin.h. */
+/* Reads and writes the formats of image credential providers; see credential_plugin.h. */
 #include "common/base.h"
 #include "nodeagent/image/credential_plugin.h"
 

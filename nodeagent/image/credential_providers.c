@@ -1,4 +1,5 @@
-/* See credential_providers.h. A query asks the providers that match its image, in their order:
+/* Runs image credential providers; see credential_providers.h. A query asks the providers that match its image, in
+ * their order:
  *
  *   cached ──▶ the next provider
  *   another query runs the plugin for this image ──▶ WAITS for that response

@@ -37,7 +37,7 @@ struct credential_query {
     struct buf keyring; /* a keyring of credentials.h, which the query extends; the caller fills and releases it */
     const char *failed; /* the name of a plugin that failed, or NULL; valid as long as `providers` */
 
-    size_t index;                        /* of the current provider */
+    size_t index;                        /* index of the current provider */
     struct json_doc *doc;                /* holds `identity` */
     struct credential_identity identity; /* for the current provider */
     enum { CREDENTIAL_QUERY_IDLE, CREDENTIAL_QUERY_RUNS, CREDENTIAL_QUERY_WAITS } state;

@@ -1,4 +1,4 @@
-/* See image_access.h. */
+/* Records and checks which credentials may use an image; see image_access.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_access.h"
 

@@ -13,7 +13,7 @@
 #include "common/encoding/json.h"
 #include "nodeagent/image/image_ref.h"
 
-#define IMAGE_ACCESS_PROOFS_MAX 200 /* of one image and repository; the oldest are dropped */
+#define IMAGE_ACCESS_PROOFS_MAX 200 /* proofs per image and repository; the oldest are dropped */
 
 /* `id` is "sha256:…", of the image's configuration. `keyring` is the pod's. */
 bool image_access_allows(const char *root, struct slice id, const struct image_ref *ref, struct slice keyring);

@@ -20,7 +20,7 @@ struct image_collect {
     struct timer timer;
     struct map used; /* ID → monotonic time of last use */
     struct proc_run run;
-    struct arena arena; /* of one round */
+    struct arena arena; /* memory for one round */
     const char **argv;
     size_t argc;
     bool running, removing, closed, warned;

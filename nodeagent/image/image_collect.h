@@ -26,7 +26,7 @@ struct image_collect;
 struct image_collect_options {
     struct env *env;
     const char *root;            /* a path on the filesystem to check */
-    const char *layout;          /* of pulled images */
+    const char *layout;          /* OCI layout of pulled images */
     const char *layers;          /* the directory of unpacked layers */
     const char *self;            /* the agent's executable, for helpers (host.h) */
     struct image_users users[2]; /* the store's requests, and the runtime */

@@ -1,4 +1,4 @@
-/* See image_fetch.h. */
+/* Downloads an image's blobs with curl; see image_fetch.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_fetch.h"
 

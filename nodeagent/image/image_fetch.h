@@ -14,7 +14,7 @@ struct image_fetch {
     struct image_head registry; /* a request for the manifest; it is not started */
     const char *self;           /* the agent's executable */
     const char *layout;         /* has an empty directory blobs/sha256, or links in it */
-    struct slice text;          /* of the manifest */
+    struct slice text;          /* JSON of the manifest */
     const struct json *manifest;
     struct arena *arena;
     void (*done)(struct image_fetch *f, int status); /* may run inside the call; `err` has the reason */

@@ -1,4 +1,4 @@
-/* See image_head.h. */
+/* Asks a registry for a manifest's digest; see image_head.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_head.h"
 
@@ -99,7 +99,7 @@ static void on_token(struct proc_run *run, int status, const struct proc_exit *e
     json_doc_free(d);
 }
 
-/* Of `Bearer realm="…",service="…",scope="…"`. */
+/* Returns one parameter of `Bearer realm="…",service="…",scope="…"`. */
 static struct slice parameter(struct slice challenge, const char *name)
 {
     (void)slice_cut(&challenge, ' ');

@@ -15,13 +15,13 @@
 /* The caller embeds it, sets the first group of fields and zeroes the rest. They are borrowed until `done`. */
 struct image_head {
     struct env *env;
-    const char *url;                                        /* of the manifest */
+    const char *url;                                        /* location of the manifest */
     const struct json *login;                               /* from credentials_lookup; NULL: anonymous */
     bool insecure;                                          /* accept any certificate */
     const char *output;                                     /* NULL: HEAD; else `url` is downloaded to this file */
     void (*done)(struct image_head *h, const char *digest); /* never inside a call; NULL: not known */
 
-    int http_status, curl_status; /* of the last request for `url`; 0: there was no response; curl succeeded */
+    int http_status, curl_status; /* results of the last request for `url`; 0: there was no response; curl succeeded */
     struct proc_run run;
     const char *argv[32];
     struct buf headers, token_url;

@@ -1,4 +1,5 @@
-/* See image_import.h. Every file of the input is first stored in the result under its digest, and read only there. */
+/* Converts image archives; see image_import.h. Every file of the input is first stored in the result under its digest,
+ * and read only there. */
 #include "common/base.h"
 #include "nodeagent/image/image_import.h"
 
@@ -139,7 +140,7 @@ static int oci_image_read(struct import *im, const struct json *entry)
     return rv < 0 ? rv : image_add(im, descriptor, image_layout_name(entry), image_layout_digest(entry));
 }
 
-/* Of the CPU variants with one name, only the lowest is imported. */
+/* Among the CPU variants with one name, only the lowest is imported. */
 static bool is_chosen(const struct json *index, const struct json *entry, const char *architecture)
 {
     bool chosen = image_entry_is_for(entry, architecture);

@@ -11,7 +11,7 @@
 
 #define IMAGE_LAYERS_MAX 128
 #define IMAGE_DIGEST_HEX 64
-#define IMAGE_JSON_BYTES_MAX (4 * 1024 * 1024) /* of an index, a manifest or a configuration */
+#define IMAGE_JSON_BYTES_MAX (4 * 1024 * 1024) /* size of an index, a manifest or a configuration */
 #define IMAGE_INDEX_DEPTH_MAX 4
 #define IMAGE_FULL_NAME_KEY                                                                                            \
     "io.containerd.image.name" /* an annotation; where it is set, the OCI name is only the tag */
@@ -37,7 +37,7 @@ int64_t image_manifest_size(const struct json *manifest); /* bytes of its layers
 
 /* These take an entry of the index. */
 struct slice image_layout_name(const struct json *entry);
-struct slice image_layout_digest(const struct json *entry); /* of its blob */
+struct slice image_layout_digest(const struct json *entry); /* names the entry's blob */
 struct slice
 image_layout_source(const struct json *entry);           /* its digest in the registry or archive; empty: not known */
 int64_t image_layout_added_ms(const struct json *entry); /* wall time; 0: not known */

@@ -1,4 +1,4 @@
-/* See image_pull.h. */
+/* Runs the steps of one image pull; see image_pull.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_pull.h"
 

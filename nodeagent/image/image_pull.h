@@ -38,7 +38,7 @@ struct image_pull {
     void (*done)(struct image_pull *p, int status); /* never inside a call; `err` has the reason */
     void *data;
 
-    char url[1024];                 /* of the manifest. The caller passes that of the last pull, or "" */
+    char url[1024];                 /* location of the manifest. The caller passes that of the last pull, or "" */
     char digest[IMAGE_DIGEST_SIZE]; /* the registry's; "": not known */
     bool unchanged;                 /* nothing was copied */
     const struct json *proofs;      /* credentials_proofs_of the login that worked; valid inside callbacks */

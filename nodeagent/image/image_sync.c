@@ -1,11 +1,11 @@
-/* See image_sync.h. */
+/* Syncs unpacked layers to disk; see image_sync.h. */
 #include "common/base.h"
 #include "nodeagent/image/image_sync.h"
 
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
-#define ARGUMENTS_MAX 256 /* of one helper; further layers wait for the next */
+#define ARGUMENTS_MAX 256 /* layers per helper; further layers wait for the next */
 #define SYNC_TIMEOUT_MS 600000
 
 struct image_sync {
@@ -14,7 +14,7 @@ struct image_sync {
     unsigned delay_ms;
     struct timer timer;
     struct proc_run run;
-    struct arena arena; /* of the arguments */
+    struct arena arena; /* memory for the arguments */
     const char **argv;  /* NULL: no helper runs */
     size_t argc;
     bool is_closed;

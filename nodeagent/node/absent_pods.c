@@ -1,5 +1,5 @@
-/* See absent_pods.h. A pod is listed by its name, because a node's GET of a deleted pod is forbidden. That list fails
- * if the pod is corrupt. */
+/* Confirms the deletion of pods; see absent_pods.h. A pod is listed by its name, because a node's GET of a deleted pod
+ * is forbidden. That list fails if the pod is corrupt. */
 #include "common/base.h"
 
 #include "common/kube/path.h"

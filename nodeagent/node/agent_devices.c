@@ -1,4 +1,4 @@
-/* See agent_devices.h. */
+/* Connects devices to the agent's pods and to the Node's status; see agent_devices.h. */
 #include "common/base.h"
 #include "nodeagent/node/agent_devices.h"
 

@@ -24,7 +24,7 @@ struct pod_disk {
     char *uid;
     char *path;   /* for the helper; NULL: a CSI driver measures it */
     char *volume; /* for a CSI volume: the name of the PersistentVolume */
-    char *labels; /* of a PVC's metrics; NULL: not a PVC */
+    char *labels; /* for a PVC's metrics; NULL: not a PVC */
     enum disk_kind kind;
     bool busy;
     uint64_t seen, due_ms; /* seen: the latest refresh that found its pod running */
@@ -71,7 +71,7 @@ static void disk_free(struct pod_disk *d)
     mem_free(d);
 }
 
-/* --- what there is to measure --- */
+/* --- volumes and containers to measure --- */
 
 /* Marks the disk as present. Returns it if it is new, for the caller to describe; else NULL. */
 static struct pod_disk *disk_see(struct disk_stats *s, const struct pod *p, enum disk_kind kind, const char *name)

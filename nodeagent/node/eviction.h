@@ -19,7 +19,7 @@ struct eviction_reading {
 struct eviction_threshold {
     const char *signal; /* "memory.available" */
     enum eviction_resource resource;
-    unsigned percent; /* of the capacity; 0: use `amount` */
+    unsigned percent; /* share of the capacity; 0: use `amount` */
     uint64_t amount;
     bool soft;
     uint64_t grace_ms;   /* a soft threshold applies after it has been crossed this long */

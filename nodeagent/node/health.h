@@ -14,7 +14,7 @@ struct health {                   /* zeroed: no failures */
     uint64_t failed[HEALTH_PODS]; /* hashes of the pods' UIDs */
     size_t failed_count;
     uint64_t failed_at_ms;
-    char why[ERR_MESSAGE_MAX]; /* of the last failure */
+    char why[ERR_MESSAGE_MAX]; /* cause of the last failure */
 };
 
 void health_started(struct health *h);

@@ -1,4 +1,4 @@
-/* See pod_admission.h. New pods are decided one at a time, oldest first.
+/* Admits or rejects the node's new pods; see pod_admission.h. New pods are decided one at a time, oldest first.
  *
  *   QUEUED ──does not fit──▶ CHECKING ──the Node was read──▶ CHECKED ──does not fit──▶ REJECTED: its status is written
  *     └─fits─▶ worker ◀── PREEMPTING ◀──others must go────────┴─fits─▶ worker

@@ -1,4 +1,4 @@
-/* See pod_admission_rules.h. */
+/* The node's rules for admission and preemption; see pod_admission_rules.h. */
 #include "common/base.h"
 #include "nodeagent/node/pod_admission_rules.h"
 
@@ -69,7 +69,7 @@ static bool check_sysctls(struct review *r)
     return why == NULL || reject(r, "SysctlForbidden", why);
 }
 
-/* Of the features that a pod can need, this is the only one that report.c does not declare. */
+/* Among the features that a pod can need, this is the only one that report.c does not declare. */
 static bool check_declared_features(struct review *r)
 {
     return !r->pod->own_users || !r->pod->host_network ||

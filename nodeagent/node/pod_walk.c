@@ -1,4 +1,4 @@
-/* See pod_walk.h. */
+/* Visits the agent's pods in time slices; see pod_walk.h. */
 #include "common/base.h"
 #include "nodeagent/node/pod_walk.h"
 

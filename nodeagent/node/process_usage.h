@@ -11,7 +11,7 @@ struct nodeagent;
 /* Keeps the counters from falling when a process exits. Zeroed: nothing was read yet. */
 struct process_counters {
     struct map last;            /* process ID → its last struct usage_reading */
-    struct usage_reading total; /* of all processes so far */
+    struct usage_reading total; /* sum over all processes so far */
 };
 
 /* False: the usage is not known. */

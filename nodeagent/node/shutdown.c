@@ -20,7 +20,7 @@ struct shutdown {
     struct nodeagent *a;
     struct shutdown_plan plan;
     enum shutdown_state state;
-    size_t group;       /* of ENDING */
+    size_t group;       /* in ENDING, the group of pods that is terminating */
     struct timer timer; /* in ENDING, the group's deadline; without a helper, its restart */
     struct proc_session session;
     bool runs, warned; /* the helper runs; the lack of logind was logged */

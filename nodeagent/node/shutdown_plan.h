@@ -22,7 +22,7 @@ struct shutdown_plan {
  * groups, as in "0=60s,100000=10s". ERR_BAD_REQUEST names the flag. */
 int shutdown_plan_parse(unsigned grace_ms, unsigned critical_ms, const char *by_priority, struct shutdown_plan *ret,
                         struct err *reterr);
-uint64_t shutdown_plan_ms(const struct shutdown_plan *plan); /* of all groups together */
+uint64_t shutdown_plan_ms(const struct shutdown_plan *plan); /* sum over all groups together */
 size_t shutdown_group_of(const struct shutdown_plan *plan, const struct pod *p);
 
 #endif

@@ -2,7 +2,13 @@
  *
  *   running ──(its manifest is removed or changed)──▶ terminating ──(cleaned up)──▶ removed, or the new pod runs
  *
- * Whenever a static pod or its mirror changes, the two are compared, and one API call at a time reconciles them. */
+ * Whenever a static pod or its mirror changes, the two are compared, and one API call at a time reconciles them.
+ *
+ * Invariants:
+ * - Only the manifests decide what runs. A static pod needs no API server, because it may be one.
+ * - A name has at most one running pod. Its replacement waits, because both may need the same ports and files.
+ * - A source that cannot be read stops no pod.
+ * - A mirror without a static pod is deleted only after the URL has been read, because the URL may define that pod. */
 #include "common/base.h"
 #include "nodeagent/node/static_pods.h"
 
@@ -28,7 +34,7 @@ struct static_pod {
     enum source source;
     bool listed; /* seen in the current read */
     bool ending;
-    char *next_uid; /* of the pod that replaces it after its termination, or NULL */
+    char *next_uid; /* the pod that replaces it after its termination, or NULL */
     struct buf next;
 };
 
@@ -205,6 +211,7 @@ static int take(struct static_pods *s, struct slice text, const char *where, str
     return manifest_read(text, &source, on_pod, s, reterr);
 }
 
+/* Like the kubelet, this ignores names that begin with a dot, such as editors' temporary files. */
 static void read_file(void *arg, const char *name)
 {
     struct static_pods *s = arg;
@@ -290,7 +297,7 @@ static void read_manifests(struct timer *t)
 }
 static void read_sent(struct timer *t) { read_directory(container_of(t, struct static_pods, timers[SENT]), SENT); }
 
-/* --- what a client sends --- */
+/* --- pods from POST /pods --- */
 
 static void note_key(void *arg, const char *key, const char *uid, struct slice json)
 {
@@ -404,6 +411,7 @@ static void on_node(struct kube_call *call, int status, struct slice body, const
     mem_free(path);
 }
 
+/* A mirror pod needs the Node's UID: NodeRestriction requires the Node as its owner. */
 static void make(struct mirror *m)
 {
     char *path = kube_path("/api/v1/nodes/%s", m->of->a->name);
@@ -413,6 +421,7 @@ static void make(struct mirror *m)
     mem_free(path);
 }
 
+/* A mirror has no containers, so it needs no grace period. The precondition protects a newer pod with its name. */
 static void unmake(struct mirror *m, const struct object *pod)
 {
     char *path = kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(pod->namespace), SLICE_ARGS(pod->name));
@@ -426,6 +435,7 @@ static void unmake(struct mirror *m, const struct object *pod)
     mem_free(options);
 }
 
+/* A pod's spec is mostly immutable, so an outdated mirror is deleted and then created again, as by the kubelet. */
 static void sync(struct mirror *m)
 {
     struct static_pods *s = m->of;

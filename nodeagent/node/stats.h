@@ -26,6 +26,6 @@ void stats_report(struct stats *s, struct usage_report *ret); /* a new report of
 /* Puts /proc/PID/net/dev of the pod's sandbox into `text`. False: it cannot be read, or the pod uses the node's
  * network. */
 bool stats_read_network(const struct nodeagent *a, const struct pod *p, struct buf *text);
-void stats_print_metrics(struct stats *s, struct buf *out); /* of PVCs and of the agent's certificates */
+void stats_print_metrics(struct stats *s, struct buf *out); /* covers PVCs and the agent's certificates */
 
 #endif

@@ -27,7 +27,7 @@ struct volume_reclaim {
     struct informer *volumes; /* those with a directory on this node; NULL: closed */
     enum reclaim_state state;
     struct map failed;                      /* names of volumes that wait for the retry timer */
-    char *name, *uid, *version, *directory; /* of the current volume */
+    char *name, *uid, *version, *directory; /* describe the current volume */
     struct proc_run run;
     const char *argv[5];
     struct kube_call call;

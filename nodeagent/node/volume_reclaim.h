@@ -24,7 +24,7 @@ struct volume_reclaim_options {
     struct events *events;
     const char *node;      /* its name */
     const char *root;      /* the agent's directory */
-    const char *directory; /* of this node's volumes; nothing outside it is removed */
+    const char *directory; /* holds this node's volumes; nothing outside it is removed */
     const char *self;      /* the agent's executable, for helpers (host.h) */
 }; /* texts are copied */
 

@@ -1,4 +1,4 @@
-/* See env_file.h. */
+/* Parses environment files; see env_file.h. */
 #include "common/base.h"
 #include "nodeagent/pod/env_file.h"
 

@@ -1,4 +1,5 @@
-/* See huge_pages.h. The API requires a request of huge pages to equal its limit, so only limits are read. */
+/* Computes a pod's huge pages; see huge_pages.h. The API requires a request of huge pages to equal its limit, so only
+ * limits are read. */
 #include "common/base.h"
 #include "nodeagent/pod/huge_pages.h"
 

@@ -4,7 +4,7 @@
 #include "nodeagent/pod/resources.h"
 
 #define MEMORY_LOW_BYTES (100LL * 1024 * 1024)
-#define CRITICAL_PRIORITY 2000000000 /* of system-cluster-critical */
+#define CRITICAL_PRIORITY 2000000000 /* value of system-cluster-critical */
 
 static uint64_t without(uint64_t all, uint64_t reserved) { return all - MIN(all, reserved); }
 

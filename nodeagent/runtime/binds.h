@@ -17,7 +17,7 @@ struct binds {
     const struct pod_container *container;
     const char *root; /* the agent's directory */
     const char *pod_directory;
-    const char *directory;    /* of this attempt */
+    const char *directory;    /* the attempt's directory */
     const struct json *image; /* its configuration; NULL: a CRI runtime creates its VOLUMEs */
     int64_t image_uid;        /* for a CRI runtime: the image's user */
     const struct pod_data *fetched;
@@ -25,7 +25,7 @@ struct binds {
     bool own_users;      /* user namespace: the shim mounts all sources first (HOST_STAGE) */
     bool can_recurse;    /* the runtime can make mounts recursively read-only */
     const char *shm;     /* source of /dev/shm; NULL for an older agent's pod: one per container */
-    struct arena *arena; /* of the results */
+    struct arena *arena; /* memory for the results */
 
     struct oci_bind *binds; /* parents come before nested mounts */
     size_t count;

@@ -1,11 +1,11 @@
-/* See device_binds.h. */
+/* Adds device mounts and device nodes to a container's binds; see device_binds.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/device_binds.h"
 
 #include "common/kube/fields.h"
 
 #define ITEMS_MAX 1024 /* mounts, and device nodes, of one container */
-#define NESTING_MAX 3  /* of directories below one that a plugin gives as a device */
+#define NESTING_MAX 3  /* depth of directories below one that a plugin gives as a device */
 
 size_t device_binds_count(const struct json *edits) { return edits == NULL ? 0 : 2 * ITEMS_MAX; }
 

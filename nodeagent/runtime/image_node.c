@@ -1,4 +1,4 @@
-/* See image_node.h. */
+/* Accesses a node's images from outside the agent; see image_node.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/image_node.h"
 

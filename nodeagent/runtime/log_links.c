@@ -1,4 +1,4 @@
-/* See log_links.h. */
+/* Creates and removes the links to container logs; see log_links.h. */
 #include "common/base.h"
 #include "nodeagent/runtime/log_links.h"
 

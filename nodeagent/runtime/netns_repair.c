@@ -37,10 +37,10 @@ enum repair_state { REPAIR_IDLE, REPAIR_LISTING, REPAIR_SUSPECTING, REPAIR_CALLI
 struct netns_repair {
     struct env *env;
     struct netns_options options;
-    struct arena texts; /* of `options` */
+    struct arena texts; /* memory for `options` */
     bool cri;
     struct netfilter *kernel;
-    uint64_t sum;     /* of the built-in chains before the last listing */
+    uint64_t sum;     /* checksum of the built-in chains before the last listing */
     uint64_t suspect; /* hash of the listing in which something was missing; 0: none */
     bool failed;      /* the last listing or call failed */
     enum repair_state state;
@@ -57,7 +57,7 @@ struct netns_repair {
     void *stopped_arg;
 };
 
-/* --- which pods have host ports --- */
+/* --- pods with host ports --- */
 
 /* The cache outlives a reboot, and other runtimes write to it. So a pod counts as alive only while the host's ends
  * of its veth pairs exist. /proc/sys/net shows this network namespace, while /sys may show another. */
@@ -117,7 +117,7 @@ static bool uses_portmap(const struct json *pod)
     return json_find(json_at(pod, "network.plugins"), "type", SLICE("portmap")) != NULL;
 }
 
-/* --- what is missing --- */
+/* --- missing rules --- */
 
 static bool has_rule(struct slice listing, enum ip_family family, const char *chain, const char *text)
 {

@@ -1,4 +1,11 @@
-/* The work that both runtimes share; see runtime_work.h. */
+/* The work that both runtimes share; see runtime_work.h.
+ *
+ * Invariants:
+ * - A call's `done` runs once, from the loop, after runtime_work_finish. The call and its arena are freed before
+ *   that.
+ * - A call runs at most one helper at a time, because they share `run` and `argv`.
+ * - Work that can block for long, such as removing a tree, runs in a helper process.
+ * - Each attempt of a container starts without the files of an earlier try with the same number. */
 #include "common/base.h"
 #include "nodeagent/runtime/runtime_work.h"
 
@@ -130,6 +137,7 @@ char *runtime_work_attempt_directory(struct runtime_work *w, unsigned attempt)
                         runtime_work_container(w)->name, attempt);
 }
 
+/* The layout is the kubelet's, because log shippers derive the pod and the container from the path. */
 char *runtime_log_directory(const char *root, const char *namespace, const char *name, const char *uid,
                             const char *container)
 {
@@ -188,6 +196,7 @@ const char *runtime_work_hostname(struct runtime_work *w)
     return p->host_network ? w->place->facts.hostname : pod_hostname(p, w->place->cluster_domain, &w->arena);
 }
 
+/* setHostnameAsFQDN can exceed the kernel's limit. Like the kubelet, this fails instead of truncating the name. */
 int runtime_work_hostname_check(struct runtime_work *w)
 {
     const char *name = runtime_work_hostname(w);
@@ -275,7 +284,7 @@ static void help_within(struct runtime_work *w, size_t n, unsigned timeout_ms,
     w->helped = then;
     w->argv[0] = w->place->self;
     w->argv[n] = NULL;
-    buf_release(&w->run.output); /* of the previous process */
+    buf_release(&w->run.output); /* left by the previous process */
     buf_release(&w->run.errors);
     w->run = (struct proc_run){
         .argv = w->argv, .stdout_fd = -1, .stderr_fd = -1, .timeout_ms = timeout_ms, .done = on_helped, .data = w};
@@ -316,7 +325,7 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
     runtime_work_remove(w, paths, NULL, then);
 }
 
-/* --- what containers are made with --- */
+/* --- cgroups, environment and credentials --- */
 
 int runtime_work_cgroup_make(struct runtime_work *w, const char *cgroup_root)
 {
@@ -333,6 +342,7 @@ int runtime_work_cgroup_limit(struct runtime_work *w, const char *cgroup_root)
     return rv;
 }
 
+/* As in the kubelet, a memory limit is not lowered below the usage, because that could kill the container. */
 int runtime_work_resize_check(struct runtime_work *w, const char *cgroup_root, const char *name)
 {
     const struct pod_container *c = runtime_work_container(w);
@@ -354,6 +364,7 @@ static int env_file_read(const void *arg, const char *volume, const char *path, 
     return rv;
 }
 
+/* The downward API reports the node's allocatable amount for a limit that a container does not set. */
 struct environment_facts runtime_work_facts(const struct runtime_work *w)
 {
     const struct node_amounts allocatable = node_allocatable(&w->place->facts, &w->place->reserved);
@@ -432,6 +443,7 @@ void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct run
 
 /* --- attempts --- */
 
+/* The previous attempt stays, for `kubectl logs --previous` and lastState. The one before it is removed. */
 void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
 {
     const struct pod *p = w->request->pod;
@@ -515,6 +527,7 @@ int runtime_work_stop_signal(const char *directory)
     return signal;
 }
 
+/* Kubernetes shows a failed start as a terminated container, to which the restart policy and back-off apply. */
 int runtime_work_attempt_unstarted(struct runtime_work *w, const char *directory)
 {
     char text[32];

@@ -52,7 +52,7 @@ struct runtime_work {
     struct arena arena;
     struct proc_run run; /* one process at a time */
     const char *argv[36];
-    struct err err;     /* of the last failure */
+    struct err err;     /* cause of the last failure */
     bool canceled;      /* by the caller */
     struct list link;   /* in the runtime's calls */
     struct timer timer; /* fails a SANDBOX_STOP whose containers do not exit; other verbs may initialise it again */
@@ -125,7 +125,7 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b);
 struct runtime_attempt {
     const char *directory, *id, *image_id, *log_file;
     const char *runtime; /* prefix of the ID; NULL: the OCI runtime's name */
-    int stop_signal;     /* of its image; 0: SIGTERM, or the runtime knows it */
+    int stop_signal;     /* from its image; 0: SIGTERM, or the runtime knows it */
 };
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a);
 /* The signal that asks the attempt in `directory` to stop. */

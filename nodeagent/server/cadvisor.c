@@ -48,7 +48,7 @@ enum figure {
     FIGURES
 };
 
-#define DEVICES_MAX 16   /* of one container */
+#define DEVICES_MAX 16   /* devices per container */
 #define PERIOD_US 100000 /* as in the runtime's configuration (oci_spec.c) */
 
 static const struct {

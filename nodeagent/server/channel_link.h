@@ -18,7 +18,7 @@ struct channel_link_callbacks {
 
 struct channel_link {
     const struct channel_link_callbacks *callbacks;
-    void *data; /* of the caller */
+    void *data; /* for the caller's use */
     struct http_tunnel tunnel;
     bool base64, close_sent, over; /* private from here on */
     struct websocket_decoder decoder;

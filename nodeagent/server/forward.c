@@ -17,7 +17,7 @@
 
 #define PAIRS_MAX 1024       /* per client, including those that wait for their second stream */
 #define CONNECTIONS_MAX 256  /* per client at a time, because each is a process */
-#define CHANNEL_PORTS_MAX 32 /* of one WebSocket: a channel number must fit one character */
+#define CHANNEL_PORTS_MAX 32 /* ports per WebSocket: a channel number must fit one character */
 #define WINDOW_BYTES (256 * 1024)
 #define PROTOCOL "portforward.k8s.io"
 #define TUNNEL_PROTOCOL "SPDY/3.1+" PROTOCOL

@@ -8,7 +8,7 @@
 
 struct log_reader {
     char *path;      /* N.log */
-    uint64_t inode;  /* of the file that is being read; 0: none yet */
+    uint64_t inode;  /* identifies the file that is being read; 0: none yet */
     uint64_t offset; /* in that file */
     uint64_t left;   /* bytes until the end of a tail that is not followed; otherwise UINT64_MAX */
 };

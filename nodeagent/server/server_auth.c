@@ -30,7 +30,7 @@ static const struct review_kind access_review = {"/apis/authorization.k8s.io/v1/
 
 struct verdict {
     uint64_t until_ms;
-    char status[]; /* of the review, as JSON */
+    char status[]; /* the review's status, as JSON */
 };
 
 struct server_auth {
@@ -55,7 +55,7 @@ struct check {
     struct kube_call call;
 };
 
-/* --- what a request needs --- */
+/* --- required permissions --- */
 
 static bool is_apiserver(const struct net_peer *peer)
 {

@@ -37,7 +37,7 @@ struct session {
     struct fair_claim share;
     const struct session_frontend *front;
     enum session_state state;
-    char *uid, *container; /* of the process */
+    char *uid, *container; /* where the process runs */
     const char **command;  /* in `arena`, NULL-terminated */
     struct arena arena;
     struct runtime_stream stream;
@@ -48,11 +48,11 @@ struct session {
     uint64_t output_bytes;
     struct timer timer;
 
-    struct { /* of session_websocket */
+    struct { /* state of session_websocket */
         struct channel_link link;
         bool version5;
     } web;
-    struct { /* of session_spdy */
+    struct { /* state of session_spdy */
         struct spdy_link link;
         uint32_t streams[CHANNEL_COUNT]; /* 0: not open */
         bool resizes;                    /* the protocol has a stream for it */

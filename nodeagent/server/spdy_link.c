@@ -2,7 +2,7 @@
 #include "common/base.h"
 #include "nodeagent/server/spdy_link.h"
 
-#define MESSAGE_BYTES_MAX (1024 * 1024) /* of a WebSocket */
+#define MESSAGE_BYTES_MAX (1024 * 1024) /* size of a WebSocket message */
 #define DATA_BYTES_MAX (32 * 1024)      /* per frame, so that streams interleave */
 
 static void send(struct spdy_link *l, struct buf *frames)

@@ -21,7 +21,7 @@ struct spdy_link_callbacks {
 
 struct spdy_link {
     const struct spdy_link_callbacks *callbacks;
-    void *data; /* of the caller */
+    void *data; /* for the caller's use */
     struct http_tunnel tunnel;
     bool in_websocket, over; /* private from here on */
     struct websocket_decoder decoder;

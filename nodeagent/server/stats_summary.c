@@ -1,4 +1,4 @@
-/* See stats_summary.h. */
+/* Prints the resource usage of the node and its pods; see stats_summary.h. */
 #include "common/base.h"
 #include "nodeagent/server/stats_summary.h"
 
@@ -16,7 +16,7 @@ struct request {
     struct http_exchange *x;
     enum stats_summary_form form;
     struct usage_report report;
-    struct buf text; /* of the file that was read last */
+    struct buf text; /* contents of the file that was read last */
 };
 
 /* --- disks and networks --- */

@@ -32,7 +32,7 @@ struct csi_call {
     const struct pod *pod;                                               /* borrowed until `done`, like `fetched` */
     const struct pod_data *fetched;                                      /* for csi_mount: the pod's PVCs */
     void (*done)(struct csi_call *c, int status, const struct err *why); /* once, never inside a call */
-    void *data;                                                          /* of the caller */
+    void *data;                                                          /* for the caller's use */
     void *impl;
 };
 

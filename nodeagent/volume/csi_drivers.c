@@ -46,7 +46,7 @@ static void move(struct entry *e, enum state to)
     e->state = to;
 }
 
-/* --- what is known --- */
+/* --- registered drivers --- */
 
 const struct csi_driver *csi_drivers_next(const struct csi_drivers *d, size_t *index)
 {

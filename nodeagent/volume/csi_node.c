@@ -34,7 +34,7 @@ struct csi_node {
     struct kube_client *client;
     const struct csi_drivers *drivers;
     char *name, *uid;
-    struct buf labels; /* of the Node at FIND, as JSON */
+    struct buf labels; /* the Node's labels at FIND, as JSON */
     enum node_state state;
     bool changed, cleared; /* changed: since the current write was built */
     struct kube_call call;

@@ -19,7 +19,7 @@ struct csi {
     void *arg;
     struct csi_drivers *drivers;
     struct csi_node *publisher;
-    struct informer *objects; /* of CSIDrivers; NULL until a driver has registered */
+    struct informer *objects; /* watches CSIDrivers; NULL until a driver has registered */
     struct csi_records records;
     struct list tasks, unstagings;
     struct closing close;
@@ -51,7 +51,7 @@ struct csi_task {
     struct json *objects[CSI_OBJECT_COUNT];
     enum csi_object asked;
     size_t tokens;     /* requested so far */
-    uint64_t began_ns; /* of the current volume */
+    uint64_t began_ns; /* when work on the current volume began */
     unsigned polls;
     struct arena arena; /* like `doc`, for the current volume */
     struct json_doc *doc;
@@ -76,7 +76,7 @@ bool csi_needs_attachment(const struct csi_task *t);
 bool csi_needs_unstaging(
     const struct csi_task *t); /* the record that is being removed is the last of a staged volume */
 
-/* Of csi.c. */
+/* Defined in csi.c. */
 void csi_volume_forget(struct csi_task *t); /* the volume that is being mounted needs no unmounting */
 void csi_step_done(struct csi_task *t);
 void csi_step_failed(struct csi_task *t, const struct err *why);

@@ -149,7 +149,7 @@ int csi_records_unstaged(const struct csi_records *r, const char *driver, const 
     return rv;
 }
 
-/* --- what an earlier agent left --- */
+/* --- records of an earlier agent --- */
 
 struct reading {
     struct csi_records *records;

@@ -13,7 +13,7 @@ struct csi_volume {
     const struct pod *pod;
     const struct csi_driver *driver;
     const char *handle;
-    const struct json *spec; /* of the PersistentVolume, or the inline volume */
+    const struct json *spec; /* from the PersistentVolume, or the inline volume */
     bool ephemeral;          /* an inline volume */
     bool read_only;
     const struct json *object;     /* the CSIDriver */

@@ -25,7 +25,7 @@ struct volumes {
     const char *memory;         /* for `mount`: the path of the pod's tmpfs in this process */
     const char *stamp;          /* for `mount`: names this version of the files */
     int sandbox;                /* for `slow`: process ID of the sandbox's shim; 0: none yet */
-    struct arena *arena;        /* of the results */
+    struct arena *arena;        /* memory for the results */
     struct work_budget *budget; /* private */
     struct metrics *metrics;    /* for `mount`; may be NULL */
     struct clock *clock;        /* for `mount` */
@@ -40,7 +40,7 @@ int volumes_resolve(const struct volumes *v, const struct pod_volume *volume, st
 bool volumes_is_used(const struct pod_volume *volume); /* by a container; a kubelet ignores the others */
 /* `real` is the result of volumes_resolve. */
 bool volumes_is_disk(const struct pod_volume *real);        /* a file system on a block device of the node */
-const char *volumes_fs_type(const struct pod_volume *real); /* of such a disk */
+const char *volumes_fs_type(const struct pod_volume *real); /* volumes_is_disk must be true */
 int volumes_check_mode(const struct pod_volume *real, bool as_device, struct err *reterr);
 
 /* These handle all volumes that the pod uses. Errors name the volume, in the kubelet's words. In volumes_mount,

@@ -1,4 +1,4 @@
-/* See pod_age.h. */
+/* Records when a pod became active on this node; see pod_age.h. */
 #include "common/base.h"
 #include "nodeagent/worker/pod_age.h"
 

@@ -9,7 +9,7 @@
 #include "common/encoding/wire/pack.h"
 #include "raftstore/api/kv.h"
 
-#define AUTH_KEY_BYTES 32 /* of the key that encrypts tokens */
+#define AUTH_KEY_BYTES 32 /* size of the key that encrypts tokens */
 
 /* The numbers are stored in the log: never reuse one. */
 enum auth_verb {

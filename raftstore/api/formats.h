@@ -21,12 +21,12 @@
 
 /* Name, byte, generation. */
 #define FORMAT_TABLE(X)                                                                                                \
-    X(FORMAT_FRAME, 1, 1)      /* of clients, between members' servers, and of log entries */                          \
-    X(FORMAT_ENTRY_AUTH, 2, 3) /* of a log entry with a command of FORMATS_AUTH; others keep FORMAT_FRAME */           \
+    X(FORMAT_FRAME, 1, 1)      /* frames of clients, between members' servers, and of log entries */                   \
+    X(FORMAT_ENTRY_AUTH, 2, 3) /* a log entry with a command of FORMATS_AUTH; others keep FORMAT_FRAME */              \
     X(FORMAT_PEER, 1, 1)       /* between members */                                                                   \
     X(FORMAT_CONFIGURATION, 1, 1)                                                                                      \
-    X(FORMAT_CONFIGURATION_WITNESS, 2, 2) /* of one with a witness; others keep the first format */                    \
-    X(FORMAT_SEGMENT, 1, 1)               /* of the log, and its batches */                                            \
+    X(FORMAT_CONFIGURATION_WITNESS, 2, 2) /* a configuration with a witness; others keep the first format */           \
+    X(FORMAT_SEGMENT, 1, 1)               /* log segments and their batches */                                         \
     X(FORMAT_SNAPSHOT, 2, 1)                                                                                           \
     X(FORMAT_STATE, 2, 1)      /* sessions and leases in a snapshot */                                                 \
     X(FORMAT_STATE_AUTH, 3, 3) /* the same, then users and roles; only if there ever were any */                       \

@@ -48,7 +48,7 @@ struct store_client_options {
     const struct store_codec *codec; /* borrowed; NULL: values are stored as they are */
     /* The user to log in as if authentication is enabled (docs/etcd.md). NULL: the user in the certificate. */
     const char *user, *password;
-    unsigned connect_timeout_ms; /* of each attempt; 0: 800, doubled after each round without a connection */
+    unsigned connect_timeout_ms; /* duration of each attempt; 0: 800, doubled after each round without a connection */
 };
 
 /* `env` must outlive it. */
@@ -81,9 +81,9 @@ static inline bool store_status_has_leader(const struct store_status_result *s)
 }
 
 struct store_hashkv_result {
-    uint64_t hash; /* of keys and events at header.revision: equal on all members at a revision */
+    uint64_t hash; /* covers keys and events at header.revision: equal on all members at a revision */
     int64_t compact_revision;
-    uint64_t applied_index, state_hash; /* of the whole replicated state: equal at an applied index */
+    uint64_t applied_index, state_hash; /* covers the whole replicated state: equal at an applied index */
 };
 
 struct store_member {
@@ -138,7 +138,7 @@ struct store_call {
     /* status: 0; ERR_TIMEOUT (a read: nothing happened; a write: see `why`), ERR_OUTCOME_UNKNOWN, ERR_UNAVAILABLE,
      * ERR_COMPACTED, ERR_FUTURE_REVISION, ERR_INVALID, ERR_TOO_LARGE, ERR_NO_SPACE, ERR_BUSY, ERR_CANCELED */
     void (*done)(struct store_call *call, int status, const struct err *why);
-    void *data; /* of the caller */
+    void *data; /* for the caller's use */
     /* For a range: receives the parts of a large response as they arrive, borrowed for the call. `done` gets the
      * rest, or everything if there was no part. After the first part, a lost connection gives ERR_UNAVAILABLE
      * instead of a retry. NULL: the parts are collected for `done`. */
@@ -157,7 +157,7 @@ struct store_call {
         struct store_snapshot_part snapshot;
     }; /* valid in done, borrowed from `arena` */
     struct arena arena; /* released by the library after done; copy what must stay */
-    void *impl;         /* of the library */
+    void *impl;         /* private to the library */
 };
 
 /* Requests are copied. `timeout_ms` covers fail-over and waiting for a leader; 0 means 10 000. */

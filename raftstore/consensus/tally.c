@@ -1,4 +1,4 @@
-/* See tally.h. */
+/* Counts votes and acknowledgements, to check libraft's decisions; see tally.h. */
 #include "common/base.h"
 
 #include "raftstore/consensus/tally.h"

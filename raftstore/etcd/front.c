@@ -1,4 +1,10 @@
-/* Connections and calls of the etcd frontend; see front.h. */
+/* Connections and calls of the etcd frontend; see front.h.
+ *
+ * Invariants:
+ * - A connection's first three bytes decide between HTTP/2 and HTTP/1.1, once. etcd serves both on one port.
+ * - A call is one caller of the server, from etcd_call_new until on_gone, which alone frees it.
+ * - A method without `half_closed` takes exactly one request message.
+ * - A write whose outcome is unknown is never reported as refused. */
 #include "common/base.h"
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
@@ -42,6 +48,7 @@ void etcd_fail(struct etcd_call *c, int status, const char *message)
     grpc_finish(&c->grpc, code, slice_str(row != NULL ? row->text : message));
 }
 
+/* gRPC's Go server, which etcd uses, reports an undecodable request as INTERNAL. */
 void etcd_malformed(struct etcd_call *c)
 {
     etcd_of(c)->limits.own[ETCD_LIMIT_BROKEN_MESSAGE]++;
@@ -89,6 +96,7 @@ static void on_error(struct caller *caller, uint64_t id, const struct kv_header 
     etcd_fail(of_caller(caller), status, message);
 }
 
+/* etcd reports an unknown outcome as a timeout, so its clients know that the write may have been applied. */
 static void on_written(struct caller *caller, uint64_t id, const struct kv_header *h, struct slice result)
 {
     struct etcd_call *c = of_caller(caller);
@@ -153,6 +161,7 @@ static void on_deadline(struct timer *t)
     grpc_finish(&c->grpc, GRPC_DEADLINE_EXCEEDED, SLICE("context deadline exceeded"));
 }
 
+/* etcd's clients can require a leader, so that a call to a partitioned member fails instead of waiting. */
 static void on_called(struct grpc_serving *g)
 {
     struct etcd_call *c = of_grpc(g);

@@ -10,7 +10,7 @@
 
 #include <stdio.h>
 
-#define BODY_REQUESTS_MAX 1000                /* of a stream; all are served in one iteration of the loop */
+#define BODY_REQUESTS_MAX 1000                /* requests per stream; all are served in one iteration of the loop */
 #define RESPONSE_BYTES_MAX (16 * 1024 * 1024) /* per message, which is converted to JSON in one piece */
 
 struct etcd_json {

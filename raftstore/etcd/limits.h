@@ -16,7 +16,7 @@ enum etcd_limit {
 
 struct etcd_limits {
     uint64_t own[ETCD_LIMIT_COUNT];
-    uint64_t http[HTTP_LIMIT_COUNT]; /* of HTTP/1.1, which carries JSON, and of HTTP/2 */
+    uint64_t http[HTTP_LIMIT_COUNT]; /* counts for HTTP/1.1, which carries JSON, and for HTTP/2 */
 };
 
 void etcd_limits_print(const struct etcd_limits *l, struct buf *out);

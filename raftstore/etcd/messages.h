@@ -27,7 +27,7 @@ bool etcd_read_fields(struct slice message, struct etcd_fields *ret);
 void etcd_put_header(struct buf *out, const struct kv_header *h); /* 1 */
 size_t etcd_kv_size(const struct kv *kv); /* including its tag, for a field number below 16, and its length */
 void etcd_put_kv(struct buf *out, unsigned number, const struct kv *kv);
-void etcd_put_event(struct buf *out, const struct kv_event *e, bool with_prev); /* of a WatchResponse */
+void etcd_put_event(struct buf *out, const struct kv_event *e, bool with_prev); /* as part of a WatchResponse */
 void etcd_put_range_end(struct buf *out, const struct kv_range_result *r);      /* the fields after the key-values */
 /* These append etcd's response to a single put or deletion, and to a whole transaction. */
 void etcd_put_op_result(struct buf *out, const struct kv_op_result *r);

@@ -43,8 +43,8 @@ struct etcd_front {
     struct etcd_limits limits;
     struct etcd_identity identity;
     struct list json;                       /* calls in JSON, gateway.c */
-    struct buf body;                        /* of the current write */
-    char successor[2 * STORE_ID_BYTES + 1]; /* of etcd_successor; "": none */
+    struct buf body;                        /* encoded command of the current write */
+    char successor[2 * STORE_ID_BYTES + 1]; /* the cluster ID for etcd_successor; "": none */
     struct arena arena;
 };
 

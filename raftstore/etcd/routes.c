@@ -470,7 +470,7 @@ static const struct etcd_route routes[] = {
 
 const struct etcd_route *etcd_route(struct slice path)
 {
-    const struct slice prefix = slice_has_prefix(path, SLICE("/v3beta")) ? SLICE("/v3beta") : SLICE("/v3"); /* of 3.3 */
+    const struct slice prefix = slice_has_prefix(path, SLICE("/v3beta")) ? SLICE("/v3beta") : SLICE("/v3"); /* in 3.3 */
     for (size_t i = 0; slice_has_prefix(path, prefix) && i < ARRAY_LEN(routes); i++)
         if (slice_is(slice_from(path, prefix.size), routes[i].path + strlen("/v3")))
             return &routes[i];

@@ -43,7 +43,7 @@ struct etcdfile_maker {
         size_t bucket, old;
         const struct history_chunk *chunk;
         size_t chunk_at;
-        uint64_t left; /* of the history */
+        uint64_t left; /* remainder of the history */
         int64_t main, sub;
     } begin, at;
     struct bolt_writer writer;

@@ -15,7 +15,7 @@ struct reading {
     struct bolt bolt;
     const struct etcdfile_change *change;
     struct state_import *into;
-    uint8_t sum[SHA256_SIZE]; /* of the database, if has_sum */
+    uint8_t sum[SHA256_SIZE]; /* checksum of the database, if has_sum */
     bool has_sum;
 };
 

@@ -225,7 +225,7 @@ struct password {
     struct list link;      /* in server->passwords; the first is being hashed */
     uint64_t id, since;
     struct buf text, user; /* user: whose password to verify; empty: hash a new password */
-    struct buf known;      /* his hash */
+    struct buf known;      /* the user's stored hash */
     uint8_t salt[PASSWORD_SALT_BYTES];
     char hash[PASSWORD_HASH_BYTES + 1];
     bool fits;

@@ -1,4 +1,5 @@
-/* See span_index.h. It is an AVL tree by first key, so clients cannot unbalance it, and its recursion is shallow. */
+/* An interval tree of key spans; see span_index.h. It is an AVL tree by first key, so clients cannot unbalance it, and
+ * its recursion is shallow. */
 #include "common/base.h"
 #include "raftstore/server/span_index.h"
 

@@ -1,4 +1,13 @@
-/* Users and roles: changes, snapshots and hashes; see auth.h. Authorization is in auth_rights.c. */
+/* Users and roles: changes, snapshots and hashes; see auth.h. Authorization is in auth_rights.c.
+ *
+ * Invariants:
+ * - A change depends only on the state and the log entry, so all members get the same result. Hashes and keys are
+ *   made before the entry is proposed.
+ * - A refused change leaves users, roles and `revision` as they were. `revision` never decreases.
+ * - While authentication is enabled, the user root exists and has the role root. As in etcd, changes that would
+ *   break this are refused, because no user could administer the store afterwards.
+ * - A user's roles and a role's permissions are sorted, for binary search and equal encodings.
+ * - `bytes` and the two sums cover the current encoding of every user and role. */
 #include "common/base.h"
 
 #include "raftstore/state/auth.h"
@@ -225,6 +234,7 @@ static int delete_user(struct auth *a, const struct auth_change *c, struct err *
     return 0;
 }
 
+/* As in etcd, a user without a password never gets one. The new `since` invalidates the tokens issued so far. */
 static int change_password(struct auth *a, const struct auth_change *c, struct err *reterr)
 {
     struct auth_user *u = auth_user(a, c->user);
@@ -240,6 +250,7 @@ static int change_password(struct auth *a, const struct auth_change *c, struct e
     return 0;
 }
 
+/* As in etcd, the role root needs no definition, because it permits everything. A repeated grant changes nothing. */
 static int grant_role(struct auth *a, const struct auth_change *c, struct err *reterr)
 {
     struct auth_user *u = auth_user(a, c->user);
@@ -283,6 +294,7 @@ static int add_role(struct auth *a, const struct auth_change *c, struct err *ret
     return 0;
 }
 
+/* The users lose the role, as in etcd, so that a later role of that name grants them nothing. */
 static int delete_role(struct auth *a, const struct auth_change *c, struct err *reterr)
 {
     struct auth_role *r = map_get(&a->roles, c->role);
@@ -343,6 +355,7 @@ static void permission_put(struct auth_role *r, const struct kv_span *span, unsi
     r->count++;
 }
 
+/* A grant for the same span replaces the rights instead of adding to them, as in etcd. */
 static int grant_permission(struct auth *a, const struct auth_change *c, struct err *reterr)
 {
     struct auth_role *r = map_get(&a->roles, c->role);
@@ -379,6 +392,7 @@ static int revoke_permission(struct auth *a, const struct auth_change *c, struct
     return 0;
 }
 
+/* etcd raises the revision when it disables authentication, but not here. Clients see it in AuthStatus. */
 static int enable(struct auth *a, const struct auth_change *c, struct err *reterr)
 {
     const struct auth_user *root = auth_user(a, SLICE(AUTH_ROOT));
@@ -412,6 +426,7 @@ bool auth_key_due(const struct auth *a, uint64_t now_ms)
     return a->enabled && (a->key_ms == 0 || now_ms >= a->key_ms + AUTH_KEY_MS);
 }
 
+/* The previous key is kept, because tokens that it has encrypted are still in use. */
 void auth_key_change(struct auth *a, struct slice key, uint64_t now_ms)
 {
     if (!auth_key_due(a, now_ms) || key.size != sizeof a->key)
@@ -450,6 +465,7 @@ int auth_check(const struct auth_change *c, struct err *reterr)
     return 0;
 }
 
+/* Changes that add no user, role or grant pass the size limit, so that an administrator can free space. */
 static int apply_within(struct auth *a, const struct auth_change *c, unsigned bytes_max, struct err *reterr)
 {
     int status = auth_check(c, reterr);

@@ -458,7 +458,7 @@ bool allocator_census(struct allocator *a, const struct device_option *o, const 
         else if (last < ARRAY_LEN(refused))
             refused[last]++;
     }
-    /* The class's selectors are to blame only if they leave too few devices. */
+    /* The class's selectors are the cause only if they leave too few devices. */
     const bool by_class = ret->of_class < MAX(o->count, (size_t)1);
     const size_t end = MIN(by_class ? o->class_selector_count : o->selector_count, ARRAY_LEN(refused));
     ret->selector = SIZE_MAX;

@@ -12,7 +12,7 @@
 #include "scheduler/cycle/snapshot.h"
 
 #define SEARCH_STEPS_MAX 200000
-#define SEARCH_WORK (5 * WORK_PER_MS) /* of a cycle's budget; then no further node or selector is begun */
+#define SEARCH_WORK (5 * WORK_PER_MS) /* share of a cycle's budget; then no further node or selector is begun */
 
 enum search_outcome {
     SEARCH_FOUND,
@@ -33,14 +33,14 @@ struct allocator {
     struct devices *devices;
     struct arena *memory;
     struct work_budget *budget;
-    struct slice namespace;    /* of the pod */
+    struct slice namespace;    /* the pod's namespace */
     size_t pause_at;           /* it pauses when the budget has no more work than this */
     struct err error;          /* after SEARCH_ERROR */
     struct device_pick *picks; /* after SEARCH_FOUND, in the order of the requests */
     size_t pick_count, pick_capacity;
     int32_t score;
 
-    /* Of the search in progress. */
+    /* The state of the search in progress. */
     const struct device_demand *demand;
     const struct node_info *node;
     struct device_slice **slices; /* that the node may reach, in order */

@@ -14,7 +14,7 @@
 
 struct plugin;
 
-struct span { /* of slots */
+struct span { /* a range of slots */
     uint32_t begin, end;
 };
 
@@ -31,12 +31,12 @@ struct cycle {
     const struct table *table;
     struct pod_info *pod;
     uint8_t *verdicts;        /* by slot: 0: feasible; else VERDICT_ABSENT, or 1 + the place of the refusing plugin */
-    void *state[PLUGINS_MAX]; /* of each plugin, by its place */
+    void *state[PLUGINS_MAX]; /* one for each plugin, by its place */
     bool skips[PLUGINS_MAX];  /* it has nothing to filter for this pod */
     bool anew;                /* set by cycle_fits_uncached: extenders see the victims later */
     const char *obstacle;     /* why no node can fit, whatever its state; NULL: it depends on the nodes */
     const struct plugin *obstacle_of;
-    struct rated *rated;           /* of each plugin, by its place; once there are scores */
+    struct rated *rated;           /* one for each plugin, by its place; once there are scores */
     uint32_t leaders[LEADERS_MAX]; /* slots of the highest scores, the highest first */
     size_t leader_count;           /* below LEADERS_MAX: no other node is feasible */
     struct arena memory;           /* for this struct's arrays and for plugins */

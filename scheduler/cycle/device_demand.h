@@ -8,8 +8,8 @@
 #include "common/mem.h"
 #include "scheduler/state/devices.h"
 
-#define DEMAND_DEVICES_MAX 1024 /* of all claims of a pod; also the limit of their requests and subrequests */
-#define CONSTRAINTS_MAX 32      /* of a claim */
+#define DEMAND_DEVICES_MAX 1024 /* devices in all claims of a pod; also the limit of their requests and subrequests */
+#define CONSTRAINTS_MAX 32      /* constraints per claim */
 
 struct device_constraint {
     struct slice attribute; /* "example.com/numa" */
@@ -50,7 +50,7 @@ struct device_request {
 /* Zero-initialised but for `memory`. It borrows the claims and the classes. */
 struct device_demand {
     struct arena *memory;
-    struct device_request *requests; /* of all claims, in their order */
+    struct device_request *requests; /* from all claims, in their order */
     size_t count, capacity, option_count;
     uint64_t hash; /* the same for claims with the same specs */
     bool ranked;   /* a request has subrequests */

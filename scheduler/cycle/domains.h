@@ -14,7 +14,7 @@ struct snapshot;
 struct domains {
     uint32_t *of;   /* by slot; 0: the node has no such label */
     uint32_t count; /* numbers given out; domains are 1 to count */
-    uint32_t live;  /* of these, how many have a node */
+    uint32_t live;  /* how many of these have a node */
     uint32_t slots, capacity;
     uint32_t *sizes;    /* by number: how many nodes it has */
     struct map numbers; /* value → its number */

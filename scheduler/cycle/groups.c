@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-#define LABEL_WORK 64 /* of finding the terms that require a label */
+#define LABEL_WORK 64 /* cost of finding the terms that require a label */
 
 /* --- crowds --- */
 

@@ -10,7 +10,7 @@
  * whose neighbours matter, because each try recounts them. */
 #define CANDIDATES_LEAST 100
 #define CANDIDATES_OF_NEIGHBOURS 16
-#define PODS_MAX 1024 /* of one node */
+#define PODS_MAX 1024 /* pods per node */
 
 /* The cost of preempting on a node. Fields are compared in order, and smaller is better. */
 struct cost {

@@ -10,7 +10,7 @@ struct preemption {
     const struct node_info *node; /* NULL: no eviction would help */
     struct placed_pod **victims;  /* in the cycle's memory */
     size_t count;
-    int64_t violations; /* of disruption budgets */
+    int64_t violations; /* disruption budget violations */
 };
 typedef void preemption_each_fn(void *arg, const struct preemption *candidate);
 

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 
 #define SORTS_MAX 8     /* kinds of refusal, by the set of refusing plugins */
-#define CLOSEST_MAX 4   /* of each sort */
+#define CLOSEST_MAX 4   /* entries for each sort */
 #define NAMES_MAX 3     /* names listed of equivalent nodes, and of pods */
 #define CHANGES_MAX 4   /* that are reported */
 #define EVICTIONS_MAX 3 /* nodes on which evictions are simulated */

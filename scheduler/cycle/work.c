@@ -1,4 +1,4 @@
-/* See work.h. */
+/* Computes the work budget of a scheduling cycle; see work.h. */
 #include "common/base.h"
 
 #include "scheduler/cycle/work.h"

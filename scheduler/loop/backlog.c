@@ -8,7 +8,7 @@
 #define BACKOFF_MIN_MS 1000
 #define BACKOFF_MAX_MS 10000
 #define COSTLY_MS 5
-#define CONTINUATIONS_MAX 500 /* of one pod; each takes some milliseconds */
+#define CONTINUATIONS_MAX 500 /* cycles per pod; each takes some milliseconds */
 
 struct waiting {
     char *reason; /* as last reported */

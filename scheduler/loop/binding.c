@@ -34,10 +34,10 @@ struct flight {
     struct json_doc *doc; /* the pod's tree */
     enum state state;
     struct err why;     /* the failure to report when `limit` fires; code 0: a timeout */
-    struct timer limit; /* of PreBind; in UNSURE: until the next try */
+    struct timer limit; /* timeout of PreBind; in UNSURE: until the next try */
     unsigned tries;     /* attempts without a response */
     bool conditional;   /* `limit` is the timeout of binding conditions, which PreBind then reports */
-    struct list writes; /* of struct writing */
+    struct list writes; /* list of struct writing */
     struct kube_call call;
     struct extender_call delegate;
     const struct extender *binder; /* asked by `delegate` */

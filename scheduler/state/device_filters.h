@@ -14,18 +14,18 @@
 #define FILTERS_BYTES_MAX ((size_t)32 << 20)
 #define FILTERS_NAMESPACE_BYTES_MAX ((size_t)8 << 20)
 #define FILTERS_POD_BYTES_MAX ((size_t)4 << 20) /* less, so that a pod's selectors stay between its cycles */
-/* Of one compilation or evaluation. It is the same in every cycle, so a failure can be cached. */
+/* The limit for one compilation or evaluation. It is the same in every cycle, so a failure can be cached. */
 #define FILTER_WORK_MAX (15 * WORK_PER_MS)
 
 enum filter_result { FILTER_UNKNOWN, FILTER_MATCHES, FILTER_DIFFERS, FILTER_FAILS };
 
 struct device_filter {
     struct device_selector *selector; /* NULL: it does not compile */
-    char *error;                      /* of the compilation, or of the last evaluation that failed */
+    char *error;                      /* from the compilation, or from the last evaluation that failed */
     uint8_t *results;                 /* enum filter_result, by the number of the device */
     uint32_t size;
     size_t bytes;   /* without the results */
-    uint64_t trims; /* of the cache, when it was last used */
+    uint64_t trims; /* the cache's trim count when this was last used */
     struct buf key;
     struct fair_claim claim;
 };
@@ -35,7 +35,7 @@ struct device_filters {
     struct map all;        /* "NAMESPACE/EXPRESSION" → struct device_filter * */
     struct fair_pool pool; /* bytes by namespace, whose least recently used filter is the first */
     uint64_t trims;
-    size_t recent_bytes; /* of the filters that were used since the last trim, which is by one pod */
+    size_t recent_bytes; /* size of the filters that were used since the last trim, which is by one pod */
 };
 
 void device_filters_release(struct device_filters *f);

@@ -1,4 +1,12 @@
-/* Devices, pools and allocations; see devices.h. */
+/* Devices, pools and allocations; see devices.h.
+ *
+ * Invariants:
+ * - A device_use exists while a slice or an allocation names its device, because the two arrive in any order. A pool
+ *   exists while it has a slice or a use.
+ * - A claim has at most one holding: the allocation in the cache, or one that this scheduler has promised.
+ * - A device draws on its pool's counters once while it is in use, however many claims share it.
+ * - A pool's state and counters are valid only after devices_settle.
+ * - `clock` only grows. Changes of slices, classes and holdings record it in a host, which expires cached verdicts. */
 #include "common/base.h"
 
 #include "scheduler/state/devices.h"
@@ -211,6 +219,7 @@ void devices_slice_changed(struct devices *d, const struct object *old, const st
     }
 }
 
+/* Pools with binding conditions come last, as in Kubernetes, because their devices delay the binding. */
 int device_slice_order(const struct device_slice *a, const struct device_slice *b)
 {
     int order = a->pool->has_conditions - b->pool->has_conditions;
@@ -319,6 +328,8 @@ static void pool_reset(struct devices *d, struct device_pool *p)
     }
 }
 
+/* A driver cannot replace several slices atomically. So the API counts only the highest generation, and
+ * resourceSliceCount shows whether it is complete. */
 static void pool_settle(struct devices *d, struct device_pool *p)
 {
     struct map counters = {0};
@@ -378,7 +389,7 @@ void devices_class_changed(struct devices *d, const struct object *old, const st
     (void)map_put(&d->classes, new->name, c); /* it was removed above */
 }
 
-/* Of several classes with one name, the API prescribes the newest, and then the first by name. */
+/* Among several classes with one name, the API prescribes the newest, and then the first by name. */
 static void index_extended(struct devices *d)
 {
     struct map_entry *e;
@@ -393,6 +404,7 @@ static void index_extended(struct devices *d)
     d->extended_known = true;
 }
 
+/* Kubernetes gives every class an implicit extended resource, beside the one that the class may name. */
 const struct device_class *devices_class_of_resource(struct devices *d, struct slice resource)
 {
     if (slice_has_prefix(resource, SLICE(IMPLICIT_RESOURCE)))
@@ -420,6 +432,7 @@ static void count_result(struct devices *d, const struct json *result, int sign)
     pool_drop_if_unused(d, p);
 }
 
+/* Administrative access is for monitoring, so it leaves a device available to other claims. */
 static void count_holding(struct devices *d, const struct device_holding *h, int sign)
 {
     for (struct json_iterator i = json_iterate(json_at(h->allocation, "devices.results")); json_next(&i);)

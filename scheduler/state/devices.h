@@ -92,7 +92,7 @@ struct device_class {
 struct device_holding {
     struct json_doc *doc;
     const struct json *allocation;
-    uint64_t hash;    /* of the allocation's text in the cache */
+    uint64_t hash;    /* covers the allocation's text in the cache */
     uint64_t promise; /* its number while the cache does not show the allocation; else 0 */
     uint64_t sent_on; /* the version of the claim on which the promise's last write is conditional; 0: none */
     bool abandoned;   /* its binding has failed, but that write may still succeed */

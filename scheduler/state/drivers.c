@@ -11,7 +11,7 @@ struct capacity {
     struct list link; /* in its shelf */
     char *shelf;
     struct selector nodes;
-    int64_t bytes; /* of the largest volume that can be created */
+    int64_t bytes; /* size of the largest volume that can be created */
 };
 
 /* --- limits --- */

@@ -14,7 +14,7 @@ struct host_port {
 
 struct pod_requests {
     size_t users;
-    int64_t felt[2]; /* of CPU and memory, as scores count them */
+    int64_t felt[2]; /* CPU and memory requests, as scores count them */
     struct host_port *ports;
     size_t port_count, request_count;
     struct need requests[];

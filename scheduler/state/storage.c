@@ -12,7 +12,7 @@ struct kept_volume {
     struct kept_volume *next;
 };
 
-/* --- what fits --- */
+/* --- matching claims and volumes --- */
 
 struct slice storage_class_name(const struct json *object)
 {

@@ -60,7 +60,7 @@ const struct object *storage_kept(const struct storage *s, const char *claim, co
 /* The claim that a volume's claimRef names, "namespace/name"; NULL: none. The caller frees it. */
 char *storage_claim_of(const struct object *volume);
 
-struct slice storage_class_name(const struct json *object); /* of a claim or a volume */
+struct slice storage_class_name(const struct json *object); /* takes a claim or a volume */
 void storage_facts_of_claim(const struct json *claim, struct storage_facts *ret);
 void storage_facts_of_volume(const struct json *volume, struct storage_facts *ret);
 bool storage_satisfies(const struct storage_facts *volume,

@@ -10,7 +10,7 @@
  * first seen. */
 enum { RESOURCE_CPU /* in thousandths */, RESOURCE_MEMORY, RESOURCE_EPHEMERAL, RESOURCE_PODS, RESOURCE_OTHERS };
 #define RESOURCES_MAX 64              /* in a cluster; the last one represents all further ones, which no node has */
-#define NEEDS_MAX 24                  /* of one pod or node; the last one likewise represents the rest */
+#define NEEDS_MAX 24                  /* resources of one pod or node; the last one likewise represents the rest */
 #define AMOUNT_MAX (INT64_C(1) << 60) /* a larger request or capacity counts as this, so a few can be added */
 
 struct need {

@@ -11,11 +11,11 @@
 /* One term: a selector of pods, their namespaces, and a topology key. */
 struct pod_term {
     bool apart;       /* anti-affinity */
-    int32_t weight;   /* of a preferred term; 0: required */
+    int32_t weight;   /* for a preferred term; 0: required */
     struct slice key; /* topologyKey */
     bool nobody;      /* it selects no pods */
     struct selector pods;
-    struct slice own_namespace;    /* of the pod that has the term */
+    struct slice own_namespace;    /* where the pod with the term is */
     const struct json *namespaces; /* names; NULL or empty: none */
     bool selects_namespaces;
     struct selector of_namespaces; /* matched besides the names */

@@ -95,7 +95,7 @@ struct call {
     int status;
     struct err why;
 
-    int file; /* of a download */
+    int file; /* for a download */
     struct rsctl_progress progress;
 };
 

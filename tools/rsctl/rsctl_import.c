@@ -29,7 +29,7 @@ struct import {
     struct rsctl *r;
     struct state_import imported;
     struct rsctl_taking taking;
-    struct raftstore_options options; /* of the new cluster */
+    struct raftstore_options options; /* describe the new cluster */
     struct grpc_call watch;
     struct buf request; /* the watch's */
     struct timer timer;

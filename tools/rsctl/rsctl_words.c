@@ -1,4 +1,4 @@
-/* See rsctl_words.h. */
+/* Splits and quotes words; see rsctl_words.h. */
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "tools/rsctl/rsctl_words.h"

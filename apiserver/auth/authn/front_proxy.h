@@ -14,7 +14,7 @@ struct front_proxy {
     const char *user_headers, *group_headers, *extra_prefixes, *uid_headers;
 };
 
-/* Aggregated servers are told the list, and get the uid in X-Remote-Uid. So a list must contain that name. */
+/* Aggregated servers receive the list, and get the uid in X-Remote-Uid. So a list must contain that name. */
 bool front_proxy_uid_headers_fit(const struct front_proxy *p);
 
 /* The user in the headers. Its strings borrow from the request or are allocated in `d`. ERR_NOT_FOUND: the peer is

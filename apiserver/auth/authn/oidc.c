@@ -32,7 +32,7 @@ struct oidc {
     uint64_t fetched_ms; /* when the last fetch completed */
     bool closing;
     struct endpoint sources_ca;
-    struct webhook *sources; /* of distributed claims */
+    struct webhook *sources; /* the endpoints of distributed claims */
 };
 
 static void fetch(struct oidc *o);

@@ -9,7 +9,7 @@
 #include <math.h>
 #include <stdlib.h>
 
-#define RESULT_BYTES_MAX ((size_t)1024 * 1024) /* of the strings that one expression returns */
+#define RESULT_BYTES_MAX ((size_t)1024 * 1024) /* size of the strings that one expression returns */
 #define EARLY_SECONDS 300                      /* allowed clock skew for a token that is not valid yet */
 
 static const struct json *claim(const struct json *claims, struct slice name) { return json_get_slice(claims, name); }
@@ -109,7 +109,7 @@ static int add_groups(const struct oidc_claim *of, const struct json *value, str
 struct mapping {
     const struct oidc_issuer *issuer;
     const struct json *claims;
-    struct json_doc *doc; /* of the result */
+    struct json_doc *doc; /* holds the result */
     struct user user;
     struct arena arena;
     struct cel_run run;

@@ -25,7 +25,7 @@ struct attributes {
     bool is_resource;
     struct slice verb, group, version, resource, subresource, namespace, name, path;
     struct slice selected_node;             /* the spec.nodeName that the field selector requires; empty: none */
-    const struct selector *fields, *labels; /* of a list, watch or deletecollection, for the webhook; NULL: none */
+    const struct selector *fields, *labels; /* a collection request's selectors, for the webhook; NULL: none */
 };
 /* "pods/log" */
 void attributes_resource(const struct attributes *a, struct buf *out);
@@ -36,7 +36,7 @@ bool authz_system(const struct user *u, const struct attributes *a);
 #define AUTHZ_MODES_MAX 32
 struct mode {
     const struct mode_type *type;
-    struct access_webhook *webhook; /* of the type Webhook; otherwise NULL */
+    struct access_webhook *webhook; /* NULL unless the type is Webhook */
 };
 
 struct modes {

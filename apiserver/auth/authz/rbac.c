@@ -23,15 +23,15 @@ struct role {
     struct cached *const *among;
     size_t index;
     bool is_aggregated;
-    const struct aggregation_source *sources; /* of each rule, if it is aggregated */
+    const struct aggregation_source *sources; /* the origin of each rule, if it is aggregated */
 };
 
 struct rbac {
     struct parsed_cache roles, cluster_roles, role_bindings, cluster_role_bindings;
     struct json *no_rules;
-    struct json_doc *doc;        /* of `no_rules` and `aggregated` */
+    struct json_doc *doc;        /* holds `no_rules` and `aggregated` */
     struct map aggregated;       /* name of a ClusterRole → struct role */
-    uint64_t aggregated_changes; /* of the ClusterRoles' cache, when `doc` was created */
+    uint64_t aggregated_changes; /* change count of the ClusterRoles' cache, when `doc` was created */
 };
 
 static void aggregated_reset(struct rbac *r)

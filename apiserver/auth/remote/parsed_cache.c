@@ -9,7 +9,7 @@
 /* Parallel arrays. Cached objects are immutable and `sources` holds references, so the same pointer means the same
  * content. */
 struct parsed_namespace {
-    uint64_t changes; /* of the watch cache, when it was last compared */
+    uint64_t changes; /* change count of the watch cache, when it was last compared */
     size_t count;
     struct cached **sources;
     struct json_doc **docs;

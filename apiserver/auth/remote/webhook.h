@@ -24,7 +24,7 @@ struct webhook_options {
     bool only_fetches;
     const char *says_yes;   /* a path in the response: "status.allowed" */
     unsigned yes_ms, no_ms; /* cache TTLs of approvals and denials; 0: not cached */
-    unsigned timeout_ms;    /* of one attempt */
+    unsigned timeout_ms;    /* duration of one attempt */
     unsigned serial;        /* distinguishes its responses from those of other webhooks to the same review */
     struct metrics *metrics;
     void (*idle)(void *arg); /* after webhook_close, when no call is in flight */

@@ -13,8 +13,8 @@ struct run {
 };
 
 struct opened {
-    struct map members; /* of an object, in order */
-    struct run **runs;  /* of a list; none is empty */
+    struct map members; /* an object's members, in order */
+    struct run **runs;  /* a list's elements; no run is empty */
     size_t run_count, count;
 };
 

@@ -116,7 +116,7 @@ struct interval {
     long first, last;
 };
 
-/* Of a text that job_indexes_parse has accepted. */
+/* job_indexes_parse must have accepted the text. */
 static bool next_interval(struct slice *text, struct interval *ret)
 {
     char *end;

@@ -11,11 +11,11 @@ extern const struct kind kind_certificatesigningrequest, kind_clusterrole, kind_
 /* access_types.c */
 extern const struct type type_resource_attributes, type_non_resource_attributes, type_subject_access_review_status,
     type_subject_access_review_spec, type_user_info;
-extern const struct field fields_access_review[]; /* of SubjectAccessReview and LocalSubjectAccessReview */
+extern const struct field fields_access_review[]; /* shared by SubjectAccessReview and LocalSubjectAccessReview */
 
 /* rbac_types.c */
 extern const struct type type_policy_rule, type_role_ref, type_subject;
-extern const struct field fields_any_role_binding[]; /* of RoleBinding and ClusterRoleBinding */
+extern const struct field fields_any_role_binding[]; /* shared by RoleBinding and ClusterRoleBinding */
 extern const struct column role_columns[], binding_columns[];
 void check_policy_rules(struct check *c, const struct json *rules, bool namespaced);
 void check_role_ref(struct check *c, const struct json *v, bool namespaced);

@@ -13,14 +13,14 @@
 struct service_network {
     struct ip_range all;
     char text[IP_NETWORK_TEXT_MAX];
-    struct claim_range range; /* of the keys of its addresses */
+    struct claim_range range; /* the store keys of its addresses */
     bool closed;              /* its ServiceCIDR is being deleted, so no Service gets a new address from it */
 };
 
 struct service_networks {
     struct service_network list[IP_FAMILIES];
     size_t count;
-    struct service_network *more; /* of ServiceCIDRs; owned */
+    struct service_network *more; /* the ranges of ServiceCIDRs; owned */
     size_t more_count;
 };
 

@@ -351,7 +351,7 @@ static void allocated_devices(const struct json *claim, struct map *ret, struct 
         (void)map_put(ret, allocated_device_key(i.value, key), i.value); /* any of equal keys will do */
 }
 
-/* Whoever deallocates a claim need not know of the drivers' reports. */
+/* A client that deallocates a claim need not know of the drivers' reports. */
 void drop_deallocated_devices(struct json_doc *d, struct json *claim, const struct json *old)
 {
     struct map before = {0}, now = {0};
@@ -427,7 +427,7 @@ static void check_new_allocation(struct check *c, const struct json *claim)
         check_request_name(c, json_get(i.value, "request"), &names);
         check_leave(c, mark);
     }
-    check_request_lists(c, devices, "config", 2 * DEVICE_CONFIGS_MAX, &names); /* of the classes and of the claim */
+    check_request_lists(c, devices, "config", 2 * DEVICE_CONFIGS_MAX, &names); /* from classes and the claim */
     request_names_release(&names);
     check_leave(c, outer);
 }

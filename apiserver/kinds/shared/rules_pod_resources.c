@@ -48,7 +48,7 @@ static void check_names(struct check *c, const struct json *v)
     }
 }
 
-/* Of the limits, only huge pages must cover the containers' sum. */
+/* Among the limits, only huge pages must cover the containers' sum. */
 static void check_covers(struct check *c, const struct json *spec, const char *member, struct arena *memory)
 {
     const struct amounts inner = container_amounts(memory, spec, member);

@@ -9,7 +9,7 @@
  * write. Other requests may share them, so they must not be changed. */
 struct admission_view {
     uint64_t plugins;                         /* the enabled ones, from admission_plugins_parse */
-    const struct security_settings *security; /* of PodSecurity; NULL: the defaults */
+    const struct security_settings *security; /* configures PodSecurity; NULL: the defaults */
     const struct json *(*get)(const struct admission_view *view, const struct kind *k, struct slice namespace,
                               struct slice name);
     /* The objects of a namespace (empty: all) whose JSON contains `having` (NULL: any), and perhaps others. */

@@ -48,7 +48,7 @@ static int check_product(const struct admission *a, struct failure *f)
     return 0;
 }
 
-/* --- what containers do not say --- */
+/* --- default requests and limits --- */
 
 /* Merges the defaults of all container items. The last duplicate wins. */
 static struct amounts defaults_of(struct arena *memory, const struct json *range, const char *member)
@@ -128,7 +128,7 @@ int admission_limits_change(const struct admission *a, struct failure *f)
 /* The resources that are checked against one item. */
 struct subject {
     const struct amounts *requests, *limits; /* limits is NULL for a PVC */
-    struct slice type;                       /* of the item */
+    struct slice type;                       /* the LimitRange item's type */
     struct buf *errors;
     size_t count;
 };

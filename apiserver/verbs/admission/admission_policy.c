@@ -18,7 +18,7 @@ struct bound {
     const struct kind *as;
     struct strict *notes;
     const struct remarks *remarks;
-    struct json *failures; /* of all bindings that have the action Audit */
+    struct json *failures; /* failed validations of all bindings that have the action Audit */
     struct failure *f;
 };
 

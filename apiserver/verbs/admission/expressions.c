@@ -9,7 +9,7 @@
 #include "common/shared_map.h"
 
 #define KEPT_MAX 4096
-#define CONDITIONS_COST_MAX 2500000 /* of all match conditions together */
+#define CONDITIONS_COST_MAX 2500000 /* cost of all match conditions together */
 #define OUT_OF_BUDGET "validation failed due to running out of cost budget, no further validation rules will be run"
 
 struct expression {
@@ -202,7 +202,7 @@ enum conditions review_conditions(struct evaluation *e, const struct json *condi
     return all;
 }
 
-/* --- when they are written --- */
+/* --- checks when expressions are stored --- */
 
 struct checking {
     struct check *check;
@@ -233,7 +233,7 @@ static void checking_drop_authorizer(struct checking *c)
 struct wanted {
     enum cel_kind kinds[2]; /* CEL_DYN first: anything */
     const char *text;
-    const char *literal; /* of a mutation: the type of its result, or of that list's elements */
+    const char *literal; /* for a mutation: the type of its result, or of that list's elements */
 };
 static const struct wanted anything = {{CEL_DYN, CEL_DYN}, "", NULL}, truth = {{CEL_BOOL, CEL_BOOL}, "bool", NULL},
                            words = {{CEL_STRING, CEL_STRING}, "string", NULL},

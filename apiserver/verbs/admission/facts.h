@@ -33,8 +33,8 @@ struct verb_facts {
     const struct kind *stored;    /* kind_hub: the version of old objects and results; NULL: `kind` */
     struct versions *versions;    /* NULL: no conversion webhook can be called */
     const char *subresource;      /* NULL: the object itself */
-    struct slice namespace, name; /* of the URL */
-    const char *manager;          /* of the fields that are written (managed.h); NULL: unknown */
+    struct slice namespace, name; /* as in the URL */
+    const char *manager;          /* owner of the fields that are written (managed.h); NULL: unknown */
     int64_t now_us;
     char uid[40];               /* for a new object */
     char suffix[8];             /* for generateName */

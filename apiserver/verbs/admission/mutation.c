@@ -7,7 +7,7 @@
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/typed.h"
 
-#define ATOMICS_BYTES_MAX 4096 /* of their paths in a message */
+#define ATOMICS_BYTES_MAX 4096 /* size of their paths in a message */
 
 enum conditions mutation_conditions(const struct review *q, const struct invocation *v, struct buf *why)
 {

@@ -20,7 +20,7 @@ const struct json *mutation_apply(const struct review *q, const struct invocatio
 
 /* What a webhook or a policy may change. */
 struct mutation_target {
-    const struct kind *kind; /* of the object that it saw */
+    const struct kind *kind; /* the kind that the expression saw */
     bool may_rename;         /* the URL has no name */
     struct strict *unknown;  /* gets the fields that the kind does not have; may be NULL */
 };

@@ -11,7 +11,7 @@
 
 static int version_of(int named) { return named == SECURITY_LATEST ? VERSION_OF_LATEST : named; }
 
-/* --- what checks gather --- */
+/* --- offending containers and values --- */
 
 #define TEXTS_MAX 256 /* names or values in one message; a pod with more is still rejected */
 
@@ -407,7 +407,7 @@ static bool seccomp(const struct subject *s, bool wanted, struct buf *out)
     if (pod || bad.count > 0) {
         sort(&values);
         buf_append_str(out, "seccompProfile (");
-        (void)print_offenders(pod, &bad, out); /* somebody is to blame */
+        (void)print_offenders(pod, &bad, out); /* the condition above ensures that there is one */
         buf_append_str(out, " must not set securityContext.seccompProfile.type to ");
         join(&values, "\"", out);
         return false;
@@ -474,7 +474,7 @@ static bool host_process(const struct subject *s, struct buf *out)
     if (!pod && bad.count == 0)
         return true;
     buf_append_str(out, "hostProcess (");
-    (void)print_offenders(pod, &bad, out); /* somebody is to blame */
+    (void)print_offenders(pod, &bad, out); /* the condition above ensures that there is one */
     buf_append_str(out, " must not set securityContext.windowsOptions.hostProcess=true");
     return false;
 }
@@ -586,7 +586,7 @@ static bool root_user(const struct subject *s, struct buf *out)
     if (s->user_namespace || (!pod && bad.count == 0))
         return true;
     buf_append_str(out, "runAsUser=0 (");
-    (void)print_offenders(pod, &bad, out); /* somebody is to blame */
+    (void)print_offenders(pod, &bad, out); /* the condition above ensures that there is one */
     buf_append_str(out, " must not set runAsUser=0");
     return false;
 }

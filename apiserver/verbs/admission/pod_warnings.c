@@ -283,7 +283,7 @@ struct files {
     struct slice volume;
     struct file {
         struct slice path, owner; /* owner: of a projected file, the Secret or ConfigMap */
-        const char *kind;         /* of a projected file; else NULL */
+        const char *kind;         /* for a projected file; else NULL */
     } list[100];                  /* the comparison is quadratic, so only the first ones are checked */
     size_t count;
 };

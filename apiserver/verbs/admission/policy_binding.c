@@ -1,4 +1,4 @@
-/* See policy_binding.h. */
+/* Resolves an admission policy's binding; see policy_binding.h. */
 #include "common/base.h"
 
 #include "apiserver/verbs/admission/policy_binding.h"

@@ -103,7 +103,7 @@ static int by_name(const void *a, const void *b)
 struct scope {
     const struct kind *kind;
     struct cel_variable variables[VARIABLES_GIVEN + 1];
-    struct cel_type own; /* of `variables` */
+    struct cel_type own; /* the type of `variables` */
     struct cel_field fields[VARIABLES_MAX];
     struct cel_program *programs[VARIABLES_MAX];
 };

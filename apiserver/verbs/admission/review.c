@@ -119,7 +119,7 @@ bool review_matches(const struct review *q, const struct json *criteria, const c
            in_namespace(q, json_get(criteria, "namespaceSelector")) && selects(q, json_get(criteria, "objectSelector"));
 }
 
-/* --- what they see --- */
+/* --- the AdmissionRequest --- */
 
 static int show(const struct review *q, const struct kind *as, const struct json **object, struct err *reterr)
 {

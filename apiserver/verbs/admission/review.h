@@ -11,7 +11,7 @@ struct expressions; /* the cache of compiled expressions */
 
 struct review {
     const char *operation;        /* CREATE, UPDATE, DELETE, CONNECT */
-    const struct kind *kind;      /* of the requested resource */
+    const struct kind *kind;      /* the requested resource's kind */
     const char *subresource;      /* NULL: the object itself */
     const char *body;             /* the kind of the objects, such as "autoscaling/v1 Scale"; NULL: `kind` */
     struct slice namespace, name; /* namespace is empty for a cluster-scoped object */
@@ -53,7 +53,7 @@ void expressions_hold_back(struct check *check, const struct json *object, const
 
 /* Kubernetes' limit for all validations of a policy, for all its audit annotations, and for one mutation. */
 #define EVALUATION_COST_MAX 10000000
-#define VARIABLES_MAX 64 /* of a policy */
+#define VARIABLES_MAX 64 /* variables per policy */
 #define VARIABLES_GIVEN 7
 /* Declares `object`, `request` and the other standard variables, and returns their count: VARIABLES_GIVEN. */
 size_t expressions_declare(struct cel_variable *ret);
@@ -66,7 +66,7 @@ struct evaluation {
     struct cel_variable variables[VARIABLES_GIVEN + VARIABLES_MAX];
     struct cel_value values[VARIABLES_GIVEN + VARIABLES_MAX];
     size_t count;
-    struct cel_access resource; /* of the request */
+    struct cel_access resource; /* the attributes of the request */
     uint64_t budget;            /* the cost that all further expressions may have */
     bool patches;               /* further expressions are mutations */
 };

@@ -1,5 +1,5 @@
-/* See writer.h. A level buffers items until the next one would not fit into their page. A branch then holds its last
- * item back, because bbolt requires two children for every branch. */
+/* Writes the pages of a bbolt database; see writer.h. A level buffers items until the next one would not fit into their
+ * page. A branch then holds its last item back, because bbolt requires two children for every branch. */
 #include "common/base.h"
 #include "common/encoding/bolt/layout.h"
 #include "common/encoding/bolt/writer.h"

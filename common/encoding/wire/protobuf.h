@@ -19,7 +19,7 @@ enum protobuf_type {
     PROTOBUF_BYTES,  /* as base64 */
     PROTOBUF_BOOL,
     PROTOBUF_MESSAGE, /* an object, also an empty one */
-    PROTOBUF_MAP,     /* of strings: an object */
+    PROTOBUF_MAP,     /* a map of strings; in JSON an object */
 };
 
 struct protobuf_field {
@@ -28,7 +28,7 @@ struct protobuf_field {
     enum protobuf_type type;
     bool repeated; /* an array; not of maps */
     const struct protobuf_message *message;
-    const char *const *names; /* of an enum's values from 0 on; ends with NULL */
+    const char *const *names; /* an enum's names, for values from 0 on; ends with NULL */
 };
 
 struct protobuf_message {

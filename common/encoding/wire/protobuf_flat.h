@@ -11,8 +11,8 @@ enum proto_wire { PROTO_VARINT = 0, PROTO_8 = 1, PROTO_BYTES = 2, PROTO_4 = 5 };
 struct proto_field {
     uint64_t number;
     enum proto_wire wire;
-    uint64_t value;     /* of PROTO_VARINT */
-    struct slice bytes; /* of the others */
+    uint64_t value;     /* for PROTO_VARINT */
+    struct slice bytes; /* for the others */
 };
 
 struct proto_reader {

@@ -39,7 +39,7 @@ struct connection {
     struct server *server;
     size_t calls;
     uint64_t used_ms;
-    unsigned tls_changes; /* of its credentials, when it was opened */
+    unsigned tls_changes; /* change count of its credentials, when it was opened */
     unsigned received;    /* counts receptions from the server */
     bool closing;
     struct list link;

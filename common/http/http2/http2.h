@@ -13,7 +13,7 @@
 #include "common/list.h"
 
 #define HTTP2_HEADERS_MAX 32
-#define HTTP2_HEADER_BYTES_MAX 65536 /* of all headers of a response */
+#define HTTP2_HEADER_BYTES_MAX 65536 /* size of all headers of a response */
 
 struct http2_header {
     struct slice name, value; /* the name is in lower case */
@@ -22,7 +22,7 @@ struct http2_header {
 struct http2 {
     void (*opened)(struct http2 *h);                        /* may be NULL: requests wait until then */
     void (*closed)(struct http2 *h, const struct err *why); /* as on_close in net.h */
-    void *data;                                             /* of the caller */
+    void *data;                                             /* for the caller's use */
 
     struct env *env; /* private from here on */
     struct net_conn conn;
@@ -45,7 +45,7 @@ struct http2_stream {
     /* 0: the response is complete. ERR_UNAVAILABLE: the peer reset the stream. ERR_BUSY: it did so before processing
      * it, so the request may be retried. Any other status is the connection's error. */
     void (*done)(struct http2_stream *s, int status, const struct err *why);
-    void *data; /* of the caller */
+    void *data; /* for the caller's use */
 
     struct list link; /* this and what follows is of http2.c */
     size_t sent, header_bytes;

@@ -9,14 +9,14 @@
 #define HTTP2_STREAM_WINDOW (32 * 1024)
 #define HTTP2_LONG_REQUESTS_MAX 16                /* that have a turn */
 #define HTTP2_LONG_WINDOW (1024 * 1024)           /* in flight for each of them */
-#define HTTP2_LONG_BYTES_MAX (32 * 1024 * 1024)   /* of complete ones without a response; then no new turns */
+#define HTTP2_LONG_BYTES_MAX (32 * 1024 * 1024)   /* complete long requests without a response; then no new turns */
 #define HTTP2_CONNECTION_WINDOW (8 * 1024 * 1024) /* in flight for all streams */
 
 /* Limits of responses. */
 #define HTTP2_UNSENT_MAX (256 * 1024)              /* in the connection's buffer; beyond it streams wait */
-#define HTTP2_UNREAD_BYTES_MAX (256 * 1024 * 1024) /* of all streams; from half of it on the connection is crowded */
+#define HTTP2_UNREAD_BYTES_MAX (256 * 1024 * 1024) /* in all streams; from half of it on the connection is crowded */
 #define HTTP2_CROWDED_MS 30000     /* a crowded connection resets a stream that is unread for this long */
-#define HTTP2_UNREAD_ACKS_MAX 1000 /* of PING and SETTINGS */
+#define HTTP2_UNREAD_ACKS_MAX 1000 /* acknowledgements of PING and SETTINGS */
 #define HTTP2_UNREAD_FRAMES_MAX (4 * HTTP2_STREAMS_MAX)
 
 /* Applies to canceled streams, and separately to frames that request nothing. A client may cancel all its streams at

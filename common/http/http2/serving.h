@@ -42,7 +42,7 @@ struct http2_exchange {
     struct buf out; /* `taken` bytes of it are sent; `pieces` follows it */
     struct pieces pieces;
     size_t taken, header_bytes;
-    size_t copied, shared;         /* of `out` and `pieces`, as counted in the connection's sums */
+    size_t copied, shared;         /* bytes of `out` and `pieces`, as counted in the connection's sums */
     struct http2_header *trailers; /* followed by their texts */
     size_t trailer_count;
     bool answered, ended, idle, received_all, is_reset;
@@ -72,7 +72,7 @@ struct http2_serving {
     struct deferred flush;
     size_t copied, shared; /* unsent bytes of all responses */
     int32_t last_id;       /* the last stream that was started */
-    uint32_t last_code;    /* of the pending GOAWAY */
+    uint32_t last_code;    /* error code of the pending GOAWAY */
     bool is_over, owes_goaway, retires;
 
     struct list waiting; /* streams that wait for a turn (windows.c) */
@@ -122,7 +122,7 @@ struct buf *http2_exchange_out(struct http2_exchange *x);
 void http2_exchange_push(struct http2_exchange *x, struct bytes *bytes);
 /* May drop unsent output and reset the stream (HTTP2_UNREAD_BYTES_MAX). Further output is then dropped until `gone`. */
 void http2_exchange_flush(struct http2_exchange *x);
-size_t http2_exchange_unsent(const struct http2_exchange *x); /* of this stream */
+size_t http2_exchange_unsent(const struct http2_exchange *x); /* bytes of this stream */
 void http2_exchange_end(struct http2_exchange *x, const struct http2_header *trailers, size_t n);
 void http2_exchange_reset(struct http2_exchange *x); /* aborts the stream with INTERNAL_ERROR */
 

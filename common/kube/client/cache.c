@@ -1,5 +1,13 @@
-/* See cache.h. An index is a set of objects with something in common. Each object has a `place`, which lists its
- * sets. A set's key is a letter for its type, followed by NUL-terminated parts. */
+/* Stores and indexes the objects of one resource; see cache.h. An index is a set of objects with something in common.
+ * Each object has a `place`, which lists its sets. A set's key is a letter for its type, followed by NUL-terminated
+ * parts.
+ *
+ * Invariants:
+ * - The cache holds one reference to each object. An object has a place exactly while it is in an indexed cache.
+ * - No set is empty, and no object is in a set twice.
+ * - Objects are immutable, so `leave` computes the same keys as `enter` did, and a place need not store them.
+ * - A selector is in exactly one set, so cache_selecting visits its object at most once.
+ * - The keys of labels and selectors contain the namespace, because a Kubernetes selector applies only within it. */
 #include "common/base.h"
 
 #include "common/kube/client/cache.h"
@@ -317,6 +325,7 @@ static void each_of(const struct cache *c, char sort, struct slice what, cache_e
     buf_release(&key);
 }
 
+/* Owners are found by UID, because a re-created owner with the same name does not own the old dependents. */
 void cache_owned(const struct cache *c, struct slice uid, cache_each_fn *each, void *arg)
 {
     each_of(c, SORT_OWNER, uid, each, arg);

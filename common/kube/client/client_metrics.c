@@ -1,4 +1,4 @@
-/* See client_metrics.h. */
+/* Counts and times an API client's requests; see client_metrics.h. */
 #include "common/base.h"
 #include "common/kube/client/client_metrics.h"
 

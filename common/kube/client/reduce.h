@@ -21,7 +21,7 @@ struct reduce_field {
     unsigned when;              /* it is kept if the source has one of these traits; 0: always */
     unsigned whole;             /* with one of these, `of` does not apply */
     const struct reduction *of; /* reduces the value, or each element of a list */
-    const char *const *keys;    /* of a map: those to keep, ended by NULL */
+    const char *const *keys;    /* for a map: those to keep, ended by NULL */
     void (*write)(const struct reduce_source *s, struct slice value, struct buf *out); /* appends another value */
 };
 

@@ -6,7 +6,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 
-#define SHARE_NS (3 * 1000000)       /* of one worker */
+#define SHARE_NS (3 * 1000000)       /* time slice of one worker */
 #define SHARE_TURN_NS (10 * 1000000) /* after this much of an iteration, a slice is one piece of work */
 
 struct share {

@@ -17,7 +17,7 @@ struct demand_variant {
     struct device_memo *memo; /* NULL: `error` says why the demand cannot be met */
     struct err error;
     const struct demand_claim **claims; /* by the position in pod_devices.claims; NULL: it is allocated */
-    struct json *spec, *mappings;       /* of the claim for the extended resources */
+    struct json *spec, *mappings;       /* parts of the claim for the extended resources */
 };
 
 /* The plugin's state from PreFilter to Reserve, in the memory of pod_info.devices. */

@@ -9,7 +9,7 @@
 
 /* A count for each topology domain. */
 struct tally {
-    struct slice key; /* of the label */
+    struct slice key; /* the topology label */
     const struct domains *domains;
     int32_t *counts; /* by domain */
 };
@@ -33,7 +33,7 @@ struct looking {
     const struct pod_term *term;
     struct tally *into;
     int32_t weight;
-    size_t work; /* of matching one group */
+    size_t work; /* cost of matching one group */
 };
 
 static struct tally new_tally(struct cycle *c, struct slice key)

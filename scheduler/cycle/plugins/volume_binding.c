@@ -17,7 +17,7 @@
 static const char conflict[] = "node(s) had volume node affinity conflict";
 static const char no_volume[] = "node(s) didn't find available persistent volumes to bind";
 
-/* --- PreFilter: what is known of each claim --- */
+/* --- PreFilter: the state of each claim --- */
 
 static const struct json *affinity_of(const struct object *volume, struct json_doc *d)
 {

@@ -117,7 +117,7 @@ struct holder {
     unsigned failures, announcements;
     struct ip address;
     struct timer ask; /* runs while this master has the Lease */
-    int responses;    /* of duplicate_ask, while `asks` */
+    int responses;    /* the socket of duplicate_ask, while `asks` */
     bool asks, has, ends, is_contested;
 };
 

@@ -38,7 +38,7 @@
 #define SETTLE_MS 3000        /* after an outage of the whole store, the servers become ready at different times */
 #define CONNECTIONS_MAX 4096
 #define QUIET_MS 100      /* after a response: no request is in flight */
-#define ROUND_TRIPS_MIN 3 /* of a persistent connection: the first two are the handshake and one request */
+#define ROUND_TRIPS_MIN 3 /* marks a persistent connection: the first two are the handshake and one request */
 #define PENDING_BYTES_MAX (256 * 1024)
 #define CONNECT_TIMEOUT_MS 1000
 
@@ -53,7 +53,7 @@ struct target {
     unsigned failures;
     uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
     uint64_t changed_ms;               /* when it entered its state */
-    unsigned sends;                    /* of clients, since that probe */
+    unsigned sends;                    /* writes by clients since that probe */
     struct timer timer;
     struct http_call call;
     bool calling;

@@ -15,7 +15,7 @@ struct api_options {
     const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
     const char *token;   /* NULL: none */
     bool plain;          /* HTTP without TLS, for health checks */
-    unsigned timeout_ms; /* of each request; 0: 10 s */
+    unsigned timeout_ms; /* duration of each request; 0: 10 s */
 };
 
 struct api *api_open(const struct api_options *o);

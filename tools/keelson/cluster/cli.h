@@ -5,7 +5,7 @@
 #include "common/process/flags.h"
 #include "tools/keelson/settings/plan.h"
 
-#define KEELSON_FLAGS_MAX 32 /* of one command */
+#define KEELSON_FLAGS_MAX 32 /* flags per command */
 
 /* A command's description of itself, for help, the manual page and shell completion. */
 struct command_description {

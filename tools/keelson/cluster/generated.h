@@ -1,5 +1,5 @@
 /* The files that a host's processes read and that follow from its settings: the encryption configuration, the audit
- * policy and registries.conf. Whoever changes the settings writes them before cluster.json. */
+ * policy and registries.conf. A command that changes the settings writes them before cluster.json. */
 #ifndef TOOLS_KEELSON_CLUSTER_GENERATED_H
 #define TOOLS_KEELSON_CLUSTER_GENERATED_H
 

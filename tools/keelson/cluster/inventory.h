@@ -10,8 +10,8 @@
 /* How this master reaches the other installed hosts. Any field may be NULL. */
 struct inventory_access {
     const char *user;      /* other than root: commands run under sudo */
-    const char *options;   /* of ssh, separated by spaces */
-    const char *directory; /* of keelson on a host, with {host} for its name; NULL: as on this one */
+    const char *options;   /* arguments of ssh, separated by spaces */
+    const char *directory; /* keelson's directory on a host, with {host} for its name; NULL: as on this one */
 };
 
 void inventory_of_local(const struct cluster *c, struct buf *out); /* a cluster of keelson up */

@@ -54,7 +54,7 @@ struct copier {
     const struct cluster *c;
     const struct sandbox *sandbox;
     struct arena texts;
-    struct err err;      /* of the first copy that failed */
+    struct err err;      /* error of the first copy that failed */
     struct buf *sources; /* receives a file_stamp and a path with its NUL for each input; may be NULL */
 };
 

@@ -18,7 +18,7 @@
 
 static const struct part {
     const char *name;
-    unsigned port;             /* of its liveness probe */
+    unsigned port;             /* target of its liveness probe */
     const char *scheme, *host; /* NULL: the master's address */
 } parts[] = {
     {"raftstore", 2381, "HTTP", "127.0.0.1"},

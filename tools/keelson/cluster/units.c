@@ -16,7 +16,7 @@
 #include "tools/keelson/cluster/sandbox.h"
 
 #define UNIT_SIZE 64
-#define DROP_INS "/etc/systemd/system/keelson-.service.d" /* of all units */
+#define DROP_INS "/etc/systemd/system/keelson-.service.d" /* applies to all units */
 #define MOUNT_DROP_IN DROP_INS "/data-directory.conf"
 
 static void unit_name(const char *process, char text[UNIT_SIZE])

@@ -17,7 +17,7 @@
 #include "tools/keelson/install/ranges.h"
 #include "tools/keelson/cluster/unfinished.h"
 
-#define LOCK_TRIES 40 /* of three seconds each */
+#define LOCK_TRIES 40 /* each try takes three seconds */
 
 /* --- a host that is not installed --- */
 

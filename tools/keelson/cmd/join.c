@@ -42,8 +42,8 @@
 
 struct joining {
     struct cluster *c;
-    char address[320]; /* of a master, HOST:PORT; "": the command has none, and no token */
-    uint64_t epoch;    /* of that master's store */
+    char address[320]; /* a master's HOST:PORT; "": the command has none, and no token */
+    uint64_t epoch;    /* as that master reports it */
     char from[64];     /* the former address of an installed host that moves; otherwise "" */
     const char *hash;
     struct join_token token;

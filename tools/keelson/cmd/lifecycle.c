@@ -18,7 +18,7 @@
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cluster/unfinished.h"
 
-#define VOLUMES "data/node/volumes" /* of an installed host, relative to its directory */
+#define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
 
 /* How many persistent volumes are in the directory of an installed host. */
 static size_t volumes_count(const struct cluster *c)

@@ -41,7 +41,7 @@ struct rotation {
     struct api *api;
     struct members_state masters;
     struct json_doc *d;
-    struct json *data; /* of the ConfigMap, as last read; NULL: there is none */
+    struct json *data; /* the ConfigMap's data, as last read; NULL: there is none */
 };
 
 /* --- the ConfigMap --- */

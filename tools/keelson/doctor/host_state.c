@@ -78,7 +78,7 @@ static bool lost_address(struct doctor *d)
 
 static struct slice name_of(const struct json *node) { return json_string_at(node, "metadata.name"); }
 
-/* Of two Nodes with one range, which older releases let happen, the older one keeps it. */
+/* If two Nodes have one range, which older releases let happen, the older Node keeps it. */
 static bool yields_to(const struct json *own, const struct json *other)
 {
     const int order = slice_compare(json_string_at(own, "metadata.creationTimestamp"),

@@ -14,7 +14,7 @@
 #include "common/uv/uv_netfilter.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
-#define DNS_SPARE_PORT 10253 /* of netproxy, where another program has port 53 */
+#define DNS_SPARE_PORT 10253 /* netproxy's port where another program has port 53 */
 
 enum firewall_kind { FIREWALL_IPTABLES, FIREWALL_UFW, FIREWALL_FIREWALLD, FIREWALL_NFTABLES };
 

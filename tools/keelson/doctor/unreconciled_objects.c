@@ -18,7 +18,7 @@
 #include "tools/keelson/doctor/unreconciled_objects.h"
 
 #define REQUEST_MS 2000
-#define PAGES_MAX 20             /* of 500 objects, for each kind */
+#define PAGES_MAX 20             /* pages of 500 objects, for each kind */
 #define NAMES_MAX 10             /* names listed per kind */
 #define NEW_US 60000000          /* a controller may not have seen a younger object yet */
 #define REPORTED_US 604800000000 /* a week */
@@ -32,7 +32,7 @@ struct look {
     unsigned row, pages, waiting, begun;
     char *next; /* path of the page after this one */
     struct kube_call call;
-    struct buf names[2]; /* of the current row: idle objects, and those activated late */
+    struct buf names[2]; /* for the current row: idle objects, and those activated late */
     struct buf *out;
 };
 
@@ -42,7 +42,7 @@ static int64_t time_at(const struct json *o, const char *path)
     return time_parse(json_string_at(o, path), &us) == 0 ? us : 0;
 }
 
-/* --- when something first acted on an object; 0: not yet, -1: nothing has to --- */
+/* --- the time of the first reconcile; 0: not yet, -1: none is needed --- */
 
 static int64_t by_revision(const struct look *l, const struct json *o)
 {

@@ -19,7 +19,7 @@
 struct cluster_settings {
     const struct json *settings; /* NULL: none are published */
     unsigned generation;         /* theirs, or 0 */
-    const struct json *data;     /* of the ConfigMap */
+    const struct json *data;     /* the ConfigMap's data */
 };
 
 enum cluster_settings_progress { CLUSTER_SETTINGS_PENDING, CLUSTER_SETTINGS_TAKEN, CLUSTER_SETTINGS_FAILED };

@@ -10,7 +10,7 @@
 
 struct rejoin_options {
     const char *master; /* HOST:PORT; NULL: the masters that the host knows */
-    uint64_t epoch;     /* of that master */
+    uint64_t epoch;     /* as that master reports it */
     const char *from;   /* the address in cluster.json if `c` has another one; otherwise NULL */
 };
 

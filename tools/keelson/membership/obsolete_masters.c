@@ -91,7 +91,7 @@ int obsolete_masters_remember(struct api *a, const struct cluster *c, struct err
         rv = remember_nodes(c, leases, d, reterr);
     else if (rv == 0)
         state_remove(c, NODES_FILE);
-    (void)read_file(c, &all); /* of an interrupted attempt, or an earlier recovery */
+    (void)read_file(c, &all); /* left by an interrupted attempt, or an earlier recovery */
     if (rv == 0)
         rv = write_file(c, revision_of(leases), &all, reterr);
     json_doc_free(d);

@@ -29,7 +29,7 @@ static int64_t now_s(void)
     return now.tv_sec;
 }
 
-/* --- which there are --- */
+/* --- the list of certificates --- */
 
 static void member_leaves(const struct cluster *c, const struct member *m, struct leaf *ret, size_t *count)
 {

@@ -1,4 +1,11 @@
-/* Computes the names, addresses, ports and command lines of a cluster, without I/O; see plan.h. */
+/* Computes the names, addresses, ports and command lines of a cluster, without I/O; see plan.h.
+ *
+ * Invariants:
+ * - Every result depends only on the arguments. Comparing two plans therefore shows which processes a change
+ *   restarts.
+ * - Masters come first in `members`, and the load balancer last.
+ * - The user's arguments follow the generated ones.
+ * - Standard ports are those of Kubernetes and etcd, so that existing firewall rules and monitoring apply. */
 #include "common/base.h"
 #include "tools/keelson/settings/settings.h"
 
@@ -21,6 +28,7 @@ void plan_tag(const char *directory, char tag[8])
     (void)snprintf(tag, 8, "%06llx", (unsigned long long)(hash_bytes(slice_str(directory)) & 0xffffff));
 }
 
+/* The search starts at a subnet that depends on the tag, so that clusters that start together rarely collide. */
 int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err *reterr)
 {
     unsigned first = (unsigned)(strtoul(tag, NULL, 16) % 254);
@@ -59,6 +67,7 @@ static void member_add(struct cluster *c, enum member_kind kind, unsigned number
         (void)snprintf(m->store_id, sizeof m->store_id, "%016llx", (unsigned long long)id);
 }
 
+/* An even number of masters tolerates no more failures than one master less. */
 int plan_members(struct cluster *c, unsigned masters, unsigned nodes, const uint64_t *ids, struct err *reterr)
 {
     if (masters != 1 && masters != 3 && masters != 5)
@@ -127,6 +136,7 @@ void plan_netns(const struct cluster *c, const struct member *m, char *text, siz
     (void)snprintf(text, size, "kn%s-%s", c->tag, m->name);
 }
 
+/* Linux limits the name of an interface to 15 characters. */
 void plan_veth(const struct cluster *c, const struct member *m, char *text, size_t size)
 {
     (void)snprintf(text, size, "kn%s%c%u", c->tag, m->kind == MEMBER_MASTER ? 'm' : 'n', m->number);
@@ -179,6 +189,7 @@ const char *plan_ranges(const struct cluster *c, enum range_kind kind, char text
     return text;
 }
 
+/* By Kubernetes' convention, the API and DNS have fixed offsets in the first Service range. */
 const char *plan_service_address(const struct cluster *c, enum service_offset which, char text[IP_TEXT_MAX])
 {
     const struct ip address = ip_plus(plan_range(c, RANGE_SERVICES, c->ipv6 ? IP_V6 : IP_V4).first, which);
@@ -364,6 +375,7 @@ static void variable(struct process_plan *p, const char *lower, const char *uppe
     p->variables[p->variable_count++] = mem_printf("%s=%s", upper, value);
 }
 
+/* An HTTP proxy cannot reach the cluster's own names and ranges, so they are always excepted. */
 static void proxy_variables(struct process_plan *p, const struct cluster *c)
 {
     char pods[RANGES_TEXT_MAX], services[RANGES_TEXT_MAX];
@@ -442,6 +454,7 @@ static void plan_raftstore(const struct cluster *c, const struct member *m, stru
     extra_arguments(p, m, c->store_arguments);
 }
 
+/* The front proxy has its own CA, as in Kubernetes, because a certificate from that CA may claim to be any user. */
 static void plan_apiserver(const struct cluster *c, const struct member *m, struct process_plan *p)
 {
     static const char *const who[] = {"--requestheader-username-headers=X-Remote-User",

@@ -24,7 +24,7 @@ struct member {
     unsigned number;    /* from 1 */
     char name[32];      /* "master-1" */
     char address[64];   /* "172.30.7.11", or "fd00:172:30:7::11" */
-    char store_id[17];  /* of masters: 16 hex digits */
+    char store_id[17];  /* for masters: 16 hex digits */
     unsigned port_base; /* without root: its first port; otherwise 0 */
 };
 
@@ -67,7 +67,7 @@ struct cluster {
     char virtual_address[64]; /* held by one master at a time (balancer/address.h); "" for none */
     char apiservers[512];     /* HOST:PORT,… known when it joined; keelson balance discovers others */
     char stores[512];         /* client addresses of the store that it joined; "": it created the cluster */
-    char pod_cidr[64];        /* of its node */
+    char pod_cidr[64];        /* its node's pod range */
     char pod_network[16];     /* netproxy --pod-network; the same on all hosts */
     unsigned certificate_s;   /* how long new certificates are valid */
     unsigned backup_s;        /* interval between backups; 0: none */
@@ -82,7 +82,7 @@ struct cluster {
     bool trial; /* a restored copy beside an original that may be alive (upgrade/trial.h) */
     bool strict_rules, encrypt_secrets;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
-    unsigned generation;     /* of the published settings that this master has (install/cluster_settings.h) */
+    unsigned generation;     /* version of the published settings that this master has (install/cluster_settings.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (cluster/inherit.h) */
     int balancer_socket;               /* listening socket for the next API load balancer to inherit; 0: none */
 };
@@ -98,7 +98,7 @@ struct cluster {
 #define KEELSON_HAPROXY "/usr/sbin/haproxy"
 #define KEELSON_DNSMASQ "/usr/sbin/dnsmasq"
 #define KEELSON_DNS_RELAY_PORT 10053         /* not 53, which a resolver of the machine may hold on all addresses */
-#define KEELSON_STATE_DIR "/var/lib/keelson" /* of an installed host */
+#define KEELSON_STATE_DIR "/var/lib/keelson" /* on an installed host */
 
 struct process_plan {
     const char *name; /* "apiserver" */
@@ -121,7 +121,7 @@ int plan_subnet(const char *tag, struct slice routes, unsigned *ret, struct err 
  */
 int plan_members(struct cluster *c, unsigned masters, unsigned nodes, const uint64_t *ids, struct err *reterr);
 void plan_host(struct cluster *c, bool master, bool node, const char *address,
-               uint64_t store_id);                                         /* of an installed host */
+               uint64_t store_id);                                         /* plans an installed host */
 const struct member *plan_find(const struct cluster *c, const char *name); /* NULL when there is none */
 const char *plan_title(const struct cluster *c,
                        const struct member *m); /* the member's name in the API and the store */

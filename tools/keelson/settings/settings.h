@@ -37,27 +37,27 @@ enum setting_type {
 enum setting_scope {
     SCOPE_CLUSTER,  /* the same on all masters */
     SCOPE_HOST,     /* each host has its own */
-    SCOPE_IDENTITY, /* of a host, too, but install_begin takes it, and cluster.json has it in another form */
+    SCOPE_IDENTITY, /* per host too, but install_begin takes it, and cluster.json has it in another form */
 };
 
 enum host_role { ON_MASTER = 1, ON_NODE = 2, ON_WITNESS = 4 };
 
 struct setting {
     const char *key;    /* in the configuration file; a dot separates a group from its member */
-    const char *flag;   /* of init and join; NULL: none */
+    const char *flag;   /* its name in init and join; NULL: none */
     const char *stored; /* its path in cluster.json */
     enum setting_type type;
     enum setting_scope scope;
-    unsigned roles;       /* of the hosts on which it has an effect */
+    unsigned roles;       /* the host roles on which it has an effect */
     bool fixed;           /* it cannot change after the installation */
     bool was_unchecked;   /* an older release stored any text, so an invalid stored one is only warned of */
     bool is_arguments;    /* a list for the command line of the process `restarts` */
     const char *restarts; /* the processes that a change restarts, as a list; NULL: none */
     size_t offset, size;  /* in struct cluster */
-    bool (*is_valid)(struct slice text);                         /* of the value, or of one item; NULL: any is */
+    bool (*is_valid)(struct slice text);                         /* checks the value, or one item; NULL: any is */
     void (*effective)(const struct cluster *c, struct buf *out); /* NULL: the field has the value */
     const char *rule;                                            /* the allowed values: "must be …" */
-    const char *help;                                            /* of the flag */
+    const char *help;                                            /* description of the flag */
 };
 
 extern const struct setting settings[]; /* the last row has no key */
@@ -72,7 +72,7 @@ int setting_check_item(const struct setting *s, struct slice item, struct err *r
 int setting_check(const struct setting *s, struct slice text, struct err *reterr);
 void setting_set(const struct setting *s, struct cluster *c, struct slice text);     /* `text` has been checked */
 void setting_get(const struct setting *s, const struct cluster *c, struct buf *out); /* the effective value */
-bool setting_is_true(struct slice text); /* of a boolean that has been checked */
+bool setting_is_true(struct slice text); /* the text must be a checked boolean */
 bool setting_differs(const struct setting *s, const struct cluster *a, const struct cluster *b);
 
 /* The value as cluster.json has it. */

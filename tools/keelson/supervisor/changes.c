@@ -23,7 +23,7 @@
 #include "tools/keelson/install/cluster_settings.h"
 #include "tools/keelson/membership/retirement.h"
 
-#define POLL_MS (RETIREMENT_LOOK_S * 1000) /* of the store; a watch that has ended also starts again then */
+#define POLL_MS (RETIREMENT_LOOK_S * 1000) /* between polls of the store, and restarts of an ended watch */
 #define ASK_MS 1000
 #define SYSTEM_MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define NAMED "?watch=1&fieldSelector=metadata.name="

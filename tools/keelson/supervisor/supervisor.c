@@ -55,7 +55,7 @@ struct supervisor {
     unsigned changed;      /* the set of enum change that has not been handled yet */
     bool checks_processes; /* at the next look */
     bool file_is_wrong, copies_fail;
-    struct buf copied; /* of sandboxes_follow */
+    struct buf copied; /* state of sandboxes_follow */
     struct health_port health;
     char health_address[32];
 };

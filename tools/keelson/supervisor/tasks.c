@@ -29,7 +29,7 @@
 #define FAILURES_REPORTED 3 /* in sequence; fewer are normal while masters restart */
 #define OLDER_NODES_S 10    /* the longest that a rolled-back node waits for its permissions */
 #define EXIT_PENDING 3
-#define JUMP_S 5        /* of the wall clock, after which all tasks are planned again */
+#define JUMP_S 5        /* a step of the wall clock, after which all tasks are planned again */
 #define AFTER_JUMP_S 10 /* the longest that a task waits then */
 
 static const struct task {
@@ -39,7 +39,7 @@ static const struct task {
     int64_t pause_s;                                  /* after it has succeeded; 0: due_s decides */
     bool if_retired;                                  /* it also runs on an obsolete or removed master */
     unsigned inputs;                                  /* a set of enum change; 0: it is never skipped */
-    bool (*is_due_at_start)(const struct cluster *c); /* of the supervisor, whatever due_s says; may be NULL */
+    bool (*is_due_at_start)(const struct cluster *c); /* overrides due_s when the supervisor starts; may be NULL */
 } table[] = {
     {"standing", retirement_due_s, retirement_run, RETIREMENT_LOOK_S, true, .inputs = CHANGE_FILES | CHANGE_STORE},
     {"certificates", renewal_due_s, renewal_run, .if_retired = true},
@@ -59,7 +59,7 @@ static const struct task {
 /* Times are those of steady_s. */
 struct progress {
     int64_t next_s;    /* 0: call due_s */
-    int64_t started_s; /* of its last run */
+    int64_t started_s; /* start of its last run */
     bool is_settled;   /* that run has left nothing pending, and no input has changed since it started */
     bool clock_jumped; /* since then */
     unsigned failures;

@@ -26,7 +26,7 @@ void apiserver_end(const struct cluster *c, const struct member *m);
 /* --- upgrade_balance.c --- */
 int balancer_replace(const struct cluster *c, const struct member *m, struct err *reterr);
 
-/* --- upgrade_local.c: of a cluster that keelson up made --- */
+/* --- upgrade_local.c: clusters of keelson up --- */
 /* Switches to the programs in the directory `to`, or if that is NULL to this process's release. */
 int upgrade_local(struct cluster *c, const char *to, struct err *reterr);
 
