@@ -1,4 +1,4 @@
-/* See json_kept.h. */
+/* Checks lookups in reduced objects; see json_kept.h. */
 #include "common/base.h"
 
 #include "common/encoding/json_kept.h"
@@ -7,7 +7,7 @@
 struct mark {
     const void *address;
     const struct map *paths;
-    struct mark *next; /* of the same document, whose own mark is the first */
+    struct mark *next; /* the next in the same document, whose own mark is the first */
     char prefix[];     /* "spec.containers." */
 };
 
@@ -92,6 +92,6 @@ void json_kept_check(const void *text_or_value, struct slice path)
     for (size_t i = 0; i < full.size && !kept; i++)
         kept = full.data[i] == '.' && map_get(m->paths, slice_of(full.data, i)) == &whole;
     if (!kept)
-        PANIC("%s is read from an object whose digest does not keep it", full.data);
+        PANIC("%s is read from an object whose reduction does not keep it", full.data);
     buf_release(&full);
 }

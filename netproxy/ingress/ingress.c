@@ -53,7 +53,7 @@ struct ingress {
     unsigned unsynced, open; /* open: informers, engine, status writer */
     struct timer settle;
     struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
-    struct mem_pool pool; /* of documents */
+    struct mem_pool pool; /* memory for documents */
     struct certificates certificates;
     struct buf own_certificate; /* for hosts without a certificate */
     struct map referenced;      /* Services and Secrets that the last pass looked up */
@@ -573,7 +573,7 @@ static void watch_api(struct ingress *n, const char *node_selector)
                              .changed = secret_changed},
         [WATCHED_NODES] = {.path = "/api/v1/nodes",
                            .label_selector = node_selector[0] == '\0' ? NULL : node_selector,
-                           .digest = nodes_digest,
+                           .reduce = nodes_reduce,
                            .changed = node_changed},
     };
     n->unsynced = WATCHED_COUNT;

@@ -8,7 +8,7 @@
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/digest.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
@@ -47,22 +47,22 @@ struct routes {
     bool masters_overdue; /* an older API server forbids that watch */
     bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
     bool settled;         /* the routes have matched at least once */
-    struct err last;      /* of the last command that failed */
+    struct err last;      /* error of the last command that failed */
     struct route_self self;
-    char master_key[IP_TEXT_MAX]; /* of its entry */
+    char master_key[IP_TEXT_MAX]; /* this master's key in the ConfigMap of masters */
     struct route_table has;
     struct route_changes *kernel;
     struct kube_client *client;
     struct kube_call publish;
     bool publishes;
-    unsigned denials; /* of that call */
+    unsigned denials; /* how often `publish` was forbidden */
     bool agreed;      /* the routes matched when the listing's hash was agreed_sum */
     uint64_t agreed_sum;
     uint64_t odd_since_ms; /* since when a node has another mode; 0: none has */
     bool warned;
     enum routes_state state;
     struct proc_run command;
-    struct commands commands; /* of the listing or change in progress */
+    struct commands commands; /* the steps of the listing or change in progress */
     struct timer settle, relist;
     unsigned changes; /* since the last Node update */
     unsigned open;    /* informers, command and API call */
@@ -73,16 +73,16 @@ struct routes {
 /* --- Nodes --- */
 
 static const char *const node_annotations[] = {MODE_ANNOTATION, HOST_WIREGUARD_ANNOTATION, NULL};
-static const struct digest_field node_fields[] = {
-    DIGEST_IDENTITY,
+static const struct reduce_field node_fields[] = {
+    REDUCE_IDENTITY,
     {.path = "metadata.annotations", .keys = node_annotations},
     {.path = "spec.podCIDR"},
     {.path = "spec.podCIDRs"},
     {.path = "status.addresses"},
 };
-static const struct digest node_table = {DIGEST_FIELDS(node_fields)};
+static const struct reduction node_table = {REDUCE_FIELDS(node_fields)};
 
-static void digest_node(struct slice json, struct buf *out) { digest_write(&node_table, json, out); }
+static void reduce_node(struct slice json, struct buf *out) { reduce_write(&node_table, json, out); }
 
 static struct slice internal_address(const struct json *node)
 {
@@ -514,7 +514,7 @@ struct routes *routes_new(const struct routes_options *o)
                                                                     .arg = r});
     r->nodes = informer_new(
         o->client, &(struct informer_options){
-                       .path = "/api/v1/nodes", .digest = digest_node, .changed = changed, .synced = synced, .arg = r});
+                       .path = "/api/v1/nodes", .reduce = reduce_node, .changed = changed, .synced = synced, .arg = r});
     loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
     return r;
 }

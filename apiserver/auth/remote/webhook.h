@@ -5,7 +5,7 @@
 
 #include "apiserver/auth/remote/endpoint.h"
 #include "common/base.h"
-#include "apiserver/request/asked.h"
+#include "apiserver/request/pending_webhooks.h"
 #include "common/env/env.h"
 #include "common/metrics.h"
 
@@ -24,7 +24,7 @@ struct webhook_options {
     bool only_fetches;
     const char *says_yes;   /* a path in the response: "status.allowed" */
     unsigned yes_ms, no_ms; /* cache TTLs of approvals and denials; 0: not cached */
-    unsigned timeout_ms;    /* of one attempt */
+    unsigned timeout_ms;    /* duration of one attempt */
     unsigned serial;        /* distinguishes its responses from those of other webhooks to the same review */
     struct metrics *metrics;
     void (*idle)(void *arg); /* after webhook_close, when no call is in flight */
@@ -37,6 +37,6 @@ bool webhook_open(const struct webhook *w); /* a call is in flight; false for NU
 void webhook_free(struct webhook *w);       /* when no call is in flight; accepts NULL */
 
 /* The response to a review, borrowed from `asked`. NULL: it is pending (asked->missing), or the call cannot be made. */
-const struct answer *webhook_ask(struct webhook *w, struct slice review, struct asked *asked);
+const struct answer *webhook_ask(struct webhook *w, struct slice review, struct pending_webhooks *asked);
 
 #endif
