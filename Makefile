@@ -64,7 +64,6 @@ SIM_OBJECTS := $(call objects,$(wildcard tests/sim/*.c))
 RPATH := -Wl,-rpath,'$$ORIGIN'
 # Each unit's program is linked anew; gold takes half of the time, where there is one.
 LINKER_san := $(if $(shell command -v ld.gold),-fuse-ld=gold)
-LINKER_cov := $(LINKER_san)
 LINKER_release := -Wl,-z,relro,-z,now
 LINK = $(CC) $(CFLAGS) $(LINKER_$(CONFIG)) -rdynamic $(RPATH) -o $@ $(filter %.o,$^) -Wl,--start-group $(filter %.a,$^) -Wl,--end-group $(LDLIBS)
 

@@ -208,6 +208,8 @@ int keelson_start(struct keelson_args a)
     if (rv >= 0)
         return rv;
     c.exists = true;
+    if (!c.installed && front_proxy_make(&c, &err) != 0) /* its programs may have been rebuilt from a newer release */
+        return complain(&err);
     if (retirement_allows_start(&c, m, true, &err) != 0 || member_start(&c, m, &err) < 0)
         return complain(&err);
     (void)printf("%s is started\n", m->name);
