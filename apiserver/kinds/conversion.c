@@ -81,7 +81,7 @@ static int keep_metadata(struct json_doc *d, const struct json *in, struct json 
 {
     static const char *const theirs[] = {"labels", "annotations"};
     struct json *kept = json_copy(d, json_get(in, "metadata"));
-    if (kept == NULL)
+    if (json_type(kept) != JSON_OBJECT) /* an apply that removes all of it leaves null */
         kept = json_new_object(d);
     for (size_t i = 0; i < ARRAY_LEN(theirs); i++) {
         const struct json *map = json_get(json_get(out, "metadata"), theirs[i]);

@@ -398,6 +398,17 @@ static void wrong_answers(void **state)
         buf_release(&out);
         mem_free(answer);
     }
+    /* An intermediate object of an apply may have lost its metadata, to which the webhook adds an annotation. */
+    const struct slice bare = SLICE("{\"kind\":\"Tab\",\"metadata\":null}");
+    char *review = quoted("{'kind':'ConversionReview','apiVersion':'apiextensions.k8s.io/v1','response':{'uid':'u',"
+                          "'result':{'status':'Success'},'convertedObjects':[{'apiVersion':'example.com/v2',"
+                          "'kind':'Tab','metadata':{'annotations':{'a':'b'}}}]}}");
+    struct buf annotated = {0};
+    assert_ok(conversion_response(&kinds->list[0].kind, &kinds->list[1].kind, "u", &bare, 1, 200, slice_str(review),
+                                  &annotated, NULL));
+    assert_non_null(strstr(annotated.data, "annotations"));
+    buf_release(&annotated);
+    mem_free(review);
     custom_kinds_unref(kinds);
     mem_free(text);
     mem_free(object);
