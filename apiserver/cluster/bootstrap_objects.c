@@ -38,7 +38,7 @@ void bootstrap_service_print(const char *address, unsigned port, struct buf *out
                "{\"kind\":\"Service\",\"metadata\":{\"name\":\"kubernetes\",\"labels\":{\"component\":\"apiserver\","
                "\"provider\":\"kubernetes\"}},"
                "\"spec\":{\"clusterIP\":\"%s\",\"ports\":[{\"name\":\"https\",\"port\":443,\"protocol\":\"TCP\","
-               "\"targetPort\":%u}]}}",
+               "\"targetPort\":%u}],\"ipFamilyPolicy\":\"SingleStack\"}}",
                address, port);
 }
 

@@ -33,11 +33,17 @@ static void check_keywords(struct check *c, const struct json *schema)
                    {"x-kubernetes-map-type", "undefined"},
                    {"x-kubernetes-validations", "empty"}};
     const struct json *rest = json_get(schema, "additionalProperties");
-    for (size_t i = 0; i < ARRAY_LEN(outside); i++)
-        if (json_get(schema, outside[i].keyword) != NULL)
+    for (size_t i = 0; i < ARRAY_LEN(outside); i++) {
+        const struct json *value = json_get(schema, outside[i].keyword);
+        if (!json_bool(value, true) && strcmp(outside[i].zero, "false") == 0)
+            check_fail_at(c, outside[i].keyword, CHECK_INVALID, value, "must be true or undefined");
+        else if (value != NULL)
             check_fail_at(c, outside[i].keyword, CHECK_FORBIDDEN, NULL, "must be %s to be structural", outside[i].zero);
+    }
     if (rest != NULL && json_bool(rest, true))
         check_fail_at(c, "additionalProperties", CHECK_FORBIDDEN, NULL, "must be undefined to be structural");
+    if (json_get(schema, "$schema") != NULL)
+        check_fail_text(c, CHECK_INVALID, SLICE(""), "OpenAPIV3Schema 'schema' is not supported");
     if (json_at(schema, "properties.metadata") != NULL)
         check_fail_at(c, "properties[metadata]", CHECK_FORBIDDEN, NULL, "must not be specified in a nested context");
 }

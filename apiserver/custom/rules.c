@@ -446,7 +446,7 @@ static void check_field_path(struct check *c, const struct json *schema, const s
 {
     struct buf shown = {0};
     if (custom_field_at(schema, json_string(path), &shown, NULL) == NULL)
-        check_fail_at(c, "fieldPath", CHECK_INVALID, path, "fieldPath must be a valid path");
+        check_fail_at(c, "fieldPath", CHECK_INVALID, path, "must be a valid path");
     buf_release(&shown);
 }
 
@@ -466,7 +466,7 @@ void custom_rules_check(struct check *c, const struct json *schema, bool root, c
         size_t at = check_enter_index(c, i.position - 1);
         int code = rule_compile(&arena, i.value, self, &rule, &errors);
         bool message = code != 0 && rule.program != NULL;
-        if (code != 0)
+        if (code != 0 && json_string_at(i.value, "rule").size > 0) /* a missing rule is reported as such */
             fail_definition(c, message ? "messageExpression" : "rule", i.value, buf_slice(&errors));
         add_cost(scope->costs, c, "rule", rule.program, repeats);
         add_cost(scope->costs, c, "messageExpression", rule.message, repeats);

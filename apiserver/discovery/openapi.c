@@ -138,8 +138,8 @@ static void set_merging(struct openapi *o, const struct field *f, struct json *s
             json_append(keys, json_new_string(o->d, slice_cut(&rest, ',')));
         json_set(o->d, schema, "x-kubernetes-list-map-keys", keys);
     }
-    if (f->flags & FIELD_ATOMIC)
-        json_set_str(o->d, schema, "x-kubernetes-map-type", "atomic");
+    if (f->flags & (FIELD_ATOMIC | FIELD_GRANULAR))
+        json_set_str(o->d, schema, "x-kubernetes-map-type", f->flags & FIELD_ATOMIC ? "atomic" : "granular");
     if (f->merge_key != NULL)
         json_set_str(o->d, schema, "x-kubernetes-patch-merge-key", f->merge_key);
     if (f->patch != 0 && f->patch < ARRAY_LEN(strategies))

@@ -79,13 +79,48 @@ void check_at_most(struct check *c, const struct json *v, size_t most)
         check_fail(c, CHECK_TOO_MANY, NULL, "must have at most %zu items", most);
 }
 
+static bool is_at_or_below(const struct check *c, const struct check_error *e)
+{
+    return strncmp(e->path, c->path.data, c->path.size) == 0 && strchr(".[", e->path[c->path.size]) != NULL; /* or its end */
+}
+
+void check_supersede(struct check *c, const char *field)
+{
+    const size_t mark = check_enter(c, field);
+    for (size_t i = 0; i < c->count; i++)
+        c->errors[i].superseded |= is_at_or_below(c, &c->errors[i]);
+    check_leave(c, mark);
+}
+
+void check_drop_superseded(struct check *c)
+{
+    size_t kept = 0;
+    bool others = false;
+    for (size_t i = 0; i < c->count; i++)
+        others |= !c->errors[i].superseded;
+    for (size_t i = 0; i < c->count; i++) {
+        if (!others || !c->errors[i].superseded) {
+            c->errors[kept++] = c->errors[i];
+            continue;
+        }
+        mem_free(c->errors[i].path);
+        mem_free(c->errors[i].body);
+    }
+    c->count = kept;
+}
+
+void check_forbid(struct check *c, const char *field, const char *text)
+{
+    check_supersede(c, field);
+    check_fail_at(c, field, CHECK_FORBIDDEN, NULL, "%s", text);
+}
+
 void check_move(struct check *c, const char *field, const char *to)
 {
     size_t kept = 0, mark = check_enter(c, field), size = c->path.size;
     for (size_t i = 0; i < c->count; i++) {
         struct check_error *e = &c->errors[i];
-        bool below = strncmp(e->path, c->path.data, size) == 0 && strchr(".[", e->path[size]) != NULL; /* or its end */
-        if (below) {
+        if (is_at_or_below(c, e)) {
             char *moved = to == NULL ? NULL : mem_printf("%s%s", to, e->path + size);
             mem_free(e->path);
             e->path = moved;
@@ -201,7 +236,7 @@ static void add(struct check *c, enum check_kind kind, struct buf *body, const c
     c->bytes += body->size;
     /* A path without any name is written "[]" by Go's field package. */
     char *path = c->path.size == 0 ? mem_strdup("[]") : mem_slice_dup(buf_slice(&c->path));
-    *next_error(c) = (struct check_error){kind, path, mem_slice_dup(buf_slice(body)), false};
+    *next_error(c) = (struct check_error){kind, path, mem_slice_dup(buf_slice(body)), false, false};
     buf_release(body);
 }
 
@@ -230,7 +265,7 @@ void check_take(struct check *c, const struct check *from)
     for (size_t i = 0; i < from->count && !is_full(c); i++) {
         const struct check_error *e = &from->errors[i];
         c->bytes += strlen(e->body);
-        *next_error(c) = (struct check_error){e->kind, mem_strdup(e->path), mem_strdup(e->body), e->strict};
+        *next_error(c) = (struct check_error){e->kind, mem_strdup(e->path), mem_strdup(e->body), e->strict, e->superseded};
     }
 }
 
@@ -303,6 +338,10 @@ static void quoted_list(const char *const *allowed, struct buf *out)
 void check_fail_one_of(struct check *c, const struct json *bad, const char *const *allowed)
 {
     struct buf list = {0};
+    if (bad == NULL) { /* Go has "" for an absent string */
+        check_fail_one_of_text(c, SLICE(""), allowed);
+        return;
+    }
     quoted_list(allowed, &list);
     check_fail(c, CHECK_NOT_SUPPORTED, bad, "supported values: %.*s", (int)list.size, list.data);
     buf_release(&list);

@@ -26,6 +26,7 @@ struct check_error {
     enum check_kind kind;
     char *path, *body; /* "spec.replicas", "Invalid value: -1: must be greater than or equal to 0" */
     bool strict;       /* released versions accepted the value: see check_mark_strict */
+    bool superseded;   /* see check_supersede */
 };
 
 struct check {
@@ -83,6 +84,14 @@ void check_fail_one_of_at(struct check *c, const char *field, const struct json 
 
 /* What was said of `field` and the values below is told of `to`, a path from the root; NULL: not at all. */
 void check_move(struct check *c, const char *field, const char *to);
+
+/* Marks the errors so far at `field` and below, because the caller refuses it as a whole and Kubernetes then reports
+ * nothing of its content. They still count if an update is forgiven that refusal. */
+void check_supersede(struct check *c, const char *field);
+/* Removes the marked errors, unless they are the only ones. */
+void check_drop_superseded(struct check *c);
+/* Supersedes the errors in `field`, and reports it as forbidden. */
+void check_forbid(struct check *c, const char *field, const char *text);
 
 /* The errors of another one, with the places they have there. */
 void check_take(struct check *c, const struct check *from);

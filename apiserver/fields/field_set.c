@@ -188,6 +188,15 @@ static struct field_set *set_alloc(struct arena *a, size_t count)
     return s;
 }
 
+void field_nodes_flatten_repeated(struct field_nodes *n)
+{
+    if (n->count > 1)
+        sort_nodes(n->list, n->count);
+    for (size_t i = 1; i < n->count; i++)
+        if (slice_equal(n->list[i - 1].element, n->list[i].element))
+            n->list[i - 1].children = n->list[i].children = NULL;
+}
+
 const struct field_set *field_nodes_set(struct field_nodes *n, struct arena *a)
 {
     if (n->count == 0)

@@ -49,6 +49,8 @@ struct field_nodes {
 };
 void field_nodes_add(struct field_nodes *n, struct slice element, bool member, const struct field_set *children);
 const struct field_set *field_nodes_set(struct field_nodes *n, struct arena *a);
+/* Removes the children of repeated elements: list items with the same key are owned as one value. */
+void field_nodes_flatten_repeated(struct field_nodes *n);
 
 /* As sets of paths: a node and its parent are unrelated, so a difference may leave a child without its parent. */
 const struct field_set *field_set_union(struct arena *a, const struct field_set *x, const struct field_set *y);

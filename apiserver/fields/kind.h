@@ -38,11 +38,13 @@ enum field_flags {
     FIELD_ZERO = 32,    /* an empty value that arrives is kept, but nobody insists on one (status fields) */
     FIELD_OPTIONAL = 256, /* with FIELD_REQUIRED or FIELD_ZERO: published as optional all the same */
     FIELD_REPEATS = 512, /* of a keyed list: Kubernetes takes elements with one key, and warns */
-    FIELD_JUDGED = 1024, /* `one_of` and `check` see a missing one too, as what Go has then: they get NULL */
+    FIELD_JUDGED = 1024, /* `one_of` and `check` see a missing one too, as what Go has then: they get NULL or "" */
     /* Of FIELD_RAW in a JSON schema: in protobuf a message with a schema or a list of schemas, or with a boolean or a schema. */
     FIELD_SCHEMA_OR_LIST = 2048,
     FIELD_SCHEMA_OR_BOOL = 4096,
     FIELD_KEEPS_NULL = 8192, /* a null that the server has set is stored (verbs/release.h) */
+    FIELD_OMITTED = 16384, /* with FIELD_REQUIRED: Go omits it when it is empty, so to set it adds it */
+    FIELD_GRANULAR = 32768, /* its members have their own managers, although its type is atomic */
     FIELD_ATOMIC = 128, /* of an object or a map: one owner has all of it (x-kubernetes-map-type: atomic) */
 };
 
@@ -248,6 +250,7 @@ struct kind {
     bool status_takes_metadata; /* a write of the status may change metadata, to remove a finalizer (CRD) */
     bool update_needs_classes;  /* admission reads the classes for an update too (PersistentVolumeClaim) */
     bool create_needs_account;  /* admission reads the ServiceAccount of a new object (Pod) */
+    bool spec_has_no_manager;   /* no update can change the spec (CertificateSigningRequest) */
     bool no_generation;         /* kinds without metadata.generation */
     bool never_stored;          /* a body of subresources only: Binding, Scale */
     bool expires;               /* its objects go some time after their last write (expiry.c): Event */

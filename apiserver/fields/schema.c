@@ -276,14 +276,11 @@ static int decode_int(struct decoder *x, const struct place *at, const struct fi
     return 0;
 }
 
-static int decode_quantity(struct decoder *x, const struct place *at, const struct field *f, const struct json *in,
-                           struct json **ret)
+static int decode_quantity(struct decoder *x, const struct field *f, const struct json *in, struct json **ret)
 {
     bool number = json_type(in) == JSON_NUMBER;
-    if (!number && json_type(in) != JSON_STRING)
-        return wrong_type(x, at, f, in, "");
     struct quantity q;
-    const struct slice given = number ? json_number_text(in) : slice_trim(json_string(in));
+    const struct slice given = number ? json_number_text(in) : json_type(in) == JSON_STRING ? slice_trim(json_string(in)) : SLICE("");
     int code = quantity_parse(given, &q, x->reterr);
     if (code != 0) {
         if (x->reterr != NULL)
@@ -391,7 +388,7 @@ static int decode_value(struct decoder *x, const struct place *at, const struct 
     case FIELD_OBJECT: return decode_object(x, at, f->object, in, ret);
     case FIELD_INT32:
     case FIELD_INT64: return decode_int(x, at, f, in, ret);
-    case FIELD_QUANTITY: return decode_quantity(x, at, f, in, ret);
+    case FIELD_QUANTITY: return decode_quantity(x, f, in, ret);
     case FIELD_TIME:
     case FIELD_MICRO_TIME: return decode_time(x, at, f, in, ret);
     case FIELD_BYTES: return decode_bytes(x, at, f, in, ret);
@@ -554,8 +551,13 @@ static int decode_members(struct decoder *x, const struct place *at, const struc
             note(x, "unknown", &p);
             continue;
         }
-        if (f->since == SINCE_DISABLED) /* dropped without a warning, as in Kubernetes */
+        if (f->since == SINCE_DISABLED) { /* decoded, and then dropped without a warning, as in Kubernetes */
+            struct json *dropped = NULL;
+            const int code = decode_shape(x, &p, f, i.value, &dropped);
+            if (code != 0)
+                return code;
             continue;
+        }
         if (x->takes && (f->flags & FIELD_KEEPS_NULL) && json_type(i.value) == JSON_NULL)
             made[slot] = json_new_null(x->d);
         if (seen[slot])
@@ -777,10 +779,7 @@ static void check_one_of(struct check *c, const struct field *f, const struct js
         if (slice_is(json_string(v), f->one_of[i]))
             return;
     }
-    if (v != NULL)
-        check_fail_one_of(c, v, f->one_of);
-    else
-        check_fail_one_of_text(c, SLICE(""), f->one_of);
+    check_fail_one_of(c, v, f->one_of);
 }
 
 static void check_elements(struct check *c, const struct field *f, const struct json *v)
@@ -864,7 +863,7 @@ static void check_field(struct check *c, const struct field *f, const struct jso
     if ((f->flags & FIELD_JUDGED) && is_missing(v)) {
         check_one_of(c, f, NULL);
         if (f->check != NULL)
-            f->check(c, NULL);
+            f->check(c, json_type(v) == JSON_STRING ? v : NULL);
     } else if ((f->flags & (FIELD_REQUIRED | FIELD_TOLD)) == FIELD_REQUIRED && is_missing(v)) {
         check_fail(c, CHECK_REQUIRED, NULL, "%s", f->required == NULL ? "" : f->required);
     } else if (v != NULL && json_type(v) != JSON_NULL) {

@@ -160,7 +160,7 @@ int failure_invalid_resource(struct failure *f, const struct kind *k, struct sli
     if (f->code != 0)
         return f->code;
     f->code = ERR_INVALID;
-    f->names_resource = true;
+    f->details_kind = k->plural;
     failure_about(f, k, name);
     kind_resource_text(k, &resource);
     buf_reset(&f->message);
@@ -248,7 +248,7 @@ static void details(const struct failure *f, struct buf *out)
     if (f->kind != NULL) {
         member(out, "group", slice_str(f->kind->group));
         /* 422 names the kind, everything else the resource. */
-        member(out, "kind", slice_str(f->code == ERR_INVALID && !f->names_resource ? f->kind->name : f->kind->plural));
+        member(out, "kind", slice_str(f->details_kind != NULL ? f->details_kind : f->code == ERR_INVALID ? f->kind->name : f->kind->plural));
     } else if (f->options != NULL) {
         member(out, "group", SLICE("meta.k8s.io"));
         member(out, "kind", slice_str(f->options));

@@ -26,7 +26,7 @@ struct failure {
     size_t cause_count;
     const char *options;       /* details of a refused CreateOptions, ListOptions …; NULL: none */
     bool bare_details;         /* an answer that is about no object carries an empty details */
-    bool names_resource;       /* a 422 of the storage names the resource instead of the kind */
+    const char *details_kind;  /* NULL: the kind in a 422, else the resource */
     struct buf continue_token; /* of an expired list; empty: none */
     int retry_after_seconds;
     enum limit limit; /* the bound that was met; counted when this is answered */

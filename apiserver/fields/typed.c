@@ -32,6 +32,8 @@ static enum spot_kind spot_kind(struct spot s)
         return SPOT_MAP;
     if (!s.element && f->shape == FIELD_LIST)
         return f->list == LIST_MAP && f->list_keys != NULL ? SPOT_KEYED : f->list == LIST_SET ? SPOT_SET : SPOT_LEAF;
+    if (f->flags & FIELD_GRANULAR)
+        return SPOT_OBJECT;
     return f->type == FIELD_FREE || (f->type == FIELD_OBJECT && !f->object->atomic) ? SPOT_OBJECT : SPOT_LEAF;
 }
 
@@ -287,8 +289,10 @@ void typed_complaints(const struct type *t, const struct json *v, struct buf *ou
 
 /* ---- fields ---- */
 
-/* `all`: also the objects that are no more than what is in them, as SMD has it of what was not there before. */
-static const struct field_set *fields_below(struct arena *a, struct spot s, const struct json *v, bool all)
+/* Of an added or removed value, the objects count too, not only their contents. */
+enum value_role { VALUE_APPLIED, VALUE_ADDED, VALUE_REMOVED };
+
+static const struct field_set *fields_below(struct arena *a, struct spot s, const struct json *v, enum value_role role)
 {
     struct field_nodes n = {0};
     struct json_iterator i = json_iterate(v);
@@ -305,16 +309,18 @@ static const struct field_set *fields_below(struct arena *a, struct spot s, cons
             element = field_element_name(a, i.key);
         else
             continue;
-        bool leaf = all || is_whole(inner, i.value) || json_type(i.value) == JSON_NULL ||
+        bool leaf = role != VALUE_APPLIED || is_whole(inner, i.value) || json_type(i.value) == JSON_NULL ||
                     (json_type(i.value) == JSON_OBJECT && json_size(i.value) == 0);
-        field_nodes_add(&n, element, leaf || kind != SPOT_OBJECT || is_undeclared(s, inner), fields_below(a, inner, i.value, all));
+        field_nodes_add(&n, element, leaf || kind != SPOT_OBJECT || is_undeclared(s, inner), fields_below(a, inner, i.value, role));
     }
+    if (kind == SPOT_KEYED && role == VALUE_ADDED)
+        field_nodes_flatten_repeated(&n);
     return field_nodes_set(&n, a);
 }
 
 const struct field_set *typed_fields(struct arena *a, const struct type *t, const struct json *v)
 {
-    return fields_below(a, spot_root(t), v, false);
+    return fields_below(a, spot_root(t), v, VALUE_APPLIED);
 }
 
 /* ---- comparison ---- */
@@ -341,7 +347,7 @@ static void compare_one(struct comparer *x, struct comparison *c, struct slice e
         return; /* most of an object, in most writes: there is nothing to look for inside */
     if (before == NULL || after == NULL) {
         field_nodes_add(before == NULL ? &c->added : &c->removed, element, true,
-                        fields_below(x->arena, s, before == NULL ? after : before, true));
+                        fields_below(x->arena, s, before == NULL ? after : before, before == NULL ? VALUE_ADDED : VALUE_REMOVED));
         return;
     }
     bool whole = is_whole(s, before) || is_whole(s, after) || (is_empty(before) && is_empty(after));
@@ -356,17 +362,19 @@ static void compare_one(struct comparer *x, struct comparison *c, struct slice e
  * it out. */
 static const struct json *absent(const struct comparer *x, struct spot s, const struct json *side)
 {
-    return side != NULL && !s.element && (s.field->flags & (FIELD_REQUIRED | FIELD_ALWAYS)) ? json_new_null(x->d)
-                                                                                            : NULL;
+    const bool written = !s.element && (s.field->flags & (FIELD_REQUIRED | FIELD_ALWAYS)) && !(s.field->flags & FIELD_OMITTED);
+    return side != NULL && written ? json_new_null(x->d) : NULL;
 }
 
 /* Is it the value that Go writes for a field that is left out? Then it does not differ from its absence. */
 static bool is_implied(struct spot s, const struct json *v)
 {
     const struct field *f = s.field;
-    return !s.element && f->shape == FIELD_ONE && f->type == FIELD_STRING && json_type(v) == JSON_STRING &&
-           json_string(v).size == 0 && (f->flags & (FIELD_REQUIRED | FIELD_ZERO | FIELD_ALWAYS)) &&
-           !(f->flags & FIELD_POINTER);
+    if (s.element || f->shape != FIELD_ONE || (f->flags & FIELD_POINTER) || !(f->flags & (FIELD_REQUIRED | FIELD_ZERO | FIELD_ALWAYS)))
+        return false;
+    if (f->type == FIELD_INT32 || f->type == FIELD_INT64)
+        return json_int_or(v, 1) == 0;
+    return f->type == FIELD_STRING && json_type(v) == JSON_STRING && json_string(v).size == 0;
 }
 
 static bool skipped(const struct comparer *x, struct spot s, struct slice name)

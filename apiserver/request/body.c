@@ -1,6 +1,7 @@
 /* Bodies of requests: JSON, YAML or protobuf to a tree, and the complaints about those that are none. */
 #include "common/base.h"
 
+#include "apiserver/fields/go_text.h"
 #include "apiserver/fields/proto.h"
 #include "apiserver/request/request.h"
 #include "common/encoding/yaml.h"
@@ -142,9 +143,18 @@ int request_body_tree(struct api_request *r, const struct type *t, struct json *
     return 0;
 }
 
+static int fail_no_object(struct api_request *r, const struct kind *k, const struct json *body)
+{
+    struct err why;
+    (void)err_set(&why, ERR_BAD_REQUEST, "json: cannot unmarshal %s into Go value of type struct", go_type_word(body));
+    return fail_unrecognized(r, k->name, "couldn't get version/kind; json parse error: ", why.message);
+}
+
 int request_parse_body(struct api_request *r, const struct kind *k, struct json **ret)
 {
     int code = request_body_tree(r, k->type, ret);
+    if (code == 0 && json_type(*ret) != JSON_OBJECT && json_type(*ret) != JSON_NULL)
+        return fail_no_object(r, k, *ret);
     if (code == 0 && k->former_version != NULL && slice_is(json_string_at(*ret, "apiVersion"), k->former_version))
         json_set_str(r->doc, *ret, "apiVersion", kinds_api_version(k, (char[API_VERSION_MAX]){0}));
     return code == 0 ? check_type_meta(r, k, *ret) : code;

@@ -246,6 +246,7 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
         return failure_conflict_with(f, v->kind, v->name, ": pod %.*s is being deleted, cannot be assigned to a host",
                                      SLICE_ARGS(v->name));
     if (json_size(json_at(old, "spec.schedulingGates")) > 0) {
+        f->details_kind = "pods/binding";
         failure_about(f, v->kind, v->name);
         return failure_set(f, ERR_CONFLICT,
                            "Operation cannot be fulfilled on pods/binding \"%.*s\": pod %.*s has non-empty "
@@ -253,6 +254,7 @@ int verb_bind(const struct verb_facts *v, struct json_doc *d, const struct json 
                            SLICE_ARGS(v->name), SLICE_ARGS(v->name));
     }
     if (bound.size > 0) {
+        f->details_kind = "pods/binding";
         failure_about(f, v->kind, v->name);
         return failure_set(
             f, ERR_CONFLICT,

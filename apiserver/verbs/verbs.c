@@ -128,7 +128,11 @@ static int validate(const struct verb_facts *v, const struct json *o, const stru
     if (code != 0)
         return code;
     release_relax(v, &f->check);
-    return f->check.count == 0 ? 0 : failure_invalid(f, verb_stored_kind(v), json_string_at(o, "metadata.name"));
+    if (f->check.count == 0)
+        return 0;
+    check_drop_superseded(&f->check);
+    cause_paths_rename(verb_stored_kind(v), &f->check);
+    return failure_invalid(f, verb_stored_kind(v), json_string_at(o, "metadata.name"));
 }
 
 static int allocate(const struct verb_facts *v, struct json_doc *d, struct json *o, const struct json *old,

@@ -21,6 +21,7 @@ static int delete_preconditions(const struct verb_facts *v, const struct json *o
     if (!another && (o->resource_version.size == 0 || slice_is(o->resource_version, text)))
         return 0;
     failure_about(f, v->kind, v->name);
+    f->details_kind = v->kind->name;
     return failure_set(
         f, ERR_CONFLICT,
         "Operation cannot be fulfilled on %s%s%s \"%.*s\": the %s in the precondition (%.*s) does not match "

@@ -33,4 +33,7 @@ int verb_store_new(const struct verb_facts *v, struct json_doc *d, struct json *
 /* `o` is deleted, its grace is over and nobody holds it any more. */
 bool verb_deletion_is_due(const struct verb_facts *v, const struct json *o);
 
+/* cause_paths.c */
+void cause_paths_rename(const struct kind *k, struct check *c);
+
 #endif

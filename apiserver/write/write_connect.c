@@ -71,9 +71,18 @@ static int authorize_stream(struct api_request *r)
     return 0;
 }
 
+/* The target of a connection would carry the request out. */
+static int refuse_dry_run(struct api_request *r)
+{
+    struct buf value = {0};
+    const bool dry_run = request_query(r, "dryRun", &value);
+    buf_release(&value);
+    return dry_run ? failure_set(&r->failure, ERR_BAD_REQUEST, "dryRun is not supported") : 0;
+}
+
 void admit_connection(struct api_request *r, void (*next)(struct api_request *r))
 {
-    if (authorize_stream(r) != 0) {
+    if (refuse_dry_run(r) != 0 || authorize_stream(r) != 0) {
         request_fail(r);
         return;
     }

@@ -217,8 +217,7 @@ static int parse_eviction(struct api_request *r)
     struct slice name = json_string_at(eviction, "metadata.name");
     if (code == 0 && name.size > 0 && !slice_equal(name, r->route.name))
         code =
-            failure_set(&r->failure, ERR_BAD_REQUEST, "name in URL does not match name in Eviction object: %.*s, %.*s",
-                        SLICE_ARGS(r->route.name), SLICE_ARGS(name));
+            failure_set(&r->failure, ERR_BAD_REQUEST, "name in URL does not match name in Eviction object");
     bool query = w->dry_run;
     if (code == 0)
         code = delete_options_rest(r, json_get(eviction, "deleteOptions"));

@@ -10,6 +10,7 @@ const { servers, send } = require('./client');
  */
 function meets(answer, outcome, detail) {
   if (outcome === 'ok' || outcome === 'lacks') return answer.status < 300 && `${answer.text}${answer.warnings}`.includes(detail) === (outcome === 'ok');
+  if (outcome === 'says' || outcome === 'omits') return answer.status >= 400 && answer.status < 500 && answer.text.includes(detail) === (outcome === 'says');
   return (answer.object.details?.causes || []).some(c => c.reason.endsWith(outcome) && c.field === detail);
 }
 

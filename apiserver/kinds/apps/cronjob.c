@@ -46,6 +46,7 @@ static void check_spec(struct check *c, const struct json *v)
     const struct json *job = json_at(v, "jobTemplate.spec"), *manual = json_get(job, "manualSelector");
     if (json_get(job, "selector") != NULL) {
         struct buf shown = {0};
+        check_supersede(c, "jobTemplate.spec.selector");
         label_selector_text(json_get(job, "selector"), &shown);
         check_fail_shown(c, "jobTemplate.spec.selector", CHECK_INVALID, shown.data,
                          "`selector` will be auto-generated");
@@ -156,11 +157,11 @@ static const struct field fields_cron_job[] = {
 static const struct type type_cron_job = {
     .name = "CronJob", .doc = "Runs a Job on a schedule.", .fields = fields_cron_job};
 
-static int check_name(struct slice name, struct err *reterr)
+static void check_create(struct check *c, const struct json *v)
 {
-    if (name.size > NAME_BYTES_MAX)
-        return err_set(reterr, ERR_INVALID, "must be no more than %d characters", NAME_BYTES_MAX);
-    return name_check_subdomain(name, reterr);
+    const struct json *name = json_at(v, "metadata.name");
+    if (json_string(name).size > NAME_BYTES_MAX)
+        check_fail_at(c, "metadata.name", CHECK_INVALID, name, "must be no more than %d characters", NAME_BYTES_MAX);
 }
 
 static const struct column columns[] = {
@@ -216,7 +217,7 @@ const struct kind kind_cronjob = {
     .subresources = subresources,
     .columns = columns,
     .row = row,
-    .check_name = check_name,
+    .check_create = check_create,
     .pod_spec = "spec.jobTemplate.spec.template.spec",
 };
 
@@ -254,5 +255,4 @@ const struct kind kind_cronjob_v1beta1 = {
     .subresources = beta_subresources,
     .columns = columns,
     .row = row,
-    .check_name = check_name,
 };

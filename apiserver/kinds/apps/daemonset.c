@@ -1,6 +1,5 @@
 /* DaemonSet, apps/v1. */
 #include "common/base.h"
-
 #include "apiserver/fields/check.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/apps/apps.h"
@@ -14,14 +13,20 @@
 
 static const char *const strategy_types[] = {"RollingUpdate", "OnDelete", NULL};
 
+/* Kubernetes counts a string that is no percentage as zero. */
+static bool is_zero(const struct json *v)
+{
+    return is_int_or_percent_zero(v) || (json_type(v) == JSON_STRING && !slice_has_suffix(json_string(v), SLICE("%")));
+}
+
 static void check_rolling(struct check *c, const struct json *v)
 {
     const struct json *missing = json_get(v, "maxUnavailable"), *surge = json_get(v, "maxSurge");
     check_part(c, "maxUnavailable", missing);
     check_part(c, "maxSurge", surge);
-    if (is_int_or_percent_zero(missing) && is_int_or_percent_zero(surge))
+    if (is_zero(missing) && is_zero(surge))
         check_fail_at(c, "maxUnavailable", CHECK_REQUIRED, NULL, "cannot be 0 when maxSurge is 0");
-    else if (!is_int_or_percent_zero(missing) && !is_int_or_percent_zero(surge))
+    else if (!is_zero(missing) && !is_zero(surge))
         check_fail_int_or_string(c, "maxSurge", surge, "may not be set when maxUnavailable is non-zero");
 }
 
@@ -40,7 +45,7 @@ static void check_strategy(struct check *c, const struct json *v)
 {
     const struct json *type = json_get(v, "type");
     if (!slice_is(json_string(type), strategy_types[0]) && !slice_is(json_string(type), strategy_types[1]))
-        check_fail_one_of(c, type, strategy_types);
+        check_fail_one_of(c, v, strategy_types);
     if (slice_is(json_string(type), "RollingUpdate"))
         check_member(c, v, "rollingUpdate", check_rolling);
 }
@@ -89,7 +94,7 @@ static const struct field fields_daemon_set_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_label_selector,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "Labels of the pods that belong to the object."},
     {.name = "template",
      .type = FIELD_OBJECT,

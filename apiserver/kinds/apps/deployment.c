@@ -28,12 +28,20 @@ static const struct type type_rolling_update_deployment = {
 
 static const char *const strategy_types[] = {"Recreate", "RollingUpdate", NULL};
 
+static void check_strategy(struct check *c, const struct json *v)
+{
+    if (!is_one_of(json_string_at(v, "type"), strategy_types))
+        check_fail_one_of(c, v, strategy_types);
+    check_deployment_strategy(c, v);
+}
+
+
 static const struct field fields_deployment_strategy[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
      .fallback = "\"RollingUpdate\"",
-     .one_of = strategy_types,
+     .published = strategy_types,
      .doc = "RollingUpdate replaces pods gradually. Recreate deletes all old pods first."},
     {.name = "rollingUpdate",
      .type = FIELD_OBJECT,
@@ -47,7 +55,7 @@ static const struct type type_deployment_strategy = {
     .doc = "How old pods are replaced by new ones.",
     .fields = fields_deployment_strategy,
     .fill = fill_deployment_strategy,
-    .check = check_deployment_strategy,
+    .check = check_strategy,
 };
 
 static const struct field fields_deployment_spec[] = {

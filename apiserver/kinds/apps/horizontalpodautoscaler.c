@@ -7,6 +7,7 @@
 #include "apiserver/kinds/apps/apps.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/kube/fields.h"
 #include "common/kube/quantity.h"
 
 #define STABILIZATION_SECONDS_MAX 3600
@@ -69,8 +70,8 @@ static void check_target(struct check *c, const struct json *v)
     if (share != NULL && json_int_or(share, 0) < 1)
         check_fail_at(c, "averageUtilization", CHECK_INVALID, share, "must be greater than 0");
     struct slice type = json_string_at(v, "type");
-    if (type.size > 0 && !slice_is(type, "Utilization") && !slice_is(type, "Value") && !slice_is(type, "AverageValue"))
-        check_fail_at(c, "type", CHECK_INVALID, json_get(v, "type"),
+    if (!slice_is(type, "Utilization") && !slice_is(type, "Value") && !slice_is(type, "AverageValue"))
+        check_fail_text_at(c, "type", CHECK_INVALID, type,
                       "must be either Utilization, Value, or AverageValue");
     check_positive_quantity(c, v, "value");
     check_positive_quantity(c, v, "averageValue");
@@ -111,17 +112,22 @@ static void check_aim(struct check *c, struct slice type, const struct json *tar
 static void check_metric(struct check *c, const struct json *v)
 {
     struct slice type = json_string_at(v, "type");
+    size_t present = 0;
+    if (type.size == 0)
+        check_fail_one_of_at(c, "type", NULL, metric_types);
+    for (size_t i = 0; i < ARRAY_LEN(sources); i++)
+        present += json_get(v, sources[i].member) != NULL ? 1 : 0;
     for (size_t i = 0; i < ARRAY_LEN(sources); i++) {
         const struct json *source = json_get(v, sources[i].member);
         bool named = slice_is(type, sources[i].type);
         if (named && source == NULL) {
             check_fail_at(c, sources[i].member, CHECK_REQUIRED, NULL,
                           "must populate information for the given metric source");
-        } else if (!named && source != NULL) {
+        } else if (!named && source != NULL && present > 1) {
             check_fail_at(c, sources[i].member, CHECK_FORBIDDEN, NULL, "must populate the given metric source only");
-        } else if (named) {
+        } else if (source != NULL) {
             size_t mark = check_enter(c, sources[i].member);
-            check_aim(c, type, json_get(source, "target"));
+            check_aim(c, slice_str(sources[i].type), json_get(source, "target"));
             check_leave(c, mark);
         }
     }
@@ -149,8 +155,12 @@ static void check_scale_target(struct check *c, const struct json *v)
 
 static void check_resource_name(struct check *c, const struct json *v)
 {
+    const size_t before = c->count;
     check_qualified(c, v);
-    check_container_resource(c, json_string(v));
+    if (c->count == before)
+        check_container_resource(c, json_string(v));
+    else if (!text_has(json_string(v), "/"))
+        check_fail(c, CHECK_INVALID, v, "must be a standard resource for containers");
 }
 
 static struct json *metric_of_cpu(struct json_doc *d, int64_t percent)
@@ -210,6 +220,9 @@ static void check_spec(struct check *c, const struct json *v)
         fail_number(c, "maxReplicas", most, "must be greater than 0");
     if (least != NULL && json_int_or(most, 0) < json_int_or(least, 0))
         fail_number(c, "maxReplicas", most, "must be greater than or equal to `minReplicas`");
+    if (json_int_or(least, 1) == 0 && json_find(json_get(v, "metrics"), "type", SLICE("Object")) == NULL &&
+        json_find(json_get(v, "metrics"), "type", SLICE("External")) == NULL)
+        check_fail_at(c, "metrics", CHECK_FORBIDDEN, NULL, "must specify at least one Object or External metric to support scaling to zero replicas");
     size_t mark = check_enter(c, "scaleTargetRef");
     check_scale_target(c, json_get(v, "scaleTargetRef"));
     check_leave(c, mark);

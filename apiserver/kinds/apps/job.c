@@ -110,8 +110,7 @@ static void check_job(struct check *c, const struct json *v)
         check_generated(c, v);
     if (selector == NULL)
         check_fail_at(c, "spec.selector", CHECK_REQUIRED, NULL, "%s", "");
-    else
-        check_selects_template(c, json_get(v, "spec"), "spec");
+    check_selects_template(c, json_get(v, "spec"), "spec");
 }
 
 static const struct field fields_job_condition[] = {

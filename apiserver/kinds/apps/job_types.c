@@ -21,7 +21,7 @@
 
 static const struct type type_success_policy;
 
-static const char *const completion_modes[] = {"Indexed", "NonIndexed", NULL};
+static const char *const completion_modes[] = {"NonIndexed", "Indexed", NULL};
 static const char *const replacement_policies[] = {"Failed", "TerminatingOrFailed", NULL};
 static const char *const failure_actions[] = {"Count", "FailIndex", "FailJob", "Ignore", NULL};
 static const char *const exit_operators[] = {"In", "NotIn", NULL};
@@ -34,7 +34,7 @@ static void check_exit_codes(struct check *c, const struct json *v)
     int64_t before = INT64_MIN;
     size_t mark = check_enter(c, "values");
     if (json_size(values) == 0)
-        check_fail_shown(c, "", CHECK_INVALID, "[]int32{}", "at least one value is required");
+        check_fail(c, CHECK_INVALID, values, "at least one value is required");
     if (json_size(values) > EXIT_CODES_MAX)
         check_fail(c, CHECK_TOO_MANY, NULL, "%zu: must have at most %d items", json_size(values), EXIT_CODES_MAX);
     struct json_iterator i = json_iterate(values);
@@ -65,14 +65,6 @@ static void check_failure_rule(struct check *c, const struct json *v)
     if (json_size(json_get(v, "onPodConditions")) > RULES_MAX)
         check_fail_at(c, "onPodConditions", CHECK_TOO_MANY, NULL, "%zu: must have at most %d items",
                       json_size(json_get(v, "onPodConditions")), RULES_MAX);
-}
-
-static void check_condition_pattern(struct check *c, const struct json *v)
-{
-    struct err why;
-    struct slice type = json_string_at(v, "type");
-    if (type.size > 0 && name_check_qualified(type, &why) != 0)
-        check_fail_at(c, "type", CHECK_INVALID, json_get(v, "type"), "%s", why.message);
 }
 
 static void check_rule_count(struct check *c, const struct json *v)
@@ -274,6 +266,8 @@ void check_job_spec(struct check *c, const struct json *v)
     if (json_get(v, "successPolicy") != NULL && json_size(json_at(v, "successPolicy.rules")) == 0)
         check_fail_at(c, "successPolicy.rules", CHECK_REQUIRED, NULL,
                       "at least one rules must be specified when the successPolicy is specified");
+    if (!slice_is(json_string_at(v, "completionMode"), "Indexed"))
+        check_supersede(c, "successPolicy.rules");
     check_member(c, v, "managedBy", check_domain_path);
     if (json_string(manager).size > MANAGED_BY_BYTES_MAX)
         check_fail_at(c, "managedBy", CHECK_TOO_LONG, NULL, "may not be more than %d bytes", MANAGED_BY_BYTES_MAX);
@@ -290,6 +284,7 @@ static const struct field fields_pod_failure_policy_on_exit_codes_requirement[] 
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
+     .required = "valid values: [\"In\" \"NotIn\"]",
      .one_of = exit_operators,
      .doc = "In or NotIn."},
     {.name = "values",
@@ -309,7 +304,8 @@ static const struct type type_pod_failure_policy_on_exit_codes_requirement = {
     .check = check_exit_codes};
 
 static const struct field fields_pod_failure_policy_on_pod_conditions_pattern[] = {
-    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .doc = "Type of the condition."},
+    {.name = "type", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .check = check_qualified, .doc = "Type of the condition."},
     {.name = "status",
      .type = FIELD_STRING,
      .proto = 2,
@@ -323,14 +319,14 @@ static const struct type type_pod_failure_policy_on_pod_conditions_pattern = {
     .name = "PodFailurePolicyOnPodConditionsPattern",
     .doc = "A pod condition to match.",
     .definition = "io.k8s.api.batch.v1.PodFailurePolicyOnPodConditionsPattern",
-    .fields = fields_pod_failure_policy_on_pod_conditions_pattern,
-    .check = check_condition_pattern};
+    .fields = fields_pod_failure_policy_on_pod_conditions_pattern};
 
 static const struct field fields_pod_failure_policy_rule[] = {
     {.name = "action",
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
+     .required = "valid values: [\"Count\" \"FailIndex\" \"FailJob\" \"Ignore\"]",
      .one_of = failure_actions,
      .doc = "FailJob, FailIndex, Ignore or Count."},
     {.name = "onExitCodes",

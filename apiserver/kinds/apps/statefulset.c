@@ -11,7 +11,7 @@
 
 static const struct type type_rolling_update_stateful_set_strategy;
 
-static const char *const retentions[] = {"Delete", "Retain", NULL};
+static const char *const retentions[] = {"Retain", "Delete", NULL};
 
 /* Its pods are named after it, and their hosts after them. */
 static int check_name(struct slice name, struct err *reterr)
@@ -47,7 +47,7 @@ static void check_strategy(struct check *c, const struct json *v)
             check_fail_struct(c, "rollingUpdate", CHECK_INVALID, &type_rolling_update_stateful_set_strategy, rolling,
                              "only allowed for updateStrategy 'RollingUpdate'");
     } else if (!slice_is(json_string(type), "RollingUpdate")) {
-        check_fail(c, CHECK_INVALID, type, "must be 'RollingUpdate' or 'OnDelete'");
+        check_fail(c, CHECK_INVALID, v, "must be 'RollingUpdate' or 'OnDelete'");
     }
     check_part(c, "rollingUpdate.maxUnavailable", json_get(rolling, "maxUnavailable"));
     if (is_int_or_percent_zero(json_get(rolling, "maxUnavailable")))
@@ -62,9 +62,26 @@ static void check_service_name(struct check *c, const struct json *v)
 
 static void begin_spec(struct check *c, const struct json *v) { c->claim_templates = json_get(v, "volumeClaimTemplates"); }
 
+/* Each claim template becomes a volume of the pods, and Kubernetes reports its name as that volume's. */
+static void check_claim_names(struct check *c, const struct json *templates)
+{
+    const size_t first = c->count;
+    for (struct json_iterator i = json_iterate(templates); json_next(&i);) {
+        const struct json *metadata = json_get(i.value, "metadata");
+        const size_t mark = check_enter_item(c, "template.spec.volumes", i.position - 1);
+        if (json_get(metadata, "name") == NULL)
+            check_fail_at(c, "persistentVolumeClaim.claimName", CHECK_REQUIRED, NULL, "%s", "");
+        check_required(c, metadata, "name");
+        check_member(c, metadata, "name", check_dns_label);
+        check_leave(c, mark);
+    }
+    check_mark_strict(c, first);
+}
+
 static void check_spec(struct check *c, const struct json *v)
 {
     c->claim_templates = NULL;
+    check_claim_names(c, json_get(v, "volumeClaimTemplates"));
     check_pods_spec(c, v, "statefulset", "StatefulSet");
 }
 

@@ -192,7 +192,7 @@ static void check_signer_name(struct check *c, const struct json *v)
         return; /* told as missing */
     if (path.data == NULL) {
         check_fail(c, CHECK_INVALID, v,
-                   "must be a fully qualified domain and path of the form \"example.com/signer-name\"");
+                   "must be a fully qualified domain and path of the form 'example.com/signer-name'");
         return;
     }
     if (name_check_subdomain(domain, &why) != 0)
@@ -445,5 +445,6 @@ const struct kind kind_certificatesigningrequest = {
     .check_update = check_update,
     .keep = keep,
     .no_generation = true,
+    .spec_has_no_manager = true,
     .check_create = check_create,
 };

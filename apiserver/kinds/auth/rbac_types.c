@@ -59,7 +59,7 @@ static const struct field fields_subject[] = {
     {.name = "kind",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "User, Group or ServiceAccount."},
     {.name = "apiGroup", .type = FIELD_STRING, .proto = 2, .doc = "Group of the kind; empty for ServiceAccounts."},
     {.name = "name", .type = FIELD_STRING, .proto = 3, .flags = FIELD_REQUIRED, .doc = "Name of the subject."},
@@ -80,12 +80,11 @@ static void check_subject(struct check *c, const struct json *v)
     const struct json *kind = json_get(v, "kind"), *group = json_get(v, "apiGroup");
     bool account = slice_is(json_string(kind), "ServiceAccount");
     if (!is_one_of(json_string(kind), kinds)) {
-        if (json_string(kind).size > 0)
-            check_fail_one_of_at(c, "kind", kind, kinds);
+        check_fail_one_of_at(c, "kind", kind, kinds);
         return;
     }
     size_t mark = check_enter(c, "name");
-    if (account)
+    if (account && json_string_at(v, "name").size > 0)
         check_dns_subdomain(c, json_get(v, "name"));
     check_leave(c, mark);
     if (account ? json_string(group).size > 0 : !slice_is(json_string(group), rbac[0]))

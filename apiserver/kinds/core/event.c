@@ -16,7 +16,7 @@ const struct type type_event_source = {
 
 static const struct field fields_event_series[] = {
     {.name = "count", .type = FIELD_INT32, .proto = 1, .doc = "How often it was observed."},
-    {.name = "lastObservedTime", .type = FIELD_MICRO_TIME, .proto = 2, .doc = "When it was last observed."},
+    {.name = "lastObservedTime", .type = FIELD_MICRO_TIME, .proto = 2, .flags = FIELD_ALWAYS, .doc = "When it was last observed."},
     {.name = NULL},
 };
 static const struct type type_event_series = {

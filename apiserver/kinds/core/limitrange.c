@@ -236,6 +236,14 @@ static const struct type type_limit_range = {
 
 static const char *const short_names[] = {"limits", NULL};
 
+/* Kubernetes gives a LimitRange without a name a UUID. */
+static void prepare_create(struct json_doc *d, struct json *o)
+{
+    struct json *meta = json_get(o, "metadata");
+    if (json_string_at(meta, "name").size == 0)
+        json_set_string(d, meta, "name", json_string_at(meta, "uid"));
+}
+
 const struct kind kind_limitrange = {
     .group = "",
     .version = "v1",
@@ -247,6 +255,7 @@ const struct kind kind_limitrange = {
     .storage_prefix = "limitranges",
     .verbs = "create,delete,deletecollection,get,list,patch,update,watch",
     .type = &type_limit_range,
+    .prepare_create = prepare_create,
     .no_generation = true,
     .update_creates = true,
 };

@@ -115,20 +115,20 @@ static void check_scope_requirement(struct check *c, const struct json *v)
     struct slice name = json_string_at(v, "scopeName"), operator= json_string_at(v, "operator");
     bool values = json_size(json_get(v, "values")) > 0, lists = slice_is(operator, "In") || slice_is(operator, "NotIn");
     if (!one_of(name, scopes))
-        check_fail_at(c, "scopeName", CHECK_INVALID, json_get(v, "scopeName"), "unsupported scope");
-    if (!slice_is(name, "PriorityClass") && !slice_is(name, "VolumeAttributesClass") && !slice_is(operator, "Exists"))
-        check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"),
+        check_fail_text_at(c, "scopeName", CHECK_INVALID, name, "unsupported scope");
+    else if (!slice_is(name, "PriorityClass") && !slice_is(name, "VolumeAttributesClass") && !slice_is(operator, "Exists"))
+        check_fail_text_at(c, "operator", CHECK_INVALID, operator,
                       "must be 'Exists' when scope is any of ResourceQuotaScopeTerminating, "
                       "ResourceQuotaScopeNotTerminating, ResourceQuotaScopeBestEffort, "
                       "ResourceQuotaScopeNotBestEffort or ResourceQuotaScopeCrossNamespacePodAffinity");
     if (lists && !values)
         check_fail_at(c, "values", CHECK_REQUIRED, NULL,
                       "must be at least one value when `operator` is 'In' or 'NotIn' for scope selector");
-    if (!lists && values)
+    if (!lists && values && one_of(operator, scope_operators))
         check_fail_at(c, "values", CHECK_INVALID, json_get(v, "values"),
                       "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector");
     if (!one_of(operator, scope_operators))
-        check_fail_at(c, "operator", CHECK_INVALID, json_get(v, "operator"), "not a valid selector operator");
+        check_fail_text_at(c, "operator", CHECK_INVALID, operator, "not a valid selector operator");
 }
 
 /* A scope selects pods, so it can limit only their number and their CPU and memory. BestEffort pods request neither.

@@ -7,6 +7,7 @@
 #include "apiserver/kinds/core/core.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/kube/names.h"
 
 static const struct field fields_overhead[] = {
     {.name = "podFixed",
@@ -61,13 +62,20 @@ static const struct type type_scheduling = {
     .fields = fields_scheduling,
 };
 
+static void check_handler_name(struct check *c, const struct json *v)
+{
+    struct err why;
+    if (name_check_label(json_string(v), &why) != 0)
+        check_fail_text_at(c, "", CHECK_INVALID, json_string(v), "%s", why.message);
+}
+
 static const struct field fields_runtime_class[] = {
     OBJECT_ROWS,
     {.name = "handler",
      .type = FIELD_STRING,
      .proto = 2,
-     .flags = FIELD_REQUIRED,
-     .check = check_dns_label,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .check = check_handler_name,
      .doc = "Name of the runtime's configuration on nodes. Immutable."},
     {.name = "overhead",
      .type = FIELD_OBJECT,

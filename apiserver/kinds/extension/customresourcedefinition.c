@@ -263,7 +263,7 @@ static const struct field fields_custom_resource_definition_version[] = {
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_TOLD,
      .doc = "Name of the version, such as v1 or v1beta1."},
     {.name = "served",
      .type = FIELD_BOOL,
@@ -498,8 +498,9 @@ static void check_selector_path(struct check *c, const struct json *v)
 static void check_group(struct check *c, const struct json *v)
 {
     struct slice group = json_string(v);
+    const size_t before = c->count;
     check_dns_subdomain(c, v);
-    if (group.size > 0 && slice_find(group, '.') == group.size)
+    if (c->count == before && slice_find(group, '.') == group.size)
         check_fail(c, CHECK_INVALID, v, "should be a domain with at least one dot");
 }
 
@@ -549,15 +550,17 @@ static void check_conversion(struct check *c, const struct json *v)
     if (calls && !versions)
         check_fail_at(c, "conversionReviewVersions", CHECK_REQUIRED, NULL, "%s", "");
     if (!calls && client)
-        check_fail_at(c, "webhookClientConfig", CHECK_FORBIDDEN, NULL, "should not be set when strategy is not set to Webhook");
+        check_forbid(c, "webhookClientConfig", "should not be set when strategy is not set to Webhook");
     if (!calls && versions)
         check_fail_at(c, "conversionReviewVersions", CHECK_FORBIDDEN, NULL, "should not be set when strategy is not set to Webhook");
 }
 
 static void check_conversion_client(struct check *c, const struct json *v)
 {
-    if ((json_get(v, "url") != NULL) == (json_get(v, "service") != NULL))
-        check_fail(c, CHECK_REQUIRED, NULL, "exactly one of url or service is required");
+    if ((json_get(v, "url") != NULL) != (json_get(v, "service") != NULL))
+        return;
+    check_supersede(c, "");
+    check_fail(c, CHECK_REQUIRED, NULL, "exactly one of url or service is required");
 }
 
 /* Every object has the same: a schema may only ask for its name. */
@@ -610,8 +613,8 @@ static void check_definition_version(struct check *c, const struct json *v)
 {
     const struct json *schema = json_at(v, "schema.openAPIV3Schema"), *warning = json_get(v, "deprecationWarning");
     struct err why;
-    if (json_string_at(v, "name").size > 0 && name_check_label1035(json_string_at(v, "name"), &why) != 0)
-        check_fail_at(c, "name", CHECK_INVALID, json_get(v, "name"), "%s", why.message);
+    if (name_check_label1035(json_string_at(v, "name"), &why) != 0)
+        check_fail_text_at(c, "name", CHECK_INVALID, json_string_at(v, "name"), "%s", why.message);
     if (warning != NULL && !json_bool_at(v, "deprecated", false))
         check_fail_at(c, "deprecationWarning", CHECK_INVALID, warning, "can only be set for deprecated versions");
     else

@@ -6,6 +6,7 @@
 #include "apiserver/kinds/extension/extension.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "common/kube/names.h"
 
 #define PRECEDENCE_MAX 10000
 
@@ -26,7 +27,7 @@ static const struct field fields_flow_distinguisher_method[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .one_of = distinguishers,
      .doc = "ByUser or ByNamespace."},
     {.name = NULL},
@@ -178,7 +179,7 @@ static const struct field fields_flow_subject[] = {
     {.name = "kind",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .one_of = subject_kinds,
      .doc = "User, Group or ServiceAccount."},
     {.name = "user",
@@ -316,6 +317,8 @@ static void check_flow_subject(struct check *c, const struct json *v)
         if (wanted && !there)
             check_fail_at(c, members[i].member, CHECK_REQUIRED, NULL, "%s is required when subject kind is '%s'",
                           members[i].member, members[i].kind);
+        if (!wanted)
+            check_supersede(c, members[i].member);
         if (!wanted && there)
             check_fail_at(c, members[i].member, CHECK_FORBIDDEN, NULL, "%s is forbidden when subject kind is not '%s'",
                           members[i].member, members[i].kind);
@@ -362,8 +365,9 @@ static void check_namespaces(struct check *c, const struct json *v)
     check_star_alone(c, v, "namespaces");
     while (json_next(&i)) {
         size_t mark = check_enter_index(c, i.position - 1);
-        if (!slice_is(json_string(i.value), "*"))
-            check_dns_label(c, i.value);
+        struct err why;
+        if (!slice_is(json_string(i.value), "*") && name_check_label(json_string(i.value), &why) != 0)
+            check_fail(c, CHECK_INVALID, i.value, "each member of this list must be '*' or a DNS-1123 label; %s", why.message);
         check_leave(c, mark);
     }
 }

@@ -13,10 +13,9 @@
 #include "common/mem.h"
 
 static const char *const schema_types[] = {"array", "boolean", "integer", "number", "object", "string", NULL};
-static const char *const list_types[] = {"atomic", "map", "set", NULL};
+static const char *const list_types[] = {"atomic", "set", "map", NULL};
 static const char *const map_types[] = {"atomic", "granular", NULL};
-static const char *const reasons[] = {"FieldValueRequired", "FieldValueForbidden", "FieldValueInvalid",
-                                      "FieldValueDuplicate", NULL};
+static const char *const reasons[] = {"FieldValueDuplicate", "FieldValueForbidden", "FieldValueInvalid", "FieldValueRequired", NULL};
 
 static void check_schema(struct check *c, const struct json *v);
 static void check_pattern(struct check *c, const struct json *v);
@@ -301,6 +300,8 @@ static void check_forbidden(struct check *c, const struct json *v)
         check_fail_at(c, "uniqueItems", CHECK_FORBIDDEN, NULL,
                       "uniqueItems cannot be set to true since the runtime complexity becomes quadratic");
     const struct json *rest = json_get(v, "additionalProperties");
+    if (rest != NULL && json_type(rest) != JSON_BOOL && json_type(rest) != JSON_OBJECT)
+        check_fail_at(c, "additionalProperties", CHECK_INVALID, rest, "boolean or JSON schema expected");
     if (rest != NULL && !json_bool(rest, false) && json_size(json_get(v, "properties")) > 0)
         check_fail_at(c, "additionalProperties", CHECK_FORBIDDEN, NULL,
                       "additionalProperties and properties are mutual exclusive");
@@ -310,7 +311,7 @@ static void check_list_type(struct check *c, const struct json *v)
 {
     struct slice kind = json_string_at(v, "x-kubernetes-list-type");
     bool keyed = json_size(json_get(v, "x-kubernetes-list-map-keys")) > 0;
-    if (kind.size > 0)
+    if (json_get(v, "x-kubernetes-list-type") != NULL)
         custom_expect_word(c, v, "type", "array", "x-kubernetes-list-type is specified");
     if (json_get(v, "x-kubernetes-map-type") != NULL)
         custom_expect_word(c, v, "type", "object", "x-kubernetes-map-type is specified");

@@ -64,7 +64,7 @@ static const struct field fields_limit_response[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .one_of = response_types,
      .doc = "Queue or Reject."},
     {.name = "queuing",
@@ -120,7 +120,7 @@ static const struct field fields_priority_level_configuration_spec[] = {
     {.name = "type",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .one_of = level_types,
      .doc = "Exempt requests never wait. Limited requests share the level's seats."},
     {.name = "limited",
@@ -216,7 +216,7 @@ static void check_queuing(struct check *c, const struct json *v)
             check_fail_at(c, fields[i], CHECK_INVALID, json_get(v, fields[i]), "must be positive");
     if (queues > QUEUES_MAX)
         check_fail_at(c, "queues", CHECK_INVALID, json_get(v, "queues"), "must not be greater than %d", QUEUES_MAX);
-    else if (queues > 0 && hand > queues)
+    else if (hand > queues)
         check_fail_at(c, "handSize", CHECK_INVALID, json_get(v, "handSize"), "should not be greater than queues (%lld)",
                       (long long)queues);
     else if (queues > 0 && hand > 0 && entropy_bits(queues, hand) > ENTROPY_BITS_MAX)
@@ -230,7 +230,7 @@ static void check_limit_response(struct check *c, const struct json *v)
     struct slice type = json_string_at(v, "type");
     bool queuing = json_get(v, "queuing") != NULL;
     if (slice_is(type, "Reject") && queuing)
-        check_fail_at(c, "queuing", CHECK_FORBIDDEN, NULL, "must be nil if limited.limitResponse.type is not Limited");
+        check_forbid(c, "queuing", "must be nil if limited.limitResponse.type is not Limited");
     if (slice_is(type, "Queue") && !queuing)
         check_fail_at(c, "queuing", CHECK_REQUIRED, NULL, "must not be empty if limited.limitResponse.type is Limited");
 }
@@ -242,11 +242,11 @@ static void check_level(struct check *c, const struct json *v)
     if ((exempt || limited) && exempt != slice_is(json_string_at(v, "metadata.name"), "exempt"))
         check_fail_at(c, "spec.type", CHECK_INVALID, type, "type must be 'Exempt' if and only if name is 'exempt'");
     if (exempt && json_at(v, "spec.limited") != NULL)
-        check_fail_at(c, "spec.limited", CHECK_FORBIDDEN, NULL, "must be nil if the type is not Limited");
+        check_forbid(c, "spec.limited", "must be nil if the type is not Limited");
     if (limited && json_at(v, "spec.limited") == NULL)
         check_fail_at(c, "spec.limited", CHECK_REQUIRED, NULL, "must not be empty when type is Limited");
     if (limited && json_at(v, "spec.exempt") != NULL)
-        check_fail_at(c, "spec.exempt", CHECK_FORBIDDEN, NULL, "must be nil if the type is Limited");
+        check_forbid(c, "spec.exempt", "must be nil if the type is Limited");
     static const char reserved[] = "flowcontrol.k8s.io/v1beta3-preserve-zero-concurrency-shares";
     if (json_get(json_at(v, "metadata.annotations"), reserved) != NULL)
         check_fail_at(c, "metadata.annotations", CHECK_FORBIDDEN, NULL, "annotation '%s' is forbidden", reserved);

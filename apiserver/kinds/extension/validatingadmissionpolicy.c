@@ -293,7 +293,7 @@ static void check_variable(struct check *c, const struct json *v)
 {
     struct slice name = json_string_at(v, "name");
     if (name.size > 0 && !is_identifier(name))
-        check_fail_at(c, "name", CHECK_INVALID, json_get(v, "name"), "name is not a valid CEL identifier");
+        check_fail_at(c, "name", CHECK_INVALID, json_get(v, "name"), "must be a valid CEL identifier");
     if (is_blank(json_string_at(v, "expression")))
         check_fail_at(c, "expression", CHECK_REQUIRED, NULL, "expression is not specified");
 }

@@ -9,7 +9,7 @@
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
 
-static const char *const not_found_actions[] = {"Allow", "Deny", NULL};
+static const char *const not_found_actions[] = {"Deny", "Allow", NULL};
 static const char *const actions[] = {"Audit", "Deny", "Warn", NULL};
 
 static void check_param_ref(struct check *c, const struct json *v);
@@ -68,7 +68,7 @@ static const struct field fields_validating_admission_policy_binding_spec[] = {
      .type = FIELD_STRING,
      .shape = FIELD_LIST,
      .proto = 4,
-     .flags = FIELD_REQUIRED | FIELD_TOLD,
+     .flags = FIELD_REQUIRED | FIELD_TOLD | FIELD_OMITTED,
      .list = LIST_SET,
      .check = check_actions,
      .published = actions,
@@ -102,8 +102,10 @@ static void check_param_ref(struct check *c, const struct json *v)
     }
     if (!named && !selects)
         check_fail(c, CHECK_REQUIRED, NULL, "one of name or selector must be specified");
-    if (json_string_at(v, "parameterNotFoundAction").size == 0)
-        check_fail_at(c, "parameterNotFoundAction", CHECK_REQUIRED, NULL, "%s", "");
+    if (json_string_at(v, "parameterNotFoundAction").size > 0)
+        return;
+    check_supersede(c, "parameterNotFoundAction");
+    check_fail_at(c, "parameterNotFoundAction", CHECK_REQUIRED, NULL, "%s", "");
 }
 
 static void check_actions(struct check *c, const struct json *v)
@@ -118,8 +120,10 @@ static void check_actions(struct check *c, const struct json *v)
 
 void check_policy_name(struct check *c, const struct json *spec)
 {
-    if (json_string_at(spec, "policyName").size == 0)
-        check_fail_at(c, "policyName", CHECK_REQUIRED, NULL, "%s", "");
+    if (json_string_at(spec, "policyName").size > 0)
+        return;
+    check_supersede(c, "policyName");
+    check_fail_at(c, "policyName", CHECK_REQUIRED, NULL, "%s", "");
 }
 
 static void check_binding_spec(struct check *c, const struct json *v)

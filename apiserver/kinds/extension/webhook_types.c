@@ -28,13 +28,11 @@ const struct field fields_webhook_service[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
-     .required = "service namespace is required",
      .doc = "Namespace of the Service."},
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .required = "service name is required",
      .doc = "Name of the Service."},
     {.name = "path", .type = FIELD_STRING, .proto = 3, .flags = FIELD_POINTER, .doc = "URL path of the requests."},
     {.name = "port",
@@ -279,8 +277,10 @@ static void check_rule(struct check *c, const struct json *v)
 
 static void check_client_config(struct check *c, const struct json *v)
 {
-    if ((json_get(v, "url") != NULL) == (json_get(v, "service") != NULL))
-        check_fail(c, CHECK_REQUIRED, NULL, "exactly one of url or service is required");
+    if ((json_get(v, "url") != NULL) != (json_get(v, "service") != NULL))
+        return;
+    check_supersede(c, "");
+    check_fail(c, CHECK_REQUIRED, NULL, "exactly one of url or service is required");
 }
 
 /* Whether it compiles is for admission to say. */

@@ -10,12 +10,23 @@
 
 static const char *const protocols[] = {"SCTP", "TCP", "UDP", NULL};
 
+static void check_address_ip(struct check *c, const struct json *v)
+{
+    unsigned char address[IP_BYTES_MAX];
+    struct buf plain = {0};
+    const size_t before = c->count;
+    check_endpoint_ip(c, v);
+    if (c->count > before && ip_parse(json_string(v), address) == 0 && !ip_has_leading_zeros(json_string(v), &plain))
+        check_fail_text_at(c, "", CHECK_INVALID, json_string(v), "must be a valid IP address");
+    buf_release(&plain);
+}
+
 static const struct field fields_endpoint_address[] = {
     {.name = "ip",
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_ZERO | FIELD_JUDGED,
-     .check = check_endpoint_ip,
+     .check = check_address_ip,
      .doc = "The address."},
     {.name = "targetRef",
      .type = FIELD_OBJECT,

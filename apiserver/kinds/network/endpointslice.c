@@ -228,8 +228,8 @@ static void check_address(struct check *c, const struct json *v, struct slice ty
     if (size == 16 && slice_is(type, "IPv6"))
         check_canonical(c, v);
     if (size == 0)
-        check_fail(c, CHECK_INVALID, v, "must be a valid IP address");
-    if (size != (slice_is(type, "IPv6") ? 16 : 4))
+        check_ip(c, v);
+    else if (size != (slice_is(type, "IPv6") ? 16 : 4))
         check_fail(c, CHECK_INVALID, v, "must be a valid %.*s address", SLICE_ARGS(type));
     else
         check_endpoint_ip(c, v);

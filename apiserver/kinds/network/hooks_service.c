@@ -252,6 +252,8 @@ static void check_outside(struct check *c, const struct json *spec)
     bool balancer = service_spec_is_type(spec, "LoadBalancer");
     bool outside = balancer || service_spec_is_type(spec, "NodePort") ||
                    (service_spec_is_type(spec, "ClusterIP") && json_size(json_get(spec, "externalIPs")) > 0);
+    if (!outside)
+        check_supersede(c, "externalTrafficPolicy");
     if (!outside && json_string(policy).size > 0)
         check_fail_at(c, "externalTrafficPolicy", CHECK_INVALID, policy,
                       "may only be set for externally-accessible services");
@@ -262,7 +264,7 @@ static void check_outside(struct check *c, const struct json *spec)
         check_fail_at(c, "LoadBalancerSourceRanges", CHECK_FORBIDDEN, NULL, "may only be used when `type` is 'LoadBalancer'");
     for (size_t i = 0; i < ARRAY_LEN(balanced); i++)
         if (!balancer && json_get(spec, balanced[i]) != NULL)
-            check_fail_at(c, balanced[i], CHECK_FORBIDDEN, NULL, "may only be used when `type` is 'LoadBalancer'");
+            check_forbid(c, balanced[i], "may only be used when `type` is 'LoadBalancer'");
 }
 
 static void check_rule_count(struct check *c, const struct json *spec, const char *field, size_t most)

@@ -297,7 +297,14 @@ static void check_ingress_backend(struct check *c, const struct json *v)
     check_member(c, v, "resource.name", check_path_segment);
     if (service == NULL)
         return;
+    if (resource != NULL) {
+        check_supersede(c, "resource");
+        check_supersede(c, "service");
+        return;
+    }
     bool named = json_string_at(service, "port.name").size > 0, numbered = json_int_at(service, "port.number", 0) != 0;
+    if (named && numbered)
+        check_supersede(c, "service.port");
     if (named && numbered)
         check_fail_shown(c, "", CHECK_INVALID, "\"\"", "cannot set both port name & port number");
     else if (!named && !numbered)
@@ -311,6 +318,8 @@ static void check_http_path(struct check *c, const struct json *v)
     struct slice type = json_string_at(v, "pathType"), text = json_string(path);
     bool free = slice_is(type, "ImplementationSpecific"), strict = slice_is(type, "Exact") || slice_is(type, "Prefix");
     bool absolute = text.size > 0 && text.data[0] == '/';
+    if (json_get(v, "pathType") == NULL)
+        check_supersede(c, "backend");
     if ((strict && !absolute) || (free && text.size > 0 && !absolute))
         check_fail_text_at(c, "path", CHECK_INVALID, text, "must be an absolute path");
     if (!strict)
@@ -356,7 +365,7 @@ static void check_tls_hosts(struct check *c, const struct json *v)
 static void check_ingress_spec(struct check *c, const struct json *v)
 {
     if (json_size(json_get(v, "rules")) == 0 && json_get(v, "defaultBackend") == NULL)
-        check_fail_shown(c, "", CHECK_INVALID, "[]networking.IngressRule(nil)",
+        check_fail_shown(c, "", CHECK_INVALID, "null",
                          "either `defaultBackend` or `rules` must be specified");
 }
 

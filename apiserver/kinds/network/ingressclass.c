@@ -26,13 +26,11 @@ static const struct field fields_ingress_class_parameters_reference[] = {
      .type = FIELD_STRING,
      .proto = 2,
      .flags = FIELD_REQUIRED,
-     .required = "kind is required",
      .check = check_path_segment, .doc = "Kind of the object."},
     {.name = "name",
      .type = FIELD_STRING,
      .proto = 3,
      .flags = FIELD_REQUIRED,
-     .required = "name is required",
      .check = check_path_segment, .doc = "Name of the object."},
     {.name = "scope",
      .type = FIELD_STRING,
@@ -102,7 +100,7 @@ static void check_parameters(struct check *c, const struct json *v)
     if (slice_is(scope, "Namespace") && !within)
         check_fail_at(c, "namespace", CHECK_REQUIRED, NULL, "`parameters.scope` is set to 'Namespace'");
     if (slice_is(scope, "Cluster") && within)
-        check_fail_at(c, "namespace", CHECK_FORBIDDEN, NULL, "`parameters.scope` is set to 'Cluster'");
+        check_forbid(c, "namespace", "`parameters.scope` is set to 'Cluster'");
 }
 
 static void check_update(struct check *c, const struct json *object, const struct json *old)

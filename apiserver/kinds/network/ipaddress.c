@@ -44,7 +44,7 @@ static const struct field fields_ip_address_spec[] = {
      .type = FIELD_OBJECT,
      .object = &type_parent_reference,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_OMITTED,
      .doc = "The object that uses the address. Immutable."},
     {.name = NULL},
 };

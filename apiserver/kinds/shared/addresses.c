@@ -31,6 +31,16 @@ static struct slice without_zeros(struct slice text, char copy[NETWORK_TEXT_MAX]
     return slice_of(copy, size);
 }
 
+bool ip_has_leading_zeros(struct slice text, struct buf *ret_plain)
+{
+    unsigned char address[IP_BYTES_MAX];
+    char copy[NETWORK_TEXT_MAX];
+    if (ip_parse(text, address) > 0)
+        return false;
+    buf_append_slice(ret_plain, without_zeros(text, copy));
+    return ip_parse(buf_slice(ret_plain), address) > 0;
+}
+
 static bool is_mapped(const unsigned char *bytes, size_t size)
 {
     static const unsigned char prefix[] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};

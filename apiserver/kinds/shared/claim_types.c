@@ -26,7 +26,7 @@ void check_access_modes(struct check *c, const struct json *v)
         alone |= slice_is(json_string(i.value), "ReadWriteOncePod");
     }
     if (alone && json_size(v) > 1)
-        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access access_modes");
+        check_fail(c, CHECK_FORBIDDEN, NULL, "may not use ReadWriteOncePod with other access modes");
 }
 
 static void check_storage(struct check *c, const struct json *v)
@@ -54,10 +54,10 @@ static void check_source(struct check *c, const struct json *v)
             check_fail_at(c, "name", CHECK_REQUIRED, NULL, "%s", "");
         if (part != NULL && json_string_at(part, "kind").size == 0)
             check_fail_at(c, "kind", CHECK_REQUIRED, NULL, "%s", "");
-        if (part != NULL && json_string_at(part, "apiGroup").size == 0 && json_string_at(part, "kind").size > 0 &&
+        if (part != NULL && json_string_at(part, "apiGroup").size == 0 &&
             !slice_is(json_string_at(part, "kind"), "PersistentVolumeClaim"))
-            check_fail_at(c, "", CHECK_INVALID, json_get(part, "kind"),
-                          "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
+            check_fail_text_at(c, "", CHECK_INVALID, json_string_at(part, "kind"),
+                               "must be 'PersistentVolumeClaim' when referencing the default apiGroup");
         if (json_string_at(part, "apiGroup").size > 0)
             check_member(c, part, "apiGroup", check_dns_subdomain);
         check_leave(c, mark);

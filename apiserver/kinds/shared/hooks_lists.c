@@ -126,10 +126,8 @@ static void check_webhook_path(struct check *c, const struct json *v)
     struct err why;
     if (rest.size == 0 || slice_is(rest, "/"))
         return;
-    if (rest.data[0] != '/') {
+    if (rest.data[0] != '/')
         check_fail(c, CHECK_INVALID, v, "must start with a '/'");
-        return;
-    }
     rest = slice_from(rest, 1);
     rest.size -= slice_has_suffix(rest, SLICE("/")) ? 1 : 0;
     for (size_t n = 0; rest.data != NULL; n++) {
@@ -212,7 +210,7 @@ void check_driver_name(struct check *c, const char *field, const struct json *v)
         check_fail_at(c, field, CHECK_REQUIRED, NULL, "%s", "");
     else if (name.size > DRIVER_NAME_MAX)
         check_fail_at(c, field, CHECK_TOO_LONG, NULL, "may not be more than %d bytes", DRIVER_NAME_MAX);
-    else if (name_check_subdomain(buf_slice(&lower), &why) != 0)
+    if (name.size > 0 && name_check_subdomain(buf_slice(&lower), &why) != 0)
         check_fail_at(c, field, CHECK_INVALID, v, "%s", why.message);
     buf_release(&lower);
 }

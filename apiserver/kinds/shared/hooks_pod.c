@@ -179,7 +179,7 @@ static size_t check_union(struct check *c, const struct json *v, const char *con
 void check_liveness(struct check *c, const struct json *v)
 {
     const struct json *threshold = json_get(v, "successThreshold");
-    if (json_int_or(threshold, 1) > 1)
+    if (json_int_or(threshold, 1) != 1)
         check_fail_at(c, "successThreshold", CHECK_INVALID, threshold, "must be 1");
 }
 

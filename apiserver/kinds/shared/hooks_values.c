@@ -43,7 +43,20 @@ void check_qualified(struct check *c, const struct json *v)
 void check_dns_label(struct check *c, const struct json *v) { check_with(c, v, name_check_label); }
 void check_dns_subdomain(struct check *c, const struct json *v) { check_with(c, v, name_check_subdomain); }
 void check_env_name(struct check *c, const struct json *v) { check_with(c, v, name_check_env); }
-void check_port_name(struct check *c, const struct json *v) { check_with(c, v, name_check_port); }
+/* Kubernetes also reports the other of two rules: on the characters, and on having a letter. */
+void check_port_name(struct check *c, const struct json *v)
+{
+    const struct slice name = json_string(v);
+    struct err first, other;
+    bool letter = false;
+    if (json_type(v) != JSON_STRING || name_check_port(name, &first) == 0)
+        return;
+    check_fail(c, CHECK_INVALID, v, "%s", first.message);
+    for (size_t i = 0; i < name.size; i++)
+        letter |= islower((unsigned char)name.data[i]) != 0;
+    if (!letter && name_check_port(name.size == 0 ? SLICE("_") : SLICE("0"), &other) != 0 && strcmp(first.message, other.message) != 0)
+        check_fail(c, CHECK_INVALID, v, "%s", other.message);
+}
 
 void check_attributes_class(struct check *c, const struct json *v)
 {
@@ -233,7 +246,7 @@ void check_node_requirement(struct check *c, const struct json *v)
 void check_weight(struct check *c, const struct json *v)
 {
     if (json_int_or(v, 0) < 1 || json_int_or(v, 0) > 100)
-        check_fail(c, CHECK_INVALID, v, "must be in the range 1-100");
+        check_fail_int_or_string(c, "", v, "must be in the range 1-100");
 }
 
 void check_deadline(struct check *c, const struct json *v)

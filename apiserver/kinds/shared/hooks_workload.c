@@ -130,8 +130,8 @@ void check_pods_spec(struct check *c, const struct json *v, const char *lower, c
     if (selector != NULL && json_size(json_get(selector, "matchLabels")) == 0 &&
         json_size(json_get(selector, "matchExpressions")) == 0)
         check_fail_shown(c, "selector", CHECK_INVALID, shown.data, "empty selector is invalid for %s", lower);
-    else if (selector != NULL && !usable)
-        check_fail_shown(c, "selector", CHECK_INVALID, shown.data, "invalid label selector");
+    else if (selector != NULL && !usable && strcmp(name, "DaemonSet") != 0)
+        check_fail_shown(c, "selector", CHECK_INVALID, shown.data, "%s", strcmp(name, "StatefulSet") == 0 ? "" : "invalid label selector");
     check_selects_template(c, v, "");
     selector_release(&parsed);
     buf_release(&shown);

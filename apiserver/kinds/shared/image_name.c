@@ -6,6 +6,7 @@
 #include <ctype.h>
 
 #define TAG_MAX 128
+#define REPOSITORY_MAX 255
 
 /* Lower-case letters and digits, separated by one '.', one or two '_', or any number of '-'. */
 static bool is_path_part(struct slice s)
@@ -72,6 +73,8 @@ bool image_is_latest(struct slice image)
             return false;
         name = rest;
     }
+    if (slice_find(name, ':') > REPOSITORY_MAX)
+        return false;
     for (struct slice part; name.data != NULL;) {
         part = slice_cut(&name, '/');
         struct slice tag = part, word = name.data == NULL ? slice_cut(&tag, ':') : part;

@@ -575,7 +575,7 @@ static const struct type type_container_resize_policy = {
 
 static const char *const pull_policies[] = {"Always", "IfNotPresent", "Never", NULL};
 
-static const char *const message_policies[] = {"FallbackToLogsOnError", "File", NULL};
+static const char *const message_policies[] = {"File", "FallbackToLogsOnError", NULL};
 
 static const struct field fields_container_restart_rule_on_exit_codes[] = {
     {.name = "operator", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_TOLD, .doc = "In or NotIn."},
@@ -987,7 +987,7 @@ static const struct type type_affinity = {
     .name = "Affinity", .doc = "Affinity rules for scheduling.", .fields = fields_affinity};
 
 static const struct field fields_host_alias[] = {
-    {.name = "ip", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_ip, .doc = "The address."},
+    {.name = "ip", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_JUDGED, .check = check_ip, .doc = "The address."},
     {.name = "hostnames", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 2, .each = check_dns_subdomain, .doc = "The names."},
     {.name = NULL},
 };
@@ -1028,7 +1028,7 @@ static const struct field fields_pod_readiness_gate[] = {
     {.name = "conditionType",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .check = check_qualified, .doc = "Type of the condition."},
     {.name = NULL},
 };
@@ -1128,7 +1128,7 @@ static const struct type type_pod_os = {
     .name = "PodOS", .doc = "Operating system of a pod's containers.", .fields = fields_pod_os};
 
 static const struct field fields_pod_scheduling_gate[] = {
-    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED, .check = check_qualified, .doc = "Name of the gate."},
+    {.name = "name", .type = FIELD_STRING, .proto = 1, .flags = FIELD_REQUIRED | FIELD_JUDGED, .check = check_qualified, .doc = "Name of the gate."},
     {.name = NULL},
 };
 static const struct type type_pod_scheduling_gate = {

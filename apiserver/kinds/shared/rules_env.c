@@ -39,14 +39,15 @@ void check_env_from(struct check *c, const struct json *v)
 void check_env_files(struct check *c, const struct json *container, const struct map *volumes)
 {
     for (struct json_iterator i = json_iterate(json_get(container, "env")); json_next(&i);) {
-        const struct json *name = json_get(json_get(json_get(i.value, "valueFrom"), "fileKeyRef"), "volumeName");
-        if (name == NULL)
+        const struct json *ref = json_get(json_get(i.value, "valueFrom"), "fileKeyRef"),
+                          *name = json_get(ref, "volumeName");
+        if (ref == NULL)
             continue;
         const struct json *volume = map_get(volumes, json_string(name));
         const size_t mark = check_enter_item(c, "env", i.position - 1);
         (void)check_enter(c, "valueFrom.fileKeyRef.volumeName"); /* `mark` undoes it */
         if (volume == NULL)
-            check_fail(c, CHECK_NOT_FOUND, name, "%s", "");
+            check_fail_text_at(c, "", CHECK_NOT_FOUND, json_string(name), "%s", "");
         else if (json_get(volume, "emptyDir") == NULL)
             check_fail(c, CHECK_INVALID, name, "referenced volume must be of type emptyDir");
         check_leave(c, mark);

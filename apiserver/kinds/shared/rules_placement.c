@@ -20,6 +20,7 @@ void check_node_fields(struct check *c, const struct json *v)
         check_fail_at(c, "values", CHECK_REQUIRED, NULL,
                       "must be only one value when `operator` is 'In' or 'NotIn' for node field selector");
     if (!slice_is(json_string_at(v, "key"), "metadata.name")) {
+        check_supersede(c, "key");
         check_fail_text_at(c, "key", CHECK_INVALID, json_string_at(v, "key"), "not a valid field selector key");
         return;
     }
@@ -63,7 +64,12 @@ void check_affinity_term(struct check *c, const struct json *v)
             check_fail_at(c, "namespace", CHECK_INVALID, i.value, "%s", why.message);
     for (size_t l = 0; l < ARRAY_LEN(lists); l++)
         if (json_size(json_get(v, lists[l])) > 0 && json_get(v, "labelSelector") == NULL)
-            check_fail_at(c, lists[l], CHECK_FORBIDDEN, NULL, "must not be specified when labelSelector is not set");
+            check_forbid(c, lists[l], "must not be specified when labelSelector is not set");
+    if (json_string_at(v, "topologyKey").size == 0) {
+        const size_t mark = check_enter(c, "topologyKey");
+        check_qualified(c, NULL);
+        check_leave(c, mark);
+    }
     check_keys_once(c, v);
     i = json_iterate(json_get(v, lists[0]));
     while (json_next(&i)) {
@@ -93,8 +99,7 @@ void check_spread(struct check *c, const struct json *v)
         check_fail_at(c, "minDomains", CHECK_INVALID, domains,
                       "can only use minDomains if whenUnsatisfiable=DoNotSchedule, not %.*s", SLICE_ARGS(action));
     if (json_size(json_get(v, "matchLabelKeys")) > 0 && selector == NULL)
-        check_fail_at(c, "matchLabelKeys", CHECK_FORBIDDEN, NULL,
-                      "must not be specified when labelSelector is not set");
+        check_forbid(c, "matchLabelKeys", "must not be specified when labelSelector is not set");
     check_keys_once(c, v);
 }
 

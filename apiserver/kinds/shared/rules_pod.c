@@ -34,8 +34,8 @@ static void check_mounts(struct check *c, const struct json *container, const st
     while (json_next(&m)) {
         size_t index = check_enter_index(c, m.position - 1);
         const struct json *name = json_get(m.value, "name"), *path = json_get(m.value, "mountPath");
-        if (json_string(name).size > 0 && map_get(volumes, json_string(name)) == NULL)
-            check_fail_at(c, "name", CHECK_NOT_FOUND, name, "%s", "");
+        if (json_string(name).size == 0 || map_get(volumes, json_string(name)) == NULL)
+            check_fail_text_at(c, "name", CHECK_NOT_FOUND, json_string(name), "%s", "");
         if (json_string(path).size > 0 && map_put(&paths, json_string(path), c) != NULL)
             check_fail_at(c, "mountPath", CHECK_INVALID, path, "must be unique");
         check_leave(c, index);
@@ -72,10 +72,10 @@ static void check_devices(struct check *c, const struct json *container, const s
         (void)check_enter_index(c, i.position - 1); /* check_leave(mark) undoes it */
         if (json_string(name).size > 0 && map_put(&names, json_string(name), c) != NULL)
             check_fail_at(c, "name", CHECK_INVALID, name, "must be unique");
-        if (json_string(name).size > 0 && volume == NULL)
-            check_fail_at(c, "name", CHECK_NOT_FOUND, name, "%s", "");
-        else if (volume != NULL && json_get(volume, "persistentVolumeClaim") == NULL &&
-                 json_get(volume, "ephemeral") == NULL && json_get(volume, "metadata") == NULL)
+        if (volume == NULL)
+            check_fail_text_at(c, "name", CHECK_NOT_FOUND, json_string(name), "%s", "");
+        else if (json_get(volume, "persistentVolumeClaim") == NULL && json_get(volume, "ephemeral") == NULL &&
+                 json_get(volume, "metadata") == NULL)
             check_fail_at(c, "name", CHECK_INVALID, name,
                           "can only use volume source type of PersistentVolumeClaim or Ephemeral for block mode");
         if (json_string(path).size > 0 && map_put(&paths, json_string(path), c) != NULL)
@@ -137,8 +137,7 @@ static void check_role(struct check *c, const struct json *container, bool init)
         return;
     for (size_t i = 0; i < ARRAY_LEN(lasting); i++)
         if (json_get(container, lasting[i]) != NULL)
-            check_fail_at(c, lasting[i], CHECK_FORBIDDEN, NULL,
-                          "may not be set for init containers without restartPolicy=Always");
+            check_forbid(c, lasting[i], "may not be set for init containers without restartPolicy=Always");
     const size_t first = c->count;
     check_items(c, container, "resizePolicy", check_init_resize_policy);
     check_mark_strict(c, first);
@@ -153,6 +152,10 @@ static void check_ephemeral_fields(struct check *c, const struct json *container
                                          "livenessProbe", "readinessProbe", "startupProbe",
                                          "lifecycle",     "restartPolicy",  "restartPolicyRules"};
     static const char *const sub_paths[] = {"subPath", "subPathExpr"};
+    static const char *const unread[] = {"livenessProbe", "readinessProbe", "startupProbe", "lifecycle",
+                                         "restartPolicyRules"};
+    for (size_t k = 0; k < ARRAY_LEN(unread); k++)
+        check_supersede(c, unread[k]);
     for (size_t k = 0; k < ARRAY_LEN(fields); k++) {
         const struct json *v = json_get(container, fields[k]);
         if (v != NULL && (strcmp(fields[k], "resources") != 0 || json_size(v) > 0))

@@ -192,8 +192,20 @@ void check_pod_annotations(struct check *c, const struct json *pod)
     check_annotations_at(c, pod, "metadata.annotations");
 }
 
+/* Kubernetes' paths into a template's metadata lack that word. */
+static void report_at_template(struct check *c, const char *own, const char *reported)
+{
+    char *path = mem_printf("%.*s.%s", SLICE_ARGS(buf_slice(&c->path)), reported);
+    check_move(c, own, path);
+    mem_free(path);
+}
+
 void check_template_annotations(struct check *c, const struct json *template)
 {
+    if (c->count > 0) {
+        report_at_template(c, "metadata.labels", "labels");
+        report_at_template(c, "metadata.annotations", "annotations");
+    }
     check_annotations_at(c, template, "annotations");
     check_profiles_agree(c, template);
 }

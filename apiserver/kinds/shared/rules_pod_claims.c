@@ -66,7 +66,8 @@ static void check_uses(struct check *c, const struct json *uses, struct pod_clai
             check_fail_text(c, CHECK_DUPLICATE, slice_str(key), "%s", "");
         if (request.size == 0)
             (void)names_add(&whole, name); /* a duplicate has been reported */
-        check_member(c, i.value, "request", check_dns_label);
+        if (name.size > 0)
+            check_member(c, i.value, "request", check_dns_label);
         if (name.size > 0 && elements_get(&p->all, name) == NULL)
             check_fail_text(c, CHECK_NOT_FOUND, name, "must be one of the names in pod.spec.resourceClaims%s",
                             known_names(p));
@@ -80,7 +81,7 @@ static void check_uses(struct check *c, const struct json *uses, struct pod_clai
 
 void check_container_claims(struct check *c, const struct json *spec)
 {
-    static const char *const lists[] = {"containers", "initContainers"};
+    static const char *const lists[] = {"containers", "initContainers", "ephemeralContainers"};
     struct pod_claims claims = {.known = {0}};
     elements_init(&claims.all, json_get(spec, "resourceClaims"), "name");
     for (size_t l = 0; l < ARRAY_LEN(lists); l++) {
@@ -93,6 +94,8 @@ void check_container_claims(struct check *c, const struct json *spec)
             check_leave(c, mark);
         }
     }
+    if (json_get(spec, "resources") != NULL)
+        check_uses(c, json_at(spec, "resources.claims"), &claims);
     elements_release(&claims.all);
     buf_release(&claims.known);
 }

@@ -24,11 +24,10 @@ void check_container_port(struct check *c, const struct json *v)
 
 void check_port_or_name(struct check *c, const struct json *v)
 {
-    struct err why;
-    if (json_type(v) != JSON_STRING)
+    if (json_type(v) == JSON_STRING)
+        check_port_name(c, v);
+    else
         check_port(c, v);
-    else if (name_check_port(json_string(v), &why) != 0)
-        check_fail(c, CHECK_INVALID, v, "%s", why.message);
 }
 
 /* The path names the list. */

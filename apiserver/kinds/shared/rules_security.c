@@ -37,7 +37,7 @@ void check_app_armor(struct check *c, const struct json *v)
     const struct json *profile = json_get(v, "localhostProfile");
     struct slice name = json_string(profile);
     if (!slice_is(json_string_at(v, "type"), "Localhost")) {
-        if (profile != NULL)
+        if (profile != NULL && is_one_of(json_string_at(v, "type"), WORDS("RuntimeDefault", "Unconfined")))
             check_fail_at(c, "localhostProfile", CHECK_INVALID, profile,
                           "can only be set when AppArmor type is Localhost");
         return;

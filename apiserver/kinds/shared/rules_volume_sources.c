@@ -90,6 +90,8 @@ void check_flocker(struct check *c, const struct json *v)
 
 void check_quobyte(struct check *c, const struct json *v)
 {
+    if (json_string_at(v, "registry").size == 0)
+        return;
     if (json_string_at(v, "tenant").size > QUOBYTE_TENANT_MAX)
         check_fail_at(c, "tenant", CHECK_REQUIRED, NULL, "must be a UUID and may not exceed a length of %d characters",
                       QUOBYTE_TENANT_MAX);
@@ -128,7 +130,7 @@ void check_azure_disk(struct check *c, const struct json *v)
 {
     static const char *const managed[] = {
         "/subscriptions/{sub-id}/resourcegroups/{group-name}/providers/microsoft.compute/disks/{disk-id}", NULL};
-    static const char *const blob[] = {"https://{account-name}.blob.windows.net/{container-name}/{disk-name}.vhd",
+    static const char *const blob[] = {"https://{account-name}.blob.core.windows.net/{container-name}/{disk-name}.vhd",
                                        NULL};
     const bool is_managed = slice_is(json_string_at(v, "kind"), "Managed");
     if (!is_one_of(json_string_at(v, "cachingMode"), azure_caching_modes))

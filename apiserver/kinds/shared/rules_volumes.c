@@ -11,8 +11,10 @@
 void check_absolute_path(struct check *c, const struct json *v)
 {
     struct slice path = json_string(v);
-    if (path.size > 0 && path.data[0] != '/')
-        check_fail(c, CHECK_INVALID, v, "must be an absolute path");
+    if (path.size == 0)
+        check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
+    if (!slice_has_prefix(path, SLICE("/")))
+        check_fail_text_at(c, "", CHECK_INVALID, path, "must be an absolute path");
 }
 
 static bool has_way_up(struct slice path)
@@ -60,6 +62,8 @@ void check_fc(struct check *c, const struct json *v)
                       "targetWWNs and wwids can not be specified simultaneously");
     if (json_size(names) > 0 && json_get(v, "lun") == NULL)
         check_fail_at(c, "lun", CHECK_REQUIRED, NULL, "lun is required if targetWWNs is specified");
+    if (json_size(names) > 0)
+        check_member(c, v, "lun", check_lun);
 }
 
 void check_downward_file(struct check *c, const struct json *v)

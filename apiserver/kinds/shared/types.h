@@ -116,6 +116,7 @@ void workload_wide_cells(const struct json *o, struct cells *out);
 /* Addresses: addresses.c. */
 #define IP_BYTES_MAX 16
 size_t ip_parse(struct slice text, unsigned char ret[IP_BYTES_MAX]); /* 4 or 16 bytes; 0: none */
+bool ip_has_leading_zeros(struct slice text, struct buf *ret_plain);
 struct network {
     unsigned char bytes[IP_BYTES_MAX];
     size_t size, bits;

@@ -123,7 +123,7 @@ static const struct field fields_nfs_volume_source[] = {
      .proto = 1,
      .flags = FIELD_REQUIRED,
      .doc = "Name or address of the server."},
-    {.name = "path", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .check = check_absolute_path, .doc = "Exported path."},
+    {.name = "path", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED | FIELD_JUDGED, .check = check_absolute_path, .doc = "Exported path."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is read-only."},
     {.name = NULL},
 };
@@ -264,7 +264,7 @@ static const struct type type_downward_api_volume_source = {
 
 static const struct field fields_fc_volume_source[] = {
     {.name = "targetWWNs", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 1, .doc = "WWNs of the targets."},
-    {.name = "lun", .type = FIELD_INT32, .proto = 2, .flags = FIELD_POINTER, .check = check_lun, .doc = "LUN of the disk."},
+    {.name = "lun", .type = FIELD_INT32, .proto = 2, .flags = FIELD_POINTER, .doc = "LUN of the disk."},
     {.name = "fsType", .type = FIELD_STRING, .proto = 3, .doc = "File system."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 4, .doc = "Whether it is read-only."},
     {.name = "wwids", .type = FIELD_STRING, .shape = FIELD_LIST, .proto = 5, .doc = "World wide IDs of the disk."},
@@ -325,6 +325,7 @@ static const struct field fields_quobyte_volume_source[] = {
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_REQUIRED,
+     .required = "must be a host:port pair or multiple pairs separated by commas",
      .doc = "Addresses of the registry."},
     {.name = "volume", .type = FIELD_STRING, .proto = 2, .flags = FIELD_REQUIRED, .doc = "Name of the volume."},
     {.name = "readOnly", .type = FIELD_BOOL, .proto = 3, .doc = "Whether it is read-only."},

@@ -102,18 +102,16 @@ static void check_node_id(struct check *c, const struct json *v)
 static void check_node_driver(struct check *c, const struct json *v)
 {
     const struct json *keys = json_get(v, "topologyKeys");
-    struct err why;
     check_driver_name(c, "name", json_get(v, "name"));
     struct json_iterator i = json_iterate(keys);
     struct seen seen = {0};
     while (json_next(&i)) {
         struct slice key = json_string(i.value);
         if (seen_text_before(&seen, key))
-            check_fail_text_at(c, "topologyKeys", CHECK_DUPLICATE, key, "%s", "");
+            check_fail_text(c, CHECK_DUPLICATE, key, "%s", "");
         if (key.size == 0)
-            check_fail_at(c, "topologyKeys", CHECK_REQUIRED, NULL, "%s", "");
-        else if (name_check_qualified(key, &why) != 0)
-            check_fail_text_at(c, "topologyKeys", CHECK_INVALID, key, "%s", why.message);
+            check_fail(c, CHECK_REQUIRED, NULL, "%s", "");
+        check_qualified(c, i.value);
     }
     seen_release(&seen);
 }

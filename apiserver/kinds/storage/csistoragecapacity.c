@@ -5,6 +5,7 @@
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/kinds/shared/object_rows.h"
 #include "apiserver/kinds/shared/types.h"
+#include "apiserver/kinds/shared/pod_rules.h"
 #include "apiserver/kinds/storage/storage.h"
 #include "common/kube/quantity.h"
 
@@ -20,8 +21,8 @@ static const struct field fields_csi_storage_capacity[] = {
     {.name = "storageClassName",
      .type = FIELD_STRING,
      .proto = 3,
-     .flags = FIELD_REQUIRED,
-     .check = check_dns_subdomain,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
+     .check = check_reference_name,
      .doc = "Class of the volumes."},
     {.name = "capacity",
      .type = FIELD_QUANTITY,

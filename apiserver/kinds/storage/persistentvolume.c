@@ -381,6 +381,7 @@ static const struct field fields_persistent_volume_spec[] = {
     {.name = "claimRef",
      .type = FIELD_OBJECT,
      .object = &type_object_reference,
+     .flags = FIELD_GRANULAR,
      .proto = 4,
      .doc = "PVC that it is bound to."},
     {.name = "persistentVolumeReclaimPolicy",
@@ -489,6 +490,7 @@ static void check_spec(struct check *c, const struct json *v)
     const struct json *class = json_get(v, "volumeAttributesClassName");
     if (class != NULL && json_string(class).size == 0)
         check_fail_at(c, "volumeAttributesClassName", CHECK_REQUIRED, NULL, "an empty string is disallowed");
+    check_member(c, v, "volumeAttributesClassName", check_attributes_class);
     if (class != NULL && json_get(v, "csi") == NULL)
         check_fail_at(c, "csi", CHECK_REQUIRED, NULL, "has to be specified when using volumeAttributesClassName");
 }

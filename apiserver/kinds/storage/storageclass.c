@@ -24,7 +24,7 @@ static const struct field fields_topology_selector_label_requirement[] = {
     {.name = "key",
      .type = FIELD_STRING,
      .proto = 1,
-     .flags = FIELD_REQUIRED,
+     .flags = FIELD_REQUIRED | FIELD_JUDGED,
      .check = check_qualified,
      .doc = "Key of the label."},
     {.name = "values",
@@ -121,7 +121,7 @@ void check_provisioner(struct check *c, const struct json *v)
     for (size_t i = 0; i < name.size; i++)
         buf_append_char(&lower, (char)tolower((unsigned char)name.data[i]));
     if (name.size > 0 && name_check_qualified(buf_slice(&lower), &why) != 0)
-        check_fail(c, CHECK_INVALID, v, "%s", why.message);
+        check_fail_text(c, CHECK_INVALID, buf_slice(&lower), "%s", why.message);
     buf_release(&lower);
 }
 

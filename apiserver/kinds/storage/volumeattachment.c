@@ -12,18 +12,12 @@
 static void check_attachment_source(struct check *c, const struct json *v);
 static void check_attachment_spec(struct check *c, const struct json *v);
 
-static void check_volume_name(struct check *c, const struct json *v)
-{
-    if (json_string(v).size > 0) /* else it is told as missing */
-        check_dns_subdomain(c, v);
-}
-
 static const struct field fields_volume_attachment_source[] = {
     {.name = "persistentVolumeName",
      .type = FIELD_STRING,
      .proto = 1,
      .flags = FIELD_POINTER,
-     .check = check_volume_name,
+     .check = check_dns_subdomain,
      .doc = "Name of the PersistentVolume."},
     {.name = "inlineVolumeSpec",
      .type = FIELD_OBJECT,
@@ -156,6 +150,8 @@ static void check_attachment_source(struct check *c, const struct json *v)
 {
     const struct json *name = json_get(v, "persistentVolumeName");
     bool inlined = json_get(v, "inlineVolumeSpec") != NULL;
+    if (name != NULL)
+        check_supersede(c, "inlineVolumeSpec");
     if (name == NULL && !inlined)
         check_fail(c, CHECK_REQUIRED, NULL, "must specify exactly one of inlineVolumeSpec and persistentVolumeName");
     else if (name != NULL && inlined)

@@ -53,7 +53,7 @@ static void deny(const struct bound *b, struct slice reason, struct slice messag
     kind_resource_text(k, &whole);
     buf_printf(&whole, " \"%.*s\" is forbidden: %s", SLICE_ARGS(b->q->name), why.data);
     failure_about(b->f, k, b->q->name);
-    b->f->names_resource = true;
+    b->f->details_kind = k->plural;
     failure_cause(b->f, "", buf_slice(&why), (struct slice){NULL, 0});
     failure_set_text(b->f, code_of(reason), buf_slice(&whole));
     buf_release(&why);

@@ -57,7 +57,7 @@ int admission_priority_change(const struct admission *a, struct failure *f)
                                 ") must not be provided in pod spec; priority "
                                 "admission controller computed %" PRId64 " from the given PriorityClass name",
                                 json_int_at(spec, "priority", 0), value);
-    if (own.size > 0 && !slice_equal(own, policy))
+    if (json_get(spec, "preemptionPolicy") != NULL && !slice_equal(own, policy))
         return admission_forbid(
             a, f,
             "the string value of PreemptionPolicy (%.*s) must not be provided in pod spec; priority "

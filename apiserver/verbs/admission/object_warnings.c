@@ -1,6 +1,7 @@
 /* The table of kinds that have warnings, and the warnings that are not about pods and volumes. */
 #include "common/base.h"
 
+#include "apiserver/kinds/shared/types.h"
 #include "apiserver/verbs/admission/object_warnings.h"
 #include "apiserver/custom/custom.h"
 #include "apiserver/fields/lookup.h"
@@ -70,6 +71,12 @@ static void note_address(struct slice text, const char *path, struct strict *not
     char canonical[IP_TEXT_MAX];
     if (slice_find(text, '/') < text.size)
         note_network(text, path, notes);
+    struct buf plain = {0};
+    if (ip_has_leading_zeros(text, &plain))
+        strict_note(notes, mem_printf("%s: non-standard IP address \"%.*s\" will be considered invalid in a future "
+                                      "Kubernetes release: use \"%s\"",
+                                      path, SLICE_ARGS(text), plain.data));
+    buf_release(&plain);
     if (!ip_read(text, &address) || ip_family(&address) != IP_V6)
         return;
     ip_print(&address, canonical);

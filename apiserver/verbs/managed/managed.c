@@ -316,7 +316,7 @@ static const struct field_set *not_written(struct arena *a, const struct managed
     for (const struct field *f = type_fields(managed_type(w)); has_status && f->name != NULL; f++) {
         bool is_status = strcmp(f->name, "status") == 0;
         bool shared = strcmp(f->name, "metadata") == 0 && w->kind->versions == NULL;
-        if (!shared && is_status != writes_status)
+        if ((!shared && is_status != writes_status) || (w->kind->spec_has_no_manager && strcmp(f->name, "spec") == 0))
             field_nodes_add(&n, field_element_name(a, slice_str(f->name)), true, NULL);
     }
     return field_nodes_set(&n, a);

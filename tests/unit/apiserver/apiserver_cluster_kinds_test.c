@@ -234,7 +234,7 @@ static const struct {
     const char *in, *causes;
 } refused[] = {
     {&kind_ingress, "{'metadata':{'name':'x'},'spec':{}}",
-     "spec FieldValueInvalid Invalid value: []networking.IngressRule(nil): either `defaultBackend` or "
+     "spec FieldValueInvalid Invalid value: null: either `defaultBackend` or "
      "`rules` must be specified\n"},
     {&kind_ingress, "{'metadata':{'name':'x'},'spec':{'defaultBackend':{}}}",
      "spec.defaultBackend FieldValueInvalid Invalid value: \"\": resource or service backend is requir"
@@ -242,11 +242,11 @@ static const struct {
     {&kind_ingress,
      "{'metadata':{'name':'x'},'spec':{'defaultBackend':{'service':{'name':'S','port':{'name':'a','num"
      "ber':1}},'resource':{'kind':'K','name':'n'}}}}",
+     "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both resource and service backends\n"},
+    {&kind_ingress, "{'metadata':{'name':'x'},'spec':{'defaultBackend':{'service':{'name':'S','port':{'name':'a','number':1}}}}}",
      "spec.defaultBackend.service.name FieldValueInvalid Invalid value: \"S\": a lowercase RFC 1123 "
      "label must consist of lower case alphanumeric characters or '-', and must start and end with "
      "an alphanumeric character (e.g. 'my-name',  or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')\n"
-     "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both resource and service "
-     "backends\n"
      "spec.defaultBackend FieldValueInvalid Invalid value: \"\": cannot set both port name & port "
      "number\n"},
     {&kind_ingress,
@@ -270,10 +270,7 @@ static const struct {
      "spec.rules[0].http.paths[0].path FieldValueInvalid Invalid value: \"/a//b/..\": cannot end with "
      "'/..'\n"},
     {&kind_ingress, "{'metadata':{'name':'x'},'spec':{'rules':[{'http':{'paths':[{'path':'/'}]}}]}}",
-     "spec.rules[0].http.paths[0].backend FieldValueInvalid Invalid value: \"\": resource or service b"
-     "ackend is required\n"
-     "spec.rules[0].http.paths[0].pathType FieldValueRequired Required value: pathType must be specifi"
-     "ed\n"},
+     "spec.rules[0].http.paths[0].pathType FieldValueRequired Required value: pathType must be specified\n"},
     {&kind_ingress,
      "{'metadata':{'name':'x'},'spec':{'rules':[{'http':{'paths':[{'path':'/','pathType':'Regex','back"
      "end':{'service':{'name':'s','port':{'number':80}}}}]}}]}}",
@@ -310,8 +307,8 @@ static const struct {
      "9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')\n"},
     {&kind_ingressclass, "{'metadata':{'name':'x'}}", "spec.controller FieldValueRequired Required value\n"},
     {&kind_ingressclass, "{'metadata':{'name':'x'},'spec':{'controller':'nginx','parameters':{'scope':'Namespace'}}}",
-     "spec.parameters.kind FieldValueRequired Required value: kind is required\n"
-     "spec.parameters.name FieldValueRequired Required value: name is required\n"
+     "spec.parameters.kind FieldValueRequired Required value\n"
+     "spec.parameters.name FieldValueRequired Required value\n"
      "spec.parameters.namespace FieldValueRequired Required value: `parameters.scope` is set to 'Names"
      "pace'\n"
      "spec.controller FieldValueInvalid Invalid value: \"nginx\": must be a domain-prefixed path (such"
@@ -353,18 +350,20 @@ static const struct {
     {&kind_networkpolicy,
      "{'metadata':{'name':'x'},'spec':{'podSelector':{},'ingress':[{'ports':[{'protocol':'ICMP'},{'por"
      "t':0},{'port':'A'},{'port':80,'endPort':79},{'port':'a','endPort':80},{'endPort':80}]}]}}",
-     "spec.ingress[0].ports[0].protocol FieldValueNotSupported Unsupported value: \"ICMP\": supported "
-     "values: \"TCP\", \"UDP\", \"SCTP\"\n"
-     "spec.ingress[0].ports[1].port FieldValueInvalid Invalid value: 0: must be between 1 and 65535, i"
-     "nclusive\n"
-     "spec.ingress[0].ports[2].port FieldValueInvalid Invalid value: \"A\": must contain only alpha-nu"
-     "meric characters (a-z, 0-9), and hyphens (-)\n"
-     "spec.ingress[0].ports[3].endPort FieldValueInvalid Invalid value: 79: must be greater than or eq"
-     "ual to `port`\n"
-     "spec.ingress[0].ports[4].endPort FieldValueInvalid Invalid value: 80: may not be specified when "
-     "`port` is non-numeric\n"
-     "spec.ingress[0].ports[5].endPort FieldValueInvalid Invalid value: 80: may not be specified when "
-     "`port` is not specified\n"},
+     "spec.ingress[0].ports[0].protocol FieldValueNotSupported Unsupported value: \"ICMP\": supported values: "
+     "\"TCP\", \"UDP\", \"SCTP\"\n"
+     "spec.ingress[0].ports[1].port FieldValueInvalid Invalid value: 0: must be between 1 and 65535, inclusive"
+     "\n"
+     "spec.ingress[0].ports[2].port FieldValueInvalid Invalid value: \"A\": must contain only alpha-numeric "
+     "characters (a-z, 0-9), and hyphens (-)\n"
+     "spec.ingress[0].ports[2].port FieldValueInvalid Invalid value: \"A\": must contain at least one letter "
+     "(a-z)\n"
+     "spec.ingress[0].ports[3].endPort FieldValueInvalid Invalid value: 79: must be greater than or equal to "
+     "`port`\n"
+     "spec.ingress[0].ports[4].endPort FieldValueInvalid Invalid value: 80: may not be specified when `port` "
+     "is non-numeric\n"
+     "spec.ingress[0].ports[5].endPort FieldValueInvalid Invalid value: 80: may not be specified when `port` "
+     "is not specified\n"},
     {&kind_networkpolicy, "{'metadata':{'name':'x'},'spec':{'podSelector':{},'policyTypes':['In']}}",
      "spec.policyTypes[0] FieldValueNotSupported Unsupported value: \"In\": supported values: \"Ingres"
      "s\", \"Egress\"\n"},
@@ -410,19 +409,25 @@ static const struct {
     {&kind_csinode,
      "{'metadata':{'name':'x'},'spec':{'drivers':[{'nodeID':'n','allocatable':{'count':-1}},{'name':'a"
      "','nodeID':'n','topologyKeys':['','a','a','-']},{'name':'a'}]}}",
-     "spec.drivers[0].allocatable.count FieldValueInvalid Invalid value: -1: must be greater than or e"
-     "qual to 0\n"
+     "spec.drivers[0].allocatable.count FieldValueInvalid Invalid value: -1: must be greater than or equal to "
+     "0\n"
      "spec.drivers[0].name FieldValueRequired Required value\n"
-     "spec.drivers[1].topologyKeys FieldValueRequired Required value\n"
-     "spec.drivers[1].topologyKeys FieldValueDuplicate Duplicate value: \"a\"\n"
-     "spec.drivers[1].topologyKeys FieldValueInvalid Invalid value: \"-\": name part must consist of a"
-     "lphanumeric characters, '-', '_' or '.', and must start and end with an alphanumeric character ("
-     "e.g. 'MyName',  or 'my.name',  or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0"
-     "-9_.]*)?[A-Za-z0-9]')\n"
+     "spec.drivers[1] FieldValueRequired Required value\n"
+     "spec.drivers[1] FieldValueInvalid Invalid value: \"\": name part must be non-empty\n"
+     "spec.drivers[1] FieldValueInvalid Invalid value: \"\": name part must consist of alphanumeric characters, "
+     "'-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  "
+     "or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')\n"
+     "spec.drivers[1] FieldValueDuplicate Duplicate value: \"a\"\n"
+     "spec.drivers[1] FieldValueInvalid Invalid value: \"-\": name part must consist of alphanumeric characters,"
+     " '-', '_' or '.', and must start and end with an alphanumeric character (e.g. 'MyName',  or 'my.name',  "
+     "or '123-abc', regex used for validation is '([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9]')\n"
      "spec.drivers[2].nodeID FieldValueRequired Required value\n"
      "spec.drivers[2].name FieldValueDuplicate Duplicate value: \"a\"\n"},
     {&kind_csistoragecapacity, "{'metadata':{'name':'x'},'capacity':'-1'}",
-     "storageClassName FieldValueRequired Required value\n"
+     "storageClassName FieldValueInvalid Invalid value: \"\": a lowercase RFC 1123 subdomain must consist of "
+     "lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character "
+     "(e.g. 'example.com', regex used for validation is "
+     "'[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')\n"
      "capacity FieldValueInvalid Invalid value: \"-1\": must be greater than or equal to 0\n"},
     {&kind_volumeattachment, "{'metadata':{'name':'x'},'spec':{}}",
      "spec.source FieldValueRequired Required value: must specify exactly one of inlineVolumeSpec and "
@@ -435,12 +440,16 @@ static const struct {
     {&kind_volumeattachment,
      "{'metadata':{'name':'x'},'spec':{'attacher':'d_','nodeName':'n','source':{'persistentVolumeName'"
      ":''}}}",
-     "spec.source.persistentVolumeName FieldValueRequired Required value: must specify non empty persi"
-     "stentVolumeName\n"
-     "spec.attacher FieldValueInvalid Invalid value: \"d_\": a lowercase RFC 1123 subdomain must consi"
-     "st of lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeri"
-     "c character (e.g. 'example.com', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\."
-     "[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')\n"},
+     "spec.source.persistentVolumeName FieldValueInvalid Invalid value: \"\": a lowercase RFC 1123 subdomain "
+     "must consist of lower case alphanumeric characters, '-' or '.', and must start and end with an "
+     "alphanumeric character (e.g. 'example.com', regex used for validation is "
+     "'[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')\n"
+     "spec.source.persistentVolumeName FieldValueRequired Required value: must specify non empty "
+     "persistentVolumeName\n"
+     "spec.attacher FieldValueInvalid Invalid value: \"d_\": a lowercase RFC 1123 subdomain must consist of "
+     "lower case alphanumeric characters, '-' or '.', and must start and end with an alphanumeric character "
+     "(e.g. 'example.com', regex used for validation is "
+     "'[a-z0-9]([-a-z0-9]*[a-z0-9])?(\\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*')\n"},
     {&kind_priorityclass, "{'metadata':{'name':'x'},'value':1000000001,'preemptionPolicy':'Always'}",
      "preemptionPolicy FieldValueNotSupported Unsupported value: \"Always\": supported values: \"Preem"
      "ptLowerPriority\", \"Never\"\n"
@@ -456,13 +465,14 @@ static const struct {
     {&kind_runtimeclass,
      "{'metadata':{'name':'x'},'overhead':{'podFixed':{'gpu':'1'}},'scheduling':{'tolerations':[{'oper"
      "ator':'Equal'}]}}",
-     "handler FieldValueRequired Required value\n"
-     "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource typ"
-     "e or fully qualified\n"
-     "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource for"
-     " containers\n"
-     "scheduling.tolerations[0].operator FieldValueInvalid Invalid value: \"Equal\": operator must be "
-     "Exists when `key` is empty, which means \"match all values and all keys\"\n"},
+     "handler FieldValueInvalid Invalid value: \"\": a lowercase RFC 1123 label must consist of lower case "
+     "alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g. 'my-name',  "
+     "or '123-abc', regex used for validation is '[a-z0-9]([-a-z0-9]*[a-z0-9])?')\n"
+     "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource type or fully "
+     "qualified\n"
+     "overhead.limits[gpu] FieldValueInvalid Invalid value: \"gpu\": must be a standard resource for containers\n"
+     "scheduling.tolerations[0].operator FieldValueInvalid Invalid value: \"Equal\": operator must be Exists "
+     "when `key` is empty, which means \"match all values and all keys\"\n"},
     {&kind_runtimeclass, "{'metadata':{'name':'x'},'handler':'A'}",
      "handler FieldValueInvalid Invalid value: \"A\": a lowercase RFC 1123 label must consist of lower"
      " case alphanumeric characters or '-', and must start and end with an alphanumeric character (e.g"
@@ -472,7 +482,7 @@ static const struct {
      "spec.request FieldValueInvalid Invalid value: \"YQ==\": PEM block type must be CERTIFICATE "
      "REQUEST\n"
      "spec.signerName FieldValueInvalid Invalid value: \"x\": must be a fully qualified domain "
-     "and path of the form \"example.com/signer-name\"\n"
+     "and path of the form 'example.com/signer-name'\n"
      "spec.expirationSeconds FieldValueInvalid Invalid value: 1: may not specify a duration less "
      "than 600 seconds (10 minutes)\n"
      "spec.usages FieldValueRequired Required value\n"},
@@ -509,7 +519,7 @@ static const struct {
      "spec.auditAnnotations[0].valueExpression FieldValueRequired Required value: valueExpression is n"
      "ot specified\n"
      "spec.matchConditions[0].expression FieldValueRequired Required value\n"
-     "spec.variables[0].name FieldValueInvalid Invalid value: \"1\": name is not a valid CEL identifie"
+     "spec.variables[0].name FieldValueInvalid Invalid value: \"1\": must be a valid CEL identifie"
      "r\n"
      "spec.variables[0].expression FieldValueRequired Required value: expression is not specified\n"},
     {&kind_validatingadmissionpolicybinding, "{'metadata':{'name':'x'},'spec':{'paramRef':{}}}",
@@ -521,16 +531,16 @@ static const struct {
     {&kind_validatingadmissionpolicybinding,
      "{'metadata':{'name':'x'},'spec':{'policyName':'p','validationActions':['Deny','Warn','Deny','Sho"
      "ut'],'paramRef':{'name':'n','selector':{},'parameterNotFoundAction':'Ask'}}}",
-     "spec.paramRef.parameterNotFoundAction FieldValueNotSupported Unsupported value: \"Ask\": "
-     "supported values: \"Allow\", \"Deny\"\n"
+     "spec.paramRef.parameterNotFoundAction FieldValueNotSupported Unsupported value: \"Ask\": supported values:"
+     " \"Deny\", \"Allow\"\n"
      "spec.paramRef.name FieldValueForbidden Forbidden: name and selector are mutually exclusive\n"
      "spec.paramRef.selector FieldValueForbidden Forbidden: name and selector are mutually exclusive\n"
-     "spec.validationActions[3] FieldValueNotSupported Unsupported value: \"Shout\": supported "
-     "values: \"Audit\", \"Deny\", \"Warn\"\n"
+     "spec.validationActions[3] FieldValueNotSupported Unsupported value: \"Shout\": supported values: \"Audit\", "
+     "\"Deny\", \"Warn\"\n"
      "spec.validationActions[2] FieldValueDuplicate Duplicate value: \"Deny\"\n"
-     "spec.validationActions FieldValueInvalid Invalid value: [\"Deny\",\"Warn\",\"Deny\",\"Shout\"]: "
-     "must not contain both Deny and Warn (repeating the same validation failure information in "
-     "the API response and headers serves no purpose)\n"},
+     "spec.validationActions FieldValueInvalid Invalid value: [\"Deny\",\"Warn\",\"Deny\",\"Shout\"]: must not contain"
+     " both Deny and Warn (repeating the same validation failure information in the API response and headers "
+     "serves no purpose)\n"},
     {&kind_mutatingwebhookconfiguration, "{'metadata':{'name':'x'},'webhooks':[{}]}",
      "webhooks[0].name FieldValueRequired Required value\n"
      "webhooks[0].clientConfig FieldValueRequired Required value: exactly one of url or service is req"
@@ -545,51 +555,37 @@ static const struct {
      "ons':['v9','v9'],'failurePolicy':'F','matchPolicy':'M','timeoutSeconds':31,'reinvocationPolicy':"
      "'R','rules':[{'operations':['*','GET'],'apiGroups':['*','a'],'resources':['*/*','pods','pods/*',"
      "'pods/log'],'scope':'S'}]}]}",
-     "webhooks[0].name FieldValueInvalid Invalid value: \"a.b\": should be a domain with at least "
-     "three segments separated by dots\n"
-     "webhooks[0].clientConfig.service.port FieldValueInvalid Invalid value: 0: port is not valid: "
-     "must be between 1 and 65535, inclusive\n"
-     "webhooks[0].clientConfig.service.path FieldValueInvalid Invalid value: \"p\": must start "
-     "with a '/'\n"
-     "webhooks[0].clientConfig.url FieldValueInvalid Invalid value: \"http\": 'https' is the only "
-     "allowed URL scheme; desired format: https://host[/path]\n"
-     "webhooks[0].clientConfig.url FieldValueInvalid Invalid value: \"u\": user information is "
-     "not permitted in the URL\n"
-     "webhooks[0].clientConfig.url FieldValueInvalid Invalid value: \"f\": fragments are not permitted "
-     "in the URL\n"
-     "webhooks[0].clientConfig.url FieldValueInvalid Invalid value: \"q\": query parameters are "
-     "not permitted in the URL\n"
-     "webhooks[0].clientConfig FieldValueRequired Required value: exactly one of url or service "
-     "is required\n"
-     "webhooks[0].rules[0].operations FieldValueInvalid Invalid value: [\"*\",\"GET\"]: if '*' "
-     "is present, must not specify other operations\n"
-     "webhooks[0].rules[0].operations[1] FieldValueNotSupported Unsupported value: \"GET\": supported "
-     "values: \"*\", \"CONNECT\", \"CREATE\", \"DELETE\", \"UPDATE\"\n"
-     "webhooks[0].rules[0].apiGroups FieldValueInvalid Invalid value: [\"*\",\"a\"]: if '*' is "
-     "present, must not specify other API groups\n"
-     "webhooks[0].rules[0].resources[2] FieldValueInvalid Invalid value: \"pods/*\": if '*/*' "
-     "is present, must not specify pods/*\n"
-     "webhooks[0].rules[0].resources[3] FieldValueInvalid Invalid value: \"pods/log\": if 'pods/*' "
-     "is present, must not specify pods/log\n"
-     "webhooks[0].rules[0].resources FieldValueInvalid Invalid value: [\"*/*\",\"pods\",\"pods/*\","
-     "\"pods/log\"]: if '*/*' is present, must not specify other resources\n"
-     "webhooks[0].rules[0].scope FieldValueNotSupported Unsupported value: \"S\": supported values: "
-     "\"*\", \"Cluster\", \"Namespaced\"\n"
+     "webhooks[0].name FieldValueInvalid Invalid value: \"a.b\": should be a domain with at least three segments"
+     " separated by dots\n"
+     "webhooks[0].clientConfig FieldValueRequired Required value: exactly one of url or service is required\n"
+     "webhooks[0].rules[0].operations FieldValueInvalid Invalid value: [\"*\",\"GET\"]: if '*' is present, must "
+     "not specify other operations\n"
+     "webhooks[0].rules[0].operations[1] FieldValueNotSupported Unsupported value: \"GET\": supported values: "
+     "\"*\", \"CONNECT\", \"CREATE\", \"DELETE\", \"UPDATE\"\n"
+     "webhooks[0].rules[0].apiGroups FieldValueInvalid Invalid value: [\"*\",\"a\"]: if '*' is present, must not "
+     "specify other API groups\n"
+     "webhooks[0].rules[0].resources[2] FieldValueInvalid Invalid value: \"pods/*\": if '*/*' is present, must "
+     "not specify pods/*\n"
+     "webhooks[0].rules[0].resources[3] FieldValueInvalid Invalid value: \"pods/log\": if 'pods/*' is present, "
+     "must not specify pods/log\n"
+     "webhooks[0].rules[0].resources FieldValueInvalid Invalid value: [\"*/*\",\"pods\",\"pods/*\",\"pods/log\"]: if "
+     "'*/*' is present, must not specify other resources\n"
+     "webhooks[0].rules[0].scope FieldValueNotSupported Unsupported value: \"S\": supported values: \"*\", "
+     "\"Cluster\", \"Namespaced\"\n"
      "webhooks[0].rules[0].apiVersions FieldValueRequired Required value\n"
-     "webhooks[0].failurePolicy FieldValueNotSupported Unsupported value: \"F\": supported values: "
-     "\"Fail\", \"Ignore\"\n"
-     "webhooks[0].sideEffects FieldValueNotSupported Unsupported value: \"Some\": supported values: "
-     "\"None\", \"NoneOnDryRun\"\n"
-     "webhooks[0].timeoutSeconds FieldValueInvalid Invalid value: 31: the timeout value must be "
-     "between 1 and 30 seconds\n"
-     "webhooks[0].admissionReviewVersions[1] FieldValueInvalid Invalid value: \"v9\": duplicate "
-     "version\n"
-     "webhooks[0].admissionReviewVersions FieldValueInvalid Invalid value: [\"v9\",\"v9\"]: must "
-     "include at least one of v1, v1beta1\n"
-     "webhooks[0].matchPolicy FieldValueNotSupported Unsupported value: \"M\": supported values: "
-     "\"Equivalent\", \"Exact\"\n"
-     "webhooks[0].reinvocationPolicy FieldValueNotSupported Unsupported value: \"R\": supported "
-     "values: \"IfNeeded\", \"Never\"\n"},
+     "webhooks[0].failurePolicy FieldValueNotSupported Unsupported value: \"F\": supported values: \"Fail\", "
+     "\"Ignore\"\n"
+     "webhooks[0].sideEffects FieldValueNotSupported Unsupported value: \"Some\": supported values: \"None\", "
+     "\"NoneOnDryRun\"\n"
+     "webhooks[0].timeoutSeconds FieldValueInvalid Invalid value: 31: the timeout value must be between 1 and "
+     "30 seconds\n"
+     "webhooks[0].admissionReviewVersions[1] FieldValueInvalid Invalid value: \"v9\": duplicate version\n"
+     "webhooks[0].admissionReviewVersions FieldValueInvalid Invalid value: [\"v9\",\"v9\"]: must include at least "
+     "one of v1, v1beta1\n"
+     "webhooks[0].matchPolicy FieldValueNotSupported Unsupported value: \"M\": supported values: \"Equivalent\", "
+     "\"Exact\"\n"
+     "webhooks[0].reinvocationPolicy FieldValueNotSupported Unsupported value: \"R\": supported values: "
+     "\"IfNeeded\", \"Never\"\n"},
     {&kind_validatingwebhookconfiguration,
      "{'metadata':{'name':'x'},'webhooks':[{'name':'a.b.c','clientConfig':{'url':'https://h'},'sideEff"
      "ects':'None','admissionReviewVersions':['v1']},{'name':'a.b.c','clientConfig':{'url':'https://h'"
@@ -715,10 +711,10 @@ static const struct {
      ":{'plural':'ws','kind':'W'},'versions':[{'name':'v1','served':true,'storage':true,'schema':{'ope"
      "nAPIV3Schema':{'type':'object'}}}],'conversion':{'strategy':'None','webhook':{'clientConfig':{},"
      "'conversionReviewVersions':['v1']}}}}",
-     "spec.conversion.webhookClientConfig FieldValueRequired Required value: exactly one of url or service is required\n"
-     "spec.conversion.webhookClientConfig FieldValueForbidden Forbidden: should not be set when strategy is not set to Webhook\n"
-     "spec.conversion.conversionReviewVersions FieldValueForbidden Forbidden: should not be set when strategy is not se"
-     "t to Webhook\n"},
+     "spec.conversion.webhookClientConfig FieldValueForbidden Forbidden: should not be set when strategy is "
+     "not set to Webhook\n"
+     "spec.conversion.conversionReviewVersions FieldValueForbidden Forbidden: should not be set when strategy "
+     "is not set to Webhook\n"},
     {&kind_apiservice, "{'metadata':{'name':'x'},'spec':{}}",
      "spec.groupPriorityMinimum FieldValueInvalid Invalid value: 0: must be positive and less than 200"
      "00\n"
@@ -796,17 +792,11 @@ static const struct {
     {&kind_prioritylevelconfiguration,
      "{'metadata':{'name':'x'},'spec':{'type':'Exempt','limited':{'nominalConcurrencyShares':-1,'limit"
      "Response':{'type':'Reject','queuing':{}}}}}",
-     "spec.limited.nominalConcurrencyShares FieldValueInvalid Invalid value: -1: must be a non-negativ"
-     "e integer\n"
-     "spec.limited.limitResponse.queuing FieldValueForbidden Forbidden: must be nil if limited.limitRe"
-     "sponse.type is not Limited\n"
-     "spec.type FieldValueInvalid Invalid value: \"Exempt\": type must be 'Exempt' if and only if name"
-     " is 'exempt'\n"
+     "spec.type FieldValueInvalid Invalid value: \"Exempt\": type must be 'Exempt' if and only if name is "
+     "'exempt'\n"
      "spec.limited FieldValueForbidden Forbidden: must be nil if the type is not Limited\n"},
     {&kind_prioritylevelconfiguration,
      "{'metadata':{'name':'x'},'spec':{'type':'Limited','exempt':{'lendablePercent':101}}}",
-     "spec.exempt.lendablePercent FieldValueInvalid Invalid value: 101: must be between 0 and 100, inc"
-     "lusive\n"
      "spec.limited FieldValueRequired Required value: must not be empty when type is Limited\n"
      "spec.exempt FieldValueForbidden Forbidden: must be nil if the type is Limited\n"},
     {&kind_prioritylevelconfiguration,

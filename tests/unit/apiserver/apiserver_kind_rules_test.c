@@ -160,7 +160,7 @@ static void test_workloads(void **state)
         {"'strategy':{'rollingUpdate':{'maxUnavailable':0,'maxSurge':0}}", "Invalid",
          "spec.strategy.rollingUpdate.maxUnavailable", "may not be 0 when `maxSurge` is 0"},
         {"'strategy':{'rollingUpdate':{'maxUnavailable':'100%','maxSurge':'200%'}}", NULL, NULL, NULL},
-        {"'strategy':{'type':'x'}", "NotSupported", "spec.strategy.type", "\"Recreate\", \"RollingUpdate\""},
+        {"'strategy':{'type':'x'}", "NotSupported", "spec.strategy", "\"Recreate\", \"RollingUpdate\""},
         {"'replicas':-1", "Invalid", "spec.replicas", "must be greater than or equal to 0"},
         {"'revisionHistoryLimit':-1", "Invalid", "spec.revisionHistoryLimit", "must be greater than or equal to 0"},
     };

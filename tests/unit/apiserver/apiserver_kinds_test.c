@@ -226,8 +226,8 @@ static void test_autoscalers(void **state)
          "[spec.metrics[0].resource.target.type: Invalid value: \"x\": must be either Utilization, Value, or "
          "AverageValue, "
          "spec.metrics[0].pods: Required value: must populate information for the given metric source, "
-         "spec.metrics[0].resource: Forbidden: must "
-         "populate the given metric source only]"},
+         "spec.metrics[0].resource.target.averageUtilization: Required value: must set either a target raw value or a "
+         "target utilization]"},
         {"\"maxReplicas\":4,\"metrics\":[{\"type\":\"Resource\",\"resource\":{\"name\":\"cpu\",\"target\":{\"type\":"
          "\"Utilization\"}}}]",
          "spec.metrics[0].resource.target.averageUtilization: Required value: must set either a target raw value or a "

@@ -3,6 +3,7 @@
 #include "tests/support/api/api_fixture.h"
 
 #define CONTAINER(more) "'containers':[{'name':'c','image':'i:1','resources':{}" more "}]"
+#define PROBED(port) "'initContainers':[{'name':'i','image':'i:1','livenessProbe':{'tcpSocket':{'port':" port "}}}]"
 #define TEMPLATE(spec)                                                                                                 \
     "'selector':{'matchLabels':{'a':'b'}},'template':{'metadata':{'labels':{'a':'b'}},'spec':{" spec "}}"
 
@@ -50,6 +51,13 @@ static const struct {
      "externalTrafficPolicy':"
      "'Cluster'}",
      "{'spec':{'externalIPs':['127.0.0.2']}}", "{'spec':{'externalIPs':['10.1.1.1']}}"},
+    /* The forgiven probe does not hide a new error inside it. */
+    {"statefulsets/default/probe", "/apis/apps/v1/namespaces/default/statefulsets",
+     "'kind':'StatefulSet','apiVersion':'apps/v1','metadata':{'name':'probe','namespace':'default','uid':'u'},'spec':{"
+     "'serviceName':'','podManagementPolicy':'OrderedReady','volumeClaimTemplates':[{'kind':'PersistentVolumeClaim',"
+     "'apiVersion':'v1','metadata':{'name':'a.b'},'spec':{'resources':{},'volumeMode':'Filesystem'},"
+     "'status':{'phase':'Pending'}}]," TEMPLATE(CONTAINER("") "," PROBED("1")) "}",
+     "{'spec':{'template':{'spec':{" PROBED("-1") "}}}}", "{'spec':{'template':{'spec':{'initContainers':null}}}}"},
     {"minions/x", "/api/v1/nodes",
      "'kind':'Node','apiVersion':'v1','metadata':{'name':'x','uid':'u'},'spec':{'taints':[{'key':'a','effect':'"
      "NoSchedule'},{'key':'a','effect':"

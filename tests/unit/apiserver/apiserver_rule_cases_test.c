@@ -5,6 +5,8 @@
 #include "apiserver/fields/patch/patch.h"
 #include "common/encoding/yaml.h"
 
+#include <ctype.h>
+
 struct replay {
     struct fixture *f;
     struct json_doc *d;
@@ -58,6 +60,8 @@ static bool meets(struct replay *r, const struct client *c, struct slice outcome
     if (slice_is(outcome, "ok") || slice_is(outcome, "lacks"))
         return c->status < 300 &&
                (contains(&c->answer, detail) || contains(&c->all_warnings, detail)) == slice_is(outcome, "ok");
+    if (slice_is(outcome, "says") || slice_is(outcome, "omits"))
+        return c->status / 100 == 4 && contains(&c->answer, detail) == slice_is(outcome, "says");
     assert_ok(json_parse(r->d, buf_slice(&c->answer), &status, NULL));
     for (struct json_iterator i = json_iterate(json_at(status, "details.causes")); json_next(&i);)
         if (slice_has_suffix(json_string_at(i.value, "reason"), outcome) &&
@@ -70,7 +74,7 @@ static bool meets(struct replay *r, const struct client *c, struct slice outcome
 static void expect(struct replay *r, char *request, const struct json *object, struct slice detail)
 {
     const struct slice outcome = slice_cut(&detail, ' ');
-    const bool field = !slice_is(outcome, "ok") && !slice_is(outcome, "lacks");
+    const bool field = isupper((unsigned char)outcome.data[0]) != 0;
     const bool absolute = slice_has_prefix(detail, SLICE("/"));
     struct buf body = {0}, wanted = {0};
     struct client c = {.status = 0};
@@ -162,8 +166,43 @@ static void test_cases(void **state)
     assert_int_equal(r.failures, 0);
 }
 
+#define PODS "/api/v1/namespaces/default/pods"
+
+/* Requests that rules.txt cannot express. The differential tests `run` and `rights` send their like. */
+static void test_other_requests(void **state)
+{
+    static const struct {
+        const char *request, *body;
+        int status;
+        const char *text;
+    } rows[] = {
+        {"POST " PODS, "[]", 400, "is unrecognized (must be of type Pod)"},
+        {"POST /api/v1/namespaces/default/serviceaccounts", "{\"metadata\":{\"name\":\"a\"}}", 201, ""},
+        {"POST " PODS,
+         "{\"metadata\":{\"name\":\"p\"},\"spec\":{\"serviceAccountName\":\"a\",\"nodeName\":\"n\","
+         "\"containers\":[{\"name\":\"c\",\"image\":\"i\"}]}}",
+         201, ""},
+        {"POST " PODS "/p/binding", "{\"metadata\":{\"name\":\"p\"},\"target\":{\"name\":\"m\"}}", 409,
+         "\"kind\":\"pods/binding\""},
+        {"POST " PODS "/p/eviction", "{\"metadata\":{\"name\":\"q\"}}", 400, "name in Eviction object\""},
+        {"DELETE " PODS "/p", "{\"preconditions\":{\"uid\":\"x\"}}", 409, "\"kind\":\"Pod\""},
+        {"POST " PODS "/p/exec?command=a&dryRun=All", "", 400, "dryRun is not supported"},
+        {"DELETE " PODS "/p/proxy/?dryRun=All", "", 400, "dryRun is not supported"},
+        {"PUT /api/v1/nodes/n/proxy/?dryRun=", "", 400, "dryRun is not supported"},
+        {"GET /api/v1/namespaces/default/services/kubernetes", "", 200, "f:ipFamilyPolicy"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct client c = {.status = 0};
+        client_send(*state, &c, rows[i].request, "application/json", NULL, slice_str(rows[i].body));
+        if (c.status != rows[i].status || strstr(c.answer.data, rows[i].text) == NULL)
+            fail_msg("%s: %d %s", rows[i].request, c.status, c.answer.data);
+        client_release(&c);
+    }
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_cases, setup, teardown)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test_setup_teardown(test_cases, setup, teardown),
+                                       cmocka_unit_test_setup_teardown(test_other_requests, setup, teardown)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
