@@ -87,14 +87,16 @@ const read = file =>
     .split(/\n\s*\n/)
     .map(block => block.split('\n').filter(l => l && !l.startsWith('#')));
 
-// The differences that no pattern of `file` accepts, and the patterns that accept none.
-function unaccepted(file, found) {
-  const accepted = read(file)
-    .flat()
-    .filter(l => !l.startsWith(' '))
-    .map(l => ({ text: l, pattern: new RegExp(l), uses: 0 }));
-  const open = found.filter(line => !accepted.filter(a => a.pattern.test(line) && ++a.uses).length);
-  return { open, unused: accepted.filter(a => a.uses === 0).map(a => a.text) };
+// What a role allows, as one string for each verb and target.
+function permissions(role) {
+  return (role.rules || []).flatMap(rule =>
+    rule.verbs.flatMap(verb => [
+      ...(rule.nonResourceURLs || []).map(url => `${verb} ${url}`),
+      ...(rule.apiGroups || []).flatMap(group =>
+        rule.resources.flatMap(resource => (rule.resourceNames || ['']).map(name => `${verb} ${group || 'core'}:${resource}${name && ` named ${name}`}`)),
+      ),
+    ]),
+  );
 }
 
 // --- accepted differences ---
@@ -113,9 +115,10 @@ const enumerates = source => !/[.*+[{\\]|\(\?/.test(source.replace(/\\d(?:[+*]|\
 // One part of an entry, as a regular expression for the whole part. `isWide(source, isLast)` refuses what is between « and ».
 function partPattern(name, text, isWide) {
   const pieces = text.split(/«(.*?)»/);
+  const isName = (piece, i) => /\w/.test(piece) && (i % 2 === 0 || !new RegExp(piece).test(''));
   const sources = pieces.map((piece, i) => {
     if (i % 2 === 0) return piece.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
-    if (isWide(piece, !pieces.some((later, k) => k > i && k % 2 === 0 && /\w/.test(later)))) throw new Error(`${name} has the wildcard «${piece}»`);
+    if (isWide(piece, !pieces.some((later, k) => k > i && isName(later, k)))) throw new Error(`${name} has the wildcard «${piece}»`);
     return `(?:${new RegExp(piece).source})`; // compiled alone, so that it cannot close the group
   });
   return new RegExp(`^${sources.join('')}$`, 's');
@@ -177,4 +180,9 @@ class Accepted {
   }
 }
 
-module.exports = { servers, request, send, repeat, sendUntil, read, unaccepted, lineOf, Accepted };
+// Exits only when the output is written, which a pipe may delay.
+function finish(failures, summary) {
+  process.stdout.write(`${[...failures, summary].join('\n')}\n`, () => process.exit(failures.length === 0 ? 0 : 1));
+}
+
+module.exports = { servers, request, send, repeat, sendUntil, read, permissions, lineOf, Accepted, finish };

@@ -54,6 +54,10 @@ test('an unlisted difference fails, and so does an unused or redundant entry', (
   assert.deepEqual(failures(ENTRY, [], false), []);
 });
 
+test('the lists of the API follow these rules', () => {
+  for (const prefix of ['', 'numbers_', 'rights_', 'versions_']) assert.ok(new Accepted(`${prefix}accepted.txt`).unused().length > 0);
+});
+
 test('only a test with races has optional entries', () => {
   assert.throws(() => list(`? ${ENTRY}`), /no races/);
   assert.deepEqual(list(`? ${ENTRY}`, { races: true }).unused(), []);

@@ -7,30 +7,58 @@
 // <continue> are those of the last answer. Cases come from requests/*.txt, with a blank line between them, from $ROWS (what the unit tests' tables
 // ask), from $MANIFESTS (a folder), and from the objects of requests/smallest.txt, broken in one place after the other.
 //
-// A difference is a line: its class, the request, ` | ` and what. accepted.txt has patterns of such lines, each with its reason below it.
+// accepted.txt lists the known differences, in the form that client.js describes.
+const { createHash } = require('crypto');
 const fs = require('fs'),
   path = require('path'),
   { isDeepStrictEqual } = require('util');
-const { servers, request, send, sendUntil, read, unaccepted } = require('./client');
+const { servers, request, send, sendUntil, read, permissions, Accepted, finish } = require('./client');
 const only = process.argv[2] && new RegExp(process.argv[2]),
   { ROWS, MANIFESTS } = process.env;
 
 // What must differ: times, uids, versions, and what was drawn or allocated.
-const drawn = new Set(['uid', 'resourceVersion', 'continue', 'managedFields', 'clusterIP', 'clusterIPs', 'nodePort', 'healthCheckNodePort']);
+const drawn = new Set(['uid', 'resourceVersion', 'continue', 'clusterIP', 'clusterIPs', 'nodePort', 'healthCheckNodePort']);
+
+// A list without an order as an object. A repeated key stays visible.
+function keyed(list, keyOf, contentOf = item => item) {
+  const all = {};
+  for (const item of list) all[keyOf(item) in all ? `${keyOf(item)} again` : keyOf(item)] = contentOf(item);
+  return all;
+}
+
+function comparable(key, value) {
+  if (drawn.has(key)) return undefined;
+  if (!Array.isArray(value) || value.length === 0) return value;
+  if (key === 'managedFields')
+    return keyed(
+      value,
+      e => [e.manager.replace(/^\w+-(?=apiserver$)/, ''), e.operation, e.apiVersion, e.subresource].filter(Boolean).join('/'),
+      ({ manager, fieldsType, fieldsV1 }) => ({ manager, fieldsType, ...fieldsV1 }),
+    );
+  if (/^(sub)?resources$/.test(key) && value.every(o => o.verbs)) return keyed(value, o => o.name ?? o.resource ?? o.subresource);
+  if (value.every(o => o?.versions)) return keyed(value, group => group.name ?? group.metadata.name ?? 'core');
+  if (key === 'rows' && value.length > 20) return keyed(value, row => row.cells[0]); // built-in objects, of which keelson has more
+  if (key === 'versions' && value.every(o => o?.version)) return { order: value.map(o => o.version), ...keyed(value, o => o.version) };
+  if (key === 'columnDefinitions') return value.map(({ description, ...column }) => column); // keelson has its own words
+  if (key === 'paths' && typeof value[0] === 'string') return keyed(value, String, () => true);
+  if (/[rR]ules$/.test(key) && value.every(o => o?.verbs) && this.incomplete !== undefined)
+    return keyed([...new Set(permissions({ rules: value }))], String, () => true);
+  if (key === 'rules' && this.metadata?.name?.startsWith('system:')) return keyed([...new Set(permissions(this))], String, () => true);
+  return value;
+}
+
 function plain(text) {
   const same = text
     .replace(/\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?Z/g, 'TIME')
     .replace(/[0-9a-f]{8}-[0-9a-f-]{27}/g, 'UID')
     .replace(/(kube-api-access|"generated)-\w{5}/g, '$1')
+    .replace(/\?hash=\w+/g, '?hash')
+    .replace(/(?<=current: |in record \(|resourceVersion: ")\d+/g, 'REVISION')
     .replace(/0xc\w{9}/g, 'POINTER')
     .replace(/\b10\.96\.\d+\.\d+/g, 'ADDRESS')
     .replace(/"(\d+m)?\d+s"/g, '"AGE"')
     .replace(/\\"resourceVersion\\":\\"\d+\\"/g, '');
-  const named = o => o.name || o.resource || '';
-  const parse = one =>
-    JSON.parse(one, (k, v) =>
-      drawn.has(k) ? undefined : k === 'resources' && Array.isArray(v) && v.every(o => o.verbs) ? v.sort((a, b) => (named(a) < named(b) ? -1 : 1)) : v,
-    );
+  const parse = one => JSON.parse(one, comparable);
   try {
     return parse(same);
   } catch {
@@ -43,28 +71,89 @@ function plain(text) {
   }
 }
 
-const short = v => (v === undefined ? '(absent)' : JSON.stringify(v)).replace(/(.{300}).+/s, '$1…');
+// A long text ends in a digest of the whole, so that an entry of accepted.txt still fits only one value.
+function abbreviated(text) {
+  const line = text.replace(/(.)\1{19,}/g, (run, letter) => `<${run.length}${letter}>`).replaceAll('\n', '\\n');
+  return line.length <= 160 || process.env.VERBOSE ? line : `${line.slice(0, 120)}…#${createHash('sha256').update(line).digest('hex').slice(0, 6)}`;
+}
+const short = v => (v === undefined ? '(absent)' : abbreviated(JSON.stringify(v)));
+
+// Two messages, with … in place of the clauses that both begin or end with.
+function differingClauses(...texts) {
+  if (texts.includes('')) return texts.map(text => abbreviated(text) || '(absent)');
+  const [a, b] = texts.map(text => text.split(/(?<=[:,] |\n)/));
+  const most = Math.min(a.length, b.length) - 1;
+  let head = 0;
+  let tail = 0;
+  while (head < most && a[head] === b[head]) head++;
+  while (head + tail < most && a.at(-1 - tail) === b.at(-1 - tail)) tail++;
+  return [a, b].map(clauses => abbreviated(`${head ? '…' : ''}${clauses.slice(head, clauses.length - tail).join('')}${tail ? '…' : ''}`));
+}
+
+// Yields [field, real, here] for each place where two values differ.
 function* different(a, b, at = '') {
-  // where two values differ
   if (isDeepStrictEqual(a, b)) return;
   const inside =
     a && b && typeof a === 'object' && typeof b === 'object' && Array.isArray(a) === Array.isArray(b) && (!Array.isArray(a) || a.length === b.length);
-  if (!inside) yield `${at}: real ${short(a)}, here ${short(b)}`;
+  if (!inside) yield [at || 'body', short(a), short(b)];
   else for (const k of new Set([...Object.keys(a), ...Object.keys(b)])) yield* different(a[k], b[k], Array.isArray(a) ? `${at}[${k}]` : `${at}.${k}`);
 }
 
+function* differentTexts(field, real, ours) {
+  const beyond = (a, b) =>
+    [...new Set(a)]
+      .filter(text => !b.includes(text))
+      .sort()
+      .join(' + ');
+  const texts = [beyond(real, ours), beyond(ours, real)];
+  if (texts.some(Boolean)) yield [field, ...differingClauses(...texts)];
+}
+
+// Reduces Go's notation to what does not depend on Kubernetes' internal types: a field's path without the names of structs, and STRUCT
+// for a printed object. The patched object in a message, and a diff after one, are such prints too.
+function withoutGo(message = '') {
+  const jsonPath = field => field.replace(/(^|\.)[A-Z]\w*/g, '');
+  return message
+    .replace(/Go struct field (\S+) of type \S+/, (_, field) => jsonPath(field))
+    .replace(/(?<=Go value of type struct) \{.*?\}/, '')
+    .replace(/^((?:Invalid|Duplicate|Unsupported) value: )(?:\{.*?\}|\[\{.*?\}\]|"\{.*\}")(?=: |$)/, '$1STRUCT')
+    .replace(/\n(@@|[-+]) .*/s, '\nDIFF');
+}
+
+// A cause's reason is printed only if its message does not imply it.
+const CAUSE_TEXTS = {
+  FieldValueRequired: 'Required value',
+  FieldValueInvalid: 'Invalid value',
+  FieldValueNotSupported: 'Unsupported value',
+  FieldValueDuplicate: 'Duplicate value',
+  FieldValueForbidden: 'Forbidden',
+  FieldValueTooLong: 'Too long',
+  FieldValueTooMany: 'Too many',
+  FieldValueNotFound: 'Not found',
+};
+
+// Causes have no order. A message that lists them is compared up to that list.
+function* differentFailures(...both) {
+  const causes = both.map(status => status.details?.causes ?? []);
+  const describe = ({ reason, message }) => `${withoutGo(message)}${message?.startsWith(CAUSE_TEXTS[reason]) ? '' : ` (${reason})`}`;
+  for (const field of new Set(causes.flat().map(cause => cause.field)))
+    yield* differentTexts(`cause ${abbreviated(field ?? '')}`, ...causes.map(list => list.filter(cause => cause.field === field).map(describe)));
+  yield* differentTexts(
+    '.message',
+    ...both.map(({ message }, i) => [withoutGo(causes[i].length > 0 ? message.replace(/(?<= is invalid): .*/s, '') : message)]),
+  );
+  yield* different(...both.map(status => ({ ...status, message: undefined, details: { ...status.details, causes: undefined } })));
+}
+
 function* compare(real, ours) {
-  if (real.status !== ours.status) return yield `STATUS real ${real.status}, here ${ours.status}: ${short((real.status < 400 ? ours : real).object.message)}`;
+  // With two different statuses, the fields or the message say why one server has refused.
+  const why = ({ object }) => [...new Set(object.details?.causes?.map(cause => cause.field))].sort().join(' ') || withoutGo(object.message).split(': ').pop();
+  if (real.status !== ours.status) return yield ['status', ...[real, ours].map(response => abbreviated(`${response.status} ${why(response)}`.trim()))];
   const [a, b] = [plain(real.text), plain(ours.text)];
-  const causes = (o, what) => [...new Set(((o.details || {}).causes || []).map(what))].sort(); // in any order, and once
-  const fields = o => causes(o, c => `${c.reason} ${c.field}`);
-  const texts = o => (causes(o, String).length === 0 ? o : { details: { ...o.details, causes: causes(o, c => `${c.field}: ${c.message}`) } });
-  if (a.status !== 'Failure' || b.status !== 'Failure') for (const d of different(a, b)) yield `OBJECT ${d}`;
-  else if (a.reason !== b.reason || !isDeepStrictEqual(fields(a), fields(b)))
-    yield `${fields(a).some(f => fields(b).includes(f)) ? 'FURTHER' : 'CAUSES'} real ${a.reason} ${fields(a).join(', ')}, here ${b.reason} ${fields(b).join(', ')}`;
-  else for (const d of different(texts(a), texts(b))) yield `TEXT ${d}`;
-  if (real.warnings !== ours.warnings) yield `WARNING real ${short(real.warnings)}, here ${short(ours.warnings)}`;
-  if (real.type !== ours.type) yield `TYPE real ${real.type}, here ${ours.type}`;
+  yield* a.status === 'Failure' && b.status === 'Failure' ? differentFailures(a, b) : different(a, b);
+  const warnings = response => (response.warnings ?? '').split(/(?:^|, )299 - /).filter(Boolean);
+  yield* differentTexts('warning', warnings(real), warnings(ours));
+  yield* different(real.type, ours.type, 'Content-Type');
 }
 
 const found = [];
@@ -77,7 +166,7 @@ async function run(lines) {
     const r = request(line),
       fill = (i, text) => text.replace(/<(resourceVersion|uid|continue)>/g, (_, what) => last[i][what]);
     const answers = await Promise.all(servers.map((s, i) => sendUntil(s, { ...r, path: fill(i, r.path), body: fill(i, r.body) }, r.wanted)));
-    for (const what of compare(...answers)) found.push(what.replace(' ', ` ${name} | `));
+    for (const [field, real, here] of compare(...answers)) found.push({ where: name, field, real, here, status: answers[1].status });
     answers.forEach(({ object }, i) => {
       last[i] = object.metadata || {};
     });
@@ -111,7 +200,7 @@ function* broken(all, schema, value, absent = 0) {
   // [value with one mistake, where, which]; absent: how many objects around it were not there
   const one = schema.allOf ? schema.allOf[0] : schema,
     s = one.$ref ? all[one.$ref.split('/').pop()] : one;
-  for (const bad of tempting[s.type]) if (!isDeepStrictEqual(bad, value) && !(s.properties && bad['a b'])) yield [bad, '', short(bad).slice(0, 12)];
+  for (const bad of tempting[s.type]) if (!isDeepStrictEqual(bad, value) && !(s.properties && bad['a b'])) yield [bad, '', JSON.stringify(bad).slice(0, 12)];
   if (absent > 2) return;
   for (const [name, inner] of Object.entries(s.properties || {})) {
     const { [name]: own, ...rest } = value || {};
@@ -159,9 +248,10 @@ async function compareSchemas() {
   for (const [type, schema] of Object.entries(real))
     for (const [name, field] of Object.entries(schema.properties || {})) {
       const own = ours[type]?.properties?.[name];
-      if (own && values(field) !== values(own)) found.push(`ENUM ${type}.${name} | real ${values(field)}, here ${values(own)}`);
+      const where = `SCHEMA ${type.split('.').pop()}.${name}`;
+      if (own && values(field) !== values(own)) found.push({ where, field: 'enum', real: values(field), here: values(own) });
       if (own && field.default !== undefined && !isDeepStrictEqual(field.default, own.default))
-        found.push(`DEFAULT ${type}.${name} | real ${short(field.default)}, here ${short(own.default)}`);
+        found.push({ where, field: 'default', real: short(field.default), here: short(own.default) });
     }
 }
 
@@ -246,13 +336,8 @@ async function main() {
   );
   await run1(breakAll(read('requests/smallest.txt').flat()), 12);
 
-  const { open, unused } = unaccepted('accepted.txt', found),
-    idle = only || MANIFESTS ? [] : unused;
-  console.log(open.join('\n'));
-  for (const text of idle) console.log(`UNUSED ${text}: nothing differs so; take it out of accepted.txt`);
-  console.log(
-    `${sent} requests in ${Math.round((Date.now() - began) / 1000)} s, ${found.length - open.length} accepted differences, ${open.length} others, ${idle.length} unused rows`,
-  );
-  process.exit(open.length + idle.length === 0 ? 0 : 1);
+  const { open, failures } = new Accepted('accepted.txt').verdict(found, { isWholeRun: !only && !MANIFESTS });
+  const totals = `${found.length - open.length} accepted differences, ${open.length} others, ${failures.length - open.length} unused entries`;
+  finish(failures, `${sent} requests in ${Math.round((Date.now() - began) / 1000)} s, ${totals}`);
 }
 main();

@@ -1,6 +1,6 @@
 // Sends numbers in many spellings to every type of numeric field, in every kind of request body. keelson must store the same text as
 // kube-apiserver, or refuse it too. SEED selects the random numbers, and COUNT how many there are.
-const { servers, send, repeat, unaccepted } = require('./client');
+const { servers, send, repeat, Accepted, finish } = require('./client');
 
 let state = Number(process.env.SEED ?? 1);
 const below = n => (state = (state * 48271) % 2147483647) % n;
@@ -110,6 +110,12 @@ function exactly(text) {
   return `${significant}e${Number(exponent ?? 0) + 3 * ('num kMGTPE'.indexOf(suffix || ' ') - 3) - fraction.length + zeros.length}`;
 }
 
+// The numbers are random, so an accepted difference says how its two values are related.
+function relation(real, ours) {
+  if (exactly(real) === exactly(ours)) return ', which is equal';
+  return Number(real) === Number(ours) ? ', which is the same float' : '';
+}
+
 async function prepare() {
   const things = { ...fields.double, spec: definition('things', { type: 'object', properties: { spec: SCHEMA } }) };
   const ofEachKind = new Map(Object.values(fields).map(field => [field.type, field.isCustom ? { ...field, spec: {} } : field]));
@@ -133,19 +139,21 @@ async function main() {
         const one = !(field.isCustom && verb === 'STRATEGIC') && requestFor(field, verb, number);
         if (!one) continue;
         one.path += `?dryRun=All&fieldManager=numbers${verb === 'APPLY' ? '&force=true' : ''}`;
-        const [real, ours] = (await Promise.all(servers.map(server => send(server, one)))).map(response => outcome(field, response));
+        const responses = await Promise.all(servers.map(server => send(server, one)));
+        const [real, ours] = responses.map(response => outcome(field, response));
+        const difference = { where: `${name} ${verb} ${number}`, status: responses[1].status };
         count++;
-        if (real !== ours) differences.push(`${name} ${verb} ${number} | ${real}, here ${ours}${exactly(real) === exactly(ours) ? ', which is equal' : ''}`);
+        if (responses[1].status >= 500 && responses[0].status !== responses[1].status)
+          differences.push({ ...difference, field: 'status', real: `${responses[0].status}`, here: `${responses[1].status}` });
+        else if (real !== ours) differences.push({ ...difference, field: field.member, real, here: `${ours}${relation(real, ours)}` });
       }
   for (const path of created)
     for (const server of servers) {
       await send(server, { verb: 'DELETE', path });
       await repeat(server, { verb: 'GET', path }, 404);
     }
-  const { open, unused } = unaccepted('numbers_accepted.txt', differences);
-  for (const line of [...open, ...unused.map(pattern => `no longer needed: ${pattern}`)]) console.log(line);
-  console.log(`numbers: ${count} requests, ${differences.length - open.length} accepted differences, ${open.length} others`);
-  process.exit(open.length + unused.length === 0 ? 0 : 1);
+  const { open, failures } = new Accepted('numbers_accepted.txt').verdict(differences, { isWholeRun: !process.env.SEED && !process.env.COUNT });
+  finish(failures, `numbers: ${count} requests, ${differences.length - open.length} accepted differences, ${open.length} others`);
 }
 
 main();

@@ -6,9 +6,8 @@
 // 2. A table: each identity sends each verb of each resource and subresource that either server's discovery has. Writes are dry runs.
 // 3. The cases of rights_cases.txt, which need a particular body or an earlier write.
 //
-// A difference is a line: its class, the check, ` | ` and the details. ALLOWS means that keelson allows more, REFUSES that it allows less, and
-// DIFFERS that the request passes authorization on both but succeeds on one. rights_accepted.txt has patterns of such lines with their reasons.
-const { servers, request, send, repeat, sendUntil, read, unaccepted } = require('./client');
+// rights_accepted.txt lists the known differences, in the form that client.js describes.
+const { servers, request, send, repeat, sendUntil, read, permissions, Accepted, finish } = require('./client');
 const only = process.argv[2] && new RegExp(process.argv[2]);
 const RBAC = '/apis/rbac.authorization.k8s.io/v1';
 const OWN = 'x',
@@ -20,7 +19,7 @@ const tally = { allowed: 0, refused: 0, failed: 0 }; // kube-apiserver's verdict
 let checks = 0;
 function check(name, differences) {
   checks++;
-  for (const [kind, details] of differences) found.push(`${kind} ${name} | ${details}`);
+  for (const [field, real, here] of differences) found.push({ where: name, field, real: String(real), here: String(here) });
 }
 const wanted = name => !only || only.test(name);
 const onBoth = one => Promise.all(servers.map(one));
@@ -28,7 +27,7 @@ const onBoth = one => Promise.all(servers.map(one));
 async function must(server, one, status) {
   let answer = await sendUntil(server, one, status);
   if (answer.status !== status && server.replicas) {
-    check(`SETUP ${one.verb} ${one.path}`, [['DIFFERS', `expected ${status}, here ${answer.status}: ${answer.object.message}`]]);
+    check(`SETUP ${one.verb} ${one.path}`, [['status', status, answer.status]]);
     answer = await repeat(server, one, status); // the later checks need it
   }
   if (answer.status !== status) throw new Error(`${server.url}: ${one.user || 'admin'} ${one.verb} ${one.path}: ${answer.status} ${answer.text}`);
@@ -39,16 +38,6 @@ const create = (path, object) => onBoth(s => must(s, { verb: 'POST', path, body:
 
 // --- built-in roles and bindings ---
 
-function permissions(role) {
-  return (role.rules || []).flatMap(rule =>
-    rule.verbs.flatMap(verb => [
-      ...(rule.nonResourceURLs || []).map(url => `${verb} ${url}`),
-      ...(rule.apiGroups || []).flatMap(group =>
-        rule.resources.flatMap(resource => (rule.resourceNames || ['']).map(name => `${verb} ${group || 'core'}:${resource}${name && ` named ${name}`}`)),
-      ),
-    ]),
-  );
-}
 const subjects = binding =>
   (binding.subjects || []).map(s => `${binding.roleRef.kind} ${binding.roleRef.name} to ${s.kind} ${s.namespace ? `${s.namespace}/` : ''}${s.name}`);
 
@@ -59,9 +48,13 @@ async function compareBuiltIn(kind, plural, facts) {
   );
   for (const name of new Set([...real.keys(), ...ours.keys()])) {
     if (!wanted(`${kind} ${name}`)) continue;
-    const beyond = (a, b, verdict) => [...a].filter(fact => !b.has(fact)).map(fact => [verdict, fact]);
-    if (!real.has(name) || !ours.has(name)) check(`${kind} ${name}`, [real.has(name) ? ['REFUSES', 'only in Kubernetes'] : ['ALLOWS', 'only in keelson']]);
-    else check(`${kind} ${name}`, [...beyond(ours.get(name), real.get(name), 'ALLOWS'), ...beyond(real.get(name), ours.get(name), 'REFUSES')]);
+    const sides = [real.get(name), ours.get(name)];
+    const all = [...new Set(sides.flatMap(side => [...(side ?? [])]))].map(fact => [fact, ...sides.map(side => (side?.has(fact) ? 'yes' : 'no'))]);
+    if (all.length === 0) all.push(['exists', ...sides.map(side => (side ? 'yes' : 'no'))]);
+    check(
+      `${kind} ${name}`,
+      all.filter(([, a, b]) => a !== b),
+    );
   }
 }
 
@@ -157,6 +150,16 @@ async function createSamples(resources) {
 
 const VERBS = ['get', 'list', 'watch', 'create', 'update', 'patch', 'delete', 'deletecollection'];
 const rule = (resources, verbs, more) => ({ apiGroups: ['*'], resources, verbs, ...more });
+
+// keelson's controllers share one user. Its counterpart is that user together with the roles of all controllers' ServiceAccounts.
+async function uniteControllers(real) {
+  const roles = (await get(real, `${RBAC}/clusterroles`)).items.map(role => role.metadata.name);
+  for (const name of roles.filter(role => role.startsWith('system:controller:'))) {
+    const roleRef = { apiGroup: 'rbac.authorization.k8s.io', kind: 'ClusterRole', name };
+    const binding = { metadata: { name: `rights-${name}` }, roleRef, subjects: [{ kind: 'User', name: 'system:kube-controller-manager' }] };
+    await must(real, { verb: 'POST', path: `${RBAC}/clusterrolebindings`, body: JSON.stringify(binding) }, 201);
+  }
+}
 
 // `token`: per server, where it is not the name. `local`: the identity has rights in OWN that it lacks in OTHER.
 async function createIdentities() {
@@ -276,15 +279,8 @@ const verdict = status => (status === 401 || status === 403 ? 'refused' : status
 
 // `authorizationOnly`: only one server has the endpoint, so that only a refusal can be compared.
 function differences(real, ours, authorizationOnly) {
-  const [a, b] = [verdict(real.status), verdict(ours.status)];
-  if (a === b || (authorizationOnly && a !== 'refused' && b !== 'refused')) return [];
-  const told = (a === 'allowed' || b === 'refused' ? ours : real).object.message || '';
-  return [
-    [
-      a === 'refused' ? 'ALLOWS' : b === 'refused' ? 'REFUSES' : 'DIFFERS',
-      `real ${real.status}, here ${ours.status}: ${told.replace(/\s+/g, ' ').slice(0, 300)}`,
-    ],
-  ];
+  const isAuthorized = [real, ours].every(({ status }) => verdict(status) !== 'refused');
+  return real.status === ours.status || (authorizationOnly && isAuthorized && ours.status < 500) ? [] : [['status', real.status, ours.status]];
 }
 
 async function compareTable(resources, identities) {
@@ -343,8 +339,7 @@ async function compareCases() {
         return sendUntil(s, { ...r, body, headers, headOnly: r.path.includes('watch') }, r.wanted);
       });
       if (r.wanted && real.status !== r.wanted) throw new Error(`${line}: kube-apiserver responds with ${real.status} ${real.text}`);
-      const different = differences(real, ours, false);
-      check(`CASE ${line}`, different.length > 0 || real.status === ours.status ? different : [['DIFFERS', `real ${real.status}, here ${ours.status}`]]);
+      check(`CASE ${line}`, differences(real, ours, false));
     }
 }
 
@@ -361,20 +356,16 @@ async function main() {
   await onBoth(s => get(s, '/apis/example.com'));
   const resources = await discover();
   await createSamples(resources);
+  await uniteControllers(servers[0]);
   await compareTable(resources, await createIdentities());
   await compareCases();
 
-  const { open, unused } = unaccepted('rights_accepted.txt', found),
-    idle = only ? [] : unused;
-  const checksOf = lines => new Set(lines.map(line => line.slice(line.indexOf(' '), line.lastIndexOf(' | ')))).size;
-  for (const line of open.sort()) console.log(line);
-  for (const text of idle) console.log(`UNUSED ${text}: nothing differs so; remove it from rights_accepted.txt`);
+  const { open, failures } = new Accepted('rights_accepted.txt').verdict(found, { isWholeRun: !only });
+  const failed = new Set(open.map(({ where }) => where)).size;
   console.log(
     `${resources.size} resources and subresources in ${Math.round((Date.now() - began) / 1000)} s. kube-apiserver allowed ${tally.allowed} requests of the table, refused ${tally.refused}` +
       ` and failed ${tally.failed} for other reasons. ${found.length - open.length} differences are accepted.`,
   );
-  console.log(`${checks - checksOf(open)} passed, ${checksOf(open) + idle.length} failed`);
-  process.exitCode = open.length + idle.length === 0 ? 0 : 1;
-  for (const s of servers) s.agent.destroy();
+  finish(failures.sort(), `${checks - failed} passed, ${failed + failures.length - open.length} failed`);
 }
 main();

@@ -63,7 +63,8 @@ start_servers() { # further flags of kube-apiserver…
         --listen-peer-urls "http://$(at 1)" --initial-advertise-peer-urls "http://$(at 1)" --initial-cluster "default=http://$(at 1)" --unsafe-no-fsync
     server raftstore "$bin/raftstore" --data "$work/raftstore" --member-id 00000000000000a1 --cluster-id 0123456789abcdef0123456789abcdef \
         --members "00000000000000a1=$(at 3)" --clients "00000000000000a1=$(at 4)" --listen-peer "$(at 3)" --listen-client "$(at 4)"
-    server kube-apiserver "$peer/kube-apiserver" --etcd-servers "http://$(at 0)" --bind-address 127.0.0.1 --secure-port "$((port + 2))" \
+    # The advertised address is never used. Without it, kube-apiserver needs a default route.
+    server kube-apiserver "$peer/kube-apiserver" --etcd-servers "http://$(at 0)" --bind-address 127.0.0.1 --advertise-address 192.0.2.1 --secure-port "$((port + 2))" \
         --cert-dir "$work/certificates" --token-auth-file "$work/tokens" --authorization-mode Node,RBAC --allow-privileged \
         --service-account-issuer https://kubernetes.default.svc.cluster.local --service-account-key-file "$work/accounts.pub" \
         --service-account-signing-key-file "$work/accounts.key" --service-cluster-ip-range 10.96.0.0/16 --endpoint-reconciler-type none \

@@ -3,7 +3,7 @@
 // tests/differential/versions starts it. Accepted differences are in versions_accepted.txt.
 const fs = require('fs');
 const https = require('https');
-const { servers, send, unaccepted } = require('./client.js');
+const { servers, send, lineOf, Accepted, finish } = require('./client.js');
 const { VERSIONS, object, map, shapeOf, definition, convert, webhooks, admission, valueFor } = require('./versions_widgets.js');
 /** @typedef {import('./versions_widgets.js').Tree} Tree */
 /** @typedef {import('./versions_widgets.js').World} World */
@@ -26,7 +26,7 @@ const worlds = [
 const counts = { requests: 0, conversions: 0, reviews: 0, events: 0, ended: 0, skipped: 0 };
 /** @type {Record<number, number>} */
 const statuses = {};
-/** @type {{line: string, log: string[]}[]} */
+/** @type {(import('./client.js').Difference & {log: string[]})[]} */
 const found = [];
 
 // --- the webhooks' server
@@ -84,25 +84,27 @@ function comparable(value, key = '') {
   );
 }
 
-/** The first difference, or an empty string. @type {(real: any, ours: any, path?: string) => string} */
-function difference(real, ours, path = '') {
-  if (real && ours && typeof real === 'object' && typeof ours === 'object') {
-    const keys = [...new Set([...Object.keys(real), ...Object.keys(ours)])];
-    return keys.reduce((first, key) => first || difference(real[key], ours[key], `${path}.${key}`), '');
-  }
-  return real === ours ? '' : `${path}: real ${JSON.stringify(real)}, here ${JSON.stringify(ours)}`;
+/** Lists of strings differ as a whole. @type {(real: any, ours: any, field?: string) => {field: string, real: string, here: string}[]} */
+function differences(real, ours, field = '') {
+  if (real && ours && typeof real === 'object' && typeof ours === 'object' && typeof (real[0] ?? ours[0]) !== 'string')
+    return [...new Set([...Object.keys(real), ...Object.keys(ours)])].flatMap(key => differences(real[key], ours[key], `${field}.${key}`));
+  const [a, b] = [real, ours].map(value => JSON.stringify(value) ?? '(absent)');
+  return a === b ? [] : [{ field, real: a, here: b }];
 }
 
-/** @type {(what: string, pair: any[], log?: string[]) => boolean} */
-function agree(what, [real, ours], log = []) {
-  const line = difference(comparable(real), comparable(ours));
-  if (line) found.push({ line: `${what} ${line}`, log: [...log, `real ${JSON.stringify(real)}`, `here ${JSON.stringify(ours)}`] });
-  return !line;
+/** @type {(a: any, b: any) => boolean} */
+const isSame = (a, b) => differences(comparable(a), comparable(b)).length === 0;
+
+/** @type {(where: string, pair: any[], log?: string[]) => boolean} */
+function agree(where, [real, ours], log = []) {
+  const all = differences(comparable(real), comparable(ours));
+  for (const one of all) found.push({ where, ...one, status: ours?.status, log: [...log, `real ${JSON.stringify(real)}`, `here ${JSON.stringify(ours)}`] });
+  return all.length === 0;
 }
 
 /** keelson also explains a deletion that waits, and gives a webhook's denial the reason of its code. @type {(reply: Reply) => Tree} */
 const outcome = ({ status, warnings, object: body }) => ({
-  status: status < 300 ? status : `${status} ${body.message}`,
+  status,
   warnings: warnings?.includes('/keelson.io/v1/blockers') ? undefined : warnings,
   body: body.message?.startsWith('admission webhook') ? { ...body, reason: undefined } : body,
 });
@@ -296,7 +298,7 @@ async function watch(side, path) {
     for (const event of lines.map(line => JSON.parse(line))) {
       const own = (events[event.object.metadata.name] ??= []);
       const last = own.at(-1);
-      if (!last || event.type !== 'MODIFIED' || difference(comparable(last.object), comparable(event.object))) own.push(event);
+      if (!last || event.type !== 'MODIFIED' || !isSame(last.object, event.object)) own.push(event);
     }
   });
   return { events, close: () => request.destroy() };
@@ -346,7 +348,7 @@ async function runEpoch(world, sequences, epoch) {
       // The first event may be such a repetition, too, so it counts only if both servers have sent it.
       const lists = pair.map(w => w.events[s.name] ?? []);
       const longer = lists.find(events => events.length > Math.min(lists[0].length, lists[1].length));
-      if (longer?.[0].type === 'MODIFIED' && epoch > 0 && !difference(comparable(longer[0].object), comparable(previous.get(`${s.name} ${i}`)))) longer.shift();
+      if (longer?.[0].type === 'MODIFIED' && epoch > 0 && isSame(longer[0].object, previous.get(`${s.name} ${i}`))) longer.shift();
       counts.events += lists[0].length;
       agree(`${s.name} WATCH ${VERSIONS[i]}`, lists, s.log);
       if (lists[0].length > 0) previous.set(`${s.name} ${i}`, lists[0].at(-1)?.object);
@@ -376,16 +378,13 @@ async function main() {
       for (let epoch = 0; own.length > 0 && epoch < STORAGE.length; epoch++) await runEpoch(world, own, epoch);
     }),
   );
-  const { open } = unaccepted(
-    'versions_accepted.txt',
-    found.map(one => one.line),
-  );
-  for (const { line, log } of found.filter(one => open.includes(one.line))) console.log([line, ...(process.env.VERBOSE ? log : [])].join('\n    '));
-  console.log(
+  const { open, failures } = new Accepted('versions_accepted.txt').verdict(found, { isWholeRun: process.argv.length === 2 });
+  if (process.env.VERBOSE) for (const one of open) console.log([lineOf(one), ...one.log].join('\n    '));
+  finish(
+    failures,
     `${count} sequences, ${counts.requests} requests (by status: ${JSON.stringify(statuses)}), ${counts.reviews} admission reviews, ${counts.events} watch events, ` +
       `${counts.conversions} conversion calls; ${counts.skipped} applies skipped; ${found.length - open.length} accepted and ${open.length} other differences ended ${counts.ended} sequences early`,
   );
-  process.exit(open.length > 0 ? 1 : 0);
 }
 
 main().catch(error => {
