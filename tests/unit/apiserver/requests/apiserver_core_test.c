@@ -234,7 +234,7 @@ static void test_refusals(void **state)
         {"POST /api/v1/namespaces/nope/configmaps", "{\"metadata\":{\"name\":\"a\"}}", NULL, 404,
          "namespaces \\\"nope\\\" not found"},
         {"POST " CM, "{\"metadata\":{\"name\":\"a\"}", NULL, 400, "couldn't get version/kind; json parse error"},
-        {"POST " CM, "[]", NULL, 400, "cannot be handled as a ConfigMap"},
+        {"POST " CM, "[]", NULL, 400, "is unrecognized (must be of type ConfigMap)"},
         {"POST " CM, "a: b", "application/xml", 415, "the body of the request was in an unknown format"},
         {"POST " CM, "{\"kind\":\"Pod\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"a\"}}", NULL, 400,
          "Pod in version"},
