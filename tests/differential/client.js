@@ -4,7 +4,7 @@ const fs = require('fs'),
   https = require('https'),
   path = require('path');
 const { Replicas } = require('./replicas');
-const servers = [process.env.REAL, process.env.OURS].map(url => {
+const servers = [process.env.REAL, process.env.OURS].filter(Boolean).map(url => {
   const client = url.startsWith('https') ? https : http;
   return { url, client, agent: new client.Agent({ keepAlive: true, maxSockets: 16 }) };
 });
@@ -97,4 +97,84 @@ function unaccepted(file, found) {
   return { open, unused: accepted.filter(a => a.uses === 0).map(a => a.text) };
 }
 
-module.exports = { servers, request, send, repeat, sendUntil, read, unaccepted };
+// --- accepted differences ---
+
+/**
+ * `where` names the case. `status` is that of keelson's response, if there is one.
+ * @typedef {{where: string, field: string, real: string, here: string, status?: number}} Difference
+ */
+
+/** @type {(difference: Difference) => string} */
+const lineOf = ({ where, field, real, here }) => `${where} | ${field}: real ${real}, here ${here}`;
+
+// Whether a regular expression has only literal text, groups, alternatives, optional parts and digits.
+const enumerates = source => !/[.*+[{\\]|\(\?/.test(source.replace(/\\d(?:[+*]|\{[\d,]+\})?|\\\W/g, '_'));
+
+// One part of an entry, as a regular expression for the whole part. `isWide(source, isLast)` refuses what is between « and ».
+function partPattern(name, text, isWide) {
+  const pieces = text.split(/«(.*?)»/);
+  const sources = pieces.map((piece, i) => {
+    if (i % 2 === 0) return piece.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+    if (isWide(piece, !pieces.some((later, k) => k > i && k % 2 === 0 && /\w/.test(later)))) throw new Error(`${name} has the wildcard «${piece}»`);
+    return `(?:${new RegExp(piece).source})`; // compiled alone, so that it cannot close the group
+  });
+  return new RegExp(`^${sources.join('')}$`, 's');
+}
+
+function parseEntry(line, races) {
+  const [, race, where, field, real, here] = line.match(/^(\? )?(.+?) \| (.+?): real (.+), here (.+)$/) ?? [];
+  if (!where) throw new Error('expected "CASE | FIELD: real VALUE, here VALUE"');
+  if (race && !races) throw new Error('this test has no races, so every entry must be used');
+  const parts = {
+    where: partPattern('the case', where, () => false),
+    field: partPattern('the end of the field', field, (source, isLast) => isLast && !enumerates(source)),
+    real: partPattern("the counterpart's value", real, source => !enumerates(source)),
+    here: partPattern("keelson's value", here, source => !enumerates(source)),
+  };
+  return { line, parts: Object.entries(parts), isOptional: Boolean(race), isUsed: false };
+}
+
+/**
+ * A list of accepted differences. An entry is a line as lineOf() prints it, and the indented lines below some entries are their reason.
+ * An entry is literal text, except for regular expressions between « and ». In the two values and at the end of the field, these may only
+ * enumerate: «a|b», «(a)?», «\d+». With `races`, an entry after "? " need not be used.
+ */
+class Accepted {
+  #name;
+  #entries = [];
+
+  constructor(name, { text = fs.readFileSync(path.join(__dirname, name), 'utf8'), races = false } = {}) {
+    this.#name = name;
+    const lines = text.split('\n');
+    for (const [i, line] of lines.entries()) {
+      if (!/^[^#\s]/.test(line)) continue;
+      try {
+        if (!/^ *[^#\s]/.test(lines[i + 1] ?? '')) throw new Error('the entry has no reason');
+        this.#entries.push(parseEntry(line, races));
+      } catch (error) {
+        throw new Error(`${name}:${i + 1}: ${error.message}`);
+      }
+    }
+  }
+
+  /** Only the first matching entry counts as used, so that a redundant one is reported. @type {(difference: Difference) => boolean} */
+  accepts(difference) {
+    if (difference.status >= 500 || (difference.field === 'status' && /^5\d\d\b/.test(difference.here))) return false;
+    const entry = this.#entries.find(({ parts }) => parts.every(([part, pattern]) => pattern.test(difference[part])));
+    if (entry) entry.isUsed = true;
+    return Boolean(entry);
+  }
+
+  /** A message for each entry that has accepted nothing. @type {() => string[]} */
+  unused() {
+    return this.#entries.filter(entry => !entry.isUsed && !entry.isOptional).map(entry => `UNUSED in ${this.#name}: ${entry.line}`);
+  }
+
+  /** The differences that no entry accepts, and a line for each failure. Only a run of all cases can show that an entry is unused. */
+  verdict(differences, { isWholeRun }) {
+    const open = differences.filter(difference => !this.accepts(difference));
+    return { open, failures: [...open.map(lineOf), ...(isWholeRun ? this.unused() : [])] };
+  }
+}
+
+module.exports = { servers, request, send, repeat, sendUntil, read, unaccepted, lineOf, Accepted };
