@@ -91,7 +91,15 @@ rm "$work/kubeconfig"
 step "a second holder of an IPv6 address"
 for i in 1 2 3; do host "$i" down --break-quorum >/dev/null 2>&1 || fail "down"; done
 for i in 1 2; do on "$i" ip addr add "fd00:29::$i/64" dev eth0 nodad || fail "an address"; done
+expect "another host's" "fd00:29::2 is in use by the machine" "$(host 1 init --address fd00:29::1 --virtual-address fd00:29::2 2>&1)"
 out=$(host 1 init --host alpha --address fd00:29::1 --virtual-address fd00:29::100 2>&1) || fail "init: $out"
 until_output 30 "the master has it" fd00:29::100 on 1 ip addr show dev eth0
 on 2 ip addr add fd00:29::100/128 dev eth0 nodad || fail "a second holder"
 until_output 30 "status reports it" "fd00:29::100 is in use by the machine" host 1 status
+
+step "a host that cannot send the probe"
+unchecked="cannot check whether another machine has the virtual address.*send a probe on eth0"
+out=$(on 3 setpriv --bounding-set -net_raw --inh-caps -net_raw "$bin/keelson" init --virtual-address "$address" --dir "$work/3" 2>&1) || fail "init: $out"
+expect "init warns" "$unchecked" "$out"
+until_true 30 "the master takes it" has 3
+expect "the supervisor warns" "$unchecked" "$(host 3 logs keeper)"

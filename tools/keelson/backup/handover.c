@@ -135,15 +135,8 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
 /* An empty host lacks the directories that the administrator chose. */
 static int write_with_directories(struct slice path, struct slice text, struct err *reterr)
 {
-    int rv = 0;
-    for (size_t i = 1; rv == 0 && i < path.size; i++) {
-        if (path.data[i] != '/')
-            continue;
-        char *directory = mem_printf("%.*s", (int)i, path.data);
-        rv = directory_make(directory, 0755, reterr);
-        mem_free(directory);
-    }
-    return rv == 0 ? file_write(path.data, text, 0600, reterr) : rv;
+    const int rv = directories_make_for(path.data, 0755, reterr);
+    return rv == 0 ? file_write_durably(path.data, text, 0600, reterr) : rv;
 }
 
 static int take_encryption(const struct json *all, const struct cluster *c, struct err *reterr)
@@ -152,7 +145,7 @@ static int take_encryption(const struct json *all, const struct cluster *c, stru
     char *own = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory);
     int rv = 0;
     if (c->has_encryption_key && text.size > 0)
-        rv = file_write(own, text, 0600, reterr);
+        rv = file_write_durably(own, text, 0600, reterr);
     else if (path.size > 0 && access(path.data, F_OK) != 0) /* an administrator may have copied it already */
         rv = write_with_directories(path, text, reterr);
     mem_free(own);
@@ -187,7 +180,7 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
             (void)unlink(file); /* it would belong to other CAs */
         else
             rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
-                                : file_write(file, text, 0600, reterr);
+                                : file_write_durably(file, text, 0600, reterr);
         mem_free(file);
     }
     if (rv == 0 && !c->witness)

@@ -2,9 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/balancer/address.h"
 
-#include <netdb.h>
 #include <stdio.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -20,11 +18,14 @@
 #include "tools/keelson/balancer/duplicate.h"
 #include "tools/keelson/membership/obsolete_masters.h"
 #include "tools/keelson/health/report.h"
+#include "tools/keelson/install/install.h"
 
 #define LEASE "keelson-virtual-address"
 #define RESPONSE_MS 200   /* for another holder */
 #define ASK_AGAIN_MS 5000 /* while this master holds the address */
 #define IN_USE "the virtual address %s is in use by the machine with the MAC address %.17s"
+#define UNCHECKED "cannot check whether another machine has the virtual address"
+#define FREE_PROBES 6 /* without a response, until a new address counts as free */
 #define LOOK_MS 1000
 #define PROBE_MS 900
 #define FAILURES_MAX 2  /* consecutive failures of /readyz until the apiserver counts as not ready */
@@ -56,48 +57,28 @@ int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], str
     return rv;
 }
 
-/* Binds a datagram socket to the address, or else sends an empty datagram there, which makes the kernel resolve it.
- * Returns true if this host has the address. */
-static bool is_own_or_probe(const char *address)
-{
-    const struct addrinfo hints = {.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV, .ai_socktype = SOCK_DGRAM};
-    struct addrinfo *any_port = NULL, *discard = NULL;
-    bool own = false;
-    if (getaddrinfo(address, "0", &hints, &any_port) != 0)
-        return false;
-    const int fd = socket(any_port->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
-    if (fd >= 0 && getaddrinfo(address, "9", &hints, &discard) == 0) {
-        own = bind(fd, any_port->ai_addr, any_port->ai_addrlen) == 0;
-        if (!own)
-            (void)sendto(fd, "", 0, 0, discard->ai_addr, discard->ai_addrlen); /* only the resolution matters */
-        freeaddrinfo(discard);
-    }
-    if (fd >= 0)
-        (void)close(fd);
-    freeaddrinfo(any_port);
-    return own;
-}
-
 int virtual_address_is_free(const char *address, struct err *reterr)
 {
-    char device[IF_NAMESIZE];
-    int rv = virtual_address_check(address, device, reterr);
+    char device[IF_NAMESIZE], canonical[IP_TEXT_MAX], mac[DUPLICATE_MAC_TEXT];
+    struct ip parsed;
+    struct err why;
+    const int rv = virtual_address_check(address, device, reterr);
     if (rv != 0)
         return rv;
-    (void)host_run(NULL, "ip", "neigh", "del", address, "dev", device, NULL); /* the cached entry may be stale */
-    if (is_own_or_probe(address))
-        rv = err_set(reterr, ERR_ADDRESS_IN_USE,
-                     "the virtual address %s is already assigned to this host: choose an unused address", address);
-    for (int i = 0; rv == 0 && i < 12; i++) {
-        struct buf text = {0};
-        sleep_ms(100);
-        (void)host_output(&text, NULL, "ip", "neigh", "show", "to", address, "dev", device, NULL);
-        const char *who = text.size == 0 ? NULL : memmem(text.data, text.size, "lladdr ", 7);
-        if (who != NULL)
-            rv = err_set(reterr, ERR_ADDRESS_IN_USE, IN_USE, address, who + 7);
-        buf_release(&text);
+    (void)ip_read(slice_str(address), &parsed); /* it was checked above */
+    ip_print(&parsed, canonical);
+    if (install_has_address(canonical))
+        return err_set(reterr, ERR_ADDRESS_IN_USE,
+                       "the virtual address %s is already assigned to this host: choose an unused address", address);
+    int found = 0;
+    for (int i = 0; found <= 0 && i < FREE_PROBES; i++) {
+        const int responses = duplicate_ask(&parsed, device, &why);
+        sleep_ms(RESPONSE_MS);
+        found = duplicate_found(responses, &parsed, mac, &why);
     }
-    return rv;
+    if (found < 0)
+        (void)fprintf(stderr, "keelson: warning: " UNCHECKED ": %s\n", why.message);
+    return found > 0 ? err_set(reterr, ERR_ADDRESS_IN_USE, IN_USE, address, mac) : 0;
 }
 
 /* --- the election --- */
@@ -118,7 +99,8 @@ struct holder {
     struct ip address;
     struct timer ask; /* runs while this master has the Lease */
     int responses;    /* the socket of duplicate_ask, while `asks` */
-    bool asks, has, ends, is_contested;
+    struct err ask_error;
+    bool asks, has, ends, is_contested, is_unchecked;
 };
 
 /* An IPv6 address is deprecated at once, so that the host's own connections do not come from it. */
@@ -167,17 +149,27 @@ static void set_contested(struct holder *h, const char *mac)
     h->is_contested = mac != NULL;
 }
 
+/* If the check fails, the master still takes the address, because the API would otherwise be unreachable. But a failed
+ * check is no evidence that a known holder has gone. */
 static void ask(struct timer *t)
 {
     struct holder *h = container_of(t, struct holder, ask);
     char mac[DUPLICATE_MAC_TEXT];
     h->asks = !h->asks;
     if (h->asks) {
-        h->responses = duplicate_ask(&h->address, h->device);
+        h->responses = duplicate_ask(&h->address, h->device, &h->ask_error);
         loop_timer_start(&h->env->loop, t, RESPONSE_MS);
         return;
     }
-    const bool found = duplicate_found(h->responses, &h->address, mac);
+    const int result = duplicate_found(h->responses, &h->address, mac, &h->ask_error);
+    if (result < 0 && !h->is_unchecked)
+        log_warn(h->env->log, UNCHECKED, "reason=\"%s\"", h->ask_error.message);
+    h->is_unchecked = result < 0;
+    if (h->is_unchecked && h->is_contested) {
+        loop_timer_start(&h->env->loop, t, LOOK_MS);
+        return;
+    }
+    const bool found = result > 0;
     if (found && h->has && obsolete_masters_have_precedence(h->c))
         release(h);
     else if (!found && (!h->has || h->is_contested)) /* neighbors may have learned the other holder */

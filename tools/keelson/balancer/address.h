@@ -19,7 +19,7 @@
  * `ret_device` may be NULL. */
 int virtual_address_check(const char *address, char ret_device[IF_NAMESIZE], struct err *reterr);
 /* Probes the address by ARP or neighbor discovery, which takes about a second. ERR_ADDRESS_IN_USE: another machine or this one already has
- * it. */
+ * it. If no probe can be sent, it only warns on standard error. */
 int virtual_address_is_free(const char *address, struct err *reterr);
 
 #define VIRTUAL_ADDRESS_TASK "virtual-address"

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/balancer/duplicate.h"
 
+#include <errno.h>
 #include <ifaddrs.h>
 #include <net/if.h>
 #include <netinet/icmp6.h>
@@ -45,31 +46,35 @@ static bool ask_ipv6(int fd, const struct ip *address, unsigned device, const vo
            sendto(fd, &probe, sizeof probe, 0, (struct sockaddr *)&to, sizeof to) >= 0;
 }
 
-int duplicate_ask(const struct ip *address, const char *device)
+int duplicate_ask(const struct ip *address, const char *device, struct err *reterr)
 {
     const bool is_ipv4 = ip_family(address) == IP_V4;
     const int fd = is_ipv4 ? socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC, 0)
                            : socket(AF_INET6, SOCK_RAW | SOCK_CLOEXEC, IPPROTO_ICMPV6);
     struct ifreq link = {0};
     (void)snprintf(link.ifr_name, sizeof link.ifr_name, "%s", device);
-    if (fd < 0 || (ioctl(fd, SIOCGIFHWADDR, &link) == 0 &&
-                   (is_ipv4 ? ask_ipv4 : ask_ipv6)(fd, address, if_nametoindex(device), link.ifr_hwaddr.sa_data)))
+    if (fd >= 0 && ioctl(fd, SIOCGIFHWADDR, &link) == 0 &&
+        (is_ipv4 ? ask_ipv4 : ask_ipv6)(fd, address, if_nametoindex(device), link.ifr_hwaddr.sa_data))
         return fd;
-    (void)close(fd);
-    return -1;
+    const int rv = err_set_errno(reterr, errno, "send a probe on %s", device);
+    if (fd >= 0)
+        (void)close(fd);
+    return rv;
 }
 
-/* Each interface of this host on the same link responds too. */
-static bool is_own(const uint8_t mac[ETH_ALEN])
+/* Returns 1, 0 or an error. Each interface of this host on the same link responds too. */
+static int is_foreign(const uint8_t mac[ETH_ALEN], struct err *reterr)
 {
     struct ifaddrs *all = NULL;
-    bool is = getifaddrs(&all) != 0;
-    for (const struct ifaddrs *i = all; !is && i != NULL; i = i->ifa_next)
-        is = i->ifa_addr != NULL && i->ifa_addr->sa_family == AF_PACKET &&
-             memcmp((const char *)i->ifa_addr + offsetof(struct sockaddr_ll, sll_addr), mac, ETH_ALEN) == 0;
+    bool is_own = false;
+    if (getifaddrs(&all) != 0)
+        return err_set_errno(reterr, errno, "list this host's interfaces");
+    for (const struct ifaddrs *i = all; !is_own && i != NULL; i = i->ifa_next)
+        is_own = i->ifa_addr != NULL && i->ifa_addr->sa_family == AF_PACKET &&
+                 memcmp((const char *)i->ifa_addr + offsetof(struct sockaddr_ll, sll_addr), mac, ETH_ALEN) == 0;
     if (all != NULL)
         freeifaddrs(all);
-    return is;
+    return !is_own;
 }
 
 union packet {
@@ -88,19 +93,19 @@ static const uint8_t *claimant(const union packet *p, const struct ip *address)
     return claims ? p->neighbor.mac : NULL;
 }
 
-bool duplicate_found(int fd, const struct ip *address, char ret_mac[DUPLICATE_MAC_TEXT])
+int duplicate_found(int fd, const struct ip *address, char ret_mac[DUPLICATE_MAC_TEXT], struct err *reterr)
 {
-    bool found = false;
+    int found = 0;
     if (fd < 0)
-        return false;
-    for (unsigned i = 0; !found && i < PACKETS_MAX; i++) {
+        return fd;
+    for (unsigned i = 0; found == 0 && i < PACKETS_MAX; i++) {
         union packet p;
         memset(&p, 0, sizeof p);
         if (recv(fd, &p, sizeof p, MSG_DONTWAIT) < 0)
             break;
         const uint8_t *m = claimant(&p, address);
-        found = m != NULL && !is_own(m);
-        if (found)
+        found = m == NULL ? 0 : is_foreign(m, reterr);
+        if (found > 0)
             (void)snprintf(ret_mac, DUPLICATE_MAC_TEXT, "%02x:%02x:%02x:%02x:%02x:%02x", m[0], m[1], m[2], m[3], m[4],
                            m[5]);
     }

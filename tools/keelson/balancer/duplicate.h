@@ -3,13 +3,15 @@
 #define TOOLS_KEELSON_BALANCER_DUPLICATE_H
 
 #include "common/base.h"
+#include "common/err.h"
 #include "common/ip.h"
 
 #define DUPLICATE_MAC_TEXT 18
 
-/* Returns a descriptor that collects the responses, or -1 if nothing could be sent. */
-int duplicate_ask(const struct ip *address, const char *device);
-/* Closes the descriptor, which may be -1. True if another machine has responded so far. */
-bool duplicate_found(int fd, const struct ip *address, char ret_mac[DUPLICATE_MAC_TEXT]);
+/* Returns a descriptor that collects the responses, or an error if nothing could be sent. */
+int duplicate_ask(const struct ip *address, const char *device, struct err *reterr);
+/* Closes the descriptor. Returns 1 if another machine has responded so far, 0 if none has, or an error if that is
+ * unknown. An error from duplicate_ask is passed through. */
+int duplicate_found(int fd, const struct ip *address, char ret_mac[DUPLICATE_MAC_TEXT], struct err *reterr);
 
 #endif

@@ -23,35 +23,6 @@
 
 /* --- any file --- */
 
-int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr)
-{
-    char *temporary = mem_printf("%s.new", path);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, (mode_t)mode);
-    int rv = 0;
-    if (fd < 0 || write(fd, content.data, content.size) != (ssize_t)content.size || close(fd) != 0 ||
-        rename(temporary, path) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
-    mem_free(temporary);
-    return rv;
-}
-
-int file_sync(const char *path, struct err *reterr)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int rv = fd >= 0 && fsync(fd) == 0 ? 0 : err_set_errno(reterr, errno, "write %s", path);
-    if (fd >= 0)
-        (void)close(fd); /* only synced */
-    return rv;
-}
-
-int directory_make(const char *path, unsigned mode, struct err *reterr)
-{
-    struct stat st;
-    if (mkdir(path, (mode_t)mode) != 0 && (errno != EEXIST || stat(path, &st) != 0 || !S_ISDIR(st.st_mode)))
-        return err_set_errno(reterr, errno == EEXIST ? ENOTDIR : errno, "create the directory %s", path);
-    return 0;
-}
-
 static int remove_one(const char *path, const struct stat *st, int kind, struct FTW *at)
 {
     (void)st;
@@ -100,9 +71,7 @@ int subdirectories_make(const struct cluster *c, struct err *reterr)
 int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr)
 {
     char *path = mem_printf("%s/%s", c->directory, name);
-    int rv = file_write(path, content, 0600, reterr);
-    if (rv == 0)
-        rv = file_sync(path, reterr);
+    int rv = file_write_durably(path, content, 0600, reterr);
     mem_free(path);
     return rv;
 }

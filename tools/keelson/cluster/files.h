@@ -12,6 +12,9 @@ struct tls;
 
 /* Replaces the file atomically. Does not sync it. */
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr);
+/* The same, but it syncs the file and its directory. */
+int file_write_durably(const char *path, struct slice content, unsigned mode, struct err *reterr);
+int directories_make_for(const char *path, unsigned mode, struct err *reterr); /* a file's missing parents, durably */
 int file_sync(const char *path, struct err *reterr);
 int directory_make(const char *path, unsigned mode, struct err *reterr);
 /* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */

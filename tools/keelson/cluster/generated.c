@@ -12,9 +12,7 @@
 /* Takes `path`. */
 static int write_durably(char *path, struct slice text, struct err *reterr)
 {
-    int rv = file_write(path, text, 0600, reterr);
-    if (rv == 0)
-        rv = file_sync(path, reterr);
+    int rv = file_write_durably(path, text, 0600, reterr);
     mem_free(path);
     return rv;
 }

@@ -12,9 +12,7 @@
 int unfinished_begin(const struct cluster *c, const char *arguments, struct err *reterr)
 {
     char *path = mem_printf(UNFINISHED_FILE, c->directory);
-    int rv = file_write(path, slice_str(arguments), 0644, reterr);
-    if (rv == 0)
-        rv = file_sync(path, reterr);
+    int rv = file_write_durably(path, slice_str(arguments), 0644, reterr);
     mem_free(path);
     return rv;
 }

@@ -32,8 +32,8 @@ static char *record_of(const struct cluster *c, enum retirement s)
 void retirement_record(const struct cluster *c, enum retirement s)
 {
     char *path = mem_printf(RETIRED_FILE, c->directory), *text = record_of(c, s);
-    if (file_write(path, slice_str(text), 0644, NULL) == 0) /* otherwise the next check asks the other stores again */
-        (void)file_sync(path, NULL);
+    (void)file_write_durably(path, slice_str(text), 0644,
+                             NULL); /* otherwise the next check asks the other stores again */
     mem_free(path);
     mem_free(text);
 }

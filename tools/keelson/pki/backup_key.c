@@ -40,7 +40,7 @@ int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr
     char *path = mem_printf("%s/backup.key", c->directory), *line = mem_printf("%s\n", key);
     int rv = set_other_key_aside(c, path, key, reterr);
     if (rv == 0)
-        rv = file_write(path, slice_str(line), 0600, reterr);
+        rv = file_write_durably(path, slice_str(line), 0600, reterr);
     mem_free(path);
     mem_free(line);
     return rv;
