@@ -143,6 +143,14 @@ static int64_t scale_of(const struct object *o)
     return there ? strtoll(text.data, NULL, 10) : 0; /* only a Scale omits it */
 }
 
+/* The resource of a built-in controller that has no scale, or NULL. */
+static const char *unscalable_resource(const struct object_owner *owner)
+{
+    if (slice_is(owner->kind, "DaemonSet") && slice_is(owner->api_version, "apps/v1"))
+        return "daemonsets.apps";
+    return slice_is(owner->kind, "Job") && slice_is(owner->api_version, "batch/v1") ? "jobs.batch" : NULL;
+}
+
 /* A pod without a controller adds nothing to what is expected. */
 static void add_scale(struct counting *c, const struct object *pod)
 {
@@ -157,7 +165,9 @@ static void add_scale(struct counting *c, const struct object *pod)
         if (counted_before(c, above->uid))
             return; /* through another of its sets */
     }
-    if (owner == NULL)
+    if (unscalable_resource(controller) != NULL)
+        c->error = arena_printf(&c->plan->arena, "%s does not implement the scale subresource", unscalable_resource(controller));
+    else if (owner == NULL)
         c->error = arena_printf(&c->plan->arena, "found no controllers for pod \"%.*s\"", SLICE_ARGS(pod->name));
     else
         c->scale += scale_of(owner);

@@ -305,7 +305,7 @@ static void ask_resource(const struct autoscaler_target *t, const struct json *m
     view_matching(t->view, "pods", t->namespace, t->selector, add_pod, &c);
     if (c.count == 0)
         fail(&c, reason, NO_PODS, ret);
-    else if (c.wrong != NULL)
+    else if (c.wrong != NULL && (c.of[COUNTS] > 0 || of_container)) /* Kubernetes reports missing metrics first */
         fail(&c, reason, c.wrong, ret);
     else if (c.measured == 0)
         fail(&c, reason,

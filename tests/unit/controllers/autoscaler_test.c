@@ -198,6 +198,29 @@ static void metrics_are_of_many_kinds(void **state)
     assert_string_equal(reason, "FailedGetResourceMetric"); /* a share of no request is nothing */
 }
 
+static void assert_failure(struct fake_view *v, const char *cause)
+{
+    struct plan *p = plan_new();
+    struct json *m;
+    struct object *target = view_get(&v->view, "deployments.apps", SLICE("ns/web"));
+    struct autoscaler_target t = {&v->view, p, SLICE("ns"), cache_selector(target), 2, 2, "ns/h", NULL};
+    struct autoscaler_recommendation w;
+    assert_ok(json_parse(p->doc, slice_str(CPU_HALF), &m, NULL));
+    autoscaler_ask(&t, m, &w);
+    assert_non_null(strstr(w.message, cause));
+    plan_free(p);
+}
+
+static void missing_metrics_are_reported_before_missing_requests(void **state)
+{
+    struct fake_view *v = *state;
+    add_deployment(v, 2);
+    add_pod(v, "unmeasured", 'm', 0, "");
+    assert_failure(v, "unable to get metrics for resource cpu");
+    add_pod(v, "measured", 'r', 10, "");
+    assert_failure(v, "missing request for cpu");
+}
+
 /* --- how fast the number moves --- */
 
 static void notes_are_written_and_read(void **state)
@@ -595,6 +618,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(plans_a_step_and_says_so, setup, teardown),
         cmocka_unit_test_setup_teardown(says_why_it_does_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(sidecars_count, setup, teardown),
+        cmocka_unit_test_setup_teardown(missing_metrics_are_reported_before_missing_requests, setup, teardown),
         cmocka_unit_test_setup_teardown(scales_workloads_of_four_kinds, setup, teardown),
         cmocka_unit_test_setup_teardown(does_not_fight_for_pods, setup, teardown),
         cmocka_unit_test_setup_teardown(takes_any_numbers, setup, teardown),

@@ -149,20 +149,26 @@ static void more_than_there_are_may_be_missing(void **state)
     expect_counts(v, 1, 1, 0, 2, "SufficientPods");
 }
 
-static void an_unknown_controller_stops_everything(void **state)
+static void assert_sync_fails(struct fake_view *v, const char *api_version, const char *kind, const char *message)
 {
-    struct fake_view *v = *state;
     add_budget(v, "\"maxUnavailable\":1",
                "\"disruptionsAllowed\":1,\"observedGeneration\":2,\"currentHealthy\":1,\"desiredHealthy\":0,"
                "\"expectedPods\":1");
-    add_pod(v, "a", "batch/v1", "Job", "j", true);
+    add_pod(v, "a", api_version, kind, "j", true);
     struct plan *p = counted(v, 0, 1, 0, 1, "SyncFailed");
     const struct plan_action *a = fake_plan_find(p, PLAN_UPDATE, 0);
     assert_slice_equal(json_string_at(condition_find(json_get(a->body, "status"), "DisruptionAllowed"), "message"),
-                       "found no controllers for pod \"a\"");
+                       message);
     assert_int_equal(json_int_at(a->body, "status.observedGeneration", -1), 2);
     assert_int_equal(fake_plan_count(p, PLAN_EVENT), 1);
     plan_free(p);
+}
+
+static void an_unknown_controller_stops_everything(void **state)
+{
+    assert_sync_fails(*state, "apps/v1", "ReplicaSet", "found no controllers for pod \"a\"");
+    assert_sync_fails(*state, "apps/v1", "DaemonSet", "daemonsets.apps does not implement the scale subresource");
+    assert_sync_fails(*state, "batch/v1", "Job", "jobs.batch does not implement the scale subresource");
 }
 
 static void a_set_of_another_uid_is_another(void **state)
