@@ -6,6 +6,7 @@
 #include "common/http/http_route.h"
 #include "common/encoding/wire/protobuf_flat.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 #define USER_AGENT "kube-probe/" KUBE_MAJOR "." KUBE_MINOR
@@ -99,10 +100,22 @@ static void request_start(struct handler *h, const char *url, size_t header_coun
     http_call_start(&h->env->http, &h->http);
 }
 
+/* Go's client names the previous URL, unless the probe has its own Referer or the redirect leaves HTTPS. */
+static void follow(struct handler *h, const char *url)
+{
+    const struct slice from = slice_str(h->http.url);
+    const bool leaves_https = slice_has_prefix(from, SLICE("https:")) && slice_has_prefix(slice_str(url), SLICE("http:"));
+    size_t count = h->header_count;
+    if (!leaves_https && http_header_get(h->headers, count, "Referer").data == NULL)
+        h->headers[count++] = (struct http_header){SLICE("Referer"), from};
+    request_start(h, url, count);
+}
+
 static void on_answer(struct http_call *call, int status, const struct err *why)
 {
     struct handler *h = call->data;
     const char *next = redirect_of(h);
+    const char *location = next == NULL ? "" : arena_strdup(&h->arena, buf_slice(&h->location));
     buf_release(&call->response);
     buf_release(&call->content_type);
     buf_release(&h->location);
@@ -110,13 +123,13 @@ static void on_answer(struct http_call *call, int status, const struct err *why)
         (void)snprintf(h->message, sizeof h->message, "Probe terminated redirects, Response body: %.*s", SLICE_ARGS(buf_slice(&h->body)));
     buf_release(&h->body);
     if (next != NULL && h->requests < REQUESTS_MAX) {
-        request_start(h, next, call->header_count);
+        follow(h, next);
         return;
     }
     /* A kubelet ignores the status of a hook's response. */
     const bool accepted = h->is_hook ? call->http_status != 0 : call->http_status >= 200 && call->http_status < 400;
     if (next != NULL)
-        (void)snprintf(h->message, sizeof h->message, "Get \"%.500s\": stopped after %d redirects", next, REQUESTS_MAX);
+        (void)snprintf(h->message, sizeof h->message, "Get \"%.500s\": stopped after %d redirects", location, REQUESTS_MAX);
     else if (status < 0 && call->http_status == 0)
         (void)snprintf(h->message, sizeof h->message, "Get \"%s\": %s", call->url, why->message);
     else if (!accepted)
@@ -149,10 +162,10 @@ static bool headers_fill(struct handler *h, const struct json *asked, bool is_ho
     for (size_t i = 0; i < ARRAY_LEN(own); i++)
         if (http_header_get(h->headers, asked_count, own[i].name.data).data == NULL)
             h->headers[n++] = own[i];
-    h->http.header_count = 0;
+    h->header_count = 0;
     for (size_t i = 0; i < n; i++) /* an empty one of ours is how a pod asks for none */
         if (h->headers[i].value.size > 0 || http_header_get(own, ARRAY_LEN(own), h->headers[i].name.data).data == NULL)
-            h->headers[h->http.header_count++] = h->headers[i];
+            h->headers[h->header_count++] = h->headers[i];
     return true;
 }
 
@@ -169,7 +182,7 @@ static void http_start(struct handler *h, const struct handler_options *o)
     }
     h->requests = 0;
     h->deadline_ms = clock_monotonic_ms(&h->env->clock) + o->timeout_ms;
-    request_start(h, url, h->http.header_count);
+    request_start(h, url, h->header_count);
 }
 
 /* --- a connection --- */
@@ -190,8 +203,12 @@ static void on_read(struct net_conn *c, struct slice bytes)
 static void on_close(struct net_conn *c, const struct err *why)
 {
     struct handler *h = c->data;
-    if (!h->ok)
-        (void)snprintf(h->message, sizeof h->message, "%s", why->message);
+    if (!h->ok) { /* in Go's wording, which users search for */
+        char *cause = arena_strdup(&h->arena, slice_str(why->message)), *colon = strstr(cause, ": ");
+        if (colon != NULL)
+            colon[2] = (char)tolower((unsigned char)colon[2]);
+        (void)snprintf(h->message, sizeof h->message, "dial tcp %s: %s", h->dialed, cause);
+    }
     finish(h, h->ok);
 }
 
@@ -204,7 +221,7 @@ static void tcp_start(struct handler *h, const struct handler_options *o)
         finish(h, false);
         return;
     }
-    to.address = addresses_port(&h->arena, o->what->host == NULL ? o->address : o->what->host, o->what->port);
+    to.address = h->dialed = addresses_port(&h->arena, o->what->host == NULL ? o->address : o->what->host, o->what->port);
     h->conn = (struct net_conn){.callbacks = &callbacks, .data = h};
     net_connect(&h->env->net, &h->conn, &to);
 }

@@ -38,12 +38,14 @@ struct handler {
     struct arena arena;
     struct runtime_call exec;
     struct http_call http;
-    struct http_header headers[HANDLER_HEADERS_MAX];
+    struct http_header headers[HANDLER_HEADERS_MAX + 1]; /* the last is for Referer */
+    size_t header_count;  /* in the first request */
     struct buf location;  /* of the last response */
     struct buf body;      /* its beginning */
     unsigned requests;    /* so far, with those after redirects */
     uint64_t deadline_ms; /* monotonic, for all of them */
     struct net_conn conn;
+    const char *dialed;   /* its HOST:PORT */
     struct grpc_call grpc;
     struct timer timer;
     struct deferred deferred;

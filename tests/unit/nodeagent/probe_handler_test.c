@@ -1,0 +1,70 @@
+/* HTTP and TCP probes send the headers and report the errors of a kubelet. */
+#include "tests/test.h"
+
+#include "nodeagent/worker/handler.h"
+
+/* The test plays the network by calling the handler's callbacks. */
+#define http_call_start(http, call) (void)(call)
+#define net_connect(net, conn, options) (void)(options)
+#define clock_monotonic_ms(clock) 0u
+#define loop_timer_stop(loop, timer) (void)(timer)
+#define loop_defer(loop, deferred) (deferred)->run(deferred)
+#include "nodeagent/worker/handler.c" /* NOLINT(bugprone-suspicious-include) */
+
+static void on_done(struct handler *h UNUSED, bool ok, const char *message UNUSED) { assert_false(ok); }
+
+static void start(struct handler *h, const struct pod_handler *what)
+{
+    *h = (struct handler){.done = on_done};
+    handler_start(h, &(struct handler_options){.address = "192.0.2.1", .what = what, .timeout_ms = 1000});
+}
+
+static void respond(struct handler *h, int status, const char *location)
+{
+    h->http.http_status = status;
+    buf_append_str(h->http.location, location);
+    h->http.done(&h->http, 0, NULL);
+}
+
+static struct slice referer(const struct handler *h)
+{
+    return http_header_get(h->http.headers, h->http.header_count, "Referer");
+}
+
+static void a_redirect_names_the_previous_url(void **state UNUSED)
+{
+    struct handler h;
+    start(&h, &(struct pod_handler){.kind = POD_HANDLER_HTTP, .port = 8080, .path = "/first"});
+    assert_null(referer(&h).data);
+    for (int i = 1; i < REQUESTS_MAX; i++) {
+        respond(&h, 302, "/loop");
+        assert_slice_equal(referer(&h), i == 1 ? "http://192.0.2.1:8080/first" : "http://192.0.2.1:8080/loop");
+    }
+    respond(&h, 302, "/loop");
+    assert_string_equal(h.message, "Get \"/loop\": stopped after 10 redirects");
+}
+
+static void an_https_url_is_not_sent_in_plain_text(void **state UNUSED)
+{
+    struct handler h;
+    start(&h, &(struct pod_handler){.kind = POD_HANDLER_HTTP, .https = true, .port = 8443, .path = "/"});
+    respond(&h, 302, "http://192.0.2.1:8080/");
+    assert_null(referer(&h).data);
+    respond(&h, 500, "");
+}
+
+static void a_refused_connection_names_its_address(void **state UNUSED)
+{
+    struct handler h;
+    start(&h, &(struct pod_handler){.kind = POD_HANDLER_TCP, .port = 9});
+    h.conn.callbacks->on_close(&h.conn, &(struct err){.code = ERR_CONNECT, .message = "connect: Connection refused"});
+    assert_string_equal(h.message, "dial tcp 192.0.2.1:9: connect: connection refused");
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_redirect_names_the_previous_url),
+                                       cmocka_unit_test(an_https_url_is_not_sent_in_plain_text),
+                                       cmocka_unit_test(a_refused_connection_names_its_address)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
