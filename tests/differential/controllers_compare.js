@@ -6,7 +6,7 @@
 // Kubernetes' own results depend on races, so a scenario with a difference is played again, and fails if it differs every time.
 const { EventEmitter, once } = require('events');
 const { setTimeout: pause } = require('timers/promises');
-const { servers, read } = require('./client.js');
+const { servers, Accepted, lineOf } = require('./client.js');
 const { Cluster, pathOf } = require('./controllers_cluster.js');
 const { generated, wakings, quotaMoves } = require('./controllers_generated.js');
 const { scenarios } = require('./controllers_scenarios.js');
@@ -48,12 +48,8 @@ async function tick() {
   }
 }
 
-// A pattern after "? " is of a race, so it need not match in every run.
-const accepted = read('controllers_accepted.txt')
-  .flat()
-  .filter(line => !line.startsWith(' '))
-  .map(line => ({ line, pattern: new RegExp(line.replace(/^\? /, '')), needed: !line.startsWith('? '), used: false }));
-const acceptance = line => accepted.find(({ pattern }) => pattern.test(line));
+// Passing states are checked against a copy, so that only a difference at the end of a step keeps its entry in use.
+const [accepted, acceptedInPassing] = [0, 1].map(() => new Accepted('controllers_accepted.txt', { races: true }));
 
 /** @typedef {import('./controllers_steps.js').Step} Step */
 /** @typedef {import('./controllers_cluster.js').Scene} Scene */
@@ -80,14 +76,14 @@ async function endBackoff(scenes) {
 /** Returns the differences that remain. @type {(scenes: Scene[], step: Step, hands: Record<string, any>[]) => Promise<string[]>} */
 async function settle(scenes, step, hands) {
   const began = now;
-  let [changed, changes, shown, lines] = [began, '', '', []];
+  let [changed, changes, shown, found] = [began, '', '', []];
   for (;;) {
     await once(clock, 'tick');
     if (changes !== String(scenes.map(scene => scene.changes))) {
       changes = String(scenes.map(scene => scene.changes));
       const views = scenes.map(viewOf);
       const text = JSON.stringify(views.map(view => [...view]));
-      if (text !== shown) [changed, shown, lines] = [now, text, differences(views[0], views[1], scenes[0].set)];
+      if (text !== shown) [changed, shown, found] = [now, text, differences(views[0], views[1], scenes[0].set)];
     }
     const quiet = now - changed;
     if (quiet < QUIET && now - began < STEP) continue;
@@ -96,8 +92,8 @@ async function settle(scenes, step, hands) {
       const why = unseen ? 'the watches are behind' : step.until && !step.until(scene) ? 'the awaited state has not come' : pendingIn(scene);
       return why ? [`${['real', 'ours'][i]}: ${why}`] : [];
     });
-    const open = [...waits, ...lines.filter(line => !acceptance(line))];
-    if (open.length === 0) for (const line of lines) acceptance(line).used = true;
+    const open = [...waits, ...new Set(found.filter(one => !acceptedInPassing.accepts(one)).map(lineOf))];
+    if (open.length === 0) for (const one of found) accepted.accepts(one);
     if (open.length === 0 || quiet > (waits.length > 0 ? TIMER : PATIENCE)) return open;
     if (quiet % 10 === 5) await resyncReal(scenes[0]);
     if (quiet % 10 === 5 && hands[0].written.has('ResourceQuota')) await endBackoff(scenes);
@@ -133,7 +129,7 @@ async function play(list) {
           .slice(1, i + 1)
           .map(step => step.text)
           .join(' → ')}`,
-        ...open.slice(0, 12).map(line => line.slice(0, 300)),
+        ...open.slice(0, 12).map(line => line.slice(0, 600)),
       ];
   }
   if (report.length > 0) await Promise.all(scenes.map((scene, i) => list.at(-1).run({ cluster: clusters[i], scene, written: new Map(), outcomes: [] })));
@@ -176,8 +172,8 @@ async function main() {
   // One at a time, because the pods and nodes of another scenario would wake a waiting pod.
   for (const [name, list] of wakings()) if (only.test(name)) queue.push([name, [...list, deleteContent]]);
   await player(undefined, 0);
-  for (const { line } of process.argv[2] ? [] : accepted.filter(one => one.needed && !one.used)) {
-    console.log(`FAILED controllers_accepted.txt: this pattern matches nothing: ${line}`);
+  for (const message of process.argv[2] ? [] : accepted.unused()) {
+    console.log(`FAILED ${message}`);
     count.failed++;
   }
   console.log(`${steps} steps compared, ${count.replayed} scenarios replayed\n${count.passed} passed, ${count.failed} failed`);

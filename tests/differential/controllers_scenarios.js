@@ -146,7 +146,7 @@ const scenarios = {
     pods.exit(0, 0),
   ],
   'statefulset: updates on deletion': [
-    create(workload('StatefulSet', { updateStrategy: { type: 'OnDelete' } })),
+    create(workload('StatefulSet', { revisionHistoryLimit: 0, updateStrategy: { type: 'OnDelete' } })),
     setImage('StatefulSet', 'two'),
     pods.delete(),
   ],
@@ -213,6 +213,7 @@ const scenarios = {
     awaiting(remove('Herd', 'h'), none('Pod')),
   ],
   'disruption: a controller without a scale': [create(workload('DaemonSet')), create(s.budget({ minAvailable: '50%' })), pods.evict()],
+  'disruption: a Job has no scale': [create(workload('Job')), create(s.budget({ minAvailable: '50%' }))],
   'autoscaler: too few replicas': [create(workload('Deployment')), awaiting(create(autoscaler('w', 2, 3)), hasReplicas(2))],
   'autoscaler: too many replicas': [create(workload('Deployment', { replicas: 3 })), awaiting(create(autoscaler('w', 1, 2)), hasReplicas(2))],
   'autoscaler: no replicas': [create(workload('Deployment', { replicas: 0 }), autoscaler('w', 1, 2))],

@@ -88,11 +88,11 @@ function differing(real, ours, path) {
   const bothLists = Array.isArray(real) && Array.isArray(ours) && real.length === ours.length;
   const shown = value => JSON.stringify(value) ?? 'absent';
   if (shown(real) === shown(ours)) return [];
-  if (!bothLists && !(isMap(real) && isMap(ours))) return [`${path} | real ${shown(real)} | ours ${shown(ours)}`];
+  if (!bothLists && !(isMap(real) && isMap(ours))) return [{ field: path, real: shown(real), here: shown(ours) }];
   return Object.keys({ ...real, ...ours }).flatMap(key => differing(real?.[key], ours?.[key], `${path}.${key}`));
 }
 
-// What a pattern needs to know to accept a difference only where it is known.
+// What an entry needs to know to accept a difference only where it is known.
 const REMARKS = [
   [/"type":"OnDelete"/, ' (OnDelete)'],
   [/"finalizers":\["foregroundDeletion"\]/, ' (foreground)'],
@@ -100,17 +100,17 @@ const REMARKS = [
 ];
 const remark = text => REMARKS.map(([pattern, word]) => (pattern.test(text) ? word : '')).join('');
 
-/** One line for each difference. `set` explains those of revisions. @type {(real: View, ours: View, set?: Record<string, any>) => string[]} */
+/** `set` explains the differences of revisions. @type {(real: View, ours: View, set?: Record<string, any>) => import('./client.js').Difference[]} */
 function differences(real, ours, set = {}) {
-  const lines = [];
-  for (const key of new Set([...real.keys(), ...ours.keys()])) {
+  return [...new Set([...real.keys(), ...ours.keys()])].flatMap(key => {
     const [a, b] = [real, ours].map(view => view.get(key) ?? []);
-    if (a.length !== b.length)
-      lines.push(`${key} | real ${a.length} | ours ${b.length}${key.startsWith('ControllerRevision ') ? remark(JSON.stringify(set)) : ''}`);
-    else
-      lines.push(...a.flatMap((text, i) => (text === b[i] ? [] : differing(JSON.parse(text), JSON.parse(b[i]), `${key} `).map(line => line + remark(text)))));
-  }
-  return [...new Set(lines)];
+    if (a.length === b.length)
+      return a.flatMap((text, i) =>
+        text === b[i] ? [] : differing(JSON.parse(text), JSON.parse(b[i]), '').map(one => ({ where: key + remark(text), ...one })),
+      );
+    const where = key + (key.startsWith('ControllerRevision ') ? remark(JSON.stringify(set)) : '');
+    return [{ where, field: 'count', real: String(a.length), here: String(b.length) }];
+  });
 }
 
 function isInBackoff(scene, { metadata, spec, status }) {

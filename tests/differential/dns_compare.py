@@ -331,7 +331,7 @@ def accepted_patterns():
     lines = (pathlib.Path(__file__).parent / "dns_accepted.txt").read_text().splitlines() + [""]
     patterns = [(line, lines[i + 1]) for i, line in enumerate(lines) if line and line[0] not in "# "]
     for pattern, reason in patterns:
-        assert reason.startswith("    "), f"dns_accepted.txt: {pattern} has no reason"
+        assert reason.startswith(("    ", "^")), f"dns_accepted.txt: {pattern} has no reason"
     return {re.compile(pattern): 0 for pattern, _ in patterns}
 
 

@@ -5,6 +5,7 @@
 //   compare                  prints each difference from the kubelet that node_accepted.txt does not list, and the totals
 'use strict';
 const fs = require('fs');
+const { Accepted, lineOf } = require('./client');
 const images = require('./node_images');
 const { observeAll } = require('./node_observe');
 const table = require('./node_pods');
@@ -50,6 +51,9 @@ const canonical = [
         .map(request => sorted(request.replace(/kube-probe\/[\d.]+/, 'kube-probe'), '\\x0d\\n'))
         .join(' | '),
   ],
+  [/\.message$/, value => value.replace(/(?<=containerd-mount)\d+|\b[0-9a-f]{64}\b/g, 'ID')],
+  [/\.image$/, value => value.replace(/(?<=probe\/)[0-9a-f]{12}/, 'HASH')],
+  [/ content /, value => value.replace(/(?<=config\.seen=")[^"]+/, 'TIME')],
   [/ status SigIgn$/, value => (BigInt(`0x${value}`) & ~0x180000000n).toString(16)], // glibc's two internal signals, which its posix_spawn leaves ignored
   [/ mount \/(sys\/fs\/cgroup.*)?$/, value => value.replace(/ slave/g, '')], // nothing is mounted at their sources later
   [/ mount /, value => value.replace(/^(tmpfs .*?),mode=\d{4}(,gid=\d+)?/, '$1')], // set by an option or by chmod; the directory's own fact has them
@@ -66,21 +70,17 @@ function differences(side, row) {
   return keys
     .map(key => [key, comparable(key, real[key]), comparable(key, ours[key])])
     .filter(([key, a, b]) => a !== b || key.startsWith('timeout '))
-    .map(([key, a, b]) => `${side} ${row.name} ${key}: ${a} <> ${b}`);
+    .map(([field, a, b]) => ({ where: `${side} ${row.name}`, field, real: a, here: b }));
 }
 
-// "[containerd 1, cgroup v1] PATTERN" holds only where SETTING has each of these.
+// "[containerd 1, cgroup v1] ENTRY" holds only where SETTING has each of these.
 function acceptedList() {
-  return read('node_accepted.txt')
-    .split('\n')
-    .flatMap((line, i, lines) => {
-      if (!/^[^#\s]/.test(line)) return [];
-      if (!/^ {4}\S/.test(lines.slice(i).find(next => !/^[^#\s]/.test(next)) ?? '')) throw new Error(`node_accepted.txt:${i + 1} has no reason`);
-      const [, conditions, pattern] = line.match(/^(?:\[([^\]]+)\] )?(.*)$/);
-      return (conditions?.split(', ') ?? []).every(condition => SETTING.split(', ').includes(condition))
-        ? [{ line, pattern: new RegExp(pattern), uses: 0 }]
-        : [];
-    });
+  const name = 'node_accepted.txt';
+  const holds = conditions => conditions.split(', ').every(condition => SETTING.split(', ').includes(condition));
+  // An entry for other machines is still parsed, but it matches no pod and need not be used.
+  const text = read(name).replace(/^\[([^\]]+)\] /gm, (prefix, conditions) => (holds(conditions) ? '' : `? ${prefix}`));
+  if (/^(\[[^\]]+\] )?\? /m.test(read(name))) throw new Error(`${name}: this test has no races`);
+  return new Accepted(name, { text, races: true });
 }
 
 function compare() {
@@ -90,13 +90,13 @@ function compare() {
     facts = 0;
   for (const side of sides)
     for (const row of rows) {
-      const unknown = differences(side, row).filter(line => accepted.filter(entry => entry.pattern.test(line) && ++entry.uses).length === 0);
-      unknown.forEach(line => console.log(line));
+      const unknown = differences(side, row).filter(difference => !accepted.accepts(difference));
+      unknown.forEach(difference => console.log(lineOf(difference)));
       facts += Object.keys(result('kubelet', row).facts).length;
       unknown.length === 0 ? passed++ : failed++;
     }
-  for (const entry of rows.length === table.rows.length && sides.length === 2 ? accepted.filter(entry => entry.uses === 0) : []) {
-    console.log(`no difference needs this entry of node_accepted.txt: ${entry.line}`);
+  for (const message of rows.length === table.rows.length && sides.length === 2 ? accepted.unused() : []) {
+    console.log(message);
     failed++;
   }
   console.log(`${rows.length} pods, ${facts} facts compared (${SETTING})`);

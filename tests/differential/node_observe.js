@@ -90,7 +90,10 @@ const moments = {
 const shown = bytes => (bytes.length <= 300 ? JSON.stringify(bytes.toString('latin1')) : `${bytes.length} bytes ${sha256(bytes).slice(0, 12)}`);
 
 function flatten(facts, key, value) {
-  if (value === null || typeof value !== 'object') facts[key] = /(Time|At|ID)$/.test(key) ? (value ? 'set' : undefined) : shown(Buffer.from(String(value)));
+  // A hash would include the paths and random names in a runtime's error.
+  if (key.endsWith('.waiting.message')) facts[key] = JSON.stringify(value);
+  else if (value === null || typeof value !== 'object')
+    facts[key] = /(Time|At|ID)$/.test(key) ? (value ? 'set' : undefined) : shown(Buffer.from(String(value)));
   else
     for (const [name, member] of Object.entries(value))
       flatten(facts, `${key}.${Array.isArray(value) ? (member.mountPath ?? member.name ?? member.type ?? name) : name}`, member);
