@@ -102,6 +102,10 @@ void etcd_status(struct caller *caller, uint64_t id, const struct kv_header *h, 
     struct etcd_call *c = of_caller(caller);
     const struct driver_status *d = &m->consensus;
     size_t mark;
+    if (d->catching_up) { /* its revision may be older than one that it reported before it restarted */
+        etcd_fail(c, ERR_UNAVAILABLE, SERVER_CATCHING_UP_TEXT);
+        return;
+    }
     struct buf *out = etcd_response_begin(c, h, &mark);
     (void)id;
     proto_put_bytes(out, 2, SLICE(ETCD_API_VERSION));

@@ -22,7 +22,7 @@ struct etcd_watches {
     struct map by_id;
     uint64_t next_id;
     size_t awaited;
-    int64_t least;
+    int64_t sent; /* the highest revision of any event or progress notification */
 };
 
 static struct etcd_call *of_caller(struct caller *c) { return container_of(c, struct etcd_call, caller); }
@@ -40,6 +40,7 @@ static struct buf *begin(struct etcd_call *c, uint64_t id, int64_t revision, siz
     struct kv_header h = caller_header(&c->caller);
     if (revision > 0)
         h.revision = revision;
+    c->watches->sent = MAX(c->watches->sent, revision);
     struct buf *out = etcd_response_begin(c, &h, ret_mark);
     proto_put_uint(out, 2, id);
     return out;
@@ -103,13 +104,38 @@ static void send_progress(struct etcd_call *c, uint64_t id, int64_t revision)
     end(c, mark);
 }
 
-static void progress_received(struct etcd_call *c, struct etcd_watch *w, int64_t revision)
+static void ask(struct etcd_call *c, struct etcd_watch *w)
+{
+    w->requested++;
+    c->watches->awaited++;
+    serve_watch_ask(&c->caller, w->id);
+}
+
+static void ask_progress(struct etcd_call *c)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&c->watches->by_id, &at)) != NULL;)
+        ask(c, e->value);
+}
+
+/* A client resumes all its watches after the reported revision. It would lose events if a watch were behind that
+ * revision, and get them twice if one were ahead. Watches move on while others are awaited, so it is taken last. */
+static void progress_received(struct etcd_call *c, struct etcd_watch *w)
 {
     struct etcd_watches *all = c->watches;
+    struct map_entry *e;
+    int64_t least = INT64_MAX;
     w->requested--;
-    all->least = MIN(all->least, revision);
-    if (--all->awaited == 0 && all->least != INT64_MAX) /* otherwise all watches have closed */
-        send_progress(c, OF_THE_STREAM, all->least);
+    if (--all->awaited > 0 || all->by_id.size == 0)
+        return;
+    for (size_t at = 0; (e = map_next(&all->by_id, &at)) != NULL;) {
+        const int64_t delivered = serve_watch_delivered(&c->caller, ((struct etcd_watch *)e->value)->id);
+        least = MIN(least, delivered);
+    }
+    if (least >= all->sent)
+        send_progress(c, OF_THE_STREAM, least);
+    else
+        ask_progress(c);
 }
 
 void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, bool requested)
@@ -118,7 +144,7 @@ void etcd_watch_progress(struct caller *caller, uint64_t id, int64_t revision, b
     struct etcd_watch *w = find(c, id);
     confirm(c, w);
     if (requested)
-        progress_received(c, w, revision);
+        progress_received(c, w);
     else if (w->notify)
         send_progress(c, id, revision);
 }
@@ -149,20 +175,13 @@ void etcd_watch_closed(struct caller *caller, uint64_t id, int status, int64_t c
     else if (status != ERR_CANCELED)
         proto_put_bytes(out, 6, slice_str(row != NULL ? row->text : message));
     end(c, mark);
-    while (w->requested > 0)
-        progress_received(c, w, INT64_MAX);
     (void)map_remove(&c->watches->by_id, key_of(&id)); /* is `w` */
+    while (w->requested > 0)
+        progress_received(c, w);
     drop(w);
 }
 
 /* --- requests --- */
-
-static void ask(struct etcd_call *c, struct etcd_watch *w)
-{
-    w->requested++;
-    c->watches->awaited++;
-    serve_watch_ask(&c->caller, w->id);
-}
 
 static void refuse_create(struct etcd_call *c, const char *reason)
 {
@@ -205,9 +224,10 @@ static void create(struct etcd_call *c, struct slice message)
     const struct slice last = request.span.end;
     const bool is_empty =
         last.size > 0 && !slice_equal(last, slice_of("\0", 1)) && slice_compare(request.span.key, last) >= 0;
-    if (is_empty || twice) {
-        refuse_create(c, is_empty ? "mvcc: watcher range is empty"
-                                  : "mvcc: duplicate watch ID provided on the WatchStream");
+    if (request.start_revision < 0 || is_empty || twice) {
+        refuse_create(c, request.start_revision < 0 ? store_error_row(STORE_COMPACTED)->text
+                         : is_empty                 ? "mvcc: watcher range is empty"
+                                                    : "mvcc: duplicate watch ID provided on the WatchStream");
         mem_free(w);
         return;
     }
@@ -225,16 +245,6 @@ static void create(struct etcd_call *c, struct slice message)
     } else if (request.id + 1 == all->next_id) { /* it was rejected, so its ID is reused */
         all->next_id--;
     }
-}
-
-static void ask_progress(struct etcd_call *c)
-{
-    struct etcd_watches *all = c->watches;
-    if (all->awaited == 0)
-        all->least = INT64_MAX;
-    struct map_entry *e;
-    for (size_t at = 0; (e = map_next(&all->by_id, &at)) != NULL;)
-        ask(c, e->value);
 }
 
 void etcd_watch_message(struct etcd_call *c, struct slice message)

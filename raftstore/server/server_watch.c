@@ -27,11 +27,12 @@
 #define FANNED_BYTES_MAX (16u * 1024 * 1024)  /* kept; whoever writes more waits until the oldest are given */
 
 static int64_t next_of(const struct watch *w) { return w->live ? MAX(w->next, w->caller->server->given + 1) : w->next; }
+static int64_t delivered(const struct watch *w) { return MIN(mvcc_revision(server_store(w->caller->server)), next_of(w) - 1); }
 
 static void send_progress(struct watch *w, bool asked)
 {
     struct server *s = w->caller->server;
-    w->caller->front->progress(w->caller, w->id, MIN(mvcc_revision(server_store(s)), next_of(w) - 1), asked);
+    w->caller->front->progress(w->caller, w->id, delivered(w), asked);
     w->quiet_since_ms = server_now_ms(s);
 }
 
@@ -188,6 +189,12 @@ void serve_watch_ask(struct caller *c, uint64_t id)
     struct watch *w = find_watch(c, id);
     if (w != NULL && c->call_count < CONNECTION_CALLS_MAX)
         read_ask(w);
+}
+
+int64_t serve_watch_delivered(struct caller *c, uint64_t id)
+{
+    const struct watch *w = find_watch(c, id);
+    return w == NULL ? 0 : delivered(w);
 }
 
 int64_t caller_watched(struct caller *c)

@@ -155,6 +155,8 @@ struct watch_request {
 void serve_watch(struct caller *c, const struct watch_request *w);
 void serve_watch_stop(struct caller *c, uint64_t id); /* `closed` follows, unless it has closed before */
 void serve_watch_ask(struct caller *c, uint64_t id);  /* `progress` follows, not older than anything acknowledged by now */
+/* The revision up to which the watch has been sent all events; 0 if there is no such watch. */
+int64_t serve_watch_delivered(struct caller *c, uint64_t id);
 /* The revision up to which all watches of the caller have got their events; 0: one may be catching up, or it has none. */
 int64_t caller_watched(struct caller *c);
 

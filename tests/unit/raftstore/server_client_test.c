@@ -28,6 +28,7 @@ struct node {
     struct etcd_front *etcd; /* NULL: it does not speak etcd's API */
     size_t applied;        /* entries */
     bool lags;             /* it applies them only for a linearizable read */
+    bool catching_up;
 };
 
 struct cluster {
@@ -153,6 +154,7 @@ static void status(void *impl, struct driver_status *ret)
     *ret = (struct driver_status){.member_id = (uint64_t)at + 1,
                                   .term = 7,
                                   .leader = (uint64_t)(node->cluster->leader + 1),
+                                  .catching_up = node->catching_up,
                                   .applied_index = node->applied};
     ret->role = node->cluster->leader == at ? ROLE_LEADER : ROLE_FOLLOWER;
 }
@@ -1636,15 +1638,19 @@ struct etcd_listener {
     struct http2 connection;
     struct http2_stream stream;
     struct buf heard;
-    int progress, over;
+    int progress, over, created, compacted, finished;
+    bool unavailable;
+    int events; /* responses with events before the first progress notification */
     int64_t told; /* with it */
 };
 
 static void etcd_header(struct http2_stream *s, struct slice name, struct slice value)
 {
-    (void)s;
-    (void)name;
-    (void)value;
+    struct etcd_listener *l = s->data;
+    if (!slice_is(name, "grpc-status"))
+        return;
+    l->finished = 1;
+    l->unavailable = slice_is(value, "14");
 }
 
 static void etcd_heard(struct http2_stream *s, struct slice bytes)
@@ -1656,7 +1662,12 @@ static void etcd_heard(struct http2_stream *s, struct slice bytes)
         const size_t size = be32_at(l->heard.data + 1);
         assert_true(etcd_read_fields(slice_of(l->heard.data + 5, size), &answer));
         assert_true(etcd_read_fields(answer.text[1], &header));
-        if (answer.number[2] == UINT64_MAX) { /* of the whole stream */
+        l->events += l->progress == 0 && answer.number[3] == 0 && answer.number[2] != UINT64_MAX;
+        if (answer.number[3] != 0) {
+            l->created++;
+            l->compacted += answer.number[2] == UINT64_MAX && answer.number[4] != 0 &&
+                            slice_is(answer.text[6], "etcdserver: mvcc: required revision has been compacted");
+        } else if (answer.number[2] == UINT64_MAX) { /* of the whole stream */
             l->progress++;
             l->told = (int64_t)header.number[3];
         }
@@ -1676,6 +1687,45 @@ static void etcd_over(struct http2 *h, const struct err *why)
     container_of(h, struct etcd_listener, connection)->over = 1;
 }
 
+static void etcd_request(struct cluster *k, struct etcd_listener *l, const char *path, struct slice requests)
+{
+    *l = (struct etcd_listener){.connection = {.closed = etcd_over}};
+    char address[64];
+    snprintf(address, sizeof address, "127.0.0.1:%d", FIRST_PORT);
+    const struct http2_header headers[] = {{SLICE(":method"), SLICE("POST")},
+                                           {SLICE(":scheme"), SLICE("http")},
+                                           {SLICE(":path"), slice_str(path)},
+                                           {SLICE(":authority"), SLICE("store")},
+                                           {SLICE("content-type"), SLICE("application/grpc")},
+                                           {SLICE("te"), SLICE("trailers")}};
+    l->stream = (struct http2_stream){.headers = headers,
+                                      .header_count = ARRAY_LEN(headers),
+                                      .body = requests,
+                                      .on_header = etcd_header,
+                                      .on_data = etcd_heard,
+                                      .done = etcd_done,
+                                      .data = l};
+    k->etcd = true;
+    stop_node(k, 0);
+    start_node(k, 0);
+    set_leader(k, 0);
+    http2_connect(&l->connection, k->env, &(struct net_connect_options){.address = address});
+    http2_request(&l->connection, &l->stream);
+}
+
+static void etcd_listen(struct cluster *k, struct etcd_listener *l, struct slice requests)
+{
+    etcd_request(k, l, "/etcdserverpb.Watch/Watch", requests);
+    wait_for(k, is_set, &l->created);
+}
+
+static void etcd_disconnect(struct cluster *k, struct etcd_listener *l)
+{
+    http2_close(&l->connection);
+    wait_for(k, is_set, &l->over);
+    buf_release(&l->heard);
+}
+
 /* A watch that ends before progress is told has nothing to tell of; one that begins meanwhile is heard, too. */
 static void etcd_progress(void **state)
 {
@@ -1686,33 +1736,54 @@ static void etcd_progress(void **state)
                                "\0\0\0\0\5\x0a\3\x0a\1a"
                                "\0\0\0\0\2\x1a\0";
     struct cluster *k = *state;
-    struct etcd_listener l = {.connection = {.closed = etcd_over}};
-    char address[64];
-    snprintf(address, sizeof address, "127.0.0.1:%d", FIRST_PORT);
-    const struct http2_header headers[] = {{SLICE(":method"), SLICE("POST")},
-                                           {SLICE(":scheme"), SLICE("http")},
-                                           {SLICE(":path"), SLICE("/etcdserverpb.Watch/Watch")},
-                                           {SLICE(":authority"), SLICE("store")},
-                                           {SLICE("content-type"), SLICE("application/grpc")},
-                                           {SLICE("te"), SLICE("trailers")}};
-    l.stream = (struct http2_stream){.headers = headers,
-                                     .header_count = ARRAY_LEN(headers),
-                                     .body = slice_of(said, sizeof said - 1),
-                                     .on_header = etcd_header,
-                                     .on_data = etcd_heard,
-                                     .done = etcd_done,
-                                     .data = &l};
-    k->etcd = true;
-    stop_node(k, 0);
-    start_node(k, 0);
-    set_leader(k, 0);
-    http2_connect(&l.connection, k->env, &(struct net_connect_options){.address = address});
-    http2_request(&l.connection, &l.stream);
+    struct etcd_listener l;
+    etcd_listen(k, &l, slice_of(said, sizeof said - 1));
     wait_for(k, is_set, &l.progress);
     assert_in_range(l.told, 1, 1000);
-    http2_close(&l.connection);
-    wait_for(k, is_set, &l.over);
-    buf_release(&l.heard);
+    etcd_disconnect(k, &l);
+}
+
+/* A watch from revision 5 delays the response to a progress request, while another one gets events. */
+static void expect_current_progress(struct cluster *k, bool by_snapshot)
+{
+    struct etcd_listener l;
+    etcd_listen(k, &l, SLICE("\0\0\0\0\7\x0a\5\x0a\1a\x18\5" "\0\0\0\0\5\x0a\3\x0a\1a" "\0\0\0\0\2\x1a\0"));
+    struct store_client *c = client_of(k, 1, 1);
+    int64_t newest = put(k, c, "a", "1");
+    k->nodes[0].lags = by_snapshot;
+    while (newest < (by_snapshot ? 5 : 4))
+        newest = put(k, c, "a", "1");
+    if (by_snapshot) /* the first watch then catches up before the second */
+        restore_from(k, 1, 0);
+    wait_for(k, is_set, &l.progress);
+    assert_int_equal(l.told, newest);
+    assert_int_equal(l.events, by_snapshot ? 5 : 3);
+    close_client(k, c);
+    etcd_disconnect(k, &l);
+}
+
+static void etcd_progress_is_not_behind_events(void **state) { expect_current_progress(*state, false); }
+static void etcd_progress_waits_for_all_watches(void **state) { expect_current_progress(*state, true); }
+
+static void etcd_watch_from_a_negative_revision(void **state)
+{
+    struct etcd_listener l;
+    etcd_listen(*state, &l, SLICE("\0\0\0\0\x10\x0a\x0e\x0a\1a\x18\xff\xff\xff\xff\xff\xff\xff\xff\xff\1"));
+    assert_int_equal(l.compacted, 1);
+    etcd_disconnect(*state, &l);
+}
+
+static void etcd_status_after_a_restart(void **state)
+{
+    struct cluster *k = *state;
+    for (int catching_up = 1; catching_up >= 0; catching_up--) {
+        struct etcd_listener l;
+        k->nodes[0].catching_up = catching_up;
+        etcd_request(k, &l, "/etcdserverpb.Maintenance/Status", SLICE("\0\0\0\0\0"));
+        wait_for(k, is_set, &l.finished);
+        assert_int_equal(l.unavailable, catching_up);
+        etcd_disconnect(k, &l);
+    }
 }
 
 int main(void)
@@ -1728,6 +1799,8 @@ int main(void)
         STORY(flipped_bit),   STORY(starved_stream),      STORY(large_revision), STORY(compaction_by_itself),
         STORY(codec),         STORY(users),
         STORY(users_and_older_members), STORY(etcd_progress),
+        STORY(etcd_progress_is_not_behind_events), STORY(etcd_progress_waits_for_all_watches), STORY(etcd_watch_from_a_negative_revision),
+        STORY(etcd_status_after_a_restart),
     };
     return RUN_TESTS(tests);
 }
