@@ -5,13 +5,31 @@
 
 #include "jepsen/check/check.h"
 #include "jepsen/history/files.h"
+#include "jepsen/history/porcupine.h"
 
 #include "common/process/flags.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 
-static int judge(const struct check *c, const char *name, const struct check_options *o)
+struct logs {
+    const char *directory;
+    bool created;
+};
+
+/* The directory must be new, so that it holds no log of another history. */
+static int write_log(void *arg, const char *name, struct slice text, struct err *reterr)
+{
+    struct logs *logs = arg;
+    if (!logs->created && mkdir(logs->directory, 0777) != 0)
+        return err_set_errno(reterr, errno, "cannot create the directory %s", logs->directory);
+    logs->created = true;
+    return file_create(logs->directory, name, text, reterr);
+}
+
+static int judge(const struct check *c, const char *name, const char *porcupine, const struct check_options *o)
 {
     static const int codes[] = {[VERDICT_VALID] = 0, [VERDICT_INVALID] = 1, [VERDICT_UNKNOWN] = 2};
     struct buf text = {0}, out = {0};
@@ -19,7 +37,8 @@ static int judge(const struct check *c, const char *name, const struct check_opt
     struct report r = {0};
     struct err err;
     int code = 2;
-    if (file_read(name, &text, &err) != 0 || history_read(&h, buf_slice(&text), &err) != 0) {
+    if (file_read(name, &text, &err) != 0 || history_read(&h, buf_slice(&text), &err) != 0 ||
+        (porcupine != NULL && porcupine_export(&h, c->workload, write_log, &(struct logs){.directory = porcupine}, &err) != 0)) {
         fprintf(stderr, "jepsen-check: %s: %s\n", name, err.message);
     } else {
         buf_release(&text);
@@ -52,7 +71,7 @@ static int usage(const struct flag *flags, bool asked)
 
 int main(int argc, char **argv)
 {
-    const char *workload = "";
+    const char *workload = "", *porcupine = NULL;
     int64_t steps = CHECK_STEPS_MAX, surge = CHECK_SURGE;
     unsigned late_ms = CHECK_LATE_MS;
     const struct flag flags[] = {
@@ -60,6 +79,7 @@ int main(int argc, char **argv)
         {"steps", FLAG_INT, &steps, "maximum steps of a search; beyond that the result is unknown", 0, NULL},
         {"late", FLAG_MS, &late_ms, "lease: how long after its expiry a lease may still be seen", 0, NULL},
         {"surge", FLAG_INT, &surge, "controllers: number of pods allowed above the desired number", 0, NULL},
+        {"porcupine", FLAG_TEXT, &porcupine, "register, set, append, api: also export the history for Porcupine, into this new directory", 0, NULL},
         {0},
     };
     struct flags_result parsed;
@@ -75,7 +95,7 @@ int main(int argc, char **argv)
     else if (steps < 1 || surge < 1)
         fprintf(stderr, "jepsen-check: --steps and --surge must be at least 1\n");
     else
-        code = judge(c, parsed.arguments[0],
+        code = judge(c, parsed.arguments[0], porcupine,
                      &(struct check_options){.steps_max = (uint64_t)steps, .late_ms = late_ms, .surge = surge});
     flags_release(&parsed);
     return code;

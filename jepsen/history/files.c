@@ -20,3 +20,15 @@ int file_read(const char *name, struct buf *out, struct err *reterr)
         return err_set(reterr, ERR_TOO_LARGE, "%s: more than %zu bytes", name, FILE_BYTES_MAX);
     return 0;
 }
+
+int file_create(const char *directory, const char *name, struct slice text, struct err *reterr)
+{
+    struct buf path = {0};
+    buf_printf(&path, "%s/%s", directory, name);
+    const int fd = open(path.data, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    int failure = fd < 0 ? errno : fd_write_all(fd, text);
+    if (fd >= 0 && close(fd) != 0 && failure == 0)
+        failure = errno;
+    buf_release(&path);
+    return failure == 0 ? 0 : err_set_errno(reterr, failure, "%s/%s", directory, name);
+}

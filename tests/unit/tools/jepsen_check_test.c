@@ -3,8 +3,10 @@
 
 #include "common/env/random.h"
 #include "jepsen/check/check.h"
+#include "jepsen/history/files.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define I(process, f, ...) "{:process " #process " :type :invoke :f :" #f " :value " #__VA_ARGS__ "}\n"
 #define O(process, f, ...) "{:process " #process " :type :ok :f :" #f " :value " #__VA_ARGS__ "}\n"
@@ -21,6 +23,22 @@ struct planted {
     const char *text;
 };
 
+/* jepsen/porcupine sets JEPSEN_HISTORIES, to get a second verdict on each history that has one. */
+static void save_history(const char *workload, const struct history *h, const struct report *r)
+{
+    static unsigned count;
+    const char *directory = getenv("JEPSEN_HISTORIES");
+    struct buf name = {0}, text = {0};
+    if (directory == NULL || r->verdict == VERDICT_UNKNOWN)
+        return;
+    buf_printf(&name, "%s.%s.%u.edn", workload, r->kind_count == 0 ? "valid" : r->kinds[0].name, ++count);
+    for (size_t i = 0; i < h->count; i++)
+        operation_print(&text, &h->operations[i]);
+    assert_ok(file_create(directory, name.data, buf_slice(&text), NULL));
+    buf_release(&name);
+    buf_release(&text);
+}
+
 static void judge(const char *workload, const struct planted *p)
 {
     struct history h = {0};
@@ -32,6 +50,7 @@ static void judge(const char *workload, const struct planted *p)
     if (r.verdict != p->verdict || (p->anomaly != NULL && (report_count(&r, p->anomaly) == 0 ||
                                                               (r.kind_count != 1 && strcmp(p->anomaly, "gap") != 0))) /* a gap shows in more ways */)
         fail_msg("wanted %s, got:\n%s\nof:\n%s", p->anomaly == NULL ? "no anomaly" : p->anomaly, out.data, p->text);
+    save_history(workload, &h, &r);
     report_release(&r);
     history_release(&h);
     buf_release(&out);
@@ -520,6 +539,7 @@ static void one_wrong_read(void **state)
         m.h.operations[at].value = pair(&m, m.h.operations[at].value.items[0], edn_int(77)); /* a value nobody wrote */
         check_history(&checker_register, &m.h, &(struct check_options){0}, &r);
         assert_int_equal(r.verdict, VERDICT_INVALID);
+        save_history("register", &m.h, &r);
         report_release(&r);
         history_release(&m.h);
     }
