@@ -41,25 +41,31 @@ static void count_reasons(struct cycle *c, struct decision *ret)
     }
 }
 
-/* Not while somebody is already on his way out of the node that it was promised. */
-static bool may_look_for_victims(const struct snapshot *s, const struct pod_info *pod)
+/* The pod's nominated node while pods of lower priority terminate there, or NULL. */
+static const struct node_info *awaited_node(const struct snapshot *s, const struct pod_info *pod)
 {
     const struct node_info *promised = map_get(&s->nodes, json_string_at(pod->tree, "status.nominatedNodeName"));
-    if (promised == NULL)
-        return true;
+    if (promised == NULL || !promised->known)
+        return NULL;
     LIST_FOR_EACH(at, &promised->pods) {
         const struct placed_pod *p = container_of(at, struct placed_pod, link);
         if (p->deleting && p->priority < pod->priority)
-            return false;
+            return promised;
     }
-    return true;
+    return NULL;
 }
 
 static void look_for_victims(struct cycle *c, struct decision *ret)
 {
     struct preemption p;
-    if (!ret->may_preempt || !may_look_for_victims(c->snapshot, c->pod))
+    if (!ret->may_preempt)
         return;
+    const struct node_info *awaited = awaited_node(c->snapshot, c->pod);
+    if (awaited != NULL) {
+        preemption_on(c, awaited, &p); /* a pod of higher priority may have taken its place */
+        ret->awaited = p.node != NULL ? awaited->name : NULL;
+        return;
+    }
     if (c->pod->advice != NULL && c->pod->advice->victims != NULL)
         preemption_among(c, c->pod->advice->victims, &p);
     else

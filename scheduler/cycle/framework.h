@@ -29,6 +29,7 @@ struct decision {
     const char *nominated;
     struct placed_pod **victims; /* decision_release */
     size_t victim_count;
+    const char *awaited; /* instead of `nominated`: the node of an earlier nomination, whose victims still terminate */
 };
 void decision_release(struct decision *d);
 

@@ -128,6 +128,8 @@ static void give_up_for_now(struct scheduler_session *s, const struct object *po
         preempt(s, pod, info, d);
     else
         post_filter(s, info);
+    if (d->awaited != NULL) /* work() has released the reservation for this cycle */
+        snapshot_nominate(&s->snapshot, info, d->awaited);
     buf_release(&text);
 }
 

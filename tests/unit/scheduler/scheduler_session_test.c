@@ -452,6 +452,36 @@ static void preempt(void **state, const char *config, const char *names, const c
     stop(&w);
 }
 
+static void add_pod_with_cpus(struct fixture *f, const char *name, const char *fields, int cpus)
+{
+    make(f, "POST " PODS,
+         "{'metadata':{'name':'%s'},'spec':{%s'containers':[{'name':'c','image':'i:1',"
+         "'resources':{'requests':{'cpu':'%d'}}}]}}",
+         name, fields, cpus);
+    direct_run_ms(&f->d, 500);
+}
+
+/* The first victim's end gives the preemptor another cycle, in which it does not fit yet. */
+static void a_preemptor_keeps_its_capacity_while_victims_terminate(void **state)
+{
+    struct world w = {.f = *state};
+    add_node(w.f, "n1");
+    make(w.f, "POST /apis/scheduling.k8s.io/v1/priorityclasses", "{'metadata':{'name':'high'},'value':100}");
+    add_pod_with_cpus(w.f, "low-1", "'nodeName':'n1',", 2);
+    add_pod_with_cpus(w.f, "low-2", "'nodeName':'n1',", 2);
+    start(&w);
+    add_pod_with_cpus(w.f, "p", "'priorityClassName':'high',", 4);
+    assert_true(is_leaving(w.f, "low-1") && is_leaving(w.f, "low-2"));
+    make(w.f, "DELETE " PODS "/low-1", "{'gracePeriodSeconds':0}");
+    direct_run_ms(&w.f->d, 15000);
+    add_pod_with_cpus(w.f, "replacement", "", 2);
+    assert_at(w.f, PODS "/replacement", "spec.nodeName", "");
+    make(w.f, "DELETE " PODS "/low-2", "{'gracePeriodSeconds':0}");
+    direct_run_ms(&w.f->d, 15000);
+    assert_at(w.f, PODS "/p", "spec.nodeName", "n1");
+    stop(&w);
+}
+
 #define PREEMPTS CONFIG("{urlPrefix: '" EXTENDER "', preemptVerb: preempt, nodeCacheCapable: true}")
 
 static void an_extender_names_the_first(void **state)
@@ -1070,6 +1100,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(an_extender_counts_alone, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_binds, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_that_may_fail_does_not_bind, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_preemptor_keeps_its_capacity_while_victims_terminate, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_names_the_first, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_names_the_second, setup, teardown),
         cmocka_unit_test_setup_teardown(an_extender_is_shown_the_victims, setup, teardown),
