@@ -16,11 +16,11 @@ struct setting {
 
 static const struct setting of_pod[] = {
     {"os.name", ONE_OF, "linux", false},
-    {.path = "securityContext.windowsOptions"},
+    {.path = "securityContext.windowsOptions", .told = true},
 };
 static const struct setting of_container[] = {
     {.path = "lifecycle.stopSignal"},
-    {.path = "securityContext.windowsOptions"},
+    {.path = "securityContext.windowsOptions", .told = true},
     {"securityContext.procMount", ONE_OF, "Default,Unmasked", false},
 };
 static const struct setting of_volume[] = {

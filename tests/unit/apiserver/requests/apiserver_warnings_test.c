@@ -9,7 +9,7 @@
 #define DRIVERS "/apis/storage.k8s.io/v1/csidrivers"
 #define DRIVER(name) "{\"metadata\":{\"name\":\"" name "\"},\"spec\":{\"seLinuxMount\":true}}"
 #define WINDOWS(user) "\"securityContext\":{\"windowsOptions\":{\"runAsUserName\":\"" user "\"}}"
-#define ONLY_LINUX "securityContext.windowsOptions: nodes run only Linux: the pod does not start"
+#define ONLY_LINUX "securityContext.windowsOptions: nodes run only Linux: the pod runs without these options"
 #define POD(spec)                                                                                                      \
     "{\"metadata\":{\"name\":\"p\"},\"spec\":{" spec "\"containers\":[{\"name\":\"c\",\"image\":\"i:1\"}]}}"
 #define TEMPLATE(spec)                                                                                                 \
