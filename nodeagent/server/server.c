@@ -278,12 +278,21 @@ static bool health_needs_review(const struct nodeagent *a, const struct net_peer
     return a->guards_health && (peer == NULL || peer->common_name[0] == '\0');
 }
 
+static bool has_allowed_method(const struct http_exchange *x)
+{
+    const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
+    const bool sends = slice_is(x->request.method, "POST") && slice_is(x->request.path, "/pods");
+    return slice_is(x->request.method, "GET") || connects || sends || is_request(x, "DELETE", "/pods/");
+}
+
 static void serve_allowed(void *agent, struct http_exchange *x)
 {
     struct nodeagent *a = agent;
     const struct slice path = x->request.path, logs = SLICE("/containerLogs/"), exec = SLICE("/exec/"), attach = SLICE("/attach/");
     const struct slice forward = SLICE("/portForward/");
-    if (is_request(x, "DELETE", "/pods/"))
+    if (!has_allowed_method(x))
+        server_respond(x, 405, "only GET is allowed\n");
+    else if (is_request(x, "DELETE", "/pods/"))
         serve_static_pod(a, x, slice_from(path, strlen("/pods/")));
     else if (is_request(x, "POST", "/pods"))
         serve_static_pod(a, x, (struct slice){NULL, 0});
@@ -329,11 +338,7 @@ void nodeagent_handle(void *agent, struct http_exchange *x)
 {
     struct nodeagent *a = agent;
     const struct slice path = x->request.path;
-    const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
-    const bool sends = slice_is(x->request.method, "POST") && slice_is(path, "/pods");
-    if (!slice_is(x->request.method, "GET") && !connects && !sends && !is_request(x, "DELETE", "/pods/"))
-        server_respond(x, 405, "only GET is allowed\n");
-    else if (is_health(path) && !health_needs_review(a, x->request.peer))
+    if (is_health(path) && has_allowed_method(x) && !health_needs_review(a, x->request.peer))
         serve_health(a, x);
     else if (a->close.begun)
         server_respond(x, 503, "the node agent is shutting down\n");
