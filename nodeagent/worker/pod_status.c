@@ -26,7 +26,7 @@ static void put_time(struct json_doc *d, struct json *object, const char *key, i
 
 /* --- containers --- */
 
-static const char *end_reason(const struct runtime_exit *exit)
+const char *pod_exit_reason(const struct runtime_exit *exit)
 {
     if (exit->reset)
         return POD_RESET_REASON;
@@ -47,7 +47,7 @@ static void put_terminated(struct builder *b, struct json *state, const struct r
 {
     struct json *terminated = json_ensure_object(b->d, state, "terminated");
     json_set_int(b->d, terminated, "exitCode", exit->code);
-    json_set_str(b->d, terminated, "reason", end_reason(exit));
+    json_set_str(b->d, terminated, "reason", pod_exit_reason(exit));
     if (exit->message[0] != '\0')
         json_set_string(b->d, terminated, "message", message_share(b->pod, exit->message));
     put_time(b->d, terminated, "startedAt", started_ms);
@@ -384,7 +384,8 @@ static void put_amounts(struct builder *b, struct json *to, const char *key, con
         const struct amount *one = &of_spec->list[i];
         const struct quantity *has = amounts_get(&all, one->name);
         const bool is_resizable = slice_is(one->name, "cpu") || slice_is(one->name, "memory");
-        if (!is_resizable || (has != NULL && has->nano == one->is.nano))
+        int64_t (*const rounded)(struct quantity) = slice_is(one->name, "cpu") ? quantity_milli : quantity_value; /* as in `granted` */
+        if (!is_resizable || (has != NULL && rounded(*has) == rounded(one->is)))
             amounts_set(&all, one->name, one->is);
     }
     if (all.count > 0)

@@ -24,5 +24,6 @@ struct pod_status_options {
 struct json *pod_status_build(const struct pod_status_options *o, struct json_doc *d);
 /* The number of the container's attempts up to the one in its lastState; 0: it has no lastState. */
 unsigned pod_status_last_attempts(const struct pod *p, const struct pod_observed *o, size_t index);
+const char *pod_exit_reason(const struct runtime_exit *exit); /* of the state `terminated`, such as "OOMKilled" */
 
 #endif

@@ -23,6 +23,7 @@
 #include "nodeagent/image/credentials.h"
 #include "nodeagent/worker/handler.h"
 #include "nodeagent/worker/pod_age.h"
+#include "nodeagent/worker/pod_metrics.h"
 #include "nodeagent/worker/pod_status.h"
 #include "nodeagent/worker/probes.h"
 #include "nodeagent/volume/local_resize.h"
@@ -428,6 +429,7 @@ static void container_refused(struct pod_worker *w, const struct err *why)
     pod_observe_last(c, c);
     pod_observe_start(spec, c, &w->call, now_ms(w));
     pod_observe_end(c, &exit, now_ms(w));
+    pod_metrics_container_ended(w->o->metrics, spec, &exit);
     if (pod_may_restart(w->pod, w->action.index, c))
         wait_reason(c, "RunContainerError", why->message);
     tell(w, spec->name, true, "Failed", "Error: %s", why->message);
@@ -470,6 +472,8 @@ static void container_started(struct pod_worker *w, int status, const struct err
             hook_begin(w, w->action.index, false);
         return;
     }
+    if (c->attempts == 0 && status != ERR_CANCELED)
+        pod_metrics_container_not_started(w->o->metrics, w->pod);
     if (w->call.unstarted && w->action.kind == POD_START_CONTAINER) {
         container_refused(w, why);
         return;
@@ -611,7 +615,10 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
         volumes_written(w, status, why);
         volume_images_got(w, status, why);
         break;
-    case POD_START_SANDBOX: sandbox_started(w, status, why); break;
+    case POD_START_SANDBOX:
+        pod_metrics_sandbox_tried(w->o->metrics, w->pod, status < 0 && status != ERR_CANCELED);
+        sandbox_started(w, status, why);
+        break;
     case POD_STOP_SANDBOX: sandbox_stopped(w, status, why); break;
     case POD_GET_IMAGE: image_got(w, status, why); break;
     case POD_START_CONTAINER:
@@ -1496,8 +1503,10 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
         w->found_ready = false;
     } else {
         struct pod_observed_container *c = observed_named(w, container);
-        if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1)
+        if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1) {
             pod_observe_end(c, exit, now_ms(w));
+            pod_metrics_container_ended(w->o->metrics, &w->pod->containers[c - w->observed.containers], exit);
+        }
         for (size_t i = 0; i < w->found_count; i++)
             if (strcmp(w->found[i].container, container) == 0 && w->found[i].as.attempts == attempt + 1) {
                 w->found[i].as.state = POD_CONTAINER_ENDED;

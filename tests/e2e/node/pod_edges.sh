@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Unusual volumes, the order of ephemeral containers, and health checks with credentials. Needs root.
+# Unusual volumes, the order of ephemeral containers, credentials on the node's port, and counters of pods. Needs root.
 # check-all: kubelet
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
@@ -57,3 +57,20 @@ for path in healthz livez readyz; do
     expect "$path with a token" 200 "$(code $path -H "Authorization: Bearer $token")"
     expect "$path with a certificate" '^ok' "$(kubectl get --raw /api/v1/nodes/node-1/proxy/$path)"
 done
+
+step "credentials are checked before the method"
+expect "without credentials" 401 "$(code metrics --head)"
+expect "without the permission" 403 "$(code metrics --head -H "Authorization: Bearer $token")"
+expect "with the permission" 405 "$(code healthz --head -H "Authorization: Bearer $token")"
+
+step "a pod with options for Windows runs, and starts and exits are counted"
+run_once() { kubectl run "$1" --image keelson/demo:1 --restart Never --overrides "{\"spec\": $2}" --command -- "${@:3}" >/dev/null || fail "run $1"; }
+run_once portable '{"securityContext": {"windowsOptions": {"runAsUserName": "u"}}}' sh -c 'exit 7'
+run_once unstarted '{"hostUsers": false}' /missing
+for series in 'terminated_containers_total.container_type="container",exit_code="7",reason="Error".' started_user_namespaced_pods{,_errors}_total; do
+    until_output 60 "$series" "^kubelet_$series 1$" kubectl get --raw /api/v1/nodes/node-1/proxy/metrics
+done
+
+step "a request for a fraction of a byte is reported as it is written"
+run_once fraction '{"resources": {"requests": {"memory": "10m"}}}' sleep 1000
+until_output 20 "its status" '^10m$' kubectl get pod fraction -o 'jsonpath={.status.allocatedResources.memory}'
