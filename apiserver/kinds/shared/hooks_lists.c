@@ -90,12 +90,6 @@ void check_label1035(struct check *c, const struct json *v)
         check_fail(c, CHECK_INVALID, v, "%s", why.message);
 }
 
-void fill_port_443(struct json_doc *d, struct json *v)
-{
-    if (json_get(v, "port") == NULL)
-        json_set_int(d, v, "port", 443);
-}
-
 void check_kind_name(struct check *c, const struct json *v)
 {
     struct err why;

@@ -159,7 +159,6 @@ void check_driver_name(struct check *c, const char *field, const struct json *v)
 bool text_has(struct slice text, const char *part);
 bool is_object_itself(const char *subresource); /* for `update_uses_quota` */
 bool is_blank(struct slice text); /* empty, or white space only */
-void fill_port_443(struct json_doc *d, struct json *v);
 
 /* What a pod and a pod template show in wide columns: "nginx,sidecar" of the containers' `field`. */
 void containers_text(const struct json *pod_spec, const char *field, struct buf *out);
