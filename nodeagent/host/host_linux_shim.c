@@ -26,6 +26,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/sysmacros.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -173,6 +174,19 @@ static int process_wait(pid_t pid, int64_t limit_ms)
     return is_late ? RUNTIME_LATE : WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
 }
 
+/* crun gives a container's streams to its root user, who may be a tenant's. So they get a null device that is not the
+ * node's. Without the right to make one, an empty pipe serves. */
+static int private_null(void)
+{
+    char path[40];
+    int ends[2];
+    (void)snprintf(path, sizeof path, "/dev/.keelson-null-%d", (int)getpid());
+    (void)mknod(path, S_IFCHR | 0666, makedev(1, 3)); /* a killed shim may have left it */
+    const int fd = open(path, O_RDWR | O_CLOEXEC);
+    (void)unlink(path);
+    return fd >= 0 || pipe2(ends, O_CLOEXEC) != 0 ? fd : ends[0];
+}
+
 /* Runs the runtime with the container's pipes as its streams, -1 and NULL: /dev/null; 0 or its exit code, -1 when it did
  * not start, RUNTIME_LATE. */
 static int runtime_run(struct shim *s, const char *const *arguments, const int streams[3], int64_t limit_ms)
@@ -185,7 +199,7 @@ static int runtime_run(struct shim *s, const char *const *arguments, const int s
         argv[count++] = *arguments;
     pid_t pid = fork();
     if (pid == 0) {
-        int null_fd = open("/dev/null", O_RDWR | O_CLOEXEC);
+        int null_fd = streams != NULL ? private_null() : open("/dev/null", O_RDWR | O_CLOEXEC);
         sigset_t none;
         (void)prctl(PR_SET_PDEATHSIG, SIGKILL, 0, 0, 0); /* what a shim did not bring to its end is begun anew */
         sigemptyset(&none);

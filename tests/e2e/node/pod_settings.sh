@@ -94,6 +94,7 @@ until_true 5 "it is root to itself" seen
 [ "$(stat -c %u "$CLUSTER_DIR"/data/node-*/run/"$(kubectl get pod foreign -o 'jsonpath={.metadata.uid}')"/volumes/e/f)" = 0 ] || fail "the owner on disk"
 nobody() { [ "$(stat -c %u "/proc/$(pgrep -fx 'sleep 998')")" -ge 65536 ]; }
 until_true 5 "it is nobody to the machine" nobody
+expect "the owner of the node's /dev/null" "^0$" "$(stat -c %u /dev/null)"
 expect "a command" "^0$" "$(kubectl exec foreign -- id -u)"
 kubectl delete pod foreign --now >/dev/null 2>&1 || fail "delete"
 fi
