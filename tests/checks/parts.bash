@@ -161,6 +161,13 @@ part_suite() {
     step alone 400 "Kubernetes' tests outside Conformance" tests/checks/commands suite others
 }
 
+part_verdicts() {
+    covers_everything
+    skips 'is missing' "the checkers are not in the repository"
+    step alone 120 "Porcupine agrees with our checker" jepsen/porcupine "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
+    step alone 120 "etcd's robustness suite" tests/robustness/run "${KEELSON_VERDICTS:-KEELSON_VERDICTS}"
+}
+
 part_debian() {
     covers_everything
     skips_of_make_test
