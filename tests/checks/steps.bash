@@ -28,9 +28,9 @@ add_step() { # kind, seconds, name, command…
 }
 
 begin_step() { # kind
-    local -n queue=$1_left
-    local name=${queue[0]} niceness=0 directory file
-    queue=("${queue[@]:1}") directory=${evidence[$name]} file=$(file_of "$name")
+    local -n next=$1_left
+    local name=${next[0]} niceness=0 directory file
+    next=("${next[@]:1}") directory=${evidence[$name]} file=$(file_of "$name")
     [ "$1" != busy ] || niceness=19
     [[ $name != unit/* ]] || niceness=3 # tests with real sockets have real timeouts, which they miss at the lowest priority
     [ -d "$directory" ] || mkdir -m 1777 "$directory"
