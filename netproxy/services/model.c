@@ -138,7 +138,8 @@ static void index_slices(struct work *w)
     for (size_t i = 0; i < w->in->slice_count; i++) {
         const struct json *slice = w->in->slices[i];
         struct slice service = json_string(label(slice, SLICES_LABEL)), type = json_string_at(slice, "addressType");
-        if (service.size == 0 || (type.size > 0 && !slice_is(type, ip_family_name(w->in->family))))
+        if (service.size == 0 || label(slice, "service.kubernetes.io/headless") != NULL ||
+            (type.size > 0 && !slice_is(type, ip_family_name(w->in->family))))
             continue;
         struct slice key = slice_str(arena_printf(
             arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(slice, "metadata.namespace")), SLICE_ARGS(service)));

@@ -202,6 +202,22 @@ static void ignored_and_malformed(void **state)
     end(&in, &r);
 }
 
+static void a_slice_with_the_headless_label_is_ignored(void **state)
+{
+    (void)state;
+    struct input in;
+    struct rules r;
+    begin(&in);
+    service(&in, "web", WEB);
+    slice_for(&in, "web", HTTP, TWO);
+    slice_for(&in, "web", HTTP, "{\"addresses\":[\"10.244.3.2\"]}");
+    json_set_str(in.doc, json_at(in.slices[0], "metadata.labels"), "service.kubernetes.io/headless", "");
+    model(&in, &r);
+    assert_int_equal(r.rules[1].endpoint_count, 1);
+    assert_string_equal(r.rules[1].endpoints[0].address, "10.244.3.2");
+    end(&in, &r);
+}
+
 static void labels_that_exclude_a_service(void **state)
 {
     (void)state;
@@ -384,6 +400,7 @@ int main(void)
         cmocka_unit_test(local_policies),
         cmocka_unit_test(ignored_and_malformed),
         cmocka_unit_test(labels_that_exclude_a_service),
+        cmocka_unit_test(a_slice_with_the_headless_label_is_ignored),
         cmocka_unit_test(affinity_and_claims),
         cmocka_unit_test(addresses),
         cmocka_unit_test(both_families),
