@@ -17,6 +17,7 @@
 #include "tests/samples/samples.h"
 #include "tests/support/fake_view.h"
 
+#include <signal.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -278,6 +279,7 @@ static bool aborts(const struct object *o, const struct json *tree, const char *
     int status;
     const pid_t child = fork();
     if (child == 0) {
+        (void)signal(SIGABRT, SIG_DFL); /* no sanitizer's report */
         close(STDERR_FILENO);
         _exit(tree != NULL ? json_at(tree, path) != NULL : json_pick(bytes_slice(o->json), &path, 1, &value, NULL));
     }
