@@ -53,5 +53,6 @@ int host_mount_main(int argc, char **argv)
     const char *command[] = {program, argv[3], target, "-o", argv[4], NULL};
     (void)execvp(program, (char *const *)command);
     (void)fprintf(stderr, "cannot run %s: is it installed? (%s)\n", program, strerror(errno));
-    return 1; /* the exit frees `program` */
+    mem_free(program);
+    return 1;
 }
