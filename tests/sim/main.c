@@ -23,7 +23,7 @@ static void on_abort(int number)
 
 static int usage(void)
 {
-    fputs("usage: sim --seed N | --seeds A-B [--members 1|3|5] [--witness] [--scenario NAME] [--store] [--fixed] [--verbose]\n"
+    fputs("usage: sim --seed N | --seeds A-B [--members 1..5] [--witness] [--scenario NAME] [--store] [--fixed] [--verbose]\n"
           "           [--seconds N] [--first] [--reach] [--stops]\n", stderr);
     return 2;
 }
@@ -123,7 +123,7 @@ int main(int argc, char **argv)
             to = strtoull(end + 1, &end, 10);
         } else if (strcmp(argv[i - 1], "--members") == 0) {
             o.members = strtoul(value, &end, 10);
-            if (o.members != 1 && o.members != 3 && o.members != 5)
+            if (o.members < 1 || o.members > 5)
                 return usage();
         } else if (strcmp(argv[i - 1], "--seconds") == 0) {
             seconds = strtoull(value, &end, 10);

@@ -3,6 +3,7 @@
  * compacted_follower   R1: a leader that never compacted, and never heard an answer, probes a follower that has compacted
  * deposed_leader       R2: a leader that was cut off with thousands of entries comes back; bounded in virtual time
  * stale_read           reads at a leader that was cut off while the others went on
+ * read_of_half         a leader that reaches only half of the voters, itself included, confirms no read; for an even number
  * paused_leader        requests that reach a leader while it sleeps and the others go on; it reads them before its timers fire
  * power_loss           all members lose their power the moment a write is acknowledged (scenario_store.c)
  * lost_record          R21, R22: a follower that has forgotten what it acknowledged (forget.c)
@@ -170,6 +171,29 @@ static void stale_read(struct sim *s)
     scenario_converge(s, 5000);
 }
 
+static void read_of_half_done(struct read_index *r, int status)
+{
+    if (status == 0)
+        sim_violation(r->data, "half of the voters confirmed a read");
+}
+
+static void read_of_half(struct sim *s)
+{
+    static struct read_index read; /* the driver may hold it until the history ends */
+    scenario_start(s, 1ull << 40, 1);
+    struct sim_node *n = scenario_elect(s);
+    if (n == NULL)
+        return;
+    sim_run_until(s, s->now_us + 300 * MS); /* the leader commits an entry of its term */
+    for (size_t i = 1; i <= (s->members + 1) / 2; i++)
+        isolate(s, (n->index + i) % s->members, true);
+    read = (struct read_index){.done = read_of_half_done, .data = s};
+    driver_read_index(n->driver, &read);
+    sim_run_until(s, s->now_us + 20000 * MS);
+    memset(s->net.blocked, 0, sizeof s->net.blocked);
+    scenario_converge(s, 5000);
+}
+
 static void paused_leader(struct sim *s)
 {
     scenario_start(s, 1ull << 40, 1);
@@ -319,6 +343,7 @@ bool scenario_run(struct sim *s, const char *name)
         {"compacted_follower", compacted_follower},
         {"deposed_leader", deposed_leader},
         {"stale_read", stale_read},
+        {"read_of_half", read_of_half},
         {"paused_leader", paused_leader},
         {"quick_snapshots", quick_snapshots},
         {"unsettled_change", unsettled_change},

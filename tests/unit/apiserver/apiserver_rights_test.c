@@ -798,9 +798,42 @@ static void a_decision_is_deleted_and_expires_with_its_event(void **state)
 
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+static void a_token_does_not_pass_to_a_new_object_of_the_same_name(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, CREATE(NS "/serviceaccounts", NAMED("x")), CREATE(NS "/secrets", NAMED("x")));
+    char *plain = field_of(f, TOKEN_OF("x"), "{'spec':{}}", "status.token");
+    char *bound = field_of(f, TOKEN_OF("x"), BOUND("Secret"), "status.token");
+    assert_token(f, bound, true);
+    expect(f, "DELETE " NS "/secrets/x", "", 200, "");
+    EXPECT(f, CREATE(NS "/secrets", NAMED("x")));
+    assert_token(f, bound, false);
+    assert_token(f, plain, true);
+    expect(f, "DELETE " NS "/serviceaccounts/x", "", 200, "");
+    EXPECT(f, CREATE(NS "/serviceaccounts", NAMED("x")));
+    assert_token(f, plain, false);
+    mem_free(plain);
+    mem_free(bound);
+}
+
+static void a_deletion_needs_its_preconditions(void **state)
+{
+    struct fixture *f = *state;
+    EXPECT(f, CREATE(NS "/secrets", NAMED("x")));
+    char *version = field_of(f, "GET " NS "/secrets/x", "", "metadata.resourceVersion");
+    char *current = mem_printf("{'preconditions':{'resourceVersion':'%s'}}", version);
+    expect(f, "DELETE " NS "/secrets/x", "{'preconditions':{'resourceVersion':'1'}}", 409, "");
+    expect(f, "DELETE " NS "/secrets/x", "{'preconditions':{'uid':'another'}}", 409, "");
+    expect(f, "DELETE " NS "/secrets/x", current, 200, "");
+    mem_free(current);
+    mem_free(version);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CASE(a_deletion_needs_its_preconditions),
+        CASE(a_token_does_not_pass_to_a_new_object_of_the_same_name),
         CASE(a_user_named_star_is_one_user),
         CASE(an_empty_subresource_matches_nothing),
         CASE(names_that_differ_after_a_nul_are_two_roles),

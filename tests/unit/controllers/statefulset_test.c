@@ -217,9 +217,25 @@ static void strangers_stay_strangers(void **state)
     plan_free(p);
 }
 
+static void the_partition_counts_from_the_first_ordinal(void **state)
+{
+    struct fixture *f = *state;
+    set_spec(f, "a:1", "\"replicas\":2,\"ordinals\":{\"start\":5}");
+    plan_free(reconcile(f, f->old));
+    add_pod(f, "db-6", f->old, "Running", false);
+    set_spec(f, "a:2",
+             "\"replicas\":2,\"ordinals\":{\"start\":5},\"updateStrategy\":{\"type\":\"RollingUpdate\","
+             "\"rollingUpdate\":{\"partition\":1}}");
+    struct plan *p = reconcile(f, f->new);
+    const struct json *containers = json_at(fake_plan_find(p, PLAN_CREATE, 0)->body, "spec.containers");
+    assert_slice_equal(json_string_at(json_element(containers, 0), "image"), "a:1");
+    assert_plan(p, "+db-5");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(the_partition_counts_from_the_first_ordinal, setup, teardown),
         cmocka_unit_test_setup_teardown(comes_in_order, setup, teardown),
         cmocka_unit_test_setup_teardown(comes_at_once_where_told, setup, teardown),
         cmocka_unit_test_setup_teardown(identity, setup, teardown),

@@ -139,6 +139,7 @@ static void endpoints_of_all_slices(void **state)
         size_t served;
     } cases[] = {{"\"ready\":true", 500},
                  {"\"ready\":false,\"serving\":true,\"terminating\":true", 500},
+                 {"\"ready\":false,\"serving\":false,\"terminating\":true", 0},
                  {"\"ready\":false,\"serving\":true", 0}};
     struct input in;
     struct rules r;

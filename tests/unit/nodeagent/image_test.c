@@ -518,6 +518,23 @@ static void a_layer_may_be_discarded_twice_before_a_collection(void **state)
     shell(f, "[ ! -e $1/layers/x.new ]", NULL);
 }
 
+static void a_manifest_with_a_wrong_digest_is_refused(void **state)
+{
+    struct fixture *f = *state;
+    struct get g;
+    struct buf name = {0};
+    shell(f,
+          "digest=$(jq -r '.manifests[0].digest' $1/layout/index.json); sed -i 's/^{/{ /' "
+          "$1/layout/blobs/sha256/${digest#*:}; "
+          "printf keelson/demo@$digest",
+          &name);
+    registry_start(f);
+    store_open(f, false, 0);
+    assert_int_equal(get(f, &g, name.data, "sesame"), ERR_UNAVAILABLE);
+    assert_non_null(strstr(g.err.message, "the manifest does not match the digest"));
+    buf_release(&name);
+}
+
 int main(int argc, char **argv)
 {
     const int helper = host_helper_main(argc, argv);
@@ -530,6 +547,7 @@ int main(int argc, char **argv)
         return 1;
     }
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_manifest_with_a_wrong_digest_is_refused, setup, teardown),
         cmocka_unit_test(references),
         cmocka_unit_test(logins_are_tried_in_a_kubelets_order),
         cmocka_unit_test_setup_teardown(layers_in_every_format, setup, teardown),

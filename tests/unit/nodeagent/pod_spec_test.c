@@ -231,9 +231,20 @@ static void host_names_are_cut(void **state)
     }
 }
 
+static void containers_inherit_run_as_non_root(void **state UNUSED)
+{
+    struct pod *p = NULL;
+    assert_ok(parse("{" META ",\"spec\":{\"securityContext\":{\"runAsNonRoot\":true},\"containers\":[{\"name\":\"a\",\"image\":\"i\"},"
+                    "{\"name\":\"b\",\"image\":\"i\",\"securityContext\":{\"runAsNonRoot\":false}}]}}", &p, NULL));
+    assert_true(p->containers[0].non_root);
+    assert_false(p->containers[1].non_root);
+    pod_free(p);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(containers_inherit_run_as_non_root),
         cmocka_unit_test(host_names_are_cut),
         cmocka_unit_test(expands),     cmocka_unit_test(quantities),       cmocka_unit_test(bad_pods),
         cmocka_unit_test(qos_classes), cmocka_unit_test(image_references), cmocka_unit_test(runtime_configuration),

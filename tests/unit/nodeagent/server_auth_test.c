@@ -15,6 +15,8 @@ struct fixture {
     struct server_auth *auth;
     size_t reviews;
     bool down;
+    const char *path; /* NULL: /metrics */
+    char last_review[1024];
 };
 
 struct request {
@@ -30,6 +32,7 @@ static int review(void *arg, const struct http_call *c, struct buf *out)
     struct fixture *f = arg;
     const bool good = memmem(c->body.data, c->body.size, "good", 4) != NULL;
     f->reviews++;
+    (void)snprintf(f->last_review, sizeof f->last_review, "%.*s", SLICE_ARGS(c->body));
     buf_append_str(out, good ? "{\"status\":{\"authenticated\":true,\"allowed\":true,\"user\":{\"username\":\"good\"}}}"
                              : "{\"status\":{}}");
     return f->down ? 500 : 201;
@@ -52,10 +55,11 @@ static void allowed(void *arg, struct http_exchange *x)
 static void begin(struct fixture *f, struct request *r, const char *token, int number)
 {
     static const struct http_exchange_ops ops = {.respond = on_respond};
-    *r = (struct request){
-        .x = {
-            .ops = &ops,
-            .request = {.method = SLICE("GET"), .path = SLICE("/metrics"), .headers = &r->header, .header_count = 1}}};
+    *r = (struct request){.x = {.ops = &ops,
+                                .request = {.method = SLICE("GET"),
+                                            .path = slice_str(f->path != NULL ? f->path : "/metrics"),
+                                            .headers = &r->header,
+                                            .header_count = 1}}};
     (void)snprintf(r->value, sizeof r->value, "Bearer %s%d", token, number);
     r->header = (struct http_header){SLICE("Authorization"), slice_str(r->value)};
     server_auth_check(f->auth, &r->x);
@@ -148,9 +152,25 @@ static void waiting_requests_are_limited(void **state)
     assert_int_equal(r[1].status, 503);
 }
 
+static void each_path_needs_its_subresource(void **state)
+{
+    static const char *const rows[][2] = {{"/exec/n/p/c", "\"proxy\""},
+                                          {"/stats/summary", "\"stats\""},
+                                          {"/containerLogs/n/p/c", "\"proxy\""},
+                                          {"/logs/syslog", "\"log\""},
+                                          {"/metrics/cadvisor", "\"metrics\""}};
+    struct fixture *f = *state;
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        f->path = rows[i][0];
+        assert_true(scrape(f, "good", 0, 200) > 0);
+        assert_non_null(strstr(f->last_review, rows[i][1]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_path_needs_its_subresource, setup, teardown),
         cmocka_unit_test_setup_teardown(verdicts_expire, setup, teardown),
         cmocka_unit_test_setup_teardown(wrong_tokens_evict_only_refusals, setup, teardown),
         cmocka_unit_test_setup_teardown(waiting_requests_are_limited, setup, teardown),

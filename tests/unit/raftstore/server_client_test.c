@@ -1595,6 +1595,7 @@ static void users(void **state)
     assert_int_equal(try_put(k, c, "a", message), ERR_PERMISSION);
     assert_string_equal(message, "etcdserver: user name is empty");
     assert_int_equal(change_users(k, c, (struct auth_change){.verb = AUTH_DISABLE}), ERR_PERMISSION);
+    assert_int_equal(read_part(k, c, &(struct reader){.done = 0}, 0, 5000), ERR_PERMISSION); /* a snapshot has every key */
 
     struct store_client *wrong = client_as(k, "root", "U*V"), *right = client_as(k, "root", "U*U");
     assert_int_equal(try_put(k, wrong, "a", message), ERR_PERMISSION);

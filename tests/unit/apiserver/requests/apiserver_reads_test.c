@@ -1,6 +1,6 @@
 /* Reads in their finer points: streaming lists, selections that objects enter and leave, pages of the past,
  * compression. */
-#include "tests/support/api/api_fixture.h"
+#include "tests/support/api/api_expect.h"
 
 #include "apiserver/kinds/kinds.h"
 
@@ -495,9 +495,25 @@ static void test_a_hand_in_the_store(void **state)
                      201);
 }
 
+/* The change is the first revision after the cache's list. */
+static void test_no_revision_is_lost_between_list_and_watch(void **state)
+{
+    struct fixture *f = *state;
+    direct_hold(&f->d, "/registry/configmaps/", true);
+    direct_run_ms(&f->d, 3000);
+    direct_resume(&f->d);
+    const int64_t listed = mvcc_revision(f->d.mvcc);
+    direct_run_ms(&f->d, 1);
+    assert_int_equal(mvcc_revision(f->d.mvcc), listed);
+    direct_put(&f->d, SLICE("/registry/configmaps/default/next"),
+               SLICE("{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"next\",\"namespace\":\"default\",\"uid\":\"u\"}}"));
+    expect(f, "GET /api/v1/namespaces/default/configmaps?resourceVersion=0", "", 200, "next");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_no_revision_is_lost_between_list_and_watch, setup, teardown),
         cmocka_unit_test_setup_teardown(test_streaming_list, setup, teardown),
         cmocka_unit_test_setup_teardown(test_bookmark_as_table, setup, teardown),
         cmocka_unit_test_setup_teardown(test_leaving_a_selection, setup, teardown),

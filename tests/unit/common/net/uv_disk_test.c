@@ -12,6 +12,7 @@
 #include <sys/resource.h>
 #include <stdio.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 struct fixture {
@@ -443,9 +444,55 @@ static void a_snapshot_is_taken_while_the_store_changes(void **state)
     apply_free(b);
 }
 
+/* These replace libc's in this program. A power cut shows a missing sync only now and then, and ext4 hides a directory's. */
+static _Atomic int file_syncs, directory_syncs;
+
+int fsync(int fd)
+{
+    struct stat st;
+    if (fstat(fd, &st) == 0 && S_ISDIR(st.st_mode))
+        directory_syncs++;
+    else
+        file_syncs++;
+    return (int)syscall(SYS_fsync, fd);
+}
+
+int fdatasync(int fd)
+{
+    file_syncs++;
+    return (int)syscall(SYS_fdatasync, fd);
+}
+
+static void each_job_syncs_what_it_changes(void **state)
+{
+    struct fixture *f = *state;
+    const struct {
+        struct disk_job job;
+        int files, directories;
+    } rows[] = {
+        {{.kind = DISK_CREATE, .name = "one"}, 1, 1},
+        {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text")}, 0, 0},
+        {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text"), .sync = true}, 1, 0},
+        {{.kind = DISK_WRITE, .name = "one", .bytes = SLICE("text"), .sync = true, .bulk = true}, 1, 0},
+        {{.kind = DISK_TRUNCATE, .name = "one", .size = 1}, 1, 0},
+        {{.kind = DISK_RENAME, .name = "one", .to = "two"}, 0, 1},
+        {{.kind = DISK_REMOVE, .name = "two"}, 0, 1},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct job j = {0};
+        file_syncs = directory_syncs = 0;
+        submit(f, &j, 'a', rows[i].job);
+        run_all(f);
+        assert_ok(f->status);
+        assert_int_equal(file_syncs, rows[i].files);
+        assert_int_equal(directory_syncs, rows[i].directories);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_job_syncs_what_it_changes, setup, teardown),
         cmocka_unit_test_setup_teardown(keeps_the_order_of_a_lane, setup, teardown),
         cmocka_unit_test_setup_teardown(whole_blocks_and_parts_of_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(bulk_blocks_and_the_rest, setup, teardown),
