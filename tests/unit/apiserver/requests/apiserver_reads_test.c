@@ -495,19 +495,24 @@ static void test_a_hand_in_the_store(void **state)
                      201);
 }
 
-/* The change is the first revision after the cache's list. */
+/* A write follows each step of a cache that lists again, so one is the first revision after the list. */
 static void test_no_revision_is_lost_between_list_and_watch(void **state)
 {
     struct fixture *f = *state;
-    direct_hold(&f->d, "/registry/configmaps/", true);
-    direct_run_ms(&f->d, 3000);
-    direct_resume(&f->d);
-    const int64_t listed = mvcc_revision(f->d.mvcc);
-    direct_run_ms(&f->d, 1);
-    assert_int_equal(mvcc_revision(f->d.mvcc), listed);
-    direct_put(&f->d, SLICE("/registry/configmaps/default/next"),
-               SLICE("{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"next\",\"namespace\":\"default\",\"uid\":\"u\"}}"));
-    expect(f, "GET /api/v1/namespaces/default/configmaps?resourceVersion=0", "", 200, "next");
+    for (int steps = 0; steps < 12; steps++) {
+        char *key = mem_printf("/registry/configmaps/default/after-%d-steps", steps), *name = strrchr(key, '/') + 1;
+        char *value = mem_printf("{\"kind\":\"ConfigMap\",\"apiVersion\":\"v1\",\"metadata\":{\"name\":\"%s\",\"namespace\":\"default\",\"uid\":\"u\"}}", name);
+        direct_hold(&f->d, "/registry/configmaps/", true);
+        direct_run_ms(&f->d, 3000);
+        direct_resume(&f->d);
+        for (int i = 0; i < steps; i++)
+            (void)direct_step(&f->d, f->d.now_ms);
+        direct_put(&f->d, slice_str(key), slice_str(value));
+        direct_run_ms(&f->d, 3000);
+        expect(f, "GET /api/v1/namespaces/default/configmaps?resourceVersion=0", "", 200, name);
+        mem_free(key);
+        mem_free(value);
+    }
 }
 
 int main(void)
