@@ -104,7 +104,8 @@ def staleness(part, result):
     relevant = [
         path
         for path in changed
-        if not path.endswith(".md") and (covers.intersection(patterns_matching(path)) or joins(part, path))
+        if not path.endswith((".md", str(RESULTS)))
+        and (covers.intersection(patterns_matching(path)) or joins(part, path))
     ]
     if not relevant:
         return None

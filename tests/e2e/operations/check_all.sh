@@ -37,7 +37,7 @@ declare -A merged_into=([former]=good)
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
-    step busy 1 absent sh -c 'exit 77'
+    step busy 1 absent sh -c 'exit 77' tests/checks # its own result must not make it stale
     step alone 1 many echo "5 passed, 0 failed"
 }
 part_bad() {
