@@ -50,7 +50,7 @@ def names_in(text):
 def named_files(commands, tracked):
     """The files outside the product that the commands lead to. A tool's directory counts as a whole."""
     tracked = [path for path in tracked if not re.match(coverage.PRODUCT, path) and not path.endswith(".md")]
-    files, seen, names = set(), {"tests/check-all", str(RESULTS)}, set(names_in(commands))
+    files, seen, names = set(), {"tests/check-all"}, set(names_in(commands))
     while names:
         name = names.pop()
         seen.add(name)
@@ -116,7 +116,7 @@ def main(verb, *arguments):
     results = read_results()
     if verb == "passed":
         part, *values, commands, profiles = arguments
-        tracked = git("ls-files")
+        tracked = git("ls-files", "--", f":!{RESULTS}")
         files = covered_files(profiles, tracked) | named_files(commands, tracked)
         write_results({**results, part: Result(*values, " ".join(patterns_of(files, tracked)))})
     elif verb == "failed":

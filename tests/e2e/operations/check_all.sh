@@ -37,7 +37,7 @@ declare -A merged_into=([former]=good)
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
-    step busy 1 absent sh -c 'exit 77' tests/checks # its own result must not make it stale
+    step busy 1 absent sh -c 'exit 77'
     step alone 1 many echo "5 passed, 0 failed"
 }
 part_bad() {
@@ -78,6 +78,7 @@ after raftstore/used/README.md "" bad
 after tests/e2e/any/library.bash "" "bad good"
 after tests/e2e/any/other.sh "" bad
 after tests/e2e/any/new.sh "# check-all: good" "bad good"
+after tests/checks/results.txt "good HEAD 1 0 1 tests/checks/" bad
 after Makefile "" "bad good listed"
 
 step "only a whole pass on a commit counts"
