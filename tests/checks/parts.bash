@@ -8,7 +8,7 @@
 #   covers_everything                   the part's programs record no coverage, so any change of the product makes it stale
 
 # With any of these variables set, a pass is not recorded.
-shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
+shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
 
 declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
     [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim

@@ -38,7 +38,8 @@ administer() {
 }
 cp -a "$CLUSTER_DIR/data/master-1/store" "$work/store"
 bin=$old run_store "$work/store" "$member" "$cluster"
-for i in {1..60}; do old_rsctl put "/old/$((i % 50))" "value $i"; done
+# These alone are as many keys as the comparison demands: eeaf75a is ready before it has created its built-in objects.
+for i in {1..110}; do old_rsctl put "/old/$((i % 100))" "value $i"; done
 old_rsctl del /old/7
 old_rsctl lease grant 100000
 old_rsctl put /old/leased value --lease "$(awk '{print $2}' "$work/said")"
