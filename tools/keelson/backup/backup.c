@@ -110,8 +110,8 @@ int backup_save(const struct cluster *c, const char *path, struct err *reterr)
     if (rv == 0)
         rv = put_store(&a, store, reterr);
     archive_close(&a);
-    if (rv == 0 && rename(part, path) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
+    if (rv == 0)
+        rv = file_rename(part, path, reterr);
     (void)unlink(store);
     if (rv != 0)
         (void)unlink(part);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/files.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -33,6 +34,26 @@ static int sync_parent(const char *path, struct err *reterr)
     char *copy = mem_strdup(path);
     const int rv = file_sync(dirname(copy), reterr);
     mem_free(copy);
+    return rv;
+}
+
+int file_rename(const char *from, const char *to, struct err *reterr)
+{
+    return rename(from, to) == 0 ? sync_parent(to, reterr) : err_set_errno(reterr, errno, "rename %s to %s", from, to);
+}
+
+int directory_sync(const char *path, struct err *reterr)
+{
+    DIR *directory = opendir(path);
+    if (directory == NULL)
+        return err_set_errno(reterr, errno, "read %s", path);
+    int rv = 0;
+    for (const struct dirent *entry; rv == 0 && (entry = readdir(directory)) != NULL;) {
+        char *file = mem_printf("%s/%s", path, entry->d_name);
+        rv = file_sync(file, reterr); /* with "." and ".." */
+        mem_free(file);
+    }
+    (void)closedir(directory); /* only read */
     return rv;
 }
 

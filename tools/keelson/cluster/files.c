@@ -189,7 +189,7 @@ int cluster_save(const struct cluster *c, struct err *reterr)
     char *path = mem_printf("%s/cluster.json", c->directory);
     plan_print(c, &text);
     const bool has_password = strchr(c->http_proxy, '@') != NULL || strchr(c->https_proxy, '@') != NULL;
-    int rv = file_write(path, buf_slice(&text), has_password ? 0600 : 0644, reterr);
+    int rv = file_write_durably(path, buf_slice(&text), has_password ? 0600 : 0644, reterr);
     buf_release(&text);
     mem_free(path);
     return rv;
@@ -209,7 +209,7 @@ int kubeconfig_make(const struct cluster *c, struct err *reterr)
         plan_kubeconfig(&(struct kubeconfig){endpoint, "admin", buf_slice(&ca), buf_slice(&cert), buf_slice(&key)},
                         &text);
         (void)snprintf(path, sizeof path, "%s/admin.kubeconfig", c->directory);
-        rv = file_write(path, buf_slice(&text), 0600, reterr);
+        rv = file_write_durably(path, buf_slice(&text), 0600, reterr);
     }
     buf_release(&ca);
     buf_release(&cert);
@@ -226,8 +226,12 @@ int files_make(const struct cluster *c, struct err *reterr)
     plan_rsctl_env(c, &text);
     (void)snprintf(path, sizeof path, "%s/rsctl.env", c->directory);
     if (rv == 0)
-        rv = file_write(path, buf_slice(&text), 0600, reterr);
+        rv = file_write_durably(path, buf_slice(&text), 0600, reterr);
     buf_release(&text);
+    /* With cluster.json the cluster exists, so a power loss must no longer take its new keys. */
+    (void)snprintf(path, sizeof path, "%s/pki", c->directory);
+    if (rv == 0 && c->installed)
+        rv = directory_sync(path, reterr);
     return rv == 0 ? cluster_save(c, reterr) : rv;
 }
 

@@ -10,12 +10,14 @@ struct tls;
 
 /* --- any file --- */
 
-/* Replaces the file atomically. Does not sync it. */
+/* Replaces the file atomically. Does not sync it, so it is only for what a restart writes again. */
 int file_write(const char *path, struct slice content, unsigned mode, struct err *reterr);
 /* The same, but it syncs the file and its directory. */
 int file_write_durably(const char *path, struct slice content, unsigned mode, struct err *reterr);
 int directories_make_for(const char *path, unsigned mode, struct err *reterr); /* a file's missing parents, durably */
 int file_sync(const char *path, struct err *reterr);
+int file_rename(const char *from, const char *to, struct err *reterr); /* durably, within a directory */
+int directory_sync(const char *path, struct err *reterr);              /* itself, its entries and its parent */
 int directory_make(const char *path, unsigned mode, struct err *reterr);
 /* Removes as much of the tree as it can, without entering other file systems. The path need not exist. */
 void directory_remove(const char *path);

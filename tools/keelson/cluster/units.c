@@ -102,7 +102,7 @@ int units_link(const struct cluster *c, struct err *reterr)
     buf_append_char(&text, '\n');
     int rv = directory_make(DROP_INS, 0755, reterr);
     if (rv == 0)
-        rv = file_write(MOUNT_DROP_IN, buf_slice(&text), 0644, reterr);
+        rv = file_write_durably(MOUNT_DROP_IN, buf_slice(&text), 0644, reterr);
     buf_release(&text);
     return rv;
 }

@@ -88,7 +88,7 @@ static int settings_save(const char *file, struct err *reterr)
             buf_printf(&text, "%d %s\n", sysctl_is_on(found.gl_pathv[i]), found.gl_pathv[i]);
         globfree(&found);
     }
-    const int rv = file_write(file, buf_slice(&text), 0600, reterr);
+    const int rv = file_write_durably(file, buf_slice(&text), 0600, reterr);
     buf_release(&text);
     return rv;
 }

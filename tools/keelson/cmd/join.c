@@ -106,7 +106,7 @@ static int find_ca(struct joining *j, struct err *reterr)
 static int save_ca(const struct joining *j, struct err *reterr)
 {
     char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
-    const int rv = file_write(path, buf_slice(&j->ca), 0644, reterr);
+    const int rv = file_write_durably(path, buf_slice(&j->ca), 0644, reterr);
     mem_free(path);
     return rv == 0 ? lineage_save(j->c, slice_str(j->first_ca), reterr) : rv;
 }
@@ -228,7 +228,7 @@ static int set_store_aside(struct cluster *c, struct err *reterr)
     if (rv == 0)
         rv = rejoin_stop(c, reterr);
     if (rv == 0 && access(store, F_OK) == 0) {
-        rv = rename(store, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", store);
+        rv = file_rename(store, aside, reterr);
         if (rv == 0)
             (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
                          aside);

@@ -187,9 +187,9 @@ static int with_member(struct keelson_args a, const char *usage, struct cluster 
         return rv;
     *ret = plan_find(c, name);
     if (*ret == NULL) {
-        (void)fprintf(stderr,
-                      "keelson: the cluster has no %s: it has master-1 to master-%u, node-1 to node-%u, balance\n",
-                      name, c->masters, c->nodes);
+        (void)fprintf(stderr, "keelson: the cluster has no %s: it has", name);
+        for (size_t i = 0; i < c->member_count; i++)
+            (void)fprintf(stderr, " %s%s", c->members[i].name, i + 1 < c->member_count ? "," : "\n");
         return 1;
     }
     if (c->networked && geteuid() != 0) {

@@ -132,7 +132,7 @@ static int make_alone(struct recovering *r, struct err *reterr)
 static int put_aside(struct recovering *r, struct err *reterr)
 {
     char *aside = mem_printf("%s.%.12s", r->kept, r->c->id);
-    int rv = rename(r->kept, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", r->kept);
+    int rv = file_rename(r->kept, aside, reterr);
     if (rv == 0)
         (void)printf("the previous store is kept in %s (remove it once you have checked that no data is missing)\n",
                      aside);

@@ -78,8 +78,8 @@ static int restore_store(struct restoring *r, struct err *reterr)
         rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
                       "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
     (void)unlink(snapshot);
-    if (rv == 0 && rename(r->half, r->store) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", r->store);
+    if (rv == 0)
+        rv = file_rename(r->half, r->store, reterr);
     mem_free(snapshot);
     mem_free(rsctl);
     mem_free(members);

@@ -69,7 +69,7 @@ uint64_t epoch_seen(const struct cluster *c)
 int epoch_save(const char *masters_file, uint64_t epoch, struct err *reterr)
 {
     char *path = mem_printf(EPOCH_FILE, masters_file), *text = mem_printf("%" PRIu64 "\n", epoch);
-    const int rv = file_write(path, slice_str(text), 0644, reterr);
+    const int rv = file_write_durably(path, slice_str(text), 0644, reterr);
     mem_free(path);
     mem_free(text);
     return rv;

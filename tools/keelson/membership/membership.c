@@ -243,7 +243,7 @@ int membership_follow(const struct cluster *c, const struct members_state *s, st
     for (struct slice rest = buf_slice(&before); rv == 0 && rest.size > 0;)
         rv = forget_if_gone(c, s, slice_cut(&rest, '\n'), reterr);
     if (rv == 0 && !slice_equal(buf_slice(&before), buf_slice(&now)))
-        rv = file_write(path, buf_slice(&now), 0644, reterr);
+        rv = file_write_durably(path, buf_slice(&now), 0644, reterr);
     buf_release(&before);
     buf_release(&now);
     mem_free(path);

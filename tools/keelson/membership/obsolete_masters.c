@@ -47,7 +47,7 @@ static int write_file(const struct cluster *c, int64_t revision, const struct st
     buf_printf(&text, "%lld\n", (long long)revision);
     for (size_t i = 0; i < all->count; i++)
         buf_printf(&text, "%s\n", all->list[i]);
-    const int rv = file_write(path, buf_slice(&text), 0644, reterr);
+    const int rv = file_write_durably(path, buf_slice(&text), 0644, reterr);
     buf_release(&text);
     mem_free(path);
     return rv;

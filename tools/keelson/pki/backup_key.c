@@ -26,7 +26,7 @@ static int set_other_key_aside(const struct cluster *c, const char *path, const 
     char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
     int rv = 0;
     if (key_read(c, &old, NULL) == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
-        rv = rename(path, aside) == 0 ? 0 : err_set_errno(reterr, errno, "rename %s", path);
+        rv = file_rename(path, aside, reterr);
         if (rv == 0)
             (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
     }

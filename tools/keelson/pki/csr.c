@@ -44,7 +44,7 @@ static int pair_copy(const struct cluster *c, const char *from, const char *to, 
              *target = mem_printf("%s/pki/%s.%s%s", c->directory, to, endings[i], suffix);
         rv = pki_read(c, source, &text, reterr);
         if (rv == 0)
-            rv = file_write(target, buf_slice(&text), i == 0 ? 0600 : 0644, reterr);
+            rv = file_write_durably(target, buf_slice(&text), i == 0 ? 0600 : 0644, reterr);
         buf_release(&text);
         mem_free(source);
         mem_free(target);
@@ -115,7 +115,7 @@ static int keep(const struct cluster *c, const char *file, const struct json *cs
     if (rv == 0 && c->exists)
         keep_previous(c, file);
     if (rv == 0)
-        rv = file_write(path, buf_slice(&pem), 0644, reterr);
+        rv = file_write_durably(path, buf_slice(&pem), 0644, reterr);
     if (rv == 0)
         rv = pair_install(c, file, reterr);
     mem_free(path);

@@ -135,7 +135,9 @@ int pair_install(const struct cluster *c, const char *file, struct err *reterr)
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(endings); i++) {
         path_of(c, file, endings[i][0], from);
         path_of(c, file, endings[i][1], to);
-        if (rename(from, to) != 0)
+        if (c->installed)
+            rv = file_rename(from, to, reterr);
+        else if (rename(from, to) != 0)
             rv = err_set_errno(reterr, errno, "write %s", to);
     }
     return rv;

@@ -129,7 +129,7 @@ int rotation_open(const struct cluster *c, struct slice base64, struct json_doc 
 static int put(const struct cluster *c, const char *file, struct slice text, unsigned mode, struct err *reterr)
 {
     char *path = mem_printf("%s/pki/%s", c->directory, file);
-    int rv = file_write(path, text, mode, reterr);
+    int rv = file_write_durably(path, text, mode, reterr);
     mem_free(path);
     return rv;
 }
@@ -195,16 +195,9 @@ static int take_all(const struct cluster *c, struct api *a, enum rotation_step s
 static int take_public(const struct cluster *c, const struct json *data, enum rotation_step step, struct err *reterr)
 {
     struct buf certificates = {0};
-    char *next = mem_printf("%s/pki/ca.crt.next", c->directory), *path = mem_printf("%s/pki/ca.crt", c->directory);
     both_of(step, json_string_at(data, "old"), json_string_at(data, "new"), &certificates);
-    int rv = put(c, "ca.crt.next", buf_slice(&certificates), 0644, reterr);
-    if (rv == 0)
-        rv = file_sync(next, reterr);
-    if (rv == 0 && rename(next, path) != 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
+    int rv = put(c, "ca.crt", buf_slice(&certificates), 0644, reterr);
     buf_release(&certificates);
-    mem_free(next);
-    mem_free(path);
     return rv;
 }
 
@@ -249,7 +242,7 @@ static bool is_marked(const struct cluster *c, const char *mark)
 static int set_mark(const struct cluster *c, const char *mark, struct err *reterr)
 {
     char *path = mark_path(c);
-    int rv = file_write(path, slice_str(mark), 0644, reterr);
+    int rv = file_write_durably(path, slice_str(mark), 0644, reterr);
     mem_free(path);
     return rv;
 }
