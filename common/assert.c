@@ -22,7 +22,7 @@ _Noreturn void panic(const char *file, int line, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    fprintf(stderr, "%s:%d: ", file, line);
+    fprintf(stderr, "%s:%d: PANIC: ", file, line);
     vfprintf(stderr, format, args);
     fputc('\n', stderr);
     va_end(args);
