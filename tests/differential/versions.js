@@ -16,6 +16,7 @@ const SIDES = [0, 1];
 const STORAGE = ['v2', 'v1', 'v3', 'v2']; // by epoch
 const STEPS = 6; // of a sequence in one epoch
 const WORKERS = 4;
+const DRY_RUNS = 300; // of two keys in a Go map, the later one comes first in one iteration of eight
 const AWAIT_MS = 120000;
 /** @type {World[]} */
 const worlds = [
@@ -23,7 +24,7 @@ const worlds = [
   { group: 'admitted.example.com', converts: true, admits: true },
   { group: 'plain.example.com', converts: false, admits: true },
 ];
-const counts = { requests: 0, conversions: 0, reviews: 0, events: 0, ended: 0, skipped: 0 };
+const counts = { requests: 0, conversions: 0, reviews: 0, events: 0, ended: 0, skipped: 0, random: 0 };
 /** @type {Record<number, number>} */
 const statuses = {};
 /** @type {(import('./client.js').Difference & {log: string[]})[]} */
@@ -194,6 +195,25 @@ function nextStep(s) {
   return (weighted.find(([weight]) => (left -= weight) < 0) ?? weighted[0])[1];
 }
 
+/** If a list is atomic in one version and a set in another, the items that an apply removes depend on the order of a Go map. This
+ * puts kube-apiserver's object back, and looks for keelson's result among those of its dry runs.
+ * @type {(s: Sequence, earlier: Tree, apply: Step, ours: Reply) => Promise<Reply | undefined>} */
+async function otherOutcome(s, earlier, apply, ours) {
+  const path = `${widgets(s.world, 'v2')}/${s.name}`;
+  // The first write restores the values, and takes them from their managers. The second restores the managers.
+  for (let i = 0; i < 2; i++) {
+    const { resourceVersion } = (await must(0, 'GET', path)).metadata;
+    await must(0, 'PUT', path, { ...earlier, metadata: { ...earlier.metadata, resourceVersion } });
+  }
+  for (let i = 0; i < DRY_RUNS; i++) {
+    const reply = await ask(0, 'APPLY', `${apply.path}&dryRun=All`, apply.body);
+    if (reply.status !== 200 || !isSame(reply.object.spec?.tags, ours.object.spec?.tags)) continue;
+    reply.object.metadata.generation = ours.object.metadata.generation; // the writes above have raised it
+    return reply;
+  }
+  return undefined;
+}
+
 /** Returns whether the servers still agree. @type {(s: Sequence, step: Step) => Promise<boolean>} */
 async function play(s, { verb, path, body, edit }) {
   const what = `${s.name} ${verb} ${path.replace(/\/apis\/|\.example\.com|\/namespaces.*?widgets(\/w\d+)?/g, '')}`;
@@ -205,6 +225,7 @@ async function play(s, { verb, path, body, edit }) {
     if (live[0].status !== 200) return true;
     bodies = live.map(reply => edit(reply.object));
   }
+  const earlier = verb === 'APPLY' && s.world.converts ? await ask(0, 'GET', `${widgets(s.world, 'v2')}/${s.name}`) : undefined;
   reviews.forEach(seen => seen.delete(s.name));
   const replies = [await ask(0, verb, path, bodies[0])];
   if (verb === 'APPLY' && defects.some(defect => defect.test(replies[0].object.message ?? ''))) {
@@ -217,6 +238,11 @@ async function play(s, { verb, path, body, edit }) {
   s.log.push(`${what} ${JSON.stringify({ ...bodies[0], metadata: { ...bodies[0]?.metadata, managedFields: undefined } })} → ${replies[0].status}`);
   if (replies[0].status === 404) s.exists = false;
   else if (!path.includes('dryRun') && replies[0].status < 300) s.exists = replies[0].object.kind !== 'Status';
+  if (earlier && replies.every(reply => reply.status === 200) && !isSame(replies[0].object.spec?.tags, replies[1].object.spec?.tags)) {
+    counts.random++;
+    agree(what, [(await otherOutcome(s, earlier.object, { verb, path, body }, replies[1])) ?? replies[0], replies[1]].map(outcome), s.log);
+    return false;
+  }
   if (!agree(what, replies.map(outcome), s.log)) return false;
   // Before a failure, either server may have tried a stale copy from its cache.
   if (replies[0].status >= 300) return true;
@@ -383,7 +409,7 @@ async function main() {
   finish(
     failures,
     `${count} sequences, ${counts.requests} requests (by status: ${JSON.stringify(statuses)}), ${counts.reviews} admission reviews, ${counts.events} watch events, ` +
-      `${counts.conversions} conversion calls; ${counts.skipped} applies skipped; ${found.length - open.length} accepted and ${open.length} other differences ended ${counts.ended} sequences early`,
+      `${counts.conversions} conversion calls; ${counts.skipped} applies skipped; ${counts.random} applies with several outcomes, ${found.length - open.length} accepted and ${open.length} other differences ended ${counts.ended} sequences early`,
   );
 }
 

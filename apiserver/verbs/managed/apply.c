@@ -296,6 +296,20 @@ static bool changes_nothing(struct applying *x, struct json *object)
     return json_equal(bare, x->live);
 }
 
+/* Labels and the like that the applier has emptied are null in `merged`, and absent once it is decoded. Kubernetes
+ * compares before it decodes, so the manager of the map itself keeps it. */
+static const struct json *with_emptied_metadata(struct applying *x, const struct json *decoded, const struct json *merged)
+{
+    struct json *copy = NULL;
+    for (struct json_iterator i = json_iterate(json_get(merged, "metadata")); json_next(&i);) {
+        if (json_type(i.value) != JSON_NULL || json_size(json_get_slice(json_get(x->live, "metadata"), i.key)) == 0)
+            continue;
+        copy = copy != NULL ? copy : json_share(x->d, decoded);
+        json_set_slice(x->d, json_ensure_object(x->d, copy, "metadata"), i.key, json_new_null(x->d));
+    }
+    return copy != NULL ? copy : decoded;
+}
+
 static int merge(struct applying *x, const struct managed_entry *previous, struct json **ret, struct failure *f)
 {
     const struct managed_writer *w = &x->o->writer;
@@ -312,7 +326,7 @@ static int merge(struct applying *x, const struct managed_entry *previous, struc
     own->fields = managed_countable(&x->managed, w, own->fields);
     if (schema_decode(x->d, x->type, merged.object, NULL, &object, &why) != 0)
         return failure_set(f, ERR_BAD_REQUEST, "%s", why.message);
-    int code = take_over(x, object, f);
+    int code = take_over(x, with_emptied_metadata(x, object, merged.object), f);
     if (code != 0)
         return code;
     if (changes_nothing(x, object))

@@ -546,6 +546,19 @@ static void apply_pair(const struct kind *kind, uint64_t seed)
     desk_free(&k);
 }
 
+static void test_emptied_labels_keep_their_manager(void **state UNUSED)
+{
+    struct desk k = DESK(kind_configmap);
+    struct arena a = {0};
+    update_text(&k, "u", NULL, "{\"metadata\":{\"name\":\"web\",\"uid\":\"u\",\"labels\":{\"l\":\"1\"}}}");
+    assert_ok(apply_text(&k, "a", "{\"metadata\":{\"name\":\"web\",\"labels\":{\"l\":\"2\"}}}", true));
+    assert_ok(apply_text(&k, "a", "{\"metadata\":{\"name\":\"web\"}}", false));
+    assert_null(json_at(k.live, "metadata.labels"));
+    assert_set(entry_fields(&a, k.live, "u"), "{\"f:metadata\":{\"f:labels\":{}}}");
+    arena_clear(&a);
+    desk_free(&k);
+}
+
 static void test_random_pairs(void **state)
 {
     (void)state;
@@ -563,6 +576,7 @@ int main(void)
         cmocka_unit_test(test_last_applied),  cmocka_unit_test(test_untracked_and_reset),
         cmocka_unit_test(test_cap_and_order), cmocka_unit_test(test_subresources),
         cmocka_unit_test(test_random_pairs),  cmocka_unit_test(test_names_stay),
+        cmocka_unit_test(test_emptied_labels_keep_their_manager),
     };
     return RUN_TESTS(tests);
 }
