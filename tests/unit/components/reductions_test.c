@@ -1,4 +1,5 @@
 /* Components decide the same with reduced objects as with whole ones. The inputs are the samples of tests/samples. */
+#include "tests/support/aborts.h"
 #include "tests/test.h"
 
 #include "apiserver/fields/patch/patch.h"
@@ -16,10 +17,6 @@
 #include "scheduler/loop/reduce.h"
 #include "tests/samples/samples.h"
 #include "tests/support/fake_view.h"
-
-#include <signal.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
 typedef void reduce_fn(struct slice json, struct buf *out);
 
@@ -273,18 +270,23 @@ static void every_rule_set_is_the_same(void **state UNUSED)
 
 /* --- the assertion --- */
 
-static bool aborts(const struct object *o, const struct json *tree, const char *path)
+static struct lookup {
+    const struct object *object;
+    const struct json *tree;
+    const char *path;
+} lookup;
+
+static void look_up(void)
 {
     struct slice value;
-    int status;
-    const pid_t child = fork();
-    if (child == 0) {
-        (void)signal(SIGABRT, SIG_DFL); /* no sanitizer's report */
-        close(STDERR_FILENO);
-        _exit(tree != NULL ? json_at(tree, path) != NULL : json_pick(bytes_slice(o->json), &path, 1, &value, NULL));
-    }
-    assert_int_equal(waitpid(child, &status, 0), child);
-    return status != 0;
+    _exit(lookup.tree != NULL ? json_at(lookup.tree, lookup.path) != NULL
+                              : json_pick(bytes_slice(lookup.object->json), &lookup.path, 1, &value, NULL));
+}
+
+static bool lookup_aborts(const struct object *o, const struct json *tree, const char *path)
+{
+    lookup = (struct lookup){o, tree, path};
+    return aborts(look_up);
 }
 
 static void a_lookup_of_a_dropped_field_aborts_sanitized_builds(void **state UNUSED)
@@ -292,11 +294,11 @@ static void a_lookup_of_a_dropped_field_aborts_sanitized_builds(void **state UNU
     struct object *pod = cached(parse("{" X ",'spec':{'containers':[{'name':'c'}]}}"), reduce_pod);
     const struct json *tree = object_tree(pod, samples.doc),
                       *container = json_element(json_at(tree, "spec.containers"), 0);
-    assert_int_equal(aborts(pod, NULL, "spec.hostNetwork"), JSON_KEPT_CHECKS);
-    assert_int_equal(aborts(pod, tree, "status.qosClass"), JSON_KEPT_CHECKS);
-    assert_int_equal(aborts(pod, container, "image"), JSON_KEPT_CHECKS);
-    assert_false(aborts(pod, NULL, "spec.overhead.cpu"));
-    assert_false(aborts(pod, container, "resources.requests.cpu"));
+    assert_int_equal(lookup_aborts(pod, NULL, "spec.hostNetwork"), JSON_KEPT_CHECKS);
+    assert_int_equal(lookup_aborts(pod, tree, "status.qosClass"), JSON_KEPT_CHECKS);
+    assert_int_equal(lookup_aborts(pod, container, "image"), JSON_KEPT_CHECKS);
+    assert_false(lookup_aborts(pod, NULL, "spec.overhead.cpu"));
+    assert_false(lookup_aborts(pod, container, "resources.requests.cpu"));
     object_unref(pod);
 }
 
