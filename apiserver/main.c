@@ -17,6 +17,7 @@
 #include "common/zone.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #define FINISH_LOOK_MS 20
 #define FINISH_LOOKS_MAX 250 /* five seconds */
@@ -323,7 +324,7 @@ int main(int argc, char **argv)
     }
     if (code != 0) {
         fprintf(stderr, "apiserver: %s\n", why.message);
-        return 1; /* nothing was served: the process's end releases what start made */
+        exit(1); /* nothing was served: the process's end releases what start made */
     }
     tls_watch_stop(&p.credentials);
     uv_env_free(p.uv);

@@ -123,7 +123,7 @@ int main(int argc, char **argv)
     if (rv < 0) {
         (void)fprintf(stderr, "nodeagent: %s\n", err.message);
         agent_options_release(&o);
-        return rv == ERR_BAD_REQUEST ? 2 : 1;
+        exit(rv == ERR_BAD_REQUEST ? 2 : 1); /* the end of the process releases what is open */
     }
     uv_notify_start(p.uv, is_ready, &p);
     uv_env_run(p.uv, on_signal, &p);

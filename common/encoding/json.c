@@ -620,7 +620,7 @@ static inline bool same_bytes(const char *a, const char *b, size_t size)
     return memcmp(a + size - 8, b + size - 8, 8) == 0;
 }
 
-struct json *json_get_slice(const struct json *object, struct slice key)
+static inline struct json *member_of(const struct json *object, struct slice key)
 {
     if (!yyjson_mut_is_obj(val(object)) || key.data == NULL)
         return NULL;
@@ -633,9 +633,15 @@ struct json *json_get_slice(const struct json *object, struct slice key)
         if (length(at) == key.size && (key.size == 0 || same_bytes(at->uni.str, key.data, key.size)))
             return json(at->next);
     }
-    if (JSON_KEPT_CHECKS)
-        json_kept_check(object, key);
     return NULL;
+}
+
+struct json *json_get_slice(const struct json *object, struct slice key)
+{
+    struct json *value = member_of(object, key);
+    if (JSON_KEPT_CHECKS && value == NULL && json_type(object) == JSON_OBJECT && key.data != NULL)
+        json_kept_check(object, key);
+    return value;
 }
 
 struct json *json_at(const struct json *v, const char *path)
@@ -860,7 +866,7 @@ void json_set_slice(struct json_doc *d, struct json *object, struct slice key, s
 {
     ASSERT(json_type(object) == JSON_OBJECT);
     ASSERT(value != NULL);
-    yyjson_mut_val *old = val(json_get_slice(object, key));
+    yyjson_mut_val *old = val(member_of(object, key));
     if (old == NULL) {
         add_member(d, val(object), val(json_new_string(d, key)), val(value));
         return;

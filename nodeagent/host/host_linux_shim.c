@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <poll.h>
 #include <sched.h>
 #include <signal.h>
@@ -230,7 +231,8 @@ static char *runtime_words(void)
 /* The layers as the pod's users see them. */
 static int layers_map(struct shim *s, struct err *reterr)
 {
-    char *mapped = mem_printf("%s/layers", s->folder); /* as long as this process */
+    static char mapped[PATH_MAX];
+    (void)snprintf(mapped, sizeof mapped, "%s/layers", s->folder);
     s->users_fd = host_users_open(s->users, reterr);
     int rv = s->users_fd < 0 ? s->users_fd : host_users_map(s->layers_folder, mapped, s->users_fd, reterr);
     s->layers_folder = mapped;

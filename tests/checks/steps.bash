@@ -47,8 +47,10 @@ begin_step() { # kind
 }
 
 take_reports() { # name; fails if there are any
-    local reports=("${evidence[$1]}"/report.*)
-    [ -e "${reports[0]}" ] || return 0
+    local reports
+    # This line alone is no finding: the process was killed while it searched for leaks.
+    mapfile -t reports < <(grep -lsv '==Unable to get registers from thread' "${evidence[$1]}"/report.*)
+    [ "${#reports[@]}" != 0 ] || return 0
     {
         head -v -n 100 "${reports[@]:0:200}"
         echo "FAILED: ${#reports[@]} processes wrote a sanitizer's report"

@@ -202,7 +202,7 @@ int kube_process_main(const struct kube_process_spec *spec, void *component, int
         return rv - 1;
     if (start(&r, &err) != 0) {
         fprintf(stderr, "%s: %s\n", spec->component, err.message);
-        return 1; /* nothing has been acted on yet: the process ends as it stands */
+        exit(1); /* nothing has been acted on yet: the process ends as it stands */
     }
     log_info(r.process.env->log, "started", "identity=%s health=%s", r.process.identity, r.process.listen_http);
     uv_notify_start(r.process.uv, is_ready, &r);

@@ -101,7 +101,7 @@ static void test_numbers(void **state)
         {"fd00::ff:ffff:ffff:ffff:ffff", 2, "fd00::100:0:0:0:1"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        struct ip from, to, made;
+        struct ip from = {0}, to = {0}, made;
         assert_true(ip_read(slice_str(rows[i].from), &from) && ip_read(slice_str(rows[i].to), &to));
         made = ip_plus(from, rows[i].by);
         assert_int_equal(ip_order(&made, &to), 0);

@@ -416,7 +416,7 @@ static void a_snapshot_is_taken_while_the_store_changes(void **state)
     apply_command(m, &entry, 1, &(struct store_command){.kind = COMMAND_SESSION_OPEN, .client = {1}});
     for (uint64_t i = 2; i <= 20000; i++)
         apply_one(m, &entry, client, i, (int)(i * 7919 % 5000), 0);
-    struct snapfile_info info = {.index = 20000, .term = 1, .configuration = {.count = 1, .members = {{7, true}}}};
+    struct snapfile_info info = {.index = 20000, .term = 1, .configuration = {.count = 1, .members = {{.id = 7, .voter = true}}}};
     uint64_t hash = m.ops->hash(m.impl);
     snapfile_write(f->env, m, &info, taken, &t);
     for (uint64_t i = 20001; !t.done || mvcc_compact_revision(apply_mvcc(a)) == 0; i++) { /* however slow this machine is */

@@ -144,7 +144,7 @@ static void owners_judge(struct world *w, enum kind kind, const struct seen *o)
                count_in_tight(w, PODS));
     for (size_t k = 0; kind == NAMESPACES && o->gone && k < KINDS; k++) {
         struct seen *left;
-        for (size_t at = 0; (left = next(w, k, &at)) != NULL;)
+        for (size_t at = 0; (left = next(w, (enum kind)k, &at)) != NULL;)
             if (slice_equal(namespace_of(left), name_of(o)))
                 broken(&w->sim, "the namespace is gone, and has %s/%.*s", paths[k], SLICE_ARGS(name_of(left)));
     }
@@ -156,10 +156,10 @@ static const struct seen *find_orphan(struct world *w)
     struct map uids = {0};
     struct seen *o, *found = NULL;
     for (size_t k = 0; k < KINDS; k++)
-        for (size_t at = 0; (o = next(w, k, &at)) != NULL;)
+        for (size_t at = 0; (o = next(w, (enum kind)k, &at)) != NULL;)
             (void)map_put(&uids, uid_of(o), o);
     for (size_t k = 0; k < KINDS; k++)
-        for (size_t at = 0; (o = next(w, k, &at)) != NULL;) {
+        for (size_t at = 0; (o = next(w, (enum kind)k, &at)) != NULL;) {
             struct json_iterator i = json_iterate(json_at(o->tree, "metadata.ownerReferences"));
             bool owned = json_size(json_at(o->tree, "metadata.ownerReferences")) == 0;
             while (json_next(&i))
