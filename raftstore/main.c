@@ -151,7 +151,8 @@ static int run(struct program *p)
         stop(p);
     while (p->store != NULL && !p->done)
         uv_env_run(p->uv, stop, p);
-    tls_watch_stop(&p->credentials); /* of one that did not start */
+    if (code != 0)
+        exit(code); /* an abandoned driver may still wait for the loop */
     tls_unref(p->options.tls);
     tls_unref(p->options.peer_tls);
     roles_free(p->granted);

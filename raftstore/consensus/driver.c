@@ -611,7 +611,7 @@ static void abandon(struct driver *d)
     if (d->wal != NULL)
         wal_close(d->wal, wal_closed, d);
     else
-        driver_free(d); /* no job begins before the log is open, and the loop may never run */
+        driver_settle(d);
 }
 
 static struct driver *driver_make(struct env *env, const struct driver_options *o, struct machine machine,
