@@ -151,9 +151,9 @@ expect "the released keelson reads it" "apiserver +running" "$(on 2 "$old/keelso
 cp "$work/2/cluster.json" "$work/json" && sed -i 's/"auto"/"wiregaurd"/' "$work/2/cluster.json" || fail "edit"
 refused 2 "line [0-9]+: installed.podNetwork: must be auto, routes" status
 until_true 20 "the supervisor reports it" grep -F installed.podNetwork "$work/2/logs/balance.keeper.log"
-sed 's/"backupSeconds"/"backupSecond"/' "$work/json" >"$work/2/cluster.json"
+sed 's/"backupSeconds"/"backupSecond"/' "$work/json" >"$work/misspelled" && mv "$work/misspelled" "$work/2/cluster.json"
 expect "an unknown key" "warning: .*line [0-9]+: installed.backupSecond is unknown" "$(host 2 config check 2>&1)"
-cp "$work/json" "$work/2/cluster.json"
+mv "$work/json" "$work/2/cluster.json"
 expect "the supervisor has stayed" "keeper +running" "$(host 2 status)"
 
 step "a restored master has the settings and the key"

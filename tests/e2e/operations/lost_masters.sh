@@ -44,7 +44,7 @@ step "the third goes on alone, at the second try"
 store=$work/3/data/master/store
 host 3 stop master >/dev/null || fail "stop"
 id=$(printf '%012x%012x0e90c4ed' "$(date +%s%3N)" "$RANDOM") # as far as a recovery gets that is killed then
-jq --arg id "$id" '.id = $id | .stores = ""' "$work/3/cluster.json" >"$work/json" && cp "$work/json" "$work/3/cluster.json" || fail "cluster.json"
+jq --arg id "$id" '.id = $id | .stores = ""' "$work/3/cluster.json" >"$work/json" && mv "$work/json" "$work/3/cluster.json" || fail "cluster.json"
 "$bin/rsctl" recover --data-dir "$store" --cluster-id "$id" >/dev/null || fail "rsctl recover"
 out=$(host 3 recover 2>&1) || fail "recover: $out"
 expect "recover" "ready: https://$network.3:6443" "$out"

@@ -19,7 +19,7 @@ in_order() { # master: its store is ready and its apiserver serves
         curl -fs --max-time 1 --cacert "$CLUSTER_DIR/pki/ca.crt" --cert "$CLUSTER_DIR/pki/admin.crt" --key "$CLUSTER_DIR/pki/admin.key" "https://$(address_of "$1"):6443/readyz"
 }
 programs() { # folder: of what keelson starts from now on
-    jq --arg to "$1" '.programs = $to' "$CLUSTER_DIR/cluster.json" >"$work/cluster.json" && cat "$work/cluster.json" >"$CLUSTER_DIR/cluster.json"
+    jq --arg to "$1" '.programs = $to' "$CLUSTER_DIR/cluster.json" >"$work/cluster.json" && mv "$work/cluster.json" "$CLUSTER_DIR/cluster.json"
 }
 run_as() { # master, folder of programs
     "$2/keelson" stop "$1" --dir "$CLUSTER_DIR" >/dev/null || fail "stop $1"

@@ -57,7 +57,7 @@ unchanged() { # when
 }
 start_as() { # master, directory of programs
     keelson stop "$1" >/dev/null || fail "stop $1"
-    jq --arg to "$2" '.programs = $to' "$CLUSTER_DIR/cluster.json" >"$work/cluster.json" && cat "$work/cluster.json" >"$CLUSTER_DIR/cluster.json"
+    jq --arg to "$2" '.programs = $to' "$CLUSTER_DIR/cluster.json" >"$work/cluster.json" && mv "$work/cluster.json" "$CLUSTER_DIR/cluster.json"
     "$2/keelson" start "$1" --dir "$CLUSTER_DIR" >/dev/null || fail "start $1"
 }
 write_while() { # file

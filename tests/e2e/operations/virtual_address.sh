@@ -79,7 +79,7 @@ until_true 15 "it answers" outside get configmap first
 
 step "another one, by the configuration"
 for i in 1 2 3; do
-    jq --arg to "$second" '.installed.virtualAddress = $to' "$work/$i/cluster.json" >"$work/json" && cp "$work/json" "$work/$i/cluster.json" || fail "cluster.json"
+    jq --arg to "$second" '.installed.virtualAddress = $to' "$work/$i/cluster.json" >"$work/json" && mv "$work/json" "$work/$i/cluster.json" || fail "cluster.json"
     host "$i" stop balance >/dev/null && host "$i" start balance >/dev/null || fail "start the relay anew"
 done
 sed -i "s/$address/$second/" "$work/kubeconfig"
