@@ -39,11 +39,11 @@ CFLAGS_san := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fn
 CFLAGS_tsan := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
 # The sanitizers and branch coverage, for the long checks. Clang's counters live in a mapped file, so a killed process loses none.
 # Unlike gcc, clang reports NULL + 0, which empty arrays rely on and C2y defines.
-CFLAGS_cov := $(CFLAGS_san) -fno-sanitize=pointer-overflow -fprofile-instr-generate=/dev/null -fcoverage-mapping \
-    -mllvm -runtime-counter-relocation -fcoverage-compilation-dir=. -Qunused-arguments
+COVERAGE := -fprofile-instr-generate=/dev/null -fcoverage-mapping -mllvm -runtime-counter-relocation -fcoverage-compilation-dir=. -Qunused-arguments
+CFLAGS_cov := $(CFLAGS_san) -fno-sanitize=pointer-overflow $(COVERAGE)
 # Counts basic blocks, for tests/cost.
 CFLAGS_cost := -O1 -g1 -fsanitize-coverage=trace-pc
-CFLAGS_fuzz := -O1 -g -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
+CFLAGS_fuzz := $(CFLAGS_san) $(COVERAGE) -fsanitize=fuzzer-no-link -DFUZZING_BUILD_MODE_UNSAFE_FOR_PRODUCTION
 CFLAGS := -std=gnu17 -D_GNU_SOURCE -I. $(WARN) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
 # Without what only C knows. Nothing throws, and sanitizers need no types at run time.
 CXXFLAGS := -std=c++17 -D_GNU_SOURCE -I. -fno-exceptions -fno-rtti $(filter-out -Wstrict-prototypes -Wmissing-prototypes,$(WARN)) $(CFLAGS_$(CONFIG)) $(SYSROOT) $(EXTRA_CFLAGS)
@@ -324,7 +324,7 @@ $(B)/fuzz/%: $(B)/tests/fuzz/%.o $(B)/tests/fuzz/main.o $(B)/tests/support/memor
 	$(if $(V),,@echo "  LD $@";) $(LINK) $(if $(filter fuzz,$(CONFIG)),-fsanitize=fuzzer)
 
 # A whole store, on the simulation.
-$(B)/fuzz/fronts: $(B)/libsim.a
+$(B)/fuzz/fronts $(B)/fuzz/conversation: $(B)/libsim.a
 
 fuzz-build: $(FUZZERS)
 

@@ -71,8 +71,11 @@ part_threads() {
 }
 
 part_fuzz() {
-    covers_everything
-    step alone $((${FUZZ_SECONDS:-45} + 30)) "every target" tests/fuzz/run "${FUZZ_SECONDS:-45}"
+    local target seconds=${FUZZ_SECONDS:-45}
+    builds CONFIG=fuzz CC=clang fuzz-build
+    for target in $(basename -s .c tests/fuzz/*.c | grep -vx main); do
+        shown step waits $((seconds / 60 + 15)) "$target" tests/fuzz/run "$seconds" "$target"
+    done
 }
 
 part_api() {
