@@ -16,7 +16,8 @@ struct user {
     struct slice address; /* "host:port" of the connection that presented its certificate; empty for other users */
     struct slice *groups; /* grown by user_add_group */
     size_t group_count;
-    const struct json *extra; /* an object of lists of strings; NULL: none */
+    const struct json *extra;     /* an object of lists of strings; NULL: none */
+    const struct json *audiences; /* a service account token's list or string; NULL: only this API server */
     struct pending_webhooks
         *asked; /* the request's webhook responses (request/pending_webhooks.h); NULL: webhooks are not called */
     struct basis *basis; /* records what the authorizers read for the request (cache/basis.h) */

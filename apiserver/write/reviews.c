@@ -1,6 +1,7 @@
 /* Reviews: questions about users and access. A body comes, its status is filled in, nothing is stored. */
 #include "common/base.h"
 
+#include "apiserver/auth/authn/authn.h"
 #include "apiserver/auth/auth.h"
 #include "apiserver/auth/authz/modes.h"
 #include "apiserver/auth/authz/rbac.h"
@@ -197,9 +198,7 @@ static int token_review(struct api_request *r, struct json *o)
     }
     json_set_bool(r->doc, status, "authenticated", true);
     user_json(r->doc, &u, json_ensure_object(r->doc, status, "user"));
-    struct json *audiences = json_new_array(r->doc);
-    json_append(audiences, json_new_str(r->doc, r->api->issuer));
-    json_set(r->doc, status, "audiences", json_size(json_at(o, "spec.audiences")) > 0 ? json_copy(r->doc, json_at(o, "spec.audiences")) : audiences);
+    json_set(r->doc, status, "audiences", authn_common_audiences(r, u.audiences, json_at(o, "spec.audiences")));
     json_set(r->doc, o, "status", status); /* last: what is set is taken as it is then */
     return 0;
 }

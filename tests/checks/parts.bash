@@ -106,7 +106,7 @@ part_security() {
     tested waits 30 "the same authorization as kube-apiserver" tests/differential/rights
     step waits 20 "every guard holds" tests/guards/run
     step waits 30 "every guard is broken in the release 15142c97" tests/guards/run --released
-    for file in authentication authorization admission audit encryption; do e2e 10 "config_$file" E2E_APISERVER=real; done
+    for file in authentication authorization admission audit encryption flags; do e2e 10 "config_$file" E2E_APISERVER=real; done
 }
 
 part_clients() { skips stack "its last checks need programs and charts of other projects in KEELSON_STACK"; }

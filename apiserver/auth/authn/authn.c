@@ -14,16 +14,20 @@ static bool names_audience(const struct json *list, struct slice value)
     return json_has_slice(list, value) || (json_type(list) == JSON_STRING && slice_equal(json_string(list), value));
 }
 
-static bool audience_fits(const struct api_request *r, const struct json *own, const struct json *wanted)
+static bool is_for(const struct api_request *r, const struct json *own, struct slice audience)
 {
-    if (json_size(wanted) == 0)
-        return names_audience(own, slice_str(r->api->issuer));
-    struct json_iterator i = json_iterate(wanted);
-    while (json_next(&i)) {
-        if (names_audience(own, json_string(i.value)))
-            return true;
-    }
-    return false;
+    return own != NULL ? names_audience(own, audience) : slice_is(audience, r->api->issuer);
+}
+
+struct json *authn_common_audiences(struct api_request *r, const struct json *own, const struct json *wanted)
+{
+    struct json *common = json_new_array(r->doc);
+    if (json_size(wanted) == 0 && is_for(r, own, slice_str(r->api->issuer)))
+        json_append(common, json_new_str(r->doc, r->api->issuer));
+    for (struct json_iterator i = json_iterate(wanted); json_next(&i);)
+        if (is_for(r, own, json_string(i.value)))
+            json_append(common, json_copy(r->doc, i.value));
+    return common;
 }
 
 /* A finalizer must not keep a token alive. A pod's deletionTimestamp is the end of its grace period. */
@@ -71,7 +75,7 @@ static int check_claims(struct api_request *r, const struct json *claims, const 
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it has expired");
     if (json_int_at(claims, "nbf", 0) > now + TOKEN_SKEW_SECONDS)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is not valid yet");
-    if (!audience_fits(r, json_get(claims, "aud"), audiences))
+    if (json_get(claims, "aud") == NULL || json_size(authn_common_audiences(r, json_get(claims, "aud"), audiences)) == 0)
         return err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
     return check_bound(r, json_get(claims, "kubernetes.io"), reterr);
 }
@@ -113,7 +117,8 @@ static void user_of(struct api_request *r, const struct json *claims, const stru
     buf_printf(&text, ACCOUNT_PREFIX "%.*s:%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
     *ret = (struct user){.name = json_string(json_new_string(r->doc, buf_slice(&text))),
                          .uid = json_string_at(own, "serviceaccount.uid"),
-                         .extra = extra_of(r, claims, own)};
+                         .extra = extra_of(r, claims, own),
+                         .audiences = json_get(claims, "aud")};
     buf_reset(&text);
     buf_printf(&text, "system:serviceaccounts:%.*s", SLICE_ARGS(namespace));
     user_add_group(ret, r->doc, SLICE("system:serviceaccounts"));
@@ -133,7 +138,7 @@ int account_token(struct api_request *r, struct slice token, const struct json *
     if (code == 0 && json_parse(r->doc, buf_slice(&text), &claims, reterr) != 0)
         code = err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: its claims are malformed");
     if (code == 0 && slice_is(json_string_at(claims, "iss"), SECRET_TOKEN_ISSUER)) {
-        code = json_size(audiences) == 0 || names_audience(audiences, slice_str(r->api->issuer))
+        code = json_size(authn_common_audiences(r, NULL, audiences)) > 0
                    ? secret_token_check(r, token, claims, &own, reterr)
                    : err_set(reterr, ERR_UNAUTHORIZED, "invalid bearer token: it is for another audience");
     } else if (code == 0) {

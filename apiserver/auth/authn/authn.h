@@ -18,4 +18,7 @@ int account_token(struct api_request *r, struct slice token, const struct json *
 /* Replaces r->user with the impersonated user, if that is permitted. Sets the failure. */
 int impersonate(struct api_request *r);
 
+/* Those of the `wanted` audiences for which a token is valid, given its `own`. Both default to this API server. */
+struct json *authn_common_audiences(struct api_request *r, const struct json *own, const struct json *wanted);
+
 #endif

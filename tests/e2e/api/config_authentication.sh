@@ -66,6 +66,10 @@ sub: "0"|^401$
 hd: "other.com"|^401$
 aud: "third"|^401$
 exp: 4000000000|^401$
+hd: null|^401$
+exp: "soon"|^401$
+iat: "1-2"|^401$
+iss: "https://other.example"|^401$
 ROWS
 
 step "anonymous requests"
@@ -80,7 +84,22 @@ write "'new:' + claims.sub"
 until_reload authentication success
 expect "the new file" '"username":"new:7"' "$(who '')"
 
-step "a mistake at the start"
+step "mistakes at the start"
+while IFS='|' read -r edit wanted; do
+    sed "$edit" "$file" >"$work/wrong.yaml"
+    refuses_to_start "$edit" "wrong.yaml: jwt\[0\]\..*$wanted" --authentication-config "$work/wrong.yaml"
+done <<'ROWS'
+s,    url:,    discoveryURL: http://a\n&,|discoveryURL: URL scheme must be https
+s/certificateAuthority: .*/certificateAuthority: text/|certificateAuthority: .
+s/claim: hd,//|claim or expression is required
+s/claim: hd/&, expression: "true"/|claim and expression can't both be set
+s/claim: hd/&, message: a/|message: may not be specified
+s/message: too long/requiredValue: a/|requiredValue: may not be specified
+s,key: example.com/tenant,key: example.com/a-B,|must be a domain-prefixed path
+s,key: example.com,key: exa_mple.com,|must be a domain-prefixed path
+s,key: example.com,key: kubernetes.io,|reserved for Kubernetes
+/key: example.com/p|Duplicate value
+ROWS
 write 'claim.sub'
 refuses_to_start "an unknown variable" "$file: jwt\[0\].claimMappings.username.expression: compilation failed: .*'claim'" --authentication-config "$file"
 refuses_to_start "tracing" 'tracing-config-file: tracing is not supported' --tracing-config-file "$file"

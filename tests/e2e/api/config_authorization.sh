@@ -45,6 +45,9 @@ expect "a failure with NoOpinion" ' 200$' "$(pods ann open)"
 expect "an error in a condition" 'no such key: team.* 500$' "$(pods ann faulty)"
 expect "no webhook matches" ' 403$' "$(pods ann default)"
 expect "a label selector" ' 200$' "$(pods ann default '?labelSelector=public')"
+expect "a negative selector" ' 200$' "$(pods ann default '?labelSelector=public!%3Da,x+notin+(b),y%3E1')"
+expect "as the webhook sees it" '^\["NotIn","NotIn"\]$' "$(asked '[.[-1].body.spec.resourceAttributes.labelSelector.requirements[].operator]')"
+expect "an extra value" ' 200$' "$(as admin /api/v1/namespaces/faulty/pods '' -H Impersonate-User:carol -H Impersonate-Extra-Team:a)"
 expect "RBAC comes after them" ' 200$' "$(as ann /apis)"
 expect "administrators" ' 200$' "$(pods admin closed)"
 
@@ -79,5 +82,11 @@ s/has(request.resourceAttributes)/request.user/|webhook.matchConditions\[1\].exp
 s/guard.kubeconfig/absent/|webhook.connectionInfo.kubeConfigFile: cannot read .*absent
 s/name: closed/name: guard/|name: Duplicate value: "guard"
 s/name: rbac/name: roles/|name: expected name rbac
+s/timeout: 1s/timeout: 0s/|webhook.timeout: must be > 0s
+s/matchConditionSubjectAccessReviewVersion: v1,//|webhook.matchConditionSubjectAccessReviewVersion: required
+s,kubeConfigFile: /,kubeConfigFile: ,|webhook.connectionInfo.kubeConfigFile: .*absolute
+s/type: Node/type: Webhook/|webhook: required when type=Webhook
+s/type: Webhook/type: AlwaysAllow/|webhook: may only be specified when type=Webhook
+s/name: closed/name: Closed/|name: .
 s/type: RBAC/type: ABAC/|type: Unsupported value: "ABAC"
 ROWS
