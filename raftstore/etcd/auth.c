@@ -20,14 +20,16 @@ static void change(struct etcd_call *c, const struct auth_change *what)
 void etcd_auth_enable(struct etcd_call *c, struct slice message)
 {
     uint8_t key[AUTH_KEY_BYTES];
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     random_fill(&etcd_of(c)->env->random, key, sizeof key);
     change(c, &(struct auth_change){.verb = AUTH_ENABLE, .secret = slice_of(key, sizeof key)});
 }
 
 void etcd_auth_disable(struct etcd_call *c, struct slice message)
 {
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     change(c, &(struct auth_change){.verb = AUTH_DISABLE});
 }
 

@@ -65,6 +65,11 @@ bool etcd_take_fields(struct etcd_call *c, struct slice message, struct etcd_fie
     return is_good;
 }
 
+bool etcd_take_nothing(struct etcd_call *c, struct slice message)
+{
+    return etcd_take_fields(c, message, &(struct etcd_fields){0});
+}
+
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind)
 {
     struct etcd_front *f = etcd_of(c);

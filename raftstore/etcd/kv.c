@@ -116,15 +116,18 @@ void etcd_kv_txn(struct etcd_call *c, struct slice message)
 {
     struct etcd_front *f = etcd_of(c);
     struct kv_txn txn;
-    bool good = etcd_read_txn(message, &f->arena, &txn);
+    struct err why;
+    const int status = etcd_read_txn(message, &f->arena, &txn, &why);
     buf_reset(&f->body);
-    if (good)
+    if (status == 0)
         txn_encode(&f->body, &txn);
     arena_clear(&f->arena);
-    if (good)
+    if (status == 0)
         etcd_write(c, COMMAND_TXN);
-    else
+    else if (status == ERR_CORRUPT)
         etcd_malformed(c);
+    else
+        etcd_fail(c, status, why.message);
 }
 
 static struct kv_txn_result read_result(struct etcd_front *f, struct unpack *u)

@@ -137,7 +137,8 @@ void etcd_lease_time_to_live(struct etcd_call *c, struct slice message)
 
 void etcd_lease_list(struct etcd_call *c, struct slice message)
 {
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     serve_leases(&c->caller, 0, 0, false);
 }
 

@@ -93,7 +93,8 @@ void etcd_members(struct caller *caller, uint64_t id, const struct kv_header *h,
 
 void etcd_status_ask(struct etcd_call *c, struct slice message)
 {
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     serve_status(&c->caller, 0);
 }
 
@@ -155,7 +156,8 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
     struct kv_header h = caller_header(&c->caller);
     struct server_metrics m;
     size_t mark;
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     server_metrics(c->caller.server, &m);
     struct buf *out = etcd_response_begin(c, &h, &mark);
     const unsigned alarms[] = {m.space_low ? 1 : 0, m.quarantined ? 2 : 0}; /* NOSPACE, CORRUPT */
@@ -202,7 +204,8 @@ void etcd_done(struct etcd_call *c, struct slice message)
 {
     struct kv_header h = caller_header(&c->caller);
     size_t mark;
-    (void)message;
+    if (!etcd_take_nothing(c, message))
+        return;
     if (!caller_root(&c->caller, 0))
         return;
     (void)etcd_response_begin(c, &h, &mark);

@@ -4,6 +4,8 @@
 
 #include <stdio.h>
 
+#include "raftstore/api/store_errors.h"
+
 #define TXN_DEPTH_MAX 16
 
 /* --- requests --- */
@@ -91,55 +93,55 @@ static bool read_compare(struct slice message, struct kv_compare *ret)
     return !r.bad && ret->result <= KV_NOT_EQUAL && ret->target <= KV_COMPARE_LEASE;
 }
 
-static bool read_txn(struct slice message, struct arena *arena, unsigned depth, struct kv_txn *ret);
+static int read_txn(struct slice message, struct arena *arena, unsigned depth, struct kv_txn *ret, struct err *reterr);
 
-static bool read_op(struct slice message, struct arena *arena, unsigned depth, struct kv_op *ret)
+static int read_op(struct slice message, struct arena *arena, unsigned depth, struct kv_op *ret, struct err *reterr)
 {
     struct proto_reader r = proto_reader(message);
     struct proto_field f = {0};
     bool good = true;
     *ret = (struct kv_op){0};
-    if (!proto_next(&r, &f))
-        return false;
+    if (message.size > 0 && (!proto_next(&r, &f) || r.in.size > 0))
+        return ERR_CORRUPT;
     switch (f.number) {
     case 1: ret->kind = KV_OP_RANGE, good = etcd_read_range(f.bytes, &ret->range); break;
     case 2: ret->kind = KV_OP_PUT, good = etcd_read_put(f.bytes, &ret->put); break;
     case 3: ret->kind = KV_OP_DELETE, good = etcd_read_delete(f.bytes, &ret->delete); break;
-    case 4: ret->kind = KV_OP_TXN, good = read_txn(f.bytes, arena, depth, &ret->txn); break;
-    default: good = false;
+    case 4: ret->kind = KV_OP_TXN; return read_txn(f.bytes, arena, depth, &ret->txn, reterr);
+    default: return store_err(reterr, STORE_KEY_NOT_FOUND, "an operation is empty");
     }
-    return good && r.in.size == 0;
+    return good ? 0 : ERR_CORRUPT;
 }
 
-static bool read_txn(struct slice message, struct arena *arena, unsigned depth, struct kv_txn *ret)
+static int read_txn(struct slice message, struct arena *arena, unsigned depth, struct kv_txn *ret, struct err *reterr)
 {
     struct proto_reader r = proto_reader(message), again = r;
     struct proto_field f;
     size_t count[4] = {0}, at[4] = {0};
-    if (depth == TXN_DEPTH_MAX)
-        return false;
     while (proto_next(&r, &f))
         if (f.number < ARRAY_LEN(count))
             count[f.number]++;
-    if (r.bad || count[1] + count[2] + count[3] > KV_TXN_OPS_TOTAL_MAX)
-        return false;
+    if (r.bad)
+        return ERR_CORRUPT;
+    if (depth == TXN_DEPTH_MAX || count[1] + count[2] + count[3] > KV_TXN_OPS_TOTAL_MAX)
+        return store_err(reterr, STORE_TOO_MANY_OPS, "at most %d in %d levels", KV_TXN_OPS_TOTAL_MAX, TXN_DEPTH_MAX);
     struct kv_compare *compares = arena_alloc(arena, (count[1] + 1) * sizeof compares[0]);
     struct kv_op *ops[4] = {NULL, NULL, arena_alloc(arena, (count[2] + 1) * sizeof *ops[0]),
                             arena_alloc(arena, (count[3] + 1) * sizeof *ops[0])};
-    bool good = true;
-    while (good && proto_next(&again, &f)) {
+    int status = 0;
+    while (status == 0 && proto_next(&again, &f)) {
         if (f.number == 1)
-            good = read_compare(f.bytes, &compares[at[1]++]);
+            status = read_compare(f.bytes, &compares[at[1]++]) ? 0 : ERR_CORRUPT;
         else if (f.number == 2 || f.number == 3)
-            good = read_op(f.bytes, arena, depth + 1, &ops[f.number][at[f.number]++]);
+            status = read_op(f.bytes, arena, depth + 1, &ops[f.number][at[f.number]++], reterr);
     }
     *ret = (struct kv_txn){compares, ops[2], ops[3], count[1], count[2], count[3]};
-    return good;
+    return status;
 }
 
-bool etcd_read_txn(struct slice message, struct arena *arena, struct kv_txn *ret)
+int etcd_read_txn(struct slice message, struct arena *arena, struct kv_txn *ret, struct err *reterr)
 {
-    return read_txn(message, arena, 0, ret);
+    return read_txn(message, arena, 0, ret, reterr);
 }
 
 bool etcd_read_fields(struct slice message, struct etcd_fields *ret)

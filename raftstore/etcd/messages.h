@@ -13,7 +13,8 @@
 bool etcd_read_range(struct slice message, struct kv_range *ret);
 bool etcd_read_put(struct slice message, struct kv_put *ret);
 bool etcd_read_delete(struct slice message, struct kv_delete *ret);
-bool etcd_read_txn(struct slice message, struct arena *arena, struct kv_txn *ret);
+/* ERR_CORRUPT, without a message: it is malformed. Other errors are etcd's refusals. */
+int etcd_read_txn(struct slice message, struct arena *arena, struct kv_txn *ret, struct err *reterr);
 
 /* The numbers and strings of a flat message, indexed by field number. Fields from ETCD_FIELDS on are ignored. */
 #define ETCD_FIELDS 9

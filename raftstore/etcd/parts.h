@@ -100,6 +100,7 @@ void etcd_malformed(struct etcd_call *c);
 struct etcd_fields;
 /* etcd_read_fields for a request. False: it is malformed, and the call has been failed. */
 bool etcd_take_fields(struct etcd_call *c, struct slice message, struct etcd_fields *ret);
+bool etcd_take_nothing(struct etcd_call *c, struct slice message); /* the same, where no field is needed */
 /* Submits a write whose command body is the number in the message's first field. */
 void etcd_write_number(struct etcd_call *c, struct slice message, enum store_command_kind kind);
 /* Send one response message: the header, and the fields that are appended to the buffer between the two calls. */

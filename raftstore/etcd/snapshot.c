@@ -4,11 +4,7 @@
 #include "raftstore/etcd/methods.h"
 
 /* The request has no fields. */
-void etcd_snapshot_message(struct etcd_call *c, struct slice message)
-{
-    (void)c;
-    (void)message;
-}
+void etcd_snapshot_message(struct etcd_call *c, struct slice message) { (void)etcd_take_nothing(c, message); }
 
 void etcd_snapshot_half_closed(struct etcd_call *c) { serve_etcd_snapshot(&c->caller, 0); }
 

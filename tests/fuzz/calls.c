@@ -13,7 +13,7 @@ static void read_txn(struct slice in)
     struct kv_txn txn, again;
     struct buf packed = {0};
     struct err err;
-    if (etcd_read_txn(in, &arena, &txn)) {
+    if (etcd_read_txn(in, &arena, &txn, NULL) == 0) {
         txn_encode(&packed, &txn);
         struct unpack u = unpack_of(buf_slice(&packed));
         if (txn_decode(&u, &arena, &again, &err) == 0)

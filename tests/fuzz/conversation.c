@@ -75,6 +75,12 @@ static void write_damaged(struct net_conn *c, const struct slice *parts, size_t 
     buf_release(&out);
 }
 
+/* The simulation has no host for the address of an added member. */
+static void connect_to_store(void *impl, struct net_conn *c, const struct net_connect_options *o UNUSED)
+{
+    talk.net->connect(impl, c, &(struct net_connect_options){.address = WHOLE_ADDRESS});
+}
+
 /* --- the client --- */
 
 static void on_done(struct store_call *call UNUSED, int status, const struct err *why UNUSED)
@@ -175,11 +181,13 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct whole_store w;
     struct store_watch watches[2];
-    talk = (struct talk){.sim = whole_sim_new(), .edits = slice_of(data, MIN(size, 64 * sizeof(struct edit))), .call.done = on_done};
+    talk = (struct talk){
+        .sim = whole_sim_new(), .edits = slice_of(data, MIN(size, 64 * sizeof(struct edit))), .call.done = on_done};
     whole_store_start(&w, talk.sim, false);
     struct env env = sim_host_add(talk.sim)->env;
     talk.net = env.net.ops;
     w.net_ops.write = write_damaged;
+    w.net_ops.connect = connect_to_store;
     env.net.ops = &w.net_ops;
 
     open_client(&env);

@@ -36,7 +36,7 @@ while read -r path body; do
     a=$(asked 25311 "$path" "$body") b=$(asked 25331 "$path" "$body")
     same_json "$a" "$b" || printf '%s %s\nours: %s\netcd: %s\n' "$path" "$body" "$a" "$b" >>"$work/differ"
     count=$((count + 1))
-done <tests/e2e/etcd/etcd_requests.txt
+done < <(cat tests/e2e/etcd/etcd_requests.txt && echo "/v3/kv/txn $(jq -nc '{success: [range(2000) | {request_range: {key: "YQ=="}}]}')")
 [ ! -e "$work/differ" ] || fail "other answers: $(cat "$work/differ")"
 echo "  $count requests, the same answers"
 [ "$count" -gt 30 ] || fail "there are too few"
@@ -54,17 +54,31 @@ expect "a watch" '^\{"result":\{"header":.*,"created":true\}\}$' "$(line)"
 ours put json text >/dev/null
 expect "an event" '"events":\[\{"kv":\{"key":"anNvbg==",.*"value":"dGV4dA=="\}\}\]\}\}$' "$(line)"
 kill "$LINES_PID"
-# From z to a, from a to a, and from a to the end.
+# From z to a, from a to a, and from a to the end. Then an ID of the client's choice, the same again, the next free one, and no key.
 several='{"create_request":{"key":"eg==","range_end":"YQ=="}} {"create_request":{"key":"YQ==","range_end":"YQ=="}}
-{"create_request":{"key":"YQ==","range_end":"AA=="}}'
-has_three_lines() { [ "$(wc -l <"$1")" -ge 3 ]; }
+{"create_request":{"key":"YQ==","range_end":"AA=="}} {"create_request":{"key":"YQ==","watch_id":1,"filters":["NODELETE"]}}
+{"create_request":{"key":"YQ==","watch_id":1}} {"create_request":{"key":"YQ=="}} {} {"create_request":{}}'
+has_all_lines() { [ "$(wc -l <"$1")" -ge 7 ]; }
 for port in 25311 25331; do
     curl -sSN -m 60 "http://127.0.0.1:$port/v3/watch" -d "$several" >"$work/several.$port" 2>&1 &
     helpers+=("$!")
-    until_true 20 "several requests in one body" has_three_lines "$work/several.$port"
+    until_true 20 "several requests in one body" has_all_lines "$work/several.$port"
     kill "$!"
 done
 diff <(jq -Sc 'del(.result.header)' "$work/several.25311") <(jq -Sc 'del(.result.header)' "$work/several.25331") || fail "several requests"
+
+step "a truncated message to each method of gRPC"
+grpc_status() { # port, method
+    printf '\0\0\0\0\2\12\5' | curl -sv -m 20 --http2-prior-knowledge -H 'content-type: application/grpc' -H 'te: trailers' --data-binary @- \
+        "http://127.0.0.1:$1$2" 2>&1 | grep -aoE 'grpc-status: [0-9]+' | head -n 1
+}
+for method in $( # 3.4 lacks that
+    grep -oE '"/(etcdserver|v3)[^"]*' raftstore/etcd/methods.c | cut -c 2- | grep -v AuthStatus
+); do
+    a=$(grpc_status 25311 "$method") b=$(grpc_status 25331 "$method")
+    [ -n "$a" ] && [ "$a" = "$b" ] || echo "$method: ours: $a; etcd: $b" >>"$work/differ"
+done
+[ ! -e "$work/differ" ] || fail "other statuses: $(cat "$work/differ")"
 
 step "locks and elections"
 ask() { curl -sS -m 20 "http://127.0.0.1:25311/v3/$1" -d "$2"; }
@@ -96,6 +110,9 @@ ask lease/revoke '{"ID":1}' >/dev/null
 ask lock/unlock '{"key":"cS80"}' >/dev/null
 until_true 10 "his turn" has 1
 expect "without a lease there is no lock" 'mutex: session is expired' "$(cat "$work/place-1")"
+
+own=$(ask lock/lock '{"name":"cw=="}' | jq -r .key | base64 -d)
+expect "a lock without a lease gets one" 'granted with TTL\(60s\)' "$(ours lease timetolive "${own#s/}")"
 
 coproc LEADERS { exec curl -sSN http://127.0.0.1:25311/v3/election/observe -d '{"name":"cg=="}' 2>&1; }
 leader() {
