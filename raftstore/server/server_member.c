@@ -12,6 +12,7 @@
 
 #define MEMBER_REQUEST_MS 8000
 #define MEMBER_REQUESTS_MAX 64
+#define TRANSFERS_MAX 3 /* each lasts an election timeout; together they give the successor etcd's second to catch up */
 
 struct member_call {
     struct server *server;
@@ -193,7 +194,7 @@ static void hand_over(struct member_call *k, uint64_t to)
     struct err why;
     if (consensus->transferring(consensus->impl))
         return;
-    if (k->request.verb == MEMBER_LEAD && k->attempts > 0) {
+    if (k->request.verb == MEMBER_LEAD && k->attempts >= TRANSFERS_MAX) {
         call_fail(k, ERR_TIMEOUT, "etcdserver: request timed out, leader transfer took too long");
         return;
     }

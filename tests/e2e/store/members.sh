@@ -119,6 +119,12 @@ to=$((old % 5 + 1))
 rs move-leader "$(id_of $to)" >/dev/null || fail "move-leader"
 [ "$(leader)" = "$to" ] || fail "leadership is with $(leader), not with $to"
 ok "leadership moved from $old to $to"
+kill -STOP "${pids[$old]}"
+stopped=$(RSCTL_ENDPOINTS=127.0.0.1:2261$to id_of "$old") began=${EPOCHREALTIME/./}
+RSCTL_ENDPOINTS=127.0.0.1:2261$to rs move-leader "$stopped" 2>"$dir/err" && fail "a stopped member leads"
+grep -q "leader transfer took too long" "$dir/err" || fail "move-leader says $(cat "$dir/err")"
+((${EPOCHREALTIME/./} - began >= 1000000)) || fail "a successor gets less than etcd's second to catch up"
+kill -CONT "${pids[$old]}"
 
 # Five to three: first the leader.
 gone=$(leader)
