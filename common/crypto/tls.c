@@ -301,7 +301,9 @@ static bool same(const struct stamps *a, const struct stamps *b) { return memcmp
 
 int tls_new(const struct tls_options *o, struct tls **ret, struct err *reterr)
 {
-    ASSERT((o->certificate_file == NULL) == (o->key_file == NULL));
+    if ((o->certificate_file == NULL) != (o->key_file == NULL))
+        return err_set(reterr, ERR_BAD_REQUEST, "%s: a certificate and its key must be given together",
+                       o->key_file != NULL ? o->key_file : o->certificate_file);
     SSL_CTX *context;
     struct own own;
     struct stamps stamps = stamps_of(o); /* before they are read: what changes meanwhile is read again */

@@ -407,7 +407,7 @@ static void listed(struct kube_call *call, int status, struct slice body, const 
     } else if ((status == ERR_TOO_LARGE || status == ERR_TIMEOUT) && i->limit > 1) {
         set_failing(i, status == ERR_TIMEOUT);
         i->limit = MAX(i->limit / 8, 1u);
-        log_info(i->env->log, "list page is too large, retrying with a smaller limit", "path=%s next_limit=%u", i->path, i->limit);
+        log_info(i->env->log, "list page is too large or too slow, retrying with a smaller limit", "path=%s next_limit=%u", i->path, i->limit);
         list_next(i);
     } else if (is_unserved(i, status)) {
         await_resource(i, why);

@@ -37,7 +37,7 @@ cleanup() {
     trap '' INT TERM # timeout sends its signal twice
     [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
-        [ -z "${E2E_KEEP:-}" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
+        [ -z "${E2E_KEEP:-}" ] || [ ! -d "$CLUSTER_DIR/logs" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
         echo "--- last log lines"
         for log in "$CLUSTER_DIR"/logs/* "$work"/*.log; do
             [ ! -f "$log" ] || { echo "== $(basename "$log")" && tail -n 5 "$log" | cut -c -500; }

@@ -8,7 +8,7 @@ set -uo pipefail
 cd "$(dirname "$0")/../../.."
 # In a mount namespace of its own: another that is made meanwhile would hold our file systems, and one without power stays without.
 if [ "${KEELSON_DISK_LOOPS:-}" != inside ] && [ "$(id -u)" = 0 ]; then
-    KEELSON_DISK_LOOPS=inside exec unshare --mount --propagation private bash tests/e2e/store/disk_loops.sh
+    KEELSON_DISK_LOOPS=inside exec tests/isolated unshare --mount --propagation private bash tests/e2e/store/disk_loops.sh
 fi
 rounds=${ROUNDS:-6}
 writers=2
