@@ -196,9 +196,9 @@ function nextStep(s) {
 }
 
 /** If a list is atomic in one version and a set in another, the items that an apply removes depend on the order of a Go map. This
- * puts kube-apiserver's object back, and looks for keelson's result among those of its dry runs.
- * @type {(s: Sequence, earlier: Tree, apply: Step, ours: Reply) => Promise<Reply | undefined>} */
-async function otherOutcome(s, earlier, apply, ours) {
+ * puts kube-apiserver's object back, and looks for keelson's list among those of its dry runs.
+ * @type {(s: Sequence, earlier: Tree, apply: Step, tags: string[] | undefined) => Promise<boolean>} */
+async function isPossible(s, earlier, apply, tags) {
   const path = `${widgets(s.world, 'v2')}/${s.name}`;
   // The first write restores the values, and takes them from their managers. The second restores the managers.
   for (let i = 0; i < 2; i++) {
@@ -207,11 +207,9 @@ async function otherOutcome(s, earlier, apply, ours) {
   }
   for (let i = 0; i < DRY_RUNS; i++) {
     const reply = await ask(0, 'APPLY', `${apply.path}&dryRun=All`, apply.body);
-    if (reply.status !== 200 || !isSame(reply.object.spec?.tags, ours.object.spec?.tags)) continue;
-    reply.object.metadata.generation = ours.object.metadata.generation; // the writes above have raised it
-    return reply;
+    if (reply.status === 200 && isSame(reply.object.spec?.tags, tags)) return true;
   }
-  return undefined;
+  return false;
 }
 
 /** Returns whether the servers still agree. @type {(s: Sequence, step: Step) => Promise<boolean>} */
@@ -240,7 +238,9 @@ async function play(s, { verb, path, body, edit }) {
   else if (!path.includes('dryRun') && replies[0].status < 300) s.exists = replies[0].object.kind !== 'Status';
   if (earlier && replies.every(reply => reply.status === 200) && !isSame(replies[0].object.spec?.tags, replies[1].object.spec?.tags)) {
     counts.random++;
-    agree(what, [(await otherOutcome(s, earlier.object, { verb, path, body }, replies[1])) ?? replies[0], replies[1]].map(outcome), s.log);
+    const tags = replies[1].object.spec?.tags;
+    if (await isPossible(s, earlier.object, { verb, path, body }, tags)) replies[0].object.spec = { ...replies[0].object.spec, tags };
+    agree(what, replies.map(outcome), s.log);
     return false;
   }
   if (!agree(what, replies.map(outcome), s.log)) return false;
