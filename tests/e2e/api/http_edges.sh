@@ -247,6 +247,7 @@ idle_watches() { # opens them all, leaves the memory in $peak, ends them
         for ((i = 0; i < watches; i++)); do
             exec {s}<>"/dev/tcp/127.0.0.1/$port" || exit 1
             printf "GET /api/v1/namespaces/default/endpoints?watch=true&resourceVersion=0&fieldSelector=metadata.name%%3Dnone HTTP/1.1\r\nHost: x\r\n$auth\r\n" >&"$s"
+            ((i % 20 != 0)) || read -r _ <&"$s" # a client that outruns the server fills its queue, and gets 429
         done
         read -rt 300 <> <(:)
     ) &
@@ -285,6 +286,7 @@ idle_socket=$(by_socket "&resourceVersion=0&fieldSelector=metadata.name%%3Dnone"
     for ((i = 0; i < 513; i++)); do # one caller gets half of 1024, so the last is refused
         exec {s}<>"/dev/tcp/127.0.0.1/$port" || exit 1
         printf "$idle_socket" >&"$s"
+        ((i % 20 != 0)) || read -r _ <&"$s"
     done
     read -rt 300 <> <(:)
 ) &
