@@ -33,6 +33,7 @@
 /* The functions of libsystemd that this file loads. */
 #define BUS_CALLS(X)                                                                                                   \
     X(sd_bus_open_system)                                                                                              \
+    X(sd_bus_close_unref)                                                                                              \
     X(sd_bus_call_method)                                                                                              \
     X(sd_bus_get_property_trivial)                                                                                     \
     X(sd_bus_match_signal)                                                                                             \
@@ -195,5 +196,6 @@ int host_inhibit_main(int argc, char **argv)
         rv = serve(&n);
     if (rv < 0)
         (void)fprintf(stderr, "logind: %s\n", strerror(-rv));
+    (void)n.calls.sd_bus_close_unref(n.bus);
     return rv < 0 ? 1 : 0;
 }
