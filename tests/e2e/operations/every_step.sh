@@ -2,7 +2,7 @@
 # check-all: interruptions
 # Each multi-step command is interrupted before each of its steps (tests/e2e/lib/steps.c), and run again until it completes. A resumed
 # command takes other paths, so each scenario repeats until it meets no new step. Needs root.
-#   SIGNALS="KILL HUP" SCENARIOS="install join_node …" select the signals (default: KILL) and the scenarios
+#   SIGNALS="KILL HUP EIO" SCENARIOS="install join_node …" select the signals (default: KILL) and the scenarios
 . tests/e2e/lib/lib.sh
 hosts=3
 . tests/e2e/lib/hosts.bash
@@ -10,14 +10,15 @@ hosts=3
 "${CC_TEST:-gcc}" -D_GNU_SOURCE -O1 -shared -fPIC -o "$work/steps.so" tests/e2e/lib/steps.c || fail "tests/e2e/lib/steps.c"
 use 1
 survives() { # host, arguments; `out` gets the output of all runs
-    local run status number
-    number=$(kill -l "$signal")
+    local run status number=0 known
+    [ "$signal" = EIO ] || number=$(kill -l "$signal")
     : >"$work/output"
     for ((run = 0; run < 300; run++)); do
-        { on "$1" env LD_PRELOAD="$work/steps.so" ASAN_OPTIONS=verify_asan_link_order=0 STEPS_SEEN="$seen" STEPS_SIGNAL="$number" \
-            "$bin/keelson" "${@:2}" --dir "$work/$1" >>"$work/output" 2>&1; } 2>/dev/null
+        known=$(steps)
+        { on "$1" env LD_PRELOAD="$work/steps.so" ASAN_OPTIONS="${ASAN_OPTIONS:-}:verify_asan_link_order=0" STEPS_SEEN="$seen" \
+            STEPS_SIGNAL="$number" "$bin/keelson" "${@:2}" --dir "$work/$1" >>"$work/output" 2>&1; } 2>/dev/null
         status=$?
-        [ "$status" = $((128 + number)) ] || break
+        ((number == 0 ? status == 1 && $(steps) > known : status == 128 + number)) || break
     done
     out=$(<"$work/output")
     [ "$status" = "${wanted_status:-0}" ] || fail "h$1# keelson ${*:2}: status $status after $run interruptions: $(tail -n 20 <<<"$out")"
@@ -116,6 +117,12 @@ rotate() {
     healthy 1 && has_data 1
     ! KUBECONFIG=$work/revoked request /api 2>/dev/null || fail "the old CA is trusted"
 }
+backup() {
+    rm -f "$work/saved"
+    survives 1 snapshot save "$work/saved"
+    survives 1 snapshot verify "$work/saved"
+    refuse "temporary files" 'saved.' "$(ls "$work")"
+}
 restore() {
     alone
     succeeds 1 snapshot save "$work/saved"
@@ -146,7 +153,7 @@ recover() {
 steps() { find "$seen" -mindepth 1 -name "${1:-*}" | wc -l; }
 for signal in ${SIGNALS:-KILL}; do
     for scenario in ${SCENARIOS:-install join_node join_master apply remove apply_broken upgrade rotate restore take_over recover}; do
-        step "$scenario, with SIG$signal"
+        step "$scenario, with $signal"
         seen=$work/seen/$signal-$scenario before=-1 began=$SECONDS
         mkdir -p "$seen"
         first_master
@@ -155,7 +162,9 @@ for signal in ${SIGNALS:-KILL}; do
             before=$(steps)
             "$scenario"
         done
-        [ "$(steps 'request-*')" -gt 0 ] && [ "$(steps 'rename-*')" -gt 0 ] || fail "the library misses requests or renames"
+        for call in $([ "$signal" = EIO ] && echo open sync || echo request rename); do
+            [ "$(steps "$call-*")" -gt 0 ] || fail "the library misses every $call"
+        done
         echo "  $before steps in $round rounds and $((SECONDS - began)) s"
     done
 done

@@ -81,6 +81,8 @@ static int replace(const char *path, struct slice content, unsigned mode, bool s
     int rv = 0;
     if (fd < 0 || close(fd) != 0 || !written || rename(temporary, path) != 0)
         rv = err_set_errno(reterr, errno, "write %s", path);
+    if (rv != 0)
+        (void)unlink(temporary); /* it may not exist */
     mem_free(temporary);
     return rv;
 }
