@@ -98,3 +98,14 @@ helpers+=("$!")
 until_output 20 "its health" '"health":"false"' curl -s "http://127.0.0.1:$((base + 22))/health"
 expect "its keys" ' 503$' "$(curl -s -w ' %{http_code}' "http://127.0.0.1:$((base + 22))/v2/keys/key")"
 kill "$!" && wait "$!" || fail "it exits with $? after SIGTERM"
+
+step "recovery"
+mkdir half.{recovering,before-recovery} none.before-recovery && touch half.recovering/other || fail "mkdir"
+cp -r data-1 blocked && mkdir -p blocked.recovering/directory || fail "a copy"
+refuses_each "$bin/rsctl" recover --data-dir <<ROWS
+data-1 --cluster-id 12|--cluster-id must be
+half|lacks the snapshot
+none|does not exist
+blocked|blocked.recovering
+ROWS
+expect "in the working directory" "kept in: data-1.before-recovery" "$(rsctl recover --data-dir data-1/ 2>&1)"

@@ -24,8 +24,10 @@ static int set_other_key_aside(const struct cluster *c, const char *path, const 
 {
     struct buf old = {0};
     char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
-    int rv = 0;
-    if (key_read(c, &old, NULL) == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
+    int rv = key_read(c, &old, reterr);
+    if (rv == ERR_NOT_FOUND)
+        rv = 0;
+    else if (rv == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
         rv = file_rename(path, aside, reterr);
         if (rv == 0)
             (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
