@@ -68,6 +68,9 @@ is_gone() { # the arguments of kubectl get
     local found
     found=$(kubectl get --ignore-not-found -o name "$@") && [ -z "$found" ]
 }
+own_null_device() { # for a test with `own_mounts` that may change the owner of /dev/null
+    mount -t tmpfs none /mnt && mknod -m 666 /mnt/null c 1 3 && mount --bind /mnt/null /dev/null || fail "a null device"
+}
 # AddressSanitizer holds freed memory back, so a limit on memory applies only without it.
 is_sanitized() { grep -q __asan_init "$bin/rsctl"; }
 # Pods run on the node agent's own runtime, or with E2E_RUNTIME=containerd on one for each node.

@@ -4,7 +4,9 @@
 # volumes and restarts work for them. That release gave users the group 0: files on existing volumes stay accessible without it as the
 # primary group. Needs root, and the history for tests/released/build.sh.
 old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
+own_mounts=1
 . tests/e2e/lib/lib.sh
+own_null_device # the release gives it to the user of each command in a pod
 tools/images.sh build/images >/dev/null && tests/support/configured.sh build/images "$work/images" || fail "the images"
 ours=$bin bin=$work/bin
 cp -r "$old" "$bin"
