@@ -164,10 +164,27 @@ static void make_every_call(struct store_watch watches[2])
     CALL(store_member_change, &removed);
 }
 
+/* A codec that may have to wait for a key makes the client read each frame twice. */
+static struct slice seal(void *data UNUSED, struct slice key UNUSED, struct slice value, struct arena *arena UNUSED)
+{
+    return value;
+}
+
+static struct slice unseal(void *data UNUSED, struct slice key UNUSED, struct slice stored, struct arena *arena UNUSED,
+                           bool *ret_outdated)
+{
+    *ret_outdated = false;
+    return stored;
+}
+
+static bool is_ready(void *data UNUSED, struct slice key UNUSED, struct slice stored UNUSED) { return true; }
+
 static void open_client(struct env *env)
 {
     static const char *const endpoint = WHOLE_ADDRESS;
-    talk.client = store_client_new(env, &(struct store_client_options){.endpoints = &endpoint, .endpoint_count = 1});
+    static const struct store_codec codec = {.seal = seal, .open = unseal, .ready = is_ready};
+    talk.client = store_client_new(
+        env, &(struct store_client_options){.endpoints = &endpoint, .endpoint_count = 1, .codec = &codec});
 }
 
 static void close_client(void)

@@ -31,6 +31,8 @@ $valid more|unexpected argument "more"
 $valid --log-level all|--log-level must be
 $valid --roles cn:a=all|--roles requires
 $valid --http-tls|--http-tls requires
+$valid --witness|--witness requires
+$valid --cert a --roles cn:a=everything|everything
 $valid --http-plain-keys|--http-plain-keys requires
 $valid --auto-compaction-revisions -1|negative
 $valid --members 1=$peer|is not HEX16=HOST:PORT
@@ -108,4 +110,16 @@ half|lacks the snapshot
 none|does not exist
 blocked|blocked.recovering
 ROWS
+damaged() { cp -r "$1" "$2" && (cd "$2" && eval "$3") || fail "the damage of $2"; } # directory, its copy, command
+damaged data-1 header 'for log in log-*; do echo damage | dd of=$log conv=notrunc status=none; done'
+damaged data-1 blank 'for log in log-*; do dd if=/dev/zero of=$log bs=4k count=1 conv=notrunc status=none; done'
+damaged data-1 snapshot "echo damage >snap-$one-$one"
+damaged data-2 identity 'truncate -s 5 identity'
+refuses_each "$bin/rsctl" recover --dry-run --data-dir <<ROWS
+header|log-0
+blank|never initialized
+snapshot|snap-$one
+identity|file identity
+ROWS
+refuses_each "$bin/raftstore" <<<"$joining --data identity|file identity"
 expect "in the working directory" "kept in: data-1.before-recovery" "$(rsctl recover --data-dir data-1/ 2>&1)"

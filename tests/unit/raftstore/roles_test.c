@@ -24,11 +24,16 @@ static void prefixes(void **state UNUSED)
 {
     struct roles *r = NULL;
     struct slice none = SLICE("");
-    assert_ok(roles_parse(SLICE("cn:api=readwrite:/registry/,o:backup=read,cn:odd=read:a\xff,cn:m=member,*=read:/public/"), &r, NULL));
+    assert_ok(roles_parse(SLICE("cn:api=readwrite:/registry/,o:backup=read,cn:odd=read:a\xff,cn:last=read:\xff,cn:m=member,*=read:/public/"), &r, NULL));
     assert_true(may(r, "api", NULL, ROLE_WRITE, SLICE("/registry/pods/a"), none));
     assert_false(may(r, "api", NULL, ROLE_WRITE, SLICE("/registry"), none));
     assert_true(may(r, "api", NULL, ROLE_READ, SLICE("/registry/"), SLICE("/registry0")));
     assert_true(may(r, "api", NULL, ROLE_READ, SLICE("/registry/b"), SLICE("/registry/a")));
+    assert_true(may(r, "api", NULL, ROLE_READ, SLICE("/registry/b"), SLICE("/reg"))); /* empty */
+    assert_true(may(r, "api", NULL, ROLE_READ, SLICE("/registry/b"), SLICE("/a")));
+    assert_false(may(r, "api", NULL, ROLE_READ, SLICE("/registry/"), SLICE("/registry1")));
+    assert_true(may(r, "last", NULL, ROLE_READ, SLICE("\xff"), SLICE("\xff\xff")));
+    assert_true(may(r, "", "backup", ROLE_READ, SLICE("a"), none));
     assert_false(may(r, "api", NULL, ROLE_READ, SLICE("/registry/"), SLICE("/registry0\0")));
     assert_false(may(r, "api", NULL, ROLE_READ, SLICE("/registry/"), SLICE("/s")));
     assert_false(may(r, "api", NULL, ROLE_READ, SLICE("/registry/"), SLICE("\0")));
@@ -61,6 +66,8 @@ static void transactions(void **state UNUSED)
     assert_true(roles_allow_txn(r, &w, &(struct kv_txn){.success = &plain, .success_count = 1}));
     assert_false(roles_allow_txn(r, &w, &(struct kv_txn){.success = &prev, .success_count = 1}));
     assert_false(roles_allow_txn(r, &w, &(struct kv_txn){.compares = &compare, .compare_count = 1}));
+    struct kv_op taken = {.kind = KV_OP_DELETE, .delete = {.span.key = SLICE("a/x"), .prev_kv = true}};
+    assert_false(roles_allow_txn(r, &w, &(struct kv_txn){.success = &taken, .success_count = 1}));
     assert_true(roles_allow_txn(r, &rw, &(struct kv_txn){&compare, &prev, NULL, 1, 1, 0}));
     assert_false(roles_allow_txn(r, &rw, &(struct kv_txn){.success = &nested, .success_count = 1}));
     roles_free(r);
