@@ -9,7 +9,7 @@ leave() {
     local i status=$?
     trap '' INT TERM
     for ((i = hosts; i > 0; i--)); do
-        [ "$status" = 0 ] || tail -n 3 "$work/$i/logs/"* 2>/dev/null
+        [[ $status =~ ^(0|77)$ ]] || tail -n 3 "$work/$i/logs/"* 2>/dev/null
         [ ! -e "$work/$i/cluster.json" ] || on "$i" "$bin/keelson" down --break-quorum --dir "$work/$i" >/dev/null 2>&1 ||
             on "$i" "$bin/keelson" down --dir "$work/$i" >/dev/null # an older release has no such flag
         # An interrupted command may have kept `down` from running.
