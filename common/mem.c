@@ -161,14 +161,12 @@ void arena_clear(struct arena *arena)
 }
 
 #define HUGE_PAGE_BYTES ((uintptr_t)2 * 1024 * 1024)
-#define LARGE_HEAP_BYTES ((uintptr_t)48 * 1024 * 1024)
 #define LARGE_BYTES (4 * 1024 * 1024)  /* has a mapping of its own */
-#define STEP_BYTES (16 * 1024 * 1024)  /* a large heap grows by so much: only untouched memory gets huge pages at once */
-#define GROW_BYTES (64 * 1024 * 1024)  /* the same during mem_grow */
+#define STEP_BYTES (16 * 1024 * 1024)  /* the heap grows by so much after mem_grow_end */
+#define GROW_BYTES (64 * 1024 * 1024)  /* and before: only untouched memory gets huge pages at once */
 
 /* Of libc's heap, which only the main thread uses. */
 static struct {
-    uintptr_t begin;   /* 0: not known yet */
     uintptr_t advised; /* the end of the part with huge pages; 0: the heap is small */
     uintptr_t told;    /* the end of what mem_grow has returned; 0: not growing */
 } heap;
@@ -180,22 +178,12 @@ static void advise_up_to(uintptr_t end)
     if (heap.advised == 0) {
         (void)mallopt(M_MMAP_THRESHOLD, LARGE_BYTES); /* the allocator stops to adjust these once one of them is set */
         (void)mallopt(M_TRIM_THRESHOLD, 2 * LARGE_BYTES);
-        (void)mallopt(M_TOP_PAD, STEP_BYTES);
         heap.advised = end;
     }
     const uintptr_t from = heap.advised & ~((uintptr_t)getpagesize() - 1);
     if (end > heap.advised)
         (void)madvise((void *)from, end - from, MADV_HUGEPAGE); /* without it the pages are small */
     heap.advised = end; /* also if the heap has shrunk */
-}
-
-void mem_follow_heap(void)
-{
-    const uintptr_t end = (uintptr_t)sbrk(0);
-    if (heap.begin == 0)
-        heap.begin = end;
-    if (heap.advised != 0 || end > heap.begin + LARGE_HEAP_BYTES)
-        advise_up_to(end);
 }
 
 struct slice mem_grow(void)

@@ -13,9 +13,6 @@ char *mem_strdup(const char *text);            /* NULL stays NULL */
 char *mem_slice_dup(struct slice s);           /* a terminated copy */
 char *mem_printf(const char *format, ...) PRINTF_ARGS(1, 2); /* terminated; free with mem_free */
 void mem_free(void *memory);                   /* NULL is fine */
-/* Once libc's heap is large, gives what it grows by huge pages, which save page faults and TLB misses. A small process keeps
- * small pages. The main thread's loop calls it in each iteration; it makes no system call unless the heap has grown. */
-void mem_follow_heap(void);
 /* For the main thread, while it builds something large out of small pieces: until mem_grow_end, the heap grows by larger steps and
  * in huge pages. Returns the memory that is new since the last call. Most of the time goes into its first touch, which mem_touch
  * can do ahead on another thread. */

@@ -54,7 +54,6 @@ struct uv_env {
     uint8_t supply[1024]; /* random bytes, of which the first `supply_left` are to be given */
     size_t supply_left;
     size_t files_max;
-    bool is_main; /* it runs on the process's main thread */
     struct {
         void (*close)(void *seam);
         void *seam;
@@ -211,8 +210,6 @@ static void turn_ended(uv_prepare_t *handle)
         uv->used = (struct used){.all = thread_usage(), .cpu_ns = cpu_ns};
     }
     uv->turn = (struct turn){0};
-    if (uv->is_main)
-        mem_follow_heap();
     struct heap_node *first = heap_min(&uv->timers);
     if (first != NULL && container_of(first, struct timer, node)->deadline_ms != uv->armed_ms)
         arm(uv); /* otherwise the loop would wake up for nothing */
@@ -335,7 +332,6 @@ size_t uv_env_files_max(const struct uv_env *uv) { return uv->files_max; }
 
 void uv_env_run(struct uv_env *uv, void (*handler)(void *arg), void *arg)
 {
-    uv->is_main = gettid() == getpid();
     uv->on_signal = handler;
     uv->signal_arg = arg;
     if (handler != NULL) {
