@@ -73,10 +73,11 @@ static bool begin(struct process *p)
     struct registers *s = shared(p);
     int64_t key = s->begun++ / OPERATIONS_EACH + (int64_t)load_below(p->load, ACTIVE), seen = s->seen[key % (2 * ACTIVE)];
     uint64_t what = load_below(p->load, 10);
-    if (what < 4)
+    /* Some clients only read. On a deposed leader the others soon wait for a write, and so cannot see a stale value. */
+    if (what < 2 || (p->seat.pinned && p->slot % 10 >= 5))
         begin_read(p, key);
     else
-        begin_write(p, key, what < 7 ? 0 : seen);
+        begin_write(p, key, what < 6 ? 0 : seen);
     return true;
 }
 
