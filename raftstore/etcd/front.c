@@ -43,6 +43,9 @@ void etcd_fail(struct etcd_call *c, int status, const char *message)
     for (size_t i = 0; row == NULL && i < ARRAY_LEN(codes); i++)
         if (codes[i].status == status && code == GRPC_UNKNOWN)
             code = codes[i].code;
+    /* After these two codes etcd's Go client repeats any call, also a write that may still happen. */
+    if (row == NULL && (code == GRPC_DEADLINE_EXCEEDED || code == GRPC_CANCELED))
+        code = GRPC_UNAVAILABLE;
     if (c->method != NULL && c->method->no_codes && code != GRPC_UNAVAILABLE)
         code = GRPC_UNKNOWN;
     identity_settle(&etcd_of(c)->identity, &c->write);
@@ -164,7 +167,7 @@ static const struct caller_front front = {.error = on_error,
 static void on_deadline(struct timer *t)
 {
     struct etcd_call *c = container_of(t, struct etcd_call, deadline);
-    grpc_finish(&c->grpc, GRPC_DEADLINE_EXCEEDED, SLICE("context deadline exceeded"));
+    etcd_fail(c, ERR_TIMEOUT, store_error_row(STORE_TIMED_OUT)->text);
 }
 
 /* etcd's clients can require a leader, so that a call to a partitioned member fails instead of waiting. */

@@ -6,7 +6,6 @@
 #include "tests/sim/raw_http2.h"
 #include "tests/sim/whole_store.h"
 
-#define RANGE "/etcdserverpb.KV/Range"
 #define CONNECTIONS 5
 #define WRITES 200 /* on each */
 
@@ -32,11 +31,12 @@ static int post(const char *path, const char *body)
     return whole_store_ask(&store, "192.0.2.1:1", slice_str(path), slice_str(body), &response);
 }
 
-static int read_with(struct slice token)
+/* Returns the status of gRPC. */
+static int call(const char *path, const char *header, struct slice value)
 {
     const char *const headers[][2] = {{":method", "POST"},
                                       {":scheme", "http"},
-                                      {":path", RANGE},
+                                      {":path", path},
                                       {":authority", "store"},
                                       {"content-type", "application/grpc"}};
     struct raw_http2 *c = NEW(struct raw_http2);
@@ -44,7 +44,7 @@ static int read_with(struct slice token)
     raw_http2_connect(c, store.sim, WHOLE_ADDRESS);
     for (size_t i = 0; i < ARRAY_LEN(headers); i++)
         raw_field(&block, headers[i][0], slice_str(headers[i][1]));
-    raw_field(&block, "token", token);
+    raw_field(&block, header, value);
     buf_append_str(&c->out, RAW_PREFACE);
     raw_frame(&c->out, NGHTTP2_SETTINGS, 0, 0, SLICE(""));
     raw_frame(&c->out, NGHTTP2_HEADERS, NGHTTP2_FLAG_END_HEADERS, 1, buf_slice(&block));
@@ -57,6 +57,16 @@ static int read_with(struct slice token)
     mem_free(c);
     buf_release(&block);
     return status;
+}
+
+static int read_with(struct slice token) { return call("/etcdserverpb.KV/Range", "token", token); }
+
+/* etcd's Go client would send the write again after DEADLINE_EXCEEDED, if that arrives before its own timer has fired. */
+static void a_write_that_misses_its_deadline_is_unavailable(void **state UNUSED)
+{
+    const int unavailable = 14;
+    assert_int_equal(call("/v3lockpb.Lock/Lock", "grpc-timeout", SLICE("1S")), 0);
+    assert_int_equal(call("/v3lockpb.Lock/Lock", "grpc-timeout", SLICE("50m")), unavailable);
 }
 
 static struct slice log_in(struct json_doc *d)
@@ -139,6 +149,7 @@ static void a_connection_that_stalls_in_its_first_bytes_is_closed(void **state U
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_write_that_misses_its_deadline_is_unavailable, start, stop),
         cmocka_unit_test_setup_teardown(a_token_expires_unless_it_is_used, start, stop),
         cmocka_unit_test_setup_teardown(a_write_succeeds_after_a_long_pause, start, stop),
         cmocka_unit_test_setup_teardown(a_burst_of_writes_is_applied_once, start, stop),
