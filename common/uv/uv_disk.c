@@ -10,6 +10,7 @@
 
 #include "common/env/disk.h"
 #include "common/loop_only.h"
+#include "common/env/disk_done.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 
@@ -319,7 +320,7 @@ static void complete(struct uv_disk *d)
         list_remove(&job->link);
         if (--d->jobs == 0)
             uv_unref((uv_handle_t *)&d->async);
-        job->done(job, job->status, job->status == 0 ? NULL : &job->err);
+        disk_job_done(job);
     }
 }
 

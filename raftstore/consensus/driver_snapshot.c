@@ -491,9 +491,6 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     uint64_t end = job->kind == DISK_WRITE ? job->offset + job->bytes.size : 0;
     d->jobs--;
     in->jobs--;
-    if (status != 0 && current && !d->close.begun && !d->failed) /* `why` is part of the job */
-        log_warn(d->env->log, "cannot store an incoming snapshot", "index=%llu why=\"%s\"", (unsigned long long)in->index,
-                 why->message);
     mem_free(p);
     if (d->close.begun || d->failed) {
         driver_settle(d);
@@ -502,6 +499,8 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     if (!current)
         return;
     if (status != 0) { /* a full disk, perhaps: the leader offers it again */
+        log_warn(d->env->log, "cannot store an incoming snapshot", "index=%llu why=\"%s\"", (unsigned long long)in->index,
+                 why->message);
         incoming_drop(d);
         return;
     }

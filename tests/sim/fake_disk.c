@@ -6,6 +6,7 @@
 
 #include "tests/sim/sim.h"
 
+#include "common/env/disk_done.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -144,7 +145,7 @@ static void completed(struct sim *s, struct sim_event *e)
         stored_follow(d->node, job);
     sim_trace(s, 6, d->node->index * 16 + job->kind, job->offset + job->bytes.size);
     begin_next(d, lane);
-    job->done(job, job->status, job->status == 0 ? NULL : &job->err);
+    disk_job_done(job);
 }
 
 static void completion_drop(struct sim *s, struct sim_event *e)
@@ -179,8 +180,8 @@ static void cancel_run(struct deferred *deferred)
     struct cancellation *c = container_of(deferred, struct cancellation, deferred);
     struct disk_job *job = c->job;
     mem_free(c);
-    err_set(&job->err, ERR_CANCELED, "crashed");
-    job->done(job, ERR_CANCELED, &job->err);
+    job->status = err_set(&job->err, ERR_CANCELED, "crashed");
+    disk_job_done(job);
 }
 
 static void cancel(struct fake_disk *d, struct disk_job *job)

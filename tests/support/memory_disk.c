@@ -1,5 +1,6 @@
 #include "tests/support/memory_disk.h"
 
+#include "common/env/disk_done.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
@@ -15,7 +16,7 @@ static void tell(struct deferred *deferred)
     struct telling *t = container_of(deferred, struct telling, deferred);
     struct disk_job *job = t->job;
     mem_free(t);
-    job->done(job, job->status, job->status == 0 ? NULL : &job->err);
+    disk_job_done(job);
 }
 
 static void file_drop(struct memory_disk *d, const char *name)

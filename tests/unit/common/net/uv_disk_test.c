@@ -259,6 +259,23 @@ static void prepares_on_its_thread(void **state)
     read_back(f, "bulk", 0, SLICE("made late"));
 }
 
+static void reuse_job(struct disk_job *job, int status, const struct err *why)
+{
+    *job = (struct disk_job){0};
+    assert_string_equal(why->message, "changed its mind");
+    done(job, status, why);
+}
+
+static void an_error_outlives_its_job(void **state)
+{
+    struct fixture *f = *state;
+    struct job a = {.f = f, .job = {.kind = DISK_WORK, .name = "", .prepare = prepare_nothing, .done = reuse_job}};
+    f->left++;
+    disk_submit(&f->env->disk, &a.job);
+    run_all(f);
+    assert_int_equal(f->status, ERR_CANCELED);
+}
+
 /* A log write never waits for what the bulk thread has in hand. */
 static int prepare_until_told(struct disk_job *job)
 {
@@ -499,6 +516,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_bulk_lane_frees_what_the_log_removes, setup, teardown),
         cmocka_unit_test_setup_teardown(long_turns_are_counted, setup, teardown),
         cmocka_unit_test_setup_teardown(prepares_on_its_thread, setup, teardown),
+        cmocka_unit_test_setup_teardown(an_error_outlives_its_job, setup, teardown),
         cmocka_unit_test_setup_teardown(the_log_does_not_wait_for_bulk, setup, teardown),
         cmocka_unit_test_setup_teardown(work_waits_for_neither_log_nor_bulk, setup, teardown),
         cmocka_unit_test_setup_teardown(a_snapshot_is_taken_while_the_store_changes, setup, teardown),
