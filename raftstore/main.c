@@ -88,8 +88,11 @@ static int start(struct program *p, struct err *err)
         uv_env_disk_scratch(p->uv);
     if (status == 0 && (p->cert != NULL || p->key != NULL || p->ca != NULL))
         status = tls_new(&files, &p->options.tls, err);
-    files = (struct tls_options){.certificate_file = p->peer_cert, .key_file = p->peer_key, .ca_file = p->peer_ca};
-    if (status == 0 && (p->peer_cert != NULL || p->peer_key != NULL || p->peer_ca != NULL))
+    const bool has_peer_pair = p->peer_cert != NULL || p->peer_key != NULL;
+    files = (struct tls_options){.certificate_file = has_peer_pair ? p->peer_cert : p->cert,
+                                 .key_file = has_peer_pair ? p->peer_key : p->key,
+                                 .ca_file = p->peer_ca != NULL ? p->peer_ca : p->ca};
+    if (status == 0 && (has_peer_pair || p->peer_ca != NULL))
         status = tls_new(&files, &p->options.peer_tls, err);
     if (status == 0) {
         tls_watch_start(&p->credentials, uv_env_env(p->uv));
@@ -128,6 +131,8 @@ static int run(struct program *p)
         return complain((err_set(&err, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error"), &err));
     if (p->roles != NULL && p->cert == NULL)
         return complain((err_set(&err, ERR_BAD_REQUEST, "--roles requires --ca, --cert and --key: roles are assigned by certificate"), &err));
+    if (p->cert == NULL && p->key == NULL && (p->ca != NULL || (p->peer_ca != NULL && p->peer_cert == NULL)))
+        return complain((err_set(&err, ERR_BAD_REQUEST, "%s requires a certificate and its key", p->ca != NULL ? "--ca" : "--peer-ca"), &err));
     if (p->roles != NULL && roles_parse(slice_str(p->roles), &p->granted, &err) != 0)
         return complain(&err);
     p->options.roles = p->granted;

@@ -49,7 +49,10 @@ ready() { # number: waits until it serves
     return 1
 }
 
-for i in 1 2 3; do start $i; done
+# Each flag for members' connections has its own default.
+start 1
+start 2 --peer-ca "$dir/ca.crt"
+start 3 --peer-cert "$dir/member.crt" --peer-key "$dir/member.key"
 for i in 1 2 3; do ready $i || fail "member $i does not get ready"; done
 ok "three members are ready"
 
@@ -165,6 +168,8 @@ refused "another member's folder" "m3|identity|member|cluster" bash -c "
 refused "an unwritable folder" '/proc' bash -c "alone --data /proc/nowhere"
 refused "a missing key" 'nokey' bash -c "alone --key $dir/nokey"
 refused "another authority's key" 'member.crt|stranger.key' bash -c "alone --key $dir/stranger.key"
+refused "a CA without a certificate" 'ca requires a certificate' "$bin/raftstore" --data "$dir/alone" --ca "$dir/ca.crt" \
+    --listen-peer 127.0.0.1:22531 --listen-client 127.0.0.1:22532
 refused "a bad member id" 'member-id' bash -c "alone --member-id xyz"
 refused "an unknown flag" '--wrong' bash -c "alone --wrong 1"
 mkdir "$dir/small"
