@@ -155,9 +155,14 @@ void etcd_alarm(struct etcd_call *c, struct slice message)
 {
     struct kv_header h = caller_header(&c->caller);
     struct server_metrics m;
+    struct etcd_fields fields;
     size_t mark;
-    if (!etcd_take_nothing(c, message))
+    if (!etcd_take_fields(c, message, &fields))
         return;
+    if (fields.number[1] == 1) { /* ACTIVATE; etcd would refuse writes from now on */
+        grpc_finish(&c->grpc, GRPC_UNIMPLEMENTED, SLICE("only a member can raise an alarm"));
+        return;
+    }
     server_metrics(c->caller.server, &m);
     struct buf *out = etcd_response_begin(c, &h, &mark);
     const unsigned alarms[] = {m.space_low ? 1 : 0, m.quarantined ? 2 : 0}; /* NOSPACE, CORRUPT */

@@ -68,17 +68,19 @@ done
 diff <(jq -Sc 'del(.result.header)' "$work/several.25311") <(jq -Sc 'del(.result.header)' "$work/several.25331") || fail "several requests"
 
 step "a truncated message to each method of gRPC"
-grpc_status() { # port, method
-    printf '\0\0\0\0\2\12\5' | curl -sv -m 20 --http2-prior-knowledge -H 'content-type: application/grpc' -H 'te: trailers' --data-binary @- \
+grpc_status() { # port, method, a message of two bytes
+    printf '\0\0\0\0\2%s' "${3:-$'\12\5'}" | curl -sv -m 20 --http2-prior-knowledge -H 'content-type: application/grpc' -H 'te: trailers' --data-binary @- \
         "http://127.0.0.1:$1$2" 2>&1 | grep -aoE 'grpc-status: [0-9]+' | head -n 1
 }
-for method in $( # 3.4 lacks that
-    grep -oE '"/(etcdserver|v3)[^"]*' raftstore/etcd/methods.c | cut -c 2- | grep -v AuthStatus
-); do
+# etcd 3.4 lacks AuthStatus.
+for method in $(grep -oE '"/(etcdserver|v3)[^"]*' raftstore/etcd/methods.c | cut -c 2- | grep -v AuthStatus); do
     a=$(grpc_status 25311 "$method") b=$(grpc_status 25331 "$method")
     [ -n "$a" ] && [ "$a" = "$b" ] || echo "$method: ours: $a; etcd: $b" >>"$work/differ"
 done
 [ ! -e "$work/differ" ] || fail "other statuses: $(cat "$work/differ")"
+
+step "a client cannot raise an alarm"
+expect "the status" ' 12$' "$(grpc_status 25311 /etcdserverpb.Maintenance/Alarm $'\10\1')"
 
 step "locks and elections"
 ask() { curl -sS -m 20 "http://127.0.0.1:25311/v3/$1" -d "$2"; }
