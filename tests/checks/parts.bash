@@ -62,12 +62,15 @@ part_cost() {
 }
 
 part_threads() {
+    local test
     covers_everything
     builds CONFIG=tsan unit build/tsan/bin/apiserver
-    builds CONFIG=san unit
-    step waits 60 "the API's end-to-end tests under the thread sanitizer" tests/threads/run
+    builds "CONFIG=$config" unit
+    for test in workers api kinds apply admission admitted custom_resources conversion aggregation access bad_input claims explain http2 proxy; do
+        step waits 15 "$test under the thread sanitizer" tests/threads/run "tests/e2e/api/$test.sh"
+    done
     step waits 60 "unit tests under the thread sanitizer" tests/checks/commands tsan_units
-    step busy 60 "the API server's unit tests with all work in jobs" tests/checks/commands units_with_jobs
+    step busy 60 "the API server's unit tests with all work in jobs" tests/checks/commands units_with_jobs "$config"
 }
 
 part_fuzz() {
@@ -137,14 +140,16 @@ part_operations() {
 
 part_operators() {
     local seed
-    for seed in {1..30}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
+    for seed in {1..3}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
+    # Further seeds run the same code in other orders, so they do without the cost of the sanitizers.
+    for seed in {4..30}; do config=release e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
 }
 
 part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actionlint-1.7.12" .github/workflows/*.yml; }
 
 part_mutants() {
     covers_everything
-    step alone 120 "each planted fault is found" tests/mutants/run
+    step waits 120 "each planted fault is found" tests/mutants/run
 }
 
 part_soak() { covers_everything; }

@@ -9,7 +9,7 @@ cp --parents tests/check-all tests/checks/{steps.bash,*.py} "$work/repository" &
 unset STEP TEST_CONFIG TEST_LOGS E2E_KEEP
 echo /build >.gitignore
 touch tests/checks/results.txt tests/e2e/any/{library.bash,other.sh}
-install /dev/stdin tools/deps.sh <<<'#!/bin/sh'
+for script in deps deps_kube; do install /dev/stdin "tools/$script.sh" <<<'#!/bin/sh'; done
 printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
 echo 'int unused(void) { return 1; }' >raftstore/unused/unused.c
 cat >raftstore/used/main.c <<'C'
