@@ -14,13 +14,6 @@ declare -A profiles=()                       # by name: the directory that keeps
 declare -A step_of=()                        # by process ID
 export GOGC=400                              # kubectl starts thousands of times, and would spend a fifth of its time on garbage collection
 
-# Tests start these programs thousands of times. Debian 12's jq 1.6 needs 29 ms to start, and 1.7 needs 4. A version manager's
-# python3 may be a script that needs 100 ms more. A link to a missing program is passed over.
-mkdir "$log/bin"
-ln -s "$(tools/deps_kube.sh folder)/jq-1.7.1" "$log/bin/jq"
-ln -s /usr/bin/python3 "$log/bin"
-PATH=$log/bin:$PATH
-
 file_of() { echo "${1//[^A-Za-z0-9_-]/_}"; } # name
 output_of() { echo "$log/$(file_of "$1")"; } # name
 
