@@ -149,7 +149,7 @@ part_tooling() { step busy 5 "the workflows" "$(tools/deps_kube.sh folder)/actio
 
 part_mutants() {
     covers_everything
-    step waits 120 "each planted fault is found" tests/mutants/run
+    step alone 120 "each planted fault is found" tests/mutants/run
 }
 
 part_soak() { covers_everything; }
