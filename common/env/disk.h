@@ -33,6 +33,17 @@ struct disk_job {
     int status;              /* of the seam */
 };
 
+/* How every implementation ends a job. The error is a copy, because `done` may free or reuse the job before it reads the error. */
+static inline void disk_job_done(struct disk_job *job)
+{
+    if (job->status == 0) {
+        job->done(job, 0, NULL);
+        return;
+    }
+    const struct err why = job->err;
+    job->done(job, job->status, &why);
+}
+
 struct disk_space {
     uint64_t total_bytes, free_bytes;
 };

@@ -10,7 +10,6 @@
 
 #include "common/env/disk.h"
 #include "common/loop_only.h"
-#include "common/env/disk_done.h"
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 

@@ -6,7 +6,6 @@
 
 #include "tests/sim/sim.h"
 
-#include "common/env/disk_done.h"
 #include "common/mem.h"
 
 #include <stdlib.h>

@@ -1,6 +1,5 @@
 #include "tests/support/memory_disk.h"
 
-#include "common/env/disk_done.h"
 #include "common/mem.h"
 
 #include <stdlib.h>
