@@ -14,6 +14,8 @@
 #include "controllers/storage/volumes.h"
 
 #define COMPONENT "persistentvolume-controller"
+#define PROVISIONER "volume.kubernetes.io/storage-provisioner"
+#define NODE_RETRY_MS 2000
 
 struct binding {
     const struct view *view;
@@ -57,12 +59,7 @@ static bool is_free(const struct object *volume)
 static void volume_keys(const struct view *v, struct object *volume, controller_add_fn *add, void *arg)
 {
     add(arg, slice_str(volume->key));
-    for (size_t i = 0; i < volume->claim_count; i++) {
-        char *key =
-            mem_printf("%.*s/%.*s", SLICE_ARGS(volume->claims[i].namespace), SLICE_ARGS(volume->claims[i].name));
-        add(arg, slice_str(key));
-        mem_free(key);
-    }
+    volume_add_claim_keys(volume, add, arg);
     if (is_free(volume) && view_get(v, VOLUMES, volume->name) == volume)
         view_each(v, CLAIMS, add_if_waiting, &(struct waiting){{add, arg}, volume->name});
 }
@@ -73,10 +70,21 @@ static void class_keys(const struct view *v, struct object *class, controller_ad
     view_each(v, CLAIMS, add_if_waiting, &(struct waiting){.adder = {add, arg}});
 }
 
+static bool was_placed(const struct object *old, const struct object *new) { return old->node.size != new->node.size; }
+
+static void pod_keys(const struct view *v, struct object *pod, controller_add_fn *add, void *arg)
+{
+    (void)v;
+    if (pod->node.size > 0)
+        volume_add_claim_keys(pod, add, arg);
+}
+
 static const struct controller_watch binder_watches[] = {
     {.resource = CLAIMS, .keys = claim_keys},
     {.resource = VOLUMES, .keys = volume_keys},
     {.resource = CLASSES, .keys = class_keys},
+    {.resource = "pods", .keys = pod_keys, .matters = was_placed},
+    {.resource = "nodes", .keys = controller_no_keys, .matters = controller_never},
     {0},
 };
 
@@ -194,8 +202,7 @@ static bool give_class(struct binding *b)
 /* External provisioners wait for these annotations. Old ones read only the first. */
 static void ask_provisioner(struct binding *b, struct slice provisioner)
 {
-    static const char *const names[] = {"volume.beta.kubernetes.io/storage-provisioner",
-                                        "volume.kubernetes.io/storage-provisioner"};
+    static const char *const names[] = {"volume.beta.kubernetes.io/storage-provisioner", PROVISIONER};
     struct json *body = json_copy(b->plan->doc, b->claim);
     char *name = arena_strdup(&b->plan->arena, provisioner);
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -226,11 +233,39 @@ static void provision(struct binding *b, const struct json *class)
         ask_provisioner(b, provisioner);
 }
 
+static void note_node(void *node, struct object *pod)
+{
+    if (pod->node.size > 0 && !pod->ended && !pod->deleting)
+        *(struct slice *)node = pod->node;
+}
+
+/* A scheduler whose cache still has an earlier claim of this name places the pod and selects no node. Nothing else
+ * would end that pod's wait. A provisioner that has been asked before has refused the node. */
+static bool follow_placed_pod(struct binding *b, const struct json *class)
+{
+    const struct slice namespace = json_string_at(b->claim, "metadata.namespace"),
+                       name = json_string_at(b->claim, "metadata.name");
+    struct slice node = {0};
+    view_claiming(b->view, "pods", namespace, name, note_node, &node);
+    if (node.size == 0 || volume_annotation(b->claim, PROVISIONER).size > 0 ||
+        slice_has_prefix(json_string_at(class, "provisioner"), SLICE("kubernetes.io/")))
+        return false;
+    if (view_get(b->view, "nodes", node) == NULL) {
+        b->plan->again_ms = NODE_RETRY_MS;
+        return false;
+    }
+    struct json *body = json_copy(b->plan->doc, b->claim);
+    volume_annotate(b->plan->doc, body, SELECTED_NODE, arena_strdup(&b->plan->arena, node));
+    plan_update(b->plan, CLAIMS, namespace, name, NULL, body);
+    return true;
+}
+
 static void wait_for_volume(struct binding *b, const struct json *class)
 {
-    if (give_class(b))
+    const bool lacks_node = volume_class_waits(class) && volume_annotation(b->claim, SELECTED_NODE).size == 0;
+    if (give_class(b) || (lacks_node && follow_placed_pod(b, class)))
         return;
-    if (volume_class_waits(class) && volume_annotation(b->claim, SELECTED_NODE).size == 0)
+    if (lacks_node)
         emit_event(b, "Normal", "WaitForFirstConsumer", "waiting for first consumer to be created before binding");
     else if (volume_class_name(b->claim).size > 0)
         provision(b, class);

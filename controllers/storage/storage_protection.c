@@ -22,11 +22,7 @@ static void pod_keys(const struct view *v, struct object *pod, controller_add_fn
 {
     if (view_get(v, "pods", slice_str(pod->key)) == pod && !pod_is_shut_down(pod))
         return;
-    for (size_t i = 0; i < pod->claim_count; i++) {
-        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(pod->claims[i].namespace), SLICE_ARGS(pod->claims[i].name));
-        add(arg, slice_str(key));
-        mem_free(key);
-    }
+    volume_add_claim_keys(pod, add, arg);
     view_owned(v, CLAIMS, slice_str(pod->uid), controller_add_key, &(struct controller_adder){add, arg});
 }
 

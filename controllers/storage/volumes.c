@@ -186,3 +186,12 @@ struct object *volume_for_claim(const struct view *v, const struct json *claim, 
     selector_release(&c.selector);
     return c.best;
 }
+
+void volume_add_claim_keys(const struct object *o, controller_add_fn *add, void *arg)
+{
+    for (size_t i = 0; i < o->claim_count; i++) {
+        char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(o->claims[i].namespace), SLICE_ARGS(o->claims[i].name));
+        add(arg, slice_str(key));
+        mem_free(key);
+    }
+}

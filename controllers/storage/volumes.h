@@ -47,6 +47,9 @@ struct json *volume_finalizers_without(struct json_doc *d, const struct json *ob
 /* Visits the pods that use the claim, also as an ephemeral volume. */
 void claim_each_user(const struct view *v, const struct object *claim, cache_each_fn *each, void *arg);
 
+/* Adds the keys of the claims that a pod or a volume names. */
+void volume_add_claim_keys(const struct object *o, controller_add_fn *add, void *arg);
+
 /* Sets a volume's phase, and reclaims it when its claim is gone. */
 void volume_reconcile(const struct view *v, const struct object *volume, struct plan *plan);
 /* Unbinds a volume whose claim has or will get another one. A user's reservation by name stays. */

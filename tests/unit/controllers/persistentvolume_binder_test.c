@@ -38,7 +38,7 @@ static int teardown(void **state)
 
 static void show_all(struct fixture *f)
 {
-    static const char *const seen[] = {CLASSES, VOLUMES, CLAIMS};
+    static const char *const seen[] = {CLASSES, VOLUMES, CLAIMS, "pods", "nodes"};
     for (size_t i = 0; i < ARRAY_LEN(seen); i++)
         fake_server_show(&f->server, &f->view, seen[i]);
 }
@@ -392,6 +392,41 @@ static void asks_who_makes_volumes(void **state)
     }
 }
 
+static void follows_a_pod_that_is_placed_already(void **state)
+{
+    static const struct {
+        const char *provisioner, *meta, *node, *phase, *selected;
+    } cases[] = {
+        {"x.y/z", "", "n", "Pending", "n"},
+        {"keelson.io/local-path", "", "n", "Pending", "n"},
+        {"x.y/z", "", "", "Pending", ""},
+        {"x.y/z", "", "gone", "Pending", ""},
+        {"x.y/z", "", "n", "Failed", ""},
+        {"x.y/z", ",\"annotations\":{\"volume.kubernetes.io/storage-provisioner\":\"x.y/z\"}", "n", "Pending", ""},
+        {"kubernetes.io/no-provisioner", "", "n", "Pending", ""},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        (void)teardown(state);
+        (void)setup(state);
+        struct fixture *f = *state;
+        struct json_doc *d = json_doc_new();
+        char *pod =
+            mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Pod\",\"metadata\":{\"name\":\"p\",\"namespace\":\"ns\"},"
+                       "\"spec\":{\"nodeName\":\"%s\",\"volumes\":[{\"name\":\"v\",\"persistentVolumeClaim\":{"
+                       "\"claimName\":\"c\"}}]},\"status\":{\"phase\":\"%s\"}}",
+                       cases[i].node, cases[i].phase);
+        fake_server_put(&f->server, "nodes", "{\"apiVersion\":\"v1\",\"kind\":\"Node\",\"metadata\":{\"name\":\"n\"}}");
+        fake_server_put(&f->server, "pods", pod);
+        add_class(f, "s", cases[i].provisioner, "WaitForFirstConsumer", false);
+        add_claim(f, "c", "1Gi", cases[i].meta, OF("s"));
+        settle(f);
+        const struct json *claim = object_tree(view_get(&f->server.objects.view, CLAIMS, SLICE("ns/c")), d);
+        assert_true(slice_is(volume_annotation(claim, SELECTED_NODE), cases[i].selected));
+        mem_free(pod);
+        json_doc_free(d);
+    }
+}
+
 static void gets_the_default_class_belatedly(void **state)
 {
     struct fixture *f = *state;
@@ -528,6 +563,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(lets_go_of_a_volume_that_is_deleted_meanwhile, setup, teardown),
         cmocka_unit_test_setup_teardown(waits_for_a_node, setup, teardown),
         cmocka_unit_test_setup_teardown(asks_who_makes_volumes, setup, teardown),
+        cmocka_unit_test_setup_teardown(follows_a_pod_that_is_placed_already, setup, teardown),
         cmocka_unit_test_setup_teardown(gets_the_default_class_belatedly, setup, teardown),
         cmocka_unit_test_setup_teardown(leaves_a_static_csi_volume_to_its_driver, setup, teardown),
         cmocka_unit_test_setup_teardown(reclaims, setup, teardown),

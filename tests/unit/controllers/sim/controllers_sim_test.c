@@ -74,6 +74,18 @@ static void seen_free(struct seen *o)
     mem_free(o);
 }
 
+/* TRACE=TEXT prints the events of the objects with that text in their names. */
+static void trace(const struct world *w, const char *key, const struct event *e)
+{
+    const char *wanted = getenv("TRACE");
+    struct buf text = {0};
+    if (wanted == NULL || strstr(key, wanted) == NULL)
+        return;
+    json_print(e->told, &text);
+    printf("%llu ms: %s\n", (unsigned long long)w->sim.f->d.now_ms, text.data);
+    buf_release(&text);
+}
+
 static void take_event(struct world *w, const struct event *e)
 {
     const struct json *object = json_get(e->told, "object");
@@ -82,6 +94,7 @@ static void take_event(struct world *w, const struct event *e)
     char key[256];
     (void)snprintf(key, sizeof key, "%.*s%s%.*s", SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "",
                    SLICE_ARGS(name));
+    trace(w, key, e);
     struct seen *o = map_get(&w->objects[e->kind], slice_str(key));
     if (o == NULL) {
         o = NEW(struct seen);
