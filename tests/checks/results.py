@@ -20,7 +20,7 @@ import coverage
 
 RESULTS = pathlib.Path("tests/checks/results.txt")
 HEADING = "# Written by tests/check-all: part, commit of its last pass, passed, skipped, seconds of all steps, what it covers.\n"
-ALWAYS = {"Makefile", "tests/checks/parts.bash"}  # the compiler's flags and the steps
+PARTS = "tests/checks/parts.bash"
 Result = collections.namedtuple("Result", "commit passed skipped seconds covers")
 
 
@@ -41,7 +41,7 @@ def write_results(results):
 
 
 def names_in(text):
-    text = re.sub(r"(?m)^\s*# .*", "", text)
+    text = re.sub(r"(?m)(^|\s)(#|//) .*|/\* (?s:.*?) \*/", "", text)
     yield from re.findall(r"(?:tests|tools|jepsen|examples|\.github)/[\w./-]*\w", text)
     yield from (f"tests/{program}" for program in re.findall(r"\bbuild/\w+/(\w+)", text))
     yield from (f"{unit}.c" for unit in re.findall(r"/unit(/\w+_test)\b", text))
@@ -92,6 +92,16 @@ def joins(part, path):
     return is_test and re.search(rf"(?m)^# check-all: {part}( |$)", pathlib.Path(path).read_text(errors="ignore"))
 
 
+def steps_of(part, lines):
+    """The text of parts.bash without the functions of the other parts."""
+    return re.sub(rf"(?ms)^part_(?!{part}\()\w+\(\) \{{([^\n]*|\n.*?^)\}}$", "", "\n".join(lines)).split()
+
+
+def steps_changed(part, commit):
+    now = pathlib.Path(PARTS).read_text().splitlines()
+    return steps_of(part, now) != steps_of(part, git("show", f"{commit}:{PARTS}") or [])
+
+
 def staleness(part, result):
     """Returns why the part is stale, or None."""
     if result is None:
@@ -100,7 +110,8 @@ def staleness(part, result):
     if changed is None:
         return f"this clone does not have the commit {result.commit}"
     changed += git("ls-files", "--others", "--exclude-standard")
-    covers = set(result.covers.split()) | ALWAYS
+    covers = set(result.covers.split()) | {"Makefile"}  # it has the compiler's flags
+    covers |= {PARTS} if steps_changed(part, result.commit) else set()
     relevant = [
         path
         for path in changed

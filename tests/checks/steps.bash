@@ -6,6 +6,7 @@ kept=${TEST_LOGS:-$PWD/build/logs}
 log=$(mktemp -d)
 chmod 711 "$log" # programs that drop their privileges write reports too
 gate=""          # a busy step that the other busy steps wait for
+launcher=""      # a command prefix for the steps that wait
 waits_left=() busy_left=() alone_left=()
 declare -A running=([waits]=0 [busy]=0 [alone]=0)
 declare -A kind=() limit=() runs=() began=() # by name
@@ -29,8 +30,9 @@ add_step() { # kind, seconds, name, command…
 
 begin_step() { # kind
     local -n next=$1_left
-    local name=${next[0]} niceness=0 directory file
+    local name=${next[0]} niceness=0 prefix="" directory file
     next=("${next[@]:1}") directory=${evidence[$name]} file=$(file_of "$name")
+    [ "$1" != waits ] || prefix=$launcher
     [ "$1" != busy ] || niceness=19
     [[ $name != unit/* ]] || niceness=3 # tests with real sockets have real timeouts, which they miss at the lowest priority
     [ -d "$directory" ] || mkdir -m 1777 "$directory"
@@ -40,7 +42,7 @@ begin_step() { # kind
         export UBSAN_OPTIONS=print_stacktrace=1 TSAN_OPTIONS=log_path=$directory/report
         # Processes of one program share a mapped file of counters.
         export LLVM_PROFILE_FILE=$directory/%c%m.profraw E2E_KEEP=${E2E_KEEP:-$kept/$file}
-        eval "exec nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}" # so that a signal reaches the step itself
+        eval "exec $prefix nice -n $niceness timeout -v -k 120 ${limit[$name]} ${runs[$name]}" # so that a signal reaches the step itself
     ) >"$log/$file" 2>&1 </dev/null &
     step_of[$!]=$name began[$name]=$SECONDS
     running[$1]=$((running[$1] + 1))

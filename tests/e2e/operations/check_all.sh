@@ -28,7 +28,7 @@ int main(int count, char **words)
 }
 C
 cat >tests/e2e/any/good.sh <<'SCRIPT'
-. tests/e2e/any/library.bash
+. tests/e2e/any/library.bash # not tests/e2e/any/other.sh
 ! "$KEELSON_BIN/program" kill && [ -z "${BREAK:-}" ]
 SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
@@ -80,6 +80,9 @@ after tests/e2e/any/other.sh "" bad
 after tests/e2e/any/new.sh "# check-all: good" "bad good"
 after tests/checks/results.txt "good HEAD 1 0 1 tests/checks/" bad
 after Makefile "" "bad good listed"
+after tests/checks/parts.bash "part_good() { e2e 2 good; }" "bad good"
+after tests/checks/parts.bash $'part_listed() {\n    step busy 1 new true\n}' "bad listed"
+after tests/checks/parts.bash "for_all=1" "bad good listed"
 
 step "only a whole pass on a commit counts"
 echo >>tests/e2e/any/library.bash
