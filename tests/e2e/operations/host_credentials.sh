@@ -57,8 +57,17 @@ put_programs 2 "$new" && upgrade 2
 follows_changes "under an older master"
 
 step "a new master, and the node changes over by itself"
+on_host 2 stop balance >/dev/null || fail "stop the supervisor" # ends its back-off
 put_programs 1 "$new" && upgrade 1
-on_host 2 stop balance >/dev/null && on_host 2 start balance >/dev/null || fail "restart the supervisor" # ends its back-off
+read -r controllers _ <"$work/1/pids/master.controllers"
+kill -STOP "$controllers" # no certificate is issued before the test has the lock
+on_host 2 start balance >/dev/null || fail "start the supervisor"
+exec {lock}>"$work/2/.lock" && flock "$lock"
+kill -CONT "$controllers"
+until_output 60 "the supervisor waits while a command holds the lock" 'runs_total\{task="identities"\} ([5-9]|[0-9]{2})' on 2 curl -sf 127.0.0.1:10242/metrics
+[ -e "$work/2/pki/netproxy.crt" ] || fail "the node has no new certificates"
+on 2 curl -sk -m 10 -o /dev/null https://127.0.0.1:6443/readyz || fail "the load balancer was stopped under a command"
+exec {lock}>&-
 until_true 60 "the node has its label" has_label
 for resource in pods secrets nodes namespaces endpointslices networkpolicies ingresses; do
     until_true 30 "the node cannot list $resource" is_refused node get "$resource" -A

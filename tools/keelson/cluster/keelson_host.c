@@ -701,6 +701,18 @@ int process_end(const struct cluster *c, const struct member *m, const char *pro
     return 0;
 }
 
+int process_restart(const struct cluster *c, const struct member *m, const struct process_plan *p, struct err *reterr)
+{
+    int pid;
+    if (process_state(c, m, p->name, &pid) != PROCESS_RUNNING)
+        return 0;
+    (void)kill(pid, SIGTERM); /* it may have exited */
+    if (c->units)
+        return 0; /* systemd starts it */
+    wait_end(pid, monotonic_ms() + END_WAIT_MS);
+    return process_state(c, m, p->name, NULL) == PROCESS_DIED ? process_start(c, m, p, reterr) : 0;
+}
+
 int member_end(const struct cluster *c, const struct member *m, int signal, bool all, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];

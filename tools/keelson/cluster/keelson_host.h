@@ -28,6 +28,8 @@ enum process_state process_state(const struct cluster *c, const struct member *m
 bool process_is_old(int pid, const char *program);
 /* Stops one process of a member, as `keelson stop` would. */
 int process_end(const struct cluster *c, const struct member *m, const char *process, struct err *reterr);
+/* The caller holds the cluster's lock. If it dies meanwhile, the supervisor starts the process. */
+int process_restart(const struct cluster *c, const struct member *m, const struct process_plan *p, struct err *reterr);
 void process_forget(const struct cluster *c, const struct member *m, const char *process);
 /* The number of automatic restarts since the cluster was created. restarts_add counts one more and returns the sum. */
 unsigned restarts_of(const struct cluster *c, const struct member *m, const char *process);

@@ -3,7 +3,6 @@
 #include "common/base.h"
 #include "tools/keelson/install/identities.h"
 
-#include <signal.h>
 #include <stdio.h>
 #include <time.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/task.h"
 #include "tools/keelson/membership/clocks.h"
 
 #define DONE_FILE "pids/identities" /* exists while the label is set, and has the time of that */
@@ -90,24 +90,39 @@ static bool has_argument(int pid, const char *suffix)
     return has;
 }
 
-/* systemd or the supervisor starts them again, with the new certificates. */
-static bool terminate_borrowers(const struct cluster *c)
+static bool borrows(const struct cluster *c, const struct member *m, const char *process)
 {
-    static const char *const processes[] = {"netproxy", "ingress", "balance"};
-    bool any = false;
-    for (size_t i = 0; i < ARRAY_LEN(processes); i++) {
-        const struct member *m = plan_find(c, strcmp(processes[i], "balance") == 0 ? "balance"
-                                              : c->nodes > 0                       ? "node"
-                                                                                   : "master");
-        int pid;
-        if (process_state(c, m, processes[i], &pid) == PROCESS_RUNNING &&
-            (has_argument(pid, "/node.key") || has_argument(pid, "/controller-manager.key"))) {
-            (void)fprintf(stderr, "restarting %s with its own certificate\n", processes[i]);
-            (void)kill(pid, SIGTERM); /* it may have exited */
-            any = true;
+    int pid;
+    return (strcmp(process, "netproxy") == 0 || strcmp(process, "ingress") == 0 || strcmp(process, "balance") == 0) &&
+           process_state(c, m, process, &pid) == PROCESS_RUNNING &&
+           (has_argument(pid, "/node.key") || has_argument(pid, "/controller-manager.key"));
+}
+
+/* A command that holds the lock may need the process, and nothing would start it meanwhile. */
+static int restart(const struct cluster *c, const struct member *m, const struct process_plan *p, struct err *reterr)
+{
+    const int lock = cluster_try_lock(c->directory);
+    if (lock < 0)
+        return TASK_PENDING;
+    (void)fprintf(stderr, "restarting %s with its own certificate\n", p->name);
+    const int rv = process_restart(c, m, p, reterr);
+    (void)close(lock);
+    return rv == 0 ? TASK_PENDING : rv;
+}
+
+/* Returns 0 if no process uses the certificate of another. */
+static int restart_one_borrower(const struct cluster *c, struct err *reterr)
+{
+    int rv = 0;
+    for (const struct member *m = c->members; m < c->members + c->member_count; m++) {
+        struct process_plan plans[KEELSON_PROCESSES_MAX];
+        for (size_t i = 0, count = plan_processes(c, m, plans); i < count; i++) {
+            if (rv == 0 && borrows(c, m, plans[i].name))
+                rv = restart(c, m, &plans[i], reterr);
+            plan_release(&plans[i]);
         }
     }
-    return any;
+    return rv;
 }
 
 /* --- the supervisor's task --- */
@@ -155,7 +170,9 @@ int identities_run(const struct cluster *c, struct err *reterr)
     struct cluster *now = mem_alloc(sizeof *now);
     *now = *c;
     int rv = c->own_identities ? 0 : identities_obtain(now, reterr);
-    if (rv == 0 && !terminate_borrowers(now)) /* otherwise the task is due again at once */
+    if (rv == 0)
+        rv = restart_one_borrower(now, reterr);
+    if (rv == 0)
         rv = declare(now, true, reterr);
     mem_free(now);
     return rv;
