@@ -9,7 +9,9 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"slices"
@@ -83,6 +85,37 @@ type watched struct {
 	last      uint64
 	streaming bool
 	initial   map[string]uint64
+	broken    *atomic.Bool // its connection has failed
+}
+
+// noting sets the flag in a request's context when the response's body fails. In the middle of a protobuf frame,
+// client-go reports such a failure as a short buffer, just like a frame that the server has cut.
+type noting struct{ http.RoundTripper }
+
+type notingBody struct {
+	io.ReadCloser
+	broken *atomic.Bool
+}
+
+func (n noting) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := n.RoundTripper.RoundTrip(request)
+	if broken, has := request.Context().Value(noting{}).(*atomic.Bool); has && err == nil {
+		response.Body = notingBody{response.Body, broken}
+	}
+	return response, err
+}
+
+func (b notingBody) Read(data []byte) (int, error) {
+	n, err := b.ReadCloser.Read(data)
+	if err != nil && err != io.EOF {
+		b.broken.Store(true)
+	}
+	return n, err
+}
+
+func (w *watched) excuses(message string) bool {
+	return strings.Contains(message, "response body closed") || // by the informer itself
+		strings.Contains(message, "got short buffer") && w.broken.Load()
 }
 
 func (w *watched) check(event watch.Event) (watch.Event, bool) {
@@ -92,7 +125,7 @@ func (w *watched) check(event watch.Event) (watch.Event, bool) {
 	if event.Type == watch.Error {
 		if apierrors.IsResourceExpired(apierrors.FromObject(event.Object)) || apierrors.IsGone(apierrors.FromObject(event.Object)) {
 			r.expired++
-		} else if !strings.Contains(apierrors.FromObject(event.Object).Error(), "response body closed") { // by the informer itself
+		} else if !w.excuses(apierrors.FromObject(event.Object).Error()) {
 			fail("%s: the watch says %v", r.name, apierrors.FromObject(event.Object))
 		}
 		return event, true
@@ -122,7 +155,9 @@ func (w *watched) check(event watch.Event) (watch.Event, bool) {
 	return event, true
 }
 
-func watchFrom(r *account, options metav1.ListOptions, events watch.Interface, err error) (watch.Interface, error) {
+func watchFrom(r *account, options metav1.ListOptions, open func(context.Context, metav1.ListOptions) (watch.Interface, error)) (watch.Interface, error) {
+	broken := &atomic.Bool{}
+	events, err := open(context.WithValue(ctx, noting{}, broken), options)
 	r.lock.Lock()
 	defer r.lock.Unlock()
 	if err != nil {
@@ -132,7 +167,7 @@ func watchFrom(r *account, options metav1.ListOptions, events watch.Interface, e
 		return events, err
 	}
 	r.watches++
-	w := &watched{account: r, streaming: options.SendInitialEvents != nil && *options.SendInitialEvents, initial: map[string]uint64{}}
+	w := &watched{broken: broken, account: r, streaming: options.SendInitialEvents != nil && *options.SendInitialEvents, initial: map[string]uint64{}}
 	if !w.streaming && options.ResourceVersion != "" {
 		w.last = revision(options.ResourceVersion)
 	}
@@ -192,6 +227,7 @@ func follow(number int, stop chan struct{}) *follower {
 	f := &follower{gate: &gate{}, records: map[string]*account{}, stores: map[string]cache.SharedIndexInformer{}}
 	config := configuration(number%2 == 1)
 	config.Dial = f.gate.dial
+	config.Wrap(func(next http.RoundTripper) http.RoundTripper { return noting{next} })
 	config.Timeout = 0
 	client := must(kubernetes.NewForConfig(config))
 	maps, pods := client.CoreV1().ConfigMaps(informerSpace), client.CoreV1().Pods(informerSpace)
@@ -203,8 +239,7 @@ func follow(number int, stop chan struct{}) *follower {
 				return list, err
 			},
 			WatchFunc: func(options metav1.ListOptions) (watch.Interface, error) {
-				events, err := maps.Watch(ctx, options)
-				return watchFrom(r, options, events, err)
+				return watchFrom(r, options, maps.Watch)
 			}}
 	})
 	f.add(number, "pods", &corev1.Pod{}, func(r *account) *cache.ListWatch {
@@ -215,8 +250,7 @@ func follow(number int, stop chan struct{}) *follower {
 				return list, err
 			},
 			WatchFunc: func(options metav1.ListOptions) (watch.Interface, error) {
-				events, err := pods.Watch(ctx, options)
-				return watchFrom(r, options, events, err)
+				return watchFrom(r, options, pods.Watch)
 			}}
 	})
 	for _, informer := range f.stores {
