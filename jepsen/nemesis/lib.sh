@@ -383,6 +383,7 @@ finished() { rm -f "$state/$fault.undo"; } # of a fault that is over when it is 
 loop_begin() { # function, arguments…
     local file=$state/$fault.loop
     undo undo_loop "$file"
+    : >"$file.on"
     (
         exec 9>&- </dev/null >>"$state/$fault.log" 2>&1
         trap 'exit 0' TERM
@@ -399,9 +400,10 @@ start_ticks() { # pid
     set -- ${text##*) }
     echo "${20}"
 }
-loop_goes_on() { [ -e "$state/$fault.undo" ] && [ $SECONDS -lt "$loop_end" ]; }
+loop_goes_on() { [ -e "$state/$fault.undo" ] && [ -e "$state/$fault.loop.on" ] && [ $SECONDS -lt "$loop_end" ]; }
 undo_loop() { # file of its number
     local pid ticks deadline=$((SECONDS + 20))
+    rm -f "$1.on" # the signal alone is not enough: bash 5.2 loses a trap that arrives while it parses a substitution
     read -r pid ticks 2>/dev/null <"$1" || return 0
     if [ "$(start_ticks "$pid")" = "$ticks" ]; then
         kill -TERM "$pid" 2>/dev/null
