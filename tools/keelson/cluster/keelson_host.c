@@ -709,6 +709,8 @@ int process_restart(const struct cluster *c, const struct member *m, const struc
     (void)kill(pid, SIGTERM); /* it may have exited */
     if (c->units)
         return 0; /* systemd starts it */
+    if (strcmp(p->name, "balance") == 0) /* it shares its port, and accepts nothing while its requests finish */
+        return process_start(c, m, p, reterr);
     wait_end(pid, monotonic_ms() + END_WAIT_MS);
     return process_state(c, m, p->name, NULL) == PROCESS_DIED ? process_start(c, m, p, reterr) : 0;
 }
