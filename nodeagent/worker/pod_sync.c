@@ -95,6 +95,14 @@ static bool is_replaced(const struct pod_observed_container *c)
     return strcmp(c->kill_reason, POD_NEW_IMAGE) == 0 || strcmp(c->kill_reason, POD_NEW_SIZE) == 0;
 }
 
+bool pod_is_replacing(const struct pod *p, const struct pod_observed *o)
+{
+    for (const struct pod_observed_container *c = o->containers; c < o->containers + p->own_count; c++)
+        if (c->state == POD_CONTAINER_ENDED && is_replaced(c) && c->reason[0] == '\0')
+            return !p->deleting && !o->expired;
+    return false;
+}
+
 static bool restarts_all(const struct pod_container *spec, const struct pod_observed_container *c)
 {
     return c->state == POD_CONTAINER_ENDED && !is_replaced(c) && slice_is(rule_action(spec, c), "RestartAllContainers");

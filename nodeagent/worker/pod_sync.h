@@ -152,6 +152,8 @@ void pod_observe_images(const struct pod *p, const struct pod *next, struct pod_
 bool pod_init_done(const struct pod *p, const struct pod_observed *o);
 bool pod_can_restart_all(const struct pod *p); /* a container has a rule with RestartAllContainers */
 bool pod_may_restart(const struct pod *p, size_t index, const struct pod_observed_container *c);
+/* A container has been stopped for a new image or size, and nothing has kept its successor from starting yet. */
+bool pod_is_replacing(const struct pod *p, const struct pod_observed *o);
 bool pod_container_is_sized(const struct pod_container *spec, const struct pod_observed_container *c);
 bool pod_is_sized(const struct pod *p, const struct pod_observed *o); /* all that run have the limits they were granted */
 bool pod_is_abandoned(const struct pod *p, const struct pod_observed *o); /* it was deleted or expired, and nothing of it runs */

@@ -30,6 +30,7 @@
 #include "nodeagent/volume/volume_claim.h"
 
 #define API_RETRY_MS 1000
+#define REPLACEMENT_MS 5000 /* after this, the status shows that a replaced container has no successor yet */
 #define LAST_STATUS_TRIES 10 /* then a pod is deleted without its final status */
 #define POST_START_MAX_MS 600000 /* a postStart hook that takes longer has failed */
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
@@ -78,6 +79,7 @@ struct pod_worker {
     uint64_t called_ms;
     struct kube_call confirm, write;
     bool writing;
+    bool replacing; /* pod_is_replacing, at the last look */
     unsigned last_tries; /* failed writes of the status of a deleted pod */
     char *written; /* the status last accepted */
     struct buf sending;
@@ -235,8 +237,21 @@ static void status_build(struct pod_worker *w, struct buf *out)
     json_doc_free(d);
 }
 
+/* A kubelet stops a container and starts its successor between two writes, so that the pod stays Ready. */
+static void hold_status_while_replacing(struct pod_worker *w)
+{
+    if (w->closing || w->pod == NULL || w->replacing == (!w->gone && pod_is_replacing(w->pod, &w->observed)))
+        return;
+    w->replacing = !w->replacing;
+    if (w->replacing)
+        loop_timer_start(&w->o->env->loop, &w->write_timer, REPLACEMENT_MS);
+    else
+        loop_timer_stop(&w->o->env->loop, &w->write_timer);
+}
+
 static void status_write(struct pod_worker *w)
 {
+    hold_status_while_replacing(w);
     if (w->writing || w->closing || w->gone || w->pod == NULL || w->observed.terminal || timer_armed(&w->write_timer) ||
         (w->pod->is_static && w->mirror == NULL))
         return;
