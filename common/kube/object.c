@@ -377,7 +377,8 @@ static struct object *from_facts(struct bytes *json, const struct slice f[FACT_C
     o->deleting = plain(f[FACT_DELETED]).size > 0;
     o->created_us = time_of(f[FACT_CREATED]);
     o->selector = f[FACT_SELECTOR];
-    o->node = plain(f[FACT_NODE]);
+    /* A Binding may name any text. Its pod is bound all the same, to a node that cannot exist. */
+    o->node = has_escapes(f[FACT_NODE]) ? json_unquoted(f[FACT_NODE]) : plain(f[FACT_NODE]);
     o->containers = f[FACT_CONTAINERS];
     o->ip = plain(f[FACT_IP]);
     o->second_ip = second_address(f[FACT_IPS]);

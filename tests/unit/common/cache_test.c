@@ -85,6 +85,14 @@ static void what_is_no_object_is_refused(void **state)
     object_unref(o);
 }
 
+static void any_node_name_binds_a_pod(void **state)
+{
+    (void)state;
+    struct object *o = object("{\"metadata\":{\"name\":\"a\"},\"spec\":{\"nodeName\":\"a\\\"b\"}}");
+    assert_true(o->node.size > 0);
+    object_unref(o);
+}
+
 static void managers_are_left_out(void **state)
 {
     (void)state;
@@ -342,6 +350,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(facts_of_a_pod),
         cmocka_unit_test(what_is_no_object_is_refused),
+        cmocka_unit_test(any_node_name_binds_a_pod),
         cmocka_unit_test(managers_are_left_out),
         cmocka_unit_test(indexes_find_what_a_look_finds),
         cmocka_unit_test(an_empty_map_selects_nothing),
