@@ -52,6 +52,11 @@ until_true 20 "writes" put "$all"
 ) & writer=$!
 helpers+=("$writer")
 
+step "a loop ends although its signal is lost"
+(trap '' TERM && nemesis network start flapping --member master-1 --every-ms 200) || exit
+nemesis network stop
+settled
+
 step "what is refused"
 out=$($n/partition start nonsense 2>&1); [ $? = 2 ] || fail "an unknown variant: $out"
 expect "an unknown variant" "^partition: unknown variant nonsense" "$out"
