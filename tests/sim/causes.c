@@ -158,7 +158,8 @@ void causes_check(struct sim_node *n)
         follow_log(n);
     check_commit(n); /* by the configuration before this event, which may have submitted the next change as well */
     follow_log(n);
-    if (!n->sim->options.stops && !consensus_core_has(consensus, &n->logged.configuration))
+    n->misconfigured = !consensus_core_has(consensus, &n->logged.configuration);
+    if (!n->sim->options.stops && n->misconfigured)
         sim_violation(n->sim,
                       "libraft's configuration in member %zu is not that of index %" PRIu64 ", the newest in its log",
                       n->index, n->logged.change_index);

@@ -174,6 +174,7 @@ struct sim_node {
     /* seen by check.c after the last event */
     uint64_t applied_seen, term_seen, version_seen;
     struct configuration newest_seen; /* as leader of term_seen */
+    bool misconfigured; /* libraft's configuration is not that of its log: a violation, except with --stops */
 };
 
 /* One operation of a client at a time. */

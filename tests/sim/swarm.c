@@ -171,7 +171,8 @@ void swarm_run(struct sim *s)
         if (s->violation[0] == '\0')
             membership_follow(s);
     }
-    if (s->stopped > 0 && !sim_converged(s)) /* the tally promises safety: the same wrong decision may stop every leader */
+    /* The tally promises only safety. A planted fault may stop every leader, or hide a learner from it. */
+    if (!sim_converged(s) && (s->stopped > 0 || (sim_leader(s) != NULL && sim_leader(s)->misconfigured)))
         return;
     if (s->violation[0] == '\0' && !sim_converged(s))
         sim_violation(s, "no convergence within %d ms after the faults ended", HEAL_MS);
