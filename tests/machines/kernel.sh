@@ -3,6 +3,7 @@
 # its files are this one's, and what it writes is gone with it. Ends as the command did. Needs root and, the first time, a Debian mirror.
 #   tests/machines/kernel.sh env TEST_FILTER=ipvs build/san/unit/netproxy_listing_test
 # With SYSTEMD=1 systemd is the first process, and the command is its only service. QEMU_ARGUMENTS adds devices.
+# TMP_DISK names the one whose ext4 becomes /tmp.
 # With VIRTUAL_TIME=1 the machine has one processor instead of two, and a clock that counts instructions, so that no timeout
 # depends on the speed of the emulation. SHARE names a directory of this machine that the command can write to, at the same path.
 set -uo pipefail
@@ -66,7 +67,10 @@ printf -v command '%q ' "$@"
 cat >"$work/begin" <<BEGIN
 export PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin HOME=/root TERM=dumb
 mount -t proc proc /proc && mount -t sysfs sys /sys && mount -t securityfs security /sys/kernel/security && mount -t cgroup2 groups /sys/fs/cgroup
+mkdir /.repository && mount --bind "$PWD" /.repository || exit # the next mounts may hide it
 for folder in /run /tmp /var/tmp /root; do mount -t tmpfs files "\$folder"; done
+[ -z "${TMP_DISK:-}" ] || { modprobe -d /.repository/build/kernel -a virtio_blk crc32c_generic ext4 && mount -o nobarrier "${TMP_DISK:-}" /tmp; } || exit
+chmod 1777 /tmp && mkdir -p "$PWD" && mount --move /.repository "$PWD" || exit
 mkdir -p /dev/pts /dev/shm /lib/modules && mount -t devpts pts /dev/pts && mount -t tmpfs shm /dev/shm
 ln -s "$kernel/lib/modules/$release" /lib/modules/
 ln -s /proc/self/fd /dev/fd # for <(…)

@@ -50,7 +50,7 @@ done
 cat >"$work/init" <<INIT
 #!/bin/bash
 export PATH=/usr/sbin:/usr/bin:/sbin:/bin
-mount -t proc proc /proc && mount -t sysfs sys /sys && mount -t tmpfs tmp /run && mount -t tmpfs tmp /tmp
+mount -t proc proc /proc && mount -t sysfs sys /sys && mount -t tmpfs tmp /run
 ip link set lo up && ip addr add 10.77.0.2/24 dev eth0 && ip link set eth0 up
 modules=/usr/lib/uml/modules/\$(uname -r)/kernel
 for m in net/dns_resolver/dns_resolver net/sunrpc/sunrpc fs/netfs/netfs fs/fscache/fscache fs/nfs_common/grace fs/nfs_common/nfs_acl fs/lockd/lockd fs/nfs/nfs fs/nfs/nfsv4; do

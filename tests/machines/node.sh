@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.." || exit 1
 unit=build/release/unit/runtime_oci_test
 
 if [ -n "${IN_MACHINE:-}" ]; then
-    modprobe -a virtio_blk ext4 && mkswap -q /dev/vda && swapon /dev/vda && mount -o nobarrier /dev/vdb /tmp && chmod 1777 /tmp || exit 1
+    mkswap -q /dev/vda && swapon /dev/vda || exit 1
     # AppArmor 4, as in Debian 13, runs crun under a profile of that name.
     echo "profile crun $(command -v crun) flags=(unconfined) {}" | apparmor_parser --replace --skip-cache || exit 1
     echo "first process: $(cat /proc/1/comm), cgroups: $(stat -f -c %T /sys/fs/cgroup), $(grep SwapTotal /proc/meminfo | xargs)"
@@ -50,5 +50,5 @@ else
     export MEMORY=2G
 fi
 truncate -s 1G "$work/swap" && truncate -s 8G "$work/disk" && mkfs.ext4 -q -O ^has_journal -d "$work/files" "$work/disk" || exit 1
-SYSTEMD=1 QEMU_ARGUMENTS="-drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
+SYSTEMD=1 TMP_DISK=/dev/vdb QEMU_ARGUMENTS="-drive file=$work/swap,if=virtio,format=raw,cache=unsafe -drive file=$work/disk,if=virtio,format=raw,cache=unsafe" \
     tests/machines/kernel.sh env "${variables[@]}" tests/machines/node.sh "$@"

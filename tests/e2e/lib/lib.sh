@@ -34,7 +34,7 @@ rsctl() { "$bin/rsctl" "$@"; }
 helpers=() # processes of the story's own, ended with it
 cleanup() {
     local status=$?
-    trap '' INT TERM # timeout sends its signal twice
+    trap '' INT TERM PIPE # timeout sends its signal twice, and the output's reader may be gone
     [ "${#helpers[@]}" = 0 ] || kill "${helpers[@]}" 2>/dev/null
     if [ "$status" != 0 ] && [ "$status" != 77 ]; then # a skipped test ends with its reason
         [ -z "${E2E_KEEP:-}" ] || [ ! -d "$CLUSTER_DIR/logs" ] || { mkdir -p "$E2E_KEEP" && cp -r "$CLUSTER_DIR/logs" "$(mktemp -d "$E2E_KEEP/$(basename "$0" .sh)-XXXXXX")"; }
