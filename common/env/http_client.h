@@ -35,6 +35,7 @@ struct http_call {
     void *data;              /* of the caller */
 
     int http_status;         /* 0 until known */
+    bool used_http2;         /* for the response */
     struct buf response;     /* collected body; released by the caller */
     struct buf content_type; /* released by the caller */
     void *impl;              /* of the seam, like what follows */

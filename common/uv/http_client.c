@@ -19,6 +19,7 @@ static void start_alone(void *arg, struct http_call *c) { http_pool_start(((stru
 static void start(void *impl, struct http_call *c)
 {
     struct uv_http *h = impl;
+    c->used_http2 = false;
     if (c->external) {
         http_redirects_start(&h->redirects, c);
         return;

@@ -228,6 +228,7 @@ static void on_header(struct http2_stream *stream, struct slice name, struct sli
     struct http_call *c = s->call;
     s->connection->received++;
     if (slice_is(name, ":status")) {
+        c->used_http2 = true;
         c->http_status = 0;
         for (size_t i = 0; i < value.size && i < 3; i++)
             c->http_status = c->http_status * 10 + (value.data[i] - '0');

@@ -307,8 +307,7 @@ static void cut(struct target *t, bool flush)
     }
 }
 
-/* An upgrade names a master in this file before it stops it. The master then gets no new connections, and its idle
- * ones are closed. */
+/* An upgrade names a master in this file before it stops it. The master then gets no new connections. */
 static bool draining(const struct target *t)
 {
     struct buf text = {0};
@@ -319,6 +318,8 @@ static bool draining(const struct target *t)
     return there;
 }
 
+/* For API servers of the first release, which speak only HTTP/1.1 and stop without finishing their requests. Later ones
+ * move their clients themselves. An HTTP/2 connection can look idle while a request is in flight. */
 static void close_idle(struct target *t)
 {
     const uint64_t now_ms = clock_monotonic_ms(&t->balance->env->clock);
@@ -444,7 +445,7 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
     epoch_take(t, epoch);
     t->failures = status < 0 ? t->failures + 1 : 0;
     const bool resting = draining(t);
-    if (resting)
+    if (resting && status == 0 && !call->used_http2)
         close_idle(t);
     if (status == 0 && epoch < t->balance->epoch)
         state_set(t, TARGET_OBSOLETE);
