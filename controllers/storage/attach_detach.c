@@ -135,6 +135,27 @@ static void attachment_keys(const struct view *v, struct object *attachment, con
     json_doc_free(d);
 }
 
+struct driver_adding {
+    struct adding adding;
+    struct slice driver;
+};
+
+static void add_volume_of_driver(void *arg, struct object *volume)
+{
+    static const char *const paths[] = {"spec.csi.driver"};
+    const struct driver_adding *a = arg;
+    struct slice driver;
+    if (json_pick(bytes_slice(volume->json), paths, 1, &driver, NULL) == 0 &&
+        slice_equal(json_unquoted(driver), a->driver))
+        volume_keys(a->adding.view, volume, a->adding.adder.add, a->adding.adder.arg);
+}
+
+/* attachRequired is immutable, but a driver without a CSIDriver requires attachments. */
+static void driver_keys(const struct view *v, struct object *driver, controller_add_fn *add, void *arg)
+{
+    view_each(v, VOLUMES, add_volume_of_driver, &(struct driver_adding){{{add, arg}, v}, driver->name});
+}
+
 static const struct controller_watch attach_detach_watches[] = {
     {.resource = "pods", .keys = pod_keys, .matters = pod_matters},
     {.resource = "nodes"},
@@ -142,7 +163,7 @@ static const struct controller_watch attach_detach_watches[] = {
     {.resource = CLAIMS, .keys = claim_keys},
     {.resource = VOLUMES, .keys = volume_keys},
     {.resource = ATTACHMENTS, .keys = attachment_keys},
-    {.resource = DRIVERS, .keys = controller_no_keys},
+    {.resource = DRIVERS, .keys = driver_keys},
     {0},
 };
 

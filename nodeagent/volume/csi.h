@@ -33,6 +33,7 @@ struct csi_call {
     const struct pod_data *fetched;                                      /* for csi_mount: the pod's PVCs */
     void (*done)(struct csi_call *c, int status, const struct err *why); /* once, never inside a call */
     void *data;                                                          /* for the caller's use */
+    bool exceeds_limit; /* after an error: the node can attach no more volumes, and its limit is being corrected */
     void *impl;
 };
 

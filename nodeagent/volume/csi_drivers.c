@@ -258,16 +258,23 @@ static bool limit_is_due(const struct entry *e)
     return period_ms > 0 && clock_monotonic_ms(&o->env->clock) - e->limit_at_ms >= period_ms;
 }
 
+void csi_drivers_update_limit(const struct csi_driver *driver)
+{
+    struct entry *e = container_of(driver, struct entry, driver);
+    if (e->state != KNOWN)
+        return;
+    move(e, GET_LIMIT);
+    query(e);
+}
+
 static void on_scanned(void *arg, bool is_settled)
 {
     struct csi_drivers *d = arg;
     LIST_FOR_EACH(link, &d->entries)
     {
         struct entry *e = container_of(link, struct entry, link);
-        if (e->state != KNOWN || !limit_is_due(e))
-            continue;
-        move(e, GET_LIMIT);
-        query(e);
+        if (e->state == KNOWN && limit_is_due(e))
+            csi_drivers_update_limit(&e->driver);
     }
     if (is_settled && !d->notified_first) {
         d->notified_first = true;

@@ -35,7 +35,8 @@ struct csi_drivers *csi_drivers_new(const struct csi_drivers_options *o);
 const struct csi_driver *csi_drivers_find(const struct csi_drivers *d,
                                           struct slice name); /* valid until the next event-loop iteration */
 const struct csi_driver *csi_drivers_next(const struct csi_drivers *d,
-                                          size_t *index); /* likewise; start with 0; NULL at the end */
+                                          size_t *index);       /* likewise; start with 0; NULL at the end */
+void csi_drivers_update_limit(const struct csi_driver *driver); /* asks it now, unless a request is in flight */
 void csi_drivers_close(struct csi_drivers *d, void (*closed)(void *arg), void *arg); /* and frees it */
 
 #endif

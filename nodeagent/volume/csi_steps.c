@@ -89,6 +89,17 @@ void csi_poll_again(struct timer *timer)
     fetch_attachment(t);
 }
 
+/* Only a driver whose limit may change can keep the scheduler from choosing this node again. */
+static void attachment_check_limit(struct csi_task *t)
+{
+    const struct csi_driver *driver = csi_drivers_find(t->csi->drivers, slice_str(t->volume.driver));
+    t->call->exceeds_limit =
+        json_int_at(t->objects[CSI_OBJECT_ATTACHMENT], "status.attachError.errorCode", 0) == GRPC_RESOURCE_EXHAUSTED &&
+        json_int_at(t->objects[CSI_OBJECT_DRIVER], "spec.nodeAllocatableUpdatePeriodSeconds", 0) > 0;
+    if (t->call->exceeds_limit && driver != NULL)
+        csi_drivers_update_limit(driver);
+}
+
 /* Polls, because the controllers and the driver's attacher take some time. */
 static void attachment_wait(struct csi_task *t)
 {
@@ -103,6 +114,7 @@ static void attachment_wait(struct csi_task *t)
         return;
     } else
         (void)err_set(&err, ERR_UNAVAILABLE, "the volume is not attached to this node yet");
+    attachment_check_limit(t);
     csi_step_failed(t, &err);
 }
 
@@ -117,6 +129,8 @@ static void on_object(struct kube_call *call, int status, struct slice body, con
         err = *why;
     if (rv < 0)
         t->objects[which] = NULL;
+    if (rv == ERR_FORBIDDEN && which == CSI_OBJECT_ATTACHMENT)
+        rv = ERR_NOT_FOUND; /* the Node authorizer allows only attachments that exist */
     if (t->canceled || (rv < 0 && !(rv == ERR_NOT_FOUND && may_be_missing)))
         csi_step_failed(t, t->canceled ? &t->why : &err);
     else if (which == CSI_OBJECT_ATTACHMENT && !is_attached(t))

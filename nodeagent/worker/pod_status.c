@@ -350,6 +350,7 @@ static void put_conditions(struct builder *b, struct json *status, const char *p
     if (can_restart)
         put_restarting(b, conditions, phase);
     const bool ends = b->observed->evicted[0] != '\0' && strcmp(b->observed->evicted_reason, "NodeShutdown") != 0 &&
+                      strcmp(b->observed->evicted_reason, POD_STATUS_ATTACH_LIMIT) != 0 &&
                       strcmp(b->observed->evicted_reason, POD_STATUS_NO_DEVICES) != 0; /* those never ran */
     if (ends)
         put_condition(b, conditions, "DisruptionTarget", true, "TerminationByKubelet",

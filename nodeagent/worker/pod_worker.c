@@ -36,6 +36,7 @@
 #define CONFIG_RETRY_MS 5000  /* a container that cannot be configured: whoever makes the missing object is waited for */
 #define RESIZE_RETRY_MS 5000  /* others may have made room, or the kernel takes it now */
 #define VOLUMES_RETRY_MS 3000
+#define ATTACH_WAIT_MS 123000 /* the kubelet's */
 #define DEVICES_RETRY_MS 3000
 #define VOLUMES_REFRESH_MS 45000 /* how old files of ConfigMaps, Secrets and tokens get */
 #define FOUND_MAX (POD_CONTAINERS_MAX * 2)
@@ -93,6 +94,7 @@ struct pod_worker {
     bool has_credentials; /* they were fetched for the pull that comes now */
     struct csi_call csi;
     bool asking_drivers;
+    uint64_t attach_limit_ms; /* since when the node's limit has kept a volume from being attached; 0: it does not */
     struct devices_call devices;
     struct local_resize *resize; /* NULL: none is running */
     struct timer refresh_timer;
@@ -737,6 +739,20 @@ static void act(struct pod_worker *w)
 
 /* --- volumes of storage drivers --- */
 
+/* The pod waits for a while, because another volume may be detaching. Then it fails, so that its controller replaces it. */
+static void attach_limit_observe(struct pod_worker *w, const struct err *why)
+{
+    if (!w->csi.exceeds_limit) {
+        w->attach_limit_ms = 0;
+    } else if (w->attach_limit_ms == 0) {
+        w->attach_limit_ms = now_ms(w);
+    } else if (now_ms(w) - w->attach_limit_ms >= ATTACH_WAIT_MS && !w->closing) {
+        char *message = mem_printf("Pod was rejected: Node has reached its volume attachment limit, rejecting pod. %.400s", why->message);
+        pod_worker_end(w, POD_STATUS_ATTACH_LIMIT, message, 0);
+        mem_free(message);
+    }
+}
+
 static void on_drivers_mounted(struct csi_call *call, int status, const struct err *why)
 {
     struct pod_worker *w = call->data;
@@ -750,8 +766,10 @@ static void on_drivers_mounted(struct csi_call *call, int status, const struct e
         return;
     }
     move(w, WORKER_IDLE);
-    if (status < 0)
+    if (status < 0) {
         volumes_written(w, status, why);
+        attach_limit_observe(w, why);
+    }
     step(w);
     check_closed(w);
 }
