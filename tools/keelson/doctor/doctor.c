@@ -224,6 +224,33 @@ static void certificates_and_tasks(struct doctor *d)
     json_doc_free(doc);
 }
 
+/* For a running netproxy or ingress controller. */
+static void proxy_readiness(struct doctor *d, const struct member *m, const char *name)
+{
+    static const struct {
+        const char *name, *effect;
+        unsigned port;
+    } rows[] = {{"netproxy", "Services and DNS may not work there", 10256},
+                {"ingress", "requests for Ingresses may fail there", 10254}};
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        if (strcmp(name, rows[i].name) != 0)
+            continue;
+        struct json_doc *doc = json_doc_new();
+        struct json *response;
+        struct err err;
+        char address[80];
+        ip_host_port(slice_str(m->address), rows[i].port, address, sizeof address);
+        struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
+        if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
+            doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
+                          "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
+                          plan_has_node(d->c, m) ? rows[i].effect : UNREACHED, err.message);
+        api_close(a);
+        json_doc_free(doc);
+    }
+}
+
+/* The state is read once, so a process that exits meanwhile is still reported. */
 static void process(struct doctor *d, const struct member *m, const char *name)
 {
     const enum process_state state = process_state(d->c, m, name, NULL);
@@ -236,6 +263,8 @@ static void process(struct doctor *d, const struct member *m, const char *name)
         doctor_report(d, strchr(remedy, '\n') + 1, "%s of %s is stopped", name, m->name);
     else if (restarts >= RESTARTS_NOTED)
         doctor_note("keelson logs shows why it exited", "%s of %s has restarted %u times", name, m->name, restarts);
+    if (state == PROCESS_RUNNING)
+        proxy_readiness(d, m, name);
     mem_free(remedy);
 }
 
@@ -248,36 +277,6 @@ static void processes(struct doctor *d)
             process(d, &d->c->members[i], plans[j].name);
             plan_release(&plans[j]);
         }
-    }
-}
-
-/* Checks netproxy and the ingress controller on this machine's nodes. */
-static void proxies(struct doctor *d)
-{
-    static const struct {
-        const char *name, *effect;
-        unsigned port;
-    } rows[] = {{"netproxy", "Services and DNS may not work there", 10256},
-                {"ingress", "requests for Ingresses may fail there", 10254}};
-    for (size_t i = 0; i < d->c->member_count * ARRAY_LEN(rows); i++) {
-        const struct member *m = &d->c->members[i / ARRAY_LEN(rows)];
-        const char *name = rows[i % ARRAY_LEN(rows)].name;
-        struct json_doc *doc = json_doc_new();
-        struct json *response;
-        struct err err;
-        char address[80];
-        ip_host_port(slice_str(m->address), rows[i % ARRAY_LEN(rows)].port, address, sizeof address);
-        const bool is_its = m->kind == MEMBER_NODE || (m->kind == MEMBER_MASTER && plan_routes_only(d->c));
-        if (is_its &&
-            process_state(d->c, m, name, NULL) == PROCESS_RUNNING) { /* with units, process_state ignores the member */
-            struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
-            if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
-                doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
-                              "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
-                              plan_has_node(d->c, m) ? rows[i % ARRAY_LEN(rows)].effect : UNREACHED, err.message);
-            api_close(a);
-        }
-        json_doc_free(doc);
     }
 }
 
@@ -447,7 +446,6 @@ static const struct {
     {files, DOCTOR_MACHINE},
     {certificates_and_tasks, DOCTOR_ALL},
     {processes, DOCTOR_ALL},
-    {proxies, DOCTOR_ALL},
     {master_routes, DOCTOR_ALL},
     {virtual_address, DOCTOR_ALL},
     {cluster, DOCTOR_CLUSTER},
