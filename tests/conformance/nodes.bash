@@ -8,7 +8,10 @@ cat >"$work/first" <<'FIRST'
 set -e
 layers=$1 root=$1/root
 hostname "$2"
-mount -t tmpfs tmpfs "$layers"
+# The storage tests allocate dozens of gigabytes and write little of them. In a sparse file that costs nothing.
+truncate -s 200G "$layers.disk"
+mkfs.ext4 -q -O ^has_journal -E lazy_itable_init "$layers.disk"
+mount -o loop,nobarrier,noinit_itable "$layers.disk" "$layers"
 mkdir "$layers"/{upper,work,root}
 mount -t overlay -o "lowerdir=/,upperdir=$layers/upper,workdir=$layers/work" overlay "$root"
 mount -t proc proc "$root/proc"
