@@ -65,6 +65,15 @@ static void interrupted(void *arg)
     a->interrupted = true;
 }
 
+/* The part of a plain response that an error quotes. A health endpoint may list many passed checks before a failed one. */
+static struct slice excerpt_of(struct slice text)
+{
+    const char *failed = text.size == 0 ? NULL : memmem(text.data, text.size, "\n[-]", 4);
+    if (failed != NULL && slice_has_prefix(text, SLICE("[+]")))
+        text = slice_from(text, (size_t)(failed + 1 - text.data));
+    return slice_of(text.data, MIN(text.size, (size_t)300));
+}
+
 int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
                 struct json **ret, struct err *why)
 {
@@ -102,9 +111,9 @@ int api_request(struct api *a, const char *method, const char *path, const struc
             why, ERR_UNAUTHORIZED,
             "--token: the token is unknown or has expired: run keelson token on a master to create a new one");
     else if (status >= 300)
-        (void)err_set(why, ERR_UNAVAILABLE, "%s %s: %d %.*s", method, path, status,
-                      SLICE_ARGS(*ret == NULL ? slice_of(a->call.response.data, MIN(a->call.response.size, (size_t)300))
-                                              : json_string_at(*ret, "message")));
+        (void)err_set(
+            why, ERR_UNAVAILABLE, "%s %s: %d %.*s", method, path, status,
+            SLICE_ARGS(*ret == NULL ? excerpt_of(buf_slice(&a->call.response)) : json_string_at(*ret, "message")));
     if (a->text != NULL)
         buf_append_slice(a->text, buf_slice(&a->call.response));
     buf_release(&a->call.response);
