@@ -149,7 +149,7 @@ mkdir -p "$root/etc/systemd/system/multi-user.target.wants" && ln -s ../owner.se
 { ip netns add "$net" && ip -n "$net" link set lo up && ip -n "$net" tuntap add tap0 mode tap &&
     ip -n "$net" addr add 10.78.0.1/24 dev tap0 && ip -n "$net" link set tap0 up; } || fail "network"
 boot() { # until it is powered off
-    timeout 900 nsenter --net="/run/netns/$net" linux.uml mem=2G root=/dev/ubda ubd0="$work/disk" rw eth0=tuntap,tap0 con=null con0=null,fd:1 \
+    timeout --foreground 900 nsenter --net="/run/netns/$net" linux.uml mem=2G root=/dev/ubda ubd0="$work/disk" rw eth0=tuntap,tap0 con=null con0=null,fd:1 \
         apparmor=1 security=apparmor systemd.unit=multi-user.target systemd.show_status=0 </dev/null >"$work/log" 2>&1 || true # its end is a power-off
     expect "the power-off" "(Power down|System halted)"
     ! grep -q "Waiting for process" "$work/log" || fail "the power-off had to wait for a process"

@@ -99,7 +99,8 @@ cpus=2
 # Emulation is faster without AVX, byte-wise string instructions, random addresses, hardening, and a clock that is a device.
 fast="mitigations=off nokaslr norandmaps init_on_alloc=0 hardened_usercopy=off randomize_kstack_offset=off transparent_hugepage=madvise"
 fast+=" tsc=reliable nowatchdog cryptomgr.notests"
-timeout "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "$cpus" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
+# In a process group of its own, the machine would miss the signal that interrupts this script.
+timeout --foreground "${AT_MOST:-3000}" qemu-system-x86_64 -machine q35 -cpu Westmere -smp "$cpus" -m "${MEMORY:-6G}" -nodefaults -display none -serial stdio -no-reboot \
     -kernel "$kernel"/boot/vmlinuz-* -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 $fast" -nic none -device virtio-rng-pci "${devices[@]}" \
     -fsdev local,id=root,path=/,security_model=none,readonly=on,multidevs=remap -device virtio-9p-pci,fsdev=root,mount_tag=root </dev/null 2>&1 |
     stdbuf -oL tr -d '\r' | tee "$work/said" | grep -av --line-buffered '^ended: '

@@ -67,7 +67,7 @@ echo o >/proc/sysrq-trigger
 sleep 10
 INIT
 chmod +x "$work/init"
-timeout 120 nsenter --net="/run/netns/$net" linux.uml mem=512M root=/dev/root rootfstype=hostfs rootflags=/ rw eth0=tuntap,tap0 init="$work/init" \
+timeout --foreground 120 nsenter --net="/run/netns/$net" linux.uml mem=512M root=/dev/root rootfstype=hostfs rootflags=/ rw eth0=tuntap,tap0 init="$work/init" \
     con=null con0=null,fd:1 </dev/null >"$work/log" 2>&1 || true # its end is a power-off
 grep -q "^mounted" "$work/log" || fail "the volume was not mounted"
 grep -q "from the server" "$work/log" || fail "what the server has is not there"
