@@ -1,27 +1,37 @@
 #!/usr/bin/env bash
 # While an upgrade drains a master, the load balancer keeps an HTTP/2 connection that is silent but has a request in flight.
+old=$(tests/released/build.sh) || { echo "FAILED: tests/released/build.sh" && exit 1; }
 . tests/e2e/lib/lib.sh
-out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
 pki=$CLUSTER_DIR/pki
-master=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json"):6443
-server=$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')
-log=$CLUSTER_DIR/logs/balance.balance.log
-state_is() { grep ' state=' "$log" | tail -n 1 | grep "state=$1$"; }
+state_is() { grep ' state=' "$CLUSTER_DIR/logs/balance.balance.log" | tail -n 1 | grep "state=$1$"; }
 
-step "a watch follows other requests on its connection"
-kubectl create configmap before >/dev/null || fail "create a ConfigMap"
-curl -sSN --http2 --cacert "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" \
-    "$server"/{livez,livez,livez,'api/v1/namespaces/default/configmaps?watch=1'} >"$work/watch.log" 2>&1 &
-helpers+=("$!")
-until_true 10 "the watch is open" grep '"before"' "$work/watch.log"
-until_true 10 "the master is ready" state_is ready
-
-step "it outlasts the drain"
-for _ in 1 2; do # by the second round, the connection has been silent for several probes
-    printf %s "$master" >"$CLUSTER_DIR/pids/resting"
-    until_true 10 "the master drains" state_is "not ready"
-    rm "$CLUSTER_DIR/pids/resting"
+watch_outlasts_drain() { # name
+    local master server
+    master=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json"):6443
+    server=$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')
+    until_true 10 "the API" kubectl get namespace default
     until_true 10 "the master is ready" state_is ready
-done
-kubectl create configmap after >/dev/null || fail "create a ConfigMap"
-until_true 10 "the watch reports a new object" grep '"after"' "$work/watch.log"
+    # The first requests make the connection a persistent one.
+    curl -sSN --http2 --cacert "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" \
+        "$server"/{livez,livez,livez,'api/v1/namespaces?watch=1'} >"$work/$1.log" 2>&1 &
+    helpers+=("$!")
+    until_true 10 "the watch is open" grep '"default"' "$work/$1.log"
+    for _ in 1 2; do # by the second round, the connection has been silent for several probes
+        printf %s "$master" >"$CLUSTER_DIR/pids/resting"
+        until_true 10 "the master drains" state_is "not ready"
+        rm "$CLUSTER_DIR/pids/resting"
+        until_true 10 "the master is ready" state_is ready
+    done
+    kubectl create namespace "$1" >/dev/null || fail "create a namespace"
+    until_true 10 "the watch reports it" grep "\"$1\"" "$work/$1.log"
+}
+
+step "a new cluster"
+out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
+watch_outlasts_drain new
+keelson down >/dev/null && rm -rf "$CLUSTER_DIR" || fail "keelson down"
+
+step "a master that spoke only HTTP/1.1 a moment ago"
+out=$("$old/keelson" up --masters 1 --nodes 0 --dir "$CLUSTER_DIR" 2>&1) || fail "the released keelson up: $out"
+out=$(keelson upgrade 2>&1) || fail "keelson upgrade: $out"
+watch_outlasts_drain upgraded

@@ -440,12 +440,15 @@ static void on_probed(struct http_call *call, int status, const struct err *why)
     (void)why;
     struct target *t = call->data;
     const uint64_t epoch = status == 0 ? epoch_of(buf_slice(&call->response)) : 0;
+    /* Probes keep to HTTP/1.1 for a minute after an upgrade, but then the response has the store's ID. */
+    const bool is_first_release =
+        status == 0 && !call->used_http2 && slice_has_prefix(buf_slice(&call->response), SLICE("ok"));
     if (!target_end_call(t))
         return;
     epoch_take(t, epoch);
     t->failures = status < 0 ? t->failures + 1 : 0;
     const bool resting = draining(t);
-    if (resting && status == 0 && !call->used_http2)
+    if (resting && is_first_release)
         close_idle(t);
     if (status == 0 && epoch < t->balance->epoch)
         state_set(t, TARGET_OBSOLETE);
