@@ -74,7 +74,8 @@ echo "  after $SECONDS s"
 echo "• make test"
 inside make test "${@:2}" >"$work/log" 2>&1
 status=$?
-grep -vE '^(ok |Get:|Selecting |Preparing |Unpacking |Setting up )' "$work/log" | tail -n "$((status == 0 ? 13 : 1000))"
+grep -a '^skipped[ :]' "$work/log" # tests/check-all compares them with its list
+grep -vE '^(ok |skipped[ :]|Get:|Selecting |Preparing |Unpacking |Setting up )' "$work/log" | tail -n "$((status == 0 ? 13 : 1000))"
 [ "$status" = 0 ] || fail "make test"
 changed=$(diff <(echo "$before") <(services)) || fail "services were enabled: $changed"
 [ ! -e "$root/usr/sbin/policy-rc.d" ] || fail "policy-rc.d is left"

@@ -1,6 +1,6 @@
 """Stops the main thread of each given process with ptrace, as a debugger does. Their other threads keep running.
 
-    stop_threads.py FILE PID...     creates FILE when all are stopped; they continue when this process ends
+Usage: stop_threads.py FILE PID...     creates FILE when all are stopped; they continue when this process ends
 """
 
 import ctypes
