@@ -575,7 +575,10 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
         arg(p, "--registries-conf=" KEELSON_REGISTRIES_FILE, c->directory);
     extra_arguments(p, m, c->nodeagent_arguments);
     proxy_variables(p, c);
-    char netproxy[80]; /* in a variable, which an older agent ignores */
+    /* These are variables, which an older agent ignores after a rollback. */
+    if (c->default_runtime_handler[0] != '\0')
+        p->variables[p->variable_count++] = mem_printf("KEELSON_DEFAULT_RUNTIME_HANDLER=%s", c->default_runtime_handler);
+    char netproxy[80];
     host_port(m->address, 10256, netproxy, sizeof netproxy);
     p->variables[p->variable_count++] = mem_printf("KEELSON_NETPROXY_ADDRESS=%s", netproxy);
 }

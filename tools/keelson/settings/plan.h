@@ -14,7 +14,7 @@
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
-#define KEELSON_VARIABLES_MAX 8
+#define KEELSON_VARIABLES_MAX 12
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
@@ -75,12 +75,12 @@ struct cluster {
     /* More settings (settings.h, which also describes lists). "" stands for the default. */
     char cluster_cidr[96], service_cidr[96], domain[200];
     char audit[16]; /* the level of the audit policy */
-    char labels[2048], taints[1024], runtime_handlers[1024];
+    char labels[2048], taints[1024], runtime_handlers[1024], default_runtime_handler[64];
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
     bool trial; /* a restored copy beside an original that may be alive (upgrade/trial.h) */
-    bool strict_rules, encrypt_secrets;
+    bool strict_rules, encrypt_secrets, prune_manifests;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
     unsigned generation;     /* version of the published settings that this master has (install/cluster_settings.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (cluster/inherit.h) */

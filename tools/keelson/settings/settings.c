@@ -190,6 +190,8 @@ static bool is_runtime_handler(struct slice program)
            (program.data[0] == '/' || slice_find(program, '/') == program.size);
 }
 
+static bool is_handler_name(struct slice text) { return text.size == 0 || name_check_label(text, NULL) == 0; }
+
 static bool is_registry(struct slice text)
 {
     return consists_of(text, ALPHANUMERIC ".-_:/[]") && text.data[0] != '/' &&
@@ -396,6 +398,13 @@ const struct setting settings[] = {
      .rule = "must contain {} for the file name, as in 'rclone copy {} remote:'",
      .help = "command that copies each backup off the host, such as 'rclone copy {} remote:'; {} is replaced by the "
              "file"},
+    {.key = "manifests.prune",
+     .stored = "installed.pruneManifests",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     FIELD(prune_manifests),
+     .is_valid = is_bool,
+     .rule = "must be true or false"},
 
     {.key = "dataDir",
      .flag = "dir",
@@ -466,6 +475,14 @@ const struct setting settings[] = {
      .is_valid = is_runtime_handler,
      .rule = "must be a DNS label with the name or absolute path of an OCI runtime without commas, such as fast: "
              "/opt/bin/crun"},
+    {.key = "node.defaultRuntimeHandler",
+     .stored = "installed.defaultRuntimeHandler",
+     .scope = SCOPE_HOST,
+     .roles = ON_NODE,
+     .restarts = "nodeagent",
+     FIELD(default_runtime_handler),
+     .is_valid = is_handler_name,
+     .rule = "must be the name of a runtime handler, such as nvidia"},
     {.key = "registries.mirrors",
      .stored = "installed.registryMirrors",
      .type = SETTING_MULTIMAP,

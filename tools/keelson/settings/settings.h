@@ -22,7 +22,7 @@
 
 #define ROTATION_KEYS "keelson/exchange/" /* store prefix through which a witness takes part in a CA rotation */
 
-#define SETTINGS_MAX 40
+#define SETTINGS_MAX 48
 #define LIST_ITEMS_MAX 150 /* leaves the rest of KEELSON_ARGS_MAX to keelson's own arguments */
 
 enum setting_type {
