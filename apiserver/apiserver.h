@@ -15,6 +15,7 @@ struct apiserver;
 struct store_client;
 struct tls;
 struct jwt_key;
+struct pod_routes;
 struct admission_config;
 struct audit;
 struct auth_settings;
@@ -24,6 +25,7 @@ struct apiserver_options {
     struct store_client *store;      /* borrowed; outlives the apiserver */
     struct tls *store_tls;           /* how to reach each member of the store; NULL: plain TCP (tests); borrowed */
     struct tls *kubelet_tls;         /* how to reach node agents; NULL: plain HTTP (tests) */
+    struct pod_routes *pod_routes;   /* apiserver/proxy/pod_routes.h; NULL: pods are reached directly; borrowed */
     const struct jwt_key *token_key; /* signs and proves tokens of service accounts; NULL: none; borrowed */
     const struct auth_settings *auth; /* apiserver/auth/settings.h; NULL: all as it is by default; borrowed */
     struct vault *vault;             /* apiserver/encryption/vault.h, of the store's client; NULL: nothing is encrypted; borrowed */

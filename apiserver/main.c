@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "apiserver/apiserver.h"
+#include "apiserver/proxy/pod_routes.h"
 #include "apiserver/command_line.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/write/admission_config.h"
@@ -10,6 +11,7 @@
 #include "common/process/health.h"
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_net.h"
 #include "common/uv/uv_loop_calls.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
@@ -39,6 +41,7 @@ struct process {
     struct apiserver *api;
     struct store_client *store;
     struct tls *store_tls, *server_tls, *kubelet_tls;
+    struct pod_routes pod_routes;
     struct tls_watch credentials;
     struct jwt_key *token_key;
     struct buf client_ca, proxy_ca;
@@ -217,6 +220,8 @@ static int start_keeping(struct process *p, const struct command_line *o, struct
     return code;
 }
 
+static const char *agent_of_pod(void *routes, const char *address) { return pod_routes_find(routes, address); }
+
 static int start(struct process *p, const struct command_line *o, struct err *why)
 {
     int code;
@@ -229,6 +234,10 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
         (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=
             0)
         return code;
+    if (o->tunnel_to_pods && o->kubelet_cert == NULL)
+        return err_set(why, ERR_BAD_REQUEST, "--tunnel-to-pods needs --kubelet-cert, with which node agents admit this API server");
+    if (o->tunnel_to_pods)
+        uv_net_use_gateways(uv_env_net(p->uv), p->kubelet_tls, agent_of_pod, &p->pod_routes);
     if (o->service_account_key_file != NULL &&
         (code = jwt_key_load(o->service_account_key_file, &p->token_key, why)) != 0)
         return code;
@@ -255,6 +264,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     struct apiserver_options api = {.store = p->store,
                                     .store_tls = p->store_tls,
                                     .kubelet_tls = p->kubelet_tls,
+                                    .pod_routes = o->tunnel_to_pods ? &p->pod_routes : NULL,
                                     .advertise = o->advertise,
                                     .service_networks = o->service_networks,
                                     .client_ca = p->client_ca.data,
@@ -331,6 +341,7 @@ int main(int argc, char **argv)
     tls_unref(p.store_tls);
     tls_unref(p.server_tls);
     tls_unref(p.kubelet_tls);
+    pod_routes_release(&p.pod_routes);
     jwt_key_free(p.token_key);
     buf_release(&p.client_ca);
     buf_release(&p.proxy_ca);

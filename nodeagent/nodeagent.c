@@ -13,6 +13,7 @@
 #include "nodeagent/node/netproxy_monitor.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/forward.h"
+#include "nodeagent/server/tunnels.h"
 #include "nodeagent/runtime/image_node.h"
 #include "nodeagent/server/server.h"
 #include "nodeagent/server/streams.h"
@@ -329,6 +330,7 @@ enum close_step {
     CLOSE_STATIC_PODS,
     CLOSE_SESSIONS,
     CLOSE_FORWARDS,
+    CLOSE_TUNNELS,
     CLOSE_SYSTEM_LOGS,
     CLOSE_INFORMER,
     CLOSE_ABSENT,
@@ -367,6 +369,7 @@ static void close_next(void *arg)
     case CLOSE_STATIC_PODS: static_pods_close(a->static_pods, close_next, a); break;
     case CLOSE_SESSIONS: streams_close(a, close_next); break;
     case CLOSE_FORWARDS: forward_close(a, close_next); break;
+    case CLOSE_TUNNELS: tunnels_close(a, close_next); break;
     case CLOSE_SYSTEM_LOGS: system_logs_close(a->system_logs, close_next, a); break;
     case CLOSE_INFORMER: informer_close(a->pods, close_next, a); break;
     case CLOSE_ABSENT: absent_pods_close(a->absent, close_next, a); break;

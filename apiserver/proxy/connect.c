@@ -8,7 +8,7 @@
 
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/proxy.h"
-#include "apiserver/proxy/splice.h"
+#include "common/http/splice.h"
 #include "apiserver/request/request.h"
 #include "common/http/http_dial.h"
 #include "common/kube/query.h"

@@ -18,7 +18,7 @@
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"
-#include "apiserver/proxy/splice.h"
+#include "common/http/splice.h"
 #include "apiserver/request/request.h"
 #include "common/http/http_dial.h"
 #include "common/mem.h"
@@ -385,15 +385,13 @@ static void ask(struct proxying *p)
     send_on(p, behind.size > 0 ? behind : SLICE("/"));
 }
 
-static void ask_at(struct proxying *p, struct slice ip, int port)
+static void ask_at(struct proxying *p, const struct pod_endpoint *e)
 {
-    char text[16];
-    if (!proxy_is_address(ip)) {
+    if (!proxy_is_address(e->ip)) {
         request_fail_with(p->request, ERR_BAD_REQUEST, "address not allowed");
         return;
     }
-    (void)snprintf(text, sizeof text, "%d", port); /* fits */
-    pod_target_join(ip, slice_str(text), p->address);
+    pod_endpoint_address(p->api, e, p->address);
     ask(p);
 }
 
@@ -410,7 +408,9 @@ static int port_number(struct slice port)
 static void ask_pod(struct proxying *p, const struct json *pod)
 {
     int port = p->name.port.size > 0 ? port_number(p->name.port) : proxy_pod_port(pod);
-    ask_at(p, json_string_at(pod, "status.podIP"), port != 0 ? port : p->name.https ? 443 : 80);
+    ask_at(p, &(struct pod_endpoint){.ip = json_string_at(pod, "status.podIP"),
+                                     .node = json_string_at(pod, "spec.nodeName"),
+                                     .port = port != 0 ? port : p->name.https ? 443 : 80});
 }
 
 static void ask_node(struct proxying *p, const struct json *node)
@@ -426,25 +426,24 @@ static void ask_node(struct proxying *p, const struct json *node)
         tls_unref(p->tls);
         p->tls = p->api->kubelet_tls == NULL ? NULL : tls_ref(p->api->kubelet_tls);
     }
-    ask_at(p, ip, port);
+    ask_at(p, &(struct pod_endpoint){.ip = ip, .port = port});
 }
 
 static void endpoints_ready(struct api_request *r, int status)
 {
     struct proxying *p = r->proxy;
     const struct json **slices;
-    struct slice ip;
-    int port = 0;
+    struct pod_endpoint chosen;
     if (status != 0) {
         request_fail_with(r, ERR_UNAVAILABLE, "cannot read the endpoints of service \"%.*s\": %s",
                           SLICE_ARGS(p->name.name), err_text(status));
         return;
     }
     size_t n = service_slices(r->api, &r->basis, r->doc, r->route.namespace, p->name.name, &slices);
-    bool ready = service_choose_pod(r, slices, n, p->service_port, &ip, &port);
+    bool ready = service_choose_pod(r, slices, n, p->service_port, &chosen);
     mem_free(slices);
     if (ready)
-        ask_at(p, ip, port);
+        ask_at(p, &chosen);
     else
         request_fail_with(r, ERR_UNAVAILABLE, "no endpoints available for service \"%.*s\"", SLICE_ARGS(r->route.name));
 }

@@ -2,11 +2,10 @@
 #include "common/base.h"
 
 #include "apiserver/fields/lookup.h"
+#include "apiserver/proxy/pod_routes.h"
 #include "apiserver/proxy/proxy_target.h"
 #include "apiserver/proxy/service_target.h"
 #include "common/mem.h"
-
-#include <stdio.h>
 
 #define POD_CHECKS_MAX 100 /* endpoints whose pod is looked up for one request */
 
@@ -29,28 +28,41 @@ size_t service_slices(const struct apiserver *a, struct basis *b, struct json_do
     return count;
 }
 
+void pod_endpoint_address(const struct apiserver *a, const struct pod_endpoint *e, char ret[POD_TARGET_ADDRESS_MAX])
+{
+    char port[DECIMAL_TEXT_SIZE];
+    pod_target_join(e->ip, decimal_text(e->port, port), ret);
+    pod_routes_note(a, ret, e->node);
+}
+
+/* As proxy_slice_next. Returns the endpoint's object, or NULL after the last one. */
+static const struct json *next_endpoint(const struct json *slice, struct slice port, size_t *at,
+                                        struct pod_endpoint *ret)
+{
+    if (!proxy_slice_next(slice, port, at, &ret->ip, &ret->port))
+        return NULL;
+    const struct json *endpoint = json_element(json_get(slice, "endpoints"), *at - 1);
+    ret->node = json_string_at(endpoint, "nodeName");
+    return endpoint;
+}
+
 size_t service_choose(struct random *random, const struct json *const *slices, size_t n, struct slice port,
-                      struct slice *ret_ip, int *ret_port)
+                      struct pod_endpoint *ret)
 {
     size_t seen = 0;
     for (size_t i = 0; i < n; i++) {
-        struct slice ip;
-        size_t at = 0;
-        int number;
-        while (proxy_slice_next(slices[i], port, &at, &ip, &number)) {
-            if (random_below(random, ++seen) != 0)
-                continue;
-            *ret_ip = ip;
-            *ret_port = number;
-        }
+        struct pod_endpoint one;
+        for (size_t at = 0; next_endpoint(slices[i], port, &at, &one) != NULL;)
+            if (random_below(random, ++seen) == 0)
+                *ret = one;
     }
     return seen;
 }
 
 struct candidate {
     const struct json *target; /* its targetRef */
-    struct slice namespace, ip;
-    int port;
+    struct slice namespace;
+    struct pod_endpoint endpoint;
 };
 
 static bool is_pod_address(struct api_request *r, const struct candidate *c)
@@ -61,14 +73,14 @@ static bool is_pod_address(struct api_request *r, const struct candidate *c)
     const struct cached *pod = request_find(r, &kind_pod, c->namespace, json_string_at(c->target, "name"));
     if (pod != NULL)
         (void)json_parse_paths(d, bytes_slice(pod->json), paths, ARRAY_LEN(paths), &tree, NULL); /* it was checked */
-    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->ip) ||
-                 json_find(json_at(tree, "status.podIPs"), "ip", c->ip) != NULL;
+    bool found = slice_equal(json_string_at(tree, "status.podIP"), c->endpoint.ip) ||
+                 json_find(json_at(tree, "status.podIPs"), "ip", c->endpoint.ip) != NULL;
     json_doc_free(d);
     return found;
 }
 
 bool service_choose_pod(struct api_request *r, const struct json *const *slices, size_t n, struct slice port,
-                        struct slice *ret_ip, int *ret_port)
+                        struct pod_endpoint *ret)
 {
     size_t count = 0, capacity = 1;
     bool found = false;
@@ -77,8 +89,9 @@ bool service_choose_pod(struct api_request *r, const struct json *const *slices,
     struct candidate *all = mem_alloc(capacity * sizeof *all);
     for (size_t i = 0; i < n; i++) {
         struct candidate c = {.namespace = json_string_at(slices[i], "metadata.namespace")};
-        for (size_t at = 0; proxy_slice_next(slices[i], port, &at, &c.ip, &c.port);) {
-            c.target = json_get(json_element(json_get(slices[i], "endpoints"), at - 1), "targetRef");
+        const struct json *endpoint;
+        for (size_t at = 0; (endpoint = next_endpoint(slices[i], port, &at, &c.endpoint)) != NULL;) {
+            c.target = json_get(endpoint, "targetRef");
             if (slice_equal(json_string_at(c.target, "namespace"), c.namespace))
                 all[count++] = c;
         }
@@ -86,10 +99,8 @@ bool service_choose_pod(struct api_request *r, const struct json *const *slices,
     for (size_t checks = 0; !found && count > 0 && checks < POD_CHECKS_MAX; checks++) {
         struct candidate *c = &all[random_below(&r->api->env->random, count)];
         found = is_pod_address(r, c);
-        if (found) {
-            *ret_ip = c->ip;
-            *ret_port = c->port;
-        }
+        if (found)
+            *ret = c->endpoint;
         *c = all[--count];
     }
     mem_free(all);
@@ -99,28 +110,25 @@ bool service_choose_pod(struct api_request *r, const struct json *const *slices,
 bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],
                        struct verdict *ret)
 {
-    char number[16];
     struct json_doc *d = json_doc_new();
     struct basis read = {.count = 0};
     const struct json *service =
         cached_parse(api_find(a, &read, &kind_service, slice_str(e->namespace), slice_str(e->service)), d);
     const struct json **slices;
-    struct slice port, ip;
-    int at;
+    struct slice port;
+    struct pod_endpoint chosen = {0};
     size_t n = service_slices(a, &read, d, slice_str(e->namespace), slice_str(e->service), &slices);
     ret->reason = NULL;
     bool found = !basis_has_unknown(&read) && extension_check_endpoints(e, service, slices, n, &port, ret);
     basis_release(&read);
     if (found) {
-        (void)service_choose(&a->env->random, slices, n, port, &ip, &at); /* there is at least one */
-        found = proxy_is_address(ip);
+        (void)service_choose(&a->env->random, slices, n, port, &chosen); /* there is at least one */
+        found = proxy_is_address(chosen.ip);
         if (!found)
-            verdict_set(ret, "FailedDiscoveryCheck", "address not allowed: %.*s", SLICE_ARGS(ip));
+            verdict_set(ret, "FailedDiscoveryCheck", "address not allowed: %.*s", SLICE_ARGS(chosen.ip));
     }
-    if (found) {
-        (void)snprintf(number, sizeof number, "%d", at); /* fits */
-        pod_target_join(ip, slice_str(number), ret_address);
-    }
+    if (found)
+        pod_endpoint_address(a, &chosen, ret_address);
     json_doc_free(d);
     mem_free(slices);
     return found;

@@ -9,13 +9,19 @@
 /* Its EndpointSlices, parsed into `d`. The caller frees the array with mem_free. */
 size_t service_slices(const struct apiserver *a, struct basis *b, struct json_doc *d, struct slice namespace,
                       struct slice name, const struct json ***ret);
+struct pod_endpoint {
+    struct slice ip, node; /* node: empty if it is unknown */
+    int port;
+};
+/* Prints IP:PORT, and prepares the route of a connection to it (pod_routes.h). */
+void pod_endpoint_address(const struct apiserver *a, const struct pod_endpoint *e, char ret[POD_TARGET_ADDRESS_MAX]);
 /* Chooses uniformly among the ready endpoints of all slices that have a port of this name. Returns their number. */
 size_t service_choose(struct random *random, const struct json *const *slices, size_t n, struct slice port,
-                      struct slice *ret_ip, int *ret_port);
+                      struct pod_endpoint *ret);
 /* The same, but only an endpoint whose targetRef is a pod of the slice's namespace that has this address. The author
  * of an EndpointSlice must not reach other addresses through the apiserver. False: none was found. */
 bool service_choose_pod(struct api_request *r, const struct json *const *slices, size_t n, struct slice port,
-                        struct slice *ret_ip, int *ret_port);
+                        struct pod_endpoint *ret);
 /* Chooses an endpoint of an aggregated server. False: there is none, and the verdict has the reason, which is NULL
  * if the endpoints are unknown. */
 bool extension_address(const struct apiserver *a, const struct extension *e, char ret_address[POD_TARGET_ADDRESS_MAX],

@@ -14,12 +14,13 @@
 static int find_endpoint(struct apiserver *a, struct basis *b, const struct json *where, struct webhook_server *s,
                          struct err *reterr)
 {
-    struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port, ip;
+    struct slice namespace = json_string_at(where, "namespace"), name = json_string_at(where, "name"), port;
     char wanted[16];
     struct json_doc *d = json_doc_new();
     const struct json *service = cached_parse(api_find(a, b, &kind_service, namespace, name), d);
     const struct json **slices = NULL;
-    int number, code = 0;
+    struct pod_endpoint chosen;
+    int code = 0;
     (void)snprintf(wanted, sizeof wanted, "%d", (int)json_int_at(where, "port", 443)); /* fits */
     if (service == NULL)
         code = err_set(reterr, ERR_NOT_FOUND, "service \"%.*s\" not found", SLICE_ARGS(name));
@@ -31,11 +32,10 @@ static int find_endpoint(struct apiserver *a, struct basis *b, const struct json
     else if (code == 0)
         code = proxy_service_port(service, slice_str(wanted), &port, reterr);
     size_t n = code != 0 || named ? 0 : service_slices(a, b, d, namespace, name, &slices);
-    if (code == 0 && !named && service_choose(&a->env->random, slices, n, port, &ip, &number) == 0)
+    if (code == 0 && !named && service_choose(&a->env->random, slices, n, port, &chosen) == 0)
         code = err_set(reterr, ERR_UNAVAILABLE, "no endpoints available for service \"%.*s\"", SLICE_ARGS(name));
     if (code == 0 && !named)
-        (void)snprintf(s->address, sizeof s->address, memchr(ip.data, ':', ip.size) ? "[%.*s]:%d" : "%.*s:%d",
-                       SLICE_ARGS(ip), number); /* an address fits */
+        pod_endpoint_address(a, &chosen, s->address);
     mem_free(slices);
     json_doc_free(d);
     return code;

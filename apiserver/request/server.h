@@ -57,7 +57,8 @@ struct apiserver {
     const struct api_hooks *hooks;
     struct store_client *store;
     struct tls *kubelet_tls, *store_tls;
-    struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
+    struct pod_routes *pod_routes; /* NULL: pods are reached directly */
+    struct tls *any_tls;           /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     struct service_networks service_networks;
     uint64_t service_cidr_changes;      /* change count of the ServiceCIDR cache when its ranges were read */

@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/buf.h"
+#include "common/http/http_gateway.h"
 #include "common/ip.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
@@ -46,6 +47,10 @@ struct uv_net {
     struct uv_share greetings; /* of those that shake hands: a crowd of them does not keep the others waiting */
     struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
+    uint64_t detour_told_ms;  /* the same, that a gateway has failed */
+    const char *(*find_gateway)(void *arg, const char *address); /* NULL: all connections are direct */
+    void *gateway_arg;
+    struct tls *gateway_tls;
     char read_buffer[NET_READ_BYTES];
     struct buf plain; /* the same, decrypted */
     struct buf record, wire; /* of a write: of nobody between two */
@@ -68,6 +73,8 @@ struct uv_conn {
     struct net_conn *conn;
     struct tls *tls;
     struct tls_session *session; /* NULL for plain TCP */
+    struct http_gateway *gateway; /* NULL: direct. Otherwise `next` passes through it when it is flushed */
+    char *destination;            /* beyond the gateway, while a direct connection may still replace it; else NULL */
     struct handshake_step *step; /* in flight; it has the session, and nothing is read meanwhile */
     bool responded, has_responded; /* the latest step did; any step did */
     union {
@@ -132,15 +139,30 @@ static void peer_address(uv_tcp_t *tcp, char text[NET_ADDRESS_MAX])
         print_address((const struct sockaddr *)&address, text);
 }
 
+static void connect_directly(struct uv_conn *failed);
+
+static void forget_destination(struct uv_conn *u)
+{
+    mem_free(u->destination);
+    u->destination = NULL;
+}
+
 static void closed(uv_handle_t *handle)
 {
     struct uv_conn *u = handle->data;
     struct net_conn *c = u->conn;
     struct err why = u->why;
+    const bool goes_on = u->destination != NULL && why.code != ERR_TIMEOUT && !http_gateway_reached(u->gateway);
+    if (goes_on)
+        connect_directly(u);
+    forget_destination(u);
+    http_gateway_free(u->gateway);
     tls_session_free(u->session);
     buf_release(&u->next);
     buf_release(&u->sending);
     mem_free(u);
+    if (goes_on)
+        return;
     c->impl = NULL;
     c->callbacks->on_close(c, &why);
 }
@@ -253,6 +275,11 @@ static void flush(struct uv_conn *u)
 {
     if (u->closing || u->sending.size > 0)
         return;
+    struct err why;
+    if (u->gateway != NULL && http_gateway_seal(u->gateway, &u->next, &why) != 0) {
+        close_now(u, &why);
+        return;
+    }
     size_t sent = 0;
     u->full = false;
     if (u->next.size > 0) {
@@ -330,7 +357,7 @@ static void deliver_tls(struct uv_conn *u, int rv, const struct err *why, bool o
         return;
     }
     if (rv != 0) {
-        if (u->next.size > 0) { /* an alert says why to the other side */
+        if (u->next.size > 0 && u->gateway == NULL) { /* an alert says why to the other side */
             uv_buf_t part = uv_buf_init(u->next.data, (unsigned)u->next.size);
             (void)uv_try_write((uv_stream_t *)&u->tcp, &part, 1); /* it is being closed for an error already */
         }
@@ -391,6 +418,39 @@ static void offer_buffer(uv_handle_t *handle, size_t suggested, uv_buf_t *ret)
     *ret = uv_buf_init(u->net->read_buffer, now ? sizeof u->net->read_buffer : 0); /* without room uv reads nothing, and asks again */
 }
 
+static void receive(struct uv_conn *u, struct slice bytes)
+{
+    if (u->session != NULL)
+        receive_tls(u, bytes);
+    else
+        u->conn->callbacks->on_read(u->conn, bytes);
+}
+
+static void begin_stream(struct uv_conn *u, bool client);
+
+static void receive_through_gateway(struct uv_conn *u, struct slice bytes)
+{
+    struct buf plain = {0};
+    struct err why;
+    const bool was_open = http_gateway_is_open(u->gateway);
+    const int rv = http_gateway_receive(u->gateway, bytes, &plain, &why);
+    if (!was_open && http_gateway_is_open(u->gateway)) {
+        forget_destination(u);
+        begin_stream(u, true);
+    }
+    if (plain.size > 0 && !u->closing)
+        receive(u, buf_slice(&plain));
+    buf_release(&plain);
+    if (u->closing)
+        return;
+    if (rv == ERR_EOF)
+        ended(u, &why);
+    else if (rv != 0)
+        close_now(u, &why);
+    else if (!was_open)
+        flush(u);
+}
+
 static void received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
 {
     struct uv_conn *u = stream->data;
@@ -400,10 +460,10 @@ static void received(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         ended(u, &(struct err){ERR_EOF, "read: connection closed by the peer"});
     else if (n < 0)
         fail(u, (int)n, "read");
-    else if (n > 0 && u->session != NULL)
-        receive_tls(u, slice_of(buffer->base, (size_t)n));
+    else if (n > 0 && u->gateway != NULL)
+        receive_through_gateway(u, slice_of(buffer->base, (size_t)n));
     else if (n > 0)
-        u->conn->callbacks->on_read(u->conn, slice_of(buffer->base, (size_t)n));
+        receive(u, slice_of(buffer->base, (size_t)n));
 }
 
 /* Since the last look, or a while ago: its network may have lost something. */
@@ -474,6 +534,14 @@ static void handshake_start(struct uv_conn *u)
         flush_soon(u);
 }
 
+static void begin_stream(struct uv_conn *u, bool client)
+{
+    if (u->session == NULL)
+        opened(u);
+    else if (client)
+        handshake_start(u);
+}
+
 /* It is up: options, reading, and the client's first TLS bytes. */
 static void established(struct uv_conn *u, bool client)
 {
@@ -484,10 +552,10 @@ static void established(struct uv_conn *u, bool client)
         fail(u, rv, "read");
         return;
     }
-    if (u->session == NULL)
-        opened(u);
-    else if (client)
-        handshake_start(u);
+    if (u->gateway != NULL)
+        flush(u);
+    else
+        begin_stream(u, client);
 }
 
 static void connected(uv_connect_t *request, int status)
@@ -512,6 +580,53 @@ static void connect_local(struct uv_conn *u, const char *path)
     uv_pipe_connect(&u->connecting, &u->local, path, connected);
 }
 
+static void connect_tcp(struct uv_conn *u, const char *text, unsigned timeout_ms)
+{
+    struct sockaddr_storage address;
+    struct err why;
+    if (uv_net_address(text, &address, &why) != 0) {
+        close_now(u, &why);
+        return;
+    }
+    loop_timer_start(u->net->loop, &u->opening, timeout_ms != 0 ? timeout_ms : NET_CONNECT_TIMEOUT_MS);
+    int rv = uv_tcp_connect(&u->connecting, &u->tcp, (struct sockaddr *)&address, connected);
+    if (rv != 0)
+        fail(u, rv, text);
+}
+
+static bool is_time_to_tell(struct uv_net *n, uint64_t *told_ms)
+{
+    const uint64_t now = uv_now(n->uv);
+    if (*told_ms != 0 && now - *told_ms < NET_REFUSAL_TOLD_MS)
+        return false;
+    *told_ms = now;
+    return true;
+}
+
+/* A kubelet and an older node agent have no tunnels, and the operator may have added routes to their pods. */
+static void connect_directly(struct uv_conn *failed)
+{
+    struct uv_net *net = failed->net;
+    struct uv_conn *u = conn_new(net, NULL, TLS_CLIENT, NULL, false);
+    if (is_time_to_tell(net, &net->detour_told_ms))
+        log_warn(net->log, "cannot open a tunnel; connecting directly", "address=%s why=\"%s\"", failed->destination, failed->why.message);
+    u->tls = failed->tls;
+    u->session = failed->session; /* it has not started */
+    failed->session = NULL;
+    u->patient = failed->patient;
+    u->silence_ms = failed->silence_ms;
+    u->conn = failed->conn;
+    u->conn->impl = u->connecting.data = u;
+    connect_tcp(u, failed->destination, 0);
+}
+
+void uv_net_use_gateways(struct uv_net *n, struct tls *tls, const char *(*find)(void *arg, const char *address), void *arg)
+{
+    n->gateway_tls = tls;
+    n->find_gateway = find;
+    n->gateway_arg = arg;
+}
+
 static void net_connect_(void *impl, struct net_conn *c, const struct net_connect_options *o)
 {
     struct uv_net *net = impl;
@@ -532,21 +647,17 @@ static void net_connect_(void *impl, struct net_conn *c, const struct net_connec
     c->impl = u;
     c->write_bytes_pending = 0;
     memset(&c->peer, 0, sizeof c->peer);
-    struct sockaddr_storage address;
-    struct err why;
     u->connecting.data = u;
     if (is_local) {
         connect_local(u, o->address + strlen(LOCAL_PREFIX));
         return;
     }
-    if (uv_net_address(o->address, &address, &why) != 0) {
-        close_now(u, &why);
-        return;
+    const char *gateway = net->find_gateway == NULL ? NULL : net->find_gateway(net->gateway_arg, o->address);
+    if (gateway != NULL) {
+        u->gateway = http_gateway_new(net->gateway_tls, gateway, o->address);
+        u->destination = mem_strdup(o->address);
     }
-    loop_timer_start(net->loop, &u->opening, o->timeout_ms != 0 ? o->timeout_ms : NET_CONNECT_TIMEOUT_MS);
-    int rv = uv_tcp_connect(&u->connecting, &u->tcp, (struct sockaddr *)&address, connected);
-    if (rv != 0)
-        fail(u, rv, o->address);
+    connect_tcp(u, gateway != NULL ? gateway : o->address, o->timeout_ms);
 }
 
 static void refused(uv_handle_t *handle)
@@ -558,11 +669,8 @@ static void refused(uv_handle_t *handle)
 
 static void tell_refusal(struct uv_net *n, int status)
 {
-    const uint64_t now = uv_now(n->uv);
-    if (n->refusal_told_ms != 0 && now - n->refusal_told_ms < NET_REFUSAL_TOLD_MS)
-        return;
-    n->refusal_told_ms = now;
-    log_warn(n->log, "refused a client: too many open files", "error=%s", uv_err_name(status));
+    if (is_time_to_tell(n, &n->refusal_told_ms))
+        log_warn(n->log, "refused a client: too many open files", "error=%s", uv_err_name(status));
 }
 
 static void accept_one(uv_stream_t *stream, int status)
@@ -781,7 +889,7 @@ static void net_write_(struct net_conn *c, const struct slice *parts, size_t n)
     ASSERT(u->open);
     for (size_t i = 0; i < n; i++)
         size += parts[i].size;
-    if (size >= NET_LONG_BYTES && u->next.size < NET_LONG_BYTES && u->sending.size == 0 && !u->full)
+    if (size >= NET_LONG_BYTES && u->next.size < NET_LONG_BYTES && u->sending.size == 0 && !u->full && u->gateway == NULL)
         write_long(u, parts, n);
     else
         (void)put(u, parts, n, &u->next); /* it says so itself */
@@ -839,6 +947,8 @@ static void net_read_pause_(struct net_conn *c, bool paused)
 static void net_close_(struct net_conn *c, bool flush_first)
 {
     struct uv_conn *u = c->impl;
+    if (u != NULL)
+        forget_destination(u);
     if (u == NULL || u->closing)
         return;
     if (u->open && u->session != NULL)

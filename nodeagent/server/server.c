@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 
+#include "common/http/http_gateway.h"
 #include "common/process/health.h"
 #include "common/kube/query.h"
 #include "common/kube/version.h"
@@ -20,6 +21,7 @@
 #include "nodeagent/server/stats_summary.h"
 #include "nodeagent/server/streams.h"
 #include "nodeagent/server/system_logs.h"
+#include "nodeagent/server/tunnels.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/server/respond.h"
 #include "nodeagent/volume/volume_metrics.h"
@@ -282,7 +284,7 @@ static bool has_allowed_method(const struct http_exchange *x)
 {
     const bool connects = is_request(x, "POST", "/exec/") || is_request(x, "POST", "/attach/") || is_request(x, "POST", "/portForward/");
     const bool sends = slice_is(x->request.method, "POST") && slice_is(x->request.path, "/pods");
-    return slice_is(x->request.method, "GET") || connects || sends || is_request(x, "DELETE", "/pods/");
+    return slice_is(x->request.method, "GET") || connects || sends || is_request(x, "POST", HTTP_GATEWAY_PATH) || is_request(x, "DELETE", "/pods/");
 }
 
 static void serve_allowed(void *agent, struct http_exchange *x)
@@ -294,6 +296,8 @@ static void serve_allowed(void *agent, struct http_exchange *x)
         server_respond(x, 405, "only GET is allowed\n");
     else if (is_request(x, "DELETE", "/pods/"))
         serve_static_pod(a, x, slice_from(path, strlen("/pods/")));
+    else if (is_request(x, "POST", HTTP_GATEWAY_PATH))
+        tunnels_serve(a, x, slice_from(path, strlen(HTTP_GATEWAY_PATH)));
     else if (is_request(x, "POST", "/pods"))
         serve_static_pod(a, x, (struct slice){NULL, 0});
     else if (slice_is(path, "/pods") || slice_is(path, "/pods/"))

@@ -1622,6 +1622,8 @@ struct pod_resize_rival pod_worker_rival(const struct pod_worker *w) { return (s
 
 bool pod_worker_has_sandbox(const struct pod_worker *w) { return w->observed.sandbox != POD_SANDBOX_NONE; }
 
+const char *pod_worker_addresses(const struct pod_worker *w) { return w->observed.sandbox == POD_SANDBOX_READY ? w->observed.address : ""; }
+
 bool pod_worker_is_ending(const struct pod_worker *w)
 {
     return w->observed.evicted[0] != '\0' && (w->observed.sandbox != POD_SANDBOX_NONE || w->writing || w->devices.impl != NULL);

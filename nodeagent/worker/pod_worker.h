@@ -57,6 +57,7 @@ void pod_worker_end(struct pod_worker *w, const char *reason, const char *why, i
 
 struct pod_resize_rival pod_worker_rival(const struct pod_worker *w);
 bool pod_worker_has_sandbox(const struct pod_worker *w);
+const char *pod_worker_addresses(const struct pod_worker *w); /* of its running sandbox (host/addresses.h), or "" */
 bool pod_worker_is_over(const struct pod_worker *w);          /* Succeeded, Failed, or about to be */
 bool pod_worker_is_being_evicted(const struct pod_worker *w); /* and still has something of the node */
 bool pod_worker_is_ending(const struct pod_worker *w);        /* the same, or the API is just being told */

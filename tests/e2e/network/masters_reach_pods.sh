@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # check-all: network
 # Masters without pods reach a webhook, an aggregated API server, a Service and a pod, with each --pod-network. One master shares the
-# node's subnet. The other one is behind a router that drops pod addresses. Needs root.
+# node's subnet. The other one is behind a router that drops pod addresses. With `none`, no master has a route to pods. Needs root.
 #   tests/e2e/network/masters_reach_pods.sh [MODE...]
 . tests/e2e/lib/lib.sh
 hosts=4 # master, node, master, router
@@ -82,15 +82,50 @@ reaches() { # a master's address, the source address that the pod must see
 tunnel_address() { echo "252.${1#172.}"; }
 six_answers() { on "$1" curl -gsf -m 1 "[$(kubectl get pod server -o 'jsonpath={.status.podIPs[1].ip}')]:8080"; }
 
-[ $# != 0 ] || set -- auto vxlan wireguard routes
+# Its addresses are outside the cluster's pod range, as those of Cilium's default pool are.
+other_network() {
+    export KEELSON_CNI_CONF_DIR=$work/net.d
+    mkdir "$KEELSON_CNI_CONF_DIR"
+    echo '{"cniVersion": "0.4.0", "name": "other", "plugins": [{"type": "ptp", "ipMasq": true, "ipam": {"type": "host-local", "dataDir": "'"$work"'/addresses",
+        "ranges": [[{"subnet": "10.99.7.0/24"}]], "routes": [{"dst": "0.0.0.0/0"}]}}]}' >"$KEELSON_CNI_CONF_DIR/10-other.conflist"
+    echo "arguments: {nodeagent: [--cni-conf-dir=$KEELSON_CNI_CONF_DIR]}" >"$work/node.yaml"
+    node_flags=(--config "$work/node.yaml")
+}
+tunnel_status() { # destination, further arguments of curl
+    on 1 curl -s -m 5 -o /dev/null -w '%{http_code}' --cacert "$work/1/pki/ca.crt" -X POST -H 'Connection: Upgrade' -H 'Upgrade: tcp.keelson.io' \
+        "${@:2}" "https://$network.2:10250/tunnel/$1"
+}
+tunnel_edges() {
+    local pod admin=(--cert "$work/1/pki/admin.crt" --key "$work/1/pki/admin.key")
+    pod=$(kubectl get pod server -o 'jsonpath={.status.podIP}')
+    expect "a tunnel without credentials" '^401$' "$(tunnel_status "$pod:8080")"
+    expect "a tunnel to the node itself" '^404$' "$(tunnel_status "$network.2:10256" "${admin[@]}")"
+    expect "a tunnel without a port" '^400$' "$(tunnel_status "$pod" "${admin[@]}")"
+    expect "a closed port" "status 502: .*refused" "$(ask get --raw /api/v1/namespaces/default/pods/server:9/proxy/)"
+    kubectl exec server -- sh -c 'mkdir /tmp/www && head -c 20000000 /dev/urandom >/tmp/www/large && httpd -p 8081 -h /tmp/www' || fail "httpd"
+    expect "a large response" "^$(kubectl exec server -- sha256sum /tmp/www/large | cut -c-64) " \
+        "$(ask get --raw /api/v1/namespaces/default/pods/server:8081/proxy/large | sha256sum)"
+
+    step "without the node agent, a master uses the routes that its operator has added"
+    read -r pid _ <"$work/2/pids/node.nodeagent"
+    rm "$work/2/pids/node.nodeagent" && kill "$pid" && on 1 ip route add 10.99.7.0/24 via "$network.2" || fail "the agent and the route"
+    apiserver=$network.1
+    until_true 20 "a direct call" says "the webhook saw $network.1" create secret generic small --dry-run=server
+    expect "the API server's log" "cannot open a tunnel; connecting directly" "$(cat "$work/1/logs/master.apiserver.log")"
+    host 2 start node >/dev/null || fail "start"
+}
+
+node_flags=()
+[ $# != 0 ] || set -- auto vxlan wireguard routes none
 for mode in "$@"; do
     step "--pod-network $mode"
     dual_stack=--dual-stack
-    [ "$mode" != routes ] || dual_stack=
+    [[ ! $mode =~ routes|none ]] || dual_stack=
+    [ "$mode" != none ] || other_network
     out=$(host 1 init --host alpha --pod-network "$mode" $dual_stack 2>&1) || fail "init: $out"
     take_lines "$out"
     export KUBECONFIG=$work/1/admin.kubeconfig
-    host 2 "${node[@]}" --host bravo >/dev/null && host 3 "${master[@]}" --host charlie >/dev/null || fail "join"
+    host 2 "${node[@]}" --host bravo "${node_flags[@]}" >/dev/null && host 3 "${master[@]}" --host charlie >/dev/null || fail "join"
     expect "masters are not nodes" '^node/bravo$' "$(kubectl get nodes -o name | xargs)"
     deploy
     case $mode in
@@ -102,6 +137,11 @@ for mode in "$@"; do
         reaches "$network.1" "$network.1"
         on 4 nft delete table ip strict && on 4 ip route add 10.244.0.0/16 via "$network.2" || fail "the router"
         reaches "$far.3" "$far.3"
+        ;;
+    none) # the node agent connects, from the pod's gateway
+        reaches "$network.1" 10.99.7.1
+        reaches "$far.3" 10.99.7.1
+        tunnel_edges
         ;;
     *)
         reaches "$network.1" "$(tunnel_address "$network.1")"

@@ -283,14 +283,8 @@ static void processes(struct doctor *d)
 static void master_routes(struct doctor *d)
 {
     const struct member *m = &d->c->members[0];
-    if (!d->c->installed || d->c->masters == 0 || d->c->nodes > 0 ||
-        process_state(d->c, m, "apiserver", NULL) != PROCESS_RUNNING)
-        return;
-    if (!plan_routes_only(d->c))
-        doctor_report(
-            d, "route the pod network to this host, or join it again with --pods so that the network plugin runs here",
-            "with --pod-network none a master without pods has no routes to pods, so " UNREACHED);
-    else if (process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
+    if (plan_routes_only(d->c) && process_state(d->c, m, "apiserver", NULL) == PROCESS_RUNNING &&
+        process_state(d->c, m, "netproxy", NULL) == PROCESS_STOPPED)
         doctor_report(d, "keelson upgrade starts it", "netproxy is not running, so " UNREACHED);
 }
 

@@ -498,7 +498,9 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
     /* These are no flags, because an older release would not start with them after a rollback. */
-    ASSERT(p->variable_count + 2 <= KEELSON_VARIABLES_MAX);
+    ASSERT(p->variable_count + 3 <= KEELSON_VARIABLES_MAX);
+    if (plan_tunnels_to_pods(c))
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_TUNNEL_TO_PODS=true");
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
     if (c->strict_rules)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
@@ -577,7 +579,8 @@ static void plan_nodeagent(const struct cluster *c, const struct member *m, stru
     proxy_variables(p, c);
     /* These are variables, which an older agent ignores after a rollback. */
     if (c->default_runtime_handler[0] != '\0')
-        p->variables[p->variable_count++] = mem_printf("KEELSON_DEFAULT_RUNTIME_HANDLER=%s", c->default_runtime_handler);
+        p->variables[p->variable_count++] =
+            mem_printf("KEELSON_DEFAULT_RUNTIME_HANDLER=%s", c->default_runtime_handler);
     char netproxy[80];
     host_port(m->address, 10256, netproxy, sizeof netproxy);
     p->variables[p->variable_count++] = mem_printf("KEELSON_NETPROXY_ADDRESS=%s", netproxy);
@@ -622,6 +625,11 @@ bool plan_has_address_pool(const struct cluster *c)
 bool plan_routes_only(const struct cluster *c)
 {
     return c->installed && c->masters > 0 && c->nodes == 0 && strcmp(c->pod_network, "none") != 0;
+}
+
+bool plan_tunnels_to_pods(const struct cluster *c)
+{
+    return c->installed && c->masters > 0 && c->nodes == 0 && !plan_routes_only(c);
 }
 
 /* A master of an older release has no certificate for it yet, and uses that of the controllers, which may write

@@ -133,6 +133,8 @@ size_t plan_master(const struct cluster *c, const struct member *m, struct proce
 bool plan_has_node(const struct cluster *c, const struct member *m); /* true if it runs pods */
 /* True for an installed master without pods, whose netproxy only maintains the routes to pods. */
 bool plan_routes_only(const struct cluster *c);
+/* True for one on another project's network, whose API server reaches pods through the node agents. */
+bool plan_tunnels_to_pods(const struct cluster *c);
 bool plan_has_address_pool(const struct cluster *c); /* for load balancers, in the controllers' arguments */
 unsigned plan_pod_subnet(const struct member *m);    /* x of its pods' subnet 10.244.x.0/24 */
 void plan_netns(const struct cluster *c, const struct member *m, char *text, size_t size);

@@ -64,7 +64,8 @@ static bool settings_restart(const struct cluster *c, const struct cluster *want
             return true;
     if (strcmp(process, "controllers") == 0)
         return c->trial != wanted->trial && plan_has_address_pool(wanted);
-    return c->has_encryption_key != wanted->has_encryption_key && strcmp(process, "apiserver") == 0;
+    return strcmp(process, "apiserver") == 0 && (c->has_encryption_key != wanted->has_encryption_key ||
+                                                 plan_tunnels_to_pods(c) != plan_tunnels_to_pods(wanted));
 }
 
 /* A process that `keelson stop` has stopped stays so. One that is new starts if its member runs. */

@@ -1,6 +1,6 @@
 #include "common/base.h"
 
-#include "apiserver/proxy/splice.h"
+#include "common/http/splice.h"
 
 #define SPLICE_WINDOW_BYTES                                                                                            \
     (256 * 1024) /* written to one side and not taken, before the other is not read any more                           \

@@ -1,7 +1,7 @@
 /* Two tunnels as one connection: bytes both ways, not looked at, each side read only as fast as the other takes them,
  * either end closing both. */
-#ifndef APISERVER_SPLICE_H
-#define APISERVER_SPLICE_H
+#ifndef COMMON_HTTP_SPLICE_H
+#define COMMON_HTTP_SPLICE_H
 
 #include "common/base.h"
 #include "common/env/http.h"
