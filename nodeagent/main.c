@@ -16,6 +16,7 @@
 #include "common/uv/uv_seed.h"
 #include "nodeagent/hollow/hollow.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/command/image_command.h"
 #include "nodeagent/options.h"
 #include "nodeagent/server/server.h"
@@ -55,6 +56,15 @@ static bool is_ready(void *arg)
 /* The other metrics require authorization, which the plain listener cannot do. */
 static void loop_metrics(void *arg, struct buf *out) { health_loop_metrics("nodeagent", &uv_env_env(((struct process *)arg)->uv)->loop, out); }
 
+/* For the built-in runtime. */
+static int mounts_enter(const struct options *o, struct err *reterr)
+{
+    const bool has_machine = host_namespace_is_machines("net");
+    const int names = has_machine ? host_netns_directory_clone(reterr) : -1;
+    const int rv = has_machine && names < 0 ? names : host_mounts_enter(o->root, reterr);
+    return rv < 0 ? rv : host_netns_directory_attach(names, reterr);
+}
+
 static int open_all(struct process *p, const struct options *o, struct err *reterr)
 {
     struct tls *client = NULL, *server = NULL;
@@ -71,7 +81,7 @@ static int open_all(struct process *p, const struct options *o, struct err *rete
     if (rv == 0)
         rv = tls_new(&server_files, &server, reterr);
     if (rv == 0) /* last: an agent with wrong files leaves no mounts on the machine */
-        rv = o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr) : host_mounts_enter(o->root, reterr);
+        rv = o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr) : mounts_enter(o, reterr);
     if (rv < 0)
         goto out;
     p->uv = uv_env_new("nodeagent", o->level);

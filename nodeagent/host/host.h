@@ -225,8 +225,8 @@ int host_shim_main(int argc, char **argv);
 
 /* What this program does in processes of its own, by its first argument; they end with 0, or say on standard error what is wrong:
  *   shim …                        as above
- *   remove [--cgroup PATH] [--unmount PATH] PATH…
- *                                 host_cgroup_remove, host_unmount_below, host_remove_tree
+ *   remove [--cgroup PATH] [--netns PATH] [--unmount PATH] PATH…
+ *                                 host_cgroup_remove, host_netns_remove, host_unmount_below, host_remove_tree
  *   stage FOLDER                  host_memory_volumes_mount, host_subpaths_mount, for containers of another runtime
  *   unpack FILE FOLDER LAYERS LOWER
  *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "nodeagent/host/netns_mounts.h"
 
 #define MACHINE_KUBELET "machine-kubelet"
 #define SELF_BOUND "kubelet-self-bound" /* a file in the node's directory: the mount at HOST_KUBELET is the agent's */
@@ -182,6 +183,7 @@ int host_leave_main(int argc, char **argv)
         return 2;
     const char *root = argv[1];
     char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
+    host_netns_sweep(root, (struct slice){0});
     (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
     (void)host_unmount_below(kept, NULL); /* usually gone with the node's mount namespace */
     if (is_bound(root, &whole_kubelet)) {

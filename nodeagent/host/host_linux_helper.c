@@ -12,6 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "nodeagent/host/netns_mounts.h"
+
 static int complain(const struct err *err)
 {
     (void)fprintf(stderr, "%s\n", err->message);
@@ -19,6 +21,14 @@ static int complain(const struct err *err)
 }
 
 /* --- remove --- */
+
+/* A name that stays does not hold up its pod. The next agent sweeps it. */
+static void netns_name_remove(const char *path)
+{
+    struct err err;
+    if (host_netns_remove(path, &err) < 0)
+        (void)complain(&err);
+}
 
 static int remove_main(int argc, char **argv)
 {
@@ -28,6 +38,8 @@ static int remove_main(int argc, char **argv)
         int rv = 0;
         if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc)
             host_cgroup_remove(argv[++i]);
+        else if (strcmp(argv[i], "--netns") == 0 && i + 1 < argc)
+            netns_name_remove(argv[++i]);
         else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc)
             rv = host_unmount_below(argv[++i], &err);
         else

@@ -37,6 +37,7 @@
 #include "common/mem.h"
 #include "nodeagent/host/host_linux_attach.h"
 #include "nodeagent/host/logs.h"
+#include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/host_linux_parts.h"
 
 #define RUNTIME_LOG_MAX 2048
@@ -46,6 +47,7 @@
 struct shim {
     const char *folder, *id, *runtime, *state, *layers_folder, *layers, *log_file, *cgroup;
     const char *memory; /* of the sandbox: the pod's folder in memory. NULL: a container */
+    const char *netns;  /* of the sandbox: the name that the agent gives its network namespace. NULL: none */
     int64_t machine;    /* the agent's descriptor of the machine's mounts; 0: none */
     int machine_fd;     /* our own */
     int node_fd;        /* of the mounts that we begin in, the agent's */
@@ -538,6 +540,8 @@ static int keeper_main(struct shim *s)
     if (rv < 0)
         return 1;
     container_wait(s, signal_fd);
+    if (s->netns != NULL)
+        host_netns_remove_later(s->netns, s->cgroup, s->node_fd);
     return 0;
 }
 
@@ -594,6 +598,7 @@ int host_shim_main(int argc, char **argv)
         {.name = "cgroup", .type = FLAG_TEXT, .target = &s.cgroup, .help = "cgroup of the container"},
         {.name = "stdin", .type = FLAG_TEXT, .target = &s.stdin_mode, .help = "keep the container's standard input open: once or always"},
         {.name = "memory", .type = FLAG_TEXT, .target = &s.memory, .help = "for a sandbox: mount point of the pod's tmpfs"},
+        {.name = "netns", .type = FLAG_TEXT, .target = &s.netns, .help = "for a sandbox: mount point of its network namespace"},
         {.name = "sandbox", .type = FLAG_INT, .target = &s.sandbox, .help = "for a container: process ID of the sandbox's shim"},
         {.name = "machine", .type = FLAG_INT, .target = &s.machine, .help = "the agent's file descriptor of the host's mount namespace"},
         {.name = "users", .type = FLAG_INT, .target = &s.users, .help = "for a pod with a user namespace: host UID of its UID 0"},

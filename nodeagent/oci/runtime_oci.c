@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/oci_image.h"
 #include "nodeagent/runtime/oci_spec.h"
 #include "nodeagent/runtime/recovery.h"
@@ -29,6 +30,7 @@ struct call {
     struct volume_images images; /* that are the pod's volumes */
     struct netns_call net;
     char *folder, *id; /* in arena */
+    const char *netns; /* in arena: the path of the sandbox's network namespace; NULL: it has none */
     int pid;
     int64_t users; /* whom the pod's user 0 is to the machine; 0: it has the machine's users */
 };
@@ -102,7 +104,7 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
                           "--log", log_file, "--cgroup", cgroup, container == NULL ? "--memory" : "--sandbox",
                           container == NULL ? memory : arena_printf(&c->w.arena, "%d", runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid))};
-    _Static_assert(sizeof argv + 7 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
+    _Static_assert(sizeof argv + 8 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
     memcpy(c->w.argv, argv, sizeof argv);
     size_t n = ARRAY_LEN(argv);
     if (container != NULL && container->has_stdin)
@@ -114,6 +116,8 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
     if (container != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--machine=%d", c->rt->machine_mounts);
     c->w.argv[n++] = arena_printf(&c->w.arena, "--limit-ms=%u", c->rt->request_ms);
+    if (c->netns != NULL)
+        c->w.argv[n++] = arena_printf(&c->w.arena, "--netns=%s", c->netns);
     if (c->users > 0)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--users=%lld", (long long)c->users);
     c->w.argv[n] = NULL;
@@ -280,7 +284,11 @@ static void on_sandbox_started(struct proc_run *run, int status, const struct pr
         return;
     }
     c->net = (struct netns_call){.done = on_address, .data = c};
-    netns_add(c->rt->env, &c->rt->network, c->id, c->pid, c->w.request->pod, &c->net);
+    rv = host_netns_mount(c->netns, c->pid, &c->w.err);
+    if (rv < 0)
+        sandbox_abort(c, rv);
+    else
+        netns_add(c->rt->env, &c->rt->network, c->id, c->netns, c->w.request->pod, &c->net);
 }
 
 static void on_pause_image(struct image_request *r, int status, const struct err *why)
@@ -342,6 +350,8 @@ static void sandbox_start(struct call *c)
         rv = runtime_work_pod_write(&c->w, "");
     if (rv == 0)
         rv = program_note(c);
+    if (rv == 0 && !c->w.request->pod->host_network)
+        rv = runtime_oci_netns_choose(&c->w, &c->netns);
     if (rv == 0)
         rv = runtime_work_cgroup_make(&c->w, c->rt->cgroup_root);
     if (rv < 0)
@@ -366,22 +376,29 @@ static bool has_shims(const struct runtime_oci *rt, const char *uid)
 
 static void on_address_returned(struct netns_call *net, int status, const struct err *why)
 {
-    static const char *const nothing_else[] = {NULL};
     struct call *c = net->data;
     if (status < 0) {
         finish_errno(c, status, why);
         return;
     }
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
-    runtime_work_remove(&c->w, nothing_else, arena_strdup(&c->w.arena, slice_str(cgroup)), runtime_work_finish);
+    size_t n = 1;
+    c->w.argv[n++] = "remove";
+    if (c->netns != NULL) {
+        c->w.argv[n++] = "--netns";
+        c->w.argv[n++] = c->netns;
+    }
+    c->w.argv[n++] = "--cgroup";
+    c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
     mem_free(cgroup);
+    runtime_work_help(&c->w, n, runtime_work_finish);
 }
 
 static void sandbox_stopped(struct call *c)
 {
     loop_timer_stop(&c->rt->env->loop, &c->w.timer);
     c->net = (struct netns_call){.done = on_address_returned, .data = c};
-    netns_remove(c->rt->env, &c->rt->network, c->id, &c->net);
+    netns_remove(c->rt->env, &c->rt->network, c->id, c->netns != NULL && host_netns_is_mounted(c->netns) ? c->netns : "", &c->net);
 }
 
 void runtime_oci_stop_waits_check(struct runtime_oci *rt, const char *uid)
@@ -399,6 +416,7 @@ static void sandbox_stop(struct call *c)
 {
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
     c->id = arena_strdup(&c->w.arena, slice_str(c->w.request->pod->uid));
+    c->netns = runtime_oci_netns_keep(c->rt, &c->w);
     runtime_oci_shims_give_up(c->rt, c->w.request->pod->uid);
     host_cgroup_kill(cgroup);
     mem_free(cgroup);

@@ -76,6 +76,15 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
 /* runtime_oci_rootfs.c: adds the node's devices to those of `b`, if the container is privileged. */
 void runtime_oci_devices_add(struct binds *b);
 
+/* runtime_oci_network.c: the path that a pod's sandbox has recorded for its network namespace; NULL: none. */
+const char *runtime_oci_netns(const struct runtime_oci *rt, const char *uid, struct arena *arena);
+/* runtime_oci_network.c: records a new path, in the arena of `w`. */
+int runtime_oci_netns_choose(struct runtime_work *w, const char **ret_path);
+/* runtime_oci_network.c: the recorded path, before a sandbox is killed. One that an earlier release started gets its name now. */
+const char *runtime_oci_netns_keep(const struct runtime_oci *rt, struct runtime_work *w);
+/* runtime_oci_network.c: removes the names whose sandboxes an earlier release has removed. */
+void runtime_oci_netns_sweep(const struct runtime_oci *rt);
+
 /* runtime_stream.c */
 void runtime_oci_stream_start(void *impl, struct runtime_stream *s);
 void runtime_oci_stream_write(struct runtime_stream *s, struct slice bytes);

@@ -242,5 +242,6 @@ int runtime_oci_recover(void *impl, void (*found)(void *arg, const struct runtim
                                            .adopt_arg = rt,
                                            .found = found,
                                            .found_arg = arg};
+    runtime_oci_netns_sweep(rt);
     return recovery_find(&o, reterr);
 }

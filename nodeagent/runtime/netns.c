@@ -251,6 +251,7 @@ static void finish(struct netns_call *c, int status)
     json_doc_free(c->doc);
     mem_free(c->id);
     mem_free(c->args);
+    mem_free(c->namespace);
     c->done(c, status, status == 0 ? NULL : &c->err);
 }
 
@@ -325,20 +326,15 @@ static void on_done(struct proc_run *run, int status, const struct proc_exit *ex
 
 static void run_plugin(struct netns_call *c, const struct json *plugin)
 {
-    struct host_stat st;
-    char namespace[64];
     const struct slice type = json_string_at(plugin, "type");
     c->program = type.size == 0 || slice_find(type, '/') < type.size ? NULL : program_of(c, type);
     if (c->program == NULL) {
         finish(c, err_set(&c->err, ERR_UNAVAILABLE, "network plugin \"%.*s\" not found in %s", SLICE_ARGS(type), c->o->plugins));
         return;
     }
-    (void)snprintf(namespace, sizeof namespace, "/proc/%d/ns/net", c->pid);
-    bool alive = c->pid > 0 && host_stat(namespace, &st) == 0;
     c->environment[0] = mem_printf("CNI_COMMAND=%s", c->adding ? "ADD" : "DEL");
     c->environment[1] = mem_printf("CNI_CONTAINERID=%s", c->id);
-    /* portmap enters no namespace, but an ADD has to name one. */
-    c->environment[2] = mem_printf("CNI_NETNS=%s", alive || c->portmap_only ? namespace : "");
+    c->environment[2] = mem_printf("CNI_NETNS=%s", c->namespace);
     c->environment[3] = mem_strdup("CNI_IFNAME=eth0");
     c->environment[4] = mem_printf("CNI_PATH=%s", c->o->plugins);
     c->environment[5] = mem_printf("CNI_ARGS=%s", c->args);
@@ -395,7 +391,7 @@ static void on_done(struct proc_run *run, int status, const struct proc_exit *ex
         finish(c, status);
 }
 
-static void begin(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c)
+static void begin(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c)
 {
     c->env = env;
     c->o = o;
@@ -405,15 +401,14 @@ static void begin(struct env *env, const struct netns_options *o, const char *id
     c->portmap_only = false;
     c->args = NULL;
     c->called = 0;
-    c->pid = 0;
+    c->namespace = mem_strdup(namespace);
 }
 
-void netns_add(struct env *env, const struct netns_options *o, const char *id, int pid, const struct pod *p, struct netns_call *c)
+void netns_add(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c)
 {
-    begin(env, o, id, c);
+    begin(env, o, id, namespace, c);
     c->adding = true;
     c->own = o->conf_dir == NULL;
-    c->pid = pid;
     c->args = mem_printf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
                          p->namespace, p->name, id, p->uid);
     if (p->port_count > 0)
@@ -434,9 +429,9 @@ void netns_add(struct env *env, const struct netns_options *o, const char *id, i
         finish(c, rv);
 }
 
-void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c)
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c)
 {
-    begin(env, o, id, c);
+    begin(env, o, id, namespace, c);
     struct json *record = record_read(c, "network");
     c->adding = false;
     c->own = record == NULL;
@@ -523,7 +518,7 @@ struct json *netns_host_ports(const struct netns_options *o, struct json_doc *d)
 
 void netns_call_portmap(struct env *env, const struct netns_options *o, const struct json *pod, bool adding, struct netns_call *c)
 {
-    begin(env, o, json_string_at(pod, "id").data, c);
+    begin(env, o, json_string_at(pod, "id").data, "/proc/0/ns/net", c); /* portmap enters no namespace, but an ADD has to name one */
     c->adding = adding;
     c->own = false;
     c->portmap_only = true;

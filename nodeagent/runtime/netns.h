@@ -1,7 +1,6 @@
 /* Addresses of pods, by CNI's plugins, run in the agent's own network namespace (the node's): bridge and host-local, and portmap
  * for pods with host ports; or those of a network that the node's owner has chosen. A pod's
- * namespace is named by its sandbox's first process, which keeps it open: when that process ends, the namespace and
- * both ends of its veth are gone, and nothing on the machine has to be cleaned up. */
+ * namespace has a name (netns_mounts.h) from before the add until after the removal. */
 #ifndef NODEAGENT_NETNS_H
 #define NODEAGENT_NETNS_H
 
@@ -38,15 +37,14 @@ struct netns_call {
     size_t called;                        /* plugins so far */
     struct buf conf;
     const char *argv[2];
-    char *environment[8], *program, *id, *args;
-    int pid;
+    char *environment[8], *program, *id, *args, *namespace;
     struct err err;
     bool adding, own; /* own: the network is the agent's */
     bool portmap_only;
 };
 
-/* `id` names the sandbox; `pid` its first process; `p` is needed during the call only. */
-void netns_add(struct env *env, const struct netns_options *o, const char *id, int pid, const struct pod *p, struct netns_call *c);
+/* `id` names the sandbox; `namespace` is the path of its network namespace; `p` is needed during the call only. */
+void netns_add(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c);
 /* The pod's addresses in a result of any CNI version. False: it has none. */
 bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX]);
 /* The name of the file that counts in a folder of CNI's configuration; empty: there is none. */
@@ -56,8 +54,8 @@ void netns_conflist_print(const struct netns_options *o, struct buf *out);
 /* Appends what must replace an earlier output of that function, `stored`. Plugins that other programs have chained to it stay.
  * False: it is up to date, or names another network. */
 bool netns_conflist_update(struct slice stored, struct slice current, struct buf *out);
-/* Gives address and ports back. Harmless when there are none. */
-void netns_remove(struct env *env, const struct netns_options *o, const char *id, struct netns_call *c);
+/* Gives address and ports back. Harmless when there are none. `namespace` is "" if it no longer exists. */
+void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c);
 
 /* The pods that have host ports, from the agent's records: an array of {id, file, network, ports, result}. `file` exists
  * until the pod is removed. */

@@ -296,15 +296,11 @@ void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct run
     help_within(w, n, HELPER_TIMEOUT_MS, then);
 }
 
-void runtime_work_remove(struct runtime_work *w, const char *const *paths, const char *cgroup,
+void runtime_work_remove(struct runtime_work *w, const char *const *paths,
                          void (*then)(struct runtime_work *w, int status))
 {
     size_t n = 1;
     w->argv[n++] = "remove";
-    if (cgroup != NULL) {
-        w->argv[n++] = "--cgroup";
-        w->argv[n++] = cgroup;
-    }
     for (; *paths != NULL; paths++) {
         ASSERT(n + 3 < ARRAY_LEN(w->argv));
         w->argv[n++] = "--unmount"; /* the pod's previous runtime may have left mounts */
@@ -322,7 +318,7 @@ void runtime_work_pod_remove(struct runtime_work *w, void (*then)(struct runtime
     const struct log_link links = log_link_of(w, NULL, 0);
     mem_free(logs);
     log_links_remove(&links);
-    runtime_work_remove(w, paths, NULL, then);
+    runtime_work_remove(w, paths, then);
 }
 
 /* --- cgroups, environment and credentials --- */
@@ -472,7 +468,7 @@ void runtime_work_attempt_begin(struct runtime_work *w, void (*then)(struct runt
     if (n == 0)
         then(w, 0);
     else
-        runtime_work_remove(w, paths, NULL, then);
+        runtime_work_remove(w, paths, then);
 }
 
 int runtime_work_binds(struct runtime_work *w, struct binds *b)

@@ -105,7 +105,7 @@ int runtime_work_etc_write(struct runtime_work *w); /* the pod's files in /etc; 
 /* Runs a helper of host.h. `w->argv` has `n` arguments, of which the first names the helper. */
 void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status));
 /* Removes paths in a helper process, because they may hold many files. `paths` ends with NULL. */
-void runtime_work_remove(struct runtime_work *w, const char *const *paths, const char *cgroup,
+void runtime_work_remove(struct runtime_work *w, const char *const *paths,
                          void (*then)(struct runtime_work *w, int status));
 void runtime_work_pod_remove(struct runtime_work *w,
                              void (*then)(struct runtime_work *w, int status)); /* its directory and its logs */

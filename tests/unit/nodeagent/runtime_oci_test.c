@@ -11,6 +11,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/image/image.h"
 #include "nodeagent/oci/runtime_oci.h"
 #include "nodeagent/runtime/runtime_work.h"
@@ -899,7 +900,7 @@ int main(int argc, char **argv)
     if (helper >= 0)
         return helper;
     struct err err;
-    if (unshare(CLONE_NEWNET) != 0 || host_private_mounts(&err) < 0) {
+    if (unshare(CLONE_NEWNET) != 0 || host_private_mounts(&err) < 0 || host_netns_directory_attach(-1, &err) < 0) {
         printf("not ok 1 - runtime_oci needs root\n");
         return 1;
     }
