@@ -6,6 +6,7 @@
 
 #include "common/mem.h"
 #include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/runtime/container_id.h"
 #include "nodeagent/image/credential_providers.h"
 #include "nodeagent/runtime/netns_repair.h"
 #include "nodeagent/node/pods.h"
@@ -284,10 +285,16 @@ char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct po
                       pod_worker_attempts(w, container) - 1);
 }
 
-/* A CRI runtime names the cgroup after its container ID. */
+const char *agent_runtime_container_id(const struct pod_worker *w, const char *container)
+{
+    const char *scheme_end = strstr(pod_worker_container_id(w, container), "://");
+    return scheme_end == NULL ? "" : scheme_end + strlen("://");
+}
+
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container)
 {
-    const char *id = a->cri == NULL ? NULL : strstr(pod_worker_container_id(w, container), "://");
-    return cgroup_path_of(cgroup_root, pod_worker_pod(w), id == NULL ? container : id + strlen("://"));
+    (void)a;
+    const char *name = container_cgroup_name(agent_runtime_container_id(w, container), container);
+    return cgroup_path_of(cgroup_root, pod_worker_pod(w), name);
 }

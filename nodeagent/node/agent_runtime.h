@@ -31,6 +31,8 @@ uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const 
 /* The directory with everything else that a container has written, except its log. As under a kubelet, exited
  * attempts do not count. The caller frees the path. NULL: the container is not running. */
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);
+/* Without its prefix, such as "crun://"; "": it has not started yet. */
+const char *agent_runtime_container_id(const struct pod_worker *w, const char *container);
 /* The cgroup of a running container. The caller frees the path. */
 char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
                            const char *container);

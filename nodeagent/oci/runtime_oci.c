@@ -10,6 +10,7 @@
 #include "common/map.h"
 #include "common/mem.h"
 #include "nodeagent/runtime/cgroup.h"
+#include "nodeagent/runtime/container_id.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/host/oci_image.h"
@@ -29,7 +30,7 @@ struct call {
     struct image_request image;
     struct volume_images images; /* that are the pod's volumes */
     struct netns_call net;
-    char *folder, *id; /* in arena */
+    char *folder, *id; /* in arena; `id` is the name for the runtime program (container_id.h) */
     const char *netns; /* in arena: the path of the sandbox's network namespace; NULL: it has none */
     int pid;
     int64_t users; /* whom the pod's user 0 is to the machine; 0: it has the machine's users */
@@ -53,6 +54,36 @@ static void finish_errno(struct call *c, int status, const struct err *why)
     if (why != NULL)
         c->w.err = *why;
     finish(c, status);
+}
+
+/* --- names --- */
+
+static char *container_name_of(struct call *c)
+{
+    return container_runtime_name(c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt, &c->w.arena);
+}
+
+/* For the container or sandbox that this call starts. */
+static const char *cgroup_of(struct call *c)
+{
+    char id[CONTAINER_ID_SIZE];
+    container_id_of(c->id, id);
+    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, id);
+    const char *absolute = arena_printf(&c->w.arena, "/%s", cgroup);
+    mem_free(cgroup);
+    return absolute;
+}
+
+/* As the request's attempt has recorded it, because an earlier release may have started it. */
+static const char *recorded_id(struct call *c)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *meta = NULL;
+    (void)host_list_read(runtime_work_attempt_directory(&c->w, c->w.request->attempt), "meta", RUNTIME_STATE_BYTES_MAX, d, &meta, NULL);
+    const struct slice id = json_string_at(meta, "id");
+    const char *copy = id.size == 0 ? container_name_of(c) : arena_strdup(&c->w.arena, id);
+    json_doc_free(d);
+    return copy;
 }
 
 /* --- starting a shim --- */
@@ -277,7 +308,7 @@ static void on_sandbox_started(struct proc_run *run, int status, const struct pr
         finish(c, rv);
         return;
     }
-    runtime_oci_shim_watch(c->rt, runtime_oci_pid(c->folder, "shim.pid"), c->w.request->pod->uid, NULL, 0, c->id, c->folder, c->image.id);
+    runtime_oci_shim_watch(c->rt, runtime_oci_pid(c->folder, "shim.pid"), c->w.request->pod->uid, NULL, 0, c->folder, c->image.id);
     if (c->w.request->pod->host_network) {
         (void)snprintf(c->w.request->address, sizeof c->w.request->address, "%s", c->rt->place.node_ip);
         sandbox_done(c);
@@ -298,9 +329,7 @@ static void on_pause_image(struct image_request *r, int status, const struct err
         finish_errno(c, status, why);
         return;
     }
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, "sandbox");
-    struct oci_spec_options o = {.cgroup = arena_printf(&c->w.arena, "/%s", cgroup)};
-    mem_free(cgroup);
+    struct oci_spec_options o = {.cgroup = cgroup_of(c)};
     int rv = spec_write(c, &o, &c->w.err);
     if (rv < 0) {
         finish(c, rv);
@@ -447,7 +476,7 @@ static void started_tell(struct call *c)
     struct runtime_call *r = c->w.request;
     r->started_ms = recovery_number(c->folder, "started");
     recovery_user(c->folder, r->user);
-    (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", c->rt->program, c->id);
+    (void)snprintf(r->container_id, sizeof r->container_id, "%s://%s", c->rt->program, recorded_id(c));
     (void)snprintf(r->image_id, sizeof r->image_id, "%s", c->image.id);
 }
 
@@ -469,7 +498,7 @@ static void container_runs(struct call *c)
     started_tell(c);
     c->w.request->notice = notice_of(c);
     runtime_oci_shim_watch(c->rt, runtime_oci_pid(c->folder, "shim.pid"), c->w.request->pod->uid, runtime_work_container(&c->w)->name,
-                           c->w.request->attempt, c->id, c->folder, c->image.id);
+                           c->w.request->attempt, c->folder, c->image.id);
     finish(c, 0);
 }
 
@@ -516,9 +545,7 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
         rv = host_mkdirs(logs, 0755, &c->w.err);
     *ret_log = arena_printf(&c->w.arena, "%s/%u.log", logs, attempt);
     mem_free(logs);
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, p, container->name);
-    o->cgroup = arena_printf(&c->w.arena, "/%s", cgroup);
-    mem_free(cgroup);
+    o->cgroup = cgroup_of(c);
     o->container = container;
     o->sandbox_pid = runtime_oci_pid(runtime_work_pod_directory(&c->w, "/sandbox"), "pid");
     if (rv == 0 && o->sandbox_pid == 0)
@@ -540,6 +567,20 @@ static int container_prepare(struct call *c, struct oci_spec_options *o, char **
     return rv;
 }
 
+/* An earlier release deletes a container whose shim was killed by its recorded ID. This link lets it do so after a rollback. */
+static int state_alias(struct call *c, const char *id)
+{
+    const char *uid = c->w.request->pod->uid;
+    const char *state = arena_printf(&c->w.arena, "%s/runtime", runtime_memory_of(&c->rt->place, uid, &c->w.arena));
+    if (c->w.request->attempt > 0) {
+        char previous[CONTAINER_ID_SIZE];
+        container_id_of(container_runtime_name(uid, runtime_work_container(&c->w)->name, c->w.request->attempt - 1, &c->w.arena), previous);
+        (void)host_remove_empty(arena_printf(&c->w.arena, "%s/%s", state, previous), NULL); /* else it goes with the pod */
+    }
+    const int rv = host_mkdirs(state, 0700, &c->w.err);
+    return rv < 0 ? rv : host_symlink(c->id, arena_printf(&c->w.arena, "%s/%s", state, id), &c->w.err);
+}
+
 static void on_container_image(struct image_request *r, int status, const struct err *why)
 {
     struct call *c = r->data;
@@ -548,13 +589,16 @@ static void on_container_image(struct image_request *r, int status, const struct
         return;
     }
     struct oci_spec_options o = {0};
-    char *log_file;
+    char *log_file, id[CONTAINER_ID_SIZE];
+    container_id_of(c->id, id);
     memcpy(c->w.request->image_ref, r->digest_ref, sizeof r->digest_ref);
     int rv = container_prepare(c, &o, &log_file);
     if (rv == 0)
         rv = spec_write(c, &o, &c->w.err);
     if (rv == 0)
-        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.directory = c->folder, .id = c->id, .image_id = c->image.id, .log_file = log_file,
+        rv = state_alias(c, id);
+    if (rv == 0)
+        rv = runtime_work_attempt_note(&c->w, &(struct runtime_attempt){.directory = c->folder, .id = id, .image_id = c->image.id, .log_file = log_file,
                                                                         .stop_signal = oci_signal_parse(stop_signal_of(c))});
     if (rv < 0)
         finish(c, rv);
@@ -594,7 +638,7 @@ static void on_begun_look(struct timer *t)
 static void container_start(struct call *c)
 {
     c->folder = runtime_work_attempt_directory(&c->w, c->w.request->attempt);
-    c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
+    c->id = container_name_of(c);
     timer_init(&c->w.timer, on_begun_look);
     on_begun_look(&c->w.timer);
 }
@@ -612,7 +656,7 @@ static void on_signalled(struct proc_run *run, int status, const struct proc_exi
 
 static void container_signal(struct call *c)
 {
-    c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
+    c->id = container_name_of(c);
     size_t n = runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv, &c->w.arena);
     c->w.argv[n++] = "kill";
     c->w.argv[n++] = c->id;
@@ -644,7 +688,7 @@ static void container_resize(struct call *c)
     struct buf text = {0};
     const char *file = arena_printf(&c->w.arena, "%s/resources.json", runtime_work_attempt_directory(&c->w, c->w.request->attempt));
     oci_limits_build(runtime_work_container(&c->w), &c->rt->place.facts, &text);
-    int rv = runtime_work_resize_check(&c->w, c->rt->cgroup_root, runtime_work_container(&c->w)->name);
+    int rv = runtime_work_resize_check(&c->w, c->rt->cgroup_root, container_cgroup_name(recorded_id(c), runtime_work_container(&c->w)->name));
     if (rv == 0)
         rv = host_write_file(file, buf_slice(&text), 0600, &c->w.err);
     buf_release(&text);
@@ -652,7 +696,7 @@ static void container_resize(struct call *c)
         finish(c, rv);
         return;
     }
-    c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
+    c->id = container_name_of(c);
     size_t n = runtime_oci_argv(c->rt, c->w.request->pod->uid, c->id, c->w.argv, &c->w.arena);
     c->w.argv[n++] = "update";
     c->w.argv[n++] = "--resources";
@@ -755,7 +799,7 @@ size_t runtime_oci_exec_argv(int64_t oom_score, const char **argv, struct arena 
 static void container_exec(struct call *c)
 {
     const char *uid = c->w.request->pod->uid, *config;
-    c->id = arena_printf(&c->w.arena, "%s.%s.%u", c->w.request->pod->uid, runtime_work_container(&c->w)->name, c->w.request->attempt);
+    c->id = container_name_of(c);
     c->folder = arena_printf(&c->w.arena, "%s/exec-%llu", runtime_memory_of(&c->rt->place, uid, &c->w.arena),
                              (unsigned long long)c->rt->exec_count++);
     config = runtime_oci_config(c->rt, uid, runtime_work_container(&c->w)->name, c->w.request->attempt, &c->w.arena);

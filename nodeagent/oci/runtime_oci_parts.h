@@ -14,7 +14,7 @@ struct shim_watch {
     struct proc_watch watch;
     struct list link;
     char *uid, *container; /* container NULL: the sandbox */
-    char *id, *folder;
+    char *id, *folder; /* `id`, in arena, is the name for the runtime program */
     char *layers, *image; /* of its root: names with ':', "sha256:…"; "": not known */
     char *volumes;        /* of a sandbox: what it says of images that are volumes (HOST_IMAGES); NULL: there are none */
     int64_t users; /* of a sandbox with users of its own: whom its user 0 is to the machine; else 0 */
@@ -58,7 +58,7 @@ size_t runtime_oci_exec_argv(int64_t oom_score, const char **argv, struct arena 
 int runtime_oci_sandbox_shim(const struct runtime_place *place, const char *uid);
 /* runtime_oci_shims.c: watches the shim `pid` until its container has ended; texts are copied. `container` NULL: the sandbox */
 void runtime_oci_shim_watch(struct runtime_oci *rt, int pid, const char *uid, const char *container, unsigned attempt,
-                            const char *id, const char *folder, const char *image);
+                            const char *folder, const char *image);
 void runtime_oci_shims_free(struct runtime_oci *rt); /* forgets them; what runs goes on */
 /* runtime_oci_shims.c: the shim that began in FOLDER, if it lives and has not started its container yet; else 0. */
 int runtime_oci_shim_beginning(const char *folder);

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "nodeagent/runtime/container_id.h"
 #include "nodeagent/runtime/recovery.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
 
@@ -18,7 +19,6 @@ static void shim_free(struct shim_watch *w)
     list_remove(&w->link);
     mem_free(w->uid);
     mem_free(w->container);
-    mem_free(w->id);
     mem_free(w->folder);
     mem_free(w->layers);
     mem_free(w->image);
@@ -177,13 +177,13 @@ static char *volumes_read(const char *folder)
 }
 
 void runtime_oci_shim_watch(struct runtime_oci *rt, int pid, const char *uid, const char *container, unsigned attempt,
-                            const char *id, const char *folder, const char *image)
+                            const char *folder, const char *image)
 {
     struct shim_watch *w = NEW(struct shim_watch);
     w->rt = rt;
     w->uid = mem_strdup(uid);
     w->container = mem_strdup(container);
-    w->id = mem_strdup(id);
+    w->id = container_runtime_name(uid, container, attempt, &w->arena);
     w->folder = mem_strdup(folder);
     w->layers = host_process_argument(pid, "--layers");
     w->image = mem_strdup(image);
@@ -223,12 +223,13 @@ void runtime_oci_shims_free(struct runtime_oci *rt)
 static bool adopt(void *arg, const struct runtime_found *f, const char *id, const char *folder)
 {
     struct runtime_oci *rt = arg;
+    (void)id;
     int pid = runtime_oci_pid(folder, "shim.pid");
     bool runs = pid > 0 && host_process_is(pid, folder);
     if (runs && f->container != NULL && f->started_ms == 0) /* whether it will run is known to who starts this attempt */
         return false;
     if (runs)
-        runtime_oci_shim_watch(rt, pid, f->uid, f->container, f->attempt, id, folder, f->image_id == NULL ? "" : f->image_id);
+        runtime_oci_shim_watch(rt, pid, f->uid, f->container, f->attempt, folder, f->image_id == NULL ? "" : f->image_id);
     return runs;
 }
 

@@ -2,6 +2,7 @@
  * container's shim. */
 #include "common/base.h"
 #include "nodeagent/oci/runtime_oci_parts.h"
+#include "nodeagent/runtime/container_id.h"
 
 #include <signal.h>
 #include <stdio.h>
@@ -135,7 +136,7 @@ static int exec_prepare(struct stream *s, const char *config, int64_t *ret_oom_s
 
 static void exec_start(struct stream *s, const char *uid, const char *container)
 {
-    char *id = arena_printf(&s->arena, "%s.%s.%u", uid, container, s->request->attempt);
+    char *id = container_runtime_name(uid, container, s->request->attempt, &s->arena);
     int64_t oom_score = 0;
     s->folder = arena_printf(&s->arena, "%s/exec-%llu", runtime_memory_of(&s->rt->place, uid, &s->arena),
                              (unsigned long long)s->rt->exec_count++);

@@ -5,10 +5,8 @@
 #include <limits.h>
 
 #include "common/mem.h"
-#include "common/crypto/tls.h"
 #include "nodeagent/host/host.h"
-
-#define ID_HEX 64
+#include "nodeagent/runtime/container_id.h"
 
 /* Relative to the directory of logs. */
 char *log_pod_directory(const char *namespace, const char *pod, const char *uid)
@@ -26,13 +24,12 @@ static char *log_path(const struct log_link *l)
     return path;
 }
 
-/* Log shippers parse the name and expect an ID of 64 hexadecimal digits, which the built-in runtime's IDs are not. */
+/* Log shippers expect 64 hexadecimal digits, also of a container that an earlier release has started. */
 static char *link_path(const struct log_link *l, const char *id)
 {
-    char hex[TLS_SHA256_TEXT];
-    tls_sha256_text(slice_str(id), hex);
-    const bool is_hex = strlen(id) == ID_HEX && strspn(id, "0123456789abcdef") == ID_HEX;
-    char *name = mem_printf("%s_%s_%s-%s", l->pod, l->namespace, l->container, is_hex ? id : hex);
+    char hex[CONTAINER_ID_SIZE];
+    container_id_of(id, hex);
+    char *name = mem_printf("%s_%s_%s-%s", l->pod, l->namespace, l->container, hex);
     char *path = mem_printf("%s/logs/containers/%.*s.log", l->root, (int)(NAME_MAX - strlen(".log")), name);
     mem_free(name);
     return path;

@@ -244,8 +244,7 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
         if (!pod_worker_runs(w, c->name))
             continue;
         char *path = agent_runtime_cgroup(a, cgroup_root, w, c->name);
-        char *id = mem_printf("%s.%s.%u", p->uid, c->name, pod_worker_attempts(w, c->name) - 1);
-        struct row *r = add(all, p, path, c->name, id, c->image);
+        struct row *r = add(all, p, path, c->name, agent_runtime_container_id(w, c->name), c->image);
         read_cpu(r, path, text);
         read_memory(r, path, text);
         const struct pod_resources limits = pod_container_limits(c);
@@ -256,7 +255,6 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
         set(r, START_MS, (uint64_t)pod_worker_started_ms(w, c->name));
         set_filesystem(r, disk_stats_get(stats_disks(a->stats), p->uid, DISK_ROOTFS, c->name));
         add_devices(all, r->labels, path, text);
-        mem_free(id);
         mem_free(path);
         runs = true;
     }

@@ -172,7 +172,7 @@ resize() { kubectl patch pod sized --subresource resize -p '{"spec":{"containers
 limit_of() { # controller and file below it: what the kernel has
     local uid path=$2
     uid=$(kubectl get pod sized -o 'jsonpath={.metadata.uid}')
-    if on_containerd; then path=${path/main/$(kubectl get pod sized -o 'jsonpath={.status.containerStatuses[0].containerID}' | sed 's,.*//,,')}; fi
+    path=${path/main/$(kubectl get pod sized -o 'jsonpath={.status.containerStatuses[0].containerID}' | sed 's,.*//,,')}
     cat /sys/fs/cgroup/"$1"/keelson-*/node-*/kubepods/burstable/pod"$uid"/"$path" 2>/dev/null
 }
 if [ -d /sys/fs/cgroup/cpu ]; then
