@@ -56,16 +56,19 @@ static bool is_ready(void *arg)
 /* The other metrics require authorization, which the plain listener cannot do. */
 static void loop_metrics(void *arg, struct buf *out) { health_loop_metrics("nodeagent", &uv_env_env(((struct process *)arg)->uv)->loop, out); }
 
-/* For the built-in runtime. */
-static int mounts_enter(const struct options *o, struct err *reterr)
+/* For the built-in runtime. A node that shares its machine leaves the machine's CNI configurations alone. */
+static int mounts_enter(struct options *o, struct err *reterr)
 {
     const bool has_machine = host_namespace_is_machines("net");
     const int names = has_machine ? host_netns_directory_clone(reterr) : -1;
-    const int rv = has_machine && names < 0 ? names : host_mounts_enter(o->root, reterr);
-    return rv < 0 ? rv : host_netns_directory_attach(names, reterr);
+    int rv = has_machine && names < 0 ? names : host_mounts_enter(o->root, reterr);
+    if (rv == 0)
+        rv = host_netns_directory_attach(names, reterr);
+    o->cni_builtin_dir = has_machine ? HOST_CNI_CONFIGS : arena_printf(&o->arena, "%s/cni/net.d", o->root);
+    return rv < 0 || has_machine || o->cni_conf_dir != NULL ? rv : host_cni_directory_cover(o->cni_builtin_dir, reterr);
 }
 
-static int open_all(struct process *p, const struct options *o, struct err *reterr)
+static int open_all(struct process *p, struct options *o, struct err *reterr)
 {
     struct tls *client = NULL, *server = NULL;
     char self[4096];

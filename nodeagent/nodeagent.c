@@ -66,7 +66,12 @@ static bool pressure_of(void *arg, enum eviction_resource r)
     return evictor_pressure(((struct nodeagent *)arg)->evictor, r);
 }
 
-static const char *network_problem(void *arg) { return netproxy_monitor_problem(((struct nodeagent *)arg)->netproxy); }
+static const char *network_problem(void *arg)
+{
+    const struct nodeagent *a = arg;
+    const char *problem = agent_runtime_network_problem(a);
+    return problem != NULL ? problem : netproxy_monitor_problem(a->netproxy);
+}
 
 static void on_netproxy_changed(void *arg)
 {

@@ -123,7 +123,6 @@ static int runtime_check(struct options *o, struct err *reterr)
                {"runtime-handlers", o->runtime_handlers != NULL && *o->runtime_handlers != '\0'},
                {"pause-image", strcmp(o->pause_image, PAUSE_DEFAULT) != 0},
                {"cni-plugins", strcmp(o->cni_plugins, PLUGINS_DEFAULT) != 0},
-               {"cni-conf-dir", o->cni_conf_dir != NULL},
                {"registries-conf", o->registries_conf != NULL},
                {"insecure-registry", o->insecure_registry}};
     int rv = socket_take("container-runtime-endpoint", &o->runtime_endpoint, reterr);
@@ -235,7 +234,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "pause-image", .type = FLAG_TEXT, .target = &ret->pause_image, .help = "image of pod sandboxes"},
         {.name = "cni-plugins", .type = FLAG_TEXT, .target = &ret->cni_plugins, .help = "colon-separated directories of CNI plugins"},
         {.name = "cni-conf-dir", .type = FLAG_TEXT, .target = &ret->cni_conf_dir, .environment = "KEELSON_CNI_CONF_DIR",
-         .help = "directory of CNI configurations, of which the first is used; if unset, the built-in pod network is used"},
+         .help = "directory in which another program configures the pod network; if unset, the built-in network is written to /etc/cni/net.d"},
         {.name = "tunnel-bytes", .type = FLAG_INT, .target = &ret->tunnel_bytes, .help = "bytes to subtract from the node's MTU for pods, to allow for tunnel headers"},
         {.name = "cluster-dns", .type = FLAG_TEXT, .target = &ret->cluster_dns, .help = "IP address of the cluster DNS; if unset, pods use the node's DNS servers"},
         {.name = "cluster-domain", .type = FLAG_TEXT, .target = &ret->cluster_domain, .help = "DNS domain of the cluster"},
@@ -346,6 +345,7 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .pause_image = o->pause_image,
         .cni_plugins = o->cni_conf_dir != NULL && strcmp(o->cni_plugins, PLUGINS_DEFAULT) == 0 ? PLUGINS_OF_NETWORKS : o->cni_plugins,
         .cni_conf_dir = o->cni_conf_dir,
+        .cni_builtin_dir = o->cni_builtin_dir,
         .tunnel_bytes = (unsigned)o->tunnel_bytes,
         .netproxy_address = o->netproxy_address,
         .cluster_dns = o->cluster_dns,

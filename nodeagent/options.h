@@ -12,6 +12,7 @@ struct options {
     const char *name, *node_ip, *apiservers, *ca, *cert, *key, *listen, *listen_http, *server_cert, *server_key, *root, *pod_cidr;
     const char *netproxy_address;
     const char *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *log_level, *cluster_dns, *cluster_domain;
+    const char *cni_builtin_dir; /* main.c sets it */
     const char *runtime_endpoint, *image_endpoint; /* paths, once parsed */
     const char *volumes_folder, *labels, *taints;
     const char *manifests, *config, *manifest_url;

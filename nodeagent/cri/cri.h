@@ -28,7 +28,7 @@ struct runtime_cri_options {
     int64_t pod_pids_max;
     struct node_amounts reserved;
     struct runtime_policy policy;
-    const struct netns_options *network;      /* used if the runtime has no CNI configuration */
+    const struct netns_options *network;      /* for cni_config.h */
     unsigned gc_high_percent, gc_low_percent; /* usage of the image filesystem (image_collect.h) */
     unsigned request_ms;                      /* timeout of a request, except pulls and exec */
     struct credential_providers *providers;   /* outlives the runtime; NULL: none */
@@ -44,7 +44,8 @@ void runtime_cri_close(struct runtime_cri *r, void (*closed)(void *arg), void *a
 
 /* The reason why pods cannot start, or NULL. */
 const char *runtime_cri_problem(const struct runtime_cri *r);
-const char *runtime_cri_version(const struct runtime_cri *r); /* "containerd://1.6.20"; "": not known yet */
+const char *runtime_cri_network_problem(const struct runtime_cri *r); /* the same, if hostNetwork pods can */
+const char *runtime_cri_version(const struct runtime_cri *r);         /* "containerd://1.6.20"; "": not known yet */
 struct json *runtime_cri_images(const struct runtime_cri *r, struct json_doc *d, size_t max); /* as image_store_list */
 struct json *runtime_cri_handlers(const struct runtime_cri *r, struct json_doc *d); /* Node.status.runtimeHandlers */
 const char *runtime_cri_image_directory(const struct runtime_cri *r); /* on the image filesystem; NULL: not known yet */

@@ -8,17 +8,18 @@
 #include <stdio.h>
 
 #include "nodeagent/cri/config.h"
+#include "nodeagent/host/netns_mounts.h"
+#include "nodeagent/runtime/cni_config.h"
 
 #define POLL_MS 5000
 #define SILENT_MS 30000 /* a runtime that is silent this long is down, as for a kubelet */
-#define CNI_DIRECTORY "/etc/cni/net.d"
-#define CNI_FILE "10-keelson.conflist"
-#define CNI_FILE_BYTES_MAX (1024 * 1024)
 
 struct cri_monitor {
     struct runtime_cri *rt;
-    struct buf network; /* the agent's built-in CNI configuration */
-    bool network_checked;
+    struct netns_options network; /* its texts are in `texts` */
+    struct arena texts;
+    bool network_prepared;
+    bool lacks_network; /* `problem` is about the network */
     struct timer timer;
     struct cri_query question, sweep;
     uint64_t heard_ms; /* monotonic time of the last response */
@@ -89,42 +90,27 @@ int cri_info_pid(const struct json *response)
 
 /* --- the network --- */
 
-/* Writes the agent's built-in CNI configuration for a runtime that has none. */
-static void network_give(struct cri_monitor *m)
+/* `out` gets the reason for a failure. */
+static void network_prepare(struct cri_monitor *m, char out[ERR_MESSAGE_MAX])
 {
-    char *file = mem_printf("%s/" CNI_FILE, m->network_directory);
-    struct buf there = {0};
     struct err err;
-    netns_conf_find(m->network_directory, &there);
-    const bool has_some = there.size > 0;
-    int rv = has_some ? 0 : host_mkdirs(m->network_directory, 0755, &err);
-    if (rv == 0 && !has_some)
-        rv = host_write_file(file, buf_slice(&m->network), 0644, &err);
-    if (rv < 0)
-        log_warn(m->rt->env->log, "the container runtime has no CNI configuration, and the agent cannot write one",
-                 "why=%s", err.message);
-    else if (!has_some)
-        log_info(m->rt->env->log, "wrote a CNI configuration for the container runtime", "file=%s", file);
-    buf_release(&there);
-    mem_free(file);
+    struct log *log = m->rt->env->log;
+    m->network_prepared = cni_config_prepare(&m->network, m->network_directory, false, log, &err) == 0;
+    if (!m->network_prepared)
+        (void)snprintf(out, ERR_MESSAGE_MAX, "cannot update the CNI configuration: %.200s", err.message);
+    else if (m->network.conf_dir != NULL && strcmp(m->network.conf_dir, m->network_directory) != 0)
+        log_warn(log, "the container runtime reads CNI configurations from another directory than --cni-conf-dir",
+                 "directory=%s", m->network_directory);
 }
 
-/* The file outlives the node's pod CIDR, MTU, data directory and release. `out` gets the reason why it is still stale. */
-static void network_update(struct cri_monitor *m, char out[ERR_MESSAGE_MAX])
+/* The kubelet's message tells `keelson` that the node waits for another program's network, so this one differs. */
+static void network_restore(struct cri_monitor *m, struct slice message, char out[ERR_MESSAGE_MAX])
 {
-    char *file = mem_printf("%s/" CNI_FILE, m->network_directory);
-    struct buf stored = {0}, wanted = {0};
     struct err err;
-    const bool stale = m->network.size > 0 && host_read_file(file, 0, CNI_FILE_BYTES_MAX, &stored, NULL) == 0 &&
-                       netns_conflist_update(buf_slice(&stored), buf_slice(&m->network), &wanted);
-    m->network_checked = !stale || host_write_file(file, buf_slice(&wanted), 0644, &err) == 0;
-    if (!m->network_checked)
-        (void)snprintf(out, ERR_MESSAGE_MAX, "cannot update the CNI configuration: %.200s", err.message);
-    else if (stale)
-        log_info(m->rt->env->log, "updated the CNI configuration of the container runtime", "file=%s", file);
-    buf_release(&stored);
-    buf_release(&wanted);
-    mem_free(file);
+    if (cni_config_restore(&m->network, m->network_directory, &err) < 0)
+        message = slice_str(err.message);
+    (void)snprintf(out, ERR_MESSAGE_MAX, "container runtime network not ready: nothing is loaded from %.200s: %.*s",
+                   m->network_directory, (int)MIN(message.size, (size_t)200), message.size == 0 ? "" : message.data);
 }
 
 /* containerd reports its configuration. Other runtimes may not. */
@@ -146,7 +132,8 @@ static void config_read(struct cri_monitor *m, const struct json *status)
                    SLICE_ARGS(json_string(json_get(config, "sandboxImage"))));
     (void)snprintf(m->network_directory, sizeof m->network_directory, "%.*s", SLICE_ARGS(directory));
     if (directory.size == 0)
-        (void)snprintf(m->network_directory, sizeof m->network_directory, CNI_DIRECTORY);
+        (void)snprintf(m->network_directory, sizeof m->network_directory, "%s",
+                       m->network.conf_dir != NULL ? m->network.conf_dir : HOST_CNI_CONFIGS);
     json_doc_free(d);
 }
 
@@ -179,8 +166,9 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
 {
     char text[ERR_MESSAGE_MAX] = "";
     config_read(m, status);
-    if (!m->network_checked)
-        network_update(m, text);
+    m->lacks_network = false;
+    if (!m->network_prepared)
+        network_prepare(m, text);
     struct json_iterator at = json_iterate(json_at(status, "status.conditions"));
     while (json_next(&at)) {
         const struct slice type = json_string(json_get(at.value, "type")),
@@ -192,8 +180,9 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
             continue;
         (void)snprintf(text, sizeof text, "container runtime %snot ready: %.*s=false reason:%.*s message:%.*s",
                        is_network ? "network " : "", SLICE_ARGS(type), SLICE_ARGS(reason), SLICE_ARGS(message));
-        if (is_network && slice_is(reason, "NetworkPluginNotReady"))
-            network_give(m);
+        m->lacks_network = is_network;
+        if (is_network && m->network.conf_dir == NULL)
+            network_restore(m, message, text);
     }
     if (*text == '\0' && m->has_systemd)
         (void)snprintf(text, sizeof text,
@@ -337,7 +326,10 @@ struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_o
 {
     struct cri_monitor *m = NEW(struct cri_monitor);
     m->rt = rt;
-    netns_conflist_print(network, &m->network);
+    m->network = (struct netns_options){.root = rt->place.root, .mtu = network->mtu};
+    m->network.pod_cidr = arena_strdup(&m->texts, slice_str(network->pod_cidr));
+    if (network->conf_dir != NULL)
+        m->network.conf_dir = arena_strdup(&m->texts, slice_str(network->conf_dir));
     m->doc = json_doc_new();
     timer_init(&m->timer, look);
     loop_timer_start(&rt->env->loop, &m->timer, 0);
@@ -351,13 +343,18 @@ void cri_monitor_free(struct cri_monitor *m)
     loop_timer_stop(&m->rt->env->loop, &m->timer);
     json_doc_free(m->doc);
     json_doc_free(m->handlers_doc);
-    buf_release(&m->network);
+    arena_clear(&m->texts);
     mem_free(m);
 }
 
 const char *runtime_cri_problem(const struct runtime_cri *rt)
 {
     return rt->monitor->problem[0] == '\0' ? NULL : rt->monitor->problem;
+}
+
+const char *runtime_cri_network_problem(const struct runtime_cri *rt)
+{
+    return rt->monitor->lacks_network ? runtime_cri_problem(rt) : NULL;
 }
 
 const char *runtime_cri_version(const struct runtime_cri *rt) { return rt->monitor->version; }

@@ -68,6 +68,7 @@ void host_socket_path_close(int fd);
 struct host_stat {
     uint64_t size_bytes, inode;
     int64_t changed_ns; /* of its inode */
+    int64_t modified_ns; /* of its content */
     bool is_folder, is_socket, is_block, is_char;
     unsigned mode, uid, gid;
     unsigned major, minor; /* of a device */

@@ -322,6 +322,7 @@ static struct host_stat stat_convert(struct stat st)
         .size_bytes = (uint64_t)st.st_size,
         .inode = (uint64_t)st.st_ino,
         .changed_ns = (int64_t)st.st_ctim.tv_sec * 1000000000 + st.st_ctim.tv_nsec,
+        .modified_ns = (int64_t)st.st_mtim.tv_sec * 1000000000 + st.st_mtim.tv_nsec,
         .is_folder = S_ISDIR(st.st_mode),
         .is_socket = S_ISSOCK(st.st_mode),
         .is_block = S_ISBLK(st.st_mode),

@@ -21,7 +21,13 @@
 #define STACKED_MOUNTS_MAX 16
 #define LOOK_MS 100
 
-/* --- the directory --- */
+static uint64_t inode_of(const char *path)
+{
+    struct host_stat st;
+    return host_stat(path, &st) == 0 ? st.inode : 0;
+}
+
+/* --- directories --- */
 
 /* With systemd it is shared already. Otherwise this does what `ip netns add` does. */
 static bool directory_share(void)
@@ -52,6 +58,16 @@ int host_netns_directory_attach(int clone, struct err *reterr)
                   : mount("netns", HOST_NETNS, "tmpfs", MS_NOSUID | MS_NODEV | MS_NOEXEC, "size=1m,mode=755") == 0 &&
                         mount("none", HOST_NETNS, NULL, MS_SHARED, NULL) == 0;
     return mounted ? 0 : err_set_errno(reterr, errno, "mount %s", HOST_NETNS);
+}
+
+int host_cni_directory_cover(const char *own, struct err *reterr)
+{
+    const int rv = host_mkdirs(own, 0755, reterr);
+    if (rv < 0 || inode_of(HOST_CNI_CONFIGS) == 0 || inode_of(HOST_CNI_CONFIGS) == inode_of(own))
+        return rv;
+    if (mount(own, HOST_CNI_CONFIGS, NULL, MS_BIND, NULL) != 0)
+        return err_set_errno(reterr, errno, "mount %s at %s", own, HOST_CNI_CONFIGS);
+    return 0;
 }
 
 /* --- names --- */
@@ -126,12 +142,6 @@ void host_netns_sweep(const char *root, struct slice kept)
 }
 
 /* --- after a rollback --- */
-
-static uint64_t inode_of(const char *path)
-{
-    struct host_stat st;
-    return host_stat(path, &st) == 0 ? st.inode : 0;
-}
 
 void host_netns_remove_later(const char *path, const char *cgroup, int node_mounts)
 {

@@ -19,6 +19,7 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/text_file.h"
+#include "nodeagent/host/netns_mounts.h"
 
 #define LIST_BYTES_MAX (1024 * 1024)
 #define RACES_MAX 64 /* retries when a name changes during the lookup */
@@ -166,10 +167,16 @@ static int bind_below(const char *root, const char *path, int machine, const cha
     return rv;
 }
 
-static bool is_of_kubelet(const char *path)
+/* Whether the node may have another directory at this path than the host. */
+static bool is_of_node(const char *path)
 {
-    size_t size = strlen(HOST_KUBELET);
-    return strncmp(path, HOST_KUBELET, size) == 0 && (path[size] == '/' || path[size] == '\0');
+    static const char *const directories[] = {HOST_KUBELET, HOST_NETNS, "/run/netns"};
+    for (size_t i = 0; i < ARRAY_LEN(directories); i++) {
+        const size_t size = strlen(directories[i]);
+        if (strncmp(path, directories[i], size) == 0 && (path[size] == '/' || path[size] == '\0'))
+            return true;
+    }
+    return false;
 }
 
 int host_subpaths_mount(const char *directory, int machine_mounts, int node_mounts, struct err *reterr)
@@ -188,7 +195,7 @@ int host_subpaths_mount(const char *directory, int machine_mounts, int node_moun
         const char *path = json_string(json_get(at.value, "path")).data;
         char *target = mem_printf("%s/" HOST_SUBPATHS "/%zu", directory, i);
         bool shared = json_bool_at(at.value, "shared", false);
-        int mounts = root != NULL && is_of_kubelet(root) ? node_mounts : machine_mounts;
+        int mounts = root != NULL && is_of_node(root) ? node_mounts : machine_mounts;
         if (volume == NULL || root == NULL || path == NULL)
             rv = err_set(reterr, ERR_CORRUPT, "%s has an invalid format", file);
         else if (shared && mounts < 0)

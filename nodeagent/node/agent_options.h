@@ -22,6 +22,7 @@ struct nodeagent_options {
     const char *labels, *taints; /* for a new Node, in the format of report_mark; NULL: none */
     const char *volumes_folder;  /* for local-path volumes; absolute; NULL: ROOT/volumes */
     const char *pod_cidr, *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *self;
+    const char *cni_builtin_dir;  /* see netns_options */
     const char *cluster_dns;      /* NULL: none */
     const char *netproxy_address; /* serves /readyz; NULL or "": it is not monitored */
     const char *cluster_domain;   /* NULL: "cluster.local" */

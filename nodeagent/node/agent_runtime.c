@@ -90,6 +90,17 @@ static void on_version_timer(struct timer *t)
         version_query(a);
 }
 
+static void on_network_changed(void *arg)
+{
+    struct nodeagent *a = arg;
+    if (a->close.begun)
+        return;
+    if (runtime_oci_network_problem(a->oci) == NULL)
+        agent_retry(a);
+    if (a->report != NULL)
+        report_changed(a->report);
+}
+
 /* --- a CRI runtime --- */
 
 /* The Node's status is also reported while the runtime is down, with that as the reason. */
@@ -134,8 +145,10 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
                     .pod_cidr = o->pod_cidr,
                     .plugins = o->cni_plugins,
                     .conf_dir = o->cni_conf_dir,
+                    .builtin_dir = o->cni_builtin_dir,
                     .mtu = host_pod_mtu(o->node_ip, o->tunnel_bytes)},
         .events = *events,
+        .network_changed = on_network_changed,
         .request_ms = o->runtime_request_ms,
         .machine_mounts = o->machine_mounts,
     };
@@ -261,7 +274,14 @@ void agent_runtime_collect_images(struct nodeagent *a)
 
 const char *agent_runtime_problem(const struct nodeagent *a)
 {
-    return a->cri == NULL ? NULL : runtime_cri_problem(a->cri);
+    return a->cri != NULL ? runtime_cri_problem(a->cri) : agent_runtime_network_problem(a);
+}
+
+const char *agent_runtime_network_problem(const struct nodeagent *a)
+{
+    if (a->cri != NULL)
+        return runtime_cri_network_problem(a->cri);
+    return a->oci == NULL ? NULL : runtime_oci_network_problem(a->oci);
 }
 
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out)

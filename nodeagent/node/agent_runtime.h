@@ -23,8 +23,9 @@ const struct runtime_features *agent_runtime_features(void *agent);   /* NULL: t
 const char *agent_runtime_image_directory(const struct nodeagent *a); /* on the image filesystem; NULL: not known yet */
 /* Calls `each` for the CRI service's process, or for the shims of the built-in runtime. */
 void agent_runtime_processes(const struct nodeagent *a, void (*each)(void *arg, int pid), void *arg);
-void agent_runtime_collect_images(struct nodeagent *a);       /* removes unused images under disk pressure */
-const char *agent_runtime_problem(const struct nodeagent *a); /* why pods cannot start, or NULL */
+void agent_runtime_collect_images(struct nodeagent *a);               /* removes unused images under disk pressure */
+const char *agent_runtime_problem(const struct nodeagent *a);         /* why pods cannot start, or NULL */
+const char *agent_runtime_network_problem(const struct nodeagent *a); /* the same, if hostNetwork pods can */
 void agent_runtime_metrics(const struct nodeagent *a, struct buf *out);
 /* The size of a writable layer outside the agent's directory, in bytes. `container` NULL: the sum for the pod. */
 uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const char *container);

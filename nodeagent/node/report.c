@@ -226,8 +226,9 @@ static void put_conditions(struct json_doc *d, struct json *status, const struct
     put_condition(d, conditions, previous, "PIDPressure", pids, pids ? "KubeletHasInsufficientPID" : "KubeletHasSufficientPID",
                   pids ? "kubelet has insufficient PID available" : "kubelet has sufficient PID available", now);
     char message[ERR_MESSAGE_MAX + 64] = "kubelet is posting ready status";
-    if (f->trouble != NULL)
-        (void)snprintf(message, sizeof message, "pods cannot start on this node: %s", f->trouble);
+    if (f->trouble != NULL) /* the runtime's conditions are in a kubelet's words */
+        (void)snprintf(message, sizeof message, "%s%s",
+                       slice_has_prefix(slice_str(f->trouble), SLICE("container runtime network")) ? "" : "pods cannot start on this node: ", f->trouble);
     if (f->ends)
         (void)snprintf(message, sizeof message, "node is shutting down");
     const bool ready = f->trouble == NULL && !f->ends;

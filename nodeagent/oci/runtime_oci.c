@@ -939,15 +939,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->place.mounts_of = runtime_oci_sandbox_shim;
     rt->place.features = (struct runtime_features){.recursive_read_only = true, .strict_groups = true};
     int rv = runtime_place_init(&rt->place, env, &place, reterr);
-    rt->network = (struct netns_options){
-        .root = rt->place.root,
-        .pod_cidr = mem_strdup(o->network.pod_cidr),
-        .plugins = mem_strdup(o->network.plugins),
-        .conf_dir = o->network.conf_dir == NULL ? NULL : mem_strdup(o->network.conf_dir),
-        .mtu = o->network.mtu,
-    };
-    rt->network.request_ms = o->request_ms;
-    rt->network.ipv6_first = addresses_begin_with_ipv6(o->node_ip);
+    runtime_oci_network_init(rt, o);
     if (rv == 0)
         rv = runtime_oci_upgrade_note(rt, reterr);
     if (rv == 0)
@@ -983,8 +975,6 @@ void runtime_oci_free(struct runtime_oci *rt)
     mem_free(rt->handlers);
     mem_free(rt->cgroup_root);
     mem_free(rt->pause_image);
-    mem_free((char *)rt->network.pod_cidr);
-    mem_free((char *)rt->network.plugins);
-    mem_free((char *)rt->network.conf_dir);
+    runtime_oci_network_release(rt);
     mem_free(rt);
 }

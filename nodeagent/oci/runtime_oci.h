@@ -34,12 +34,14 @@ struct runtime_oci_options {
     struct image_store *images;
     unsigned request_ms; /* how long the program may take to start a container, or for anything else but commands */
     struct runtime_events events;
+    void (*network_changed)(void *arg); /* runtime_oci_network_problem has; gets events.arg; may be NULL without network.conf_dir */
     int machine_mounts; /* of host_machine_mounts; 0: none */
 };
 
 /* Texts are copied; `env` and `images` outlive it. */
 int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct runtime *ret, struct runtime_oci **ret_oci,
                     struct err *reterr);
+const char *runtime_oci_network_problem(const struct runtime_oci *r); /* why no pod can join the network, or NULL */
 /* Appends what runs and what was asked for, under a kubelet's names. */
 void runtime_oci_metrics(const struct runtime_oci *r, struct buf *out);
 void runtime_oci_processes(const struct runtime_oci *r, void (*each)(void *arg, int pid), void *arg); /* the shims */

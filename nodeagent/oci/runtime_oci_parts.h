@@ -29,6 +29,10 @@ struct runtime_oci {
     struct runtime_place place;
     char *state, *program, *handlers, *cgroup_root, *pause_image;
     struct netns_options network;
+    struct arena network_texts;
+    struct timer network_timer; /* polls the directory of another program's network */
+    bool lacks_network;
+    void (*network_changed)(void *arg);
     struct image_store *images;
     struct runtime_events events;
     int machine_mounts;
@@ -76,6 +80,9 @@ int runtime_oci_rootfs_write(const struct runtime_oci *rt, const struct binds *b
 /* runtime_oci_rootfs.c: adds the node's devices to those of `b`, if the container is privileged. */
 void runtime_oci_devices_add(struct binds *b);
 
+/* runtime_oci_network.c: after `place`. */
+void runtime_oci_network_init(struct runtime_oci *rt, const struct runtime_oci_options *o);
+void runtime_oci_network_release(struct runtime_oci *rt);
 /* runtime_oci_network.c: the path that a pod's sandbox has recorded for its network namespace; NULL: none. */
 const char *runtime_oci_netns(const struct runtime_oci *rt, const char *uid, struct arena *arena);
 /* runtime_oci_network.c: records a new path, in the arena of `w`. */

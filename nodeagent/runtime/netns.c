@@ -13,131 +13,12 @@
 #include "common/kube/quantity.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/runtime/cni_config.h"
 
 #define RECORD_BYTES_MAX (1024 * 1024)
 #define RATE_MIN 1000 /* bits per second; both limits are Kubernetes' */
 #define RATE_MAX 1000000000000000
 #define BURST_BITS_MIN (8 * 128 * 1024) /* more than one offloaded TCP segment */
-
-/* --- the network: a name and its plugins --- */
-
-static struct json *bridge_of(const struct netns_options *o, struct json_doc *d)
-{
-    struct json *conf = json_new_object(d), *ranges = json_new_array(d), *routes = json_new_array(d);
-    char *folder = mem_printf("%s/cni", o->root);
-    json_set_str(d, conf, "type", "bridge");
-    json_set_str(d, conf, "bridge", HOST_POD_BRIDGE);
-    json_set_bool(d, conf, "isGateway", true);
-    json_set_bool(d, conf, "hairpinMode", true);
-    json_set_bool(d, conf, "ipMasq", false);
-    if (o->mtu > 0)
-        json_set_int(d, conf, "mtu", o->mtu);
-    struct json *ipam = json_ensure_object(d, conf, "ipam");
-    json_set_str(d, ipam, "type", "host-local");
-    json_set_str(d, ipam, "dataDir", folder);
-    for (struct slice rest = slice_str(o->pod_cidr); rest.size > 0;) {
-        const struct slice cidr = slice_cut(&rest, ',');
-        struct json *range = json_new_array(d), *subnet = json_new_object(d), *route = json_new_object(d);
-        json_set_string(d, subnet, "subnet", cidr);
-        json_append(range, subnet);
-        json_append(ranges, range);
-        json_set_str(d, route, "dst", slice_find(cidr, ':') < cidr.size ? "::/0" : "0.0.0.0/0");
-        json_append(routes, route);
-    }
-    json_set(d, ipam, "ranges", ranges);
-    json_set(d, ipam, "routes", routes);
-    mem_free(folder);
-    return conf;
-}
-
-static struct json *own_network(const struct netns_options *o, struct json_doc *d)
-{
-    struct json *list = json_new_object(d), *plugins = json_new_array(d), *ports = json_new_object(d), *bandwidth = json_new_object(d);
-    json_set_str(d, bandwidth, "type", "bandwidth");
-    json_set_bool(d, json_ensure_object(d, bandwidth, "capabilities"), "bandwidth", true);
-    json_set_str(d, ports, "type", "portmap");
-    json_set_bool(d, json_ensure_object(d, ports, "capabilities"), "portMappings", true);
-    json_append(plugins, bridge_of(o, d));
-    json_append(plugins, ports);
-    json_append(plugins, bandwidth);
-    json_set_str(d, list, "cniVersion", "0.4.0");
-    json_set_str(d, list, "name", "keelson");
-    json_set(d, list, "plugins", plugins);
-    return list;
-}
-
-void netns_conflist_print(const struct netns_options *o, struct buf *out)
-{
-    struct json_doc *d = json_doc_new();
-    json_print_pretty(own_network(o, d), out);
-    json_doc_free(d);
-}
-
-bool netns_conflist_update(struct slice stored, struct slice current, struct buf *out)
-{
-    struct json_doc *d = json_doc_new();
-    struct json *old = NULL, *new = NULL;
-    ASSERT(json_parse(d, current, &new, NULL) == 0);
-    if (json_parse(d, stored, &old, NULL) != 0)
-        old = NULL;
-    struct json *plugins = json_get(new, "plugins");
-    const size_t own_count = json_size(plugins);
-    for (struct json_iterator i = json_iterate(json_get(old, "plugins")); json_next(&i);) {
-        bool own = false;
-        for (size_t k = 0; k < own_count; k++)
-            own |= slice_equal(json_string_at(json_element(plugins, k), "type"), json_string_at(i.value, "type"));
-        if (!own)
-            json_append(plugins, json_copy(d, i.value));
-    }
-    const bool stale = old == NULL || (slice_equal(json_string_at(old, "name"), json_string_at(new, "name")) && !json_equal(old, new));
-    if (stale)
-        json_print_pretty(new, out);
-    json_doc_free(d);
-    return stale;
-}
-
-/* The first by name, as everybody has it who calls plugins. */
-static void on_file(void *arg, const char *name)
-{
-    static const struct slice kinds[] = {SLICE(".conf"), SLICE(".conflist"), SLICE(".json")};
-    struct buf *first = arg;
-    for (size_t i = 0; i < ARRAY_LEN(kinds); i++) {
-        if (!slice_has_suffix(slice_str(name), kinds[i]) || (first->size > 0 && strcmp(first->data, name) <= 0))
-            continue;
-        buf_reset(first);
-        buf_append_str(first, name);
-    }
-}
-
-void netns_conf_find(const char *folder, struct buf *ret)
-{
-    buf_reset(ret);
-    (void)host_list(folder, on_file, ret, NULL); /* it may not be there yet */
-}
-
-static int chosen_network(struct netns_call *c)
-{
-    struct buf name = {0}, text = {0};
-    struct json *conf = NULL, *plugins = json_new_array(c->doc);
-    netns_conf_find(c->o->conf_dir, &name);
-    int rv = name.size > 0 ? 0 : err_set(&c->err, ERR_UNAVAILABLE, "no CNI network is configured in %s yet", c->o->conf_dir);
-    char *file = mem_printf("%s/%s", c->o->conf_dir, name.size > 0 ? name.data : "");
-    if (rv == 0)
-        rv = host_read_file(file, 0, RECORD_BYTES_MAX, &text, &c->err);
-    if (rv == 0 && json_parse(c->doc, buf_slice(&text), &conf, &c->err) != 0)
-        rv = err_wrap(&c->err, ERR_UNAVAILABLE, "%s", file);
-    if (rv == 0 && json_get(conf, "plugins") == NULL) { /* a single one */
-        json_append(plugins, json_copy(c->doc, conf));
-        json_set(c->doc, conf, "plugins", plugins);
-    }
-    if (rv == 0 && (json_size(json_get(conf, "plugins")) == 0 || json_string_at(conf, "name").size == 0))
-        rv = err_set(&c->err, ERR_UNAVAILABLE, "%s: the CNI configuration must have a name and plugins", file);
-    c->network = conf;
-    mem_free(file);
-    buf_release(&name);
-    buf_release(&text);
-    return rv;
-}
 
 /* --- what is kept until the pod is gone, so that also a later agent can take it away --- */
 
@@ -408,19 +289,17 @@ void netns_add(struct env *env, const struct netns_options *o, const char *id, c
 {
     begin(env, o, id, namespace, c);
     c->adding = true;
-    c->own = o->conf_dir == NULL;
     c->args = mem_printf("IgnoreUnknown=1;K8S_POD_NAMESPACE=%s;K8S_POD_NAME=%s;K8S_POD_INFRA_CONTAINER_ID=%s;K8S_POD_UID=%s",
                          p->namespace, p->name, id, p->uid);
     if (p->port_count > 0)
         c->ports = ports_of(p, c->doc);
     const struct json *annotations = json_at(p->tree, "metadata.annotations");
     int rv = bandwidth_read(c, annotations);
+    if (rv == 0)
+        rv = cni_config_load(o, c->doc, &c->network, &c->err);
+    c->own = rv == 0 && json_equal(c->network, cni_config_builtin(o, c->doc));
     if (annotations != NULL && !c->own)
         c->annotations = json_copy(c->doc, annotations);
-    if (c->own)
-        c->network = own_network(o, c->doc);
-    else if (rv == 0)
-        rv = chosen_network(c);
     if (rv == 0 && has_record(c)) /* before the first rule is made */
         rv = record_write(c);
     if (rv == 0)
@@ -436,7 +315,7 @@ void netns_remove(struct env *env, const struct netns_options *o, const char *id
     c->adding = false;
     c->own = record == NULL;
     c->args = mem_slice_dup(json_string_at(record, "args"));
-    c->network = c->own ? own_network(o, c->doc) : json_get(record, "network");
+    c->network = c->own ? cni_config_builtin(o, c->doc) : json_get(record, "network");
     c->ports = c->own ? record_read(c, "ports") : json_get(record, "ports");
     c->bandwidth = c->own ? record_read(c, "bandwidth") : json_get(record, "bandwidth");
     c->result = json_get(record, "result");
@@ -460,7 +339,7 @@ static void on_record(void *arg, const char *name)
     struct netns_call c = {.o = f->o, .doc = f->doc, .id = mem_strdup(strchr(name, '-') + 1)};
     struct json *record = record_read(&c, own ? "ports" : "network"), *pod = own ? json_new_object(f->doc) : record;
     if (own && record != NULL) {
-        json_set(f->doc, pod, "network", own_network(f->o, f->doc));
+        json_set(f->doc, pod, "network", cni_config_builtin(f->o, f->doc));
         json_set(f->doc, pod, "ports", record);
     }
     if (json_get(pod, "ports") != NULL) {

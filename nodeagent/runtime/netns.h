@@ -17,7 +17,8 @@ struct netns_options {
     const char *root;     /* the node's own folder, for the address store */
     const char *pod_cidr; /* "10.244.1.0/24", or one of each family with ',' */
     const char *plugins;  /* folders of the CNI plugins, with ':' between them */
-    const char *conf_dir; /* its first file says which network pods get; NULL: the agent's own */
+    const char *conf_dir; /* of another program's network (cni_config.h); NULL: the node has the built-in network */
+    const char *builtin_dir; /* where the built-in runtime keeps that network's file; NULL: only in memory */
     unsigned mtu;         /* of pods' interfaces; 0: as the machine makes them */
     unsigned request_ms;  /* a plugin has this long to remove a pod, and twice as long to add one */
     bool ipv6_first;      /* the node's primary address is IPv6 */
@@ -39,7 +40,7 @@ struct netns_call {
     const char *argv[2];
     char *environment[8], *program, *id, *args, *namespace;
     struct err err;
-    bool adding, own; /* own: the network is the agent's */
+    bool adding, own; /* own: the network is the built-in one, without additions */
     bool portmap_only;
 };
 
@@ -47,13 +48,6 @@ struct netns_call {
 void netns_add(struct env *env, const struct netns_options *o, const char *id, const char *namespace, const struct pod *p, struct netns_call *c);
 /* The pod's addresses in a result of any CNI version. False: it has none. */
 bool netns_result_addresses(const struct json *result, bool ipv6_first, char ret[ADDRESSES_TEXT_MAX]);
-/* The name of the file that counts in a folder of CNI's configuration; empty: there is none. */
-void netns_conf_find(const char *folder, struct buf *ret);
-/* The same network as a list of plugins, for another runtime that calls them itself. */
-void netns_conflist_print(const struct netns_options *o, struct buf *out);
-/* Appends what must replace an earlier output of that function, `stored`. Plugins that other programs have chained to it stay.
- * False: it is up to date, or names another network. */
-bool netns_conflist_update(struct slice stored, struct slice current, struct buf *out);
 /* Gives address and ports back. Harmless when there are none. `namespace` is "" if it no longer exists. */
 void netns_remove(struct env *env, const struct netns_options *o, const char *id, const char *namespace, struct netns_call *c);
 

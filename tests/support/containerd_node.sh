@@ -26,7 +26,7 @@ path = "$folder/opt"
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "docker.io/keelson/pause:1"
 restrict_oom_score_adj = $restricted
-netns_mounts_under_state_dir = true
+netns_mounts_under_state_dir = $([ -n "${CONTAINERD_ON_HOST:-}" ] && echo false || echo true)
 [plugins."io.containerd.grpc.v1.cri".registry]
 config_path = "$folder/registries"
 [plugins."io.containerd.grpc.v1.cri".cni]

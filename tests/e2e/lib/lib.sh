@@ -71,6 +71,13 @@ is_gone() { # the arguments of kubectl get
 own_null_device() { # for a test with `own_mounts` that may change the owner of /dev/null
     mount -t tmpfs none /mnt && mknod -m 666 /mnt/null c 1 3 && mount --bind /mnt/null /dev/null || fail "a null device"
 }
+cover() { # directories, in a mount namespace of the test: what is written there stays in $work
+    local directory layers
+    for directory in "$@"; do
+        layers=$(mktemp -d "$work/cover-XXXXXX") && mkdir "$layers"/{upper,work} &&
+            mount -t overlay -o "lowerdir=$directory,upperdir=$layers/upper,workdir=$layers/work" overlay "$directory" || fail "cover $directory"
+    done
+}
 # AddressSanitizer holds freed memory back, so a limit on memory applies only without it.
 is_sanitized() { grep -q __asan_init "$bin/rsctl"; }
 # Pods run on the node agent's own runtime, or with E2E_RUNTIME=containerd on one for each node.

@@ -13,9 +13,9 @@ phase_is() { [ "$(kubectl get pod "$1" -o 'jsonpath={.status.phase}')" = "$2" ];
 step "nobody has configured it: pods wait, and say for what"
 kubectl create -f - >/dev/null <<'JSON' || fail "create"
 {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "web", "labels": {"app": "web"}}, "spec": {"terminationGracePeriodSeconds": 0,
- "containers": [{"name": "web", "image": "keelson/demo:1", "ports": [{"containerPort": 8080, "hostPort": 8085}]}]}}
+ "nodeName": "node-1", "containers": [{"name": "web", "image": "keelson/demo:1", "ports": [{"containerPort": 8080, "hostPort": 8085}]}]}}
 JSON
-waits() { kubectl get events | grep "FailedCreatePodSandBox.*pod/web.*no CNI network is configured in $KEELSON_CNI_CONF_DIR yet"; }
+waits() { kubectl get events | grep "NetworkNotReady.*pod/web.*cni plugin not initialized"; }
 until_true 10 "it waits" waits
 
 step "a DaemonSet brings the configuration"

@@ -6,7 +6,8 @@
 . tests/e2e/lib/lib.sh
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
-{ ip link set lo up && mount -t tmpfs none /var/log && mount -t tmpfs none /var/lib && mkdir -p /var/lib/kubelet/seccomp; } || fail "a machine"
+{ ip link set lo up && mount -t tmpfs none /var/log && mount -t tmpfs none /var/lib && mount -t tmpfs none /run && mkdir -p /var/lib/kubelet/seccomp; } || fail "a machine"
+cover /etc
 echo "of the machine" >/var/log/syslog
 echo '{"credsStore": "pass"}' >/var/lib/kubelet/config.json
 echo '{"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [{"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"}]}' >/var/lib/kubelet/seccomp/no-mkdir.json

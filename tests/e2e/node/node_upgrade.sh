@@ -75,4 +75,34 @@ expect "a volume with only its own files" "^998 50 mine$" "$(inside owner 'echo 
 mkdir -m 0777 "$work/new" && install -m 0660 /dev/null "$work/new/file"
 pod fresh 999 new
 expect "a volume from after the upgrade" "^998 50$" "$(inside fresh 'id -G')"
+
+step "a pod of the released agent is removed"
+kubectl delete pod writer >/dev/null || fail "delete"
+in_node() { nsenter -t "$(cat "$CLUSTER_DIR/data/node-1/mounts.pid")" -m -n "$@"; }
+has() { [ "$(in_node ls /run/netns | wc -l) $(in_node ip -o link show master cni0 | wc -l)" = "$1 $2" ]; } # names, interfaces
+until_true 20 "only the new pods have names" has 3 5
+
+step "the rollback"
+replace_agent() {
+    cp --remove-destination "$1/nodeagent" "$bin/nodeagent"
+    kill_agent
+    until_true 30 "exec works" kubectl exec later -- true
+}
+state() { echo "$CLUSTER_DIR/data/node-1/run/$(kubectl get pod "$1" -o 'jsonpath={.metadata.uid}')"; }
+before=$(containers)
+expect "IDs of both releases" "^crun://[0-9a-f]{64} .*\.main\.0 " "$(xargs <<<"$before")"
+replace_agent "$old"
+[ "$(containers)" = "$before" ] || fail "containers have changed: $(containers)"
+container=$(cat "$(state owner)/containers/main/0/pid")
+kill -9 "$(cat "$(state owner)/containers/main/0/shim.pid")"
+until_true 20 "a container without its shim is deleted" test ! -e "/proc/$container/ns/net"
+kubectl delete pod fresh >/dev/null || fail "delete"
+until_true 20 "a deleted pod's namespace does not keep its address" has 2 4
+
+step "the next upgrade collects a name that was left"
+kill -9 "$(cat "$(state owner)/sandbox/shim.pid")"
+kubectl delete pod owner >/dev/null || fail "delete"
+until_true 20 "it is left" has 2 4
+replace_agent "$ours"
+until_true 20 "it is gone" has 1 3
 echo "node_upgrade: passed"

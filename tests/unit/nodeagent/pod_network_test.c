@@ -3,7 +3,7 @@
 
 #include "common/encoding/yaml.h"
 #include "nodeagent/node/netproxy_monitor.h"
-#include "nodeagent/runtime/netns.h"
+#include "nodeagent/runtime/cni_config.h"
 
 static void a_pod_has_the_first_address_of_each_family(void **state UNUSED)
 {
@@ -37,20 +37,20 @@ static void a_pod_has_the_first_address_of_each_family(void **state UNUSED)
 
 static void a_stale_configuration_keeps_chained_plugins(void **state UNUSED)
 {
-    struct buf current = {0}, updated = {0}, again = {0};
+    const struct netns_options o = {.root = "/data", .pod_cidr = "10.244.7.0/24", .mtu = 1450};
+    struct json_doc *d = json_doc_new();
+    struct buf updated = {0};
     const struct slice stale =
         SLICE("{\"name\":\"keelson\",\"plugins\":[{\"type\":\"bridge\",\"mtu\":1234},{\"type\":\"mesh\"}]}");
-    netns_conflist_print(&(struct netns_options){.root = "/data", .pod_cidr = "10.244.7.0/24", .mtu = 1450}, &current);
-    assert_true(netns_conflist_update(stale, buf_slice(&current), &updated));
+    json_print(cni_config_updated(&o, stale, d), &updated);
     assert_non_null(strstr(updated.data, "10.244.7.0/24"));
     assert_non_null(strstr(updated.data, "mesh"));
     assert_null(strstr(updated.data, "1234"));
-    assert_false(netns_conflist_update(buf_slice(&updated), buf_slice(&current), &again));
-    assert_false(netns_conflist_update(SLICE("{\"name\":\"mine\"}"), buf_slice(&current), &again));
-    assert_true(netns_conflist_update(SLICE("{\"na"), buf_slice(&current), &again));
-    buf_release(&current);
+    assert_null(cni_config_updated(&o, buf_slice(&updated), d));
+    assert_null(cni_config_updated(&o, SLICE("{\"name\":\"mine\"}"), d));
+    assert_non_null(cni_config_updated(&o, SLICE("{\"na"), d));
     buf_release(&updated);
-    buf_release(&again);
+    json_doc_free(d);
 }
 
 /* Counts the changes in ten rounds of probes, one a second. */

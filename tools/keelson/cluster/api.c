@@ -212,3 +212,9 @@ bool node_is_ready(const struct json *node)
 {
     return slice_is(json_string_at(condition_of(node, "Ready"), "status"), "True");
 }
+
+bool node_has_started(const struct json *node)
+{
+    const struct slice message = json_string_at(condition_of(node, "Ready"), "message");
+    return node_is_ready(node) || (message.size > 0 && strstr(message.data, "reason:NetworkPluginNotReady") != NULL);
+}

@@ -220,7 +220,7 @@ static void host_network_leave(const struct cluster *c)
     if (first[0] != '\0' &&
         host_output(&text, NULL, "ip", "-o", "addr", "show", "dev", "cni0", "to", first, NULL) == 0 && text.size > 0)
         (void)host_run(NULL, "ip", "link", "del", "cni0", NULL);
-    const char *conflist = "/etc/cni/net.d/10-keelson.conflist"; /* the node agent writes it for containerd */
+    const char *conflist = "/etc/cni/net.d/10-keelson.conflist"; /* the node agent writes it */
     char *own = mem_printf("\"%s/data/", c->directory);
     buf_reset(&text);
     if (text_file_read(conflist, &text, NULL) == 0 && text.size > 0 && strstr(text.data, own) != NULL)

@@ -566,9 +566,11 @@ int install_start(struct cluster *c, struct err *reterr)
     }
     if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0') {
         char *path = kube_path("/api/v1/nodes/%s", c->host);
-        (void)printf("waiting for the node to be Ready\n");
+        (void)printf("waiting for the node to %s\n",
+                     strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
         (void)fflush(stdout);
-        rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_is_ready, READY_MS, reterr);
+        rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_has_started, READY_MS,
+                   reterr);
         if (rv != 0)
             rv = err_wrap(reterr, rv, "this node did not become Ready (see %s)", log_location(c, place, sizeof place));
         mem_free(path);

@@ -109,7 +109,7 @@ static size_t count_ready(struct slice body)
     if (json_parse(d, body, &list, NULL) == 0) {
         struct json_iterator node = json_iterate(json_get(list, "items"));
         while (json_next(&node))
-            ready += node_is_ready(node.value);
+            ready += node_has_started(node.value);
     }
     json_doc_free(d);
     return ready;
