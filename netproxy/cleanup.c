@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/nft/nft_batch.h"
+#include "netproxy/handover.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/firewall.h"
 #include "netproxy/services/iptables.h"
@@ -36,8 +37,8 @@ static const char plugins_remove_script[] =
 
 static void delete_tables(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    static const char *const tables[] = {"kube-proxy", "kube-policies-1", "kube-policies-2", "kube-proxy-localnet",
-                                         "kube-proxy-dns"};
+    static const char *const tables[] = {"kube-proxy",          "kube-policies-1", "kube-policies-2",
+                                         "kube-proxy-localnet", "kube-proxy-dns",  HANDOVER_TABLE};
     struct cleanup *c = container_of(run, struct cleanup, run);
     struct nft_batch b = {0};
     struct err why;

@@ -1,61 +1,42 @@
 /* netproxy: flags, the real env, run. */
 #include "common/base.h"
 
-#include "common/closing.h"
-#include "common/process/health.h"
 #include "common/ip.h"
 #include "common/kube/client/process.h"
+#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/text_file.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_seed.h"
 #include "netproxy/dns/dns_process.h"
 #include "netproxy/netproxy.h"
-#include "netproxy/status_ports.h"
+#include "netproxy/runner.h"
 
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
 
 struct process {
-    struct netproxy *proxy;
+    struct runner *runner;
     const char *node_name, *cluster_cidr, *cluster_domain, *dns_address, *resolv_conf, *dns_upstream, *mode, *pod_network, *node_ip, *ipvs_scheduler;
     const char *master_ip, *health_address, *metrics_address;
-    struct status_ports *status_ports; /* NULL on a master without pods */
     bool masquerade, open_firewall;
     int64_t dns_port, dns_metrics_port;
     struct conntrack_limits conntrack;
-    struct kube_process *process;
-    struct health *dns_health; /* the port "metrics" of the Service kube-dns */
-    struct closing close;
+    struct buf resolv_conf_text;
 };
 
-static bool ready(void *component) { return netproxy_ready(((struct process *)component)->proxy); }
-static void waits(void *component, struct buf *out) { netproxy_waits(((struct process *)component)->proxy, out); }
-static void metrics(void *component, struct buf *out) { netproxy_metrics(((struct process *)component)->proxy, out); }
-
-/* Only now, because before it the address is not this machine's. */
-static void serving(void *arg)
-{
-    struct process *me = arg;
-    char address[64];
-    struct err err;
-    ip_host_port(slice_str(me->dns_address), (unsigned)me->dns_metrics_port, address, sizeof address);
-    struct health_options o = {.address = address, .ready = ready, .metrics = metrics, .arg = me};
-    if (me->dns_address[0] != '\0' && me->dns_metrics_port > 0 &&
-        health_new(me->process->uv, &o, &me->dns_health, &err) != 0)
-        log_error(me->process->env->log, "cannot serve metrics on the DNS address", "reason=\"%s\"", err.message);
-}
+static bool ready(void *component) { return runner_ready(((struct process *)component)->runner); }
+static void waits(void *component, struct buf *out) { runner_waits(((struct process *)component)->runner, out); }
+static void metrics(void *component, struct buf *out) { runner_metrics(((struct process *)component)->runner, out); }
 
 static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct process *me = component;
-    struct buf resolv_conf = {0};
     if (me->master_ip != NULL && (me->node_name != NULL || me->masquerade))
         return err_set(reterr, ERR_BAD_REQUEST, "--master-ip is for a master without pods: omit --node-name and --masquerade-pods");
     if (me->node_name == NULL && me->master_ip == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--node-name is required, to identify this node's endpoints");
-    me->process = p;
     if (me->dns_metrics_port < 0 || me->dns_metrics_port > UINT16_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--dns-metrics-port must be from 0 to 65535");
     if (me->dns_port < 1 || me->dns_port > UINT16_MAX)
@@ -63,7 +44,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (MIN(me->conntrack.per_core, me->conntrack.min) < 0 || MAX(me->conntrack.per_core, me->conntrack.min) > CONNTRACK_ENTRIES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--conntrack-max-per-core and --conntrack-min must be from 0 to %d", CONNTRACK_ENTRIES_MAX);
     uv_env_add_proc(p->uv);
-    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &resolv_conf, reterr);
+    int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &me->resolv_conf_text, reterr);
     if (rv != 0)
         (void)err_wrap(reterr, rv, "--resolv-conf");
     struct netproxy_options o = {
@@ -74,7 +55,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .cluster_domain = me->cluster_domain,
         .dns_address = me->dns_address,
         .dns_port = (unsigned)me->dns_port,
-        .resolv_conf = buf_slice(&resolv_conf),
+        .resolv_conf = buf_slice(&me->resolv_conf_text),
         .dns_upstreams = slice_str(me->dns_upstream),
         .mode = me->mode,
         .node_ip = me->node_ip,
@@ -84,33 +65,14 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         .masquerade = me->masquerade,
         .open_firewall = me->open_firewall,
         .conntrack = me->conntrack,
-        .serving = serving,
-        .arg = me,
     };
-    if (rv == 0)
-        rv = netproxy_new(p->env, &o, &me->proxy, reterr);
-    buf_release(&resolv_conf);
-    const struct status_ports_options ports = {p->env, p->uv, me->proxy, me->mode, me->health_address, me->metrics_address};
-    return rv != 0 || me->master_ip != NULL ? rv : status_ports_new(&ports, &me->status_ports, reterr);
-}
-
-static void health_closed(void *arg)
-{
-    struct process *me = arg;
-    netproxy_close(me->proxy, me->close.closed, me->close.arg);
-}
-
-static void status_ports_closed(void *arg)
-{
-    struct process *me = arg;
-    health_close(me->dns_health, health_closed, me);
+    const struct runner_options all = {p, o, me->health_address, me->metrics_address, (unsigned)me->dns_metrics_port};
+    return rv != 0 ? rv : runner_new(&all, &me->runner, reterr);
 }
 
 static void close_proxy(void *component, void (*closed)(void *arg), void *arg)
 {
-    struct process *me = component;
-    closing_begin(&me->close, closed, arg);
-    status_ports_close(me->status_ports, status_ports_closed, me);
+    runner_close(((struct process *)component)->runner, closed, arg);
 }
 
 static void stop(void *uv) { uv_env_stop(uv); }
@@ -200,6 +162,7 @@ int main(int argc, char **argv)
         .component = "netproxy",
         .usage = "netproxy: implements Services, NetworkPolicies and the cluster DNS on one node\nusage: netproxy --node-name NAME --apiservers URL,URL --ca FILE --cert FILE --key FILE",
         .listen_http = "0.0.0.0:10256",
+        .spare_port = NETPROXY_SPARE_HEALTH_PORT,
         .flags = flags,
         .start = start,
         .ready = ready,
@@ -207,5 +170,7 @@ int main(int argc, char **argv)
         .metrics = metrics,
         .close = close_proxy,
     };
-    return kube_process_main(&spec, &me, argc, argv);
+    const int code = kube_process_main(&spec, &me, argc, argv);
+    buf_release(&me.resolv_conf_text);
+    return code;
 }

@@ -6,7 +6,9 @@
  *
  * The cluster's DNS address is made a local address of every node, so a query never leaves the node, needs no rule, and
  * is answered also while the rules are being replaced. Only where another program has port 53 does a rule lead to a
- * spare port of that address.
+ * spare port of that address. Under another Service proxy, that rule also keeps the queries on the node.
+ *
+ * What a disabled part has left on the host is removed while preparing.
  *
  * Other programs flush the kernel's rules, so `inspect` polls a counter of changes and restores what is missing. */
 #include "common/base.h"
@@ -15,6 +17,7 @@
 #include "common/ip.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
+#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/transition.h"
 #include "netproxy/services/announcer.h"
@@ -23,7 +26,10 @@
 #include "netproxy/reduce.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_config.h"
+#include "netproxy/dns/dns_endpoint.h"
 #include "netproxy/dns/dns_process.h"
+#include "netproxy/handover.h"
+#include "netproxy/parts.h"
 #include "netproxy/services/firewall.h"
 #include "netproxy/services/forwarding.h"
 #include "netproxy/policy/enforcer.h"
@@ -45,19 +51,23 @@
 
 enum netproxy_state { NETPROXY_PREPARING, NETPROXY_SERVING, NETPROXY_CLOSING };
 
-enum step { STEP_CLOSED, STEP_CLOSED6, STEP_FORWARD, STEP_FORWARD6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
+enum step { STEP_HAND_OVER, STEP_NO_ADDRESS, STEP_CLOSED, STEP_CLOSED6, STEP_FORWARD, STEP_FORWARD6, STEP_LOCALNET, STEP_MODULE, STEP_BRIDGE, STEP_BRIDGE6, STEP_CONNTRACK, STEP_ADDRESS, STEP_COUNT };
 
 /* The rules of one IP family. */
 struct stack {
     enum ip_family family;
     struct rule_table book;
     struct backend *backend;
+    struct handover handover;
 };
 
 struct netproxy {
     struct env *env;
     struct kube_client *client;
     char *node_name, *cidr, *cidr6, *domain, *dns_address; /* cidr, cidr6: of a family that pods have, else NULL */
+    char *former_dns_address; /* with its prefix length, if the DNS is disabled; else NULL */
+    unsigned disabled, returning;
+    bool is_provisional;
     char dns_own[NET_ADDRESS_MAX], dns_listen[NET_ADDRESS_MAX]; /* what clients use; where it listens */
     char upstreams[DNS_UPSTREAMS_MAX][64];
     size_t upstream_count;
@@ -69,7 +79,7 @@ struct netproxy {
     bool command_runs;
     struct timer settle, again; /* again: a failed preparation */
     struct timer forget;        /* connections that lead past what changed */
-    struct informer *services, *slices;
+    struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
     struct informer *node;   /* NULL: nobody asks for its zone yet */
     char *node_zone;         /* that the node says; NULL: none */
     unsigned unsynced, open; /* open: informers and the server */
@@ -85,13 +95,15 @@ struct netproxy {
     unsigned dns_port, dns_served; /* the port that clients use; the one that it listens on */
     struct err dns_trouble;
     struct dns_config *dns_config; /* NULL: no DNS */
+    struct dns_endpoint *dns_endpoint; /* NULL: this node has not been one */
+    char dns_endpoint_listen[NET_ADDRESS_MAX];
     struct firewall *firewall; /* NULL: the host's firewall is left alone */
     bool opens_firewall;
     struct timer inspect; /* have other programs changed the kernel's rules? */
     bool inspects_again;  /* a repair has failed */
     uint64_t repairs;
     struct announcer *announcer;
-    struct enforcer *enforcer;
+    struct enforcer *enforcer; /* NULL: disabled, or not confirmed yet */
     struct warnings warnings;
     struct health_ports *health_ports;
     struct uv_env *uv;
@@ -105,12 +117,47 @@ struct netproxy {
     unsigned retry_ms;
     uint64_t syncs, synced_ms;
     int64_t updated_ms;
-    void (*serving)(void *arg);
-    void *serving_arg;
+    void (*has_dns_address)(void *arg);
+    void (*is_dns_endpoint)(void *arg, const char *address);
+    void *arg;
     struct closing close;
 };
 
 static enum ip_family family_of(const char *address) { return strchr(address, ':') == NULL ? IP_V4 : IP_V6; }
+
+static bool has_part(const struct netproxy *n, enum part part) { return (n->disabled & part) == 0; }
+
+/* --- this node as an endpoint of the Service kube-dns --- */
+
+static void dns_client_changed(void *arg, struct slice address, bool is_node)
+{
+    const struct netproxy *n = arg;
+    if (n->dns != NULL)
+        dns_process_allow(n->dns, address, is_node);
+}
+
+static void serve_dns_endpoint(const struct netproxy *n)
+{
+    if (n->dns == NULL || n->dns_endpoint == NULL)
+        return;
+    dns_process_serve_cluster(n->dns, n->dns_endpoint_listen, family_of(n->dns_address) == IP_V6 ? n->cidr6 : n->cidr);
+    dns_client_changed((void *)n, slice_str(n->dns_address), true); /* the source of this node's own queries */
+    dns_endpoint_repeat(n->dns_endpoint);
+}
+
+/* The node goes on responding when it is no longer listed, because proxies learn that later. */
+static void follow_dns_endpoints(struct netproxy *n, const struct json *const *slices, size_t count)
+{
+    char address[IP_TEXT_MAX];
+    if (n->dns_endpoint != NULL || !dns_endpoint_find(slices, count, n->node_name, address))
+        return;
+    ip_host_port(slice_str(address), DNS_ENDPOINT_PORT, n->dns_endpoint_listen, sizeof n->dns_endpoint_listen);
+    n->dns_endpoint = dns_endpoint_new(n->client, dns_client_changed, n);
+    n->open++;
+    serve_dns_endpoint(n);
+    if (n->is_dns_endpoint != NULL)
+        n->is_dns_endpoint(n->arg, address);
+}
 
 /* --- caches → rules and names --- */
 
@@ -135,7 +182,7 @@ static bool is_loaded(const struct netproxy *n, const struct stack *s)
 
 static bool are_loaded(const struct netproxy *n)
 {
-    for (size_t i = 0; i < n->stack_count; i++)
+    for (size_t i = 0; i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
         if (!is_loaded(n, &n->stacks[i]))
             return false;
     return true;
@@ -171,12 +218,16 @@ static void update_service(struct netproxy *n, struct slice key, const struct ch
     const struct json **slices = mem_alloc((s->slice_count + 1) * sizeof *slices);
     for (size_t i = 0; i < s->slice_count; i++)
         slices[i] = object_tree(s->slices[i], d);
-    for (size_t i = 0; i < n->stack_count; i++)
+    for (size_t i = 0; i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
         put_rules(n, &n->stacks[i], key, service, slices, s->slice_count);
-    if (n->dns != NULL)
-        dns_process_put(n->dns, key, s);
+    const bool is_dns = n->dns_address[0] != '\0' && slice_is(key, "kube-system/kube-dns");
+    if (is_dns)
+        follow_dns_endpoints(n, slices, s->slice_count);
+    if (n->dns != NULL) /* its endpoints would replace the nodes' own names in reverse lookups */
+        dns_process_put(n->dns, key, is_dns ? &(struct changed_service){.service = s->service} : s);
     announcer_put(n->announcer, key, service);
-    health_ports_put(n->health_ports, key, service, slices, s->slice_count);
+    if (has_part(n, PART_SERVICE_PROXY))
+        health_ports_put(n->health_ports, key, service, slices, s->slice_count);
     mem_free(slices);
     json_doc_free(d);
 }
@@ -197,12 +248,24 @@ static void forget(struct timer *t)
         loop_timer_start(&n->env->loop, &n->forget, 0);
 }
 
-/* What a proxy of the other mode has left would go on translating. */
+static int hand_over(struct netproxy *n, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < n->stack_count; i++)
+        rv = handover_apply(&n->stacks[i].handover, reterr);
+    return rv;
+}
+
+/* What a proxy of the other mode has left would go on translating. The handover table has masqueraded until now. */
 static void remove_others(struct netproxy *n)
 {
     struct backend *backend = n->stacks[0].backend;
     struct err why;
     n->others_removed = true;
+    if (!has_part(n, PART_SERVICE_PROXY))
+        return;
+    if (hand_over(n, &why) != 0)
+        log_error(n->env->log, "cannot remove the rules of disabled parts", "reason=\"%s\"", why.message);
     if (!n->by_iptables && netfilter_has_chain(backend_kernel(backend), IP_V4, "nat", "KUBE-POSTROUTING")) {
         n->committing = true;
         iptables_remove(n->iptables);
@@ -262,7 +325,7 @@ static void commit(struct netproxy *n, bool more)
     int rv = 0;
     n->syncs++;
     n->synced_ms = clock_monotonic_ms(&n->env->clock);
-    for (size_t i = n->by_iptables ? 1 : 0; rv == 0 && i < n->stack_count; i++)
+    for (size_t i = n->by_iptables ? 1 : 0; rv == 0 && i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
         rv = commit_nftables(&n->stacks[i], &why);
     if (!n->by_iptables || rv != 0) {
         committed(n, rv, &why, more);
@@ -277,7 +340,7 @@ static void commit(struct netproxy *n, bool more)
 /* Nothing of an earlier proxy serves on this machine, and nothing of this one. */
 static bool is_new(struct netproxy *n)
 {
-    bool is = !n->by_iptables;
+    bool is = !n->by_iptables && has_part(n, PART_SERVICE_PROXY);
     for (size_t i = 0; is && i < n->stack_count; i++) {
         const struct stack *s = &n->stacks[i];
         is = !backend_loaded(s->backend) && s->book.services.size == 0 && !backend_is_there(s->backend);
@@ -438,6 +501,12 @@ static struct backend *dns_backend(const struct netproxy *n)
     return n->stacks[n->stacks[0].family == family_of(n->dns_address) ? 0 : n->stack_count - 1].backend;
 }
 
+static int redirect_dns(struct netproxy *n, struct err *reterr)
+{
+    const bool needed = n->dns_served != n->dns_port || !has_part(n, PART_SERVICE_PROXY);
+    return backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, needed ? n->dns_served : 0, reterr);
+}
+
 static void inspect(struct timer *t)
 {
     struct netproxy *n = container_of(t, struct netproxy, inspect);
@@ -451,9 +520,14 @@ static void inspect(struct timer *t)
         }
         if (rv == 0 && backend_is_damaged(dns_backend(n), BACKEND_DNS)) {
             note_repair(n, "DNS port");
-            rv = backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, n->dns_served, &why);
+            rv = redirect_dns(n, &why);
         }
-        if (enforcer_repair(n->enforcer))
+        for (size_t i = 0; rv == 0 && i < n->stack_count; i++)
+            if (handover_is_damaged(&n->stacks[i].handover)) {
+                note_repair(n, "disabled parts");
+                rv = handover_apply(&n->stacks[i].handover, &why);
+            }
+        if (n->enforcer != NULL && enforcer_repair(n->enforcer))
             note_repair(n, "network policies");
         repair_services(n);
         if (n->by_iptables)
@@ -480,10 +554,32 @@ static void open_firewall(struct netproxy *n)
 
 /* --- watching the API --- */
 
+static void enforce_policies(struct netproxy *n)
+{
+    struct backend *backends[IP_FAMILIES];
+    if (!has_part(n, PART_NETWORK_POLICY))
+        return;
+    for (size_t i = 0; i < n->stack_count; i++)
+        backends[i] = n->stacks[i].backend;
+    n->enforcer = enforcer_new(n->env, n->client, backends, n->stack_count, n->node_name);
+    n->open++;
+}
+
+void netproxy_confirm(struct netproxy *n)
+{
+    const bool waited = n->is_provisional && n->state == NETPROXY_SERVING;
+    n->is_provisional = false;
+    if (!waited)
+        return;
+    enforce_policies(n);
+    synced(n);
+}
+
 static void watch_api(struct netproxy *n)
 {
-    n->unsynced = 2;
-    n->open += 7;
+    const bool needs_slices = has_part(n, PART_SERVICE_PROXY) || has_part(n, PART_DNS);
+    n->unsynced = 1u + needs_slices + n->is_provisional;
+    n->open += 5u + needs_slices;
     warnings_init(&n->warnings, n->env, n->client);
     if (n->node_ip != NULL)
         log_warn(n->env->log, "in this proxy mode, NetworkPolicies see the node's address instead of the address of a Service's client", "node=%s", n->node_name);
@@ -494,12 +590,10 @@ static void watch_api(struct netproxy *n)
         .env = n->env, .cidr = n->cidr, .hides_pods = n->masquerades, .relays = n->relays, .node_ip = n->node_ip, .scheduler = n->ipvs_scheduler, .committed = iptables_committed, .lost = reload_services, .arg = n});
     n->health_ports = health_ports_new(&(struct health_ports_options){
         .env = n->env, .uv = n->uv, .node_name = n->node_name, .healthy = is_applied, .arg = n, .ipv6 = n->cidr6 != NULL});
-    struct backend *backends[IP_FAMILIES];
-    for (size_t i = 0; i < n->stack_count; i++)
-        backends[i] = n->stacks[i].backend;
     if (n->by_iptables && n->stack_count > 1)
         log_warn(n->env->log, "this proxy mode supports only IPv4: using nftables for IPv6 Services", "table=\"ip6 kube-proxy\"");
-    n->enforcer = enforcer_new(n->env, n->client, backends, n->stack_count, n->node_name);
+    if (!n->is_provisional)
+        enforce_policies(n);
     n->announcer = announcer_new(n->env, n->node_name, (struct announcer_link){neighbor_announce, neighbor_device});
     if (n->opens_firewall)
         open_firewall(n);
@@ -514,6 +608,8 @@ static void watch_api(struct netproxy *n)
                                                                      .changed = service_changed,
                                                                      .synced = synced,
                                                                      .arg = n});
+    if (!needs_slices)
+        return;
     n->slices = informer_new(n->client, &(struct informer_options){.path = "/apis/discovery.k8s.io/v1/endpointslices",
                                                                    .reduce = reduce_endpoint_slice,
                                                                    .changed = slice_changed,
@@ -547,8 +643,17 @@ static void start_serving(struct netproxy *n)
         n->dns_config = dns_config_new(n->client, n->domain, n->dns_own, dns_configured, n);
         n->open++;
     }
-    if (n->serving != NULL)
-        n->serving(n->serving_arg);
+    if (n->dns_address[0] != '\0' && n->has_dns_address != NULL)
+        n->has_dns_address(n->arg);
+}
+
+/* A client that keeps its port would go on reaching the pods of the other DNS. */
+static void forget_other_dns(struct netproxy *n)
+{
+    struct rule former = {.protocol = RULE_UDP, .port = (uint16_t)n->dns_port};
+    (void)snprintf(former.address, sizeof former.address, "%s", n->dns_address);
+    backend_note_flows(dns_backend(n), &former, NULL);
+    backend_flows_noted(dns_backend(n));
 }
 
 static void dns_listening(void *arg)
@@ -559,6 +664,9 @@ static void dns_listening(void *arg)
         log_warn(n->env->log, "another program uses the DNS port: queries to the cluster DNS are redirected", "listen=%s", n->dns_listen);
     start_serving(n);
     dns_configured(n);
+    serve_dns_endpoint(n);
+    if ((n->returning & PART_DNS) != 0)
+        forget_other_dns(n);
     changed_services_all(&n->watched);
     start_update(n);
 }
@@ -599,7 +707,7 @@ static void serve_dns(struct netproxy *n, unsigned port)
         if (strcmp(n->upstreams[i], n->dns_own) != 0) /* a host's resolv.conf may name it, to resolve Services */
             o.server.upstreams[count++] = n->upstreams[i];
     n->dns_served = port;
-    if (backend_redirect_dns(dns_backend(n), n->dns_address, n->dns_port, port, &why) != 0) {
+    if (redirect_dns(n, &why) != 0) {
         dns_failed(n, &why);
         return;
     }
@@ -627,7 +735,8 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     n->command_runs = false;
     if (n->state == NETPROXY_CLOSING) {
         end_if_closed(n);
-    } else if (good || n->step == STEP_MODULE || /* built in, or loaded by systemd: the setting below tells */
+    } else if (good || n->step == STEP_NO_ADDRESS || /* it was not there */
+               n->step == STEP_MODULE || /* built in, or loaded by systemd: the setting below tells */
                n->step == STEP_BRIDGE || n->step == STEP_BRIDGE6) { /* without bridge filtering there is none, nor any need */
         n->step++;
         next_step(n);
@@ -641,10 +750,21 @@ static void commanded(struct proc_run *run, int status, const struct proc_exit *
     }
 }
 
+/* A Service proxy that returns needs the handover table until it has its own rules (remove_others). */
+static int remove_disabled(struct netproxy *n, struct err *reterr)
+{
+    int rv = (n->returning & PART_SERVICE_PROXY) != 0 ? 0 : hand_over(n, reterr);
+    for (size_t i = 0; rv == 0 && i < n->stack_count && !has_part(n, PART_DNS); i++)
+        rv = backend_redirect_dns(n->stacks[i].backend, "", 0, 0, reterr);
+    return rv;
+}
+
 static void next_step(struct netproxy *n)
 {
     /* Node ports on 127.0.0.1; answers between pods of one bridge must pass the rules that changed their addresses. */
     static const char *const commands[STEP_COUNT][COMMAND_WORDS_MAX] = {
+        [STEP_HAND_OVER] = {"sh", "-c", iptables_hand_over_script},
+        [STEP_NO_ADDRESS] = {"ip", "addr", "del", NULL, "dev", "lo"},
         /* Pods may run before the apiservers answer: what they send to others is not to leave as it is. */
         [STEP_CLOSED] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL},
         [STEP_CLOSED6] = {"ip", "route", "replace", "unreachable", NULL, "proto", ROUTE_PROTOCOL}, /* for good */
@@ -658,6 +778,14 @@ static void next_step(struct netproxy *n)
         [STEP_ADDRESS] = {"ip", "addr", "replace", NULL, "dev", "lo"},
     };
     struct err why;
+    if (n->step == STEP_HAND_OVER && remove_disabled(n, &why) != 0) {
+        try_again(n, "disabled parts", why.message);
+        return;
+    }
+    if (n->step == STEP_HAND_OVER && has_part(n, PART_SERVICE_PROXY))
+        n->step++;
+    if (n->step == STEP_NO_ADDRESS && n->former_dns_address == NULL)
+        n->step++;
     if (n->step == STEP_CLOSED && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr == NULL))
         n->step++;
     if (n->step == STEP_CLOSED6 && (n->route_mode != ROUTE_MODE_WIREGUARD || n->cidr6 == NULL))
@@ -686,6 +814,8 @@ static void next_step(struct netproxy *n)
     memcpy(n->words, commands[n->step], sizeof n->words);
     if (n->step == STEP_CONNTRACK)
         n->words[2] = n->conntrack_script.data;
+    if (n->step == STEP_NO_ADDRESS)
+        n->words[3] = n->former_dns_address;
     if (n->step == STEP_ADDRESS)
         n->words[3] = n->dns_address;
     if (n->step == STEP_CLOSED || n->step == STEP_CLOSED6)
@@ -730,6 +860,7 @@ static void free_all(struct netproxy *n)
     mem_free(n->ipvs_scheduler);
     mem_free(n->domain);
     mem_free(n->dns_address);
+    mem_free(n->former_dns_address);
     mem_free(n);
 }
 
@@ -865,16 +996,22 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     n->uv = o->uv;
     memcpy(n->stacks, stacks, sizeof stacks);
     n->stack_count = stack_count;
-    n->serving = o->serving;
-    n->serving_arg = o->arg;
+    n->has_dns_address = o->has_dns_address;
+    n->is_dns_endpoint = o->is_dns_endpoint;
+    n->arg = o->arg;
+    n->disabled = o->disabled;
+    n->returning = o->returning;
+    n->is_provisional = o->is_provisional;
     n->node_name = mem_strdup(o->node_name);
     n->cidr = cidr_of(o->cluster_cidr, IP_V4);
     n->cidr6 = cidr_of(o->cluster_cidr, IP_V6);
-    n->by_iptables = strcmp(o->mode, "nftables") != 0;
-    n->node_ip = relays || ipvs ? mem_strdup(o->node_ip) : NULL;
+    n->by_iptables = strcmp(o->mode, "nftables") != 0 && has_part(n, PART_SERVICE_PROXY);
+    n->node_ip = n->by_iptables && (relays || ipvs) ? mem_strdup(o->node_ip) : NULL;
     n->ipvs_scheduler = ipvs ? mem_strdup(o->ipvs_scheduler) : NULL;
     n->domain = mem_strdup(o->cluster_domain);
-    n->dns_address = mem_strdup(o->dns_address);
+    n->dns_address = mem_strdup(has_part(n, PART_DNS) ? o->dns_address : "");
+    if (!has_part(n, PART_DNS) && o->dns_address[0] != '\0')
+        n->former_dns_address = mem_printf("%s/%u", o->dns_address, ip_family_bits(family_of(o->dns_address)));
     n->dns_port = o->dns_port;
     struct ip dns_address;
     if (ip_read(slice_str(o->dns_address), &dns_address)) {
@@ -893,6 +1030,11 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     n->masquerades = o->masquerade || route_mode != ROUTE_MODE_NONE;
     for (size_t i = 0; i < stack_count && n->masquerades; i++) /* as only nodes know them */
         backend_hide_pods(stacks[i].backend);
+    for (size_t i = 0; i < stack_count; i++)
+        n->stacks[i].handover = (struct handover){
+            .backend = stacks[i].backend,
+            .disabled = o->disabled,
+            .masqueraded_pods = !n->masquerades ? NULL : stacks[i].family == IP_V6 ? n->cidr6 : n->cidr};
     n->retry_ms = NETPROXY_RETRY_MIN_MS;
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
@@ -905,10 +1047,12 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
 
 static bool lacks_dns(const struct netproxy *n) { return n->dns_address[0] != '\0' && (n->dns == NULL || !dns_process_serves(n->dns)); }
 
+static const char *policy_problem(const struct netproxy *n) { return n->enforcer == NULL ? NULL : enforcer_problem(n->enforcer); }
+
 bool netproxy_ready(const struct netproxy *n)
 {
     return n->routes_only ? routes_ready(n->routes, NULL)
-                          : n->applied && !lacks_dns(n) && enforcer_problem(n->enforcer) == NULL;
+                          : n->applied && !lacks_dns(n) && policy_problem(n) == NULL;
 }
 
 bool netproxy_has_rules(const struct netproxy *n) { return n->applied; }
@@ -925,8 +1069,8 @@ void netproxy_waits(const struct netproxy *n, struct buf *out)
         buf_printf(out, "the cluster DNS cannot listen: %s", n->dns_trouble.message);
     else if (n->unsynced > 0)
         buf_append_str(out, "Services and EndpointSlices have not been listed yet");
-    else if (n->applied && enforcer_problem(n->enforcer) != NULL)
-        buf_printf(out, "NetworkPolicies are not enforced: %s", enforcer_problem(n->enforcer));
+    else if (n->applied && policy_problem(n) != NULL)
+        buf_printf(out, "NetworkPolicies are not enforced: %s", policy_problem(n));
     else if (n->applied)
         buf_append_str(out, "the DNS process has not read all Services yet");
     else
@@ -964,6 +1108,10 @@ void netproxy_metrics(const struct netproxy *n, struct buf *out)
         n->announcer == NULL ? 0 : announcer_held(n->announcer), n->routes == NULL ? 0 : routes_held(n->routes),
         n->routes == NULL ? 0 : routes_tunnels(n->routes));
     buf_printf(out, "# TYPE keelson_netproxy_repairs_total counter\nkeelson_netproxy_repairs_total %llu\n", (unsigned long long)n->repairs);
+    buf_printf(out,
+               "# TYPE keelson_netproxy_disabled gauge\nkeelson_netproxy_disabled{part=\"dns\"} %d\n"
+               "keelson_netproxy_disabled{part=\"serviceProxy\"} %d\nkeelson_netproxy_disabled{part=\"networkPolicy\"} %d\n",
+               !has_part(n, PART_DNS), !has_part(n, PART_SERVICE_PROXY), !has_part(n, PART_NETWORK_POLICY));
     if (n->enforcer != NULL)
         enforcer_metrics(n->enforcer, out);
     if (n->dns != NULL)
@@ -993,16 +1141,20 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     if (n->services != NULL) {
         warnings_close(&n->warnings, part_closed, n);
         informer_close(n->services, part_closed, n);
-        informer_close(n->slices, part_closed, n);
+        if (n->slices != NULL)
+            informer_close(n->slices, part_closed, n);
         if (n->node != NULL)
             informer_close(n->node, part_closed, n);
         announcer_close(n->announcer, part_closed, n);
-        enforcer_close(n->enforcer, part_closed, n);
+        if (n->enforcer != NULL)
+            enforcer_close(n->enforcer, part_closed, n);
         health_ports_close(n->health_ports, part_closed, n);
         iptables_close(n->iptables, part_closed, n);
     }
     if (n->routes != NULL)
         routes_close(n->routes, part_closed, n);
+    if (n->dns_endpoint != NULL)
+        dns_endpoint_close(n->dns_endpoint, part_closed, n);
     if (n->dns_config != NULL)
         dns_config_close(n->dns_config, part_closed, n);
     if (n->dns != NULL) {

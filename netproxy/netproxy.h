@@ -32,12 +32,17 @@ struct netproxy_options {
     bool masquerade;            /* what pods send out of the pod network gets the node's address; pod_network implies it */
     bool open_firewall;         /* let pod traffic through the host's iptables firewall (firewall.h) */
     struct conntrack_limits conntrack;
-    void (*serving)(void *arg); /* once: the DNS address is there and answers; NULL: nobody asks */
+    unsigned disabled, returning; /* sets of enum part: those of other programs; those that were so until now */
+    bool is_provisional;          /* Services and policies wait for netproxy_confirm, because `disabled` may be outdated */
+    /* Each is called at most once, and may be NULL. */
+    void (*has_dns_address)(void *arg);
+    void (*is_dns_endpoint)(void *arg, const char *address); /* this node's, in the Service kube-dns */
     void *arg;
 };
 
 /* Texts are copied. ERR_BAD_REQUEST for what does not parse. */
 int netproxy_new(struct env *env, const struct netproxy_options *o, struct netproxy **ret, struct err *reterr);
+void netproxy_confirm(struct netproxy *n);
 bool netproxy_ready(const struct netproxy *n); /* the rules in the kernel are those of a complete list */
 void netproxy_waits(const struct netproxy *n, struct buf *out); /* appends why it is not */
 bool netproxy_has_rules(const struct netproxy *n); /* ready, whatever the DNS server does */

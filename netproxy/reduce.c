@@ -12,6 +12,14 @@ static const struct reduction zone_table = {REDUCE_FIELDS(zone_fields)};
 
 void reduce_zone(struct slice json, struct buf *out) { reduce_write(&zone_table, json, out); }
 
+static const struct reduce_field address_fields[] = {
+    REDUCE_IDENTITY,
+    {.path = "status.addresses"},
+};
+static const struct reduction address_table = {REDUCE_FIELDS(address_fields)};
+
+void reduce_node_addresses(struct slice json, struct buf *out) { reduce_write(&address_table, json, out); }
+
 static const char *const annotations[] = {"keelson.io/load-balancer-node", NULL};
 static const struct reduce_field service_fields[] = {
     REDUCE_IDENTITY,  {.path = "metadata.labels"}, {.path = "metadata.annotations", .keys = annotations},

@@ -7,6 +7,7 @@
 #include "common/buf.h"
 
 void reduce_zone(struct slice json, struct buf *out); /* takes a Node */
+void reduce_node_addresses(struct slice json, struct buf *out);
 void reduce_service(struct slice json, struct buf *out);
 void reduce_endpoint_slice(struct slice json, struct buf *out);
 

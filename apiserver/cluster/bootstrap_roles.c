@@ -567,10 +567,10 @@ static const struct local_role {
          "system:kube-scheduler",
          "kube-scheduler",
          NULL},
-        /* netproxy reads the masters' tunnel keys and the DNS configuration. */
+        /* netproxy reads the masters' tunnel keys, the DNS configuration and which parts are disabled. */
         {"keelson:netproxy",
          NULL,
-         {{"core", "configmaps", READ, NULL, "keelson-masters kube-dns"}},
+         {{"core", "configmaps", READ, NULL, "keelson-masters kube-dns keelson-network-parts"}},
          "system:kube-proxy",
          NULL,
          HOST_NETPROXY},

@@ -68,6 +68,7 @@ static const struct controller *const controllers_table[] = {
     &controller_garbage,
     &controller_horizontalpodautoscaler,
     &controller_job,
+    &controller_dns_endpoints,
     &controller_load_balancer,
     &controller_local_path,
     &controller_namespace,

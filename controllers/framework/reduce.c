@@ -4,6 +4,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/host_names.h"
+#include "common/kube/network_parts.h"
 #include "common/kube/object.h"
 #include "common/kube/taint.h"
 #include "controllers/framework/reduce.h"
@@ -140,7 +141,8 @@ static unsigned config_map_traits(const struct reduce_source *s)
     (void)json_pick(reduce_value(s, "metadata"), path, 1, &name, NULL); /* else it is empty */
     name = json_unquoted(name);
     const bool ours = slice_is(name, "kube-root-ca.crt") || slice_is(name, "cluster-info") ||
-                      slice_is(name, HOST_RESERVED_NAMES) || slice_is(name, HOST_NODE_NAMES);
+                      slice_is(name, HOST_RESERVED_NAMES) || slice_is(name, HOST_NODE_NAMES) ||
+                      slice_is(name, NETWORK_PARTS_NAME);
     return ours ? DATA_MATTERS : 0;
 }
 

@@ -22,8 +22,26 @@
 #define SILENT_MS 5000     /* … except once in this time */
 #define LOST_QUESTIONS 3   /* failed in a row: clients do not wait long for these servers */
 
+/* UDP and TCP on one address. */
+struct port {
+    struct dns *dns;
+    struct net_datagram udp;
+    struct net_listener tcp;
+    bool udp_open, tcp_open;
+};
+
+enum { PORT_OWN, PORT_CLUSTER, PORTS };
+
+/* Where a response goes. */
+struct peer {
+    struct client *client;         /* TCP; NULL once it has left */
+    struct net_datagram *socket;   /* UDP */
+    char address[NET_ADDRESS_MAX]; /* a datagram's sender */
+};
+
 struct client {
     struct dns *dns;
+    const struct port *port;
     struct net_conn conn;
     struct list link;
     struct timer idle;
@@ -57,8 +75,7 @@ struct forward {
     struct buf asked;           /* what is sent, under our number */
     struct buf original;        /* what the client sent */
     struct buf in;              /* from the connection */
-    char from[NET_ADDRESS_MAX]; /* a datagram's sender */
-    struct client *client;      /* TCP; NULL once it has left */
+    struct peer from;
     const struct dns_record *aliases[ALIASES_MAX];
     struct buf alias_text; /* owns what `aliases` borrow: the zone may change meanwhile */
     struct dns_record alias_copies[ALIASES_MAX];
@@ -70,8 +87,9 @@ struct forward {
 
 struct dns {
     struct env *env;
-    struct net_datagram udp;
-    struct net_listener tcp;
+    struct port ports[PORTS];
+    struct ip_range pods; /* they may use PORT_CLUSTER */
+    struct map allowed;   /* so may these addresses, as bytes */
     struct list clients, forwards;
     size_t client_count, forward_count;
     struct group *own, *configured; /* of the node; of the cluster's configuration, or NULL */
@@ -79,9 +97,8 @@ struct dns {
     uint64_t configuration;
     const char *domain;
     struct dns_zone *zone; /* NULL: not known yet */
-    bool udp_open, tcp_open;
     struct dns_cache cache;
-    uint64_t questions, answered, missing, forwarded, failed, unanswered;
+    uint64_t questions, answered, missing, forwarded, failed, unanswered, strangers;
     struct closing close;
 };
 
@@ -145,8 +162,12 @@ void dns_forwarding_release(struct dns_forwarding *f)
 
 static void end_if_closed(struct dns *d)
 {
-    if (!d->close.begun || d->udp_open || d->tcp_open || !list_empty(&d->clients) || !list_empty(&d->forwards))
+    if (!d->close.begun || !list_empty(&d->clients) || !list_empty(&d->forwards))
         return;
+    for (size_t i = 0; i < PORTS; i++)
+        if (d->ports[i].udp_open || d->ports[i].tcp_open)
+            return;
+    map_release(&d->allowed);
     dns_cache_release(&d->cache);
     forget_forwarding(d);
     group_unref(d->own);
@@ -162,36 +183,35 @@ static void send_tcp(struct dns *d, struct net_conn *c, struct slice message)
     net_write(&d->env->net, c, parts, ARRAY_LEN(parts));
 }
 
-/* `client` NULL: a datagram to `to`. */
-static void reply(struct dns *d, struct client *client, const char *to, struct slice message)
+static void reply(struct dns *d, const struct peer *to, struct slice message)
 {
     if (message.size == 0 || message.size > NET_DATAGRAM_MAX)
         return;
-    if (client != NULL)
-        send_tcp(d, &client->conn, message);
+    if (to->client != NULL)
+        send_tcp(d, &to->client->conn, message);
     else
-        net_datagram_send(&d->env->net, &d->udp, to, message);
+        net_datagram_send(&d->env->net, to->socket, to->address, message);
 }
 
-static void reply_code(struct dns *d, struct client *client, const char *to, struct slice packet, enum dns_code code)
+static void reply_code(struct dns *d, const struct peer *to, struct slice packet, enum dns_code code)
 {
     struct buf out = {0};
     if (dns_wire_answer(packet, code, NULL, 0, NULL, NET_DATAGRAM_MAX, &out) != 0)
         dns_wire_refuse(packet, code, &out);
     d->failed++;
-    reply(d, client, to, buf_slice(&out));
+    reply(d, to, buf_slice(&out));
     buf_release(&out);
 }
 
 /* An alias whose target nobody knows is an answer all the same: it is what the cluster knows. */
-static void reply_aliases(struct dns *d, struct client *client, const char *to, struct slice packet,
+static void reply_aliases(struct dns *d, const struct peer *to, struct slice packet,
                           const struct dns_record *const *aliases, size_t count, size_t bytes_max)
 {
     struct buf out = {0};
     if (count > 0 && dns_wire_answer(packet, DNS_OK, aliases, count, NULL, bytes_max, &out) == 0)
-        reply(d, client, to, buf_slice(&out));
+        reply(d, to, buf_slice(&out));
     else
-        reply_code(d, client, to, packet, DNS_SERVER_FAILED);
+        reply_code(d, to, packet, DNS_SERVER_FAILED);
     buf_release(&out);
 }
 
@@ -227,12 +247,12 @@ static void forward_end(struct forward *f)
     forward_free(f); /* as soon as all are closed */
 }
 
-static bool client_waits(const struct forward *f) { return !f->replied && (!f->tcp || f->client != NULL); }
+static bool client_waits(const struct forward *f) { return !f->replied && (!f->tcp || f->from.client != NULL); }
 
 static void reply_failure(struct forward *f)
 {
     if (client_waits(f))
-        reply_aliases(f->dns, f->client, f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
+        reply_aliases(f->dns, &f->from, buf_slice(&f->original), f->aliases, f->alias_count, f->answer_bytes);
     f->replied = true;
 }
 
@@ -257,7 +277,7 @@ static void forward_answer(struct forward *f, struct slice message)
         memcpy(out.data, f->original.data, 2);
     }
     if (client_waits(f))
-        reply(f->dns, f->client, f->from, buf_slice(&out));
+        reply(f->dns, &f->from, buf_slice(&out));
     buf_release(&out);
     forward_end(f);
 }
@@ -425,13 +445,13 @@ static void keep_aliases(struct forward *f, const struct dns_record *const *alia
 }
 
 /* `aliases`: the question is for what the last of them points at. */
-static void forward_start(struct dns *d, struct client *client, const char *from, struct slice packet,
+static void forward_start(struct dns *d, const struct peer *from, struct slice packet,
                           const struct dns_question *q, const struct dns_record *const *aliases, size_t alias_count)
 {
-    size_t answer_bytes = client != NULL ? NET_DATAGRAM_MAX : q->answer_bytes;
+    size_t answer_bytes = from->client != NULL ? NET_DATAGRAM_MAX : q->answer_bytes;
     struct group *group = group_of(d, alias_count > 0 ? aliases[alias_count - 1]->data : q->name);
     if (group->count == 0) {
-        reply_aliases(d, client, from, packet, aliases, alias_count, answer_bytes);
+        reply_aliases(d, from, packet, aliases, alias_count, answer_bytes);
         return;
     }
     struct forward *f = NEW(struct forward);
@@ -441,15 +461,13 @@ static void forward_start(struct dns *d, struct client *client, const char *from
     f->configuration = d->configuration;
     f->began_ms = clock_monotonic_ms(&d->env->clock);
     f->upstream = first_upstream(group, f->began_ms);
-    f->client = client;
-    f->tcp = client != NULL;
+    f->from = *from;
+    f->tcp = from->client != NULL;
     f->answer_bytes = answer_bytes;
     timer_init(&f->wait, forward_waited);
     list_push_back(&d->forwards, &f->link);
     d->forward_count++;
     buf_append_slice(&f->original, packet);
-    if (from != NULL)
-        (void)snprintf(f->from, sizeof f->from, "%s", from);
     keep_aliases(f, aliases, alias_count);
     int rv = 0;
     if (alias_count > 0)
@@ -497,7 +515,7 @@ static bool leads_out(const struct dns *d, const struct dns_question *q, const s
            !dns_name_within(last->data, d->domain);
 }
 
-static void question(struct dns *d, struct client *client, const char *from, struct slice packet)
+static void question(struct dns *d, const struct peer *from, struct slice packet)
 {
     const struct dns_record *found[DNS_ANSWERS_MAX];
     struct dns_question q;
@@ -506,16 +524,16 @@ static void question(struct dns *d, struct client *client, const char *from, str
     int rv = dns_wire_parse(packet, &q, &code);
     d->questions++;
     if (rv == ERR_INVALID)
-        reply_code(d, client, from, packet, code);
+        reply_code(d, from, packet, code);
     if (rv != 0)
         return;
     if (q.class != 1) {
-        reply_code(d, client, from, packet, DNS_REFUSED);
+        reply_code(d, from, packet, DNS_REFUSED);
         return;
     }
     bool ours = dns_name_within(q.name, d->domain);
     if (d->zone == NULL && ours) { /* what there is is not known yet: a wrong "no such name" would be remembered */
-        reply_code(d, client, from, packet, DNS_SERVER_FAILED);
+        reply_code(d, from, packet, DNS_SERVER_FAILED);
         return;
     }
     enum dns_outcome outcome = DNS_FOREIGN;
@@ -523,36 +541,59 @@ static void question(struct dns *d, struct client *client, const char *from, str
         outcome = dns_zone_find(d->zone, q.name, q.type, found, ARRAY_LEN(found), &count);
     shuffle(d, found, count);
     if (outcome == DNS_FOREIGN || (outcome == DNS_FOUND && leads_out(d, &q, found, count))) {
-        forward_start(d, client, from, packet, &q, found, count);
+        forward_start(d, from, packet, &q, found, count);
         return;
     }
     struct buf out = {0};
     d->answered++;
     d->missing += outcome == DNS_NO_NAME;
     const bool is_negative = count == 0 || (found[count - 1]->type == DNS_CNAME && q.type != DNS_CNAME && q.type != DNS_ANY);
-    const size_t bytes_max = client != NULL ? NET_DATAGRAM_MAX : q.answer_bytes;
+    const size_t bytes_max = from->client != NULL ? NET_DATAGRAM_MAX : q.answer_bytes;
     rv = dns_wire_answer(packet, outcome == DNS_NO_NAME ? DNS_NXDOMAIN : DNS_OK, found, count,
                          is_negative ? &d->zone->soa : NULL, bytes_max, &out);
     const struct dns_record *const *additional = dns_zone_additional(d->zone, &count);
     if (rv == 0)
         dns_wire_add(additional, count, bytes_max, &out);
     if (rv == 0)
-        reply(d, client, from, buf_slice(&out));
+        reply(d, from, buf_slice(&out));
     else
-        reply_code(d, client, from, packet, DNS_SERVER_FAILED);
+        reply_code(d, from, packet, DNS_SERVER_FAILED);
     buf_release(&out);
+}
+
+/* `from`: "10.0.0.2:40000" or "[fd00::2]:40000". Outsiders get no response, which they could direct at a victim. */
+static bool admits(const struct port *p, const char *from)
+{
+    struct dns *d = p->dns;
+    struct ip address;
+    if (p == &d->ports[PORT_OWN])
+        return true;
+    struct slice rest = slice_str(from + (from[0] == '['));
+    const bool known = ip_read(slice_cut(&rest, from[0] == '[' ? ']' : ':'), &address) &&
+                       (ip_range_has(&d->pods, &address) || map_get(&d->allowed, slice_of(address.bytes, address.size)) != NULL);
+    d->strangers += !known;
+    return known;
 }
 
 static void on_question(struct net_datagram *socket, const char *from, struct slice bytes)
 {
-    struct dns *d = container_of(socket, struct dns, udp);
-    if (!d->close.begun && bytes.size <= QUESTION_BYTES_MAX)
-        question(d, NULL, from, bytes);
+    const struct port *port = container_of(socket, struct port, udp);
+    struct peer peer = {.socket = socket};
+    (void)snprintf(peer.address, sizeof peer.address, "%s", from);
+    if (!port->dns->close.begun && bytes.size <= QUESTION_BYTES_MAX && admits(port, from))
+        question(port->dns, &peer, bytes);
 }
 
 /* --- clients over TCP --- */
 
-static void client_opened(struct net_conn *c) { (void)c; }
+static void client_opened(struct net_conn *conn)
+{
+    struct client *c = container_of(conn, struct client, conn);
+    if (admits(c->port, conn->peer.address))
+        return;
+    c->open = false;
+    net_close(&c->dns->env->net, conn, false);
+}
 
 static void client_read(struct net_conn *conn, struct slice bytes)
 {
@@ -568,7 +609,7 @@ static void client_read(struct net_conn *conn, struct slice bytes)
         }
         if (c->in.size < 2 + size)
             return;
-        question(c->dns, c, NULL, slice_of(c->in.data + 2, size));
+        question(c->dns, &(struct peer){.client = c}, slice_of(c->in.data + 2, size));
         buf_consume(&c->in, 2 + size);
     }
 }
@@ -581,8 +622,8 @@ static void client_closed(struct net_conn *conn, const struct err *why)
     LIST_FOR_EACH(node, &d->forwards)
     {
         struct forward *f = container_of(node, struct forward, link);
-        if (f->client == c)
-            f->client = NULL;
+        if (f->from.client == c)
+            f->from.client = NULL;
     }
     loop_timer_stop(&d->env->loop, &c->idle);
     list_remove(&c->link);
@@ -603,11 +644,13 @@ static const struct net_conn_callbacks client_callbacks = {client_opened, client
 
 static struct net_conn *on_accept(struct net_listener *l)
 {
-    struct dns *d = container_of(l, struct dns, tcp);
+    const struct port *port = container_of(l, struct port, tcp);
+    struct dns *d = port->dns;
     if (d->close.begun || d->client_count >= DNS_CLIENTS_MAX)
         return NULL;
     struct client *c = NEW(struct client);
     c->dns = d;
+    c->port = port;
     c->open = true;
     c->conn.callbacks = &client_callbacks;
     timer_init(&c->idle, client_idle);
@@ -621,16 +664,34 @@ static struct net_conn *on_accept(struct net_listener *l)
 
 static void udp_closed(struct net_datagram *socket)
 {
-    struct dns *d = container_of(socket, struct dns, udp);
-    d->udp_open = false;
-    end_if_closed(d);
+    struct port *p = container_of(socket, struct port, udp);
+    p->udp_open = false;
+    end_if_closed(p->dns);
 }
 
 static void tcp_closed(struct net_listener *l)
 {
-    struct dns *d = container_of(l, struct dns, tcp);
-    d->tcp_open = false;
-    end_if_closed(d);
+    struct port *p = container_of(l, struct port, tcp);
+    p->tcp_open = false;
+    end_if_closed(p->dns);
+}
+
+/* Opens what is not open yet. */
+static int port_open(struct dns *d, struct port *p, const char *address, struct err *reterr)
+{
+    int rv = 0;
+    p->dns = d;
+    if (!p->udp_open) {
+        p->udp = (struct net_datagram){.on_receive = on_question, .on_close = udp_closed};
+        rv = net_datagram_open(&d->env->net, &p->udp, address, reterr);
+        p->udp_open = rv == 0;
+    }
+    if (rv == 0 && !p->tcp_open) {
+        p->tcp = (struct net_listener){.on_accept = on_accept, .on_close = tcp_closed};
+        rv = net_listen(&d->env->net, &p->tcp, &(struct net_listen_options){.address = address}, reterr);
+        p->tcp_open = rv == 0;
+    }
+    return rv;
 }
 
 int dns_new(struct env *env, const struct dns_options *o, struct dns **ret, struct err *reterr)
@@ -645,18 +706,26 @@ int dns_new(struct env *env, const struct dns_options *o, struct dns **ret, stru
     for (size_t i = 0; i < DNS_UPSTREAMS_MAX && o->upstreams[i] != NULL; i++)
         (void)snprintf(own.addresses[own.count++], sizeof own.addresses[0], "%s", o->upstreams[i]);
     d->own = group_new(&own);
-    d->udp = (struct net_datagram){.on_receive = on_question, .on_close = udp_closed};
-    d->tcp = (struct net_listener){.on_accept = on_accept, .on_close = tcp_closed};
-    int rv = net_datagram_open(&env->net, &d->udp, o->listen, reterr);
-    d->udp_open = rv == 0;
-    if (rv == 0)
-        rv = net_listen(&env->net, &d->tcp, &(struct net_listen_options){.address = o->listen}, reterr);
-    d->tcp_open = d->udp_open && rv == 0;
+    const int rv = port_open(d, &d->ports[PORT_OWN], o->listen, reterr);
     if (rv == 0)
         *ret = d;
     else
         dns_close(d, NULL, NULL);
     return rv;
+}
+
+int dns_serve_cluster(struct dns *d, const char *listen, const struct ip_range *pods, struct err *reterr)
+{
+    d->pods = *pods;
+    return port_open(d, &d->ports[PORT_CLUSTER], listen, reterr);
+}
+
+void dns_allow(struct dns *d, const struct ip *address, bool allowed)
+{
+    if (allowed)
+        map_put(&d->allowed, slice_of(address->bytes, address->size), d);
+    else
+        (void)map_remove(&d->allowed, slice_of(address->bytes, address->size)); /* it is `d` */
 }
 
 void dns_set_zone(struct dns *d, struct dns_zone *zone) { d->zone = zone; }
@@ -672,10 +741,12 @@ void dns_metrics(const struct dns *d, struct buf *out)
                "# TYPE keelson_dns_cache_answers gauge\nkeelson_dns_cache_answers %zu\n"
                "# TYPE keelson_dns_missing_total counter\nkeelson_dns_missing_total %llu\n"
                "# TYPE keelson_dns_failed_total counter\nkeelson_dns_failed_total %llu\n"
-               "# TYPE keelson_dns_upstream_silent_total counter\nkeelson_dns_upstream_silent_total %llu\n",
+               "# TYPE keelson_dns_upstream_silent_total counter\nkeelson_dns_upstream_silent_total %llu\n"
+               "# TYPE keelson_dns_outsiders_total counter\nkeelson_dns_outsiders_total %llu\n",
                (unsigned long long)d->questions, (unsigned long long)d->answered, (unsigned long long)d->forwarded,
                (unsigned long long)d->cache.hits, (unsigned long long)d->cache.hits_of_nothing, d->cache.responses.size,
-               (unsigned long long)d->missing, (unsigned long long)d->failed, (unsigned long long)d->unanswered);
+               (unsigned long long)d->missing, (unsigned long long)d->failed, (unsigned long long)d->unanswered,
+               (unsigned long long)d->strangers);
 }
 
 void dns_close(struct dns *d, void (*closed)(void *arg), void *arg)
@@ -685,10 +756,12 @@ void dns_close(struct dns *d, void (*closed)(void *arg), void *arg)
     forward_end(container_of(node, struct forward, link));
     LIST_FOR_EACH(node, &d->clients)
     net_close(&d->env->net, &container_of(node, struct client, link)->conn, false);
-    if (d->udp_open)
-        net_datagram_close(&d->env->net, &d->udp);
-    if (d->tcp_open)
-        net_listener_close(&d->env->net, &d->tcp);
+    for (struct port *p = d->ports; p < d->ports + PORTS; p++) {
+        if (p->udp_open)
+            net_datagram_close(&d->env->net, &p->udp);
+        if (p->tcp_open)
+            net_listener_close(&d->env->net, &p->tcp);
+    }
     end_if_closed(d);
 }
 

@@ -24,6 +24,10 @@ struct dns_options {
 };
 
 int dns_new(struct env *env, const struct dns_options *o, struct dns **ret, struct err *reterr);
+/* Also listens at an address that outsiders can reach. There it responds only to `pods` and to the addresses of dns_allow.
+ * It may be called again after an error. */
+int dns_serve_cluster(struct dns *d, const char *listen, const struct ip_range *pods, struct err *reterr);
+void dns_allow(struct dns *d, const struct ip *address, bool allowed);
 /* Borrowed until `d` is closed; it may change between questions. Before it is set names of the cluster fail. */
 void dns_set_zone(struct dns *d, struct dns_zone *zone);
 

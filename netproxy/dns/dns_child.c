@@ -14,6 +14,7 @@
 
 #define ARGUMENTS_MIN 6
 #define SIZE_BYTES 4
+#define LISTEN_AGAIN_MS 30000
 #define OUTPUT_BYTES_MAX 65536 /* metrics are skipped while the parent has this much unread */
 
 struct child {
@@ -24,7 +25,9 @@ struct child {
     struct mem_pool pool;
     struct uv_fd *input, *output;
     struct buf unread;
-    struct timer report;
+    struct timer report, listen;
+    char cluster_listen[NET_ADDRESS_MAX];
+    struct ip_range pods;
 };
 
 static void say(struct child *c, const char *word, const char *text)
@@ -71,19 +74,35 @@ static void set_forwarding(struct child *c, const struct json *data)
     dns_forwarding_release(&forwarding);
 }
 
+static void serve_cluster(struct timer *t)
+{
+    struct child *c = container_of(t, struct child, listen);
+    struct err why;
+    if (dns_serve_cluster(c->dns, c->cluster_listen, &c->pods, &why) == 0)
+        return;
+    log_error(c->env->log, "cannot serve as an endpoint of the Service kube-dns", "reason=\"%s\"", why.message);
+    loop_timer_start(&c->env->loop, t, LISTEN_AGAIN_MS);
+}
+
 static void take_message(struct child *c, struct slice text)
 {
     struct json_doc *d = json_doc_new_in(&c->pool);
     struct json *message;
+    struct ip address;
     struct err why;
     if (json_parse(d, text, &message, &why) != 0) {
         log_error(c->env->log, "cannot parse a message from netproxy", "reason=\"%s\"", why.message);
     } else if (json_get(message, "key") != NULL) {
         put_service(c, message);
+    } else if (ip_read(json_string_at(message, "client"), &address)) {
+        dns_allow(c->dns, &address, json_bool_at(message, "allowed", false));
+    } else if (ip_network_read(json_string_at(message, "pods"), &c->pods)) {
+        (void)snprintf(c->cluster_listen, sizeof c->cluster_listen, "%s", json_string_at(message, "listen").data);
+        serve_cluster(&c->listen);
     } else if (json_get(message, "complete") != NULL) {
         dns_set_zone(c->dns, &c->zone);
         say(c, "complete", "");
-    } else {
+    } else if (json_get(message, "forwarding") != NULL) {
         set_forwarding(c, json_get(message, "forwarding"));
     }
     json_doc_free(d);
@@ -136,6 +155,7 @@ int dns_child_main(int argc, char **argv)
         _exit(1);
     }
     timer_init(&c.report, report);
+    timer_init(&c.listen, serve_cluster);
     report(&c.report);
     say(&c, "listening", "");
     uv_env_run(uv, NULL, NULL);

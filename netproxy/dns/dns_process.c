@@ -78,6 +78,20 @@ void dns_process_forward(struct dns_process *p, struct slice data)
     send_message(p, &message);
 }
 
+void dns_process_serve_cluster(struct dns_process *p, const char *listen, const char *pods)
+{
+    struct buf message = {0};
+    buf_printf(&message, "{\"listen\":\"%s\",\"pods\":\"%s\"}", listen, pods);
+    send_message(p, &message);
+}
+
+void dns_process_allow(struct dns_process *p, struct slice address, bool allowed)
+{
+    struct buf message = {0};
+    buf_printf(&message, "{\"client\":\"%.*s\",\"allowed\":%s}", SLICE_ARGS(address), allowed ? "true" : "false");
+    send_message(p, &message);
+}
+
 void dns_process_complete(struct dns_process *p)
 {
     struct buf message = {0};

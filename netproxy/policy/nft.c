@@ -162,16 +162,21 @@ int policy_nft_send(struct policy_nft *n, bool is_complete, struct err *reterr)
     return rv == 0 && is_complete && !n->guards && nft_batch_waiting(&n->batch) == 0 ? take_over(n, reterr) : rv;
 }
 
+void policy_nft_delete(struct nft_batch *b)
+{
+    for (size_t i = 0; i < ARRAY_LEN(table_names); i++) {
+        b->table = table_names[i];
+        nft_delete_table(b);
+    }
+}
+
 int policy_nft_clear(struct policy_nft *n, struct err *reterr)
 {
     nft_batch_release(&n->batch);
     n->name = NULL;
     n->guards = false;
     struct nft_batch b = {.family = n->batch.family};
-    for (size_t i = 0; i < ARRAY_LEN(table_names); i++) {
-        b.table = table_names[i];
-        nft_delete_table(&b);
-    }
+    policy_nft_delete(&b);
     return backend_send(n->backend, &b, reterr);
 }
 

@@ -30,6 +30,7 @@ bool policy_nft_waits(const struct policy_nft *n);
 bool policy_nft_is_damaged(const struct policy_nft *n);
 /* Deletes the tables, when there are no policies. */
 int policy_nft_clear(struct policy_nft *n, struct err *reterr);
+void policy_nft_delete(struct nft_batch *b);   /* appends the deletion of both tables */
 void policy_nft_release(struct policy_nft *n); /* the table stays */
 
 #endif

@@ -39,8 +39,10 @@ void backend_applied(struct backend *b);
 bool backend_forget(struct backend *b);
 
 int backend_remove(struct backend *b, struct err *reterr); /* deletes the table of Services */
-/* nft_batch_commit, counted in the figures. */
 struct nft_batch;
+/* Appends the deletion of that table, unless it is kube-proxy's, which has the same name. */
+void backend_delete_own(struct backend *b, struct nft_batch *changes);
+/* nft_batch_commit, counted in the figures. */
 int backend_send(struct backend *b, struct nft_batch *changes, struct err *reterr);
 
 /* For another who carries out the rules: what they change for UDP connections (backend_forget). The first is a
@@ -52,7 +54,8 @@ void backend_flows_noted(struct backend *b);
  * neighbours would reach what listens on loopback addresses only (CVE-2020-8558). */
 int backend_guard_loopback(struct backend *b, struct err *reterr);
 
-/* Sends what comes to port `from` of a local address to its port `to`. Equal ports remove the redirection. */
+/* Sends what comes to port `from` of a local address to its port `to`, before another proxy can send it elsewhere. 0 removes
+ * the redirection. */
 int backend_redirect_dns(struct backend *b, const char *address, unsigned from, unsigned to, struct err *reterr);
 
 /* Has another program removed or changed rules of a table that this backend has written? */

@@ -513,6 +513,13 @@ int backend_remove(struct backend *b, struct err *reterr)
     return backend_send(b, &changes, reterr);
 }
 
+void backend_delete_own(struct backend *b, struct nft_batch *changes)
+{
+    changes->table = TABLE_NAME;
+    if (netfilter_has_chain(b->kernel, b->family, TABLE_NAME, "mark-masquerade"))
+        nft_delete_table(changes);
+}
+
 void backend_begin(struct backend *b)
 {
     forget_all(b);
@@ -599,14 +606,14 @@ int backend_redirect_dns(struct backend *b, const char *address, unsigned from, 
 {
     struct nft_batch changes = {.family = b->family, .table = REDIRECT};
     const struct ip ip = address_of(address);
-    if (from == to && netfilter_table(b->kernel, b->family, REDIRECT) == 0)
+    if (to == 0 && netfilter_table(b->kernel, b->family, REDIRECT) == 0)
         return 0;
-    if (from == to)
+    if (to == 0)
         nft_delete_table(&changes);
     else
         nft_tables_dns(&changes, &ip, (uint16_t)from, (uint16_t)to);
     const int rv = backend_send(b, &changes, reterr);
-    if (rv == 0 && from != to)
+    if (rv == 0 && to != 0)
         note_sum(b, BACKEND_DNS);
     return rv;
 }

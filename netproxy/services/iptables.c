@@ -103,17 +103,31 @@ static const char prepare_ipvs_script[] =
     "ipvsadm -S -n\n"
     "ip -o -4 addr show dev " IPVS_DEVICE " | awk '{ sub(\"/.*\", \"\", $4); print \"address \" $4 }'\n";
 
-/* Removes the jumps first. Chains are flushed before they are deleted, because they refer to each other. */
-const char iptables_remove_script[] =
-    "if ip link del " IPVS_DEVICE " 2>/dev/null; then ipvsadm -C; fi\n"
-    "for t in nat filter mangle; do\n"
-    "    iptables-save -t $t | awk -v t=$t '\n"
-    "        /^-A [A-Z]+ .*-j KUBE-/ { sub(/^-A/, \"-D\"); ways = ways $0 \"\\n\" }\n"
-    "        /^:KUBE-/ { name = substr($1, 2); empty = empty \"-F \" name \"\\n\"; gone = gone \"-X \" name \"\\n\" }\n"
-    "        END { if (gone) printf \"*%s\\n%s%s%sCOMMIT\\n\", t, ways, empty, gone }' | iptables-restore -w 10 "
-    "--noflush || "
-    "exit\n"
-    "done\n";
+/* Removes the chains whose names begin with $chains, and first the jumps to them. Chains are flushed before they are
+ * deleted, because they refer to each other. kube-router's enforce NetworkPolicies, and stay. */
+#define REMOVE_CHAINS                                                                                                  \
+    "for t in nat filter mangle; do\n"                                                                                 \
+    "    iptables-save -t $t | awk -v t=$t -v chains=\"$chains\" '\n"                                                  \
+    "        /KUBE-(ROUTER|NWPLCY|POD-FW)-/ { next }\n"                                                                \
+    "        $0 ~ \"^-A [A-Z]+ .*-j \" chains { sub(/^-A/, \"-D\"); ways = ways $0 \"\\n\" }\n"                        \
+    "        $0 ~ \"^:\" chains { c = substr($1, 2); empty = empty \"-F \" c \"\\n\"; gone = gone \"-X \" c \"\\n\" "  \
+    "}\n"                                                                                                              \
+    "        END { if (gone) printf \"*%s\\n%s%s%sCOMMIT\\n\", t, ways, empty, gone }' |\n"                            \
+    "        iptables-restore -w 10 --noflush || exit\n"                                                               \
+    "done\n"
+#define REMOVE_ALL "if ip link del " IPVS_DEVICE " 2>/dev/null; then ipvsadm -C; fi; chains=KUBE-\n"
+
+const char iptables_remove_script[] = REMOVE_ALL REMOVE_CHAINS;
+
+/* kube-proxy uses the same names, and rewrites KUBE-POSTROUTING with a comment of its own. From then on the chains are
+ * its, and it deletes those of Services that it does not need. Only the userspace mode's are unknown to it. */
+const char iptables_hand_over_script[] =
+    "rules=$(iptables-save -t nat 2>/dev/null)\n"
+    "has() { printf %s \"$rules\" | grep -qE -e \"$1\"; }\n"
+    "has 'answers have to come back here|^-A KUBE-POSTROUTING .*-m ipvs --ipvs |^:KUBE-PORTALS-HOST ' || exit 0\n"
+    "if has 'kubernetes service traffic requiring SNAT'; then\n"
+    "    chains='KUBE-(PORTALS|NODEPORT)-'\n"
+    "else\n" REMOVE_ALL "fi\n" REMOVE_CHAINS;
 
 static void end(struct deferred *d)
 {

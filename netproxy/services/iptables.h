@@ -11,7 +11,8 @@
 
 struct iptables;
 
-extern const char iptables_remove_script[]; /* a shell script that removes the rules of all three modes */
+extern const char iptables_remove_script[];    /* a shell script that removes the rules of all three modes */
+extern const char iptables_hand_over_script[]; /* the same, but it leaves those of kube-proxy */
 
 struct iptables_options {
     struct env *env;

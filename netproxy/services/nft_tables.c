@@ -6,6 +6,7 @@
 
 #define AFFINITY_CLIENTS_MAX 262144 /* further clients are balanced, but not remembered */
 #define BEFORE_DSTNAT (NFT_AT_DSTNAT - 10)
+#define AFTER_SRCNAT (NFT_AT_SRCNAT + 10) /* kube-proxy resets its packet mark at NFT_AT_SRCNAT */
 
 /* `ct protocol`, because nft 1.0.6 could not load a saved ruleset that has `meta l4proto` in a key of ranges. */
 #define CLIENTS_KEY NFT_KEY(NFT_DADDR, NFT_CONNECTION_PROTOCOL, NFT_DPORT, NFT_SADDR)
@@ -123,14 +124,29 @@ static void add_filter_hook(struct nft_batch *b, const char *chain, enum nft_hoo
     }
 }
 
-static void add_dnat_hooks(struct nft_batch *b, const char *target)
+static void add_dnat_hooks(struct nft_batch *b, const char *target, int priority)
 {
-    nft_add_base_chain(b, "nat-prerouting", "nat", NFT_PREROUTING, NFT_AT_DSTNAT);
+    nft_add_base_chain(b, "nat-prerouting", "nat", NFT_PREROUTING, priority);
     nft_rule(b, "nat-prerouting");
     nft_then_jump(b, target);
-    nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, NFT_AT_DSTNAT);
+    nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, priority);
     nft_rule(b, "nat-output");
     nft_then_jump(b, target);
+}
+
+/* A connection to a Service has its endpoint's address by now. */
+static void masquerade_pods(struct nft_batch *b, const char *chain, const char *pods)
+{
+    nft_rule(b, chain);
+    nft_if_network(b, NFT_SADDR, NFT_IS, pods);
+    nft_if_network(b, NFT_DADDR, NFT_IS_NOT, pods);
+    nft_then_masquerade(b, true);
+}
+
+void nft_tables_masquerade(struct nft_batch *b, const char *pods)
+{
+    nft_add_base_chain(b, "nat-postrouting", "nat", NFT_POSTROUTING, AFTER_SRCNAT);
+    masquerade_pods(b, "nat-postrouting", pods);
 }
 
 static void add_snat_hook(struct nft_batch *b, const char *masqueraded_pods)
@@ -147,12 +163,8 @@ static void add_snat_hook(struct nft_batch *b, const char *masqueraded_pods)
     nft_rule(b, chain);
     nft_if_in(b, NFT_KEY(NFT_SADDR, NFT_DADDR), NFT_IS, "hairpin");
     nft_then_masquerade(b, true);
-    if (masqueraded_pods == NULL)
-        return;
-    nft_rule(b, chain); /* a connection to a Service has its endpoint's address by now */
-    nft_if_network(b, NFT_SADDR, NFT_IS, masqueraded_pods);
-    nft_if_network(b, NFT_DADDR, NFT_IS_NOT, masqueraded_pods);
-    nft_then_masquerade(b, true);
+    if (masqueraded_pods != NULL)
+        masquerade_pods(b, chain, masqueraded_pods);
 }
 
 void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
@@ -164,7 +176,7 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
     add_dispatch(b, "no-endpoints", service_maps_by_ip.unserved, service_maps_by_port.unserved);
     add_source_ranges(b);
     add_filter_hook(b, "raw-prerouting", NFT_PREROUTING);
-    add_dnat_hooks(b, "services");
+    add_dnat_hooks(b, "services", NFT_AT_DSTNAT);
     add_snat_hook(b, masqueraded_pods);
     add_filter_hook(b, "filter-input", NFT_INPUT);
     add_filter_hook(b, "filter-forward", NFT_FORWARD);
@@ -174,12 +186,12 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
 /* Only the port changes, so responses have the right source address, also those to the node itself. */
 void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from, uint16_t to)
 {
-    nft_replace_table(b, "another program has the port of the cluster DNS");
+    nft_replace_table(b, "queries to the cluster DNS stay on this node");
     nft_add_chain(b, "redirect-dns");
     nft_rule(b, "redirect-dns");
     nft_if_address(b, NFT_DADDR, &(struct ip_range){*address, *address});
     nft_if_one_of(b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP));
     nft_if_number(b, NFT_DPORT, NFT_IS, from);
     nft_then_dnat(b, address, to);
-    add_dnat_hooks(b, "redirect-dns");
+    add_dnat_hooks(b, "redirect-dns", BEFORE_DSTNAT);
 }

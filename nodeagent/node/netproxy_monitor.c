@@ -3,8 +3,10 @@
 #include "nodeagent/node/netproxy_monitor.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/closing.h"
+#include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
 
@@ -16,7 +18,8 @@
 
 struct netproxy_monitor {
     struct env *env;
-    char *url;
+    char *url, *other_url; /* the latter has netproxy's other port; NULL: it has only one */
+    bool retries;          /* at the other port */
     char *marker; /* this file exists while netproxy is down, so that a restarted agent does not report Ready */
     struct netproxy_health health;
     char problem[ERR_MESSAGE_MAX];
@@ -56,12 +59,31 @@ static void announce(struct netproxy_monitor *m)
     m->changed(m->arg);
 }
 
+static void swap_urls(struct netproxy_monitor *m)
+{
+    char *url = m->url;
+    m->url = m->other_url;
+    m->other_url = url;
+}
+
+/* netproxy moves to its spare port when kube-proxy, which has no /readyz, replaces its Service proxy. */
+static bool try_other_port(struct netproxy_monitor *m, bool found)
+{
+    if (!found && m->other_url != NULL)
+        swap_urls(m);
+    m->retries = !found && m->other_url != NULL && !m->retries;
+    if (m->retries)
+        loop_timer_start(&m->env->loop, &m->timer, 0);
+    return m->retries;
+}
+
 static void on_response(struct http_call *call, int status, const struct err *why)
 {
     struct netproxy_monitor *m = call->data;
     const bool ready = status == 0 && call->http_status == 200, was_down = m->health.down;
     const uint64_t now_ms = clock_monotonic_ms(&m->env->clock);
-    if (!ready)
+    const bool found = status == 0 ? call->http_status != 404 : status != ERR_CONNECT;
+    if (!ready && (found || !m->retries))
         problem_set(m, status != 0 ? slice_str(why->message) : slice_trim(buf_slice(&call->response)));
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -69,6 +91,8 @@ static void on_response(struct http_call *call, int status, const struct err *wh
         closing_end(m->stop);
         return;
     }
+    if (try_other_port(m, found))
+        return;
     netproxy_health_add(&m->health, ready, now_ms - m->probed_ms);
     m->probed_ms = now_ms;
     loop_timer_start(&m->env->loop, &m->timer, m->health.downtime_ms > 0 ? POLL_FAILING_MS : POLL_MS);
@@ -101,6 +125,9 @@ struct netproxy_monitor *netproxy_monitor_new(struct env *env, const char *addre
                                    .probed_ms = clock_monotonic_ms(&env->clock),
                                    .changed = changed,
                                    .arg = arg};
+    const char *port = strrchr(address, ':');
+    if (port != NULL && strtol(port + 1, NULL, 10) == NETPROXY_HEALTH_PORT)
+        m->other_url = mem_printf("http://%.*s:%d/readyz", (int)(port - address), address, NETPROXY_SPARE_HEALTH_PORT);
     if (host_stat(m->marker, &st) == 0) {
         m->health = (struct netproxy_health){NETPROXY_GRACE_MS, true};
         problem_set(m, SLICE("it was down when the node agent stopped"));
@@ -132,6 +159,7 @@ void netproxy_monitor_free(struct netproxy_monitor *m)
     if (m == NULL)
         return;
     mem_free(m->url);
+    mem_free(m->other_url);
     mem_free(m->marker);
     mem_free(m);
 }

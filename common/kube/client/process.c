@@ -17,6 +17,8 @@ struct running {
     void *component;
     struct kube_process process;
     struct health *health;
+    unsigned health_count; /* with those that are closing */
+    bool at_spare_port;
     struct tls_watch credentials;
     char identity[128];
     bool stopping;
@@ -50,7 +52,34 @@ static void all_closed(void *arg) { uv_env_stop(((struct running *)arg)->process
 static void health_closed(void *arg)
 {
     struct running *r = arg;
-    kube_client_close(r->process.client, all_closed, r);
+    if (--r->health_count == 0)
+        kube_client_close(r->process.client, all_closed, r);
+}
+
+static bool has_spare_port(const struct running *r)
+{
+    return r->spec->spare_port != 0 && slice_has_suffix(slice_str(r->process.listen_http), slice_str(strrchr(r->spec->listen_http, ':')));
+}
+
+int kube_process_move_health(struct kube_process *p, bool spare, struct err *reterr)
+{
+    struct running *r = container_of(p, struct running, process);
+    struct health *old = r->health;
+    spare = spare && has_spare_port(r);
+    if (old != NULL && spare == r->at_spare_port)
+        return 0;
+    char *address = spare ? mem_printf("%.*s:%u", (int)(strrchr(p->listen_http, ':') - p->listen_http), p->listen_http, r->spec->spare_port)
+                          : mem_strdup(p->listen_http);
+    struct health_options o = {.address = address, .ready = is_ready, .waits = write_waits, .metrics = write_metrics, .arg = r};
+    const int rv = health_new(p->uv, &o, &r->health, reterr);
+    mem_free(address);
+    if (rv != 0)
+        return rv;
+    r->health_count++;
+    r->at_spare_port = spare;
+    if (old != NULL)
+        health_close(old, health_closed, r);
+    return 0;
 }
 
 static void component_closed(void *arg)
@@ -139,8 +168,9 @@ static int start(struct running *r, struct err *reterr)
     int rv = connect(r, reterr);
     if (rv != 0)
         return rv;
-    struct health_options o = {.address = p->listen_http, .ready = is_ready, .waits = write_waits, .metrics = write_metrics, .arg = r};
-    rv = health_new(p->uv, &o, &r->health, reterr);
+    rv = kube_process_move_health(p, false, reterr);
+    if (rv == ERR_ADDRESS_IN_USE && has_spare_port(r))
+        rv = kube_process_move_health(p, true, reterr);
     return rv != 0 ? rv : r->spec->start(r->component, p, reterr);
 }
 

@@ -24,6 +24,7 @@ struct kube_process_spec {
     const char *component;    /* "scheduler" */
     const char *usage;        /* what it is, one line */
     const char *listen_http;  /* default address of the health endpoints */
+    unsigned spare_port;      /* replaces the port of that address while another program has it; 0: none */
     size_t calls_max;         /* see struct kube_client_options */
     const struct flag *flags; /* its own; ends with a row without a name; NULL: none */
     /* Starts the component: 0, or an error that ends the process with its message. */
@@ -35,6 +36,10 @@ struct kube_process_spec {
     void (*metrics)(void *component, struct buf *out); /* appends Prometheus text; NULL: none */
     void (*close)(void *component, void (*closed)(void *arg), void *arg);
 };
+
+/* Serves the health endpoints at the spare port, or at the usual one again. After an error they stay where they are.
+ * A port that --listen-http has changed has no spare. */
+int kube_process_move_health(struct kube_process *p, bool spare, struct err *reterr);
 
 /* Runs until SIGTERM or SIGINT. The exit code of the process: 0; 1 when it could not start; 2 for bad flags. */
 int kube_process_main(const struct kube_process_spec *spec, void *component, int argc, char **argv);

@@ -4,6 +4,7 @@
 #include "tools/keelson/balancer/address.h"
 #include "tools/keelson/cluster/api.h"
 #include "tools/keelson/doctor/doctor.h"
+#include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/health/report.h"
 #include "tools/keelson/health/verdict.h"
 #include "tools/keelson/pki/serving_certificates.h"
@@ -227,27 +228,21 @@ static void certificates_and_tasks(struct doctor *d)
 /* For a running netproxy or ingress controller. */
 static void proxy_readiness(struct doctor *d, const struct member *m, const char *name)
 {
-    static const struct {
-        const char *name, *effect;
-        unsigned port;
-    } rows[] = {{"netproxy", "Services and DNS may not work there", 10256},
-                {"ingress", "requests for Ingresses may fail there", 10254}};
-    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
-        if (strcmp(name, rows[i].name) != 0)
-            continue;
-        struct json_doc *doc = json_doc_new();
-        struct json *response;
-        struct err err;
-        char address[80];
-        ip_host_port(slice_str(m->address), rows[i].port, address, sizeof address);
-        struct api *a = api_open(&(struct api_options){.address = address, .plain = true});
-        if (api_request(a, "GET", "/readyz", NULL, doc, &response, &err) != 200)
-            doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
-                          "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
-                          plan_has_node(d->c, m) ? rows[i].effect : UNREACHED, err.message);
-        api_close(a);
-        json_doc_free(doc);
-    }
+    const bool is_ingress = strcmp(name, "ingress") == 0;
+    struct err err;
+    char address[80];
+    if (!is_ingress && strcmp(name, "netproxy") != 0)
+        return;
+    ip_host_port(slice_str(m->address), 10254, address, sizeof address);
+    struct api *a = is_ingress ? api_open(&(struct api_options){.address = address, .plain = true}) : NULL;
+    if ((is_ingress ? api_text(a, "/readyz", NULL, &err) : netproxy_probe(m->address, 0, &err)) != 200)
+        doctor_report(d, "it retries automatically; keelson logs PROCESS shows the cause",
+                      "%s of %s is not ready, so %s: %s", name, plan_title(d->c, m),
+                      is_ingress               ? "requests for Ingresses may fail there"
+                      : plan_has_node(d->c, m) ? "Services and DNS may not work there"
+                                               : UNREACHED,
+                      err.message);
+    api_close(a);
 }
 
 /* The state is read once, so a process that exits meanwhile is still reported. */
@@ -447,6 +442,7 @@ static const struct {
     {server_certificates, DOCTOR_ALL},
     {damaged_objects, DOCTOR_ALL},
     {pods, DOCTOR_ALL},
+    {doctor_parts, DOCTOR_ALL},
     {doctor_release, DOCTOR_ALL},
 };
 

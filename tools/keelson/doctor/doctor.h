@@ -26,6 +26,7 @@ enum doctor_scope doctor_host_state(struct doctor *d);
 
 /* network.c */
 void doctor_firewalls(struct doctor *d);
+void doctor_parts(struct doctor *d); /* the disabled parts of the network */
 void doctor_mtu(struct doctor *d);
 void doctor_ranges(struct doctor *d);
 

@@ -1,4 +1,5 @@
-/* The checks of keelson doctor on an installed host's network: firewalls that netproxy cannot open, and the MTU. */
+/* The checks of keelson doctor on an installed host's network: firewalls that netproxy cannot open, the MTU, and
+ * disabled parts. */
 #include "common/base.h"
 #include "tools/keelson/doctor/doctor.h"
 #include "tools/keelson/health/firewall.h"
@@ -15,6 +16,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 
 #define DNS_SPARE_PORT 10253 /* netproxy's port where another program has port 53 */
+#define DNS_SLICES "/apis/discovery.k8s.io/v1/namespaces/kube-system/endpointslices?labelSelector=k8s-app%3Dkube-dns"
 
 enum firewall_kind { FIREWALL_IPTABLES, FIREWALL_UFW, FIREWALL_FIREWALLD, FIREWALL_NFTABLES };
 
@@ -24,6 +26,18 @@ struct firewall {
     struct slice listing;
     const char *pods;
 };
+
+/* Returns the MTU of the device that `ip addr show KEY VALUE` finds, or 0. */
+static unsigned long mtu_of(const char *key, const char *value)
+{
+    struct buf text = {0};
+    const char *at = host_output(&text, NULL, "ip", "addr", "show", key, value, NULL) == 0 && text.size > 0
+                         ? strstr(text.data, " mtu ")
+                         : NULL;
+    const unsigned long mtu = at == NULL ? 0 : strtoul(at + strlen(" mtu "), NULL, 10);
+    buf_release(&text);
+    return mtu;
+}
 
 static void put_remedy(const struct firewall *f, const char *protocol, unsigned port, struct buf *out)
 {
@@ -74,8 +88,10 @@ static void check_ports(struct doctor *d, const struct firewall *f, bool alone, 
 static void check_pods(struct doctor *d, const struct firewall *f)
 {
     const char *ip = strchr(f->pods, ':') == NULL ? "ip" : "ip6";
+    char dns[IP_TEXT_MAX];
     const bool no_dns = firewall_blocks_port(f->listing, f->pods, "udp", 53, true) &&
-                        firewall_blocks_port(f->listing, f->pods, "udp", DNS_SPARE_PORT, true);
+                        firewall_blocks_port(f->listing, f->pods, "udp", DNS_SPARE_PORT, true) &&
+                        mtu_of("to", plan_service_address(d->c, SERVICE_DNS, dns)) > 0; /* otherwise it is disabled */
     const bool no_api = d->c->masters > 0 && firewall_blocks_port(f->listing, f->pods, "tcp", 6443, true);
     const bool no_forwarding = firewall_blocks_forwarding(f->listing, f->pods);
     struct buf remedy = {0};
@@ -195,18 +211,6 @@ void doctor_firewalls(struct doctor *d)
     buf_release(&tables);
 }
 
-/* Returns the MTU of the device that `ip addr show KEY VALUE` finds, or 0. */
-static unsigned long mtu_of(const char *key, const char *value)
-{
-    struct buf text = {0};
-    const char *at = host_output(&text, NULL, "ip", "addr", "show", key, value, NULL) == 0 && text.size > 0
-                         ? strstr(text.data, " mtu ")
-                         : NULL;
-    const unsigned long mtu = at == NULL ? 0 : strtoul(at + strlen(" mtu "), NULL, 10);
-    buf_release(&text);
-    return mtu;
-}
-
 void doctor_mtu(struct doctor *d)
 {
     if (!d->c->installed || d->c->nodes == 0 || strcmp(d->c->pod_network, "none") == 0)
@@ -228,4 +232,31 @@ void doctor_ranges(struct doctor *d)
                       why.message);
     else if (overlap == OVERLAP_AROUND)
         doctor_note("give no machine an address in that range", "%s", why.message);
+}
+
+static bool lacks_dns_endpoints(struct doctor *d)
+{
+    struct json_doc *doc = json_doc_new();
+    struct json *list;
+    struct err why;
+    bool lacks = api_request(d->api, "GET", DNS_SLICES, NULL, doc, &list, &why) == 200;
+    for (struct json_iterator s = json_iterate(json_get(list, "items")); json_next(&s);)
+        for (struct json_iterator e = json_iterate(json_get(s.value, "endpoints")); json_next(&e);)
+            lacks = lacks && !json_bool_at(e.value, "conditions.ready", true);
+    json_doc_free(doc);
+    return lacks;
+}
+
+/* Only masters know the settings. */
+void doctor_parts(struct doctor *d)
+{
+    const struct cluster *c = d->c;
+    if (c->disable_dns && d->api != NULL && lacks_dns_endpoints(d))
+        doctor_report(d, "install a DNS with the label k8s-app=kube-dns on its Service, or set disable.dns to false",
+                      "the built-in DNS is disabled, and no other one has a ready endpoint: pods have no DNS");
+    if (c->disable_service_proxy)
+        doctor_note("kube-proxy or another program must run on every node",
+                    "the built-in Service proxy is disabled, so Services are not checked");
+    if (c->disable_network_policy)
+        doctor_note("the network plugin must enforce them", "keelson does not enforce NetworkPolicies in this cluster");
 }

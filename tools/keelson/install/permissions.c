@@ -13,6 +13,7 @@
 #include "common/encoding/yaml.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/cluster_settings.h"
+#include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/cluster/task.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/reserved.h"
@@ -233,6 +234,8 @@ int permissions_publish(struct api *a, const struct cluster *c, struct err *rete
         rv = cluster_settings_network_publish(a, c, reterr);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(objects); i++)
         rv = api_ensure(a, objects[i].path, object_of(d, objects[i].object), reterr);
+    if (rv == 0)
+        rv = network_parts_publish(a, c, reterr);
     if (rv == 0)
         rv = kubeadm_publish(a, c, reterr);
     if (rv == 0)

@@ -12,7 +12,6 @@
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/token.h"
 #include "tools/keelson/cluster/files.h"
-#include "tools/keelson/install/wait.h"
 #include "tools/keelson/pki/lineage.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
@@ -89,12 +88,7 @@ int install_publish_ca(struct api *a, const struct cluster *c, struct err *reter
 
 static int publish(struct api *a, const struct cluster *c, struct err *reterr)
 {
-    struct buf dns = {0};
-    dns_service_print(c, &dns);
-    int rv = api_make(a, "/api/v1/namespaces/kube-system/services", dns.data, reterr);
-    buf_release(&dns);
-    if (rv == 0) /* before nodes may ask for server certificates */
-        rv = permissions_publish(a, c, reterr);
+    int rv = permissions_publish(a, c, reterr); /* before nodes may ask for server certificates */
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(permissions); i++)
         rv = api_make(a, permissions[i].path, permissions[i].object, reterr);
     return rv == 0 ? install_publish_ca(a, c, reterr) : rv;

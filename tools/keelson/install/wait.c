@@ -17,7 +17,7 @@
 #define PROBE_TIMEOUT_MS 3000
 #define LOG_LINES_SHOWN 5
 
-/* `kubectl cluster-info` lists this Service, and pods query its address. netproxy serves it, so it has no endpoints. */
+/* `kubectl cluster-info` lists this Service, and pods query its address. A controller writes its Endpoints. */
 void dns_service_print(const struct cluster *c, struct buf *out)
 {
     char address[IP_TEXT_MAX];

@@ -267,6 +267,16 @@ static void runs_pods(const struct cluster *c, struct buf *out)
      FIELD(field),                                                                                                     \
      .is_valid = is_proxy,                                                                                             \
      .rule = "must be a URL such as http://proxy.example.com:3128"}
+#define DISABLE(name, option, path, field, text)                                                                       \
+    {.key = "disable." name,                                                                                           \
+     .flag = "disable-" option,                                                                                        \
+     .stored = "installed." path,                                                                                      \
+     .type = SETTING_BOOL,                                                                                             \
+     .roles = ON_MASTER,                                                                                               \
+     FIELD(field),                                                                                                     \
+     .is_valid = is_bool,                                                                                              \
+     .rule = "must be true or false",                                                                                  \
+     .help = (text)}
 
 /* The members of a group are adjacent. */
 const struct setting settings[] = {
@@ -379,6 +389,11 @@ const struct setting settings[] = {
      FIELD(strict_rules),
      .is_valid = is_bool,
      .rule = "must be true or false"},
+    DISABLE("dns", "dns", "disableDNS", disable_dns, "leave the cluster DNS to another program, such as CoreDNS"),
+    DISABLE("serviceProxy", "service-proxy", "disableServiceProxy", disable_service_proxy,
+            "leave Services to another program, such as kube-proxy or Cilium"),
+    DISABLE("networkPolicy", "network-policy", "disableNetworkPolicy", disable_network_policy,
+            "leave NetworkPolicies to another program, such as Calico or Cilium"),
     {.key = "backup.every",
      .flag = "backup-every",
      .stored = "installed.backupSeconds",

@@ -15,6 +15,7 @@
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/install/install.h"
+#include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/install/node_labels.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/membership/reserved.h"
@@ -93,6 +94,8 @@ void reconfigure_processes(const struct cluster *c, const struct cluster *wanted
 static int probe(const struct cluster *c, const struct process *p, struct err *why)
 {
     char address[80];
+    if (strcmp(p->name, "netproxy") == 0)
+        return netproxy_probe(c->members[0].address, PROBE_MS, why);
     struct tls *tls = p->identity == NULL ? NULL : cluster_identity(c, "ca", p->identity, why);
     if (p->identity != NULL && tls == NULL)
         return ERR_TLS;

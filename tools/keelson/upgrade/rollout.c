@@ -21,6 +21,7 @@
 #include "tools/keelson/upgrade/upgrade.h"
 #include "tools/keelson/install/configure.h"
 #include "tools/keelson/install/cluster_settings.h"
+#include "tools/keelson/install/network_parts.h"
 #include "tools/keelson/cluster/task.h"
 
 #define FOLLOW_S 5         /* between two looks of a supervisor */
@@ -53,7 +54,9 @@ static int take_generation(struct api *a, struct cluster *c, unsigned generation
 {
     reconfigure_commit(c);
     c->generation = generation;
-    const int rv = cluster_save(c, reterr);
+    int rv = network_parts_publish(a, c, reterr);
+    if (rv == 0)
+        rv = cluster_save(c, reterr);
     return rv == 0 ? cluster_settings_confirm(a, c, generation, NULL, reterr) : rv;
 }
 

@@ -1,0 +1,98 @@
+/* This node as an endpoint of the Service kube-dns; see dns_endpoint.h. */
+#include "common/base.h"
+#include "netproxy/dns/dns_endpoint.h"
+
+#include "common/closing.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/network_parts.h"
+#include "common/mem.h"
+#include "netproxy/reduce.h"
+
+#define NODE_ADDRESSES_MAX 16 /* of one Node */
+
+struct dns_endpoint {
+    struct informer *nodes;
+    struct map addresses; /* canonical text → the number of its uses */
+    void (*changed)(void *arg, struct slice address, bool is_node);
+    void *arg;
+    struct closing close;
+};
+
+/* The pods of another DNS may be endpoints too, but have other ports. */
+static bool has_endpoint_port(const struct json *slice)
+{
+    for (struct json_iterator i = json_iterate(json_get(slice, "ports")); json_next(&i);)
+        if (json_int_at(i.value, "port", 0) == DNS_ENDPOINT_PORT)
+            return true;
+    return false;
+}
+
+bool dns_endpoint_find(const struct json *const *slices, size_t count, const char *node_name, char ret[IP_TEXT_MAX])
+{
+    struct ip address;
+    for (size_t s = 0; s < count; s++)
+        for (struct json_iterator i = json_iterate(json_get(slices[s], "endpoints")); json_next(&i);)
+            if (slice_is(json_string_at(i.value, "nodeName"), node_name) && has_endpoint_port(slices[s]) &&
+                ip_read(json_string(json_element(json_get(i.value, "addresses"), 0)), &address)) {
+                ip_print(&address, ret);
+                return true;
+            }
+    return false;
+}
+
+static void count_addresses(struct dns_endpoint *e, const struct object *node, bool up)
+{
+    struct json_doc *d = json_doc_new();
+    struct json_iterator i = json_iterate(json_at(object_tree(node, d), "status.addresses"));
+    while (i.position < NODE_ADDRESSES_MAX && json_next(&i)) {
+        struct ip address;
+        char text[IP_TEXT_MAX];
+        if (!ip_read(json_string_at(i.value, "address"), &address))
+            continue;
+        ip_print(&address, text);
+        map_count(&e->addresses, slice_str(text), up);
+        if (map_counted(&e->addresses, slice_str(text)) == (up ? 1 : 0))
+            e->changed(e->arg, slice_str(text), up);
+    }
+    json_doc_free(d);
+}
+
+/* The new version first, so that an address that stays is not reported. */
+static void node_changed(void *arg, struct object *old, struct object *new)
+{
+    if (new != NULL)
+        count_addresses(arg, new, true);
+    if (old != NULL)
+        count_addresses(arg, old, false);
+}
+
+struct dns_endpoint *dns_endpoint_new(struct kube_client *client,
+                                      void (*changed)(void *arg, struct slice address, bool is_node), void *arg)
+{
+    struct dns_endpoint *e = NEW(struct dns_endpoint);
+    *e = (struct dns_endpoint){.changed = changed, .arg = arg};
+    e->nodes = informer_new(
+        client, &(struct informer_options){
+                    .path = "/api/v1/nodes", .reduce = reduce_node_addresses, .changed = node_changed, .arg = e});
+    return e;
+}
+
+void dns_endpoint_repeat(const struct dns_endpoint *e)
+{
+    const struct map_entry *entry;
+    for (size_t at = 0; (entry = map_next(&e->addresses, &at)) != NULL;)
+        e->changed(e->arg, map_key(entry), true);
+}
+
+static void informer_closed(void *arg)
+{
+    struct dns_endpoint *e = arg;
+    map_release(&e->addresses);
+    closing_free(e->close, e);
+}
+
+void dns_endpoint_close(struct dns_endpoint *e, void (*closed)(void *arg), void *arg)
+{
+    closing_begin(&e->close, closed, arg);
+    informer_close(e->nodes, informer_closed, e);
+}

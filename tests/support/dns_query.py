@@ -1,0 +1,25 @@
+"""Sends one query for an A record, and prints the last address of the response.
+
+usage: dns_query.py ADDRESS PORT udp|tcp NAME
+"""
+
+import socket
+import struct
+import sys
+
+address, port, protocol, name = sys.argv[1:]
+labels = b"".join(bytes([len(label)]) + label.encode() for label in name.split("."))
+query = struct.pack("!6H", 1, 0x100, 1, 0, 0, 0) + labels + struct.pack("!BHH", 0, 1, 1)
+prefix = struct.pack("!H", len(query)) if protocol == "tcp" else b""
+with socket.socket(type=socket.SOCK_STREAM if prefix else socket.SOCK_DGRAM) as s:
+    s.settimeout(1)
+    s.connect((address, int(port)))
+    try:
+        s.send(prefix + query)
+        response = s.recv(4096)[len(prefix) :]
+    except (TimeoutError, ConnectionResetError, BrokenPipeError):
+        response = b""
+if not response:
+    print("no response")
+else:
+    print(socket.inet_ntoa(response[-4:]) if response[7] else f"code {response[3] & 15}")
