@@ -321,14 +321,29 @@ static int resolve_merges(struct walk *w)
     return rv;
 }
 
-static int convert(struct slice text, bool texts, struct buf *out, struct err *reterr)
+static int print_documents(struct walk *w)
+{
+    int rv = next_event(w); /* the stream's start */
+    buf_append_char(w->out, '[');
+    for (bool first = true; rv == 0 && (rv = next_event(w)) == 0 && w->event.type != YAML_STREAM_END_EVENT; first = false) {
+        buf_append_str(w->out, first ? "" : ",");
+        map_release(&w->anchors); /* an alias cannot refer to another document */
+        w->work = 0;
+        if ((rv = next_event(w)) == 0 && (rv = print_node(w, 0, false)) == 0)
+            rv = next_event(w); /* the document's end */
+    }
+    buf_append_char(w->out, ']');
+    return rv;
+}
+
+static int convert(struct slice text, int (*print)(struct walk *w), bool texts, struct buf *out, struct err *reterr)
 {
     struct walk w = {.out = out, .begin = out->size, .reterr = reterr, .texts = texts,
                      .bytes_max = YAML_JSON_TIMES_MAX * text.size + YAML_JSON_BYTES_FREE};
     if (has_too_many_directives(text))
         return err_set(reterr, ERR_TOO_LARGE, "yaml: %%TAG directives are longer than %d bytes", TAG_DIRECTIVES_BYTES_MAX);
     parser_open(&w.parser, text);
-    int rv = print_document(&w);
+    int rv = print(&w);
     if (rv == 0 && w.merges)
         rv = resolve_merges(&w);
     if (rv == 0 && texts)
@@ -340,9 +355,11 @@ static int convert(struct slice text, bool texts, struct buf *out, struct err *r
     return rv;
 }
 
-int yaml_to_json(struct slice text, struct buf *out, struct err *reterr) { return convert(text, false, out, reterr); }
+int yaml_to_json(struct slice text, struct buf *out, struct err *reterr) { return convert(text, print_document, false, out, reterr); }
 
-int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr) { return convert(text, true, out, reterr); }
+int yaml_documents_to_json(struct slice text, struct buf *out, struct err *reterr) { return convert(text, print_documents, false, out, reterr); }
+
+int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr) { return convert(text, print_document, true, out, reterr); }
 
 /* --- lines --- */
 

@@ -15,7 +15,9 @@
 /* Appends the JSON of the first document to `out`; an empty text is "null". ERR_BAD_REQUEST with the parser's complaint,
  * "yaml: line 2: mapping values are not allowed in this context"; ERR_TOO_LARGE beyond the bounds. */
 int yaml_to_json(struct slice text, struct buf *out, struct err *reterr);
-/* The same for a configuration file, whose reader knows the types: every scalar but null stays the string that it is,
+/* Appends a JSON array of all documents. The limit on the work applies to each of them. */
+int yaml_documents_to_json(struct slice text, struct buf *out, struct err *reterr);
+/* As yaml_to_json for a configuration file, whose reader knows the types: every scalar but null stays the string that it is,
  * and a second document is an error. */
 int yaml_to_json_texts(struct slice text, struct buf *out, struct err *reterr);
 

@@ -24,6 +24,7 @@ struct api {
     int status;
     struct err err;
     bool interrupted;
+    bool applies;     /* the current PATCH is a server-side apply */
     struct buf *text; /* receives the body of the current response; NULL: nothing does */
 };
 
@@ -77,10 +78,11 @@ static struct slice excerpt_of(struct slice text)
 int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
                 struct json **ret, struct err *why)
 {
-    const bool patches = strcmp(method, "PATCH") == 0;
-    struct http_header headers[] = {
-        {SLICE("Content-Type"), patches ? SLICE("application/merge-patch+json") : SLICE("application/json")},
-        {SLICE("Authorization"), slice_str(a->authorization)}};
+    const char *type = strcmp(method, "PATCH") != 0 ? "application/json"
+                       : a->applies                 ? "application/apply-patch+yaml"
+                                                    : "application/merge-patch+json";
+    struct http_header headers[] = {{SLICE("Content-Type"), slice_str(type)},
+                                    {SLICE("Authorization"), slice_str(a->authorization)}};
     struct buf text = {0};
     char *url = mem_printf("http%s://%s%s", a->options.plain ? "" : "s", a->options.address, path);
     if (body != NULL)
@@ -120,6 +122,17 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     buf_release(&a->call.content_type);
     buf_release(&text);
     mem_free(url);
+    return status;
+}
+
+int api_apply(struct api *a, const char *path, const char *manager, const struct json *object, struct json_doc *d,
+              struct json **ret, struct err *why)
+{
+    char *target = mem_printf("%s?fieldManager=%s&force=true&fieldValidation=Strict", path, manager);
+    a->applies = true;
+    const int status = api_request(a, "PATCH", target, object, d, ret, why);
+    a->applies = false;
+    mem_free(target);
     return status;
 }
 

@@ -25,6 +25,9 @@ void api_close(struct api *a); /* NULL is fine */
  * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. */
 int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
                 struct json **ret, struct err *why);
+/* The same for a server-side apply, which takes over other managers' fields and refuses unknown ones. */
+int api_apply(struct api *a, const char *path, const char *manager, const struct json *object, struct json_doc *d,
+              struct json **ret, struct err *why);
 /* A GET whose response is plain text, which is appended to `out` unless that is NULL. */
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why);
 /* Turns the result of api_request into 0 for 2xx, or an error. */

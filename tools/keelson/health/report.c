@@ -76,6 +76,16 @@ static void add_certificate(void *arg, const char *file, int64_t until_s)
     json_set_bool(m->d, certificate, "ca", slice_has_suffix(slice_str(file), SLICE("ca")));
 }
 
+struct json *report_manifests_state(const struct cluster *c, struct json_doc *d)
+{
+    struct buf text = {0};
+    struct json *state = NULL;
+    if (state_read(c, REPORT_MANIFESTS_FILE, &text))
+        (void)json_parse(d, buf_slice(&text), &state, NULL); /* without it, everything is applied and nothing pruned */
+    buf_release(&text);
+    return json_type(state) == JSON_OBJECT ? state : json_new_object(d);
+}
+
 struct json *report_make(const struct cluster *c, struct json_doc *d)
 {
     struct making m = {c, d, json_new_object(d)};
@@ -83,6 +93,9 @@ struct json *report_make(const struct cluster *c, struct json_doc *d)
     certificates_each(c, add_certificate, &m);
     add_failures(&m);
     json_set(d, m.report, "backups", backups_here(c, d));
+    const struct json *manifests = json_get(report_manifests_state(c, d), "report");
+    if (manifests != NULL)
+        json_set(d, m.report, "manifests", json_share(d, manifests));
     return m.report;
 }
 

@@ -7,6 +7,7 @@
  *   newest        file, since: the certificate that was issued last
  *   failures      for each task of the supervisor that keeps failing, its last error
  *   backups       file, bytes, taken: the backups on that master
+ *   manifests     objects, problems: from its directory of manifests (manifests/manifests.c); absent without one
  *
  * A node publishes only `certificate` and `newest`, in the annotation REPORT_ANNOTATION of its Node. */
 #ifndef TOOLS_KEELSON_HEALTH_REPORT_H
@@ -17,7 +18,9 @@
 #include "tools/keelson/membership/membership.h"
 
 #define REPORT_ANNOTATION "keelson.io/report"
+#define REPORT_MANIFESTS_FILE "data/master/manifests.json" /* the supervisor watches no file there */
 
+struct json *report_manifests_state(const struct cluster *c, struct json_doc *d); /* that file, or an empty object */
 struct json *report_make(const struct cluster *c, struct json_doc *d);
 /* Records that the supervisor's task keeps failing with `why`, or with NULL that it does not. */
 void report_task(const struct cluster *c, const char *task, const struct err *why);

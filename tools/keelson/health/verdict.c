@@ -200,6 +200,10 @@ void verdict_on_report(const char *host, const struct json *host_report, int64_t
                mem_printf("remove the cause; the supervisor retries within a minute\n"
                           "to retry now, on %s: " REMEDY_RESTART_SUPERVISOR,
                           host));
+    for (i = json_iterate(json_at(host_report, "manifests.problems")); json_next(&i);)
+        report(
+            v, mem_printf("a manifest of %s is not applied: %.*s", host, SLICE_ARGS(json_string(i.value))),
+            mem_strdup("correct or remove the file; the other manifests are applied, but nothing is pruned meanwhile"));
     (void)judge_certificate(host, json_get(host_report, "certificate"), now_s, v);
     (void)judge_newest(host, json_get(host_report, "newest"), now_s, v);
 }

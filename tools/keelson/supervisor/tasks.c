@@ -17,6 +17,7 @@
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/health/report.h"
+#include "tools/keelson/manifests/manifests.h"
 #include "tools/keelson/pki/rotation.h"
 #include "tools/keelson/membership/retirement.h"
 #include "tools/keelson/cluster/task.h"
@@ -53,6 +54,7 @@ static const struct task {
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
     {"undo", rollout_undo_due_s, rollout_undo_run, .inputs = 0},
     {"trial", trial_due_s, trial_run, .inputs = 0},
+    {"manifests", manifests_due_s, manifests_run, .inputs = CHANGE_FILES},
     {"report", report_due_s, report_run, .inputs = CHANGE_FILES},
 };
 

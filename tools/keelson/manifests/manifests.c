@@ -1,0 +1,368 @@
+/* One pass over the manifests: read them, publish what they declare, apply, prune. A master publishes before it reads
+ * the other masters' declarations, so of two masters that drop an object at once, at least one sees that and prunes it.
+ *
+ * REPORT_MANIFESTS_FILE keeps the state between passes. The list of objects to prune is only there, because the
+ * permission to write a ConfigMap must not be enough to have an object deleted.
+ *
+ *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
+ *   report.problems   texts for keelson status
+ *   applied           for each ID: its reference (objects.h), "hash" if it is current, and "missing": since when
+ *   files             the hash of the directory's listing
+ *   full, retry       when all objects were last applied; when a pass last left work */
+#include "common/base.h"
+#include "tools/keelson/manifests/manifests.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/crypto/tls.h"
+#include "common/map.h"
+#include "common/mem.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/members.h"
+#include "tools/keelson/cluster/task.h"
+#include "tools/keelson/health/report.h"
+#include "tools/keelson/manifests/directory.h"
+#include "tools/keelson/manifests/documents.h"
+#include "tools/keelson/manifests/objects.h"
+#include "tools/keelson/membership/clocks.h"
+#include "tools/keelson/pki/backup_key.h"
+
+#define LOOK_S 3
+#define QUIET_S 2        /* a file that has changed more recently may be incomplete */
+#define FULL_S 60        /* between two applies of an unchanged object */
+#define RETRY_S 10       /* also how long an object must be missing before it is pruned */
+#define OBJECTS_MAX 2000 /* the reports of all masters must fit one ConfigMap */
+#define PROBLEMS_MAX 20
+#define ID_SIZE 17
+
+struct declared {
+    const struct json *object;
+    const char *path;
+    char *name;
+    char id[ID_SIZE], hash[ID_SIZE];
+    int64_t modified_s;
+};
+
+struct pass {
+    const struct cluster *c;
+    struct json_doc *d;
+    struct json *state, *applied, *problems;
+    size_t problem_count;
+    struct map declared; /* ID → struct declared, in the order of the files */
+    struct json *others; /* for each other master's name, its report.objects */
+    struct objects objects;
+    uint8_t key[ARCHIVE_KEY_SIZE];
+    int64_t now_s;
+    bool is_full, leaves_work;
+};
+
+static void problem(struct pass *p, const char *path, const char *name, const char *text)
+{
+    struct buf line = {0};
+    buf_printf(&line, "%s: %s%s%s", path, name, name[0] == '\0' ? "" : ": ", text);
+    line.size = MIN(line.size, (size_t)1000);
+    while (!json_utf8(buf_slice(&line))) /* a message may have been cut inside a character */
+        line.size--;
+    if (++p->problem_count <= PROBLEMS_MAX)
+        json_append(p->problems, json_new_string(p->d, buf_slice(&line)));
+    buf_release(&line);
+}
+
+/* With the cluster's key, because the readers of the report must not guess a Secret's value. */
+static void hash_text(const struct pass *p, struct slice text, char ret[ID_SIZE])
+{
+    struct buf keyed = {0};
+    char hash[TLS_SHA256_TEXT];
+    buf_append(&keyed, (const char *)p->key, sizeof p->key);
+    buf_append_slice(&keyed, text);
+    tls_sha256_text(buf_slice(&keyed), hash);
+    memcpy(ret, hash, ID_SIZE - 1);
+    ret[ID_SIZE - 1] = '\0';
+    buf_release(&keyed);
+}
+
+static void hash_json(const struct pass *p, const struct json *value, char ret[ID_SIZE])
+{
+    struct buf text = {0};
+    json_print(value, &text);
+    hash_text(p, buf_slice(&text), ret);
+    buf_release(&text);
+}
+
+/* --- reading --- */
+
+static void declared_free(struct declared *o)
+{
+    mem_free(o->name);
+    mem_free(o);
+}
+
+static void declare(struct pass *p, const struct json *file, const struct json *object)
+{
+    struct declared *o = NEW(struct declared);
+    struct buf name = {0};
+    documents_name(object, &name);
+    *o = (struct declared){.object = object,
+                           .path = json_string_at(file, "path").data,
+                           .name = name.data,
+                           .modified_s = json_int_at(file, "modified", 0)};
+    hash_text(p, buf_slice(&name), o->id);
+    hash_json(p, object, o->hash);
+    const struct declared *first = map_get(&p->declared, slice_str(o->id));
+    if (first == NULL && p->declared.size < OBJECTS_MAX) {
+        map_put(&p->declared, slice_str(o->id), o);
+        return;
+    }
+    char *text = first == NULL ? mem_printf("the manifests have more than %d objects", OBJECTS_MAX)
+                               : mem_printf("it differs from the one in %s, which is applied", first->path);
+    if (first == NULL || strcmp(first->hash, o->hash) != 0) /* projects often repeat a Namespace */
+        problem(p, o->path, o->name, text);
+    mem_free(text);
+    declared_free(o);
+}
+
+static void read_file(struct pass *p, const struct json *file)
+{
+    const char *path = json_string_at(file, "path").data;
+    struct json *objects = NULL;
+    struct buf text = {0};
+    struct err why;
+    if (json_get(file, "error") != NULL)
+        problem(p, path, "", json_string_at(file, "error").data);
+    else if (directory_read(path, &text, &why) != 0 || documents_parse(p->d, buf_slice(&text), &objects, &why) != 0)
+        problem(p, path, "", why.message);
+    for (struct json_iterator i = json_iterate(objects); json_next(&i);)
+        declare(p, file, i.value);
+    buf_release(&text);
+}
+
+/* --- the other masters --- */
+
+static int save(struct pass *p, struct err *reterr)
+{
+    struct buf text = {0};
+    json_print(p->state, &text);
+    const int rv = state_write(p->c, REPORT_MANIFESTS_FILE, buf_slice(&text), reterr);
+    buf_release(&text);
+    return rv == 0 ? report_run(p->c, reterr) : rv;
+}
+
+/* A file that cannot be read may still have its earlier objects, so they stay declared. */
+static int publish_declared(struct pass *p, struct err *reterr)
+{
+    struct json *report = json_ensure_object(p->d, p->state, "report"), *before = json_get(report, "objects");
+    struct json *objects = json_new_object(p->d);
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&p->declared, &i)) != NULL;) {
+        const struct declared *o = e->value;
+        char text[ID_SIZE + DECIMAL_TEXT_SIZE];
+        (void)snprintf(text, sizeof text, "%s %" PRId64, o->hash, o->modified_s); /* fits */
+        json_add_slice(p->d, objects, map_key(e), json_new_str(p->d, text));
+    }
+    for (struct json_iterator i = json_iterate(before); p->problem_count > 0 && json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL && json_size(objects) < OBJECTS_MAX)
+            json_add_slice(p->d, objects, i.key, json_share(p->d, i.value));
+    if (json_same(before, objects))
+        return report_run(p->c, reterr); /* an earlier attempt may have failed */
+    json_set(p->d, report, "objects", objects);
+    return save(p, reterr);
+}
+
+/* A restored cluster has reports of masters that are no members. */
+static int fetch_others(struct pass *p, struct err *reterr)
+{
+    struct members_state masters;
+    struct json *map, *report;
+    int rv = members_fetch(p->c, &masters, reterr);
+    if (rv != 0)
+        return rv;
+    const int status = api_request(p->objects.api, "GET", REPORTS_PATH, NULL, p->d, &map, reterr);
+    for (const struct member_state *m = masters.list; status == 200 && m < masters.list + masters.count; m++) {
+        char id[ID_SIZE];
+        (void)snprintf(id, sizeof id, "%016" PRIx64, m->id);
+        const struct slice text = json_string(json_get(json_get(map, "data"), id));
+        if (strcmp(id, p->c->members[0].store_id) != 0 && text.size > 0 && json_parse(p->d, text, &report, NULL) == 0 &&
+            json_at(report, "manifests.objects") != NULL)
+            json_set(p->d, p->others, m->name, json_share(p->d, json_at(report, "manifests.objects")));
+    }
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
+/* Returns the master whose different version of the object wins, or NULL. */
+static const char *newer_master(const struct pass *p, const struct declared *o)
+{
+    for (struct json_iterator i = json_iterate(p->others); json_next(&i);) {
+        struct slice rest = json_string(json_get(i.value, o->id));
+        const struct slice hash = slice_cut(&rest, ' ');
+        if (rest.size == 0 || slice_is(hash, o->hash))
+            continue;
+        const int64_t modified_s = strtoll(rest.data, NULL, 10);
+        if (modified_s > o->modified_s || (modified_s == o->modified_s && strcmp(i.key.data, p->c->host) < 0))
+            return i.key.data;
+    }
+    return NULL;
+}
+
+static bool is_declared_elsewhere(const struct pass *p, struct slice id)
+{
+    for (struct json_iterator i = json_iterate(p->others); json_next(&i);)
+        if (json_get_slice(i.value, id) != NULL)
+            return true;
+    return false;
+}
+
+/* --- writing --- */
+
+static void fail(struct pass *p, const char *path, const char *name, const struct err *why)
+{
+    problem(p, path, name, why->message);
+    p->leaves_work = true;
+}
+
+static void apply(struct pass *p, const struct declared *o)
+{
+    struct json *entry = json_ensure_object(p->d, p->applied, o->id);
+    const char *winner = newer_master(p, o);
+    struct err why;
+    (void)json_remove(entry, "missing");
+    if (winner == NULL && !p->is_full && slice_is(json_string_at(entry, "hash"), o->hash))
+        return;
+    (void)json_remove(entry, "hash");
+    if (winner != NULL)
+        (void)err_set(&why, ERR_CONFLICT, "the master %s has a newer, different version: copy its file here", winner);
+    if (winner != NULL || objects_apply(&p->objects, o->object, entry, &why) != 0)
+        fail(p, o->path, o->name, &why);
+    else
+        json_set_str(p->d, entry, "hash", o->hash);
+}
+
+static void apply_all(struct pass *p, bool first)
+{
+    struct map_entry *e;
+    for (size_t i = 0; (e = map_next(&p->declared, &i)) != NULL;)
+        if (documents_comes_first(((const struct declared *)e->value)->object) == first)
+            apply(p, e->value);
+}
+
+/* An object without a namespace gets another ID when its file names one. */
+static bool is_declared_by_uid(const struct pass *p, struct slice uid)
+{
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
+        if (slice_equal(json_string_at(i.value, "uid"), uid) && map_get(&p->declared, i.key) != NULL)
+            return true;
+    return false;
+}
+
+/* Returns true if the entry of an object that has left the files is no longer needed. */
+static bool prune(struct pass *p, struct slice id, struct json *entry)
+{
+    const struct slice uid = json_string_at(entry, "uid");
+    struct err why;
+    if (!p->c->prune_manifests || uid.size == 0 || is_declared_elsewhere(p, id) || is_declared_by_uid(p, uid))
+        return true;
+    if (json_get(entry, "missing") == NULL)
+        json_set_int(p->d, entry, "missing", p->now_s);
+    if (time_is_recent(json_int_at(entry, "missing", 0), p->now_s, RETRY_S)) {
+        p->leaves_work = true;
+        return false;
+    }
+    char *name = mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
+    const bool deleted = objects_delete(&p->objects, entry, &why) == 0;
+    if (deleted)
+        (void)fprintf(stderr, "pruned %s, which has left the manifests\n", name);
+    else
+        fail(p, "pruning", name, &why);
+    mem_free(name);
+    return deleted;
+}
+
+static void prune_all(struct pass *p)
+{
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);)
+        if (map_get(&p->declared, i.key) == NULL && prune(p, i.key, i.value))
+            json_iterator_remove(&i);
+}
+
+/* --- the task --- */
+
+static int converge(struct pass *p, const struct json *files, struct err *reterr)
+{
+    for (struct json_iterator i = json_iterate(files); json_next(&i);)
+        read_file(p, i.value);
+    int rv = publish_declared(p, reterr);
+    if (rv != 0 || (rv = fetch_others(p, reterr)) != 0)
+        return rv;
+    apply_all(p, true);
+    apply_all(p, false);
+    if (files == NULL) /* a directory that is gone may only be unmounted */
+        json_set(p->d, p->state, "applied", json_new_object(p->d));
+    else if (p->problem_count == 0)
+        prune_all(p);
+    if (p->objects.is_down)
+        return err_set(reterr, ERR_UNAVAILABLE, "the API does not respond");
+    char *more = mem_printf("and %zu more objects or files", p->problem_count - PROBLEMS_MAX);
+    if (p->problem_count > PROBLEMS_MAX)
+        json_append(p->problems, json_new_str(p->d, more));
+    mem_free(more);
+    json_set(p->d, json_get(p->state, "report"), "problems", p->problems);
+    json_set_int(p->d, p->state, "retry", p->leaves_work ? p->now_s : 0);
+    if (p->is_full)
+        json_set_int(p->d, p->state, "full", p->now_s);
+    return 0;
+}
+
+static bool is_being_written(const struct json *files, int64_t now_s)
+{
+    for (struct json_iterator i = json_iterate(files); json_next(&i);) {
+        const int64_t age_s = now_s - json_int_at(i.value, "changed", 0);
+        if (age_s >= 0 && age_s < QUIET_S)
+            return true;
+    }
+    return false;
+}
+
+static int run_if_due(struct pass *p, const struct json *files, struct err *reterr)
+{
+    const int64_t retry_s = json_int_at(p->state, "retry", 0);
+    char listing[ID_SIZE] = "";
+    struct tls *tls = NULL;
+    if (files != NULL)
+        hash_json(p, files, listing);
+    p->is_full = json_size(files) > 0 && !time_is_recent(json_int_at(p->state, "full", 0), p->now_s, FULL_S);
+    if (!p->is_full && slice_is(json_string_at(p->state, "files"), listing) &&
+        (retry_s == 0 || time_is_recent(retry_s, p->now_s, RETRY_S)))
+        return 0;
+    p->objects = (struct objects){cluster_admin(p->c, &tls, reterr), p->d, json_new_object(p->d), false};
+    int rv = p->objects.api == NULL ? ERR_TLS : converge(p, files, reterr);
+    json_set_str(p->d, p->state, "files", listing);
+    if (rv == 0)
+        rv = save(p, reterr);
+    api_close(p->objects.api);
+    tls_unref(tls);
+    return rv;
+}
+
+int64_t manifests_due_s(const struct cluster *c) { return c->masters > 0 ? time(NULL) + LOOK_S : 0; }
+
+int manifests_run(const struct cluster *c, struct err *reterr)
+{
+    struct pass p = {.c = c, .d = json_doc_new(), .now_s = time(NULL)};
+    char *directory = mem_printf("%s/" MANIFESTS_DIRECTORY, c->directory);
+    const struct json *files = directory_list(p.d, directory);
+    p.state = report_manifests_state(c, p.d);
+    p.applied = json_ensure_object(p.d, p.state, "applied");
+    p.problems = json_new_array(p.d);
+    p.others = json_new_object(p.d);
+    int rv = 0;
+    const bool is_used = files != NULL || json_string_at(p.state, "files").size > 0;
+    if (is_used && !is_being_written(files, p.now_s) && (rv = backup_key_bytes(c, p.key, reterr)) == 0)
+        rv = run_if_due(&p, files, reterr);
+    const bool is_idle = files == NULL; /* its creation wakes the task, but a change in a subdirectory would not */
+    MAP_RELEASE_WITH(&p.declared, declared_free);
+    json_doc_free(p.d);
+    mem_free(directory);
+    return rv < 0 ? err_wrap(reterr, rv, "apply the manifests") : is_idle ? 0 : TASK_PENDING;
+}

@@ -1,0 +1,111 @@
+/* The requests of the task that keeps the manifests applied. */
+#include "common/base.h"
+#include "tools/keelson/manifests/objects.h"
+
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "tools/keelson/manifests/documents.h"
+
+#define ESTABLISHED_MS 10000
+
+/* Keeps only the server's message of a refusal, because the caller names the object. */
+static int result_of(struct objects *o, int status, const struct json *response, struct err *why)
+{
+    const struct slice message = json_string_at(response, "message");
+    o->is_down |= status < 0;
+    if (status >= 300 && message.size > 0)
+        return err_set(why, ERR_BAD_REQUEST, "%.*s", SLICE_ARGS(message));
+    return api_result(status, why);
+}
+
+static void version_path(struct slice version, struct buf *out)
+{
+    const struct slice first = slice_cut(&version, '/');
+    if (version.data == NULL)
+        kube_path_append(out, "/api/%.*s", SLICE_ARGS(first));
+    else
+        kube_path_append(out, "/apis/%.*s/%.*s", SLICE_ARGS(first), SLICE_ARGS(version));
+}
+
+/* `path` is that of the apiVersion. */
+static int discover(struct objects *o, const char *path, const struct json **ret, struct err *reterr)
+{
+    struct json *response = json_get(o->discovered, path);
+    if (response == NULL) {
+        const int status = api_request(o->api, "GET", path, NULL, o->d, &response, reterr);
+        if (status != 200 && status != 404)
+            return result_of(o, status, response, reterr);
+        response = status == 200 && response != NULL ? json_share(o->d, response) : json_new_object(o->d);
+        json_set(o->d, o->discovered, path, response);
+    }
+    *ret = json_get(response, "resources");
+    return 0;
+}
+
+/* ERR_NOT_FOUND: the kind is not served. */
+static int path_of(struct objects *o, const struct json *reference, struct buf *out, struct err *reterr)
+{
+    const struct slice version = json_string_at(reference, "apiVersion"), kind = json_string_at(reference, "kind");
+    const struct json *resources = NULL;
+    if (o->is_down)
+        return err_set(reterr, ERR_UNAVAILABLE, "the API does not respond");
+    version_path(version, out);
+    const int rv = discover(o, out->data, &resources, reterr);
+    for (struct json_iterator i = json_iterate(resources); json_next(&i);) {
+        const struct slice resource = json_string_at(i.value, "name");
+        if (!slice_equal(json_string_at(i.value, "kind"), kind) || slice_find(resource, '/') < resource.size)
+            continue;
+        if (json_bool_at(i.value, "namespaced", false))
+            kube_path_append(out, "/namespaces/%.*s", SLICE_ARGS(json_string_at(reference, "namespace")));
+        kube_path_append(out, "/%.*s/%.*s", SLICE_ARGS(resource), SLICE_ARGS(json_string_at(reference, "name")));
+        return 0;
+    }
+    return rv != 0 ? rv
+                   : err_set(reterr, ERR_NOT_FOUND, "the API has no kind %.*s in %.*s: is its CRD installed?",
+                             SLICE_ARGS(kind), SLICE_ARGS(version));
+}
+
+static bool is_established(const struct json *crd)
+{
+    return slice_is(json_string_at(condition_of(crd, "Established"), "status"), "True");
+}
+
+int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr)
+{
+    const struct slice namespace = json_string_at(object, "metadata.namespace");
+    struct json_doc *d = json_doc_new();
+    struct json *response = NULL;
+    struct buf path = {0};
+    json_set_string(o->d, reference, "apiVersion", json_string_at(object, "apiVersion"));
+    json_set_string(o->d, reference, "kind", json_string_at(object, "kind"));
+    json_set_string(o->d, reference, "namespace", namespace.size > 0 ? namespace : SLICE("default"));
+    json_set_string(o->d, reference, "name", json_string_at(object, "metadata.name"));
+    int rv = path_of(o, reference, &path, reterr);
+    if (rv == 0) {
+        const int status = api_apply(o->api, path.data, OBJECTS_MANAGER, object, d, &response, reterr);
+        rv = result_of(o, status, response, reterr);
+    }
+    if (rv == 0)
+        json_set_string(o->d, reference, "uid", json_string_at(response, "metadata.uid"));
+    if (rv == 0 && documents_is_crd(object) && !is_established(response) &&
+        (rv = api_await(o->api, path.data, is_established, ESTABLISHED_MS, d, &response, reterr)) != 0)
+        (void)err_wrap(reterr, rv, "it is not Established");
+    buf_release(&path);
+    json_doc_free(d);
+    return rv;
+}
+
+int objects_delete(struct objects *o, const struct json *reference, struct err *reterr)
+{
+    struct json *options = json_new_object(o->d), *response;
+    struct buf path = {0};
+    json_set_str(o->d, options, "propagationPolicy", "Background"); /* as kubectl; a Job would orphan its pods */
+    json_set_string(o->d, json_ensure_object(o->d, options, "preconditions"), "uid", json_string_at(reference, "uid"));
+    int rv = path_of(o, reference, &path, reterr);
+    if (rv == 0) {
+        const int status = api_request(o->api, "DELETE", path.data, options, o->d, &response, reterr);
+        rv = status == 404 || status == 409 ? 0 : result_of(o, status, response, reterr);
+    }
+    buf_release(&path);
+    return rv == ERR_NOT_FOUND ? 0 : rv;
+}

@@ -1,0 +1,23 @@
+/* Applies and deletes objects of any kind, whose paths it learns from discovery. */
+#ifndef TOOLS_KEELSON_MANIFESTS_OBJECTS_H
+#define TOOLS_KEELSON_MANIFESTS_OBJECTS_H
+
+#include "common/base.h"
+#include "tools/keelson/cluster/api.h"
+
+#define OBJECTS_MANAGER "keelson-manifests"
+
+struct objects {
+    struct api *api;
+    struct json_doc *d;
+    struct json *discovered; /* for each apiVersion that was asked for, its resources */
+    bool is_down;            /* a request has got no response, so no further one is sent */
+};
+
+/* With server-side apply. After a CRD, it waits until the kind is served. Sets "apiVersion", "kind", "namespace",
+ * "name" and "uid" in `reference`. */
+int objects_apply(struct objects *o, const struct json *object, struct json *reference, struct err *reterr);
+/* Deletes the object only if it still has that UID. One that is gone already is no error. */
+int objects_delete(struct objects *o, const struct json *reference, struct err *reterr);
+
+#endif
