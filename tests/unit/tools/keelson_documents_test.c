@@ -1,0 +1,72 @@
+/* The objects in a manifest file. tests/e2e/operations/manifests.sh applies such files. */
+#include "tests/test.h"
+
+/* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/keelson/manifests/documents.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+#define MAP(name) "{apiVersion: v1, kind: ConfigMap, metadata: {name: " name "}}"
+
+/* Appends the objects' names, or the error. */
+static void describe(struct slice text, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *objects = NULL;
+    struct err why;
+    buf_append_str(out, documents_parse(d, text, &objects, &why) == 0 ? "" : why.message);
+    for (struct json_iterator i = json_iterate(objects); json_next(&i);) {
+        documents_name(i.value, out);
+        buf_append_str(out, documents_comes_first(i.value) ? "!;" : ";");
+    }
+    json_doc_free(d);
+}
+
+static void files_give_their_objects_or_an_error(UNUSED void **state)
+{
+    static const char *const rows[][2] = {
+        {"", ""},
+        {"# only a comment\n---\n", ""},
+        {"---\n" MAP("a") "\n...\n---\n---\n" MAP("b"), "ConfigMap a;ConfigMap b;"},
+        {"\xef\xbb\xbf" MAP("a") "\r\n---\r\n" MAP("b") "\r\n", "ConfigMap a;ConfigMap b;"},
+        {"{kind: List, items: [" MAP("a") ", {kind: ConfigMapList, items: [" MAP("b") "]}]}",
+         "ConfigMap a;ConfigMap b;"},
+        {"{apiVersion: a.io/v1, kind: AllowList, metadata: {name: x, namespace: default}}", "AllowList.a.io x;"},
+        {"{apiVersion: apps/v1, kind: Deployment, metadata: {<<: {name: web}, namespace: shop}}",
+         "Deployment.apps shop/web;"},
+        {"{apiVersion: v1, kind: Namespace, metadata: {name: shop}}", "Namespace shop!;"},
+        {"{apiVersion: a.io/v1, kind: Namespace, metadata: {name: shop}}", "Namespace.a.io shop;"},
+        {MAP("a") "\n---\nresources: [a.yaml]", "object 2 has no apiVersion"},
+        {MAP("123"), "object 1 has no metadata.name"},
+        {"just text", "object 1 has no apiVersion"},
+        {MAP("&name a") "\n---\n" MAP("*name"), "yaml: unknown anchor 'name' referenced"},
+        {MAP("a") "\n---\na: b: c\n", "yaml: line 3: mapping values are not allowed in this context"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf got = {0};
+        describe(slice_str(rows[i][0]), &got);
+        assert_string_equal(got.data, rows[i][1]);
+        buf_release(&got);
+    }
+}
+
+/* An operator's bundle of CRDs has more nodes than any one object may have. */
+static void the_limit_on_nodes_applies_to_each_document(UNUSED void **state)
+{
+    struct buf text = {0}, got = {0};
+    for (int document = 0; document < 2; document++) {
+        buf_append_str(&text, "---\napiVersion: v1\nkind: A\nmetadata: {name: a}\nlist:\n");
+        for (int i = 0; i < 600000; i++)
+            buf_append_str(&text, "- 1\n");
+    }
+    describe(buf_slice(&text), &got);
+    assert_string_equal(got.data, "A a;A a;");
+    buf_release(&text);
+    buf_release(&got);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {cmocka_unit_test(files_give_their_objects_or_an_error),
+                                       cmocka_unit_test(the_limit_on_nodes_applies_to_each_document)};
+    return RUN_TESTS(tests);
+}
