@@ -44,7 +44,19 @@ for library in $needed; do
     grep -qxF "${library##*/}" <<<"$glibc" || carry lib "$sysroot$library"
 done
 
-# Unlike RUNPATH, RPATH also applies to the libraries' own needs, so they stay as Debian built them. The helpers' is absolute, because
+# Debian 12's files use a few functions that glibc 2.34 lacks. A file whose newer functions are all in glibc_compat.c needs that library.
+compat=libkeelson-glibc.so.1
+newer_symbols() { readelf -W --dyn-syms "$2" | awk -v side="$1" '($7 == "UND") == (side == "needed") { print $8 }' | sed 's/@@/@/' | grep -E '@GLIBC_2\.(3[5-9]|[4-9][0-9])$' || true; }
+readelf -V "$sysroot/lib/$triplet/libc.so.6" | grep -oP 'Cnt: \d+ +Name: \KGLIBC_[\d.]+' | sed 's/$/ {};/' >"$work/versions"
+"${toolchain}gcc" ${sysroot:+--sysroot="$sysroot"} -std=gnu17 -D_GNU_SOURCE -Wall -Wextra -O2 -s -fPIC -shared -o "$carried/lib/$compat" \
+    -Wl,-soname,$compat,--version-script="$work/versions",-z,relro,-z,now "$here/glibc_compat.c"
+newer_symbols defined "$carried/lib/$compat" >"$work/provided"
+for file in "${programs[@]}" "$carried"/lib/*.so.*; do
+    symbols=$(newer_symbols needed "$file")
+    [ -z "$symbols" ] || grep -qvxFf "$work/provided" <<<"$symbols" || patchelf --replace-needed libc.so.6 $compat "$file"
+done
+
+# Unlike RUNPATH, RPATH also applies to the libraries' own needs, so they need none. The helpers' is absolute, because
 # crun runs a copy of itself that has no directory.
 # shellcheck disable=SC2016 # the loader expands it
 patchelf --force-rpath --set-rpath '$ORIGIN/carried/lib' "${programs[@]}"
@@ -65,13 +77,14 @@ for package in $packages; do install -D -m 644 "$sysroot/usr/share/doc/$package/
 cp -RL /usr/share/common-licenses "$doc/carried/"
 {
     echo "keelson carries files of these Debian packages. Their licenses are in carried/, and the texts that those refer to in carried/common-licenses."
-    echo "They are unchanged, except for the library search path of programs. 'apt-get source NAME=VERSION' on Debian gets each source."
+    echo "They are unchanged, except for the library search path of programs, and for the name of libc in a few libraries. 'apt-get source NAME=VERSION' on Debian gets each source."
     echo
     # shellcheck disable=SC2016,SC2086 # dpkg expands the fields; one word for each package
     target_query -W -f '${Package} ${Version}: source ${source:Package}=${source:Version} ${Built-Using}\n' $packages
 } >"$doc/CARRIED"
 
-oldest=$(find "$lib" -type f -not -path '*/images/*' -exec readelf -V {} + 2>/dev/null | grep -oP 'Name: GLIBC_\K[0-9]+\.[0-9]+' | sort -Vu | tail -n 1 || true)
+oldest=$(find "$lib" -type f -not -path '*/images/*' -exec readelf -V {} + 2>/dev/null |
+    awk -v compat=$compat '$4 == "File:" { file = $5 } $2 == "Name:" && file != compat { print $3 }' | grep -oP '^GLIBC_\K[0-9]+\.[0-9]+' | sort -Vu | tail -n 1 || true)
 [ -n "$oldest" ] || die "no program names a version of glibc"
 sed "s/@GLIBC@/$oldest/; s/@MACHINE@/${triplet%%-*}/; s/@VERSION@/$version/" "$here/dist_install.sh" >"$lib/install.sh"
 chmod 755 "$lib/install.sh"
