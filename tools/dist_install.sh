@@ -59,6 +59,7 @@ install_all() {
     systemd-sysusers "$prefix/lib/sysusers.d/keelson.conf"
     ! is_booted || systemctl daemon-reload
     echo "keelson @VERSION@ is installed in $prefix"
+    [ "$(cat /sys/fs/selinux/enforce 2>/dev/null)" != 1 ] || echo "SELinux is enforcing, and keelson has no policy for it: see keelson doctor"
     if [ -e /var/lib/keelson/cluster.json ]; then
         echo "next: keelson upgrade"
     else

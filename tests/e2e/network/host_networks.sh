@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # check-all: network
 # Hosts of keelson init as people have them: an MTU of 1400 without ICMP, the real systemd-resolved, a resolver on port 53 of all
-# addresses, Docker's FORWARD DROP in both variants of iptables, the real ufw, flushed rules, a native nftables firewall and swap.
-# Needs root, and tools/deps_hosts.sh.
+# addresses, Docker's FORWARD DROP in both variants of iptables, the real ufw and firewalld, flushed rules and a native nftables firewall.
+# Swap, SELinux and another distribution are simulated by their files. Needs root, and tools/deps_hosts.sh.
 . tests/e2e/lib/lib.sh
 packages=$(HOME=$(getent passwd "$(id -u)" | cut -d: -f6) tools/deps_hosts.sh folder)
 [ -d "$packages" ] || {
@@ -195,6 +195,36 @@ until_true 2 "a Service" client "${get[@]}" "$service"
 until_true 2 "DNS" resolves "$client_pid" far.default.svc.cluster.local "$service"
 refuse "doctor" "drops|blocks" "$(host 2 doctor)"
 on 2 nft delete table inet filter
+
+step "firewalld"
+echo '<busconfig><listen>unix:path=/run/systemd/firewall-bus</listen><policy context="default"><allow own="*"/><allow send_destination="*"/>
+    <allow receive_sender="*"/></policy></busconfig>' >"$work/bus.conf"
+firewalld_env=(unshare -m sh -ec "mount -t overlay overlay -o lowerdir=$packages/usr:/usr /usr; exec env \"\$@\"" sh DBUS_SYSTEM_BUS_ADDRESS=unix:path=/run/systemd/firewall-bus PYTHONDONTWRITEBYTECODE=1)
+firewall_cmd() { on 2 "${firewalld_env[@]}" /usr/bin/firewall-cmd "$@"; }
+background 2 dbus-daemon --nofork --config-file="$work/bus.conf"
+until_true 10 "its bus" on 2 test -S /run/systemd/firewall-bus
+background 2 "${firewalld_env[@]}" /usr/sbin/firewalld --nofork --nopid --log-target=console 2>"$work/firewalld.log"
+firewalld=$!
+until_true 60 "it runs" firewall_cmd --state
+client "${get[@]}" "$far:8080" && fail "firewalld has no effect"
+said=$(host 2 doctor)
+for problem in "blocks 10250/tcp" "drops forwarded packets" "blocks port 53 from pods"; do expect "doctor" "^firewalld $problem" "$said"; done
+while read -ra remedy; do
+    firewall_cmd "${remedy[@]:1}" >/dev/null || fail "${remedy[*]}"
+done < <(grep -oE 'firewall-cmd [^;(]*' <<<"${said//HOSTS/$network.0/24}")
+all_works 2
+expect "the remedy works" '^client$' "$(kubectl exec client -- hostname 2>&1)"
+refuse "doctor" "drops|blocks" "$(host 2 doctor)"
+kill "$firewalld" && wait "$firewalld"
+
+step "SELinux, and the package manager of Rocky Linux"
+printf 'ID="rocky"\nID_LIKE="rhel centos fedora"\n' >"$work/os-release"
+said=$(on 2 unshare -m sh -ec "mount --bind $work/os-release /etc/os-release; mount -t tmpfs none /sys/fs; mkdir /sys/fs/selinux
+    printf 1 >/sys/fs/selinux/enforce; PATH=/nowhere exec $bin/keelson doctor --dir $work/2")
+expect "doctor" "^note: SELinux is enforcing" "$said"
+expect "doctor" "^    dnf install procps-ng$" "$said"
+refuse "doctor" "apt" "$said"
+refuse "doctor on this host" "SELinux" "$(host 2 doctor)"
 
 step "swap" # it cannot be switched on for one namespace, so doctor reads the list of another machine
 printf 'Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n/swapfile                               file\t\t1048572\t\t0\t\t-2\n' >"$work/swaps"

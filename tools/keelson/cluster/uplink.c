@@ -17,6 +17,7 @@
 #include "common/mem.h"
 #include "common/nft/nft_rule.h"
 #include "common/uv/uv_netfilter.h"
+#include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -259,8 +260,10 @@ bool uplink_wants_dns_relay(void)
         return false;
     if (access(KEELSON_DNSMASQ, X_OK) == 0)
         return true;
-    (void)fprintf(stderr, "keelson: warning: the cluster cannot resolve outside names: this machine's DNS server is on "
-                          "loopback, and " KEELSON_DNSMASQ " is missing: apt install dnsmasq-base\n");
+    (void)fprintf(stderr,
+                  "keelson: warning: the cluster cannot resolve outside names: this machine's DNS server is on "
+                  "loopback, and " KEELSON_DNSMASQ " is missing: %s\n",
+                  install_advice("dnsmasq-base", (char[INSTALL_ADVICE_MAX]){0}));
     return false;
 }
 

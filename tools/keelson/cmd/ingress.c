@@ -13,6 +13,7 @@
 #include "common/kube/path.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 
@@ -96,7 +97,8 @@ static int try_list(const struct cluster *c, struct err *reterr)
 static int turn_on(struct cluster *c, const struct member *m, struct api *a, struct err *reterr)
 {
     if (access(KEELSON_HAPROXY, X_OK) != 0)
-        return err_set(reterr, ERR_NOT_FOUND, KEELSON_HAPROXY " is missing: apt install haproxy");
+        return err_set(reterr, ERR_NOT_FOUND, KEELSON_HAPROXY " is missing: %s",
+                       install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
     int rv = bind_role(c, true, reterr);
     if (rv == 0)
         rv = node_label_set(a, c->host, KEELSON_INGRESS_LABEL, true, reterr);

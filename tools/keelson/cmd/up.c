@@ -15,6 +15,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/pki/certificates.h"
+#include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -70,7 +71,8 @@ static int ingress_possible(const struct cluster *c, unsigned nodes, struct err 
                        "--ingress: the path %s is too long for HAProxy's socket: choose a shorter --dir", c->directory);
     return access(KEELSON_HAPROXY, X_OK) == 0
                ? 0
-               : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": apt install haproxy");
+               : err_set(reterr, ERR_NOT_FOUND, "--ingress needs " KEELSON_HAPROXY ": %s",
+                         install_advice("haproxy", (char[INSTALL_ADVICE_MAX]){0}));
 }
 
 static int ipv6_possible(const struct cluster *c, struct err *reterr)

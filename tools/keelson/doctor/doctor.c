@@ -23,6 +23,7 @@
 #include "common/carried.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
+#include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/trial.h"
@@ -84,17 +85,30 @@ static void programs(struct doctor *d)
     static const struct {
         const char *name, *package;
     } needed[] = {{"ip", "iproute2"}, {"crun", "crun"}, {"skopeo", "skopeo"}, {"sysctl", "procps"}};
+    char advice[INSTALL_ADVICE_MAX];
     for (size_t i = 0; d->c->nodes > 0 && i < ARRAY_LEN(needed); i++)
         if (!on_path(needed[i].name))
-            doctor_report(d, "install the package of that name with apt (ip is in iproute2, sysctl in procps)",
-                          "%s is missing, and nodes need it", needed[i].name);
+            doctor_report(d, install_advice(needed[i].package, advice), "%s is missing, and nodes need it",
+                          needed[i].name);
     if (d->c->ingress && access(KEELSON_HAPROXY, X_OK) != 0)
-        doctor_report(d, "apt install haproxy", KEELSON_HAPROXY " is missing, and the ingress controller needs it");
+        doctor_report(d, install_advice("haproxy", advice),
+                      KEELSON_HAPROXY " is missing, and the ingress controller needs it");
     if ((d->c->nodes > 0 || plan_routes_only(d->c)) && strcmp(d->c->pod_network, "wireguard") == 0 && !on_path("wg"))
-        doctor_report(d, "apt install wireguard-tools", "wg is missing: this host cannot reach pods on other hosts");
-    if (d->c->nodes > 0 && access("/usr/lib/cni/bridge", X_OK) != 0 && access(CARRIED_CNI_PLUGINS "/bridge", X_OK) != 0)
-        doctor_report(d, "apt install containernetworking-plugins",
-                      "the CNI plugins are missing from /usr/lib/cni: pods get no network");
+        doctor_report(d, install_advice("wireguard-tools", advice),
+                      "wg is missing: this host cannot reach pods on other hosts");
+    if (d->c->nodes > 0 && strcmp(d->c->pod_network, "none") != 0 && access("/opt/cni/bin/bridge", X_OK) != 0 &&
+        access("/usr/lib/cni/bridge", X_OK) != 0 && access(CARRIED_CNI_PLUGINS "/bridge", X_OK) != 0)
+        doctor_report(d, install_advice("containernetworking-plugins", advice),
+                      "the CNI plugins are missing from /opt/cni/bin and /usr/lib/cni: pods get no network");
+}
+
+/* Only a note, because the distribution's policy may allow all that this host does. */
+static void selinux(UNUSED struct doctor *d)
+{
+    if (selinux_is_enforcing())
+        doctor_note("ausearch -m avc -ts recent lists its denials; to allow them, run setenforce 0, and set "
+                    "SELINUX=permissive in /etc/selinux/config",
+                    "SELinux is enforcing: keelson has no policy and labels no container, so it may be denied access");
 }
 
 static void forwarding(struct doctor *d)
@@ -423,26 +437,13 @@ static const struct {
     void (*run)(struct doctor *d);
     enum doctor_scope scope;
 } checks[] = {
-    {programs, DOCTOR_MACHINE},
-    {forwarding, DOCTOR_MACHINE},
-    {doctor_firewalls, DOCTOR_ALL},
-    {doctor_mtu, DOCTOR_ALL},
-    {doctor_ranges, DOCTOR_ALL},
-    {swap, DOCTOR_MACHINE},
-    {space, DOCTOR_MACHINE},
-    {syncs, DOCTOR_MACHINE},
-    {time_set, DOCTOR_MACHINE},
-    {files, DOCTOR_MACHINE},
-    {certificates_and_tasks, DOCTOR_ALL},
-    {processes, DOCTOR_ALL},
-    {master_routes, DOCTOR_ALL},
-    {virtual_address, DOCTOR_ALL},
-    {cluster, DOCTOR_CLUSTER},
-    {pod_networks, DOCTOR_ALL},
-    {server_certificates, DOCTOR_ALL},
-    {damaged_objects, DOCTOR_ALL},
-    {pods, DOCTOR_ALL},
-    {doctor_parts, DOCTOR_ALL},
+    {programs, DOCTOR_MACHINE},     {selinux, DOCTOR_MACHINE},   {forwarding, DOCTOR_MACHINE},
+    {doctor_firewalls, DOCTOR_ALL}, {doctor_mtu, DOCTOR_ALL},    {doctor_ranges, DOCTOR_ALL},
+    {swap, DOCTOR_MACHINE},         {space, DOCTOR_MACHINE},     {syncs, DOCTOR_MACHINE},
+    {time_set, DOCTOR_MACHINE},     {files, DOCTOR_MACHINE},     {certificates_and_tasks, DOCTOR_ALL},
+    {processes, DOCTOR_ALL},        {master_routes, DOCTOR_ALL}, {virtual_address, DOCTOR_ALL},
+    {cluster, DOCTOR_CLUSTER},      {pod_networks, DOCTOR_ALL},  {server_certificates, DOCTOR_ALL},
+    {damaged_objects, DOCTOR_ALL},  {pods, DOCTOR_ALL},          {doctor_parts, DOCTOR_ALL},
     {doctor_release, DOCTOR_ALL},
 };
 

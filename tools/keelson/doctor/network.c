@@ -97,9 +97,9 @@ static void check_pods(struct doctor *d, const struct firewall *f)
     struct buf remedy = {0};
     if (f->kind == FIREWALL_FIREWALLD)
         buf_printf(&remedy,
-                   "firewall-cmd --permanent --zone=trusted --add-source=%s, the same for 240.0.0.0/4 and the network "
-                   "of the cluster's hosts; firewall-cmd --reload",
-                   f->pods);
+                   "firewall-cmd --permanent --zone=trusted --add-source=%s --add-source=%s --add-source=HOSTS; "
+                   "firewall-cmd --reload (HOSTS is the network of the cluster's hosts)",
+                   f->pods, d->c->ipv6 ? "fd00:4b::/32" : "240.0.0.0/4");
     else if (f->kind == FIREWALL_NFTABLES)
         buf_printf(&remedy,
                    "add '%s saddr %s accept' to its input and forward chains, and '%s daddr %s accept' to its forward "

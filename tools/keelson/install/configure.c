@@ -5,6 +5,7 @@
 #include <stdio.h>
 
 #include "common/mem.h"
+#include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/generated.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -182,7 +183,8 @@ int configure_check(const struct config *g, const struct cluster *c, struct err 
             rv = check_arguments(g, s, c, reterr);
     if (rv == 0 && strcmp(c->pod_network, "wireguard") == 0 && !c->witness &&
         host_run(NULL, "wg", "--version", NULL) != 0) {
-        (void)err_set(reterr, ERR_NOT_FOUND, "wireguard needs the program wg: apt install wireguard-tools");
+        (void)err_set(reterr, ERR_NOT_FOUND, "wireguard needs the program wg: %s",
+                      install_advice("wireguard-tools", (char[INSTALL_ADVICE_MAX]){0}));
         rv = config_blame(g, setting_find("podNetwork"), NULL, reterr);
     }
     if (rv == 0)
