@@ -146,7 +146,8 @@ static void put_storage(size_t at, const struct bootstrap_facts *facts, struct b
     buf_printf(
         out,
         "{\"kind\":\"StorageClass\",\"metadata\":{\"name\":\"%s\",\"annotations\":{"
-        "\"storageclass.kubernetes.io/is-default-class\":\"true\"}},\"provisioner\":\"keelson.io/local-path\","
+        "\"storageclass.kubernetes.io/is-default-class\":\"true\",\"defaultVolumeType\":\"local\"}},"
+        "\"provisioner\":\"keelson.io/local-path\","
         "\"reclaimPolicy\":\"Delete\",\"volumeBindingMode\":\"WaitForFirstConsumer\",\"allowVolumeExpansion\":true}",
         storage[at]);
 }

@@ -59,6 +59,18 @@ static bool is_once(const struct json *modes)
     return once;
 }
 
+/* The volume's source, by the annotations of Rancher's local-path-provisioner; NULL: an unknown type. Backup programs
+ * skip hostPath volumes, but older releases cannot delete a local one. */
+static const char *source_of(const struct provisioning *p)
+{
+    struct slice type = volume_annotation(p->claim, "volumeType");
+    if (type.size == 0)
+        type = volume_annotation(p->class, "defaultVolumeType");
+    if (type.size == 0 || slice_is(type, "hostPath"))
+        return "hostPath";
+    return slice_is(type, "local") ? "local" : NULL;
+}
+
 /* Returns why a directory on one node cannot satisfy the claim, or NULL. */
 static const char *impossible(const struct provisioning *p)
 {
@@ -69,6 +81,8 @@ static const char *impossible(const struct provisioning *p)
         return "the StorageClass has parameters, and this provisioner supports none";
     if (json_size(json_get(p->class, "mountOptions")) > 0)
         return "the StorageClass has mount options, and this provisioner supports none";
+    if (source_of(p) == NULL)
+        return "the annotations volumeType and defaultVolumeType must be local or hostPath";
     if (!is_once(json_get(spec, "accessModes")))
         return "only the access modes ReadWriteOnce and ReadWriteOncePod are supported";
     if (slice_is(json_string_at(spec, "volumeMode"), "Block"))
@@ -124,11 +138,11 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
         &p->plan->arena,
         "{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolume\",\"metadata\":{\"name\":\"\",\"annotations\":{"
         "\"" PROVISIONED_BY "\":\"" LOCAL_PATH_PROVISIONER "\"},\"finalizers\":[\"" VOLUME_PROTECTION "\","
-        "\"" LOCAL_PATH_PROVISIONER "\"]},\"spec\":{\"volumeMode\":\"Filesystem\",\"hostPath\":{"
-        "\"type\":\"DirectoryOrCreate\"},\"claimRef\":{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\"},"
+        "\"" LOCAL_PATH_PROVISIONER "\"]},\"spec\":{\"volumeMode\":\"Filesystem\",\"%s\":{},"
+        "\"claimRef\":{\"apiVersion\":\"v1\",\"kind\":\"PersistentVolumeClaim\"},"
         "\"nodeAffinity\":{\"required\":{\"nodeSelectorTerms\":[{\"matchExpressions\":[{\"key\":\"" HOSTNAME "\","
         "\"operator\":\"In\",\"values\":[%s]}]}]}}}}",
-        hostname.data);
+        source_of(p), hostname.data);
     buf_release(&hostname);
     int rv = json_parse(d, slice_str(text), &volume, NULL);
     ASSERT(rv == 0);
@@ -137,7 +151,9 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
     if (id.size > 0)
         json_set_string(d, json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION, id);
     struct json *spec = json_get(volume, "spec"), *ref = json_get(spec, "claimRef");
-    json_set_str(d, json_get(spec, "hostPath"), "path",
+    if (json_get(spec, "hostPath") != NULL)
+        json_set_str(d, json_get(spec, "hostPath"), "type", "DirectoryOrCreate");
+    json_set_str(d, json_get(spec, source_of(p)), "path",
                  arena_printf(&p->plan->arena, "%.*s/%s", SLICE_ARGS(directory), name));
     json_set_string(d, json_ensure_object(d, spec, "capacity"), "storage",
                     json_string_at(claim, "spec.resources.requests.storage"));
@@ -250,8 +266,9 @@ static void volume_end(const struct view *v, const struct object *o, struct plan
     plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
     if (!deletes)
         return;
+    const char *path = json_at(volume, "spec.local") != NULL ? "spec.local.path" : "spec.hostPath.path";
     char *text = arena_printf(&plan->arena, "node \"%.*s\" no longer exists: its directory %.*s was not removed",
-                              SLICE_ARGS(hostname), SLICE_ARGS(json_string_at(volume, "spec.hostPath.path")));
+                              SLICE_ARGS(hostname), SLICE_ARGS(json_string_at(volume, path)));
     plan_told(plan, &(struct plan_told){volume, COMPONENT, "VolumeFolderLeft", text, false, NULL, NULL});
     if (hostname.size > 0)
         if_node_is_gone(plan, hostname);

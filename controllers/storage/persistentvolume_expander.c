@@ -52,7 +52,9 @@ static void expander_reconcile(const struct view *v, struct slice key, struct pl
     const struct json *volume = bound == NULL ? NULL : object_tree(bound, plan->doc);
     if (!volume_is_for(volume, claim))
         return;
-    if (json_at(volume, "spec.hostPath") == NULL) { /* for a local volume, the administrator and then the node */
+    const bool is_directory = json_at(volume, "spec.hostPath") != NULL ||
+                              slice_is(volume_annotation(volume, PROVISIONED_BY), LOCAL_PATH_PROVISIONER);
+    if (!is_directory) { /* for a local volume, the administrator and then the node */
         plan_event_once(plan, claim, COMPONENT, "Normal", "ExternalExpanding",
                         "waiting for an external controller to expand this PVC", v->wall_us);
         return;

@@ -53,7 +53,8 @@ const char *volume_reclaim_directory(const struct json *volume)
 {
     const struct json *meta = json_get(volume, "metadata"), *spec = json_get(volume, "spec");
     const struct json *holders = json_get(meta, "finalizers");
-    const char *path = json_string_at(spec, "hostPath.path").data, *name = json_string_at(meta, "name").data;
+    const char *path = json_string_at(spec, json_get(spec, "local") != NULL ? "local.path" : "hostPath.path").data;
+    const char *name = json_string_at(meta, "name").data;
     const char *uid = json_string_at(spec, "claimRef.uid").data;
     bool is_free = json_get(meta, "deletionTimestamp") != NULL && json_size(holders) == 1 &&
                    slice_is(json_string(json_element(holders, 0)), LOCAL_PATH_PROVISIONER);

@@ -27,7 +27,7 @@ static bool due_find(const struct pod *p, const struct pod_data *fetched, struct
     for (; *index < p->volume_count; (*index)++) {
         const struct pod_volume *own = &p->volumes[*index];
         if (own->kind == POD_VOLUME_CLAIM && volumes_is_used(own) && volumes_resolve(&v, own, ret, NULL) == 0 &&
-            ret->kind == POD_VOLUME_LOCAL && !ret->read_only &&
+            ret->kind == POD_VOLUME_LOCAL && !ret->is_provisioned && !ret->read_only &&
             claim_resize_is_due(claim_of(fetched, ret), spec_of(fetched, ret)))
             return true;
     }

@@ -102,5 +102,5 @@ step "a host that has lost its disk holds the pod"
 succeeds 2 down --delete-volumes
 succeeds 2 "${node[@]}" --host h2
 until_output 60 "the Event" "FailedMount .* is missing, because this node has been set up again" kubectl get events
-mkdir "$(kubectl get pv -o 'jsonpath={.items[0].spec.hostPath.path}')" || fail "create the directory"
+mkdir "$(kubectl get pv -o 'jsonpath={.items[0].spec.local.path}')" || fail "create the directory"
 until_true 60 "the pod starts on the new directory" kubectl exec db-0 -- ls /data

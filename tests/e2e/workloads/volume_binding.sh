@@ -52,7 +52,7 @@ until_true 5 "it waits for its first pod" told WaitForFirstConsumer
 kubectl annotate pvc folder volume.kubernetes.io/selected-node=n >/dev/null
 until_true 10 "bound" phase_is pvc/folder Bound
 volume=$(volume_of folder)
-expect "where it is" "^/data/$volume\$" "$(kubectl get pv "$volume" -o 'jsonpath={.spec.hostPath.path}')"
+expect "where it is" "^/data/$volume\$" "$(kubectl get pv "$volume" -o 'jsonpath={.spec.local.path}')"
 kubectl patch pvc folder -p '{"spec":{"resources":{"requests":{"storage":"3Gi"}}}}' >/dev/null || fail "grow"
 until_true 5 "it grows" told VolumeResizeSuccessful
 expect "the claim's row" "^folder +Bound +$volume +3Gi +RWO +local-path " "$(kubectl get pvc folder --no-headers)"

@@ -113,6 +113,36 @@ static void makes_a_folder_of_the_node(void **state)
     plan_free(p);
 }
 
+static void annotations_choose_the_type(void **state)
+{
+    static const struct {
+        const char *class, *claim, *source; /* NULL: refused */
+    } cases[] = {
+        {"local", "", "local"}, {"local", "hostPath", "hostPath"},
+        {"", "local", "local"}, {"hostPath", "", "hostPath"},
+        {"nfs", "", NULL},      {"local", "nfs", NULL},
+    };
+    struct fixture *f = *state;
+    add_node(f, "/data/volumes");
+    for (size_t i = 0; i < ARRAY_LEN(cases); i++) {
+        char *class =
+            mem_printf(",\"metadata\":{\"name\":\"s\",\"annotations\":{\"defaultVolumeType\":\"%s\"}}", cases[i].class);
+        char *claim = mem_printf(ON_NODE ",\"volumeType\":\"%s\"", cases[i].claim);
+        add_class(f, class);
+        add_claim(f, claim, "");
+        struct plan *p = reconcile(f, "ns/c");
+        assert_int_equal(p->count, 1);
+        assert_int_equal(p->actions[0].kind, cases[i].source == NULL ? PLAN_EVENT : PLAN_CREATE);
+        if (cases[i].source != NULL)
+            assert_string_equal(
+                json_string_at(json_get(json_get(p->actions[0].body, "spec"), cases[i].source), "path").data,
+                "/data/volumes/pvc-u1");
+        plan_free(p);
+        mem_free(class);
+        mem_free(claim);
+    }
+}
+
 /* What it does with a claim: 'c'reates a volume, 'e'xplains why not, 'p'atches the claim, or nothing. */
 static void assert_does(struct fixture *f, const char *expected, size_t i)
 {
@@ -243,6 +273,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(makes_a_folder_of_the_node, setup, teardown),
+        cmocka_unit_test_setup_teardown(annotations_choose_the_type, setup, teardown),
         cmocka_unit_test_setup_teardown(judges_claims, setup, teardown),
         cmocka_unit_test_setup_teardown(gives_a_lost_node_back, setup, teardown),
         cmocka_unit_test_setup_teardown(leaves_the_end_to_the_agent, setup, teardown),
