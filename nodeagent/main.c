@@ -16,6 +16,7 @@
 #include "common/uv/uv_seed.h"
 #include "nodeagent/hollow/hollow.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/netns_mounts.h"
 #include "nodeagent/command/image_command.h"
 #include "nodeagent/options.h"
@@ -87,6 +88,7 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
         rv = o->runtime_endpoint != NULL ? host_mounts_share(o->root, reterr) : mounts_enter(o, reterr);
     if (rv < 0)
         goto out;
+    host_expose_sweep(o->root); /* before the loop runs, because it may unmount */
     p->uv = uv_env_new("nodeagent", o->level);
     uv_env_add_http(p->uv);
     uv_env_add_proc(p->uv);

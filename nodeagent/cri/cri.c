@@ -301,10 +301,12 @@ static void volumes_write(struct call *c)
     const bool is_refresh = c->rt->place.mounts_of(&c->rt->place, c->w.request->pod->uid) > 0;
     const char *runtime = runtime_name(c); /* "": it has not responded yet */
     int rv = *runtime == '\0' ? 0 : cri_config_check_volumes(c->w.request->pod, runtime, &c->w.err);
-    if (rv == 0)
+    if (rv == 0 && !is_refresh)
         rv = runtime_work_volumes_put(&c->w);
-    if (rv < 0 || is_refresh)
+    if (rv < 0)
         finish(c, rv);
+    else if (is_refresh)
+        runtime_work_volumes_refresh(&c->w);
     else
         volume_image_next(c);
 }
@@ -437,9 +439,8 @@ static void sandbox_next(struct call *c);
 static void sandbox_clear(struct call *c)
 {
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
-    size_t n = 1;
+    size_t n = runtime_work_remove_arguments(&c->w);
     host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
-    c->w.argv[n++] = "remove";
     c->w.argv[n++] = "--unmount";
     c->w.argv[n++] = runtime_work_pod_directory(&c->w, "");
     c->w.argv[n++] = "--cgroup";

@@ -12,6 +12,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/netns_mounts.h"
 
 static int complain(const struct err *err)
@@ -30,20 +31,34 @@ static void netns_name_remove(const char *path)
         (void)complain(&err);
 }
 
+/* What stays below HOST_KUBELET is only reported, because it must not hold up the pod's deletion. */
+static void exposed_remove(char *const *argv)
+{
+    struct err err;
+    const int rv = strcmp(argv[0], "--withdraw") == 0 ? host_expose_withdraw(argv[1], argv[2], &err)
+                                                      : host_expose_remove(argv[1], argv[2], &err);
+    if (rv < 0)
+        (void)complain(&err);
+}
+
 static int remove_main(int argc, char **argv)
 {
     struct err err;
     int status = 0;
     for (int i = 1; i < argc; i++) {
         int rv = 0;
-        if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc)
+        if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc) {
             host_cgroup_remove(argv[++i]);
-        else if (strcmp(argv[i], "--netns") == 0 && i + 1 < argc)
+        } else if (strcmp(argv[i], "--netns") == 0 && i + 1 < argc) {
             netns_name_remove(argv[++i]);
-        else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc)
+        } else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc) {
             rv = host_unmount_below(argv[++i], &err);
-        else
+        } else if ((strcmp(argv[i], "--withdraw") == 0 || strcmp(argv[i], "--kubelet-pod") == 0) && i + 2 < argc) {
+            exposed_remove(argv + i);
+            i += 2;
+        } else {
             rv = host_remove_tree(argv[i], &err);
+        }
         if (rv < 0)
             status = complain(&err);
     }
@@ -147,6 +162,7 @@ int host_helper_main(int argc, char **argv)
         {"grow", host_grow_main},
         {"cdi", host_cdi_main},
         {"snapshot", host_snapshot_main},
+        {"expose", host_expose_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -92,22 +92,43 @@ static void unescape(char *path)
     *to = '\0';
 }
 
+/* Returns the mount point in a line of mountinfo if it is at or below `path`, else NULL. The caller frees it. */
+static char *target_below(struct slice line, const char *path)
+{
+    const size_t size = strlen(path);
+    for (int i = 0; i < 4; i++) /* "36 35 98:0 / /mnt …" */
+        (void)slice_cut(&line, ' ');
+    char *target = mem_slice_dup(slice_cut(&line, ' '));
+    unescape(target);
+    if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0'))
+        return target;
+    mem_free(target);
+    return NULL;
+}
+
+/* The staged copy of a volume is a peer of the original. Unmounting what is below it would unmount that on the host,
+ * too: for a CSI driver's pod, the volumes of all other pods. */
+static void staged_copies_detach(struct slice table, const char *path)
+{
+    while (table.size > 0) {
+        char *target = target_below(slice_cut(&table, '\n'), path);
+        if (target != NULL && strstr(target + strlen(path), "/" HOST_SUBPATHS "/") != NULL)
+            (void)mount("none", target, NULL, MS_REC | MS_SLAVE, NULL); /* fails if it is gone */
+        mem_free(target);
+    }
+}
+
 /* Unmounts in reverse order. */
 int host_unmount_below(const char *path, struct err *reterr)
 {
     struct buf text = {0};
-    const size_t size = strlen(path);
     int rv = host_read_file("/proc/self/mountinfo", 0, MOUNTS_BYTES_MAX, &text, reterr);
+    staged_copies_detach(buf_slice(&text), path);
     while (rv == 0 && text.size > 0) {
         const char *newline = memrchr(text.data, '\n', text.size - 1);
         const size_t begin = newline == NULL ? 0 : (size_t)(newline - text.data) + 1;
-        struct slice line = slice_from(buf_slice(&text), begin);
-        for (int i = 0; i < 4; i++) /* "36 35 98:0 / /mnt …" */
-            (void)slice_cut(&line, ' ');
-        char *target = mem_slice_dup(slice_cut(&line, ' '));
-        unescape(target);
-        if (strncmp(target, path, size) == 0 && (target[size] == '/' || target[size] == '\0') &&
-            umount2(target, MNT_DETACH) != 0 && errno != EINVAL &&
+        char *target = target_below(slice_from(buf_slice(&text), begin), path);
+        if (target != NULL && umount2(target, MNT_DETACH) != 0 && errno != EINVAL &&
             errno != ENOENT) /* it was unmounted with its parent */
             rv = err_set_errno(reterr, errno, "unmount %s", target);
         mem_free(target);

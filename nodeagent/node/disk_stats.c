@@ -8,6 +8,7 @@
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/volume/csi_messages.h"
 #include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/volume/kubelet_pod.h"
 #include "nodeagent/volume/volume_claim.h"
 #include "nodeagent/volume/volumes.h"
 
@@ -97,12 +98,14 @@ static void see_claim(struct disk_stats *s, const struct pod_worker *w, const st
     struct pod_volume real;
     struct pod_disk *d = NULL;
     if (pod_worker_data(w) != NULL && volume_claim_resolve(p, v, pod_worker_data(w), &arena, &real, NULL) == 0 &&
-        (real.kind == POD_VOLUME_CSI || (real.kind != POD_VOLUME_NFS && !real.is_block && !volumes_is_disk(&real))))
+        (real.kind == POD_VOLUME_CSI || !real.is_block))
         d = disk_see(s, p, DISK_VOLUME, v->name);
     if (d != NULL) {
         d->labels = mem_printf("namespace=\"%s\",persistentvolumeclaim=\"%s\"", p->namespace, v->claim);
         if (real.kind == POD_VOLUME_CSI)
             d->volume = mem_strdup(real.spec_name);
+        else if (real.kind == POD_VOLUME_NFS || volumes_is_disk(&real))
+            d->path = mem_strdup(kubelet_pod_volume(&(struct volumes){.pod = p, .arena = &arena}, &real));
         else
             d->path = mem_strdup(real.path);
     }

@@ -11,6 +11,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/runtime/runtime_work.h"
+#include "nodeagent/volume/kubelet_pod.h"
 
 #define CHECK_MS 10000
 #define FILES_TIMEOUT_MS 120000
@@ -197,6 +198,7 @@ static void add_containers(struct evictor *e, const struct pod_worker *w)
                                   mem_printf("Container %s exceeded its local ephemeral storage limit \"%.*s\". ", name,
                                              SLICE_ARGS(json_string(size))));
         add_directory(one, agent_runtime_attempt_directory(e->a, w, name));
+        add_directory(one, kubelet_pod_messages(e->a->root, p->uid, name)); /* a file counts in part for each link */
         add_directory(one, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, name));
         one->used = agent_runtime_layers(e->a, p->uid, name);
     }
@@ -224,6 +226,7 @@ static void add_whole(struct evictor *e, const struct pod_worker *w, bool in_any
                                     text.data));
     add_directory(all, mem_printf("%s/run/%s/volumes", e->a->root, p->uid));
     add_directory(all, runtime_log_directory(e->a->root, p->namespace, p->name, p->uid, ""));
+    add_directory(all, kubelet_pod_messages(e->a->root, p->uid, ""));
     for (size_t i = 0; i < p->container_count; i++)
         add_directory(all, agent_runtime_attempt_directory(e->a, w, p->containers[i].name));
     all->used = agent_runtime_layers(e->a, p->uid, NULL);

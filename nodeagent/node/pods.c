@@ -5,6 +5,7 @@
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/pods.h"
 #include "nodeagent/pod/pod_support.h"
+#include "nodeagent/volume/kubelet_pod.h"
 
 struct pod_worker *agent_worker(struct nodeagent *a, const char *uid) { return map_get(&a->workers, slice_str(uid)); }
 
@@ -58,6 +59,8 @@ void agent_run(struct nodeagent *a, const char *uid, struct pod *p)
     if (p->unsupported == NULL) /* static pods, and those of an earlier agent, have not passed admission here */
         p->unsupported = pod_sysctls_refusal(p, a->unsafe_sysctls, &p->arena);
     const bool is_new = pod_worker_pod(w) == NULL;
+    if (is_new)
+        (void)kubelet_pod_make(a->root, uid, NULL); /* the start of its sandbox tries again, and logs the error */
     pod_worker_update(w, p);
     cgroup_node_changed(a->cgroups); /* a termination or resize also arrives here, as a status update */
     if (is_new)

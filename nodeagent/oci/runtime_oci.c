@@ -265,9 +265,12 @@ static void on_volume_images(struct volume_images *v, int status, const struct e
 
 static void volumes_write(struct call *c)
 {
-    bool is_refresh = runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid) > 0;
+    if (runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid) > 0) {
+        runtime_work_volumes_refresh(&c->w);
+        return;
+    }
     int rv = runtime_work_volumes_put(&c->w);
-    if (rv < 0 || is_refresh)
+    if (rv < 0)
         finish(c, rv);
     else if (volume_images_wanted(c->w.request->pod))
         volume_images_start(c, on_volume_images);
@@ -411,8 +414,7 @@ static void on_address_returned(struct netns_call *net, int status, const struct
         return;
     }
     char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
-    size_t n = 1;
-    c->w.argv[n++] = "remove";
+    size_t n = runtime_work_remove_arguments(&c->w);
     if (c->netns != NULL) {
         c->w.argv[n++] = "--netns";
         c->w.argv[n++] = c->netns;

@@ -20,6 +20,7 @@
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
 #include "nodeagent/runtime/recovery.h"
+#include "nodeagent/volume/kubelet_pod.h"
 #include "nodeagent/volume/volume_metrics.h"
 
 #define HELPER_TIMEOUT_MS 600000
@@ -296,11 +297,24 @@ void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct run
     help_within(w, n, HELPER_TIMEOUT_MS, then);
 }
 
+/* A sandbox takes the pod's mounts below HOST_KUBELET with it, and the pod its directory there. */
+size_t runtime_work_remove_arguments(struct runtime_work *w)
+{
+    const enum runtime_verb verb = w->request->verb;
+    size_t n = 1;
+    w->argv[n++] = "remove";
+    if (verb == RUNTIME_SANDBOX_STOP || verb == RUNTIME_POD_REMOVE) {
+        w->argv[n++] = verb == RUNTIME_SANDBOX_STOP ? "--withdraw" : "--kubelet-pod";
+        w->argv[n++] = w->place->root;
+        w->argv[n++] = w->request->pod->uid;
+    }
+    return n;
+}
+
 void runtime_work_remove(struct runtime_work *w, const char *const *paths,
                          void (*then)(struct runtime_work *w, int status))
 {
-    size_t n = 1;
-    w->argv[n++] = "remove";
+    size_t n = runtime_work_remove_arguments(w);
     for (; *paths != NULL; paths++) {
         ASSERT(n + 3 < ARRAY_LEN(w->argv));
         w->argv[n++] = "--unmount"; /* the pod's previous runtime may have left mounts */
@@ -415,6 +429,45 @@ int runtime_work_volumes_put(struct runtime_work *w)
     return volumes_mount(&v, &w->err);
 }
 
+static void kubelet_pod_warn(struct runtime_work *w, const struct err *why)
+{
+    log_warn(w->place->env->log, "a pod's directory in " HOST_KUBELET "/pods is incomplete", "uid=%s why=%s",
+             w->request->pod->uid, why->message);
+}
+
+static void on_exposed(struct runtime_work *w, int status)
+{
+    if (status < 0 && status != ERR_CANCELED)
+        kubelet_pod_warn(w, &w->err);
+    w->finished(w, status == ERR_CANCELED ? status : w->status);
+}
+
+/* Then `finished` gets w->status. */
+static void volumes_expose(struct runtime_work *w, const struct volumes *v)
+{
+    struct err err;
+    bool has_mounts = false;
+    if (v->sandbox > 0 && kubelet_pod_update(v, &has_mounts, &err) < 0)
+        kubelet_pod_warn(w, &err);
+    if (!has_mounts) {
+        w->finished(w, w->status);
+        return;
+    }
+    w->argv[1] = "expose";
+    w->argv[2] = v->root;
+    w->argv[3] = v->pod->uid;
+    w->argv[4] = arena_printf(&w->arena, "%d", v->sandbox);
+    runtime_work_help(w, 5, on_exposed);
+}
+
+void runtime_work_volumes_refresh(struct runtime_work *w)
+{
+    const struct volumes v = volumes_of(w);
+    w->status = runtime_work_volumes_put(w);
+    w->finished = runtime_work_finish;
+    volumes_expose(w, &v);
+}
+
 static void volumes_go_on(struct runtime_work *w, int status)
 {
     struct volumes v = volumes_of(w);
@@ -426,8 +479,10 @@ static void volumes_go_on(struct runtime_work *w, int status)
         (void)volumes_failed(&w->request->pod->volumes[w->next_volume - 1], status, &w->err);
     if (count > 0)
         help_within(w, 1 + count, volumes_slow_walks(w->argv + 1, count) ? 0 : HELPER_TIMEOUT_MS, volumes_go_on);
-    else
+    else if (status < 0)
         w->finished(w, status);
+    else
+        volumes_expose(w, &v);
 }
 
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status))
@@ -488,7 +543,11 @@ int runtime_work_binds(struct runtime_work *w, struct binds *b)
     else if (host_stat(arena_printf(&w->arena, "%s/" HOST_MEMORY_SHM, runtime_memory_of(w->place, p->uid, &w->arena)),
                        &st) == 0)
         b->shm = runtime_work_pod_directory(w, "/" HOST_MEMORY "/" HOST_MEMORY_SHM);
-    return binds_build(b, &w->err);
+    struct err err;
+    const int rv = binds_build(b, &w->err);
+    if (rv == 0 && kubelet_pod_link_messages(b->root, p->uid, b->container->name, &err) < 0)
+        kubelet_pod_warn(w, &err);
+    return rv;
 }
 
 int runtime_work_attempt_note(struct runtime_work *w, const struct runtime_attempt *a)

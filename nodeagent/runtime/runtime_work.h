@@ -104,6 +104,8 @@ int runtime_work_etc_write(struct runtime_work *w); /* the pod's files in /etc; 
 
 /* Runs a helper of host.h. `w->argv` has `n` arguments, of which the first names the helper. */
 void runtime_work_help(struct runtime_work *w, size_t n, void (*then)(struct runtime_work *w, int status));
+/* Puts the first arguments of the helper `remove` into `w->argv`, and returns the next index. */
+size_t runtime_work_remove_arguments(struct runtime_work *w);
 /* Removes paths in a helper process, because they may hold many files. `paths` ends with NULL. */
 void runtime_work_remove(struct runtime_work *w, const char *const *paths,
                          void (*then)(struct runtime_work *w, int status));
@@ -112,7 +114,9 @@ void runtime_work_pod_remove(struct runtime_work *w,
 
 /* Before the pod has mounts, this only checks that its volumes are available. */
 int runtime_work_volumes_put(struct runtime_work *w);
-/* Then runs the volumes' slow work in helper processes. */
+/* The whole of a RUNTIME_VOLUMES_WRITE for a pod that has mounts. */
+void runtime_work_volumes_refresh(struct runtime_work *w);
+/* After runtime_work_volumes_put: runs the volumes' slow work in helper processes, and exposes them (kubelet_pod.h). */
 void runtime_work_volumes_finish(struct runtime_work *w, void (*then)(struct runtime_work *w, int status));
 
 /* Prepares the request's attempt. It removes the remains of a failed start of this attempt, and everything of the

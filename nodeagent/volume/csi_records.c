@@ -105,7 +105,10 @@ int csi_records_add(struct csi_records *r, const struct csi_record *texts, struc
     json_set_str(d, o, "driverName", texts->driver);
     json_set_str(d, o, "attachmentID", texts->attachment);
     json_set_str(d, o, "volumeLifecycleMode", texts->ephemeral ? "Ephemeral" : "Persistent");
-    int rv = host_mkdirs(directory, 0750, reterr);
+    int rv = host_mkdirs(arena_printf(&arena, "%s/pods/%s/volumes/kubernetes.io~csi", r->directory, texts->uid), 0750,
+                         reterr);
+    if (rv == 0)
+        rv = host_mkdirs(directory, 0750, reterr);
     if (rv == 0)
         rv = host_json_write(arena_printf(&arena, "%s/" RECORD_FILE, directory), o, 0600, reterr);
     if (rv == 0)

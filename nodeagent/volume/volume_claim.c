@@ -72,8 +72,7 @@ static int source_take(const struct json *volume, struct arena *arena, struct po
                        "PV %s has volumeMode Block, which is supported only for local and csi volumes", name);
     if (ret->is_block)
         ret->path_type = "BlockDevice";
-    if (ret->kind == POD_VOLUME_CSI)
-        ret->spec_name = name;
+    ret->spec_name = name;
     if (ret->options != NULL)
         ret->options = mount_options(json_at(volume, "spec.mountOptions"), arena);
     ret->is_provisioned = slice_is(provisioner, LOCAL_PATH_PROVISIONER);

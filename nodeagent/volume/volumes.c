@@ -446,3 +446,11 @@ int volumes_source(const struct volumes *v, const struct pod_volume *real, const
 {
     return types[real->kind].source(v, real, ret, reterr);
 }
+
+const char *volumes_data(const struct volumes *v, const struct pod_volume *real)
+{
+    const char *path = own_directory(v, real);
+    if (real->kind == POD_VOLUME_FILES || real->kind == POD_VOLUME_CSI)
+        (void)volumes_source(v, real, &path, NULL); /* these only compute a path */
+    return real->kind == POD_VOLUME_LOCAL && !volumes_is_disk(real) ? real->path : path;
+}

@@ -5,8 +5,9 @@
  *   slow     after either of these: the arguments of a helper process (host.h) for slow work
  *   source   for each container: the source of its bind mount
  *
- * A PVC is first resolved to one of these types. There is no teardown per volume: the pod's own volumes are removed
- * with its directory, mounts disappear with its sandbox, and the node's directories stay. */
+ * A PVC is first resolved to one of these types. There is no teardown per type: the pod's own volumes are removed
+ * with its directory, mounts disappear with its sandbox, and the node's directories stay. kubelet_pod.h shows the
+ * volumes where a kubelet has them. */
 #ifndef NODEAGENT_VOLUME_VOLUMES_H
 #define NODEAGENT_VOLUME_VOLUMES_H
 
@@ -67,5 +68,7 @@ void volumes_id_make(const char *root, struct random *random, char ret[17]);
 
 /* `real` is the result of volumes_resolve. */
 int volumes_source(const struct volumes *v, const struct pod_volume *real, const char **ret, struct err *reterr);
+/* The same path for a volume of the pod's own, or a local, NFS or CSI volume. It creates and changes nothing. */
+const char *volumes_data(const struct volumes *v, const struct pod_volume *real);
 
 #endif

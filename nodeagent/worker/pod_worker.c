@@ -1392,7 +1392,7 @@ static void first_pod(struct pod_worker *w, struct pod *p)
     adopt_resize(w);
     adopt_found(w);
     adopt_restart(w);
-    w->observed.refresh_due = (p->has_files || p->has_claims) && w->observed.sandbox == POD_SANDBOX_READY;
+    w->observed.refresh_due = w->observed.sandbox == POD_SANDBOX_READY; /* older agents left /var/lib/kubelet/pods empty */
     w->observed.terminal = slice_is(phase, "Succeeded") || slice_is(phase, "Failed");
     w->observed.volumes_held = w->o->csi != NULL && csi_holds(w->o->csi, w->uid);
     w->observed.devices_held = devices_holds(w->o->devices, w->uid);

@@ -4,6 +4,7 @@
 # check-all: node
 [ $$ = 1 ] || exec unshare --pid --kill-child --mount-proc --net bash "$0"
 . tests/e2e/lib/lib.sh
+. tests/e2e/lib/kubelet_pods.bash
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_IMAGES=$PWD/build/images
 { ip link set lo up && mount -t tmpfs none /var/log && mount -t tmpfs none /var/lib && mount -t tmpfs none /run && mkdir -p /var/lib/kubelet/seccomp; } || fail "a machine"
@@ -38,6 +39,21 @@ files_are_seen() { # node
     until_true 20 "the machine's config.json" is_warned
     kubectl delete pod confined private --now >/dev/null || fail "delete"
 }
+volumes_are_seen() { # node
+    backup_agent "$1"
+    pod_with_volumes user-of-all "$1"
+    has_kubelet_directory user-of-all
+    pod bidirectional "nodeName: $1, volumes: [{name: v, hostPath: {path: /var/lib/kubelet}}]" \
+        "securityContext: {privileged: true}, volumeMounts: [{name: v, mountPath: /var/lib/kubelet, mountPropagation: Bidirectional}]" true
+    kubectl delete pod bidirectional >/dev/null || fail "delete"
+    has_kubelet_directory user-of-all
+    local uid
+    uid=$(uid_of user-of-all)
+    kubectl delete pod user-of-all >/dev/null || fail "delete"
+    has_left_no_mount "$uid" user-of-all
+    refuse_output "a deleted pod's directory" "$uid" kubectl exec backup -- ls /pods
+    pod_with_volumes survivor "$1" # until `keelson down`
+}
 
 step "nodes that share the machine"
 out=$(keelson up --masters 1 --nodes 2 2>&1) || fail "keelson up: $out"
@@ -56,7 +72,9 @@ long=$(printf 'p%.0s' {1..200})
 pod "$long" "nodeName: node-2" "" true
 expect "a long name is cut" "^255$" "$(kubectl exec two -- sh -c 'cd /var/log/containers && printf %s p* | wc -c')"
 files_are_seen node-1
+volumes_are_seen node-1
 keelson down >/dev/null || fail "down"
+expect "a local volume outlives the cluster" "^local$" "$(cat "$work/volumes/survivor/file")"
 [ "$(machine)" = "$untouched" ] || fail "left on the machine: $(machine)"
 ! on_containerd || exit 0 # whose nodes have mounts of their own in tests
 
@@ -73,6 +91,8 @@ for propagation in private shared; do # the latter is what systemd sets
     expect "the machine's own logs are there, too" "of the machine" "$(kubectl exec shipper -- cat /var/log/syslog)"
     expect "a shipper on the machine" "stdout F hello" "$(cat /var/log/containers/web_*)"
     files_are_seen solo
+    volumes_are_seen solo
+    expect "a backup program on the machine" "^disk$" "$(cat "/var/lib/kubelet/pods/$(uid_of survivor)/volumes/kubernetes.io~empty-dir/disk/file")"
     expect "an import" "^solo: imported docker.io/keelson/demo:1$" "$(keelson image import build/images 2>&1)"
     volume=/var/lib/kubelet/pods/some/volume
     pod driver "nodeName: solo, volumes: [{name: v, hostPath: {path: /var/lib/kubelet}}]" \
@@ -83,6 +103,7 @@ for propagation in private shared; do # the latter is what systemd sets
     pod user "nodeName: solo, volumes: [{name: v, hostPath: {path: $volume-2}}]" "volumeMounts: [{name: v, mountPath: /v}]" true
     expect "a pod sees what is mounted on the machine" "^more$" "$(kubectl exec user -- cat /v/file)"
     keelson down >/dev/null || fail "down"
+    expect "a local volume outlives the cluster" "^local$" "$(cat "$work/volumes/survivor/file")"
     [ "$(machine)" = "$untouched" ] || fail "left on the machine: $(machine)"
     ip link del lan
 done

@@ -2,15 +2,22 @@
 # check-all: node
 # The node agent of the release 15142c97 is replaced by ours while its containers run. They keep running, and exec, resize, refreshed
 # volumes and restarts work for them. That release gave users the group 0: files on existing volumes stay accessible without it as the
-# primary group. Needs root, and the history for tests/released/build.sh.
-old=$(tests/released/build.sh 15142c97) || exit # before the home becomes another
+# primary group. Then the agent is rolled back to that release and to b5602b47, which keep and delete the pods of ours.
+# Needs root, and the history for tests/released/build.sh.
+old=$(tests/released/build.sh 15142c97) && previous=$(tests/released/build.sh b5602b47) || exit # before the home becomes another
 own_mounts=1
 . tests/e2e/lib/lib.sh
+. tests/e2e/lib/kubelet_pods.bash
 own_null_device # the release gives it to the user of each command in a pod
 tools/images.sh build/images >/dev/null && tests/support/configured.sh build/images "$work/images" || fail "the images"
-ours=$bin bin=$work/bin
-cp -r "$old" "$bin"
+ours=${KEELSON_BIN:-$PWD/build/release/bin} programs=$work/programs bin=$work/programs
+cp -r "$old" "$programs"
+if on_containerd; then
+    containerd_bin "$work/wrapped/bin" "" "$work/images"
+    bin=$work/wrapped/bin
+fi
 export KEELSON_IMAGES=$work/images
+agent_becomes() { cp --remove-destination "$1/nodeagent" "$programs/nodeagent" && kill_agent; } # directory of programs
 
 pod() { # name, UID, directory of its hostPath volume
     kubectl apply -f - >/dev/null <<YAML || fail "pod $1"
@@ -33,9 +40,42 @@ YAML
 inside() { kubectl exec "$1" -- sh -c "$2" 2>&1; }
 containers() { kubectl get pods -o 'jsonpath={range .items[*].status.containerStatuses[0]}{.containerID} {.restartCount} {.state}{"\n"}{end}'; }
 
+rollbacks() {
+    local release uid name before
+    for release in "$old" "$previous"; do
+        name=${release##*-} && name=${name:0:8}
+        step "pods of $name get a kubelet's directory, and both releases' pods survive a rollback"
+        agent_becomes "$release"
+        pod_with_volumes "theirs-$name" node-1
+        agent_becomes "$ours"
+        kubectl get pod backup >/dev/null 2>&1 || backup_agent node-1
+        has_kubelet_directory "theirs-$name"
+        pod_with_volumes "ours-$name" node-1
+        has_kubelet_directory "ours-$name"
+        before=$(containers)
+        agent_becomes "$release"
+        for pod in {theirs,ours}-"$name"; do until_true 30 "$pod has its data" has_data "$pod"; done
+        [ "$(containers)" = "$before" ] || fail "containers were restarted: $(containers)"
+        for pod in {theirs,ours}-"$name"; do
+            inside "$pod" 'touch /stop'
+            until_output 30 "$pod has restarted" "^1 true$" kubectl get pod "$pod" -o 'jsonpath={.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready}'
+            has_data "$pod" || fail "the next container of $pod lacks data"
+            uid=$(uid_of "$pod")
+            kubectl delete pod "$pod" --timeout "$((30 * patience))s" >/dev/null || fail "$name does not delete $pod"
+            has_left_no_mount "$uid" "$pod"
+        done
+        agent_becomes "$ours"
+        until_true 20 "the next upgrade removes the directory" test ! -e "$CLUSTER_DIR/data/node-1/kubelet/pods/$uid"
+    done
+}
+
 step "pods of the released agent"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 until_true 20 "the default ServiceAccount" kubectl get serviceaccount default
+if on_containerd; then # which has always chosen the groups itself
+    rollbacks
+    exit
+fi
 kubectl create configmap conf --from-literal=key=old >/dev/null || fail "the ConfigMap"
 mkdir -m 0777 "$work/shared" "$work/own"
 pod writer 1001 shared
@@ -46,8 +86,7 @@ inside writer 'umask 007 && echo first >/host/file' && inside single 'umask 077 
 before=$(containers)
 
 step "the upgrade"
-cp --remove-destination "$ours/nodeagent" "$bin/nodeagent"
-kill_agent
+agent_becomes "$ours"
 until_true 30 "exec works" kubectl exec reader -- true
 expect "a command has its container's group" "^0$" "$(inside reader 'id -G')"
 kubectl patch pod reader --subresource resize -p '{"spec": {"containers": [{"name": "main", "resources": {"limits": {"cpu": "300m", "memory": "64Mi"}, "requests": {"cpu": "300m", "memory": "64Mi"}}}]}}' >/dev/null ||
@@ -84,8 +123,7 @@ until_true 20 "only the new pods have names" has 3 5
 
 step "the rollback"
 replace_agent() {
-    cp --remove-destination "$1/nodeagent" "$bin/nodeagent"
-    kill_agent
+    agent_becomes "$1"
     until_true 30 "exec works" kubectl exec later -- true
 }
 state() { echo "$CLUSTER_DIR/data/node-1/run/$(kubectl get pod "$1" -o 'jsonpath={.metadata.uid}')"; }
@@ -105,4 +143,6 @@ kubectl delete pod owner >/dev/null || fail "delete"
 until_true 20 "it is left" has 2 4
 replace_agent "$ours"
 until_true 20 "it is gone" has 1 3
+kubectl delete pods --all >/dev/null || fail "delete"
+rollbacks
 echo "node_upgrade: passed"

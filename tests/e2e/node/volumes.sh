@@ -8,7 +8,7 @@ step "up"
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 phase_is() { [ "$(kubectl get "$1" -o 'jsonpath={.status.phase}')" = "$2" ]; }
 told() { kubectl get events --no-headers | grep -E "$1"; }
-folder_of() { kubectl get pv "$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')" -o 'jsonpath={.spec.hostPath.path}'; }
+folder_of() { kubectl get pv "$(kubectl get pvc "$1" -o 'jsonpath={.spec.volumeName}')" -o 'jsonpath={.spec.local.path}'; }
 
 claim() { # name, further members of its spec
     kubectl apply -f - >/dev/null <<YAML || fail "apply the claim $1"
@@ -155,6 +155,8 @@ kubectl delete pod swapped writer reader --wait=false >/dev/null || fail "delete
 step "the file system of a local volume grows with its PersistentVolume"
 pod grower "persistentVolumeClaim: {claimName: blank}" "sleep 1000"
 until_true 30 "a pod has it" phase_is pod/grower Running
+until_output 20 "the disk has statistics" '^kubelet_volume_stats_capacity_bytes\{namespace="default",persistentvolumeclaim="blank"\} 1[0-6][0-9]{6}$' \
+    kubectl get --raw /api/v1/nodes/node-1/proxy/metrics
 truncate -s 64M "$work/blank.img" && losetup --set-capacity "${loops[0]}" || fail "enlarge the disk"
 kubectl patch pv blank -p '{"spec":{"capacity":{"storage":"3Gi"}}}' >/dev/null && kubectl label pod grower refresh=now >/dev/null || fail "patch"
 capacity() { kubectl get pvc blank -o 'jsonpath={.status.capacity.storage}'; }

@@ -1,0 +1,252 @@
+/* The mounts of volumes below HOST_KUBELET/pods; see host_expose.h.
+ *
+ *   HOST_KUBELET/pods/UID/volumes/PLUGIN/NAME    a bind mount of the volume
+ *   ROOT/run/UID/anchors/VOLUME                  a peer of that mount point, to which the mount propagates
+ *
+ * The anchor exists for a rollback. Older releases do not know the first mount, but they unmount everything below
+ * ROOT/run/UID when they delete a pod, and that propagates. Otherwise a deleted pod's Secrets would stay in memory, and
+ * its disks mounted.
+ *
+ * Invariant: a mount point is removed only with rmdir(2), so no failure can delete the files of a volume. */
+#include "common/base.h"
+#include "nodeagent/host/host_expose.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/encoding/json.h"
+#include "common/mem.h"
+#include "nodeagent/host/host.h"
+#include "nodeagent/host/host_linux_parts.h"
+
+#define LIST_BYTES_MAX ((size_t)4 * 1024 * 1024)
+#define STACKED_MOUNTS_MAX 16
+#define CSI_PLUGIN "kubernetes.io~csi" /* the drivers mount and unmount these */
+
+bool host_is_same_file(const char *a, const char *b)
+{
+    struct statx x, y;
+    return statx(AT_FDCWD, a, AT_STATX_DONT_SYNC, STATX_INO, &x) == 0 &&
+           statx(AT_FDCWD, b, AT_STATX_DONT_SYNC, STATX_INO, &y) == 0 && x.stx_ino == y.stx_ino &&
+           x.stx_dev_major == y.stx_dev_major && x.stx_dev_minor == y.stx_dev_minor;
+}
+
+int host_hard_link(const char *file, const char *path, struct err *reterr)
+{
+    if (host_is_same_file(file, path))
+        return 0;
+    (void)unlink(path); /* link reports what matters */
+    return link(file, path) == 0 ? 0 : err_set_errno(reterr, errno, "link %s to %s", path, file);
+}
+
+/* --- withdrawing --- */
+
+static int mount_point_remove(const char *path, struct err *reterr)
+{
+    for (int i = 0; i < STACKED_MOUNTS_MAX && umount2(path, MNT_DETACH | UMOUNT_NOFOLLOW) == 0; i++)
+        ;
+    return rmdir(path) == 0 || errno == ENOENT ? 0 : err_set_errno(reterr, errno, "remove the mount point %s", path);
+}
+
+struct walk {
+    const char *directory;
+    int status;
+    struct err *reterr;
+};
+
+/* A missing directory has no entries. */
+static int walk(const char *directory, void (*each)(void *arg, const char *name), struct err *reterr)
+{
+    struct walk w = {.directory = directory, .reterr = reterr};
+    (void)host_list(directory, each, &w, NULL);
+    return w.status;
+}
+
+static void on_mount_point(void *arg, const char *name)
+{
+    struct walk *w = arg;
+    char *path SCOPED_TEXT = mem_printf("%s/%s", w->directory, name);
+    const int rv = mount_point_remove(path, w->reterr);
+    w->status = rv < 0 ? rv : w->status;
+}
+
+static void on_plugin(void *arg, const char *name)
+{
+    struct walk *w = arg;
+    char *path SCOPED_TEXT = mem_printf("%s/%s", w->directory, name);
+    const int rv = strcmp(name, CSI_PLUGIN) == 0 ? 0 : walk(path, on_mount_point, w->reterr);
+    w->status = rv < 0 ? rv : w->status;
+}
+
+/* False in a process that is not among the node's mounts. */
+static bool has_node_mounts(const char *root)
+{
+    char *own SCOPED_TEXT = mem_printf("%s/kubelet/pods", root);
+    return host_is_same_file(own, HOST_KUBELET "/pods");
+}
+
+int host_expose_withdraw(const char *root, const char *uid, struct err *reterr)
+{
+    char *anchors SCOPED_TEXT = mem_printf("%s/run/%s/anchors", root, uid);
+    char *volumes SCOPED_TEXT = mem_printf(HOST_KUBELET "/pods/%s/volumes", uid);
+    const int first = walk(anchors, on_mount_point, reterr);
+    const int second = has_node_mounts(root) ? walk(volumes, on_plugin, reterr) : 0;
+    return second < 0 ? second : first;
+}
+
+static void on_empty(void *arg, const char *name)
+{
+    const struct walk *w = arg;
+    char *path SCOPED_TEXT = mem_printf("%s/%s", w->directory, name);
+    (void)rmdir(path); /* it stays while it has a CSI volume */
+}
+
+/* No mount propagates to the node's directory, so the trees that this removes there have none. */
+int host_expose_remove(const char *root, const char *uid, struct err *reterr)
+{
+    static const char *const own[] = {"etc-hosts", "containers", "plugins", "volumeDevices"};
+    char *pod SCOPED_TEXT = mem_printf("%s/kubelet/pods/%s", root, uid);
+    char *volumes SCOPED_TEXT = mem_printf("%s/volumes", pod);
+    int rv = host_expose_withdraw(root, uid, reterr);
+    for (size_t i = 0; i < ARRAY_LEN(own); i++) {
+        char *path SCOPED_TEXT = mem_printf("%s/%s", pod, own[i]);
+        const int removed = host_remove_tree(path, reterr);
+        rv = removed < 0 ? removed : rv;
+    }
+    (void)walk(volumes, on_empty, NULL);
+    (void)rmdir(volumes); /* csi_records_remove removes what is left */
+    (void)rmdir(pod);
+    return rv;
+}
+
+static void on_pod(void *arg, const char *uid)
+{
+    const char *root = arg;
+    struct host_stat st;
+    char *directory SCOPED_TEXT = mem_printf("%s/run/%s", root, uid);
+    if (host_stat(directory, &st) == ERR_NOT_FOUND)
+        (void)host_expose_remove(root, uid, NULL); /* the next agent tries again */
+}
+
+void host_expose_sweep(const char *root)
+{
+    char *pods SCOPED_TEXT = mem_printf("%s/kubelet/pods", root);
+    (void)host_list(pods, on_pod, (void *)root, NULL); /* a new node has none */
+}
+
+/* --- exposing --- */
+
+struct exposing {
+    const char *uid, *pod_directory;
+    int sandbox, node_mounts;
+    bool has_anchors;
+};
+
+/* Older releases find the mounts below a directory by comparing paths, which fails if it is behind a symbolic link.
+ * An anchor would then keep them from deleting the pod. */
+static bool is_canonical(const char *path)
+{
+    char *real = realpath(path, NULL);
+    const bool is = real != NULL && strcmp(real, path) == 0;
+    free(real);
+    return is;
+}
+
+/* Returns a detached copy of the mount at `source` among the pod's mounts, or an error. The copy is private, so that
+ * unmounting it never reaches a mount below the source. */
+static int source_get(const struct exposing *e, const char *source, bool read_only, struct err *reterr)
+{
+    struct mount_attr attributes = {.attr_set = read_only ? MOUNT_ATTR_RDONLY : 0, .propagation = MS_PRIVATE};
+    int rv = host_memory_join(e->sandbox, reterr);
+    if (rv < 0)
+        return rv;
+    const int tree = open_tree(AT_FDCWD, source, OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    if (tree < 0 || mount_setattr(tree, "", AT_EMPTY_PATH, &attributes, sizeof attributes) != 0)
+        rv = err_set_errno(reterr, errno, "clone the mount of %s", source);
+    if (setns(e->node_mounts, CLONE_NEWNS) != 0)
+        rv = err_set_errno(reterr, errno, "return to the node's mount namespace");
+    if (rv < 0)
+        scoped_fd_close(&tree);
+    return rv < 0 ? rv : tree;
+}
+
+/* The copy on the anchor is read-only, so that a release that removes ROOT/run/UID cannot delete through it. */
+static int target_mount(int tree, const char *target, const char *anchor, struct err *reterr)
+{
+    int rv = host_mkdirs(target, 0750, reterr);
+    if (rv == 0 && anchor != NULL)
+        rv = host_mkdirs(anchor, 0700, reterr);
+    if (rv < 0)
+        return rv;
+    if ((anchor != NULL && mount(target, anchor, NULL, MS_BIND, NULL) != 0) ||
+        move_mount(tree, "", AT_FDCWD, target, MOVE_MOUNT_F_EMPTY_PATH) != 0 ||
+        (anchor != NULL && mount("none", anchor, NULL, MS_BIND | MS_REMOUNT | MS_RDONLY, NULL) != 0))
+        return err_set_errno(reterr, errno, "mount %s", target);
+    return 0;
+}
+
+/* After a failure the target is missing. An empty directory would make a backup succeed without the data. */
+static int volume_expose(const struct exposing *e, const struct json *volume, struct err *reterr)
+{
+    const char *name = json_string_at(volume, "name").data, *source = json_string_at(volume, "source").data;
+    struct slice below = json_string_at(volume, "target");
+    if (name == NULL || source == NULL || below.size == 0)
+        return err_set(reterr, ERR_CORRUPT, HOST_EXPOSED ".json has an invalid format");
+    char *target SCOPED_TEXT = mem_printf(HOST_KUBELET "/pods/%s/volumes/%s", e->uid, below.data);
+    char *plugin SCOPED_TEXT = mem_slice_dup(slice_of(target, (size_t)(strrchr(target, '/') - target)));
+    char *anchor SCOPED_TEXT = mem_printf("%s/anchors/%s", e->pod_directory, name);
+    (void)mount_point_remove(anchor, NULL); /* of an earlier sandbox; the new mount covers what stays */
+    (void)mount_point_remove(target, NULL);
+    const int tree SCOPED_FD = source_get(e, source, json_bool_at(volume, "readOnly", false), reterr);
+    int rv = tree < 0 ? tree : host_mkdirs(plugin, (unsigned)json_int_at(volume, "mode", 0750), reterr);
+    if (rv == 0)
+        rv = target_mount(tree, target, e->has_anchors ? anchor : NULL, reterr);
+    if (rv < 0) {
+        (void)mount_point_remove(anchor, NULL);
+        (void)mount_point_remove(target, NULL);
+    }
+    return rv < 0 ? err_wrap(reterr, rv, "volume %s is missing in " HOST_KUBELET "/pods", name) : 0;
+}
+
+/* Otherwise the first container that uses such a volume would mount it, over the directory that is exposed here. */
+static int memory_mount(const struct exposing *e, struct err *reterr)
+{
+    int rv = host_memory_join(e->sandbox, reterr);
+    if (rv == 0)
+        rv = host_memory_volumes_mount(e->pod_directory, reterr);
+    if (setns(e->node_mounts, CLONE_NEWNS) != 0)
+        rv = err_set_errno(reterr, errno, "return to the node's mount namespace");
+    return rv;
+}
+
+int host_expose_main(int argc, char **argv)
+{
+    struct err err;
+    struct json *list = NULL;
+    if (argc != 4)
+        return 2;
+    char *directory SCOPED_TEXT = mem_printf("%s/run/%s", argv[1], argv[2]);
+    const int node_mounts SCOPED_FD = host_machine_mounts(&err);
+    const struct exposing e = {.uid = argv[2],
+                               .pod_directory = directory,
+                               .sandbox = (int)strtol(argv[3], NULL, 10),
+                               .node_mounts = node_mounts,
+                               .has_anchors = is_canonical(directory)};
+    struct json_doc *d = json_doc_new();
+    int rv = node_mounts < 0 ? node_mounts : memory_mount(&e, &err);
+    if (rv == 0)
+        rv = host_list_read(directory, HOST_EXPOSED, LIST_BYTES_MAX, d, &list, &err);
+    if (rv < 0)
+        (void)fprintf(stderr, "%s\n", err.message);
+    for (struct json_iterator at = json_iterate(list); json_next(&at);)
+        if (volume_expose(&e, at.value, &err) < 0)
+            (void)fprintf(stderr, "%s\n", err.message);
+    json_doc_free(d);
+    return 0;
+}
