@@ -162,6 +162,24 @@ const actions = {
     await run.until(isDone, 'resized');
     flatten(run.facts, 'resized', run.pod.status.containerStatuses);
   },
+  // The pod has the host's directories below /host. Other pods' entries are left out, and random names get their role.
+  async host(run) {
+    const { uid, name } = run.pod.metadata,
+      id = statuses(run.pod)[0].containerID.split('://')[1],
+      seen = { ...run, facts: {} };
+    const directories = [`lib/kubelet/pods/${uid}`, `log/pods/default_${name}_${uid}`, 'log/containers'].map(path => `look /host/var/${path}`);
+    await actions.exec(seen, ['quiet', ...directories, 'look /host/etc/cni/net.d', 'own-cgroup', 'own-network /host/var/run/netns'].join(';'));
+    const named = text =>
+      text
+        .replaceAll(uid, 'UID')
+        .replaceAll(id, 'CONTAINER_ID')
+        .replace(/(?<=containers\/main\/)[0-9a-f]{8}$/, 'RANDOM')
+        .replace(/(?<=net\.d\/10-)\w+/, 'NAME')
+        .replace(/(?<=^cni-)[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/, 'RANDOM');
+    const isOwn = key => !key.includes('/log/containers/') || key.includes(`/${name}_`);
+    for (const [key, value] of Object.entries(seen.facts))
+      if (isOwn(key) && !/^exec content \/host\/(var\/log|etc\/cni)/.test(key)) run.facts[named(key)] = named(value);
+  },
   cgroups(run) {
     const qos = { Guaranteed: '', Burstable: 'burstable/', BestEffort: 'besteffort/' }[run.pod.status.qosClass];
     readCgroup(run.facts, 'pod cgroup', `${run.node.cgroup}/kubepods/${qos}pod${run.pod.metadata.uid}`);

@@ -528,6 +528,38 @@ each('claim', { plain: [], group: [false, grouped], 'read-only': [true, grouped]
   mounted({ persistentVolumeClaim: { claimName: `local-${name}`, readOnly } }, {}, { ...more, objects: local(`local-${name}`) }),
 );
 
+// What a node agent of another project finds on the host about a pod, here about its own.
+const everyVolume = {
+  disk: { emptyDir: {} },
+  memory: { emptyDir: { medium: 'Memory', sizeLimit: '1Mi' } },
+  config: { configMap: { name: 'config', items: [{ key: 'a', path: 'a' }] } },
+  secret: { secret: { secretName: 'secret', items: [{ key: 'a', path: 'a' }] } },
+  projected: { projected: { sources: [{ configMap: { name: 'config', items: [{ key: 'b', path: 'b' }] } }] } },
+  downward: { downwardAPI: { items: [{ path: 'name', fieldRef: { fieldPath: 'metadata.name' } }] } },
+  claim: { persistentVolumeClaim: { claimName: 'local-agent' } },
+};
+const hostDirectories = { pods: '/var/lib/kubelet/pods', logs: '/var/log', netns: '/var/run/netns', cni: '/etc/cni/net.d' };
+pod('host-agent', {
+  alone: true,
+  objects: local('local-agent'),
+  spec: {
+    volumes: [
+      ...Object.entries(everyVolume).map(([name, source]) => ({ name, ...source })),
+      ...Object.entries(hostDirectories).map(([name, path]) => ({ name, hostPath: { path } })),
+    ],
+  },
+  main: {
+    securityContext: { privileged: true },
+    volumeMounts: [
+      ...Object.keys(everyVolume).map(name => ({ name, mountPath: `/v/${name}` })),
+      ...Object.entries(hostDirectories).map(([name, path]) => ({ name, mountPath: `/host${path}`, mountPropagation: 'HostToContainer' })),
+    ],
+  },
+  probe: 'quiet;append /v/disk/file written;append /v/memory/file written;wait',
+  until: 'waiting',
+  then: [['host']],
+});
+
 // --- resources ---
 
 const running = { until: 'waiting', then: [['cgroups']] };

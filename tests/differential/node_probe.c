@@ -223,6 +223,31 @@ static void step_exit(const char *code) { exit((int)number(code)); }
 static void step_open(const char *path) { fact("open", path, outcome(open(path, O_RDONLY | O_NONBLOCK))); }
 static void step_nothing(const char *word) { (void)word; }
 
+/* The last two names of its cgroup's path. */
+static void step_own_cgroup(const char *word)
+{
+    (void)word;
+    for (char *rest = slurp("/proc/self/cgroup"), *line; (line = strsep(&rest, "\n")) != NULL;)
+        if (strstr(line, "/pod") != NULL) {
+            fact("own cgroup", "", strstr(line, "/pod"));
+            return;
+        }
+}
+
+/* The file in `directory` on which its network namespace is mounted. */
+static void step_own_network(const char *directory)
+{
+    struct stat own, st;
+    char path[PATH_BYTES];
+    struct dirent **entries;
+    const int count = stat("/proc/self/ns/net", &own) == 0 ? scandir(directory, &entries, NULL, alphasort) : 0;
+    for (int i = 0; i < count; i++) {
+        (void)snprintf(path, sizeof path, "%s/%s", directory, entries[i]->d_name);
+        if (stat(path, &st) == 0 && st.st_dev == own.st_dev && st.st_ino == own.st_ino)
+            fact("own network", "", entries[i]->d_name);
+    }
+}
+
 static void step_create(const char *path)
 {
     fact("create", path, outcome(open(path, O_WRONLY | O_CREAT, 0666)));
@@ -447,15 +472,26 @@ static void step_wait(const char *word)
 static const struct {
     const char *name;
     void (*run)(const char *word);
-} steps[] = {{"quiet", step_nothing}, {"look", step_look},
-             {"open", step_open},     {"create", step_create},
-             {"exit", step_exit},     {"sleep", step_sleep},
-             {"out", step_out},       {"err", step_err},
-             {"append", step_append}, {"fail-once", step_fail_once},
-             {"await", step_await},   {"crash", step_crash},
-             {"eat", step_eat},       {"child-eats", step_child_eats},
-             {"calls", step_calls},   {"network", step_network},
-             {"serve", step_serve},   {"wait", step_wait}};
+} steps[] = {{"quiet", step_nothing},
+             {"look", step_look},
+             {"open", step_open},
+             {"create", step_create},
+             {"exit", step_exit},
+             {"sleep", step_sleep},
+             {"out", step_out},
+             {"err", step_err},
+             {"append", step_append},
+             {"fail-once", step_fail_once},
+             {"await", step_await},
+             {"crash", step_crash},
+             {"eat", step_eat},
+             {"child-eats", step_child_eats},
+             {"calls", step_calls},
+             {"network", step_network},
+             {"serve", step_serve},
+             {"wait", step_wait},
+             {"own-cgroup", step_own_cgroup},
+             {"own-network", step_own_network}};
 
 int main(int argc, char **argv)
 {

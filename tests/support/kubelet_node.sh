@@ -19,10 +19,10 @@ jq -n --arg server "${flag[apiservers]%%,*}" --arg ca "${flag[ca]}" --arg cert "
     clusters: [{name: "c", cluster: {server: $server, "certificate-authority": $ca}}], users: [{name: "u", user: {"client-certificate": $cert, "client-key": $key}}],
     contexts: [{name: "c", context: {cluster: "c", user: "u"}}]}' >"$folder/kubeconfig"
 jq -n --arg endpoint "${flag['container-runtime-endpoint']}" --arg root "/${flag['cgroup-root']:-keelson}" --arg ca "${flag[ca]}" --arg cert "${flag['server-cert']}" --arg key "${flag['server-key']}" --arg plugins "$folder/plugins" --arg dns "${flag['cluster-dns']%%,*}" --argjson pods "${KEELSON_MAX_PODS:-110}" \
-    --arg resolver "${flag['resolv-conf']:-${KEELSON_RESOLV_CONF:-/etc/resolv.conf}}" --argjson pids "${KEELSON_POD_MAX_PIDS:--1}" --arg logs "${flag[root]}/logs/pods" '{
+    --arg resolver "${flag['resolv-conf']:-${KEELSON_RESOLV_CONF:-/etc/resolv.conf}}" --argjson pids "${KEELSON_POD_MAX_PIDS:--1}" '{
     apiVersion: "kubelet.config.k8s.io/v1beta1", kind: "KubeletConfiguration", containerRuntimeEndpoint: $endpoint, cgroupDriver: "cgroupfs", cgroupRoot: $root,
     authentication: {x509: {clientCAFile: $ca}}, tlsCertFile: $cert, tlsPrivateKeyFile: $key, failSwapOn: false, maxPods: $pods, volumePluginDir: $plugins, clusterDNS: [$dns], clusterDomain: "cluster.local",
-    resolvConf: $resolver, podPidsLimit: $pids, podLogsDir: $logs, enforceNodeAllocatable: [], evictionHard: {"memory.available": "100Mi"}, imageGCHighThresholdPercent: 100}' >"$folder/config"
+    resolvConf: $resolver, podPidsLimit: $pids, enforceNodeAllocatable: [], evictionHard: {"memory.available": "100Mi"}, imageGCHighThresholdPercent: 100}' >"$folder/config"
 hierarchies=(/sys/fs/cgroup/*/)
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then # on cgroup v2 with all controllers
     hierarchies=(/sys/fs/cgroup) above=/sys/fs/cgroup
@@ -35,8 +35,8 @@ for hierarchy in "${hierarchies[@]}"; do # it wants those of pods to be there
     [ ! -e "$hierarchy/cgroup.procs" ] || mkdir -p "$hierarchy/${flag['cgroup-root']:-keelson}"
 done
 # A kubelet sets these for the whole machine unless it finds its values there, and writes below /var. It gets stand-ins.
-mkdir -p "$folder/sysctls" /var/lib/kubelet
-mount -t tmpfs logs /var/log && mount -t tmpfs kubelet /var/lib/kubelet
+mkdir -p "$folder"/{sysctls,root} "${flag[root]}/logs" /var/lib/kubelet
+mount --bind "${flag[root]}/logs" /var/log && mount --bind "$folder/root" /var/lib/kubelet
 for setting in vm/overcommit_memory=1 vm/panic_on_oom=0 kernel/panic=10 kernel/panic_on_oops=1 kernel/keys/root_maxkeys=1000000 kernel/keys/root_maxbytes=25000000; do
     name=${setting%=*}
     echo "${setting#*=}" >"$folder/sysctls/${name//\//.}"
@@ -44,6 +44,6 @@ done
 # shellcheck disable=SC2016 # for the inner shell
 exec unshare --mount --propagation unchanged bash -ec 'mount --make-rprivate /proc
     for file in "$0"/*; do name=${file##*/} && mount --bind "$file" "/proc/sys/${name//.//}"; done
-    exec "$@"' "$folder/sysctls" "$KUBELET" --kubeconfig "$folder/kubeconfig" --config "$folder/config" --root-dir "$folder/root" --cert-dir "$folder/pki" \
+    exec "$@"' "$folder/sysctls" "$KUBELET" --kubeconfig "$folder/kubeconfig" --config "$folder/config" --cert-dir "$folder/pki" \
     --hostname-override "${flag[name]}" --node-ip "${flag['node-ip']%%,*}" \
     --image-credential-provider-config "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_CONFIG:-}" --image-credential-provider-bin-dir "${KEELSON_IMAGE_CREDENTIAL_PROVIDER_BIN_DIR:-}"

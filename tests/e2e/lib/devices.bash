@@ -13,11 +13,10 @@ own_mounts=1
 . tests/e2e/lib/lib.sh
 mount -t tmpfs run /run && mkdir /run/cdi || fail "a private /run/cdi"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
-kubelet_root=/var/lib/kubelet
 if on_kubelet; then
     . tests/e2e/lib/containerd.bash
     containerd_bin "$work/bin" tests/support/kubelet_node.sh
-    bin=$work/bin kubelet_root=$CLUSTER_DIR/data/node-1/kubelet/root
+    bin=$work/bin
 fi
 
 # A loop device that is detached while it is open goes with its last descriptor, also if the test is killed.
@@ -54,8 +53,8 @@ put() { mkdir -p "$work/${1%/*}" && echo "$2" >"$work/new" && mv "$work/new" "$w
 calls() { grep -h "/$2 " "$work/$1/calls"; }                                                                  # NAME, method
 driver() {                                                                                                    # NAME, mode, resource or driver name
     local volumes='' mounts='' i=0 pair
-    for pair in "/var/lib/kubelet/device-plugins:/var/lib/kubelet/device-plugins" "$kubelet_root/plugins_registry:/var/lib/kubelet/plugins_registry" \
-        "$kubelet_root/pod-resources:/var/lib/kubelet/pod-resources" "$work/$1:/data" "$driver_program:/driver" /lib:/lib /lib64:/lib64; do
+    for pair in "/var/lib/kubelet/device-plugins:/var/lib/kubelet/device-plugins" "/var/lib/kubelet/plugins_registry:/var/lib/kubelet/plugins_registry" \
+        "/var/lib/kubelet/pod-resources:/var/lib/kubelet/pod-resources" "$work/$1:/data" "$driver_program:/driver" /lib:/lib /lib64:/lib64; do
         volumes+="{name: v$((i += 1)), hostPath: {path: $(realpath -ms "${pair%:*}")}}, " mounts+="{name: v$i, mountPath: ${pair#*:}}, "
     done
     pod "$1" "$(container main "volumeMounts: [$mounts]" "exec /driver $2 $3 /data")" "restartPolicy: Never, volumes: [$volumes]"
