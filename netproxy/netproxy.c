@@ -20,6 +20,7 @@
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/transition.h"
+#include "common/uv/uv_port_probe.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
@@ -36,6 +37,7 @@
 #include "netproxy/services/health_ports.h"
 #include "netproxy/services/iptables.h"
 #include "netproxy/services/model.h"
+#include "netproxy/services/node_balancer.h"
 #include "netproxy/netproxy.h"
 #include "netproxy/services/relays.h"
 #include "netproxy/routes/routes.h"
@@ -80,7 +82,7 @@ struct netproxy {
     struct timer settle, again; /* again: a failed preparation */
     struct timer forget;        /* connections that lead past what changed */
     struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
-    struct informer *node;   /* NULL: nobody asks for its zone yet */
+    struct informer *node;   /* NULL: no Service needs its zone or addresses yet */
     char *node_zone;         /* that the node says; NULL: none */
     unsigned unsynced, open; /* open: informers and the server */
     struct changed_services watched;
@@ -103,6 +105,7 @@ struct netproxy {
     bool inspects_again;  /* a repair has failed */
     uint64_t repairs;
     struct announcer *announcer;
+    struct node_balancer node_balancer;
     struct enforcer *enforcer; /* NULL: disabled, or not confirmed yet */
     struct warnings warnings;
     struct health_ports *health_ports;
@@ -202,6 +205,7 @@ static void put_rules(struct netproxy *n, struct stack *s, struct slice key, con
         .skip_address = n->dns_address[0] == '\0' || s->family != family_of(n->dns_address) ? NULL : n->dns_address,
         .zone = n->node_zone,
         .family = s->family,
+        .on_node = &n->node_balancer.served,
     };
     model_rules(&in, &rules);
     rule_table_put(&s->book, key, &rules,
@@ -211,6 +215,18 @@ static void put_rules(struct netproxy *n, struct stack *s, struct slice key, con
              in_iptables(n, s) ? (void *)n : s->backend);
 }
 
+static void choose_node_ports(struct netproxy *n, struct slice key, const struct object *o, const struct json *service)
+{
+    const uint16_t taken = node_balancer_put(&n->node_balancer, key, service);
+    if (taken == 0)
+        return;
+    char *message = mem_printf("A program on the node %s uses port %u, so that node does not serve it. Stop the program, or choose another port.",
+                               n->node_name, taken);
+    log_warn(n->env->log, "a program of the host uses a port of a LoadBalancer Service", "service=%s port=%u", o->key, taken);
+    warnings_post(&n->warnings, o, &(struct warning){"v1", "Service", "PortConflict", message});
+    mem_free(message);
+}
+
 static void update_service(struct netproxy *n, struct slice key, const struct changed_service *s)
 {
     struct json_doc *d = json_doc_new_in(&n->pool);
@@ -218,13 +234,14 @@ static void update_service(struct netproxy *n, struct slice key, const struct ch
     const struct json **slices = mem_alloc((s->slice_count + 1) * sizeof *slices);
     for (size_t i = 0; i < s->slice_count; i++)
         slices[i] = object_tree(s->slices[i], d);
+    if (has_part(n, PART_SERVICE_PROXY))
+        choose_node_ports(n, key, s->service, service);
     for (size_t i = 0; i < n->stack_count && has_part(n, PART_SERVICE_PROXY); i++)
         put_rules(n, &n->stacks[i], key, service, slices, s->slice_count);
-    const bool is_dns = n->dns_address[0] != '\0' && slice_is(key, "kube-system/kube-dns");
-    if (is_dns)
+    if (n->dns_address[0] != '\0' && slice_is(key, "kube-system/kube-dns"))
         follow_dns_endpoints(n, slices, s->slice_count);
-    if (n->dns != NULL) /* its endpoints would replace the nodes' own names in reverse lookups */
-        dns_process_put(n->dns, key, is_dns ? &(struct changed_service){.service = s->service} : s);
+    if (n->dns != NULL)
+        dns_process_put(n->dns, key, s);
     announcer_put(n->announcer, key, service);
     if (has_part(n, PART_SERVICE_PROXY))
         health_ports_put(n->health_ports, key, service, slices, s->slice_count);
@@ -407,12 +424,17 @@ static void warn_of_excess(struct netproxy *n, const struct object *service)
     json_doc_free(d);
 }
 
-static void service_changed(void *arg, struct object *old, struct object *new)
+static void synced(void *arg)
 {
     struct netproxy *n = arg;
-    if (new != NULL && new->json->size > MODEL_SMALL_SERVICE_BYTES)
-        warn_of_excess(n, new);
-    changed_services_put_service(&n->watched, old, new);
+    if (--n->unsynced == 0 && n->state == NETPROXY_SERVING)
+        loop_timer_start(&n->env->loop, &n->settle, 0);
+}
+
+static void update_all(void *arg)
+{
+    struct netproxy *n = arg;
+    changed_services_all(&n->watched);
     start_update(n);
 }
 
@@ -420,42 +442,52 @@ static void node_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
     struct slice zone = new == NULL ? (struct slice){0} : object_label(new, SLICE("topology.kubernetes.io/zone"));
+    struct json_doc *d = json_doc_new();
+    const bool moved = node_balancer_set_node(&n->node_balancer, new == NULL ? NULL : object_tree(new, d));
+    json_doc_free(d);
     (void)old;
-    if (slice_equal(zone, slice_str(n->node_zone)))
+    if (!moved && slice_equal(zone, slice_str(n->node_zone)))
         return;
     mem_free(n->node_zone);
     n->node_zone = zone.size == 0 ? NULL : mem_slice_dup(zone);
-    changed_services_all(&n->watched);
-    start_update(n);
+    update_all(n);
 }
 
-/* The node's zone is of use only where endpoints are meant for one; each watch of each node costs the apiservers memory. */
-static void learn_zone(struct netproxy *n)
+/* The Node is watched once an object has `sign` in its text: each watch of each node costs the apiservers memory. At the
+ * start it is awaited, because the first commit replaces an earlier netproxy's rules. */
+static void learn_node_for(struct netproxy *n, const struct object *o, const char *sign)
 {
+    if (n->node != NULL || o == NULL || memmem(o->json->data, o->json->size, sign, strlen(sign)) == NULL)
+        return;
     char *itself = mem_printf("metadata.name=%s", n->node_name);
+    const bool is_awaited = n->unsynced > 0;
     n->open++;
+    n->unsynced += is_awaited;
     n->node = informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
                                                                  .field_selector = itself,
-                                                                 .reduce = reduce_zone,
+                                                                 .reduce = reduce_own_node,
                                                                  .changed = node_changed,
+                                                                 .synced = is_awaited ? synced : NULL,
                                                                  .arg = n});
     mem_free(itself);
+}
+
+static void service_changed(void *arg, struct object *old, struct object *new)
+{
+    struct netproxy *n = arg;
+    if (new != NULL && new->json->size > MODEL_SMALL_SERVICE_BYTES)
+        warn_of_excess(n, new);
+    changed_services_put_service(&n->watched, old, new);
+    learn_node_for(n, new, NODE_BALANCER_CONDITION);
+    start_update(n);
 }
 
 static void slice_changed(void *arg, struct object *old, struct object *new)
 {
     struct netproxy *n = arg;
     changed_services_put_slice(&n->watched, old, new);
-    if (n->node == NULL && new != NULL && memmem(new->json->data, new->json->size, "\"hints\"", strlen("\"hints\"")) != NULL)
-        learn_zone(n);
+    learn_node_for(n, new, "\"hints\"");
     start_update(n);
-}
-
-static void synced(void *arg)
-{
-    struct netproxy *n = arg;
-    if (--n->unsynced == 0 && n->state == NETPROXY_SERVING)
-        loop_timer_start(&n->env->loop, &n->settle, 0);
 }
 
 static bool is_applied(void *arg) { return ((const struct netproxy *)arg)->applied; }
@@ -581,6 +613,8 @@ static void watch_api(struct netproxy *n)
     n->unsynced = 1u + needs_slices + n->is_provisional;
     n->open += 5u + needs_slices;
     warnings_init(&n->warnings, n->env, n->client);
+    n->node_balancer = (struct node_balancer){.env = n->env, .is_in_use = port_is_in_use, .changed = update_all, .arg = n};
+    node_balancer_init(&n->node_balancer);
     if (n->node_ip != NULL)
         log_warn(n->env->log, "in this proxy mode, NetworkPolicies see the node's address instead of the address of a Service's client", "node=%s", n->node_name);
     if (n->node_ip != NULL && n->ipvs_scheduler == NULL)
@@ -667,8 +701,7 @@ static void dns_listening(void *arg)
     serve_dns_endpoint(n);
     if ((n->returning & PART_DNS) != 0)
         forget_other_dns(n);
-    changed_services_all(&n->watched);
-    start_update(n);
+    update_all(n);
 }
 
 /* A DNS server that cannot listen is retried, and does not hold up the rules of Services. */
@@ -1139,6 +1172,7 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     if (n->firewall != NULL)
         firewall_close(n->firewall, part_closed, n);
     if (n->services != NULL) {
+        node_balancer_release(&n->node_balancer);
         warnings_close(&n->warnings, part_closed, n);
         informer_close(n->services, part_closed, n);
         if (n->slices != NULL)

@@ -4,13 +4,14 @@
 #include "common/kube/client/reduce.h"
 #include "netproxy/reduce.h"
 
-static const struct reduce_field zone_fields[] = {
+static const struct reduce_field own_node_fields[] = {
     REDUCE_IDENTITY,
     {.path = "metadata.labels"},
+    {.path = "status.addresses"},
 };
-static const struct reduction zone_table = {REDUCE_FIELDS(zone_fields)};
+static const struct reduction own_node_table = {REDUCE_FIELDS(own_node_fields)};
 
-void reduce_zone(struct slice json, struct buf *out) { reduce_write(&zone_table, json, out); }
+void reduce_own_node(struct slice json, struct buf *out) { reduce_write(&own_node_table, json, out); }
 
 static const struct reduce_field address_fields[] = {
     REDUCE_IDENTITY,

@@ -1,12 +1,12 @@
 /* Reductions for netproxy.c's informers. Of a Service or EndpointSlice they keep what the model and the DNS zone read,
- * about a third of the text. Of a Node they keep only the labels. */
+ * about a third of the text. Of a Node they keep the addresses, and of this node also the labels. */
 #ifndef NETPROXY_REDUCE_H
 #define NETPROXY_REDUCE_H
 
 #include "common/base.h"
 #include "common/buf.h"
 
-void reduce_zone(struct slice json, struct buf *out); /* takes a Node */
+void reduce_own_node(struct slice json, struct buf *out);
 void reduce_node_addresses(struct slice json, struct buf *out);
 void reduce_service(struct slice json, struct buf *out);
 void reduce_endpoint_slice(struct slice json, struct buf *out);

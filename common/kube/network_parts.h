@@ -10,6 +10,12 @@
 #define NETWORK_PARTS_NO_DNS "disable.dns"
 #define NETWORK_PARTS_NO_SERVICE_PROXY "disable.serviceProxy"
 #define NETWORK_PARTS_NO_NETWORK_POLICY "disable.networkPolicy"
+#define NETWORK_PARTS_NODE_BALANCER "nodeLoadBalancer"
+
+/* The condition of a LoadBalancer Service that the nodes serve on their own addresses, and the label of a Node that
+ * does not. */
+#define NODE_BALANCER_CONDITION "keelson.io/NodeAddresses"
+#define NODE_BALANCER_EXCLUDED "node.kubernetes.io/exclude-from-external-load-balancers"
 
 /* netproxy serves its health at the spare port while kube-proxy may need the usual one. */
 #define NETPROXY_HEALTH_PORT 10256

@@ -55,19 +55,12 @@ struct choice {
     struct map nodes;       /* their names */
 };
 
-/* A kubelet's node and a hollow one have no netproxy. */
-static bool has_netproxy(const struct object *node)
-{
-    return slice_has_suffix(node_pick(node, "status.nodeInfo.kubeletVersion"), SLICE("+keelson\""));
-}
-
 static void consider(void *arg, struct object *node)
 {
     struct choice *c = arg;
     char text[IP_TEXT_MAX];
-    if (node == NULL || c->nodes.size == ENDPOINTS_MAX || node->ready != OBJECT_READY || node->deleting ||
-        map_get(&c->nodes, node->name) != NULL || !has_netproxy(node) ||
-        !node_address_find(node, "InternalIP", c->family, text))
+    if (node == NULL || c->nodes.size == ENDPOINTS_MAX || !node_can_serve(node) ||
+        map_get(&c->nodes, node->name) != NULL || !node_address_find(node, "InternalIP", c->family, text))
         return;
     struct json *address = json_new_object(c->doc);
     json_set_str(c->doc, address, "ip", text);

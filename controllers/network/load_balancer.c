@@ -3,31 +3,23 @@
  * because addresses must be unique. Without a pool the controller only cleans up after an earlier one. */
 #include "common/base.h"
 
-#include "common/encoding/json_scan.h"
 #include "common/kube/fields.h"
+#include "common/kube/network_parts.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "controllers/framework/address_pool.h"
 #include "controllers/framework/shared.h"
+#include "controllers/network/node_addresses.h"
 #include "controllers/network/service_pods.h"
 
 #include <stdlib.h>
 
 #define COMPONENT "service-controller"
 #define FINALIZER "service.kubernetes.io/load-balancer-cleanup"
-#define NODE_ANNOTATION "keelson.io/load-balancer-node"
 #define OWN_CLASS "keelson.io/address-pool"
-#define EXCLUDED SLICE("node.kubernetes.io/exclude-from-external-load-balancers")
 #define SLICES "endpointslices.discovery.k8s.io"
 
 /* --- keys to reconcile --- */
-
-static bool is_balanced(const struct object *service)
-{
-    static const char *const paths[] = {"spec.type"};
-    struct slice type;
-    return json_pick(bytes_slice(service->json), paths, 1, &type, NULL) == 0 && slice_is(type, "\"LoadBalancer\"");
-}
 
 static void add_pool(const struct view *v, controller_add_fn *add, void *arg)
 {
@@ -37,9 +29,9 @@ static void add_pool(const struct view *v, controller_add_fn *add, void *arg)
 
 static void service_keys(const struct view *v, struct object *service, controller_add_fn *add, void *arg)
 {
-    if (service->finalizers)
+    if (service->finalizers || object_mentions(service, LOAD_BALANCER_NODE_ANNOTATION))
         add(arg, SLICE("pool"));
-    else if (is_balanced(service))
+    else if (service_is_balanced(service))
         add_pool(v, add, arg);
 }
 
@@ -57,18 +49,23 @@ static bool node_matters(const struct object *old, const struct object *new)
 /* With externalTrafficPolicy Local, the endpoints determine which nodes are eligible. */
 static void slice_keys(const struct view *v, struct object *slice, controller_add_fn *add, void *arg)
 {
-    struct slice name = object_label(slice, SLICE("kubernetes.io/service-name"));
-    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), (int)name.size, name.size == 0 ? "" : name.data);
-    const struct object *service = v->pool == NULL ? NULL : view_get(v, "services", slice_str(key));
-    if (service != NULL && is_balanced(service))
+    const struct object *service = v->pool == NULL ? NULL : service_of_slice(v, slice);
+    if (service != NULL && service_is_balanced(service))
         add_pool(v, add, arg);
-    mem_free(key);
+}
+
+static void setting_keys(const struct view *v, struct object *map, controller_add_fn *add, void *arg)
+{
+    (void)v;
+    if (network_parts_is(map))
+        add(arg, SLICE("pool"));
 }
 
 static const struct controller_watch balancer_watches[] = {
     {.resource = "services", .keys = service_keys},
     {.resource = "nodes", .keys = node_keys, .matters = node_matters},
     {.resource = SLICES, .keys = slice_keys},
+    {.resource = "configmaps", .keys = setting_keys},
     {0},
 };
 
@@ -106,14 +103,14 @@ static void append(struct objects *o, struct object *one)
 static void take_service(void *arg, struct object *o)
 {
     struct balancing *b = arg;
-    if (o->finalizers || is_balanced(o))
+    if (o->finalizers || service_is_balanced(o))
         append(&b->services, o);
 }
 
 static void take_node(void *arg, struct object *o)
 {
     struct balancing *b = arg;
-    if (o->ready == OBJECT_READY && !o->deleting && object_label(o, EXCLUDED).data == NULL)
+    if (o->ready == OBJECT_READY && !o->deleting && object_label(o, SLICE(NODE_BALANCER_EXCLUDED)).data == NULL)
         append(&b->nodes, o);
 }
 
@@ -132,7 +129,7 @@ static int by_age(const void *a, const void *b)
 
 static struct slice node_of(const struct json *service)
 {
-    return json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION));
+    return json_string(json_get(json_at(service, "metadata.annotations"), LOAD_BALANCER_NODE_ANNOTATION));
 }
 
 static bool is_ours(const struct json *service)
@@ -222,45 +219,26 @@ static void choose_address(struct balancing *b, struct balanced *s)
 
 /* --- the node that announces an address --- */
 
-struct serving {
-    const struct object *service;
-    struct json_doc *doc;
-    struct map nodes; /* with a ready endpoint */
-};
-
-static void take_slice(void *arg, struct object *slice)
-{
-    struct serving *s = arg;
-    if (!slice_equal(object_label(slice, SLICE("kubernetes.io/service-name")), s->service->name))
-        return;
-    struct json_iterator i = json_iterate(json_get(object_tree(slice, s->doc), "endpoints"));
-    while (json_next(&i)) {
-        struct slice node = json_string_at(i.value, "nodeName");
-        if (node.size > 0 && json_bool_at(i.value, "conditions.ready", true))
-            (void)map_put(&s->nodes, node, s); /* a node may have several endpoints */
-    }
-}
-
 /* Keeps the current node while it is eligible. Otherwise the address picks one, which spreads the addresses over the
  * nodes. */
 static struct slice elect(const struct balancing *b, const struct balanced *s)
 {
     bool local = slice_is(json_string_at(s->service, "spec.externalTrafficPolicy"), "Local");
-    struct serving serving = {.service = s->object, .doc = b->plan->doc};
+    struct map serving = {0};
     struct slice now = node_of(s->service), elected = SLICE("");
     size_t n = 0;
     if (local)
-        view_in(b->view, SLICES, s->object->namespace, take_slice, &serving);
+        service_serving_nodes(b->view, s->object, b->plan->doc, &serving);
     const struct object **can = arena_alloc(&b->plan->arena, (b->nodes.count + 1) * sizeof can[0]);
     for (size_t i = 0; i < b->nodes.count; i++)
-        if (!local || map_get(&serving.nodes, b->nodes.list[i]->name) != NULL)
+        if (!local || map_get(&serving, b->nodes.list[i]->name) != NULL)
             can[n++] = b->nodes.list[i];
     if (n > 0)
         elected = can[(s->address.bytes[s->address.size - 2] * 256u + s->address.bytes[s->address.size - 1]) % n]->name;
     for (size_t i = 0; i < n; i++)
         if (slice_equal(can[i]->name, now))
             elected = now;
-    map_release(&serving.nodes);
+    map_release(&serving);
     return elected;
 }
 
@@ -283,7 +261,7 @@ static bool write_metadata(struct plan *p, const struct balanced *s, bool balanc
         json_append(finalizers, json_new_str(d, FINALIZER));
     json_set_str(d, metadata, "resourceVersion", s->object->resource_version);
     json_set(d, metadata, "finalizers", finalizers);
-    json_set(d, json_ensure_object(d, metadata, "annotations"), NODE_ANNOTATION,
+    json_set(d, json_ensure_object(d, metadata, "annotations"), LOAD_BALANCER_NODE_ANNOTATION,
              balanced ? json_new_string(d, node) : json_new_null(d));
     plan_patch(p, "services", s->object->namespace, s->object->name, body);
     plan_always(p);
@@ -357,10 +335,12 @@ static void balancer_reconcile(const struct view *v, struct slice key, struct pl
     }
     for (size_t i = 0; v->pool != NULL && i < b.services.count; i++)
         keep_from_others(&b, &all[i]);
+    /* A node's own address must leave the status before a node is chosen to announce the address there. */
+    const bool nodes_serve = node_balancer_is_enabled(v);
     for (size_t i = 0; i < b.services.count; i++)
-        if (!is_ours(all[i].service) || all[i].object->deleting)
+        if (!is_ours(all[i].service) || all[i].object->deleting || nodes_serve)
             let_go(v, plan, &all[i]);
-        else if (v->pool != NULL)
+        else if (v->pool != NULL && !node_balancer_has_served(all[i].object))
             balance(&b, &all[i]);
     map_release(&b.taken);
     mem_free(b.services.list);

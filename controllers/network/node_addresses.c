@@ -3,14 +3,28 @@
 #include "controllers/network/node_addresses.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/kube/condition.h"
 #include "common/kube/network_parts.h"
+#include "common/mem.h"
 
+#define SERVICE_LABEL SLICE("kubernetes.io/service-name")
 #define PARTS_KEY SLICE("kube-system/" NETWORK_PARTS_NAME)
 
-struct slice node_pick(const struct object *node, const char *path)
+bool object_mentions(const struct object *o, const char *text)
+{
+    return memmem(o->json->data, o->json->size, text, strlen(text)) != NULL;
+}
+
+/* Only keelson's agents have this suffix in their kubeletVersion. Hollow ones lack it. */
+bool node_can_serve(const struct object *node)
+{
+    return node->ready == OBJECT_READY && !node->deleting && object_mentions(node, "+keelson\"");
+}
+
+static struct slice pick(const struct object *o, const char *path)
 {
     struct slice text;
-    return json_pick(bytes_slice(node->json), &path, 1, &text, NULL) == 0 ? text : SLICE("");
+    return json_pick(bytes_slice(o->json), &path, 1, &text, NULL) == 0 ? text : SLICE("");
 }
 
 static bool is_routable(const struct ip *a)
@@ -28,7 +42,7 @@ bool node_address_find(const struct object *node, const char *type, enum ip_fami
 {
     struct json_doc *d = json_doc_new();
     struct json *list = NULL;
-    const struct slice text = node_pick(node, "status.addresses");
+    const struct slice text = pick(node, "status.addresses");
     struct ip address;
     bool found = false;
     if (text.size > 0 && json_parse(d, text, &list, NULL) == 0)
@@ -45,7 +59,7 @@ bool node_address_find(const struct object *node, const char *type, enum ip_fami
 bool node_addresses_matter(const struct object *old, const struct object *new)
 {
     return old->ready != new->ready || old->deleting != new->deleting || old->labels_hash != new->labels_hash ||
-           !slice_equal(node_pick(old, "status.addresses"), node_pick(new, "status.addresses"));
+           !slice_equal(pick(old, "status.addresses"), pick(new, "status.addresses"));
 }
 
 bool network_parts_is(const struct object *o) { return slice_is(PARTS_KEY, o->key); }
@@ -59,4 +73,62 @@ bool network_parts_has(const struct view *v, const char *key)
     const bool has = slice_is(json_string(json_get(json_get(object_tree(map, d), "data"), key)), "true");
     json_doc_free(d);
     return has;
+}
+
+bool node_balancer_is_enabled(const struct view *v)
+{
+    return v->pool == NULL && network_parts_has(v, NETWORK_PARTS_NODE_BALANCER) &&
+           !network_parts_has(v, NETWORK_PARTS_NO_SERVICE_PROXY);
+}
+
+/* --- Services --- */
+
+bool service_is_balanced(const struct object *service)
+{
+    return slice_is(pick(service, "spec.type"), "\"LoadBalancer\"");
+}
+
+bool node_balancer_has_served(const struct object *service)
+{
+    if (!object_mentions(service, NODE_BALANCER_CONDITION))
+        return false;
+    struct json_doc *d = json_doc_new();
+    const bool has = condition_find(json_get(object_tree(service, d), "status"), NODE_BALANCER_CONDITION) != NULL;
+    json_doc_free(d);
+    return has;
+}
+
+const struct object *service_of_slice(const struct view *v, const struct object *slice)
+{
+    const struct slice name = object_label(slice, SERVICE_LABEL);
+    if (name.size == 0)
+        return NULL;
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(slice->namespace), SLICE_ARGS(name));
+    const struct object *service = view_get(v, "services", slice_str(key));
+    mem_free(key);
+    return service;
+}
+
+struct serving {
+    const struct object *service;
+    struct json_doc *doc;
+    struct map *nodes;
+};
+
+static void take_slice(void *arg, struct object *slice)
+{
+    const struct serving *s = arg;
+    if (!slice_equal(object_label(slice, SERVICE_LABEL), s->service->name))
+        return;
+    struct json_iterator i = json_iterate(json_get(object_tree(slice, s->doc), "endpoints"));
+    while (json_next(&i)) {
+        struct slice node = json_string_at(i.value, "nodeName");
+        if (node.size > 0 && json_bool_at(i.value, "conditions.ready", true))
+            (void)map_put(s->nodes, node, s->nodes); /* a node may have several endpoints */
+    }
+}
+
+void service_serving_nodes(const struct view *v, const struct object *service, struct json_doc *d, struct map *ret)
+{
+    view_in(v, "endpointslices.discovery.k8s.io", service->namespace, take_slice, &(struct serving){service, d, ret});
 }

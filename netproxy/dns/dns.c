@@ -512,7 +512,7 @@ static bool leads_out(const struct dns *d, const struct dns_question *q, const s
 {
     const struct dns_record *last = count == 0 ? NULL : found[count - 1];
     return last != NULL && last->type == DNS_CNAME && q->type != DNS_CNAME && q->type != DNS_ANY &&
-           !dns_name_within(last->data, d->domain);
+           !dns_zone_has(d->zone, last->data);
 }
 
 static void question(struct dns *d, const struct peer *from, struct slice packet)
@@ -548,9 +548,10 @@ static void question(struct dns *d, const struct peer *from, struct slice packet
     d->answered++;
     d->missing += outcome == DNS_NO_NAME;
     const bool is_negative = count == 0 || (found[count - 1]->type == DNS_CNAME && q.type != DNS_CNAME && q.type != DNS_ANY);
+    const bool has_soa = is_negative && dns_name_within(count == 0 ? q.name : found[count - 1]->data, d->domain);
     const size_t bytes_max = from->client != NULL ? NET_DATAGRAM_MAX : q.answer_bytes;
     rv = dns_wire_answer(packet, outcome == DNS_NO_NAME ? DNS_NXDOMAIN : DNS_OK, found, count,
-                         is_negative ? &d->zone->soa : NULL, bytes_max, &out);
+                         has_soa ? &d->zone->soa : NULL, bytes_max, &out);
     const struct dns_record *const *additional = dns_zone_additional(d->zone, &count);
     if (rv == 0)
         dns_wire_add(additional, count, bytes_max, &out);

@@ -8,6 +8,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_fd.h"
 #include "netproxy/dns/dns_config.h"
+#include "netproxy/dns/dns_records.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -22,6 +23,7 @@ struct child {
     const char *own;
     struct dns *dns;
     struct dns_zone zone;
+    struct dns_records records;
     struct mem_pool pool;
     struct uv_fd *input, *output;
     struct buf unread;
@@ -72,6 +74,8 @@ static void set_forwarding(struct child *c, const struct json *data)
         return; /* the parent has validated it with the same function */
     dns_set_forwarding(c->dns, &forwarding);
     dns_forwarding_release(&forwarding);
+    dns_records_release(&c->records);
+    (void)dns_records_parse(&c->records, unless_null(data), c->zone.domain, NULL); /* the parent reports errors */
 }
 
 static void serve_cluster(struct timer *t)
@@ -147,6 +151,7 @@ int dns_child_main(int argc, char **argv)
         _exit(2);
     uv_fd_write_only(c.output);
     dns_zone_init(&c.zone, o.domain);
+    c.zone.records = &c.records;
     (void)ip_read(slice_str(argv[5]), &c.zone.server_address); /* the parent has validated it */
     /* Port 53 needs a capability. No query is read before the loop runs. */
     if (dns_new(c.env, &o, &c.dns, &why) != 0 || uv_confine("netproxy-dns", &why) != 0) {

@@ -1,10 +1,11 @@
-/* Parses and watches the DNS forwarding configuration; see dns_config.h. */
+/* Parses and watches the configuration of the DNS; see dns_config.h. */
 #include "common/base.h"
 
 #include "common/closing.h"
 #include "common/kube/client/informer.h"
 #include "common/mem.h"
 #include "netproxy/dns/dns_config.h"
+#include "netproxy/dns/dns_records.h"
 #include "netproxy/services/warnings.h"
 
 #include <ctype.h>
@@ -89,8 +90,11 @@ int dns_config_parse(const struct json *data, const char *domain, const char *ow
         const bool stubs = slice_is(i.key, "stubDomains");
         const struct slice text = slice_trim(json_string(i.value));
         struct json *value;
+        if (slice_is(i.key, "hosts") || slice_is(i.key, "aliases"))
+            continue;
         if (!stubs && !slice_is(i.key, "upstreamNameservers"))
-            rv = err_set(reterr, ERR_BAD_REQUEST, "unknown key; the keys are stubDomains and upstreamNameservers");
+            rv = err_set(reterr, ERR_BAD_REQUEST,
+                         "unknown key; the keys are stubDomains, upstreamNameservers, hosts and aliases");
         else if (text.size > 0 && (rv = json_parse(d, text, &value, reterr)) == 0)
             rv =
                 stubs ? read_stubs(value, domain, own, ret, reterr) : read_servers(value, own, &ret->upstreams, reterr);
@@ -120,6 +124,25 @@ static void keep_printable(char *text)
             *text = '?';
 }
 
+static void report(struct dns_config *c, const struct object *o, const char *consequence, struct err *why)
+{
+    keep_printable(why->message);
+    char *message = mem_printf("%s: %s", consequence, why->message);
+    log_error(c->env->log, "the ConfigMap kube-system/" NAME " is invalid", "reason=\"%s\"", message);
+    warnings_post(&c->warnings, o, &(struct warning){"v1", "ConfigMap", "InvalidDNSConfig", message});
+    mem_free(message);
+}
+
+static void check_records(struct dns_config *c, const struct object *o, const struct json *data)
+{
+    struct dns_records records = {0};
+    struct err why;
+    c->is_invalid = dns_records_parse(&records, data, c->domain, &why) != 0;
+    if (c->is_invalid)
+        report(c, o, "The cluster DNS serves the other records", &why);
+    dns_records_release(&records);
+}
+
 static void apply(struct dns_config *c)
 {
     const struct object *o = informer_get(c->informer, SLICE("kube-system/" NAME));
@@ -136,13 +159,9 @@ static void apply(struct dns_config *c)
         if (json_get(map, "data") != NULL)
             json_print(json_get(map, "data"), &c->data);
         c->configured(c->arg);
+        check_records(c, o, json_get(map, "data"));
     } else {
-        keep_printable(why.message);
-        log_error(c->env->log, "the ConfigMap kube-system/" NAME " is invalid: the last valid one stays in effect",
-                  "reason=\"%s\"", why.message);
-        char *message = mem_printf("The cluster DNS keeps its last valid configuration: %s", why.message);
-        warnings_post(&c->warnings, o, &(struct warning){"v1", "ConfigMap", "InvalidDNSConfig", message});
-        mem_free(message);
+        report(c, o, "The cluster DNS keeps its last valid configuration", &why);
     }
     json_doc_free(d);
 }

@@ -1,5 +1,5 @@
-/* The cluster-wide configuration of DNS forwarding: the ConfigMap kube-system/kube-dns, in kube-dns's format.
- * netproxy.c owns the watch; the DNS process gets each valid configuration. */
+/* The cluster-wide configuration of the DNS: the ConfigMap kube-system/kube-dns, in kube-dns's format, with the keys
+ * of dns_records.h added. netproxy.c owns the watch; the DNS process gets each valid configuration. */
 #ifndef NETPROXY_DNS_DNS_CONFIG_H
 #define NETPROXY_DNS_DNS_CONFIG_H
 

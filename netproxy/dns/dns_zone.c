@@ -7,6 +7,7 @@
  * Where the specification is silent, CoreDNS is followed: tests/differential/dns compares the two. */
 #include "common/base.h"
 
+#include "netproxy/dns/dns_records.h"
 #include "netproxy/dns/dns_zone.h"
 
 #include <stdio.h>
@@ -45,6 +46,7 @@ struct dns_service {
     const char *alias;     /* of an ExternalName; else NULL */
     struct host *hosts;    /* the cluster addresses, then the endpoints by address */
     size_t own_count, count;
+    size_t reverse_count;  /* the first hosts, which reverse lookups find */
 };
 
 /* One label: what Kubernetes names may be. Anything else stays out of the zone. */
@@ -115,7 +117,7 @@ static void service_free(struct dns_zone *z, struct dns_service *s)
 {
     if (s == NULL)
         return;
-    for (size_t i = 0; i < s->count; i++)
+    for (size_t i = 0; i < s->reverse_count; i++)
         host_unlink(z, &s->hosts[i]);
     (void)map_remove(&z->names, slice_str(s->short_name)); /* it is `s` */
     count_namespace(z, s->namespace, false);
@@ -197,7 +199,9 @@ void dns_zone_put(struct dns_zone *z, struct slice key, const struct json *servi
         add_hosts(s, service, slices, slice_count);
     else if (dns_name_valid(alias) && !ip_read(alias, &address)) /* no resolver takes a CNAME for an address */
         s->alias = arena_strdup(&s->arena, alias);
-    for (size_t i = 0; i < s->count; i++)
+    /* The endpoints of this DNS are nodes, whose addresses keep the names that the upstream servers have. */
+    s->reverse_count = s->own_count > 0 && ip_order(&s->hosts[0].address, &z->server_address) == 0 ? s->own_count : s->count;
+    for (size_t i = 0; i < s->reverse_count; i++)
         host_link(z, &s->hosts[i]);
     count_namespace(z, s->namespace, true);
     map_put(&z->names, slice_str(s->short_name), s);
@@ -465,6 +469,29 @@ static bool read_reverse(struct slice name, struct ip *ret)
     return name.size == 0 && count == (six ? 32 : 4) && ip_read(slice_str(text), ret) && (ip_family(ret) == IP_V6) == six;
 }
 
+static const struct dns_record_list *records_of(const struct dns_zone *z, const char *name)
+{
+    return z->records == NULL ? NULL : map_get(&z->records->names, slice_str(name));
+}
+
+bool dns_zone_has(const struct dns_zone *z, const char *name) { return dns_name_within(name, z->domain) || records_of(z, name) != NULL; }
+
+/* As with CoreDNS' hosts plugin, they come before the cluster's, and a name has no records of other types. */
+static bool find_in_records(struct search *q)
+{
+    const struct dns_record_list *first = records_of(q->zone, q->name);
+    struct ip address;
+    if (first == NULL && q->zone->records != NULL && wants(q, DNS_PTR) && read_reverse(slice_str(q->name), &address))
+        first = map_get(&q->zone->records->addresses, key_of(&address));
+    for (const struct dns_record_list *r = first; r != NULL; r = r->next) {
+        if (r->type == DNS_CNAME)
+            q->alias = r->data;
+        if (r->type == DNS_CNAME || wants(q, r->type))
+            add(q, r->type, r->data);
+    }
+    return first != NULL;
+}
+
 /* A cluster address has the name of its Service only. */
 static bool find_reverse(struct search *q)
 {
@@ -493,12 +520,13 @@ enum dns_outcome dns_zone_find(struct dns_zone *z, const char *name, unsigned ty
     arena_clear(&z->made);
     buf_reset(&z->additional);
     struct search q = {.zone = z, .name = arena_strdup(&z->made, slice_str(name)), .type = type, .found = ret, .max = max};
-    const bool ours = dns_name_within(name, z->domain), exists = ours ? find_in_domain(&q) : find_reverse(&q);
+    const bool ours = dns_name_within(name, z->domain), exists = ours ? find_in_domain(&q) : find_in_records(&q) || find_reverse(&q);
     for (unsigned depth = 1; depth < ALIAS_DEPTH_MAX && q.alias != NULL && type != DNS_CNAME && type != DNS_ANY &&
-                             dns_name_within(q.alias, z->domain) && !has_passed(&q, q.alias); depth++) {
+                             dns_zone_has(z, q.alias) && !has_passed(&q, q.alias); depth++) {
         q.name = q.alias;
         q.alias = NULL;
-        (void)find_in_domain(&q); /* an alias to nothing is a response all the same */
+        if (!find_in_records(&q))
+            (void)find_in_domain(&q); /* an alias to nothing is a response all the same */
     }
     map_release(&q.seen);
     *ret_count = q.count;

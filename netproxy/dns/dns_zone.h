@@ -32,9 +32,12 @@ struct dns_record {
     const char *data; /* an address; a name; "priority weight port name" */
 };
 
+struct dns_records;
+
 struct dns_zone {
     const char *domain;       /* "cluster.local" */
     struct ip server_address; /* of this DNS, for the NS record; its owner sets it. Size 0: unknown */
+    const struct dns_records *records; /* the users' own; its owner sets it. NULL: none */
     struct dns_record soa;
     const char *server;    /* "ns.dns.cluster.local" */
     struct map services;   /* "namespace/name" → struct dns_service * */
@@ -64,6 +67,8 @@ void dns_zone_put(struct dns_zone *z, struct slice key, const struct json *servi
 
 bool dns_name_valid(struct slice name); /* lower-case, without the last dot */
 bool dns_name_within(const char *name, const char *domain); /* is it the domain or a name below it? */
+
+bool dns_zone_has(const struct dns_zone *z, const char *name); /* the name is in the domain, or has a user's record */
 
 /* What a question has as answer: at most `max` records, borrowed from the zone until the next question or change. An
  * alias is followed within the cluster. */

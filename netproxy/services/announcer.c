@@ -54,8 +54,11 @@ static bool is_address(struct slice text)
 
 struct slice announced_address(const struct json *service, struct slice node_name)
 {
+    const struct json *first = json_element(json_at(service, "status.loadBalancer.ingress"), 0);
+    if (slice_is(json_string_at(first, "ipMode"), "Proxy")) /* such as a node's own address */
+        return (struct slice){NULL, 0};
     struct slice node = json_string(json_get(json_at(service, "metadata.annotations"), NODE_ANNOTATION)),
-                 ip = json_string_at(json_element(json_at(service, "status.loadBalancer.ingress"), 0), "ip");
+                 ip = json_string_at(first, "ip");
     bool here =
         node.size > 0 && slice_equal(node, node_name) && slice_is(json_string_at(service, "spec.type"), "LoadBalancer");
     return here && is_address(ip) ? ip : (struct slice){NULL, 0};

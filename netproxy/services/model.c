@@ -132,6 +132,19 @@ static bool read_protocol(struct slice text, enum rule_protocol *ret)
     return *ret != RULE_TCP || text.size == 0 || slice_is(text, "TCP");
 }
 
+bool model_read_port(const struct json *object, uint16_t *ret_port, enum rule_protocol *ret_protocol)
+{
+    return read_port(json_get(object, "port"), ret_port) && read_protocol(json_string_at(object, "protocol"), ret_protocol);
+}
+
+static uint32_t port_key(uint16_t port, enum rule_protocol protocol) { return (uint32_t)protocol << 16 | port; }
+
+void model_node_ports_add(struct model_node_ports *p, uint16_t port, enum rule_protocol protocol)
+{
+    const uint32_t key = port_key(port, protocol);
+    map_put(&p->ports, slice_of(&key, sizeof key), p);
+}
+
 static void index_slices(struct work *w)
 {
     struct arena *arena = &w->out->arena;
@@ -372,9 +385,24 @@ static size_t balancers_max(const struct json *service)
 bool model_service_exceeds(const struct json *service)
 {
     const size_t ports = json_size(json_at(service, "spec.ports"));
+    const struct json *ingress = json_at(service, "status.loadBalancer.ingress");
+    const bool needs_rules = !slice_is(json_string_at(json_element(ingress, 0), "ipMode"), "Proxy");
     return json_size(json_at(service, "spec.externalIPs")) > service_addresses_max(ports) ||
            json_size(json_at(service, "spec.loadBalancerSourceRanges")) > service_ranges_max(ports) ||
-           json_size(json_at(service, "status.loadBalancer.ingress")) > balancers_max(service);
+           (needs_rules && json_size(ingress) > balancers_max(service));
+}
+
+static void node_address_rules(struct work *w, const struct port_facts *f, const struct json *service)
+{
+    const struct model_node_ports *p = w->in->on_node;
+    const uint32_t key = port_key(f->port, f->protocol);
+    char text[IP_TEXT_MAX];
+    if (p == NULL || map_get(&p->ports, slice_of(&key, sizeof key)) == NULL)
+        return;
+    for (size_t i = 0; i < MIN(p->address_count, balancers_max(service)); i++) {
+        ip_print(&p->addresses[i], text);
+        external_rule(w, f, service, slice_str(text), f->port, json_at(service, "spec.loadBalancerSourceRanges"));
+    }
 }
 
 static void external_rules(struct work *w, const struct port_facts *f, const struct json *service,
@@ -408,7 +436,7 @@ static void service_port(struct work *w, const struct json *service, struct slic
 {
     struct port_facts f = {.affinity_seconds = affinity(service)};
     struct slice name = json_string_at(port, "name");
-    if (!read_port(json_get(port, "port"), &f.port) || !read_protocol(json_string_at(port, "protocol"), &f.protocol))
+    if (!model_read_port(port, &f.port, &f.protocol))
         return;
     f.comment = arena_printf(&w->out->arena, "%.*s%s%.*s", SLICE_ARGS(key), name.size > 0 ? ":" : "", (int)name.size,
                              name.size > 0 ? name.data : "");
@@ -422,6 +450,7 @@ static void service_port(struct work *w, const struct json *service, struct slic
     f.near = nearest(&w->out->arena, &f.all);
     cluster_rule(w, &f, service);
     external_rules(w, &f, service, port);
+    node_address_rules(w, &f, service);
 }
 
 static void service_rules(struct work *w, const struct json *service)

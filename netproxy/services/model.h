@@ -6,6 +6,7 @@
 #include "common/base.h"
 #include "common/ip.h"
 #include "common/encoding/json.h"
+#include "common/map.h"
 #include "common/mem.h"
 
 #define MODEL_ENDPOINTS_MAX 65536 /* per rule: as many as a /16 network of pods holds */
@@ -59,6 +60,18 @@ struct rules {
     struct arena arena; /* owns all of it */
 };
 
+#define MODEL_NODE_ADDRESSES_MAX 8
+
+/* The ports of a LoadBalancer Service that are served on this node's own addresses. */
+struct model_node_ports {
+    struct ip addresses[MODEL_NODE_ADDRESSES_MAX];
+    size_t address_count;
+    struct map ports;
+};
+void model_node_ports_add(struct model_node_ports *p, uint16_t port, enum rule_protocol protocol);
+/* The members "port" and "protocol" of an object; false: they are invalid. */
+bool model_read_port(const struct json *object, uint16_t *ret_port, enum rule_protocol *ret_protocol);
+
 /* `services` and `slices` are arrays of object trees. Malformed objects are left out, never fatal. A service whose
  * cluster address is `skip_address` is somebody else's to serve (the node's own DNS); NULL: none. */
 struct model_input {
@@ -70,6 +83,7 @@ struct model_input {
     const char *skip_address;
     const char *zone; /* of the node; "" or NULL: it says none */
     enum ip_family family;
+    const struct model_node_ports *on_node; /* of the only Service; NULL: none */
 };
 void model_rules(const struct model_input *in, struct rules *ret);
 void rules_release(struct rules *r);

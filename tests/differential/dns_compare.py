@@ -251,6 +251,8 @@ def names_of(items):
         for a in item.get("status", {}).get("podIPs", []):
             names.append(f"{dashed(a['ip'])}.{namespace}.pod.{ZONE}")
             addresses.append(a["ip"])
+    names += [f"{name}.own.example" for name in "nas NAS files six bad after below.nas".split()]
+    addresses += ["192.0.2.10", "192.0.2.11", "2001:db8::10"]
     names += [ipaddress.ip_address(a).reverse_pointer for a in addresses]
     names += [ZONE] + [
         f"{name}.{ZONE}"

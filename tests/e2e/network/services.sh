@@ -311,6 +311,13 @@ if [ "$mode" = nftables ]; then # DNS is the same in every mode
     configure "upstreamNameservers=[\"$network.102:5353\"]"
     until_true 5 "all names are forwarded" elsewhere www.example.org 10.96.0.10
 
+    step "the ConfigMap adds records; an invalid line is reported and stops no other"
+    kubectl patch configmap -n kube-system kube-dns -p "{\"data\": {\"hosts\": \"nas 192.0.2.9\\n192.0.2.10 nas.own.example\", \"aliases\": \"shop.own.example web.$zone\"}}" >/dev/null ||
+        fail "patch"
+    until_output 5 "a host" 'Address: *192.0.2.10' look_up nas.own.example 10.96.0.10
+    expect "an alias" "Address: *$address" "$(look_up shop.own.example 10.96.0.10)"
+    until_output 5 "the Event" "InvalidDNSConfig.*hosts, line 1: 'nas' is not an IP address" kubectl describe configmap -n kube-system kube-dns
+
     step "queries are parsed by a process without capabilities, which netproxy starts again"
     dns_pids() { on_node ss -Hlntup 'sport = :53' | grep -o 'pid=[0-9]*' | cut -d= -f2 | sort -u; }
     pid=$(dns_pids)

@@ -4,6 +4,7 @@
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_cache.h"
 #include "netproxy/dns/dns_config.h"
+#include "netproxy/dns/dns_records.h"
 #include "netproxy/dns/dns_wire.h"
 #include "netproxy/dns/dns_zone.h"
 
@@ -618,6 +619,66 @@ static void configuration(void **state)
     }
 }
 
+static void expect_records(struct fixture *f, const char *name, unsigned type, const char *wanted)
+{
+    struct buf text = {0};
+    assert_int_equal(ask(f, name, type), DNS_FOUND);
+    buf_printf(&text, "%s", "");
+    for (size_t i = 0; i < f->count; i++)
+        buf_printf(&text, "%s%s", i > 0 ? " " : "", f->found[i]->data);
+    assert_string_equal(text.data, wanted);
+    buf_release(&text);
+}
+
+/* tests/differential/dns compares `hosts` with CoreDNS' plugin. */
+static void own_records(void **state)
+{
+    struct fixture *f = *state;
+    struct dns_records records = {0};
+    struct dns_forwarding forwarding;
+    struct err why;
+    struct json *data = json_new_object(f->doc);
+    json_set_str(f->doc, data, "hosts",
+                 "192.0.2.10 nas.example Files.Example. # comment\r\n\n192.0.2.256 bad.example\n192.0.2.11\tnas.example nas.example\n"
+                 "192.0.2.12 half.example *.example\n192.0.2.13 web.ns.svc.cluster.local\n192.0.2.14\n2001:db8::10 six.example");
+    json_set_str(f->doc, data, "aliases",
+                 "shop.example web.ns.svc.cluster.local\nfirst.example second.example\nsecond.example nas.example\n"
+                 "a.example b.example\nb.example a.example\nnas.example elsewhere.example\nip.example 192.0.2.1\nalone.example\n");
+    assert_ok(dns_config_parse(data, "cluster.local", "10.96.0.10:53", &forwarding, NULL));
+    assert_int_equal(dns_records_parse(&records, data, "cluster.local", &why), ERR_BAD_REQUEST);
+    assert_non_null(strstr(why.message, "7 invalid lines: hosts, line 3: '192.0.2.256' is not an IP address; hosts, line 5: '*.example'"));
+    f->zone.records = &records;
+    expect_records(f, "nas.example", DNS_A, "192.0.2.10 192.0.2.11");
+    expect_records(f, "six.example", DNS_AAAA, "2001:db8::10");
+    expect_records(f, "six.example", DNS_A, "");
+    expect_records(f, "10.2.0.192.in-addr.arpa", DNS_PTR, "nas.example files.example");
+    expect_records(f, "web.ns.svc.cluster.local", DNS_A, "10.96.0.5");
+    expect_records(f, "shop.example", DNS_A, "web.ns.svc.cluster.local 10.96.0.5");
+    expect_records(f, "first.example", DNS_A, "second.example nas.example 192.0.2.10 192.0.2.11");
+    expect_records(f, "first.example", DNS_CNAME, "second.example");
+    expect_records(f, "a.example", DNS_A, "b.example a.example");
+    assert_int_equal(ask(f, "half.example", DNS_A), DNS_FOREIGN);
+    assert_int_equal(ask(f, "below.nas.example", DNS_A), DNS_FOREIGN);
+    dns_records_release(&records);
+}
+
+static void too_many_records(void **state)
+{
+    struct fixture *f = *state;
+    struct dns_records records = {0};
+    struct buf lines = {0};
+    struct err why;
+    struct json *data = json_new_object(f->doc);
+    for (int i = 0; i <= DNS_RECORDS_MAX; i++)
+        buf_printf(&lines, "0.0.0.0 name-%d.example\n", i);
+    json_set_string(f->doc, data, "hosts", buf_slice(&lines));
+    assert_int_equal(dns_records_parse(&records, data, "cluster.local", &why), ERR_BAD_REQUEST);
+    assert_non_null(strstr(why.message, "1 invalid line: hosts, line 5001: there are more than 5000 records"));
+    assert_int_equal(records.names.size, DNS_RECORDS_MAX);
+    dns_records_release(&records);
+    buf_release(&lines);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -631,6 +692,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(services_come_and_go, setup, teardown),
         cmocka_unit_test_setup_teardown(beyond_the_specification, setup, teardown),
         cmocka_unit_test(configuration),
+        cmocka_unit_test_setup_teardown(own_records, setup, teardown),
+        cmocka_unit_test_setup_teardown(too_many_records, setup, teardown),
         cmocka_unit_test(messages),
         cmocka_unit_test(large_answers),
         cmocka_unit_test(damaged_messages),

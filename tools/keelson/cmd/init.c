@@ -39,6 +39,9 @@ static int init(const struct install_options *o, struct err *reterr)
         return err_set(reterr, ERR_EXISTS, "this host has already joined a cluster (%s)", c.directory);
     if (rv == 1)
         (void)printf("resuming the installation in %s\n", c.directory);
+    /* Only here, so that an upgraded or restored cluster opens no ports on its nodes. */
+    if (rv == 0 && config_value(o->config, setting_find("nodeLoadBalancer")) == NULL)
+        c.node_load_balancer = true;
     if (rv == 0)
         rv = create(&c, reterr);
     if (rv >= 0)

@@ -160,8 +160,22 @@ static int check_arguments(const struct config *g, const struct setting *s, cons
     return count >= 0 ? 0 : config_blame(g, s, decimal_text(index, room).data, reterr);
 }
 
+static void warn_of_idle_balancer(const struct config *g, const struct cluster *c)
+{
+    const struct setting *s = setting_find("nodeLoadBalancer");
+    struct err why;
+    if (config_value(g, s) == NULL || !c->node_load_balancer ||
+        (!c->disable_service_proxy && !plan_has_address_pool(c)))
+        return;
+    (void)err_set(&why, ERR_BAD_REQUEST, "has no effect with %s",
+                  c->disable_service_proxy ? "disable.serviceProxy" : "--load-balancer-addresses");
+    (void)config_blame(g, s, NULL, &why);
+    (void)fprintf(stderr, "keelson: warning: %s\n", why.message);
+}
+
 static void warn_of_idle_settings(const struct config *g, const struct cluster *c)
 {
+    warn_of_idle_balancer(g, c);
     for (const struct setting *s = settings; s->key != NULL; s++) {
         struct err why;
         if (config_value(g, s) == NULL || (s->roles & host_roles(c)) != 0)

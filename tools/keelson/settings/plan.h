@@ -81,7 +81,7 @@ struct cluster {
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
     bool trial; /* a restored copy beside an original that may be alive (upgrade/trial.h) */
     bool strict_rules, encrypt_secrets, prune_manifests;
-    bool disable_dns, disable_service_proxy, disable_network_policy;
+    bool disable_dns, disable_service_proxy, disable_network_policy, node_load_balancer;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
     unsigned generation;     /* version of the published settings that this master has (install/cluster_settings.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (cluster/inherit.h) */
