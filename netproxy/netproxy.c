@@ -6,7 +6,7 @@
  *
  * The cluster's DNS address is made a local address of every node, so a query never leaves the node, needs no rule, and
  * is answered also while the rules are being replaced. Only where another program has port 53 does a rule lead to a
- * spare port of that address. Under another Service proxy, that rule also keeps the queries on the node.
+ * spare port of that address. Under another Service proxy, that rule also keeps the pods' queries on the node.
  *
  * What a disabled part has left on the host is removed while preparing.
  *
@@ -1063,6 +1063,8 @@ int netproxy_new(struct env *env, const struct netproxy_options *o, struct netpr
     n->masquerades = o->masquerade || route_mode != ROUTE_MODE_NONE;
     for (size_t i = 0; i < stack_count && n->masquerades; i++) /* as only nodes know them */
         backend_hide_pods(stacks[i].backend);
+    for (size_t i = 0; i < stack_count && !has_part(n, PART_SERVICE_PROXY); i++)
+        backend_beside_other_proxy(stacks[i].backend);
     for (size_t i = 0; i < stack_count; i++)
         n->stacks[i].handover = (struct handover){
             .backend = stacks[i].backend,

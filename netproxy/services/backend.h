@@ -17,6 +17,7 @@ struct backend;
 int backend_new(const char *cluster_cidr, struct backend **ret, struct err *reterr);
 /* Before the first commit. Pods speak to what is no pod in the name of their node: others do not know the way back to them. */
 void backend_hide_pods(struct backend *b);
+void backend_beside_other_proxy(struct backend *b); /* backend_redirect_dns leaves the node's own queries to that one */
 enum ip_family backend_family(const struct backend *b);
 void backend_free(struct backend *b); /* the rules stay: traffic flows on while the proxy restarts */
 

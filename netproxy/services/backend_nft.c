@@ -35,7 +35,7 @@ struct backend {
     struct map chains;   /* name → backend; those of the next commit too */
     struct map hairpins; /* address → struct hairpin * */
     bool loaded;         /* the kernel holds what was committed */
-    bool hides_pods;
+    bool hides_pods, other_proxy;
     struct netfilter *kernel;
     uint64_t sums[BACKEND_TABLES]; /* of each table's rules as we left them; 0: we keep no such table */
     struct ip_range pods;
@@ -306,6 +306,7 @@ static void draw(struct picture *p, const struct rule *r)
 }
 
 void backend_hide_pods(struct backend *b) { b->hides_pods = true; }
+void backend_beside_other_proxy(struct backend *b) { b->other_proxy = true; }
 enum ip_family backend_family(const struct backend *b) { return b->family; }
 
 /* --- changes --- */
@@ -611,7 +612,7 @@ int backend_redirect_dns(struct backend *b, const char *address, unsigned from, 
     if (to == 0)
         nft_delete_table(&changes);
     else
-        nft_tables_dns(&changes, &ip, (uint16_t)from, (uint16_t)to);
+        nft_tables_dns(&changes, &ip, (uint16_t)from, (uint16_t)to, b->other_proxy);
     const int rv = backend_send(b, &changes, reterr);
     if (rv == 0 && to != 0)
         note_sum(b, BACKEND_DNS);

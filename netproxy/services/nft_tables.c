@@ -124,13 +124,11 @@ static void add_filter_hook(struct nft_batch *b, const char *chain, enum nft_hoo
     }
 }
 
-static void add_dnat_hooks(struct nft_batch *b, const char *target, int priority)
+static void add_dnat_hook(struct nft_batch *b, enum nft_hook hook, const char *target, int priority)
 {
-    nft_add_base_chain(b, "nat-prerouting", "nat", NFT_PREROUTING, priority);
-    nft_rule(b, "nat-prerouting");
-    nft_then_jump(b, target);
-    nft_add_base_chain(b, "nat-output", "nat", NFT_OUTPUT, priority);
-    nft_rule(b, "nat-output");
+    const char *chain = hook == NFT_OUTPUT ? "nat-output" : "nat-prerouting";
+    nft_add_base_chain(b, chain, "nat", hook, priority);
+    nft_rule(b, chain);
     nft_then_jump(b, target);
 }
 
@@ -176,15 +174,26 @@ void nft_tables_services(struct nft_batch *b, const char *masqueraded_pods)
     add_dispatch(b, "no-endpoints", service_maps_by_ip.unserved, service_maps_by_port.unserved);
     add_source_ranges(b);
     add_filter_hook(b, "raw-prerouting", NFT_PREROUTING);
-    add_dnat_hooks(b, "services", NFT_AT_DSTNAT);
+    add_dnat_hook(b, NFT_PREROUTING, "services", NFT_AT_DSTNAT);
+    add_dnat_hook(b, NFT_OUTPUT, "services", NFT_AT_DSTNAT);
     add_snat_hook(b, masqueraded_pods);
     add_filter_hook(b, "filter-input", NFT_INPUT);
     add_filter_hook(b, "filter-forward", NFT_FORWARD);
     add_filter_hook(b, "filter-output", NFT_OUTPUT);
 }
 
+/* The node's own queries have the DNS address as their source, which every node has. */
+static void masquerade_own_queries(struct nft_batch *b, const struct ip *address)
+{
+    nft_add_base_chain(b, "nat-postrouting", "nat", NFT_POSTROUTING, AFTER_SRCNAT);
+    nft_rule(b, "nat-postrouting");
+    nft_if_address(b, NFT_SADDR, &(struct ip_range){*address, *address});
+    nft_if_any_bit(b, NFT_CONNECTION_STATUS, NFT_STATUS_DNAT);
+    nft_then_masquerade(b, true);
+}
+
 /* Only the port changes, so responses have the right source address, also those to the node itself. */
-void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from, uint16_t to)
+void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from, uint16_t to, bool other_proxy)
 {
     nft_replace_table(b, "queries to the cluster DNS stay on this node");
     nft_add_chain(b, "redirect-dns");
@@ -193,5 +202,9 @@ void nft_tables_dns(struct nft_batch *b, const struct ip *address, uint16_t from
     nft_if_one_of(b, NFT_L4PROTO, NFT_BYTES(NFT_TCP, NFT_UDP));
     nft_if_number(b, NFT_DPORT, NFT_IS, from);
     nft_then_dnat(b, address, to);
-    add_dnat_hooks(b, "redirect-dns", BEFORE_DSTNAT);
+    add_dnat_hook(b, NFT_PREROUTING, "redirect-dns", BEFORE_DSTNAT);
+    if (other_proxy) /* kube-proxy's nftables mode rejects what the node sends to a cluster IP without its translation */
+        masquerade_own_queries(b, address);
+    else
+        add_dnat_hook(b, NFT_OUTPUT, "redirect-dns", BEFORE_DSTNAT);
 }

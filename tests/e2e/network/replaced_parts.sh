@@ -101,9 +101,14 @@ on 1 nft 'add table ip kube-proxy; add chain ip kube-proxy nat-prerouting { type
 :KUBE-SERVICES - [0:0]
 :KUBE-POSTROUTING - [0:0]
 -A PREROUTING -j KUBE-SERVICES
+-A OUTPUT -j KUBE-SERVICES
 -A KUBE-SERVICES -d 10.96.0.80/32 -p tcp -j DNAT --to-destination $web:8080
--A KUBE-SERVICES -d 10.96.0.10/32 -p udp -j DNAT --to-destination $web:8080
+-A KUBE-SERVICES -d 10.96.0.10/32 -p udp -s 10.244.0.0/16 -j DNAT --to-destination $web:8080
+-A KUBE-SERVICES -d 10.96.0.10/32 -p udp -j DNAT --to-destination $network.1:10253
 -A KUBE-POSTROUTING -m mark --mark 0x4000 -m comment --comment "kubernetes service traffic requiring SNAT" -j MASQUERADE
+COMMIT
+*filter
+-A OUTPUT -d 10.96.0.10/32 -m conntrack --ctstate NEW -j REJECT
 COMMIT
 RULES
 nsenter --net="/run/netns/$name-2" python3 -m http.server --directory "$HOME" 10256 >/dev/null 2>&1 &
@@ -111,7 +116,8 @@ successor=$!
 helpers+=("$successor")
 until_true 10 "it has kube-proxy's health port" curl -sf -m 1 "$network.2:10256"
 since=$SECONDS
-expect "queries stay on the node" '^10.96.0.1$' "$(client_asks 10.96.0.10 53 udp "$api")"
+expect "the node's own query, which the successor rejects unless it translates it" '^10.96.0.1$' "$(on 2 python3 tests/support/dns_query.py 10.96.0.10 53 udp "$api")"
+expect "pods' queries stay on the node" '^10.96.0.1$' "$(client_asks 10.96.0.10 53 udp "$api")"
 read -r apiserver _ <"$work/1/pids/master.apiserver"
 kill -STOP "$apiserver"
 on 2 nft delete table ip keelson-parts && restart_netproxy 2 # as after a boot
