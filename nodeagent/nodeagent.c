@@ -252,7 +252,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                               .directory_every_ms = o->manifests_every_ms,
                                               .url_every_ms = o->manifest_url_every_ms};
     a->static_pods = static_pods_new(&static_pods);
-    a->cgroups = cgroup_node_new(a, o->cgroup_root);
+    a->cgroups = cgroup_node_new(a);
     a->stats = stats_new(a, o);
     a->system_logs = o->serves_system_logs ? system_logs_new(a->env, o->self, HOST_LOGS) : NULL;
     struct evictor_options evictor = {.agent = a, .rules = o->eviction, .soft_grace_ms = o->eviction_grace_ms, .self = o->self};

@@ -10,9 +10,11 @@
 #include "common/process/health.h"
 #include "common/ip.h"
 #include "common/encoding/json.h"
+#include "common/kube/names.h"
 #include "common/mem.h"
 #include "common/text_file.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/slices.h"
 #include "nodeagent/kubelet_config.h"
 #include "nodeagent/oci/runtime_handlers.h"
 #include "nodeagent/pod/pod_support.h"
@@ -134,7 +136,13 @@ static int runtime_check(struct options *o, struct err *reterr)
         if (own[i].is_set)
             rv = err_set(reterr, ERR_BAD_REQUEST, "--%s cannot be used with --container-runtime-endpoint: set it in that runtime's configuration",
                          own[i].name);
-    return rv < 0 ? rv : runtime_handlers_check(o->runtime_handlers, reterr);
+    if (host_is_slice(o->cgroup_root)) /* only the runtime's driver makes the root a slice for cgroup.h */
+        o->cgroup_root = arena_printf(&o->arena, "%s/", o->cgroup_root);
+    if (o->default_handler != NULL && *o->default_handler == '\0')
+        o->default_handler = NULL;
+    if (rv == 0 && o->default_handler != NULL && name_check_label(slice_str(o->default_handler), NULL) != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--default-runtime-handler %.100s must be a DNS label", o->default_handler);
+    return rv < 0 || o->runtime_endpoint != NULL ? rv : runtime_handlers_check(o->runtime_handlers, o->default_handler, reterr);
 }
 
 static int marks_check(const struct options *o, struct err *reterr)
@@ -224,6 +232,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
         {.name = "runtime", .type = FLAG_TEXT, .target = &ret->runtime, .help = "OCI runtime: crun or runc"},
         {.name = "runtime-handlers", .type = FLAG_TEXT, .target = &ret->runtime_handlers, .environment = "KEELSON_RUNTIME_HANDLERS",
          .help = "comma-separated handlers of RuntimeClasses in addition to crun and runc, each with its OCI runtime, such as fast=/opt/bin/crun"},
+        {.name = "default-runtime-handler", .type = FLAG_TEXT, .target = &ret->default_handler, .environment = "KEELSON_DEFAULT_RUNTIME_HANDLER",
+         .help = "handler of pods without a RuntimeClass; if unset, --runtime or the default of the CRI runtime"},
         {.name = "container-runtime-endpoint", .type = FLAG_TEXT, .target = &ret->runtime_endpoint, .environment = "KEELSON_CONTAINER_RUNTIME_ENDPOINT",
          .help = "socket of a CRI runtime, such as unix:///run/containerd/containerd.sock; if unset, the built-in runtime is used"},
         {.name = "image-service-endpoint", .type = FLAG_TEXT, .target = &ret->image_endpoint, .environment = "KEELSON_IMAGE_SERVICE_ENDPOINT",
@@ -336,6 +346,7 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .images = o->images,
         .runtime = o->runtime,
         .runtime_handlers = o->runtime_handlers,
+        .default_handler = o->default_handler,
         .guards_health = o->guards_health,
         .serves_system_logs = o->serves_system_logs,
         .runtime_endpoint = o->runtime_endpoint,

@@ -17,7 +17,7 @@ struct options {
     const char *volumes_folder, *labels, *taints;
     const char *manifests, *config, *manifest_url;
     const char *eviction_hard, *eviction_soft, *eviction_soft_grace;
-    const char *resolv_conf, *runtime_handlers;
+    const char *resolv_conf, *runtime_handlers, *default_handler;
     bool serves_system_logs, guards_health;
     const char *provider_config, *provider_directory;
     bool requests_pod_cidr;

@@ -14,10 +14,12 @@
 #include "nodeagent/image/image_ref.h"
 #include "nodeagent/cri/config.h"
 #include "nodeagent/cri/parts.h"
+#include "nodeagent/host/slices.h"
 #include "nodeagent/runtime/recovery.h"
 
 #define PULL_TIMEOUT_MS (24 * 60 * 60 * 1000) /* the runtime detects stalled pulls */
-#define EXEC_RESPONSE_MS 10000                /* from a command's exit to the runtime's response */
+#define DRIVER_LOOK_MS 20
+#define EXEC_RESPONSE_MS 10000 /* from a command's exit to the runtime's response */
 
 struct call {
     struct runtime_work w;
@@ -397,8 +399,47 @@ static void sandbox_run(struct call *c)
 {
     struct json *request = json_new_object(c->doc);
     json_set(c->doc, request, "config", sandbox_config(c));
-    json_set_str(c->doc, request, "runtime_handler", pod_data_handler(c->w.request->fetched, c->w.request->pod));
+    const char *handler = pod_data_handler(c->w.request->fetched, c->w.request->pod);
+    json_set_str(c->doc, request, "runtime_handler", *handler != '\0' ? handler : c->rt->default_handler);
     query(c, &cri_sandbox_run, request, 2 * c->rt->request_ms, on_sandbox_runs);
+}
+
+/* Gives the pod's slice these limits, if the runtime has the systemd cgroup driver. */
+static void slice_set(struct call *c, struct cgroup_limits limits, void (*then)(struct runtime_work *w, int status))
+{
+    if (!host_is_slice(c->rt->cgroup_root)) {
+        then(&c->w, 0);
+        return;
+    }
+    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    c->w.argv[1] = "slices";
+    cgroup_slice_arguments(cgroup, &limits, c->rt->place.pod_pids_max, c->w.argv + 2, &c->w.arena);
+    mem_free(cgroup);
+    runtime_work_help(&c->w, 2 + HOST_SLICE_ARGUMENTS, then);
+}
+
+static void on_sandbox_slice(struct runtime_work *w, int status)
+{
+    struct call *c = container_of(w, struct call, w);
+    int rv = status < 0 ? status : runtime_work_cgroup_make(w, c->rt->cgroup_root);
+    if (rv == 0)
+        rv = host_memory_open(runtime_work_pod_directory(w, "/" HOST_MEMORY), &w->err);
+    if (rv < 0)
+        finish(c, rv);
+    else
+        volume_image_next(c);
+}
+
+/* The name of the pod's cgroup depends on the runtime's driver. */
+static void on_driver_look(struct timer *t)
+{
+    struct call *c = container_of(t, struct call, w.timer);
+    if (cri_monitor_is_starting(c->rt->monitor))
+        loop_timer_start(&c->rt->env->loop, t, DRIVER_LOOK_MS);
+    else if (!cri_monitor_knows(c->rt->monitor))
+        finish(c, err_set(&c->w.err, ERR_UNAVAILABLE, "%s", runtime_cri_problem(c->rt)));
+    else
+        slice_set(c, pod_cgroup_limits(c->w.request->pod), on_sandbox_slice);
 }
 
 /* After a failure the worker requests SANDBOX_STOP before it retries. */
@@ -421,14 +462,11 @@ static void sandbox_start(struct call *c)
         rv = runtime_work_pod_write(&c->w, "");
     if (rv == 0)
         rv = runtime_work_etc_write(&c->w); /* resolv.conf is needed now, the addresses later */
-    if (rv == 0)
-        rv = runtime_work_cgroup_make(&c->w, c->rt->cgroup_root);
-    if (rv == 0)
-        rv = host_memory_open(runtime_work_pod_directory(&c->w, "/" HOST_MEMORY), &c->w.err);
+    timer_init(&c->w.timer, on_driver_look);
     if (rv < 0)
         finish(c, rv);
     else
-        volume_image_next(c);
+        on_driver_look(&c->w.timer);
 }
 
 /* --- RUNTIME_SANDBOX_STOP --- */
@@ -438,14 +476,21 @@ static void sandbox_next(struct call *c);
 /* Removes the pod's mounts and cgroup. */
 static void sandbox_clear(struct call *c)
 {
-    char *cgroup = cgroup_path_of(c->rt->cgroup_root, c->w.request->pod, NULL);
+    const char *const roots[] = {c->rt->cgroupfs_root, c->rt->slice_root}; /* the driver may have changed */
+    struct buf processes = {0};
     size_t n = runtime_work_remove_arguments(&c->w);
-    host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
     c->w.argv[n++] = "--unmount";
     c->w.argv[n++] = runtime_work_pod_directory(&c->w, "");
-    c->w.argv[n++] = "--cgroup";
-    c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
-    mem_free(cgroup);
+    for (size_t i = 0; i < ARRAY_LEN(roots); i++) {
+        char *cgroup = cgroup_path_of(roots[i], c->w.request->pod, NULL);
+        if (roots[i] == c->rt->cgroup_root || host_cgroup_read("pids", cgroup, "cgroup.procs", &processes, NULL) == 0) {
+            host_cgroup_kill(cgroup); /* processes of a runtime that the node used before */
+            c->w.argv[n++] = "--cgroup";
+            c->w.argv[n++] = arena_strdup(&c->w.arena, slice_str(cgroup));
+        }
+        mem_free(cgroup);
+    }
+    buf_release(&processes);
     runtime_work_help(&c->w, n, runtime_work_finish);
 }
 
@@ -836,7 +881,14 @@ static void container_resize(struct call *c)
     query(c, &cri_container_update, request, c->rt->request_ms, responded);
 }
 
-static void pod_limit(struct call *c) { finish(c, runtime_work_cgroup_limit(&c->w, c->rt->cgroup_root)); }
+static void pod_limit(struct call *c)
+{
+    const int rv = runtime_work_cgroup_limit(&c->w, c->rt->cgroup_root);
+    if (rv < 0)
+        finish(c, rv);
+    else
+        slice_set(c, cgroup_pod_in_force(c->rt->cgroup_root, c->w.request->pod), runtime_work_finish);
+}
 
 /* Runtimes report a command's timeout in different ways, so the elapsed time decides. The result is unknown if the
  * runtime has responded neither to this request nor to any later one. */
@@ -950,7 +1002,9 @@ static void runtime_free(struct runtime_cri *rt)
     runtime_place_release(&rt->place);
     mem_free(rt->socket);
     mem_free(rt->image_socket);
-    mem_free(rt->cgroup_root);
+    mem_free(rt->cgroupfs_root);
+    mem_free(rt->slice_root);
+    mem_free(rt->default_handler);
     mem_free(rt->node);
     mem_free(rt);
 }
@@ -974,6 +1028,17 @@ void runtime_cri_close(struct runtime_cri *rt, void (*closed)(void *arg), void *
         loop_defer(&rt->env->loop, &rt->closing);
 }
 
+/* Until the runtime reports its driver, that of the previous agent applies. */
+static void cgroup_roots_init(struct runtime_cri *rt, const struct runtime_cri_options *o)
+{
+    struct host_stat st;
+    char *file = mem_printf("%s/" HOST_SLICE_FILE, o->root);
+    rt->cgroupfs_root = mem_strdup(o->cgroup_root);
+    rt->slice_root = cgroup_slice_root(o->cgroup_root);
+    rt->cgroup_root = host_stat(file, &st) == 0 ? rt->slice_root : rt->cgroupfs_root;
+    mem_free(file);
+}
+
 int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct runtime *ret,
                     struct runtime_cri **ret_cri, struct err *reterr)
 {
@@ -988,7 +1053,8 @@ int runtime_cri_new(struct env *env, const struct runtime_cri_options *o, struct
     rt->request_ms = o->request_ms;
     rt->socket = mem_strdup(o->endpoint);
     rt->image_socket = mem_strdup(o->image_endpoint);
-    rt->cgroup_root = mem_strdup(o->cgroup_root);
+    cgroup_roots_init(rt, o);
+    rt->default_handler = mem_strdup(o->default_handler == NULL ? "" : o->default_handler);
     rt->node = mem_strdup(o->node);
     rt->place.mounts_of = mounts_of;
     list_init(&rt->watches);

@@ -22,6 +22,7 @@ struct runtime_cri_options {
     const char *self;                      /* the agent's executable, for helpers (host.h) */
     const char *endpoint, *image_endpoint; /* paths of unix sockets */
     const char *cgroup_root;               /* "keelson-1a2b/node-1" */
+    const char *default_handler;           /* of pods without a RuntimeClass; NULL: the runtime's own default */
     const char *node, *node_ip;
     const char *cluster_dns, *cluster_domain; /* NULL: no DNS, and "cluster.local" */
     const char *resolv_conf;                  /* this and the next two as in nodeagent_options */
@@ -45,6 +46,7 @@ void runtime_cri_close(struct runtime_cri *r, void (*closed)(void *arg), void *a
 /* The reason why pods cannot start, or NULL. */
 const char *runtime_cri_problem(const struct runtime_cri *r);
 const char *runtime_cri_network_problem(const struct runtime_cri *r); /* the same, if hostNetwork pods can */
+const char *runtime_cri_cgroup_root(const struct runtime_cri *r);     /* for cgroup.h; `changed` reports a new one */
 const char *runtime_cri_version(const struct runtime_cri *r);         /* "containerd://1.6.20"; "": not known yet */
 struct json *runtime_cri_images(const struct runtime_cri *r, struct json_doc *d, size_t max); /* as image_store_list */
 struct json *runtime_cri_handlers(const struct runtime_cri *r, struct json_doc *d); /* Node.status.runtimeHandlers */

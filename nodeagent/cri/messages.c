@@ -67,6 +67,16 @@ static const struct protobuf_field status_fields[] = {
     {0},
 };
 static const struct protobuf_message status = {"StatusResponse", status_fields};
+static const struct protobuf_field linux_config_fields[] = {
+    {.number = 1, .name = "cgroup_driver", .type = PROTOBUF_INT},
+    {0},
+};
+static const struct protobuf_message linux_config = {"LinuxRuntimeConfiguration", linux_config_fields};
+static const struct protobuf_field runtime_config_fields[] = {
+    {.number = 1, .name = "linux", .type = PROTOBUF_MESSAGE, .message = &linux_config},
+    {0},
+};
+static const struct protobuf_message runtime_config = {"RuntimeConfigResponse", runtime_config_fields};
 static const struct protobuf_field dns_fields[] = {
     {.number = 1, .name = "servers", .repeated = true},
     {.number = 2, .name = "searches", .repeated = true},
@@ -509,6 +519,7 @@ static const struct protobuf_message disks = {"ImageFsInfoResponse", disks_field
 
 RUNTIME(cri_version, "Version", version_request, version);
 RUNTIME(cri_status, "Status", verbose, status);
+RUNTIME(cri_runtime_config, "RuntimeConfig", nothing, runtime_config);
 RUNTIME(cri_sandbox_run, "RunPodSandbox", sandbox_run, one_id);
 RUNTIME(cri_sandbox_stop, "StopPodSandbox", one_id, nothing);
 RUNTIME(cri_sandbox_remove, "RemovePodSandbox", one_id, nothing);

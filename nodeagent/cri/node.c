@@ -1,6 +1,6 @@
 /* Monitors the CRI runtime's status, version and network, and removes orphaned sandboxes. cri.c owns this.
  *
- *   Status ──▶ Version ──▶ Status every 5 s
+ *   Status ──▶ Version ──▶ RuntimeConfig and Status every 5 s
  *                            └──▶ once, in parallel: ListPodSandbox ──▶ Stop and Remove each orphan */
 #include "common/base.h"
 #include "nodeagent/cri/parts.h"
@@ -9,6 +9,7 @@
 
 #include "nodeagent/cri/config.h"
 #include "nodeagent/host/netns_mounts.h"
+#include "nodeagent/host/slices.h"
 #include "nodeagent/runtime/cni_config.h"
 
 #define POLL_MS 5000
@@ -22,10 +23,12 @@ struct cri_monitor {
     bool lacks_network; /* `problem` is about the network */
     struct timer timer;
     struct cri_query question, sweep;
-    uint64_t heard_ms; /* monotonic time of the last response */
-    bool known;        /* the first Status call has finished */
-    bool swept;        /* orphaned sandboxes were listed */
-    bool has_systemd;  /* the systemd cgroup driver, which conflicts with the agent's cgroupfs paths */
+    uint64_t heard_ms;         /* monotonic time of the last response */
+    bool known;                /* the first Status call has finished */
+    bool swept;                /* orphaned sandboxes were listed */
+    int64_t driver;            /* enum cri_cgroup_driver from RuntimeConfig; -1: the runtime does not report it there */
+    bool lacks_runtime_config; /* until the runtime is next down, because it may return as another version */
+    bool lacks_handler;        /* the default one */
     char problem[ERR_MESSAGE_MAX], version[128], sandbox_image[256], network_directory[256], snapshotter[128];
     struct json_doc *doc; /* holds the orphaned sandboxes */
     struct json *leftovers;
@@ -113,6 +116,35 @@ static void network_restore(struct cri_monitor *m, struct slice message, char ou
                    m->network_directory, (int)MIN(message.size, (size_t)200), message.size == 0 ? "" : message.data);
 }
 
+/* --- the configuration --- */
+
+/* The file lets the next agent measure running pods before the runtime responds, and `keelson down` find them. */
+static void driver_set(struct cri_monitor *m, const struct json *handler)
+{
+    struct runtime_cri *rt = m->rt;
+    const bool is_systemd =
+        m->driver >= 0 ? m->driver == CRI_SYSTEMD : json_bool_at(handler, "options.SystemdCgroup", false);
+    struct err err;
+    if (is_systemd == host_is_slice(rt->cgroup_root))
+        return;
+    char *file = mem_printf("%s/" HOST_SLICE_FILE, rt->place.root);
+    rt->cgroup_root = is_systemd ? rt->slice_root : rt->cgroupfs_root;
+    log_info(rt->env->log, "using the container runtime's cgroup driver", "driver=%s source=%s",
+             is_systemd ? "systemd" : "cgroupfs", m->driver >= 0 ? "RuntimeConfig" : "Status");
+    if ((is_systemd ? host_write_file(file, slice_str(rt->slice_root), 0644, &err) : host_remove_empty(file, &err)) < 0)
+        log_warn(rt->env->log, "cannot record the cgroup driver", "why=%s", err.message);
+    mem_free(file);
+    rt->changed(rt->events.arg);
+}
+
+static const struct json *handler_find(const struct json *status, const char *name)
+{
+    for (struct json_iterator at = json_iterate(json_get(status, "runtime_handlers")); json_next(&at);)
+        if (slice_is(json_string_at(at.value, "name"), name))
+            return at.value;
+    return NULL;
+}
+
 /* containerd reports its configuration. Other runtimes may not. */
 static void config_read(struct cri_monitor *m, const struct json *status)
 {
@@ -122,9 +154,14 @@ static void config_read(struct cri_monitor *m, const struct json *status)
     if (text.size > 0 && json_parse(d, text, &config, NULL) < 0)
         config = NULL;
     const struct slice directory = json_string_at(config, "cni.confDir");
-    const struct json *runtime =
-        json_get_slice(json_at(config, "containerd.runtimes"), json_string_at(config, "containerd.defaultRuntimeName"));
-    m->has_systemd = json_bool_at(runtime, "options.SystemdCgroup", false);
+    const char *handler = m->rt->default_handler;
+    const struct json *runtimes = json_at(config, "containerd.runtimes");
+    const struct json *runtime = json_get_slice(
+        runtimes, *handler != '\0' ? slice_str(handler) : json_string_at(config, "containerd.defaultRuntimeName"));
+    const bool lists_handlers = runtimes != NULL || json_size(json_get(status, "runtime_handlers")) > 0;
+    m->lacks_handler = *handler != '\0' && lists_handlers && runtime == NULL && handler_find(status, handler) == NULL;
+    if (!m->lacks_handler)
+        driver_set(m, runtime);
     (void)snprintf(m->snapshotter, sizeof m->snapshotter, "%.*s",
                    SLICE_ARGS(json_string_at(config, "containerd.snapshotter")));
     m->rt->place.features.cdi = json_bool_at(config, "enableCDI", json_get(config, "containerd") == NULL);
@@ -138,6 +175,7 @@ static void config_read(struct cri_monitor *m, const struct json *status)
 }
 
 bool cri_monitor_knows(const struct cri_monitor *m) { return m->network_directory[0] != '\0'; }
+bool cri_monitor_is_starting(const struct cri_monitor *m) { return !m->known; }
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms) { return m->heard_ms >= since_ms; }
 const char *cri_monitor_snapshotter(const struct cri_monitor *m)
 {
@@ -184,9 +222,11 @@ static void conditions_read(struct cri_monitor *m, const struct json *status)
         if (is_network && m->network.conf_dir == NULL)
             network_restore(m, message, text);
     }
-    if (*text == '\0' && m->has_systemd)
-        (void)snprintf(text, sizeof text,
-                       "container runtime has SystemdCgroup = true in its configuration: set it to false");
+    if (*text == '\0' && m->lacks_handler)
+        (void)snprintf(
+            text, sizeof text,
+            "the container runtime has no handler \"%s\": add it there, or change the node's default runtime handler",
+            m->rt->default_handler);
     problem_set(m, text);
 }
 
@@ -274,14 +314,21 @@ static void sandboxes_list(struct cri_monitor *m)
 
 static unsigned silent_ms(const struct cri_monitor *m) { return MIN(m->rt->request_ms, (unsigned)SILENT_MS); }
 
-/* The default handler, which has no name, stands for all. */
-static struct runtime_features features_read(const struct json *response)
+/* The default handler stands for all. */
+static struct runtime_features features_read(const struct json *response, const char *handler)
 {
-    struct runtime_features f = {.strict_groups = json_bool_at(response, "features.supplemental_groups_policy", false)};
-    for (struct json_iterator at = json_iterate(json_get(response, "runtime_handlers")); json_next(&at);)
-        if (json_string_at(at.value, "name").size == 0)
-            f.recursive_read_only = json_bool_at(at.value, "features.recursive_read_only_mounts", false);
-    return f;
+    return (struct runtime_features){
+        .strict_groups = json_bool_at(response, "features.supplemental_groups_policy", false),
+        .recursive_read_only =
+            json_bool_at(handler_find(response, handler), "features.recursive_read_only_mounts", false)};
+}
+
+static void down_report(struct cri_monitor *m, const struct err *why)
+{
+    char text[ERR_MESSAGE_MAX + 32];
+    (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);
+    m->lacks_runtime_config = false;
+    problem_set(m, text);
 }
 
 static void on_status(struct cri_query *q, int status, const struct err *why)
@@ -289,15 +336,13 @@ static void on_status(struct cri_query *q, int status, const struct err *why)
     struct cri_monitor *m = container_of(q, struct cri_monitor, question);
     if (status == 0) {
         m->heard_ms = clock_monotonic_ms(&m->rt->env->clock);
-        m->rt->place.features = features_read(q->query.response);
+        m->rt->place.features = features_read(q->query.response, m->rt->default_handler);
         json_doc_free(m->handlers_doc);
         m->handlers_doc = json_doc_new();
         m->handlers = json_copy(m->handlers_doc, json_get(q->query.response, "runtime_handlers"));
     }
     if (status < 0) {
-        char text[ERR_MESSAGE_MAX + 32];
-        (void)snprintf(text, sizeof text, "container runtime is down: %s", why->message);
-        problem_set(m, text);
+        down_report(m, why);
     } else if (m->version[0] != '\0') {
         conditions_read(m, q->query.response);
     }
@@ -313,12 +358,39 @@ static void on_status(struct cri_query *q, int status, const struct err *why)
     rest(m);
 }
 
-static void look(struct timer *t)
+static void status_query(struct cri_monitor *m)
 {
-    struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
     struct json_doc *d = json_doc_new();
     m->question.done = on_status;
     cri_query_start(m->rt, &m->question, &cri_status, cri_by_id(d, ""), silent_ms(m));
+    json_doc_free(d);
+}
+
+/* containerd has this method from version 2 on. The response omits CRI_SYSTEMD, which is 0. */
+static void on_runtime_config(struct cri_query *q, int status, const struct err *why)
+{
+    struct cri_monitor *m = container_of(q, struct cri_monitor, question);
+    m->lacks_runtime_config = status < 0 && q->query.call.code == GRPC_UNIMPLEMENTED;
+    if (status < 0 && !m->lacks_runtime_config) {
+        down_report(m, why);
+        rest(m);
+        return;
+    }
+    const struct json *platform = status < 0 ? NULL : json_get(q->query.response, "linux");
+    m->driver = platform == NULL ? -1 : json_int_at(platform, "cgroup_driver", CRI_SYSTEMD);
+    status_query(m);
+}
+
+static void look(struct timer *t)
+{
+    struct cri_monitor *m = container_of(t, struct cri_monitor, timer);
+    if (m->lacks_runtime_config || m->version[0] == '\0') {
+        status_query(m);
+        return;
+    }
+    struct json_doc *d = json_doc_new();
+    m->question.done = on_runtime_config;
+    cri_query_start(m->rt, &m->question, &cri_runtime_config, json_new_object(d), silent_ms(m));
     json_doc_free(d);
 }
 
@@ -326,6 +398,7 @@ struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_o
 {
     struct cri_monitor *m = NEW(struct cri_monitor);
     m->rt = rt;
+    m->driver = -1;
     m->network = (struct netns_options){.root = rt->place.root, .mtu = network->mtu};
     m->network.pod_cidr = arena_strdup(&m->texts, slice_str(network->pod_cidr));
     if (network->conf_dir != NULL)
@@ -356,6 +429,8 @@ const char *runtime_cri_network_problem(const struct runtime_cri *rt)
 {
     return rt->monitor->lacks_network ? runtime_cri_problem(rt) : NULL;
 }
+
+const char *runtime_cri_cgroup_root(const struct runtime_cri *rt) { return rt->cgroup_root; }
 
 const char *runtime_cri_version(const struct runtime_cri *rt) { return rt->monitor->version; }
 

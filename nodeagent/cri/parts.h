@@ -25,7 +25,10 @@ struct cri_query {
 struct runtime_cri {
     struct env *env;
     struct runtime_place place;
-    char *socket, *image_socket, *cgroup_root, *node;
+    char *socket, *image_socket, *node;
+    char *default_handler; /* "": the runtime's own default */
+    char *cgroupfs_root, *slice_root;
+    const char *cgroup_root; /* one of these two, by the runtime's cgroup driver */
     struct credential_providers *providers;
     struct runtime_events events;
     void (*changed)(void *arg);
@@ -81,6 +84,7 @@ const char *runtime_cri_socket(const struct runtime_cri *rt, const struct grpc_m
 struct cri_monitor *cri_monitor_new(struct runtime_cri *rt, const struct netns_options *network);
 void cri_monitor_free(struct cri_monitor *m);
 bool cri_monitor_knows(const struct cri_monitor *m);                    /* the runtime's status is known */
+bool cri_monitor_is_starting(const struct cri_monitor *m);              /* it has no result yet, not even a failure */
 bool cri_monitor_heard(const struct cri_monitor *m, uint64_t since_ms); /* it has responded since that monotonic time */
 const char *cri_monitor_sandbox_image(const struct cri_monitor *m);     /* "": the runtime does not report it */
 const char *cri_monitor_snapshotter(const struct cri_monitor *m);       /* containerd's default if it reports none */

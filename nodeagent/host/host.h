@@ -257,6 +257,7 @@ int host_shim_main(int argc, char **argv);
  *   leave ROOT                    unmounts what the node has mounted at HOST_KUBELET and HOST_LOGS of the machine
  *   cdi NAME…                     see host_linux_cdi.c
  *   snapshot SOCKET POD …         see host_linux_snapshot.c
+ *   slices …                      see slices.h
  *   inhibit MS                    see host_linux_logind.c
  * Returns the exit code of the process, -1: the arguments are none of these. */
 int host_helper_main(int argc, char **argv);

@@ -17,6 +17,7 @@
 
 #include "common/mem.h"
 #include "nodeagent/host/netns_mounts.h"
+#include "nodeagent/host/slices.h"
 
 #define MACHINE_KUBELET "machine-kubelet"
 #define SELF_BOUND "kubelet-self-bound" /* a file in the node's directory: the mount at HOST_KUBELET is the agent's */
@@ -183,6 +184,7 @@ int host_leave_main(int argc, char **argv)
         return 2;
     const char *root = argv[1];
     char *marker = mem_printf("%s/" SELF_BOUND, root), *kept = mem_printf("%s/" MACHINE_KUBELET, root);
+    host_slices_leave(root);
     host_netns_sweep(root, (struct slice){0});
     (void)unbind_each(root, log_parts, ARRAY_LEN(log_parts));
     (void)host_unmount_below(kept, NULL); /* usually gone with the node's mount namespace */

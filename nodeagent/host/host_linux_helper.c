@@ -14,6 +14,7 @@
 
 #include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/netns_mounts.h"
+#include "nodeagent/host/slices.h"
 
 static int complain(const struct err *err)
 {
@@ -41,6 +42,15 @@ static void exposed_remove(char *const *argv)
         (void)complain(&err);
 }
 
+/* An empty slice that stays does not hold up its pod. */
+static void cgroup_remove(const char *path)
+{
+    struct err err;
+    if (host_is_slice(path) && host_slice_stop(path, &err) < 0)
+        (void)complain(&err);
+    host_cgroup_remove(path);
+}
+
 static int remove_main(int argc, char **argv)
 {
     struct err err;
@@ -48,7 +58,7 @@ static int remove_main(int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         int rv = 0;
         if (strcmp(argv[i], "--cgroup") == 0 && i + 1 < argc) {
-            host_cgroup_remove(argv[++i]);
+            cgroup_remove(argv[++i]);
         } else if (strcmp(argv[i], "--netns") == 0 && i + 1 < argc) {
             netns_name_remove(argv[++i]);
         } else if (strcmp(argv[i], "--unmount") == 0 && i + 1 < argc) {
@@ -163,6 +173,7 @@ int host_helper_main(int argc, char **argv)
         {"cdi", host_cdi_main},
         {"snapshot", host_snapshot_main},
         {"expose", host_expose_main},
+        {"slices", host_slices_main},
     };
     for (size_t i = 0; i < ARRAY_LEN(helpers) && argc > 1; i++)
         if (strcmp(argv[1], helpers[i].name) == 0)

@@ -33,6 +33,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/encoding/json.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "nodeagent/host/host_linux_attach.h"
@@ -42,6 +43,7 @@
 
 #define RUNTIME_LOG_MAX 2048
 #define RUNTIME_LATE (-2) /* in place of its exit code: it was ended, having taken too long */
+#define CONFIG_BYTES_MAX (64 * 1024 * 1024)
 #define CONSOLE_SOCKET "console"
 
 struct shim {
@@ -61,6 +63,7 @@ struct shim {
     int pipes[2]; /* read ends: stdout (or the terminal), stderr; -1 once at their end */
     const char *stdin_mode; /* NULL: none; "once", "always" */
     bool tty, apparmor; /* apparmor: the runtime's own profile has to be there */
+    bool seals_root;    /* see oci_root_is_sealed_late */
     struct attach_server attach;
     pid_t pid;
     int pidfd, report_fd;
@@ -383,12 +386,41 @@ static int io_take(struct shim *s, struct container_io *io)
     return 0;
 }
 
+/* A mount's options can be changed only from its own namespace. 0 or -1, with the cause in the runtime's log. */
+static int root_seal(const struct shim *s)
+{
+    const pid_t pid = fork();
+    if (pid == 0) {
+        struct mount_attr read_only = {.attr_set = MOUNT_ATTR_RDONLY};
+        const int log = open("runtime.log", O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640);
+        if (setns(s->pidfd, CLONE_NEWNS) == 0 && mount_setattr(AT_FDCWD, "/", 0, &read_only, sizeof read_only) == 0)
+            _exit(0);
+        (void)dprintf(log, "cannot make the root filesystem read-only: %s\n", strerror(errno));
+        _exit(1);
+    }
+    return pid > 0 && process_wait(pid, s->limit_ms) == 0 ? 0 : -1;
+}
+
+/* Hooks start in the bundle and read its configuration. With a user namespace they cannot enter FOLDER, so the stage is the bundle. */
+static const char *bundle_of(const struct shim *s)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *config = NULL;
+    const bool is_staged = s->users > 0 && host_json_read("config.json", CONFIG_BYTES_MAX, d, &config, NULL) == 0 && json_get(config, "hooks") != NULL &&
+                           host_json_write(HOST_STAGE "/config.json", config, 0400, NULL) == 0 &&
+                           host_give_user(HOST_STAGE "/config.json", s->users, NULL) == 0;
+    json_doc_free(d);
+    return is_staged ? HOST_STAGE : s->folder;
+}
+
 static int container_start(struct shim *s)
 {
     struct container_io io;
     char *pid_file SCOPED_TEXT = mem_printf("%s/pid", s->folder);
-    const char *create[] = {"create", "--bundle", s->folder, "--pid-file", pid_file, s->id, NULL};
-    const char *create_tty[] = {"create", "--console-socket", CONSOLE_SOCKET, "--bundle", s->folder, "--pid-file", pid_file,
+    char *console SCOPED_TEXT = mem_printf("/proc/%d/cwd/" CONSOLE_SOCKET, (int)getpid()); /* FOLDER may be too long for a socket */
+    const char *bundle = bundle_of(s);
+    const char *create[] = {"create", "--bundle", bundle, "--pid-file", pid_file, s->id, NULL};
+    const char *create_tty[] = {"create", "--console-socket", bundle == s->folder ? CONSOLE_SOCKET : console, "--bundle", bundle, "--pid-file", pid_file,
                                 s->id, NULL};
     const char *start[] = {"start", s->id, NULL}, *cleanup[] = {"delete", "--force", s->id, NULL};
     int opened = io_open(s, &io);
@@ -408,6 +440,8 @@ static int container_start(struct shim *s)
         rv = -1;
     if (io.console >= 0)
         (void)close(io.console);
+    if (rv == 0 && s->seals_root)
+        rv = root_seal(s);
     if (rv == 0)
         rv = runtime_run(s, start, NULL, MAX(until_ms - monotonic_ms(), 0));
     if (rv != 0) {
@@ -604,6 +638,7 @@ int host_shim_main(int argc, char **argv)
         {.name = "users", .type = FLAG_INT, .target = &s.users, .help = "for a pod with a user namespace: host UID of its UID 0"},
         {.name = "limit-ms", .type = FLAG_INT, .target = &s.limit_ms, .help = "timeout for the runtime to start or delete the container, in milliseconds"},
         {.name = "apparmor", .type = FLAG_BOOL, .target = &s.apparmor, .help = "apply the AppArmor profile RuntimeDefault"},
+        {.name = "seal-root", .type = FLAG_BOOL, .target = &s.seals_root, .help = "make the root filesystem read-only after the hooks of `create`"},
         {.name = "tty", .type = FLAG_BOOL, .target = &s.tty, .help = "allocate a terminal for the container"},
         {0},
     };

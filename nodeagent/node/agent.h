@@ -46,7 +46,7 @@ struct nodeagent {
     struct netns_repair *netns_repair;
     void (*runtime_closed)(void *arg);
     void (*report_closed)(void *arg); /* set while closing waits for version_run */
-    char *runtime_program, *runtime_version, *runtime_handlers; /* of its own */
+    char *runtime_program, *runtime_version, *runtime_handlers, *default_handler, *cgroup_root; /* of its own */
     struct informer *pods;
     struct absent_pods *absent;
     struct pod_admission *admission; /* NULL once it is closed */

@@ -33,6 +33,8 @@ static int own_open(struct nodeagent *a, const struct nodeagent_options *o, cons
     with_images.images = a->images;
     a->runtime_program = mem_strdup(o->runtime);
     a->runtime_handlers = mem_strdup(o->runtime_handlers);
+    a->default_handler = mem_strdup(o->default_handler);
+    a->cgroup_root = mem_strdup(o->cgroup_root);
     rv = runtime_oci_new(a->env, &with_images, &a->runtime, &a->oci, reterr);
     if (rv < 0)
         return rv;
@@ -111,6 +113,7 @@ static void on_changed(void *arg)
     const bool is_down = runtime_cri_problem(a->cri) != NULL;
     if (a->close.begun || !is_known)
         return;
+    cgroup_node_changed(a->cgroups);
     if (a->runtime_was_down && !is_down) /* failures during the outage were not the node's or the pods' fault */
         agent_retry(a);
     a->runtime_was_down = is_down;
@@ -131,6 +134,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .root = a->root,
         .program = o->runtime,
         .handlers = o->runtime_handlers,
+        .default_handler = o->default_handler,
         .self = o->self,
         .cgroup_root = o->cgroup_root,
         .node_ip = o->node_ip,
@@ -166,6 +170,7 @@ int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, c
         .endpoint = o->runtime_endpoint,
         .image_endpoint = o->image_endpoint == NULL ? o->runtime_endpoint : o->image_endpoint,
         .cgroup_root = o->cgroup_root,
+        .default_handler = o->default_handler,
         .node = a->name,
         .node_ip = o->node_ip,
         .cluster_dns = o->cluster_dns,
@@ -190,6 +195,8 @@ static void on_repair_stopped(void *arg)
     struct nodeagent *a = arg;
     struct runtime_cri *cri = a->cri;
     a->cri = NULL;
+    cgroup_node_free(a->cgroups); /* it asks the runtime for the root */
+    a->cgroups = NULL;
     if (cri != NULL)
         runtime_cri_close(cri, a->runtime_closed, a);
     else
@@ -211,6 +218,8 @@ void agent_runtime_free(struct nodeagent *a)
     credential_providers_free(a->providers);
     mem_free(a->runtime_program);
     mem_free(a->runtime_handlers);
+    mem_free(a->default_handler);
+    mem_free(a->cgroup_root);
     mem_free(a->runtime_version);
 }
 
@@ -241,7 +250,8 @@ struct json *agent_runtime_images(void *agent, struct json_doc *d, size_t max)
 struct json *agent_runtime_handlers(void *agent, struct json_doc *d)
 {
     const struct nodeagent *a = agent;
-    return a->cri != NULL ? runtime_cri_handlers(a->cri, d) : runtime_handlers_status(a->runtime_handlers, d);
+    return a->cri != NULL ? runtime_cri_handlers(a->cri, d)
+                          : runtime_handlers_status(a->runtime_handlers, a->default_handler, d);
 }
 
 const struct runtime_features *agent_runtime_features(void *agent)
@@ -311,10 +321,13 @@ const char *agent_runtime_container_id(const struct pod_worker *w, const char *c
     return scheme_end == NULL ? "" : scheme_end + strlen("://");
 }
 
-char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
-                           const char *container)
+const char *agent_runtime_cgroup_root(const struct nodeagent *a)
 {
-    (void)a;
+    return a->cri != NULL ? runtime_cri_cgroup_root(a->cri) : a->cgroup_root;
+}
+
+char *agent_runtime_cgroup(const struct nodeagent *a, const struct pod_worker *w, const char *container)
+{
     const char *name = container_cgroup_name(agent_runtime_container_id(w, container), container);
-    return cgroup_path_of(cgroup_root, pod_worker_pod(w), name);
+    return cgroup_path_of(agent_runtime_cgroup_root(a), pod_worker_pod(w), name);
 }

@@ -34,8 +34,9 @@ uint64_t agent_runtime_layers(const struct nodeagent *a, const char *uid, const 
 char *agent_runtime_attempt_directory(const struct nodeagent *a, const struct pod_worker *w, const char *container);
 /* Without its prefix, such as "crun://"; "": it has not started yet. */
 const char *agent_runtime_container_id(const struct pod_worker *w, const char *container);
+/* For cgroup.h. The pointer changes with a CRI runtime's cgroup driver, and only then. */
+const char *agent_runtime_cgroup_root(const struct nodeagent *a);
 /* The cgroup of a running container. The caller frees the path. */
-char *agent_runtime_cgroup(const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
-                           const char *container);
+char *agent_runtime_cgroup(const struct nodeagent *a, const struct pod_worker *w, const char *container);
 
 #endif

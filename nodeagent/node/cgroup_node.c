@@ -3,52 +3,130 @@
 #include "nodeagent/node/cgroup_node.h"
 
 #include "common/mem.h"
-#include "nodeagent/node/agent.h"
+#include "nodeagent/host/slices.h"
+#include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/runtime/cgroup.h"
+
+#define SLICES_TIMEOUT_MS 60000
+#define RETRY_MS 10000
+
+enum group { GROUP_ALL, GROUP_BEST_EFFORT, GROUP_BURSTABLE, GROUP_COUNT };
+static const char *const names[GROUP_COUNT] = {"kubepods", "kubepods/besteffort", "kubepods/burstable"};
+
+/* The helper that tells systemd the limits. It may outlive the cgroup_node. */
+struct slices_run {
+    struct cgroup_node *owner; /* NULL: it is freed */
+    struct proc_run run;
+    const char *argv[3 + GROUP_COUNT * HOST_SLICE_ARGUMENTS];
+    struct arena arena;
+};
 
 struct cgroup_node {
     struct nodeagent *agent;
-    char *root;
+    const char *root; /* as last written; NULL: not yet, or without success */
+    struct cgroup_limits limits[GROUP_COUNT];
     struct deferred deferred;
-    int64_t burstable_milli; /* as last written; -1: not yet */
+    struct timer retry;
+    struct slices_run *slices; /* NULL: none is running */
 };
 
-static void group_set(struct cgroup_node *n, const char *name, int64_t cpu_milli, int64_t memory_bytes)
+static void group_set(struct cgroup_node *n, enum group g)
 {
     struct err err;
-    char *path = mem_printf("%s/%s", n->root, name);
-    if (cgroup_group_set(path, cpu_milli, memory_bytes, &err) < 0)
+    char *path = cgroup_below(n->root, names[g]);
+    if (cgroup_group_set(path, n->limits[g].cpu_request_milli, n->limits[g].memory_limit_bytes, &err) < 0)
         log_warn(n->agent->env->log, "cannot set the limits of a cgroup", "cgroup=%s why=%s", path, err.message);
     mem_free(path);
 }
 
-/* The Burstable pods together get the weight of their CPU requests, as each Guaranteed pod does. */
-static void on_changed(struct deferred *d)
+static void on_slices_set(struct proc_run *run, int status, const struct proc_exit *exit)
 {
-    struct cgroup_node *n = container_of(d, struct cgroup_node, deferred);
+    struct slices_run *s = run->data;
+    struct cgroup_node *n = s->owner;
+    if (n != NULL && (status < 0 || exit->code != 0 || exit->signal != 0)) {
+        const struct slice why = status < 0 ? slice_str(run->err.message) : slice_trim(buf_slice(&run->errors));
+        log_warn(n->agent->env->log, "cannot set the limits of the pods' slices", "why=%.*s", SLICE_ARGS(why));
+        n->root = NULL;
+        loop_timer_start(&n->agent->env->loop, &n->retry, RETRY_MS);
+    } else {
+        cgroup_node_changed(n); /* pods may have come meanwhile */
+    }
+    if (n != NULL)
+        n->slices = NULL;
+    buf_release(&run->output);
+    buf_release(&run->errors);
+    arena_clear(&s->arena);
+    mem_free(s);
+}
+
+static void slices_set(struct cgroup_node *n, enum group first)
+{
+    struct slices_run *s = n->slices = NEW(struct slices_run);
+    const char **next = s->argv;
+    s->owner = n;
+    *next++ = arena_strdup(&s->arena, slice_str(n->agent->self));
+    *next++ = "slices";
+    for (enum group g = first; g < GROUP_COUNT; g++, next += HOST_SLICE_ARGUMENTS) {
+        char *path = cgroup_below(n->root, names[g]);
+        cgroup_slice_arguments(path, &n->limits[g], -1, next, &s->arena);
+        mem_free(path);
+    }
+    s->run = (struct proc_run){.argv = s->argv,
+                               .stdout_fd = -1,
+                               .stderr_fd = -1,
+                               .timeout_ms = SLICES_TIMEOUT_MS,
+                               .done = on_slices_set,
+                               .data = s};
+    proc_run(&n->agent->env->proc, &s->run);
+}
+
+/* The Burstable pods together get the weight of their CPU requests, as each Guaranteed pod does. */
+static int64_t burstable_milli(const struct nodeagent *a)
+{
     struct map_entry *e;
     int64_t milli = 0;
-    for (size_t i = 0; (e = map_next(&n->agent->workers, &i)) != NULL;) {
+    for (size_t i = 0; (e = map_next(&a->workers, &i)) != NULL;) {
         const struct pod *p = pod_worker_pod(e->value);
         if (p != NULL && p->qos == POD_QOS_BURSTABLE && !pod_worker_is_over(e->value))
             milli += pod_cgroup_limits(p).cpu_request_milli;
     }
-    if (milli != n->burstable_milli)
-        group_set(n, "kubepods/burstable", milli, -1);
-    n->burstable_milli = milli;
+    return milli;
 }
 
-struct cgroup_node *cgroup_node_new(struct nodeagent *a, const char *root)
+static void on_changed(struct deferred *d)
+{
+    struct cgroup_node *n = container_of(d, struct cgroup_node, deferred);
+    const char *root = agent_runtime_cgroup_root(n->agent);
+    const int64_t milli = burstable_milli(n->agent);
+    if (n->slices != NULL || timer_armed(&n->retry) ||
+        (root == n->root && milli == n->limits[GROUP_BURSTABLE].cpu_request_milli))
+        return;
+    const enum group first = root == n->root ? GROUP_BURSTABLE : GROUP_ALL;
+    n->root = root;
+    n->limits[GROUP_BURSTABLE].cpu_request_milli = milli;
+    if (host_is_slice(root))
+        slices_set(n, first);
+    else
+        for (enum group g = first; g < GROUP_COUNT; g++)
+            group_set(n, g);
+}
+
+static void on_retry(struct timer *t) { cgroup_node_changed(container_of(t, struct cgroup_node, retry)); }
+
+struct cgroup_node *cgroup_node_new(struct nodeagent *a)
 {
     const struct report_facts *facts = &a->report_options.facts;
     const uint64_t memory_bytes = facts->host.memory_bytes, reserved_bytes = facts->reserved.memory_bytes;
     struct cgroup_node *n = NEW(struct cgroup_node);
-    *n = (struct cgroup_node){.agent = a, .root = mem_strdup(root), .burstable_milli = -1};
-    deferred_init(&n->deferred, on_changed);
+    n->agent = a;
     /* The eviction threshold is not subtracted, so that eviction comes before the OOM killer. */
-    group_set(n, "kubepods", (int64_t)node_allocatable(&facts->host, &facts->reserved).cpu_milli,
-              reserved_bytes < memory_bytes ? (int64_t)(memory_bytes - reserved_bytes) : -1);
-    group_set(n, "kubepods/besteffort", 0, -1);
+    n->limits[GROUP_ALL] =
+        (struct cgroup_limits){(int64_t)node_allocatable(&facts->host, &facts->reserved).cpu_milli, -1,
+                               reserved_bytes < memory_bytes ? (int64_t)(memory_bytes - reserved_bytes) : -1};
+    n->limits[GROUP_BEST_EFFORT] = n->limits[GROUP_BURSTABLE] = (struct cgroup_limits){0, -1, -1};
+    deferred_init(&n->deferred, on_changed);
+    timer_init(&n->retry, on_retry);
+    on_changed(&n->deferred);
     return n;
 }
 
@@ -63,6 +141,8 @@ void cgroup_node_free(struct cgroup_node *n)
     if (n == NULL)
         return;
     loop_undefer(&n->agent->env->loop, &n->deferred);
-    mem_free(n->root);
+    loop_timer_stop(&n->agent->env->loop, &n->retry);
+    if (n->slices != NULL)
+        n->slices->owner = NULL;
     mem_free(n);
 }

@@ -20,7 +20,6 @@
 
 struct stats {
     struct nodeagent *agent;
-    char *cgroup_root;
     struct map meters; /* cgroup path and container attempt → struct meter * */
     uint64_t looks;
     int64_t started_ms;
@@ -151,7 +150,7 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
         if (!pod_worker_runs(w, name))
             continue;
         if (!has_pod_entry) {
-            char *path = cgroup_path_of(s->cgroup_root, p, NULL);
+            char *path = cgroup_path_of(agent_runtime_cgroup_root(s->agent), p, NULL);
             bool read = measure(s, path, &e, ret);
             mem_free(path);
             if (!read)
@@ -163,7 +162,7 @@ void stats_measure_pod(struct stats *s, const struct pod_worker *w, struct usage
                                  .uid = p->uid,
                                  .container = name,
                                  .started_ms = pod_worker_started_ms(w, name)};
-        char *path = agent_runtime_cgroup(s->agent, s->cgroup_root, w, name);
+        char *path = agent_runtime_cgroup(s->agent, w, name);
         (void)measure(s, path, &e, ret); /* reported as scrape_error */
         mem_free(path);
     }
@@ -178,7 +177,7 @@ void stats_measure_system(struct stats *s, struct usage_report *ret)
 {
     struct usage_entry agent = {.container = "kubelet", .started_ms = s->started_ms};
     struct usage_entry runtime = {.container = "runtime"}, pods = {.container = "pods"};
-    char *path = mem_printf("%s/kubepods", s->cgroup_root);
+    char *path = cgroup_below(agent_runtime_cgroup_root(s->agent), "kubepods");
     if (process_usage_of_agent(&agent.reading))
         record(s, agent.container, &agent, ret);
     if (process_usage_of_runtime(&s->runtime, s->agent, &runtime.reading))
@@ -271,7 +270,6 @@ struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
     struct stats *s = NEW(struct stats);
     s->agent = a;
     s->started_ms = clock_wall_ms(&a->env->clock);
-    s->cgroup_root = mem_strdup(o->cgroup_root);
     s->disks = disk_stats_new(a, o->self);
     s->client_tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     s->server_tls = o->server_tls == NULL ? NULL : tls_ref(o->server_tls);
@@ -280,8 +278,6 @@ struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o)
     loop_timer_start(&a->env->loop, &s->timer, 0);
     return s;
 }
-
-const char *stats_cgroup_root(const struct stats *s) { return s->cgroup_root; }
 
 struct disk_stats *stats_disks(const struct stats *s) { return s->disks; }
 
@@ -295,6 +291,5 @@ void stats_close(struct stats *s, void (*closed)(void *arg), void *arg)
         pod_walk_stop(&s->look);
     MAP_RELEASE_WITH(&s->meters, mem_free);
     process_counters_release(&s->runtime);
-    mem_free(s->cgroup_root);
     mem_free(s);
 }

@@ -16,7 +16,6 @@ struct stats;
 
 struct stats *stats_new(struct nodeagent *a, const struct nodeagent_options *o);
 void stats_close(struct stats *s, void (*closed)(void *arg), void *arg); /* frees it; `closed` runs later */
-const char *stats_cgroup_root(const struct stats *s);
 struct disk_stats *stats_disks(const struct stats *s);
 /* These add the current usage to a report. `ret` NULL: they only take a sample for later rates. */
 void stats_measure_node(struct stats *s, struct usage_report *ret);

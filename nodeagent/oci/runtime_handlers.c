@@ -19,7 +19,13 @@ static struct slice program_in(struct slice list, struct slice name)
     return (struct slice){0};
 }
 
-int runtime_handlers_check(const char *configured, struct err *reterr)
+static struct slice program_of(const char *configured, const char *name)
+{
+    const struct slice found = program_in(slice_str(configured), slice_str(name));
+    return found.data != NULL ? found : program_in(SLICE(BUILT_IN), slice_str(name));
+}
+
+int runtime_handlers_check(const char *configured, const char *fallback, struct err *reterr)
 {
     size_t count = 0;
     for (struct slice rest = slice_str(configured); rest.size > 0;) {
@@ -38,15 +44,16 @@ int runtime_handlers_check(const char *configured, struct err *reterr)
         if (program_in(rest, name).data != NULL)
             return err_set(reterr, ERR_BAD_REQUEST, "--runtime-handlers: %.*s is given twice", SLICE_ARGS(name));
     }
+    if (fallback != NULL && program_of(configured, fallback).data == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--default-runtime-handler %s must be crun, runc or a handler of --runtime-handlers", fallback);
     return 0;
 }
 
 int runtime_handlers_find(const char *configured, const char *name, struct arena *arena, const char **ret_program,
                           struct err *reterr)
 {
-    struct slice found = program_in(slice_str(configured), slice_str(name));
-    if (found.data == NULL)
-        found = program_in(SLICE(BUILT_IN), slice_str(name));
+    const struct slice found = program_of(configured, name);
     if (found.data == NULL)
         return err_set(reterr, ERR_INVALID,
                        "no runtime for \"%s\" is configured: add it to the node's runtime handlers", name);
@@ -59,9 +66,12 @@ int runtime_handlers_find(const char *configured, const char *name, struct arena
 }
 
 /* The features of other programs than crun and runc are not known. */
-static struct json *handler_of(struct json_doc *d, struct slice name, bool has_features)
+static struct json *handler_of(struct json_doc *d, struct slice name, struct slice program)
 {
     struct json *handler = json_new_object(d), *features = json_ensure_object(d, handler, "features");
+    while (slice_find(program, '/') < program.size)
+        (void)slice_cut(&program, '/');
+    const bool has_features = program_in(SLICE(BUILT_IN), program).data != NULL;
     json_set_string(d, handler, "name", name);
     json_set_bool(d, features, "recursiveReadOnlyMounts", has_features);
     json_set_bool(d, features, "userNamespaces", has_features);
@@ -74,17 +84,17 @@ static void installed_add(struct json_doc *d, struct json *handlers, struct slic
         struct slice rest = slice_cut(&list, ',');
         const struct slice name = slice_cut(&rest, '=');
         char *program = mem_slice_dup(rest);
-        const char *slash = strrchr(program, '/'), *base = slash == NULL ? program : slash + 1;
         if (program_in(replacements, name).data == NULL && host_program_exists(program))
-            json_append(handlers, handler_of(d, name, program_in(SLICE(BUILT_IN), slice_str(base)).data != NULL));
+            json_append(handlers, handler_of(d, name, rest));
         mem_free(program);
     }
 }
 
-struct json *runtime_handlers_status(const char *configured, struct json_doc *d)
+struct json *runtime_handlers_status(const char *configured, const char *fallback, struct json_doc *d)
 {
     struct json *handlers = json_new_array(d);
-    json_append(handlers, handler_of(d, SLICE(""), true));
+    json_append(handlers,
+                handler_of(d, SLICE(""), fallback == NULL ? SLICE("crun") : program_of(configured, fallback)));
     installed_add(d, handlers, SLICE(BUILT_IN), slice_str(configured));
     installed_add(d, handlers, slice_str(configured), (struct slice){0});
     return handlers;

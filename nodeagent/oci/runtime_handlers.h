@@ -8,13 +8,14 @@
 #include "common/err.h"
 #include "common/mem.h"
 
-int runtime_handlers_check(const char *configured, struct err *reterr); /* ERR_BAD_REQUEST */
+/* `fallback` is the value of --default-runtime-handler, or NULL. ERR_BAD_REQUEST. */
+int runtime_handlers_check(const char *configured, const char *fallback, struct err *reterr);
 
 /* ERR_INVALID: there is no such handler, or its program is not installed. */
 int runtime_handlers_find(const char *configured, const char *name, struct arena *arena, const char **ret_program,
                           struct err *reterr);
 
 /* Node.status.runtimeHandlers: the default handler, and those whose program is installed. */
-struct json *runtime_handlers_status(const char *configured, struct json_doc *d);
+struct json *runtime_handlers_status(const char *configured, const char *fallback, struct json_doc *d);
 
 #endif

@@ -135,7 +135,7 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
                           "--layers-folder", image_store_layers(c->rt->images), "--layers", c->image.layers.data,
                           "--log", log_file, "--cgroup", cgroup, container == NULL ? "--memory" : "--sandbox",
                           container == NULL ? memory : arena_printf(&c->w.arena, "%d", runtime_oci_sandbox_shim(&c->rt->place, c->w.request->pod->uid))};
-    _Static_assert(sizeof argv + 8 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
+    _Static_assert(sizeof argv + 9 * sizeof argv[0] <= sizeof c->w.argv, "w.argv must hold the shim's arguments");
     memcpy(c->w.argv, argv, sizeof argv);
     size_t n = ARRAY_LEN(argv);
     if (container != NULL && container->has_stdin)
@@ -147,6 +147,8 @@ static void shim_start(struct call *c, const char *log_file, const char *cgroup,
     if (container != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--machine=%d", c->rt->machine_mounts);
     c->w.argv[n++] = arena_printf(&c->w.arena, "--limit-ms=%u", c->rt->request_ms);
+    if (container != NULL && oci_root_is_sealed_late(container, c->w.request->edits))
+        c->w.argv[n++] = "--seal-root";
     if (c->netns != NULL)
         c->w.argv[n++] = arena_printf(&c->w.arena, "--netns=%s", c->netns);
     if (c->users > 0)
@@ -360,6 +362,8 @@ static int program_note(struct call *c)
 {
     const char *handler = pod_data_handler(c->w.request->fetched, c->w.request->pod), *program;
     if (*handler == '\0')
+        handler = c->rt->default_handler;
+    if (handler == NULL)
         return 0;
     const int rv = runtime_handlers_find(c->rt->handlers, handler, &c->w.arena, &program, &c->w.err);
     return rv < 0 ? rv : host_write_file(arena_printf(&c->w.arena, "%s/" RUNTIME_OCI_PROGRAM_FILE, c->folder), slice_str(program), 0640, &c->w.err);
@@ -935,6 +939,7 @@ int runtime_oci_new(struct env *env, const struct runtime_oci_options *o, struct
     rt->state = mem_printf("%s/runtime", o->root); /* not below /run: it goes with the node's folder */
     rt->program = mem_strdup(o->program);
     rt->handlers = mem_strdup(o->handlers);
+    rt->default_handler = mem_strdup(o->default_handler);
     rt->cgroup_root = mem_strdup(o->cgroup_root);
     rt->pause_image = mem_strdup(o->pause_image);
     const struct runtime_place_options place = {o->root, o->self, o->node_ip, o->cluster_dns, o->cluster_domain, o->resolv_conf, o->pod_pids_max, o->reserved, o->policy};
@@ -975,6 +980,7 @@ void runtime_oci_free(struct runtime_oci *rt)
     mem_free(rt->state);
     mem_free(rt->program);
     mem_free(rt->handlers);
+    mem_free(rt->default_handler);
     mem_free(rt->cgroup_root);
     mem_free(rt->pause_image);
     runtime_oci_network_release(rt);

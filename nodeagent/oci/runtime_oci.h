@@ -21,6 +21,7 @@ struct runtime_oci_options {
     const char *root;        /* absolute */
     const char *program;     /* "crun" or "runc" */
     const char *handlers;    /* see runtime_handlers.h */
+    const char *default_handler; /* of pods without a RuntimeClass; NULL: `program` */
     const char *self;        /* this program, for shims */
     const char *cgroup_root; /* "keelson-1a2b/node-1" */
     const char *node_ip;

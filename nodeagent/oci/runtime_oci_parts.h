@@ -27,7 +27,7 @@ struct shim_watch {
 struct runtime_oci {
     struct env *env;
     struct runtime_place place;
-    char *state, *program, *handlers, *cgroup_root, *pause_image;
+    char *state, *program, *handlers, *default_handler, *cgroup_root, *pause_image;
     struct netns_options network;
     struct arena network_texts;
     struct timer network_timer; /* polls the directory of another program's network */

@@ -5,16 +5,51 @@
 
 #include "common/mem.h"
 #include "nodeagent/host/host.h"
+#include "nodeagent/host/slices.h"
 #include "nodeagent/pod/huge_pages.h"
 #include "nodeagent/runtime/oci_spec.h"
 
 #define CPU_PERIOD_US 100000
 
+/* A dash in a slice's name separates it from its parent's, so the kubelet replaces those in `names`. */
+static char *slices_below(const char *parent, const char *names)
+{
+    struct buf path = {0}, unit = {0};
+    const char *last = strrchr(parent, '/') == NULL ? parent : strrchr(parent, '/') + 1;
+    buf_append_str(&path, parent);
+    if (*parent != '\0')
+        buf_append(&unit, last, strlen(last) - strlen(HOST_SLICE_SUFFIX));
+    for (struct slice rest = slice_str(names); rest.size > 0;) {
+        const struct slice name = slice_cut(&rest, '/');
+        if (name.size == 0)
+            continue;
+        buf_append_str(&unit, unit.size == 0 ? "" : "-");
+        for (size_t i = 0; i < name.size; i++)
+            buf_append(&unit, name.data[i] == '-' ? "_" : name.data + i, 1);
+        buf_printf(&path, "%s%s" HOST_SLICE_SUFFIX, path.size == 0 ? "" : "/", unit.data);
+    }
+    char *text = mem_slice_dup(buf_slice(&path));
+    buf_release(&path);
+    buf_release(&unit);
+    return text;
+}
+
+/* A kubelet's pods are directly below the root slice. Ours need a slice whose name tells the driver. */
+char *cgroup_slice_root(const char *root) { return slices_below("", root[strspn(root, "/")] == '\0' ? "keelson" : root); }
+
+char *cgroup_below(const char *root, const char *names)
+{
+    return host_is_slice(root) ? slices_below(root, names) : mem_printf("%s%s%s", root, slice_has_suffix(slice_str(root), SLICE("/")) ? "" : "/", names);
+}
+
 char *cgroup_path_of(const char *root, const struct pod *p, const char *container)
 {
     static const char *const folders[] = {"", "burstable/", "besteffort/"};
-    return mem_printf("%s/kubepods/%spod%s%s%s", root, folders[p->qos], p->uid, container == NULL ? "" : "/",
-                      container == NULL ? "" : container);
+    char *names = mem_printf("kubepods/%spod%s", folders[p->qos], p->uid), *pod = cgroup_below(root, names);
+    char *path = container == NULL ? mem_strdup(pod) : mem_printf(host_is_slice(root) ? "%s/cri-containerd-%s.scope" : "%s/%s", pod, container);
+    mem_free(names);
+    mem_free(pod);
+    return path;
 }
 
 static int put(const char *controller, const char *path, const char *file, int64_t value, struct err *reterr)
@@ -36,9 +71,11 @@ static int limits_v1(const char *path, const struct cgroup_limits *s, struct err
 }
 
 /* cpu.weight from shares as the runtimes convert: 2…262144 to 1…10000. */
+static int64_t weight_of(int64_t cpu_milli) { return 1 + (oci_cpu_shares(cpu_milli) - 2) * 9999 / 262142; }
+
 static int limits_v2(const char *path, const struct cgroup_limits *s, struct err *reterr)
 {
-    int rv = put("cpu", path, "cpu.weight", 1 + (oci_cpu_shares(s->cpu_request_milli) - 2) * 9999 / 262142, reterr);
+    int rv = put("cpu", path, "cpu.weight", weight_of(s->cpu_request_milli), reterr);
     if (rv == 0 && s->cpu_limit_milli > 0) {
         char *text = mem_printf("%lld %d", (long long)oci_cpu_quota_us(s->cpu_limit_milli), CPU_PERIOD_US);
         rv = host_cgroup_write("cpu", path, "cpu.max", text, reterr);
@@ -89,6 +126,28 @@ int cgroup_pod_limit(const char *root, const struct pod *p, bool raises_only, st
         (void)err_wrap(reterr, rv, "cgroup of pod %s/%s", p->namespace, p->name);
     mem_free(path);
     return rv;
+}
+
+struct cgroup_limits cgroup_pod_in_force(const char *root, const struct pod *p)
+{
+    char *path = cgroup_path_of(root, p, NULL);
+    struct cgroup_limits limits = pod_cgroup_limits(p);
+    const int64_t quota_us = get("cpu", path, "cpu.cfs_quota_us", "cpu.max"), memory_bytes = memory_limit(path);
+    limits.cpu_limit_milli = quota_us == INT64_MAX ? -1 : quota_us / (CPU_PERIOD_US / 1000);
+    limits.memory_limit_bytes = limits.memory_limit_bytes <= 0 || memory_bytes == INT64_MAX ? -1 : memory_bytes;
+    mem_free(path);
+    return limits;
+}
+
+void cgroup_slice_arguments(const char *path, const struct cgroup_limits *limits, int64_t pids_max, const char **argv, struct arena *arena)
+{
+    const int64_t values[HOST_SLICE_ARGUMENTS - 1] = {
+        host_cgroup_version() == 2 ? weight_of(limits->cpu_request_milli) : oci_cpu_shares(limits->cpu_request_milli),
+        limits->cpu_limit_milli > 0 ? oci_cpu_quota_us(limits->cpu_limit_milli) * (1000000 / CPU_PERIOD_US) : -1,
+        limits->memory_limit_bytes, pids_max};
+    argv[0] = arena_strdup(arena, slice_str(path));
+    for (size_t i = 0; i < ARRAY_LEN(values); i++)
+        argv[1 + i] = arena_printf(arena, "%lld", (long long)values[i]);
 }
 
 int cgroup_group_set(const char *path, int64_t cpu_milli, int64_t memory_bytes, struct err *reterr)

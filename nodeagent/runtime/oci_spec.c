@@ -515,6 +515,11 @@ static void put_resources(struct json_doc *d, struct json *platform, const struc
         json_set(d, resources, "hugepageLimits", pages);
 }
 
+bool oci_root_is_sealed_late(const struct pod_container *c, const struct json *edits)
+{
+    return c->read_only_root && json_size(json_at(edits, "cdi.hooks")) > 0;
+}
+
 static void put_hooks_and_annotations(struct json_doc *d, struct json *spec, const struct json *edits)
 {
     for (struct json_iterator at = json_iterate(json_at(edits, "cdi.hooks")); json_next(&at);) {
@@ -591,7 +596,7 @@ int oci_spec_build(const struct oci_spec_options *o, struct buf *out, struct err
         goto out;
     struct json *root = json_ensure_object(d, spec, "root");
     json_set_str(d, root, "path", o->users > 0 ? HOST_STAGE "/rootfs" : "rootfs");
-    json_set_bool(d, root, "readonly", o->container == NULL || o->container->read_only_root);
+    json_set_bool(d, root, "readonly", o->container == NULL || (o->container->read_only_root && !oci_root_is_sealed_late(o->container, o->facts.edits)));
     if (o->container == NULL && !o->pod->host_network)
         json_set_str(d, spec, "hostname", o->hostname);
     put_mounts(d, spec, o);

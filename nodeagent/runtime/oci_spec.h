@@ -93,4 +93,8 @@ int64_t oci_cpu_quota_us(int64_t milli); /* of a period of 100 000 */
 /* Gives a process object a terminal: the flag, and TERM=xterm in its environment where that names none. */
 void oci_set_terminal(struct json_doc *d, struct json *process);
 
+/* Whether the shim makes the root read-only after `create`, instead of the runtime. CDI hooks write links and ld.so.cache into the
+ * root. runc runs them while it is still writable, but crun 1.8 does not. */
+bool oci_root_is_sealed_late(const struct pod_container *c, const struct json *edits);
+
 #endif

@@ -234,8 +234,7 @@ static void set_filesystem(struct row *r, struct usage_filesystem u)
     set(r, FS_INODES, u.inodes.total);
 }
 
-static void measure(struct rows *all, const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
-                    struct buf *text)
+static void measure(struct rows *all, const struct nodeagent *a, const struct pod_worker *w, struct buf *text)
 {
     const struct pod *p = pod_worker_pod(w);
     bool runs = false;
@@ -243,7 +242,7 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
         const struct pod_container *c = &p->containers[i];
         if (!pod_worker_runs(w, c->name))
             continue;
-        char *path = agent_runtime_cgroup(a, cgroup_root, w, c->name);
+        char *path = agent_runtime_cgroup(a, w, c->name);
         struct row *r = add(all, p, path, c->name, agent_runtime_container_id(w, c->name), c->image);
         read_cpu(r, path, text);
         read_memory(r, path, text);
@@ -260,7 +259,7 @@ static void measure(struct rows *all, const struct nodeagent *a, const char *cgr
     }
     if (!runs)
         return;
-    char *path = cgroup_path_of(cgroup_root, p, NULL);
+    char *path = cgroup_path_of(agent_runtime_cgroup_root(a), p, NULL);
     struct row *r = add(all, p, path, "", "", "");
     read_cpu(r, path, text);
     read_memory(r, path, text);
@@ -332,7 +331,7 @@ static void scrape_respond(struct scrape *s)
 static void scrape_visit(struct pod_walk *walk, const struct pod_worker *w)
 {
     struct scrape *s = container_of(walk, struct scrape, walk);
-    measure(&s->all, walk->agent, stats_cgroup_root(walk->agent->stats), w, &s->text);
+    measure(&s->all, walk->agent, w, &s->text);
 }
 
 static void scrape_finish(struct pod_walk *walk)

@@ -6,6 +6,7 @@ real=@REAL@ images=@IMAGES@
 [[ $1 == --* ]] || exec "$real" "$@" # one of its commands, such as `image`
 arguments=("$@")
 for ((i = 0; i < $#; i++)); do [ "${arguments[i]}" != --root ] || root=${arguments[i + 1]}; done
+[ -n "${root:-}" ] || exec "$real" "$@" # keelson checks arguments
 folder=$root/containerd
 networks=${0%/*}.cni/${root//\//_}                                         # the node's /etc/cni/net.d, which outlives its data directory
 alive() { [ -s "$1" ] && readlink "/proc/$(cat "$1")/ns/mnt" >/dev/null; } # a process that was killed has none
@@ -31,6 +32,7 @@ netns_mounts_under_state_dir = $([ -n "${CONTAINERD_ON_HOST:-}" ] && echo false 
 config_path = "$folder/registries"
 [plugins."io.containerd.grpc.v1.cri".cni]
 bin_dir = "/usr/lib/cni"
+${CONTAINERD_CONFIG:-}
 TOML
     # Shared among themselves, as a machine's are: what the agent mounts is there for containers. Shims keep their sockets in /run/containerd.
     if [ -n "${CONTAINERD_ON_HOST:-}" ]; then # the node has a host of its own

@@ -124,17 +124,20 @@ pod cdi "$(container main "$(wants 1 card), securityContext: {runAsUser: 1000, r
 runs cdi
 expect "the edits" '^disk c example 7 1000 44$' "$(inside cdi/main 'echo $(head -n 1 /dev/card) $VENDOR $(cat /opt/tools/version) $(id -G)')"
 remove cdi
-spec "hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, 'cat >$work/state']}]"
-pod hooked "$(container main "$(wants 1 card)")"
+# As nvidia-cdi-hook does, the hook finds the root through the bundle, and writes to it.
+hook='cd $(jq -r .bundle) && cd $(jq -r .root.path config.json) && ln -s libcuda.so.1 libcuda.so && echo cache >etc/ld.so.cache'
+spec "hooks: [{hookName: createContainer, path: /bin/sh, args: [sh, -c, '$hook'], env: ['PATH=$PATH']}]"
+pod hooked "$(container main "$(wants 1 card), securityContext: {readOnlyRootFilesystem: true}")"
 if on_containerd; then
     until_output 20 "a hook is refused" 'the CDI hook /bin/sh needs a container runtime with CDI' events hooked
 else
     runs hooked
-    expect "the hook's input" '"bundle"' "$(cat "$work/state")"
+    expect "what the hook wrote" '^libcuda.so.1 cache$' "$(inside hooked/main 'echo $(readlink /libcuda.so) $(cat /etc/ld.so.cache)')"
+    expect "the root" 'Read-only file system' "$(inside hooked/main 'touch /x')"
     remove hooked
-    spec
-    pod mapped "$(container main "$(wants 1 card)")" "hostUsers: false"
+    pod mapped "$(container main "$(wants 1 card), tty: true, securityContext: {readOnlyRootFilesystem: true}")" "hostUsers: false"
     runs mapped
+    expect "a hook in a user namespace" '^libcuda.so.1 .*Read-only file system' "$(inside mapped/main 'echo $(readlink /libcuda.so; touch /x 2>&1)')"
     expect "in a user namespace" '^example 7$' "$(inside mapped/main 'test -b /dev/card && echo $VENDOR $(cat /opt/tools/version)')"
 fi
 echo "device_plugins: all of it holds"

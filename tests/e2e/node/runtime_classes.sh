@@ -113,4 +113,16 @@ expect "the terminal" '/dev/pts/' "$terminal"
 expect "/logs/ is disabled" MethodNotAllowed "$(node logs/ 2>&1)"
 until_true 20 "netproxy runs without the port" on_node curl -sf http://127.0.0.1:10256/healthz
 kubectl delete pod web --timeout "$((60 * patience))s" >/dev/null || fail "SIGTERM did not reach the container"
+
+if ! on_containerd; then
+    step "any handler can be the default, and a class still chooses another"
+    export KEELSON_RUNTIME_HANDLERS=noting=$work/noting-runc KEELSON_DEFAULT_RUNTIME_HANDLER=noting
+    kill_agent
+    class crun crun
+    pod plain "terminationGracePeriodSeconds: 0"
+    pod chosen "runtimeClassName: crun"
+    kubectl wait --for condition=Ready pod/plain pod/chosen --timeout "$((60 * patience))s" >/dev/null || fail "they do not run: $(events plain)"
+    expect "without a class" " start $(kubectl get pod plain -o 'jsonpath={.metadata.uid}').main.0$" "$(cat "$work/calls")"
+    refuse_output "with one" "$(kubectl get pod chosen -o 'jsonpath={.metadata.uid}')" cat "$work/calls"
+fi
 echo "runtime_classes: all of it holds"

@@ -58,6 +58,8 @@ static void invalid_values_are_refused(void **state)
 {
     (void)state;
     static const char *const rows[][2] = {
+        {"--default-runtime-handler=nvidia",
+         "--default-runtime-handler nvidia must be crun, runc or a handler of --runtime-handlers"},
         {"--pod-max-pids=-2", "--pod-max-pids -2: -1 (unlimited) to 4194304"},
         {"--pod-max-pids=4194305", "--pod-max-pids 4194305: -1 (unlimited) to 4194304"},
         {"--runtime-handlers=a=x,a=y", "--runtime-handlers: a is given twice"},
@@ -97,7 +99,8 @@ static void reservations_limit_all_pods_together(void **state)
     agent.report_options.facts = (struct report_facts){.host = {.cpu_count = 4, .memory_bytes = 8ULL << 30},
                                                        .reserved = agent_options_component(&o, NULL, "self").reserved};
     char *root = mem_printf("keelson-options-%d", (int)getpid()), *pods = mem_printf("%s/kubepods", root);
-    cgroup_node_free(cgroup_node_new(&agent, root));
+    agent.cgroup_root = root;
+    cgroup_node_free(cgroup_node_new(&agent));
     const long long memory_bytes = cgroup_value("memory", pods, "memory.limit_in_bytes", "memory.max");
     const long long weight = cgroup_value("cpu", pods, "cpu.shares", "cpu.weight");
     host_cgroup_remove(root);

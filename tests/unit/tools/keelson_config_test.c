@@ -29,6 +29,7 @@ static const char everything[] =
     "  labels: {tier: 1.10, gpu: yes, topology.kubernetes.io/zone: a, empty: }\n"
     "  taints: ['gpu=yes:NoSchedule', 'spot:NoExecute']\n"
     "  runtimeHandlers: {fast: /opt/bin/crun}\n"
+    "  defaultRuntimeHandler: fast\n"
     "registries:\n"
     "  mirrors:\n"
     "    docker.io: ['https://one.example', 'http://two.example:5000/hub/']\n"
@@ -222,6 +223,8 @@ static void mistakes_name_line_key_and_values(void **state)
         {"\xef\xbb\xbf# a\r\n\r\naudit: true\r\n", "line 3: audit: \"true\" must be None, Metadata, Request or"},
         {"clusterCidr: 10.1.0.0/16", "line 1: clusterCidr: unknown key; the keys here are clusterCIDR, serviceCIDR,"},
         {"backup:\n  command: a {}\n  evry: 1h", "line 3: backup.evry: unknown key; the keys here are every, command"},
+        {"node:\n  runtimeHandlers: {fast: crun}\n  defaultRuntimeHandler: nvidia",
+         "line 3: node.defaultRuntimeHandler: nvidia must be crun, runc or"},
         {"backup: 1h", "line 1: backup: must be a map with the keys every, command"},
         {"backup:\n  every: 5s", "line 2: backup.every: \"5s\" must be a duration from 10s to one year"},
         {"backup:\n  every:", "line 2: backup.every: \"\" must be a duration"},

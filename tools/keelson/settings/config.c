@@ -3,10 +3,13 @@
 #include "tools/keelson/settings/config.h"
 
 #include <ctype.h>
+#include <glob.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 #include "common/encoding/yaml.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 
 #define SHOWN_MAX 100 /* bytes of a user's text in an error */
 
@@ -351,6 +354,39 @@ static int check_apiserver(const struct config *g, const struct cluster *c, stru
     return 0;
 }
 
+/* Whether the node agent gets this variable: from a drop-in of its unit, or from us on a host without systemd. */
+static bool agent_has_variable(const char *name)
+{
+    glob_t found = {0};
+    struct buf text = {0};
+    (void)glob("/etc/systemd/system/keelson-nodeagent.service.d/*.conf", 0, NULL, &found); /* usually none */
+    for (size_t i = 0; i < found.gl_pathc; i++)
+        (void)text_file_read(found.gl_pathv[i], &text, NULL); /* systemd ignores an unreadable one, too */
+    const bool has = getenv(name) != NULL || (text.size > 0 && strstr(text.data, name) != NULL);
+    globfree(&found);
+    buf_release(&text);
+    return has;
+}
+
+/* The agent itself checks the handlers of a CRI runtime, and those that a variable adds. */
+static int check_default_handler(const struct config *g, const struct cluster *c, struct err *reterr)
+{
+    struct buf item = {0};
+    const char *name = c->default_runtime_handler;
+    bool is_known = *name == '\0' || list_has("crun runc", slice_str(name));
+    for (struct slice rest = slice_str(c->runtime_handlers); !is_known && list_next(&rest, &item);) {
+        struct slice entry = buf_slice(&item);
+        is_known = slice_is(slice_cut(&entry, '='), name);
+    }
+    buf_release(&item);
+    if (is_known || has_flag(c->nodeagent_arguments, "container-runtime-endpoint") ||
+        has_flag(c->nodeagent_arguments, "config") || agent_has_variable("KEELSON_CONTAINER_RUNTIME_ENDPOINT") ||
+        agent_has_variable("KEELSON_KUBELET_CONFIG") || agent_has_variable("KEELSON_RUNTIME_HANDLERS"))
+        return 0;
+    return refuse(g, "node.defaultRuntimeHandler", reterr,
+                  "%s must be crun, runc or a handler of node.runtimeHandlers, unless the node uses containerd", name);
+}
+
 int config_check_together(const struct config *g, const struct cluster *c, struct err *reterr)
 {
     int rv = check_ipv6(g, c, reterr);
@@ -358,6 +394,8 @@ int config_check_together(const struct config *g, const struct cluster *c, struc
         rv = check_ranges(g, c, reterr);
     if (rv == 0)
         rv = check_apiserver(g, c, reterr);
+    if (rv == 0)
+        rv = check_default_handler(g, c, reterr);
     for (const struct setting *s = settings; rv == 0 && s->key != NULL; s++)
         if (s->is_arguments && config_value(g, s) != NULL)
             rv = check_reserved_flags(g, s, reterr);
