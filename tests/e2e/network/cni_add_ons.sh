@@ -43,7 +43,7 @@ network() { # name, subnet
 }
 put() { cat >"$work/next" && cp "$work/next" "$1.new" && mv "$1.new" "$1"; }
 names() { ls /run/netns; }
-has_names() { [ "$(names | wc -l) $(grep -c ' /run/netns/' /proc/self/mountinfo)" = "$1 $1" ]; }
+has_names() { [ "$(names | wc -l) $(grep -c ' /run/netns/cni-' /proc/self/mountinfo)" = "$1 $1" ]; }
 restart_agent() { keelson stop node >/dev/null && keelson start node >/dev/null && until_true 30 "the agent is back" kubectl exec agent -- true; }
 
 step "the default network is a file, and an old cluster's file does not replace it"
@@ -81,7 +81,7 @@ create refused
 until_output 20 "it is reported" "the mesh refuses it" kubectl get events --field-selector involvedObject.name=refused
 remove refused
 expect "its DEL" "^$(head -n 1 "$work/refused.ADD" | cut -d' ' -f1) eth0" "$(cat "$work/refused.DEL")"
-has_names 2 || fail "names: $(names)"
+has_names 2 || fail "names: $(names; grep netns /proc/self/mountinfo)"
 
 if ! on_containerd; then
     step "a pod with a user namespace"
@@ -95,7 +95,7 @@ jq '.plugins |= .[:3]' $own | put $own
 ! on_containerd || jq '.plugins += [{type: "mesh"}]' $own | put $own # containerd uses the current configuration
 remove web
 expect "DEL" "^$path eth0.* $address/" "$(head -n 1 "$work/web.DEL")"
-has_names 1 || fail "names: $(names)"
+has_names 1 || fail "names: $(names; grep netns /proc/self/mountinfo)"
 
 step "Multus: an earlier file wins, and its plugins clean up after the sandbox and the agent were killed"
 network wrapper 10.89.0.0/24 | put /etc/cni/net.d/00-multus.conf
@@ -108,7 +108,7 @@ until_true 10 "the sandbox has exited" test ! -e "/proc/$sandbox/ns/net"
 keelson start node >/dev/null || fail "start"
 remove wrapped
 refuse_output "its rule" "10\.89\.0\." iptables -t nat -S
-has_names 1 || fail "names: $(names)"
+has_names 1 || fail "names: $(names; grep netns /proc/self/mountinfo)"
 
 step "Flannel: with the pod network none, the Node waits for a file"
 rm -f /etc/cni/net.d/0*
