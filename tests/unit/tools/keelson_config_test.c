@@ -22,6 +22,7 @@ static const char everything[] =
     "encryptSecrets: true\n"
     "strictRules: true\n"
     "audit: Request\n"
+    "manifests: {prune: true}\n"
     "backup:\n"
     "  every: 1d\n"
     "  command: 'cp {} \"/mnt/a b\" # no comment'\n"
