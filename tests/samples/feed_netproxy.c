@@ -101,7 +101,7 @@ static void feed_service(struct proxy *p, const struct json *tree, const struct 
     struct rules rules;
     for (size_t i = 0; round == ROUND_HALF && i < count; i++)
         remove_every_other(json_get(slices[i], "endpoints"));
-    model_rules(&(struct model_input){&service, !gone, slices, count, "n1", NULL, "z1", IP_V4}, &rules);
+    model_rules(&(struct model_input){&service, !gone, slices, count, "n1", NULL, "z1", IP_V4, NULL}, &rules);
     rule_table_put(&p->book, slice_str(o->key), &rules, rule_changed, p);
     dns_zone_put(&p->zone, slice_str(o->key), gone ? NULL : service, slices, count);
     mem_free(slices);

@@ -64,7 +64,7 @@ static void put(struct world *w, unsigned number, unsigned first, unsigned endpo
     assert_ok(json_parse(d, buf_slice(&text), &slice, NULL));
     buf_release(&text);
     const struct json *services = service, *slices = slice;
-    struct model_input in = {&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4};
+    struct model_input in = {&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL};
     model_rules(&in, &rules);
     rule_table_put(&w->book, slice_str(key), &rules, backend_change, w->backend);
     dns_zone_put(&w->zone, slice_str(key), services, &slices, 1);

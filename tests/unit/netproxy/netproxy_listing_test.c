@@ -53,7 +53,7 @@ static void put_all(struct rule_table *b, rule_table_changed_fn *changed, void *
                        things[i].name, things[i].endpoints);
         const struct json *service = parsed(d, things[i].service), *slices = parsed(d, slice);
         struct rules rules;
-        model_rules(&(struct model_input){&service, 1, &slices, 1, "n1", NULL, NULL, IP_V4}, &rules);
+        model_rules(&(struct model_input){&service, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL}, &rules);
         rule_table_put(b, slice_str(things[i].name), &rules, changed, arg);
         mem_free(slice);
         json_doc_free(d);

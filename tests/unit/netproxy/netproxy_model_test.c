@@ -40,7 +40,7 @@ static void begin(struct input *in) { *in = (struct input){.doc = json_doc_new()
 
 static void model(struct input *in, struct rules *r)
 {
-    struct model_input m = {in->services, in->service_count, in->slices, in->slice_count, "n1", "10.96.0.10", in->zone, IP_V4};
+    struct model_input m = {in->services, in->service_count, in->slices, in->slice_count, "n1", "10.96.0.10", in->zone, IP_V4, NULL};
     model_rules(&m, r);
 }
 

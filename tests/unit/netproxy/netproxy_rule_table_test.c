@@ -50,7 +50,7 @@ static const char *put(struct told *t, const char *name, const char *cluster_ip,
     assert_ok(json_parse(d, buf_slice(&text), &slice, NULL));
     const struct json *services = service, *slices = slice;
     if (endpoints != NULL)
-        model_rules(&(struct model_input){&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4}, &rules);
+        model_rules(&(struct model_input){&services, 1, &slices, 1, "n1", NULL, NULL, IP_V4, NULL}, &rules);
     buf_reset(&t->text);
     buf_append_str(&t->text, "");
     rule_table_put(&t->book, slice_str(key), &rules, changed, t);
