@@ -78,6 +78,8 @@ succeeds 1 snapshot restore "$released/cluster.backup" --key "$released/backup.k
 use 1
 expect "the Secrets" '^kept in plain,kept under aescbc,kept under aesgcm$' \
     "$(kubectl get secrets -n keep in-plain under-cbc under-gcm -o json | jq -r '[.items[].data.word | @base64d] | join(",")')"
+expect "an older cluster opens no ports on its nodes" '^false$' \
+    "$(kubectl get configmap -n kube-system keelson-network-parts -o 'jsonpath={.data.nodeLoadBalancer}')"
 
 step "format-3: the settings of hosts"
 for role in master node witness; do

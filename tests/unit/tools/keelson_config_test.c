@@ -21,6 +21,8 @@ static const char everything[] =
     "certificatesValid: 90d\n"
     "encryptSecrets: true\n"
     "strictRules: true\n"
+    "nodeLoadBalancer: true\n"
+    "disable: {dns: true, serviceProxy: true, networkPolicy: true}\n"
     "audit: Request\n"
     "manifests: {prune: true}\n"
     "backup:\n"
