@@ -27,7 +27,7 @@ chmod +x /opt/cni/bin/mesh
 
 create() { # name, more of its spec, more of its container
     kubectl create -f - >/dev/null <<<"---
-{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: solo, terminationGracePeriodSeconds: 0, tolerations: [{operator: Exists}],
+{apiVersion: v1, kind: Pod, metadata: {name: $1}, spec: {nodeName: ${node:-solo}, terminationGracePeriodSeconds: 0, tolerations: [{operator: Exists}],
   ${2:+$2,} containers: [{name: main, image: 'keelson/demo:1', ${3:+$3,} command: [sleep, '1000']}]}}" || fail "create $1"
 }
 runs() { kubectl wait --for condition=Ready "pod/$1" --timeout "$((30 * patience))s" >/dev/null || fail "$1 does not run: $(kubectl describe pod "$1")"; }
@@ -43,8 +43,18 @@ network() { # name, subnet
 }
 put() { cat >"$work/next" && cp "$work/next" "$1.new" && mv "$1.new" "$1"; }
 names() { ls /run/netns; }
-has_names() { [ "$(names | wc -l) $(grep -c ' /run/netns/cni-' /proc/self/mountinfo)" = "$1 $1" ]; }
+has_names() { [ "$(names | wc -l) $(grep -o ' /run/netns/cni-[^ ]*' /proc/self/mountinfo | sort -u | wc -l)" = "$1 $1" ]; }
 restart_agent() { keelson stop node >/dev/null && keelson start node >/dev/null && until_true 30 "the agent is back" kubectl exec agent -- true; }
+
+if ! on_containerd; then
+    step "a node of keelson up has its own directories"
+    out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
+    node=node-1 pod sees "volumes: [{name: a, hostPath: {path: /etc/cni/net.d}}, {name: b, hostPath: {path: /run/netns}}]" \
+        "volumeMounts: [{name: a, mountPath: /a}, {name: b, mountPath: /b}]"
+    expect "a pod's view" "^10-keelson.conflist cni-[-0-9a-f]+$" "$(kubectl exec sees -- sh -c 'ls /a; ls /b' | xargs)"
+    refuse_output "the machine's" "keelson|cni-" ls /etc/cni/net.d/ /run/netns
+    keelson down >/dev/null && rm -rf "$CLUSTER_DIR" || fail "down"
+fi
 
 step "the default network is a file, and an old cluster's file does not replace it"
 on_containerd || network old 10.88.0.0/24 >/etc/cni/net.d/05-old.conf
@@ -81,7 +91,10 @@ create refused
 until_output 20 "it is reported" "the mesh refuses it" kubectl get events --field-selector involvedObject.name=refused
 remove refused
 expect "its DEL" "^$(head -n 1 "$work/refused.ADD" | cut -d' ' -f1) eth0" "$(cat "$work/refused.DEL")"
-has_names 2 || fail "names: $(names; grep netns /proc/self/mountinfo)"
+has_names 2 || fail "names: $(
+    names
+    grep netns /proc/self/mountinfo
+)"
 
 if ! on_containerd; then
     step "a pod with a user namespace"
@@ -95,7 +108,10 @@ jq '.plugins |= .[:3]' $own | put $own
 ! on_containerd || jq '.plugins += [{type: "mesh"}]' $own | put $own # containerd uses the current configuration
 remove web
 expect "DEL" "^$path eth0.* $address/" "$(head -n 1 "$work/web.DEL")"
-has_names 1 || fail "names: $(names; grep netns /proc/self/mountinfo)"
+has_names 1 || fail "names: $(
+    names
+    grep netns /proc/self/mountinfo
+)"
 
 step "Multus: an earlier file wins, and its plugins clean up after the sandbox and the agent were killed"
 network wrapper 10.89.0.0/24 | put /etc/cni/net.d/00-multus.conf
@@ -108,10 +124,23 @@ until_true 10 "the sandbox has exited" test ! -e "/proc/$sandbox/ns/net"
 keelson start node >/dev/null || fail "start"
 remove wrapped
 refuse_output "its rule" "10\.89\.0\." iptables -t nat -S
-has_names 1 || fail "names: $(names; grep netns /proc/self/mountinfo)"
+has_names 1 || fail "names: $(
+    names
+    grep netns /proc/self/mountinfo
+)"
+rm -f /etc/cni/net.d/0*
+
+if ! on_containerd; then
+    step "after a reboot that keeps /run, and with a read-only directory, pods get the built-in network"
+    old=$(names)
+    keelson kill node >/dev/null && umount "/run/netns/$old" && mv $own "$work/own" || fail "kill"
+    mount --bind -o ro /etc/cni/net.d /etc/cni/net.d && keelson start node >/dev/null || fail "start"
+    until_output 60 "the pod restarts" "^1 true$" field agent '.status.containerStatuses[0].restartCount} {.status.containerStatuses[0].ready'
+    has_names 1 && [ "$(names)" != "$old" ] || fail "names: $(names)"
+    umount /etc/cni/net.d && mv "$work/own" $own || fail "umount"
+fi
 
 step "Flannel: with the pod network none, the Node waits for a file"
-rm -f /etc/cni/net.d/0*
 echo "podNetwork: none" >"$work/change.yaml"
 keelson config show | sed '/^podNetwork:/d' >>"$work/change.yaml"
 out=$(keelson config apply "$work/change.yaml" 2>&1) || fail "apply: $out"
