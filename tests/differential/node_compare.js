@@ -37,7 +37,8 @@ const canonical = [
         .filter(line => /:memory:|^0::/.test(line))
         .slice(0, 1)
         .join()
-        .replace(/^\d+|(?<=podUID\/).*/g, ''),
+        .replace(/^\d+/, '')
+        .replace(/(?<=podUID\/)[0-9a-f]{64}/, 'ID'),
   ],
   [/ self attr\/current$/, value => value.replace(/^\w+ \(unconfined\)/, 'unconfined')], // AppArmor 4 has such profiles for the runtimes
   [/ self [ug]id_map$/, value => value.replace(/\s+/g, ' ').replace(/^0 [1-9]\d*/, '0 BASE')],

@@ -27,7 +27,6 @@ path = "$folder/opt"
 [plugins."io.containerd.grpc.v1.cri"]
 sandbox_image = "docker.io/keelson/pause:1"
 restrict_oom_score_adj = $restricted
-netns_mounts_under_state_dir = $([ -n "${CONTAINERD_ON_HOST:-}" ] && echo false || echo true)
 [plugins."io.containerd.grpc.v1.cri".registry]
 config_path = "$folder/registries"
 [plugins."io.containerd.grpc.v1.cri".cni]
@@ -38,7 +37,8 @@ TOML
     if [ -n "${CONTAINERD_ON_HOST:-}" ]; then # the node has a host of its own
         echo 1 >"$folder/mounts.pid"
     else
-        unshare -m --propagation private sh -c "mount --make-rshared / && mkdir -p /run/containerd && mount -t tmpfs none /run/containerd &&
+        unshare -m --propagation private sh -c "mount --make-rshared / && mkdir -p /run/containerd /run/netns && mount -t tmpfs none /run/containerd &&
+            mount -t tmpfs none /run/netns &&
             mount --bind '$networks' /etc/cni/net.d && echo \$\$ >'$folder/mounts.pid' && exec sleep infinity" &
     fi
     until alive "$folder/mounts.pid"; do sleep 0.02; done
