@@ -148,6 +148,9 @@ static bool resource_fits(const struct json *list, const struct attributes *a)
     struct json_iterator i = json_iterate(list);
     while (json_next(&i)) {
         struct slice sub = json_string(i.value);
+        if (a->subresource.size == 0 &&
+            slice_equal(sub, a->resource)) /* a review may ask for the resource "pods/log" */
+            return true;
         struct slice name = slice_cut(&sub, '/');
         bool any = slice_is(name, "*");
         if (any && sub.data == NULL)

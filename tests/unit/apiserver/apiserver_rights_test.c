@@ -178,6 +178,20 @@ static void namespaces_are_in_no_namespace(void **state)
            {"alice POST " NS "/namespaces", NAMED("mine"), 404, ""}, {"alice GET " NS "/nodes", "", 404, ""});
 }
 
+/* prometheus-operator asks this way before it starts its controllers. */
+static void a_review_may_join_resource_and_subresource(void **state)
+{
+#define REVIEW(user, attributes, allowed)                                                                              \
+    {user " POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews",                                              \
+     "{'spec':{'resourceAttributes':{'verb':'update'," attributes "}}}", 201, "'allowed':" allowed}
+    EXPECT(*state, GRANT("alice", RULE("''", "'pods/status'", "'update'")),
+           GRANT("bob", RULE("''", "'pods','*/status'", "'update'")),
+           REVIEW("alice", "'resource':'pods/status'", "true"), REVIEW("alice", "'resource':'pods/log'", "false"),
+           REVIEW("alice", "'resource':'pods/status','subresource':'log'", "false"),
+           REVIEW("bob", "'resource':'pods/status'", "false"));
+#undef REVIEW
+}
+
 static void create_does_not_allow_a_get_of_exec(void **state)
 {
     EXPECT(*state, GRANT("alice", RULE("''", "'pods/exec'", "'create'")),
@@ -840,6 +854,7 @@ int main(void)
         CASE(a_change_parses_only_the_changed_role),
         CASE(bindings_of_many_namespaces_come_and_go),
         CASE(namespaces_are_in_no_namespace),
+        CASE(a_review_may_join_resource_and_subresource),
         CASE(create_does_not_allow_a_get_of_exec),
         CASE(get_does_not_allow_exec),
         CASE(constrained_impersonation),
