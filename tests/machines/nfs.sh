@@ -62,6 +62,11 @@ mkdir /run/volume
 "$PWD/build/release/bin/nodeagent" mount "\$pod" nfs 10.77.0.1:/export rw,retry=0 /run/volume && echo "mounted"
 nsenter -t "\$pod" -m sh -c 'cat /run/volume/there && echo "from the pod" >/run/volume/back'
 [ -e /run/volume/there ] && echo "seen outside of the pod"
+mount -t tmpfs none /var/lib && mkdir -p /var/lib/kubelet/pods /run/node/{run/u,kubelet/pods/u/volumes} &&
+    mount --bind /run/node/kubelet/pods /var/lib/kubelet/pods && mount --make-shared /var/lib/kubelet/pods
+echo '[{"name": "v", "source": "/run/volume", "target": "kubernetes.io~nfs/v"}]' >/run/node/run/u/exposed.json
+"$PWD/build/release/bin/nodeagent" expose /run/node u "\$pod" && echo "a backup reads \$(cat /var/lib/kubelet/pods/u/volumes/kubernetes.io~nfs/v/back)"
+"$PWD/build/release/bin/nodeagent" remove --kubelet-pod /run/node u && ! grep " nfs4 " /proc/mounts && [ ! -e /var/lib/kubelet/pods/u ] && echo "withdrawn"
 sync
 echo o >/proc/sysrq-trigger
 sleep 10
@@ -73,4 +78,6 @@ grep -q "^mounted" "$work/log" || fail "the volume was not mounted"
 grep -q "from the server" "$work/log" || fail "what the server has is not there"
 ! grep -q "seen outside" "$work/log" || fail "the mount is not the pod's alone"
 [ "$(cat "$work/export/back")" = "from the pod" ] || fail "what the pod wrote did not reach the server"
+grep -q "^a backup reads from the pod" "$work/log" || fail "the volume is not in the pod's directory below /var/lib/kubelet"
+grep -q "^withdrawn" "$work/log" || fail "the pod's directory or its mount is left"
 echo "an nfs volume is mounted, read and written"
