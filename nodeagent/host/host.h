@@ -229,7 +229,7 @@ int host_shim_main(int argc, char **argv);
  *   remove [--cgroup PATH] [--netns PATH] [--withdraw ROOT UID] [--kubelet-pod ROOT UID] [--unmount PATH] PATH…
  *                                 host_cgroup_remove, host_netns_remove, host_expose_withdraw, host_expose_remove,
  *                                 host_unmount_below, host_remove_tree
- *   expose ROOT UID PID           see host_expose.h
+ *   expose POD_DIRECTORY PID      see host_expose.h
  *   stage FOLDER                  host_memory_volumes_mount, host_subpaths_mount, for containers of another runtime
  *   unpack FILE FOLDER LAYERS LOWER
  *                                 an image layer, FOLDER re-created; what it deletes is marked as overlayfs wants it.

@@ -6,11 +6,13 @@
 #include "common/base.h"
 #include "common/err.h"
 
-/* `nodeagent expose ROOT UID PID`. ROOT/run/UID/exposed.json lists the volumes as {"name", "source", "target",
- * "mode", "readOnly"}. `source` is a path among the mounts of the process PID, to which the helper first adds the
- * volumes of ROOT/run/UID/memory.json. `target` is "PLUGIN/NAME", and `mode` is that of the directory PLUGIN.
- * A volume that fails is named on standard error and stops no other. The exit code is 0 then, too. */
+/* Mounts the volumes that POD_DIRECTORY/exposed.json lists, if it exists, and removes that file. An entry is {"name",
+ * "source", "target", "mode", "readOnly"}. `source` is a path among the mounts of the process `sandbox`, to which this
+ * first adds the volumes of POD_DIRECTORY/memory.json. `target` is "PLUGIN/NAME", and `mode` is that of the directory
+ * PLUGIN. A volume that fails stops no other. It changes namespaces, so only shims and helpers call it. */
 #define HOST_EXPOSED "exposed"
+int host_expose(const char *pod_directory, int sandbox, struct err *reterr);
+/* `nodeagent expose POD_DIRECTORY PID`. An error is printed, but the exit code is 0 then, too. */
 int host_expose_main(int argc, char **argv);
 
 /* Unmounts those volumes, which can take long. It deletes no file of a volume. */

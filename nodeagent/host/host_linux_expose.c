@@ -225,28 +225,37 @@ static int memory_mount(const struct exposing *e, struct err *reterr)
     return rv;
 }
 
+int host_expose(const char *pod_directory, int sandbox, struct err *reterr)
+{
+    struct json *list = NULL;
+    char *file SCOPED_TEXT = mem_printf("%s/" HOST_EXPOSED ".json", pod_directory);
+    if (access(file, F_OK) != 0)
+        return 0;
+    const int node_mounts SCOPED_FD = host_machine_mounts(reterr);
+    const struct exposing e = {.uid = strrchr(pod_directory, '/') + 1,
+                               .pod_directory = pod_directory,
+                               .sandbox = sandbox,
+                               .node_mounts = node_mounts,
+                               .has_anchors = is_canonical(pod_directory)};
+    struct json_doc *d = json_doc_new();
+    int rv = node_mounts < 0 ? node_mounts : memory_mount(&e, reterr);
+    if (rv == 0)
+        rv = host_list_read(pod_directory, HOST_EXPOSED, LIST_BYTES_MAX, d, &list, reterr);
+    (void)unlink(file); /* the agent lists again what is missing */
+    for (struct json_iterator at = json_iterate(list); json_next(&at);) {
+        const int exposed = volume_expose(&e, at.value, reterr);
+        rv = exposed < 0 ? exposed : rv;
+    }
+    json_doc_free(d);
+    return rv;
+}
+
 int host_expose_main(int argc, char **argv)
 {
     struct err err;
-    struct json *list = NULL;
-    if (argc != 4)
+    if (argc != 3 || argv[1][0] != '/')
         return 2;
-    char *directory SCOPED_TEXT = mem_printf("%s/run/%s", argv[1], argv[2]);
-    const int node_mounts SCOPED_FD = host_machine_mounts(&err);
-    const struct exposing e = {.uid = argv[2],
-                               .pod_directory = directory,
-                               .sandbox = (int)strtol(argv[3], NULL, 10),
-                               .node_mounts = node_mounts,
-                               .has_anchors = is_canonical(directory)};
-    struct json_doc *d = json_doc_new();
-    int rv = node_mounts < 0 ? node_mounts : memory_mount(&e, &err);
-    if (rv == 0)
-        rv = host_list_read(directory, HOST_EXPOSED, LIST_BYTES_MAX, d, &list, &err);
-    if (rv < 0)
+    if (host_expose(argv[1], (int)strtol(argv[2], NULL, 10), &err) < 0)
         (void)fprintf(stderr, "%s\n", err.message);
-    for (struct json_iterator at = json_iterate(list); json_next(&at);)
-        if (volume_expose(&e, at.value, &err) < 0)
-            (void)fprintf(stderr, "%s\n", err.message);
-    json_doc_free(d);
     return 0;
 }

@@ -36,6 +36,7 @@
 #include "common/encoding/json.h"
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/host_linux_attach.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/host/netns_mounts.h"
@@ -255,9 +256,21 @@ static int overlay_mount(struct shim *s)
     return host_overlay_mount(&(struct host_overlay){s->layers_folder, s->layers, lower, root, upper, work});
 }
 
+/* The folder of a container is POD/containers/NAME/N. The agent's next refresh repeats and reports what fails. */
+static void volumes_expose(const struct shim *s)
+{
+    struct err err;
+    char *pod SCOPED_TEXT = mem_strdup(s->folder);
+    for (int i = 0; i < 3 && strrchr(pod, '/') != NULL; i++)
+        *strrchr(pod, '/') = '\0';
+    (void)host_expose(pod, (int)s->sandbox, &err);
+}
+
 static int namespace_enter(struct shim *s)
 {
     struct err err;
+    if (s->sandbox > 0)
+        volumes_expose(s);
     if (s->sandbox > 0 && (host_memory_join((int)s->sandbox, &err) < 0 || host_memory_volumes_mount(s->folder, &err) < 0)) {
         report(s, "%s", err.message);
         return -1;

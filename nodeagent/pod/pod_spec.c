@@ -576,7 +576,7 @@ static bool parse_claim(struct pod *p, struct pod_volume *v, const struct json *
     v->ephemeral = claim == NULL;
     v->claim = claim != NULL ? text_at(claim, "claimName", "") : arena_printf(&p->arena, "%s-%s", p->name, v->name);
     v->read_only = json_bool_at(claim, "readOnly", false);
-    p->has_claims = p->has_sources = true;
+    p->has_sources = true;
     return true;
 }
 

@@ -209,7 +209,6 @@ struct pod {
     const char **pull_secrets; /* names */
     size_t pull_secret_count;
     bool has_files; /* a volume whose files are made from API objects */
-    bool has_claims;
     bool wants_devices; /* it has ResourceClaims, or extended resources that a device plugin may provide */
     bool has_sources; /* a volume that may be missing, which is found out before the pod gets its sandbox */
     struct pod_container *containers; /* init containers first, ephemeral ones last: more of those may come */

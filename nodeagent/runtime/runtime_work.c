@@ -449,15 +449,14 @@ static void volumes_expose(struct runtime_work *w, const struct volumes *v)
     bool has_mounts = false;
     if (v->sandbox > 0 && kubelet_pod_update(v, &has_mounts, &err) < 0)
         kubelet_pod_warn(w, &err);
-    if (!has_mounts) {
+    if (!has_mounts || (w->place->shims_expose && w->request->verb == RUNTIME_SANDBOX_START)) {
         w->finished(w, w->status);
         return;
     }
     w->argv[1] = "expose";
-    w->argv[2] = v->root;
-    w->argv[3] = v->pod->uid;
-    w->argv[4] = arena_printf(&w->arena, "%d", v->sandbox);
-    runtime_work_help(w, 5, on_exposed);
+    w->argv[2] = v->pod_directory;
+    w->argv[3] = arena_printf(&w->arena, "%d", v->sandbox);
+    runtime_work_help(w, 4, on_exposed);
 }
 
 void runtime_work_volumes_refresh(struct runtime_work *w)

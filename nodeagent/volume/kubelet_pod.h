@@ -17,7 +17,7 @@
 /* Creates the directory, with `volumes` and `plugins`. */
 int kubelet_pod_make(const char *root, const char *uid, struct err *reterr);
 
-/* For a pod with a sandbox: updates the links, and lists the volumes that `nodeagent expose` must mount. */
+/* For a pod with a sandbox: updates the links, and lists the volumes that host_expose must mount. */
 int kubelet_pod_update(const struct volumes *v, bool *ret_has_mounts, struct err *reterr);
 
 /* Where the volume is mounted among the agent's mounts. `real` is the result of volumes_resolve. */

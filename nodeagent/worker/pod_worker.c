@@ -616,7 +616,7 @@ static void volume_images_got(struct pod_worker *w, int status, const struct err
 static void on_refresh(struct timer *t)
 {
     struct pod_worker *w = container_of(t, struct pod_worker, refresh_timer);
-    w->observed.refresh_due = w->pod->has_files || w->pod->has_claims || w->observed.volumes_held;
+    w->observed.refresh_due = w->pod->volume_count > 0;
     wake(w);
 }
 
@@ -635,6 +635,8 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     case POD_START_SANDBOX:
         pod_metrics_sandbox_tried(w->o->metrics, w->pod, status < 0 && status != ERR_CANCELED);
         sandbox_started(w, status, why);
+        if (status == 0 && !w->closing && !timer_armed(&w->refresh_timer)) /* a pod with only emptyDirs has none yet */
+            loop_timer_start(&w->o->env->loop, &w->refresh_timer, VOLUMES_REFRESH_MS);
         break;
     case POD_STOP_SANDBOX: sandbox_stopped(w, status, why); break;
     case POD_GET_IMAGE: image_got(w, status, why); break;

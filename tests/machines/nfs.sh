@@ -65,7 +65,7 @@ nsenter -t "\$pod" -m sh -c 'cat /run/volume/there && echo "from the pod" >/run/
 mount -t tmpfs none /var/lib && mkdir -p /var/lib/kubelet/pods /run/node/{run/u,kubelet/pods/u/volumes} &&
     mount --bind /run/node/kubelet/pods /var/lib/kubelet/pods && mount --make-shared /var/lib/kubelet/pods
 echo '[{"name": "v", "source": "/run/volume", "target": "kubernetes.io~nfs/v"}]' >/run/node/run/u/exposed.json
-"$PWD/build/release/bin/nodeagent" expose /run/node u "\$pod" && echo "a backup reads \$(cat /var/lib/kubelet/pods/u/volumes/kubernetes.io~nfs/v/back)"
+"$PWD/build/release/bin/nodeagent" expose /run/node/run/u "\$pod" && echo "a backup reads \$(cat /var/lib/kubelet/pods/u/volumes/kubernetes.io~nfs/v/back)"
 "$PWD/build/release/bin/nodeagent" remove --kubelet-pod /run/node u && ! grep " nfs4 " /proc/mounts && [ ! -e /var/lib/kubelet/pods/u ] && echo "withdrawn"
 sync
 echo o >/proc/sysrq-trigger
