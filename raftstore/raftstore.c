@@ -593,6 +593,11 @@ static void put_peers(struct raftstore *r, struct buf *out)
                            (unsigned long long)bytes[received]);
         }
     }
+    buf_append_str(out, "# TYPE etcd_network_peer_sent_failures_total counter\n");
+    for (size_t i = 0; i < c->count; i++)
+        if (c->members[i].id != r->identity.member_id)
+            buf_printf(out, "etcd_network_peer_sent_failures_total{To=\"%016llx\"} %llu\n", (unsigned long long)c->members[i].id,
+                       (unsigned long long)peer_failures(r->peer, c->members[i].id));
 }
 
 static void put_metrics(struct raftstore *r, const struct driver_status *d, struct buf *out)

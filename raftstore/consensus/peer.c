@@ -54,6 +54,7 @@ struct link {
     struct timer retry;
     struct buf in, out; /* out: of this turn */
     uint64_t sent_bytes, received_bytes; /* by the connection that it opened */
+    uint64_t failures;                   /* connections that were lost, or could not be opened */
     struct deferred flush;
 };
 
@@ -212,6 +213,7 @@ static void link_on_close(struct net_conn *c, const struct err *why)
         settle(p);
         return;
     }
+    l->failures++;
     if (was_up)
         log_info(p->env->log, "connection to member closed", "member=%016llx bulk=%d why=\"%s\"",
                  (unsigned long long)l->member, l->bulk, why->message);
@@ -289,6 +291,12 @@ void peer_traffic(const struct peer *p, uint64_t member, uint64_t *ret_sent, uin
         *ret_sent += l == NULL ? 0 : l->sent_bytes;
         *ret_received += l == NULL ? 0 : l->received_bytes;
     }
+}
+
+uint64_t peer_failures(const struct peer *p, uint64_t member)
+{
+    const struct link *l = link_to(p, member, false);
+    return l == NULL ? 0 : l->failures;
 }
 
 unsigned peer_formats(const struct peer *p, uint64_t member)

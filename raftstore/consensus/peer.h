@@ -57,6 +57,7 @@ struct transport peer_transport(struct peer *p);
 bool peer_connected(const struct peer *p, uint64_t member); /* to send */
 /* Bytes to and from it since this member started, of both connections. */
 void peer_traffic(const struct peer *p, uint64_t member, uint64_t *ret_sent, uint64_t *ret_received);
+uint64_t peer_failures(const struct peer *p, uint64_t member); /* connections to it that were lost, or could not be opened */
 unsigned peer_formats(const struct peer *p, uint64_t member); /* as transport_ops.formats */
 void peer_close(struct peer *p, void (*closed)(void *arg), void *arg);
 
