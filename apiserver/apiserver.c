@@ -193,6 +193,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->kubelet_tls = o->kubelet_tls;
     a->pod_routes = o->pod_routes;
     a->advertise = o->advertise;
+    a->component_metrics = o->component_metrics;
     a->service_networks = networks;
     a->client_ca = o->client_ca;
     a->proxy_ca = o->proxy_ca;

@@ -4,6 +4,7 @@
 #include "apiserver/request/job.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/network/service_networks.h"
+#include "apiserver/proxy/component_metrics.h"
 #include "common/kube/version.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
@@ -263,6 +264,11 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
          .target = &o->listen_http,
          .environment = HEALTH_ADDRESS_VARIABLE,
          .help = "HOST:PORT on which to serve /livez, /readyz and the metrics of the process without TLS; if empty, there is no such listener"},
+        {.name = "component-metrics",
+         .type = FLAG_TEXT,
+         .target = &o->component_metrics,
+         .environment = "KEELSON_COMPONENT_METRICS",
+         .help = "NAME=HOST:PORT,... of plain HTTP listeners whose metrics are served as /metrics?component=NAME"},
         {.name = "advertise",
          .type = FLAG_TEXT,
          .target = &o->advertise,
@@ -462,7 +468,9 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--proxy-client-cert-file and --proxy-client-key-file must be given together");
     if (log_level_parse(ret->log_level, &ret->level) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error");
-    code = audit_sender_flags_check(&ret->audit.webhook, reterr);
+    code = component_metrics_check(ret->component_metrics, reterr);
+    if (code == 0)
+        code = audit_sender_flags_check(&ret->audit.webhook, reterr);
     return code != 0 ? code : split_endpoints(ret, reterr);
 }
 

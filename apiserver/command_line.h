@@ -13,7 +13,7 @@
 struct command_line {
     const char *listen, *advertise, *store, *store_ca, *store_cert, *store_key, *tls_cert, *tls_key, *client_ca,
         *kubelet_ca, *kubelet_cert, *kubelet_key, *service_account_key_file, *service_account_issuer, *log_level;
-    const char *listen_http;
+    const char *listen_http, *component_metrics;
     const char *proxy_cert, *proxy_key;
     const char *service_networks;
     const char *enabled_plugins, *disabled_plugins; /* of admission */

@@ -266,6 +266,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .kubelet_tls = p->kubelet_tls,
                                     .pod_routes = o->tunnel_to_pods ? &p->pod_routes : NULL,
                                     .advertise = o->advertise,
+                                    .component_metrics = o->component_metrics,
                                     .service_networks = o->service_networks,
                                     .client_ca = p->client_ca.data,
                                     .proxy_ca = p->proxy_ca.data,

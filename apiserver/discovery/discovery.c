@@ -8,6 +8,7 @@
 #include "apiserver/discovery/discovery_extensions.h"
 #include "common/kube/version.h"
 #include "apiserver/flow/flow.h"
+#include "apiserver/proxy/component_metrics.h"
 #include "apiserver/request/request.h"
 #include "common/crypto/sha256.h"
 #include "common/encoding/base64.h"
@@ -375,6 +376,8 @@ static void answer_version(struct api_request *r)
 static void answer_metrics(struct api_request *r)
 {
     struct buf out = {0};
+    if (component_metrics_respond(r))
+        return;
     LIST_FOR_EACH(node, registry_entries(r->api->registry))
     {
         const struct registry_entry *e = container_of(node, struct registry_entry, link);

@@ -168,20 +168,25 @@ static void copy_query(struct api_request *r, struct buf *url)
     buf_release(&value);
 }
 
+static void call_start(struct log_stream *l)
+{
+    l->call.method = "GET";
+    l->call.url = l->url.data;
+    l->call.on_data = on_data;
+    l->call.done = on_done;
+    l->running = true;
+    l->api->ops_open++;
+    http_call_start(&l->api->env->http, &l->call);
+}
+
 static void start(struct api_request *r, const char *address)
 {
     struct log_stream *l = r->log;
     buf_printf(&l->url, "%s://%s", r->api->kubelet_tls == NULL ? "http" : "https", address);
     kube_path_append(&l->url, "/containerLogs/%.*s/%.*s/%s", SLICE_ARGS(r->route.namespace), SLICE_ARGS(r->route.name), l->container);
     copy_query(r, &l->url);
-    l->call.method = "GET";
-    l->call.url = l->url.data;
     l->call.tls = r->api->kubelet_tls;
-    l->call.on_data = on_data;
-    l->call.done = on_done;
-    l->running = true;
-    r->api->ops_open++;
-    http_call_start(&r->api->env->http, &l->call);
+    call_start(l);
 }
 
 static void pod_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -229,16 +234,29 @@ static int check_options(struct api_request *r)
     return ERR_INVALID;
 }
 
+static void stream_new(struct api_request *r)
+{
+    struct log_stream *l = NEW(struct log_stream);
+    l->api = r->api;
+    l->request = r;
+    deferred_init(&l->over, stream_over);
+    r->log = l;
+}
+
+void log_relay(struct api_request *r, const char *url, unsigned timeout_ms)
+{
+    stream_new(r);
+    buf_append_str(&r->log->url, url);
+    r->log->call.timeout_ms = timeout_ms;
+    call_start(r->log);
+}
+
 void log_begin(struct api_request *r)
 {
     if (check_options(r) != 0) {
         request_fail(r);
         return;
     }
-    struct log_stream *l = NEW(struct log_stream);
-    l->api = r->api;
-    l->request = r;
-    deferred_init(&l->over, stream_over);
-    r->log = l;
+    stream_new(r);
     request_get(r, r->route.name, pod_done);
 }

@@ -60,6 +60,7 @@ struct apiserver {
     struct pod_routes *pod_routes; /* NULL: pods are reached directly */
     struct tls *any_tls;           /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
+    const char *component_metrics; /* apiserver/proxy/component_metrics.h */
     struct service_networks service_networks;
     uint64_t service_cidr_changes;      /* change count of the ServiceCIDR cache when its ranges were read */
     const struct jwt_key *token_key;    /* NULL: no tokens */
