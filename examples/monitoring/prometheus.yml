@@ -1,9 +1,10 @@
-# Prometheus on a master. Beside this file lie `token` (access.yaml) and `ca.crt`, the cluster's; MASTERS is the address in your kubeconfig.
+# Beside this file lie `token` (access.yaml) and `ca.crt`, the cluster's; MASTERS is the address in your kubeconfig.
 global:
   scrape_interval: 15s
 
 scrape_configs:
-- job_name: apiserver
+- &master
+  job_name: apiserver
   scheme: https
   authorization: {credentials_file: token}
   tls_config: {ca_file: ca.crt}
@@ -54,10 +55,7 @@ scrape_configs:
   - {source_labels: [__meta_kubernetes_node_name], target_label: instance}
   - {source_labels: [__meta_kubernetes_node_name], target_label: __metrics_path__, replacement: /api/v1/nodes/$1/proxy/metrics/resource}
 
-# These listen on their master's loopback address alone.
-- job_name: etcd
-  static_configs: [{targets: ['127.0.0.1:2381']}]
-- job_name: kube-controller-manager
-  static_configs: [{targets: ['127.0.0.1:10257']}]
-- job_name: kube-scheduler
-  static_configs: [{targets: ['127.0.0.1:10259']}]
+# Each API server relays the metrics of its master's other processes.
+- {<<: *master, job_name: etcd, params: {component: [store]}}
+- {<<: *master, job_name: kube-controller-manager, params: {component: [controllers]}}
+- {<<: *master, job_name: kube-scheduler, params: {component: [scheduler]}}

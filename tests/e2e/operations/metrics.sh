@@ -66,6 +66,20 @@ expect "static pods" ' 403$' "$(scrape "$scraper" /pods -d x)"
 expect "an account without the role" ' 403$' "$(scrape "$(kubectl create token default)" /metrics)"
 expect "a wrong token" '^Unauthorized 401$' "$(scrape "${scraper}x" /metrics)"
 
+step "the API server relays the metrics of its master's other processes"
+relayed() { # token, component
+    curl -sS --cacert "$CLUSTER_DIR/pki/ca.crt" -w '%{http_code}' ${1:+-H "Authorization: Bearer $1"} \
+        "$(kubectl config view -o 'jsonpath={.clusters[0].cluster.server}')/metrics?component=$2"
+}
+for pair in store:etcd_server_has_leader controllers:workqueue_adds_total scheduler:scheduler_pending_pods; do
+    until_true 10 "${pair%:*}" served "/metrics?component=${pair%:*}" "^${pair#*:}"
+done
+expect "without credentials" '403$' "$(relayed "" store)"
+expect "without permission for /metrics" '403$' "$(relayed "$scraper" store)"
+for name in "" other store/../v3 127.0.0.1:2381; do
+    expect "the component '$name'" "NotFound.*relays no metrics" "$(kubectl get --raw "/metrics?component=$name" 2>&1)"
+done
+
 step "Prometheus"
 mkdir "$work/prometheus"
 kubectl apply -f examples/monitoring/access.yaml >/dev/null || fail "access.yaml"
