@@ -20,7 +20,6 @@
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
 #include "common/transition.h"
-#include "common/uv/uv_port_probe.h"
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
@@ -613,7 +612,7 @@ static void watch_api(struct netproxy *n)
     n->unsynced = 1u + needs_slices + n->is_provisional;
     n->open += 5u + needs_slices;
     warnings_init(&n->warnings, n->env, n->client);
-    n->node_balancer = (struct node_balancer){.env = n->env, .is_in_use = port_is_in_use, .changed = update_all, .arg = n};
+    n->node_balancer = (struct node_balancer){.env = n->env, .changed = update_all, .arg = n};
     node_balancer_init(&n->node_balancer);
     if (n->node_ip != NULL)
         log_warn(n->env->log, "in this proxy mode, NetworkPolicies see the node's address instead of the address of a Service's client", "node=%s", n->node_name);

@@ -13,14 +13,6 @@ static const struct reduction own_node_table = {REDUCE_FIELDS(own_node_fields)};
 
 void reduce_own_node(struct slice json, struct buf *out) { reduce_write(&own_node_table, json, out); }
 
-static const struct reduce_field address_fields[] = {
-    REDUCE_IDENTITY,
-    {.path = "status.addresses"},
-};
-static const struct reduction address_table = {REDUCE_FIELDS(address_fields)};
-
-void reduce_node_addresses(struct slice json, struct buf *out) { reduce_write(&address_table, json, out); }
-
 static const char *const annotations[] = {"keelson.io/load-balancer-node", NULL};
 static const struct reduce_field service_fields[] = {
     REDUCE_IDENTITY,  {.path = "metadata.labels"}, {.path = "metadata.annotations", .keys = annotations},

@@ -1,5 +1,5 @@
 /* Reductions for netproxy.c's informers. Of a Service or EndpointSlice they keep what the model and the DNS zone read,
- * about a third of the text. Of a Node they keep the addresses, and of this node also the labels. */
+ * about a third of the text. Of this Node they keep the labels and addresses. */
 #ifndef NETPROXY_REDUCE_H
 #define NETPROXY_REDUCE_H
 
@@ -7,7 +7,6 @@
 #include "common/buf.h"
 
 void reduce_own_node(struct slice json, struct buf *out);
-void reduce_node_addresses(struct slice json, struct buf *out);
 void reduce_service(struct slice json, struct buf *out);
 void reduce_endpoint_slice(struct slice json, struct buf *out);
 

@@ -4,11 +4,11 @@
 
 #include "common/closing.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/reduce.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
-#include "netproxy/reduce.h"
 
-#define NODE_ADDRESSES_MAX 16 /* of one Node */
+#define NODE_ADDRESSES_MAX 16 /* per Node */
 
 struct dns_endpoint {
     struct informer *nodes;
@@ -38,6 +38,13 @@ bool dns_endpoint_find(const struct json *const *slices, size_t count, const cha
                 return true;
             }
     return false;
+}
+
+static void reduce_node_addresses(struct slice json, struct buf *out)
+{
+    static const struct reduce_field fields[] = {REDUCE_IDENTITY, {.path = "status.addresses"}};
+    static const struct reduction table = {REDUCE_FIELDS(fields)};
+    reduce_write(&table, json, out);
 }
 
 static void count_addresses(struct dns_endpoint *e, const struct object *node, bool up)

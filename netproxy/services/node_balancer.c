@@ -6,6 +6,7 @@
 #include "common/kube/condition.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
+#include "common/uv/uv_port_probe.h"
 
 #define PROBE_MS 2000 /* the longest that a program which starts after the Service lacks its port */
 
@@ -22,7 +23,7 @@ struct probes {
 static bool is_in_use(const struct node_balancer *b, const struct probe *p)
 {
     for (size_t i = 0; i < b->served.address_count && p->protocol != RULE_SCTP; i++)
-        if (b->is_in_use(&b->served.addresses[i], p->protocol == RULE_UDP, p->port))
+        if (port_is_in_use(&b->served.addresses[i], p->protocol == RULE_UDP, p->port))
             return true;
     return false;
 }

@@ -9,10 +9,9 @@
 #include "common/map.h"
 #include "netproxy/services/model.h"
 
-/* Embedded by its owner, which sets the first four members before node_balancer_init. */
+/* Embedded by its owner, which sets the first three members before node_balancer_init. */
 struct node_balancer {
     struct env *env;
-    bool (*is_in_use)(const struct ip *address, bool udp, uint16_t port);
     void (*changed)(void *arg); /* a program has taken or released such a port: put all Services again */
     void *arg;
     struct model_node_ports served; /* the result of the last node_balancer_put */
