@@ -44,7 +44,7 @@ home() { # header pattern, allowed files
 home 'raft\.h' 'raftstore/consensus/consensus\.c'
 home 'llhttp\.h' 'common/http/[a-z0-9_]+\.c'
 home 'microhttpd\.h' 'common/uv/http_thread\.c'
-home 'dlfcn\.h' 'common/uv/library\.c|tests/.*|jepsen/.*'
+home 'dlfcn\.h' 'common/uv/library\.c|tools/glibc_compat\.c|tests/.*|jepsen/.*'
 home 'yyjson\.h' 'common/encoding/json\.c'
 home 'openssl/' 'common/crypto/[a-z0-9_]+\.[ch]|tests/unit/common/pki_failure_test\.c'
 home 'yaml\.h' 'common/encoding/yaml\.c'
@@ -63,7 +63,7 @@ home 're2/' 'common/cel/regex\.cc'
 home 'uv\.h' 'common/uv/[a-z0-9_]+\.[ch]'
 
 # These functions are unbounded, have global state, or cannot report an error.
-xargs -r grep -nE '(^|[^a-zA-Z_>."])(strcpy|strcat|sprintf|vsprintf|strtok|gets|atoi|atol|rand|srand|random|localtime|gmtime|asctime|ctime|tmpnam|system|usleep|sleep)\(' <<<"$code" |
+xargs -r grep -nE '(^|[^a-zA-Z0-9_>."])(strcpy|strcat|sprintf|vsprintf|strtok|gets|atoi|atol|rand|srand|random|localtime|gmtime|asctime|ctime|tmpnam|system|usleep|sleep)\(' <<<"$code" |
     complain "banned function"
 # The macro evaluates its argument twice.
 xargs -r grep -nE 'SLICE_ARGS\((slice_cut|[a-z_]+_next)\(' <<<"$code" | complain "SLICE_ARGS of a call with a side effect"
