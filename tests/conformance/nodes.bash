@@ -1,5 +1,5 @@
 # Gives a host of tests/e2e/lib/hosts.bash its own processes, mounts, name and copy of the root file system. Kubernetes' tests enter the
-# mounts of a node's first process and change its files, which must not be the machine's. Sourced after hosts.bash.
+# mounts of a node's first process and change its files, which must not be the machine's. Sourced after hosts.bash and registry.bash.
 # shellcheck shell=bash disable=SC2154 # lib.sh and hosts.bash set the variables
 firsts=() devices=() # by host: its first process; the device number of its files
 
@@ -43,6 +43,25 @@ on() { # host, command
     else
         nsenter --net="/run/netns/$name-$1" "${@:2}"
     fi
+}
+
+# Nodes pull every image from one registry, which mirrors each host that an image names.
+serve_images() { # OCI layout, the hosts that are nodes
+    local names image host i folder
+    mkdir -p "$HOME/.config/containers"
+    registry_start "$network.254:5000" public
+    names=$(jq -r '.manifests[].annotations["org.opencontainers.image.ref.name"]' "$1/index.json")
+    for image in $names; do registry_push "oci:$1:$image" "$image" >/dev/null || fail "cannot push $image"; done
+    for host in $(cut -d / -f 1 <<<"$names" | sort -u); do
+        printf '[[registry]]\nprefix = "%s"\nlocation = "%s"\ninsecure = true\n' "$host" "$registry/$host" >>"$HOME/.config/containers/registries.conf"
+        on_containerd || continue
+        for i in "${@:2}"; do
+            folder=$work/$i/data/node
+            mkdir -p "$folder/containerd/registries/$host"
+            printf '[host."http://%s/v2/%s"]\n  capabilities = ["pull", "resolve"]\n  override_path = true\n' "$registry" "$host" \
+                >"$folder/containerd/registries/$host/hosts.toml"
+        done
+    done
 }
 
 # Loop devices belong to the machine, and outlast the host whose files they hold. `leave` has ended the hosts' processes.
