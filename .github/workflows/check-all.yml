@@ -15,7 +15,7 @@ jobs:
       - uses: actions/checkout@v4
       # These parts run programs of other projects, which a runner does not have.
       - id: list
-        run: echo "parts=$(tests/check-all list | jq -Rnc '[inputs] - ["conformance", "suite", "verdicts"]')" >>"$GITHUB_OUTPUT"
+        run: echo "parts=$(tests/check-all list | jq -Rnc '[inputs] - ["addons", "conformance", "suite", "verdicts"]')" >>"$GITHUB_OUTPUT"
   part:
     needs: list
     strategy:

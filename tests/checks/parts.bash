@@ -169,6 +169,13 @@ part_suite() {
     step alone 400 "Kubernetes' tests outside Conformance" tests/checks/commands suite others
 }
 
+part_addons() {
+    covers_everything
+    skips KEELSON_ADDONS "the add-ons are not in the repository"
+    step alone 60 "on the built-in runtime" tests/checks/commands addons
+    step alone 60 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands addons
+}
+
 part_verdicts() {
     covers_everything
     skips 'is missing' "the checkers are not in the repository"

@@ -30,7 +30,7 @@ restrict_oom_score_adj = $restricted
 [plugins."io.containerd.grpc.v1.cri".registry]
 config_path = "$folder/registries"
 [plugins."io.containerd.grpc.v1.cri".cni]
-bin_dir = "/usr/lib/cni"
+bin_dir = "${CONTAINERD_BIN_DIR:-/usr/lib/cni}"
 ${CONTAINERD_CONFIG:-}
 TOML
     # Shared among themselves, as a machine's are: what the agent mounts is there for containers. Shims keep their sockets in /run/containerd.
