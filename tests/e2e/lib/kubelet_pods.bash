@@ -56,7 +56,7 @@ has_kubelet_directory() { # pod
     seen() { kubectl exec backup -- sh -c "cd $directory/volumes && for v in */*; do [ -L \$v ] || [ ! -e \$v/file ] || echo \${v#kubernetes.io}=\$(cat \$v/file); done" | xargs; }
     until_output 20 "the volumes of $1 are in its directory" "^~configmap/config=config ~downward-api/downward=downward ~empty-dir/disk=disk ~empty-dir/memory=memory \
 ~local-volume/pv-$1=local ~projected/projected=projected ~secret/secret=secret$" seen
-    expect "its other files" "^# Kubernetes-managed hosts file. message$" "$(kubectl exec backup -- sh -c "head -qn 1 $directory/etc-hosts $directory/containers/main/*" | xargs)"
+    expect "its other files" "^# Kubernetes-managed hosts file. message$" "$(kubectl exec backup -- sh -c "head -qn 1 $directory/etc-hosts $directory/containers/main/*" | uniq | xargs)"
     kubectl exec backup -- sh -c "for v in $directory/volumes/*~empty-dir/* $directory/volumes/*~local-volume/*; do echo $$ >\$v/restored; done" || fail "restoring"
     expect "what a backup program restores" "^$$ $$ $$$" "$(kubectl exec "$1" -- cat /v/{disk,memory,local}/restored | xargs)"
 }

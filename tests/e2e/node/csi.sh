@@ -100,8 +100,11 @@ detached() { [ -z "$(attachment)" ]; }
 until_true 20 "it is detached after the pod" detached
 
 step "nothing is left"
-left() { find "$CLUSTER_DIR" -path '*/kubelet/pods/*' -o -name globalmount; }
-is_clean() { [ -z "$(left)" ]; }
+expect "a block volume had a kubelet's link" "/volumeDevices/kubernetes.io~csi/" "$(find "$CLUSTER_DIR" -type l -path '*/kubelet/pods/*')"
+kubectl delete pod own raw >/dev/null || fail "delete"
+driver_uid=$(kubectl get pod driver -o 'jsonpath={.metadata.uid}') || fail "the driver's pod"
+left() { find "$CLUSTER_DIR" -path "*/kubelet/pods/$driver_uid" -prune -o -path '*/kubelet/pods/*' -print -o -name globalmount -print; }
+is_clean() { ! left | grep .; }
 until_true 10 "no folders of volumes" is_clean
 kubectl delete pod driver >/dev/null || fail "delete"
 echo "csi: all of it holds"
