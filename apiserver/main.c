@@ -10,6 +10,7 @@
 #include "common/crypto/tls.h"
 #include "common/process/health.h"
 #include "common/process/tls_watch.h"
+#include "common/http/http_gateway.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_net.h"
 #include "common/uv/uv_loop_calls.h"
@@ -237,7 +238,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     if (o->tunnel_to_pods && o->kubelet_cert == NULL)
         return err_set(why, ERR_BAD_REQUEST, "--tunnel-to-pods needs --kubelet-cert, with which node agents admit this API server");
     if (o->tunnel_to_pods)
-        uv_net_use_gateways(uv_env_net(p->uv), p->kubelet_tls, agent_of_pod, &p->pod_routes);
+        uv_net_use_gateways(uv_env_net(p->uv), &(struct uv_net_gateways){&http_gateway_ops, p->kubelet_tls, agent_of_pod, &p->pod_routes});
     if (o->service_account_key_file != NULL &&
         (code = jwt_key_load(o->service_account_key_file, &p->token_key, why)) != 0)
         return code;

@@ -15,7 +15,7 @@ struct http_gateway {
     struct http_response response;
 };
 
-struct http_gateway *http_gateway_new(struct tls *tls, const char *address, const char *destination)
+static struct http_gateway *gateway_new(struct tls *tls, const char *address, const char *destination)
 {
     struct http_gateway *g = NEW(struct http_gateway);
     const bool brackets = address[0] == '[';
@@ -32,10 +32,8 @@ struct http_gateway *http_gateway_new(struct tls *tls, const char *address, cons
     return g;
 }
 
-void http_gateway_free(struct http_gateway *g)
+static void gateway_free(struct http_gateway *g)
 {
-    if (g == NULL)
-        return;
     tls_session_free(g->session);
     buf_release(&g->request);
     buf_release(&g->wire);
@@ -43,9 +41,9 @@ void http_gateway_free(struct http_gateway *g)
     mem_free(g);
 }
 
-bool http_gateway_is_open(const struct http_gateway *g) { return g->state == GATEWAY_OPEN; }
+static bool gateway_is_open(const struct http_gateway *g) { return g->state == GATEWAY_OPEN; }
 
-bool http_gateway_reached(const struct http_gateway *g) { return g->response.has_head && g->response.status == 502; }
+static bool gateway_reached(const struct http_gateway *g) { return g->response.has_head && g->response.status == 502; }
 
 /* Removes the response's head from the front of `plain`. */
 static int take_head(struct http_gateway *g, struct buf *plain, struct err *reterr)
@@ -65,7 +63,7 @@ static int take_head(struct http_gateway *g, struct buf *plain, struct err *rete
     return 0;
 }
 
-int http_gateway_receive(struct http_gateway *g, struct slice received, struct buf *plain, struct err *reterr)
+static int gateway_receive(struct http_gateway *g, struct slice received, struct buf *plain, struct err *reterr)
 {
     bool is_secure = false;
     ASSERT(plain->size == 0);
@@ -81,7 +79,7 @@ int http_gateway_receive(struct http_gateway *g, struct slice received, struct b
     return rv;
 }
 
-int http_gateway_seal(struct http_gateway *g, struct buf *bytes, struct err *reterr)
+static int gateway_seal(struct http_gateway *g, struct buf *bytes, struct err *reterr)
 {
     int rv = 0;
     ASSERT(IMPLIES(bytes->size > 0, g->state == GATEWAY_OPEN));
@@ -96,3 +94,6 @@ int http_gateway_seal(struct http_gateway *g, struct buf *bytes, struct err *ret
     g->wire = (struct buf){0};
     return rv;
 }
+
+const struct http_gateway_ops http_gateway_ops = {gateway_new,     gateway_free,    gateway_is_open,
+                                                  gateway_reached, gateway_receive, gateway_seal};

@@ -14,17 +14,20 @@
 
 struct http_gateway;
 
-/* `address` is the gateway's, whose certificate must have that IP address. */
-struct http_gateway *http_gateway_new(struct tls *tls, const char *address, const char *destination);
-void http_gateway_free(struct http_gateway *g);
-bool http_gateway_is_open(const struct http_gateway *g);
-/* True if the gateway has responded that the destination refuses the connection, so that no other path is worth a try. */
-bool http_gateway_reached(const struct http_gateway *g);
-
-/* Takes bytes from the network, and appends those of the destination to `plain`. ERR_CONNECT: the gateway has refused.
- * ERR_EOF: it has closed the stream after `plain`. */
-int http_gateway_receive(struct http_gateway *g, struct slice received, struct buf *plain, struct err *reterr);
-/* Replaces bytes for the destination by all that must be sent now. `bytes` is empty until the stream is open. */
-int http_gateway_seal(struct http_gateway *g, struct buf *bytes, struct err *reterr);
+/* A table, so that the store's client library links without the HTTP parser. */
+struct http_gateway_ops {
+    /* `address` is the gateway's, whose certificate must have that IP address. */
+    struct http_gateway *(*create)(struct tls *tls, const char *address, const char *destination);
+    void (*destroy)(struct http_gateway *g);
+    bool (*is_open)(const struct http_gateway *g);
+    /* True if the gateway has responded that the destination refuses the connection, so that no other path helps. */
+    bool (*reached)(const struct http_gateway *g);
+    /* Takes bytes from the network, and appends those of the destination to `plain`. ERR_CONNECT: the gateway has
+     * refused. ERR_EOF: it has closed the stream after `plain`. */
+    int (*receive)(struct http_gateway *g, struct slice received, struct buf *plain, struct err *reterr);
+    /* Replaces bytes for the destination by all that must be sent now. `bytes` is empty until the stream is open. */
+    int (*seal)(struct http_gateway *g, struct buf *bytes, struct err *reterr);
+};
+extern const struct http_gateway_ops http_gateway_ops;
 
 #endif

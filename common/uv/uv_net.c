@@ -48,9 +48,7 @@ struct uv_net {
     struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     uint64_t detour_told_ms;  /* the same, that a gateway has failed */
-    const char *(*find_gateway)(void *arg, const char *address); /* NULL: all connections are direct */
-    void *gateway_arg;
-    struct tls *gateway_tls;
+    struct uv_net_gateways gateways; /* zero: all connections are direct */
     char read_buffer[NET_READ_BYTES];
     struct buf plain; /* the same, decrypted */
     struct buf record, wire; /* of a write: of nobody between two */
@@ -152,11 +150,12 @@ static void closed(uv_handle_t *handle)
     struct uv_conn *u = handle->data;
     struct net_conn *c = u->conn;
     struct err why = u->why;
-    const bool goes_on = u->destination != NULL && why.code != ERR_TIMEOUT && !http_gateway_reached(u->gateway);
+    const bool goes_on = u->destination != NULL && why.code != ERR_TIMEOUT && !u->net->gateways.ops->reached(u->gateway);
     if (goes_on)
         connect_directly(u);
     forget_destination(u);
-    http_gateway_free(u->gateway);
+    if (u->gateway != NULL)
+        u->net->gateways.ops->destroy(u->gateway);
     tls_session_free(u->session);
     buf_release(&u->next);
     buf_release(&u->sending);
@@ -276,7 +275,7 @@ static void flush(struct uv_conn *u)
     if (u->closing || u->sending.size > 0)
         return;
     struct err why;
-    if (u->gateway != NULL && http_gateway_seal(u->gateway, &u->next, &why) != 0) {
+    if (u->gateway != NULL && u->net->gateways.ops->seal(u->gateway, &u->next, &why) != 0) {
         close_now(u, &why);
         return;
     }
@@ -432,9 +431,9 @@ static void receive_through_gateway(struct uv_conn *u, struct slice bytes)
 {
     struct buf plain = {0};
     struct err why;
-    const bool was_open = http_gateway_is_open(u->gateway);
-    const int rv = http_gateway_receive(u->gateway, bytes, &plain, &why);
-    if (!was_open && http_gateway_is_open(u->gateway)) {
+    const bool was_open = u->net->gateways.ops->is_open(u->gateway);
+    const int rv = u->net->gateways.ops->receive(u->gateway, bytes, &plain, &why);
+    if (!was_open && u->net->gateways.ops->is_open(u->gateway)) {
         forget_destination(u);
         begin_stream(u, true);
     }
@@ -620,12 +619,7 @@ static void connect_directly(struct uv_conn *failed)
     connect_tcp(u, failed->destination, 0);
 }
 
-void uv_net_use_gateways(struct uv_net *n, struct tls *tls, const char *(*find)(void *arg, const char *address), void *arg)
-{
-    n->gateway_tls = tls;
-    n->find_gateway = find;
-    n->gateway_arg = arg;
-}
+void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g) { n->gateways = *g; }
 
 static void net_connect_(void *impl, struct net_conn *c, const struct net_connect_options *o)
 {
@@ -652,9 +646,9 @@ static void net_connect_(void *impl, struct net_conn *c, const struct net_connec
         connect_local(u, o->address + strlen(LOCAL_PREFIX));
         return;
     }
-    const char *gateway = net->find_gateway == NULL ? NULL : net->find_gateway(net->gateway_arg, o->address);
+    const char *gateway = net->gateways.find == NULL ? NULL : net->gateways.find(net->gateways.arg, o->address);
     if (gateway != NULL) {
-        u->gateway = http_gateway_new(net->gateway_tls, gateway, o->address);
+        u->gateway = net->gateways.ops->create(net->gateways.tls, gateway, o->address);
         u->destination = mem_strdup(o->address);
     }
     connect_tcp(u, gateway != NULL ? gateway : o->address, o->timeout_ms);

@@ -23,8 +23,14 @@ int uv_net_adopt(struct uv_net *n, int fd, struct tls *tls, struct net_conn *c, 
  * borrowed until on_close. */
 void uv_net_start_tls(struct net_conn *c, struct tls *tls, const char *server_name);
 /* From now on, each outgoing connection asks `find` for the address of a gateway (http_gateway.h), which NULL declines. If the
- * gateway fails before it has tried the destination, the connection is made directly. `tls` is borrowed for good. */
-void uv_net_use_gateways(struct uv_net *n, struct tls *tls, const char *(*find)(void *arg, const char *address), void *arg);
+ * gateway fails before it has tried the destination, the connection is made directly. */
+struct uv_net_gateways {
+    const struct http_gateway_ops *ops;
+    struct tls *tls; /* borrowed for good */
+    const char *(*find)(void *arg, const char *address);
+    void *arg;
+};
+void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g);
 /* Whether the connection keeps uv_env_run from returning, as a new one does. */
 void uv_net_keep_loop(struct net_conn *c, bool keeps);
 /* Numeric "host:port", the host in brackets where it has colons. ERR_BAD_REQUEST. */
