@@ -7,7 +7,7 @@
 # webhook's certificate. MONITORING_SECONDS is how long the alerts are watched. Needs root.
 others=${KEELSON_STACK:-} helm=$(tools/deps_kube.sh folder)/helm-4.2.0
 for file in "$helm" "$others"/{charts/kube-prometheus-stack,prometheus-operator,prometheus-config-reloader,kube-state-metrics}; do
-    [ -e "$file" ] || { echo "skipped: $file is missing; see KEELSON_STACK" && exit 77; }
+    [ -e "$file" ] || { echo "$file is missing: this test needs Helm and KEELSON_STACK" && exit 77; }
 done
 images=$(tests/stack/images.sh) || exit 1 # downloads, so before lib.sh
 own_mounts=1
