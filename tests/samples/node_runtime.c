@@ -224,6 +224,7 @@ void agent_runtime_processes(UNUSED const struct nodeagent *a, UNUSED void (*eac
 }
 void agent_runtime_collect_images(UNUSED struct nodeagent *a) {}
 const char *agent_runtime_problem(UNUSED const struct nodeagent *a) { return NULL; }
+const char *agent_runtime_network_problem(UNUSED const struct nodeagent *a) { return NULL; }
 void agent_runtime_metrics(UNUSED const struct nodeagent *a, UNUSED struct buf *out) {}
 
 uint64_t agent_runtime_layers(UNUSED const struct nodeagent *a, UNUSED const char *uid, UNUSED const char *container)
@@ -237,8 +238,14 @@ char *agent_runtime_attempt_directory(UNUSED const struct nodeagent *a, UNUSED c
     return NULL;
 }
 
-char *agent_runtime_cgroup(UNUSED const struct nodeagent *a, const char *cgroup_root, const struct pod_worker *w,
-                           const char *container)
+const char *agent_runtime_container_id(const struct pod_worker *w, const char *container)
 {
-    return cgroup_path_of(cgroup_root, pod_worker_pod(w), container);
+    return pod_worker_container_id(w, container);
+}
+
+const char *agent_runtime_cgroup_root(const struct nodeagent *a) { return a->cgroup_root; }
+
+char *agent_runtime_cgroup(const struct nodeagent *a, const struct pod_worker *w, const char *container)
+{
+    return cgroup_path_of(a->cgroup_root, pod_worker_pod(w), container);
 }
