@@ -169,13 +169,14 @@ size_t sample_runtime_containers(const struct nodeagent *a)
 
 /* --- agent_runtime.h --- */
 
-int agent_runtime_open(struct nodeagent *a, UNUSED const struct nodeagent_options *o,
-                       const struct runtime_events *events, UNUSED struct err *reterr)
+int agent_runtime_open(struct nodeagent *a, const struct nodeagent_options *o, const struct runtime_events *events,
+                       UNUSED struct err *reterr)
 {
     static const struct runtime_ops ops = {.call = call_start, .cancel = call_cancel, .recover = recover};
     struct fake *r = NEW(struct fake);
     *r = (struct fake){.env = a->env, .events = *events, .agent = a};
     list_init(&r->containers);
+    a->cgroup_root = mem_strdup(o->cgroup_root);
     a->runtime = (struct runtime){.ops = &ops, .impl = r};
     return 0;
 }
@@ -210,7 +211,12 @@ void agent_runtime_close(struct nodeagent *a, void (*closed)(void *arg))
     loop_defer(&a->env->loop, &r->closed);
 }
 
-void agent_runtime_free(struct nodeagent *a) { mem_free(a->runtime.impl); }
+void agent_runtime_free(struct nodeagent *a)
+{
+    mem_free(a->runtime.impl);
+    mem_free(a->cgroup_root);
+}
+
 struct json *agent_runtime_images(UNUSED void *agent, struct json_doc *d, UNUSED size_t max)
 {
     return json_new_array(d);
