@@ -22,7 +22,7 @@ struct runtime_cri_options {
     const char *self;                      /* the agent's executable, for helpers (host.h) */
     const char *endpoint, *image_endpoint; /* paths of unix sockets */
     const char *cgroup_root;               /* "keelson-1a2b/node-1" */
-    const char *default_handler;           /* of pods without a RuntimeClass; NULL: the runtime's own default */
+    const char *default_handler;           /* for pods without a RuntimeClass; NULL: the runtime's own default */
     const char *node, *node_ip;
     const char *cluster_dns, *cluster_domain; /* NULL: no DNS, and "cluster.local" */
     const char *resolv_conf;                  /* this and the next two as in nodeagent_options */

@@ -201,7 +201,7 @@ static int volume_expose(const struct exposing *e, const struct json *volume, st
     char *target SCOPED_TEXT = mem_printf(HOST_KUBELET "/pods/%s/volumes/%s", e->uid, below.data);
     char *plugin SCOPED_TEXT = mem_slice_dup(slice_of(target, (size_t)(strrchr(target, '/') - target)));
     char *anchor SCOPED_TEXT = mem_printf("%s/anchors/%s", e->pod_directory, name);
-    (void)mount_point_remove(anchor, NULL); /* of an earlier sandbox; the new mount covers what stays */
+    (void)mount_point_remove(anchor, NULL); /* an earlier sandbox may have left it; the new mount covers it */
     (void)mount_point_remove(target, NULL);
     const int tree SCOPED_FD = source_get(e, source, json_bool_at(volume, "readOnly", false), reterr);
     int rv = tree < 0 ? tree : host_mkdirs(plugin, (unsigned)json_int_at(volume, "mode", 0750), reterr);

@@ -41,7 +41,7 @@ struct manager {
         BUS_CALLS(MEMBER)
     } calls;
     sd_bus *bus;
-    sd_bus_error error; /* of the last call */
+    sd_bus_error error; /* set by the last call */
 };
 
 struct slice_unit {

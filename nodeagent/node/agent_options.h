@@ -29,7 +29,7 @@ struct nodeagent_options {
     const char *resolv_conf;      /* the file that pods inherit DNS settings from; "": none; NULL: the host's */
     int64_t pod_pids_max;         /* processes and threads of one pod; 0 or less: unlimited */
     const char *runtime_handlers; /* see runtime_handlers.h */
-    const char *default_handler;  /* of pods without a RuntimeClass; NULL: the runtime's own default */
+    const char *default_handler;  /* for pods without a RuntimeClass; NULL: the runtime's own default */
     bool guards_health;           /* /healthz, /livez and /readyz need credentials */
     bool serves_system_logs;      /* at /logs/ */
     const char *runtime_endpoint; /* socket of a CRI runtime; NULL: the built-in runtime */

@@ -11,7 +11,7 @@
 #include "nodeagent/volume/volume_metrics.h"
 
 #define DIRECTORY_MODE 0750
-#define EMPTY_DIR_MODE 0755 /* of the directories that a kubelet creates for an emptyDir, or a volume on top of one */
+#define EMPTY_DIR_MODE 0755 /* a kubelet's mode for the directories of an emptyDir, or of a volume on top of one */
 
 /* Creates each missing level of `below` in the pod's directory. */
 static int directories_make(const char *root, const char *uid, const char *below, unsigned mode, struct err *reterr)

@@ -45,12 +45,12 @@ static void add_file(struct json_doc *d, struct json *files, const FTSENT *e)
 
 static void visit(struct json_doc *d, struct json *files, const FTSENT *e, off_t *bytes_left)
 {
+    if (e->fts_info == FTS_D || e->fts_info == FTS_DP || e->fts_info == FTS_DC)
+        return;
     if (e->fts_info == FTS_DNR || e->fts_info == FTS_ERR || e->fts_info == FTS_NS)
         (void)add_entry(d, files, e->fts_path, strerror(e->fts_errno));
     else if (e->fts_info == FTS_SLNONE) /* it may have led to a directory */
         (void)add_entry(d, files, e->fts_path, "the link's target does not exist");
-    else if (e->fts_info == FTS_D || e->fts_info == FTS_DP || e->fts_info == FTS_DC)
-        return;
     else if (e->fts_level == FTS_ROOTLEVEL)
         (void)add_entry(d, files, e->fts_path, "it must be a directory");
     else if (!documents_is_file(e->fts_name))

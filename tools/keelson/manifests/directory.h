@@ -6,7 +6,7 @@
 #include "common/buf.h"
 #include "common/encoding/json.h"
 
-#define DIRECTORY_FILES_MAX 2000 /* of all types, with subdirectories */
+#define DIRECTORY_FILES_MAX 2000 /* all types count, also subdirectories */
 #define DIRECTORY_BYTES_MAX (64 * 1024 * 1024)
 
 /* Returns the manifests in the order of their paths, or NULL if the directory does not exist. Names that begin with a
