@@ -50,7 +50,7 @@ kind: ConfigMap
 metadata: {name: owned, ownerReferences: [{apiVersion: a.example/v1, kind: Widget, name: w, uid: "$uid"}]}
 YAML
 volume=$(kubectl get pvc data-web-0 -o 'jsonpath={.spec.volumeName}')
-scratch=$(find "$CLUSTER_DIR" -type d -path '*/volumes/*' -name scratch -print -quit)
+scratch=$(find "$CLUSTER_DIR" -type d -path '*/run/*/volumes/scratch' -print -quit)
 [ -n "$scratch" ] || fail "no emptyDir"
 touch "$scratch/kept"
 
