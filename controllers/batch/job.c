@@ -124,9 +124,13 @@ static void set(struct job *j, const char *type, const char *is, const char *rea
         json_set_time(j->plan->doc, condition, "lastProbeTime", j->view->wall_us);
 }
 
+/* The status is written even after a write to a pod has failed, and no later reconcile repeats its Event. */
 static void emit_event(struct job *j, const char *type, const char *reason, const char *message)
 {
+    const size_t before = j->plan->count;
     plan_event(j->plan, j->tree, JOB_COMPONENT, type, reason, message, j->view->wall_us);
+    if (j->plan->count > before)
+        plan_always(j->plan);
 }
 
 static void suspend_or_resume(struct job *j)

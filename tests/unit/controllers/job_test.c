@@ -93,6 +93,8 @@ static const char *run(struct fixture *f)
             if (p->actions[i].kind != PLAN_EVENT) {
                 carry_out(f, p, &p->actions[i]);
                 done++;
+            } else {
+                assert_true(p->actions[i].always); /* like the status: a failed write to a pod must not lose it */
             }
         plan_free(p);
         if (done == 0) {
