@@ -12,10 +12,13 @@
 #define FAIR_EXEMPT 0 /* as a percentage: never refused, and not counted */
 #define FAIR_HALF 100
 
-/* Zero-initialised but for `capacity`. It owns memory only while it has claims. */
+struct board;
+
+/* Zero-initialised but for `capacity` and `board`. It owns memory only while it has claims. */
 struct fair_pool {
-    size_t capacity, used;
-    struct map holders; /* name → struct fair_holder * */
+    size_t capacity, used;     /* used: by this process */
+    struct map holders;        /* name → struct fair_holder * */
+    const struct board *board; /* makes it one pool for several processes (common/siblings.h); may be NULL */
 };
 
 /* Embedded in what uses the resource. Zero-initialised is exempt. It must not move after fair_join. */

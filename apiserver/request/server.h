@@ -55,6 +55,8 @@ struct apiserver {
     struct env *env;
     struct loop_calls calls;
     const struct api_hooks *hooks;
+    struct siblings *siblings; /* the processes of this server (common/siblings.h); NULL: there is only one */
+    struct scrapes *scrapes;   /* requests for /metrics that wait for them; NULL likewise */
     struct store_client *store;
     struct tls *kubelet_tls, *store_tls;
     struct pod_routes *pod_routes; /* NULL: pods are reached directly */

@@ -10,6 +10,7 @@
 
 struct http_server;
 struct net_conn;
+struct siblings;
 struct uv_env;
 struct tls;
 
@@ -56,6 +57,7 @@ struct http_caller {
 struct http_server_options {
     const char *address;    /* numeric "host:port"; port 0 picks one; NULL: only http_server_join */
     bool shared;            /* other processes listen on the same address */
+    struct siblings *siblings; /* those that also share the limits (common/siblings.h); may be NULL */
     struct tls *tls;        /* server certificate; client certificates are asked for and verified against its CA,
                                a caller without one arrives with peer == NULL, one with a bad one is refused with 401.
                                NULL serves plain HTTP */
