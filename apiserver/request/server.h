@@ -60,7 +60,8 @@ struct apiserver {
     struct store_client *store;
     struct tls *kubelet_tls, *store_tls;
     struct pod_routes *pod_routes; /* NULL: pods are reached directly */
-    struct tls *any_tls;           /* for proxied https requests, whose certificates are not verified */
+    struct reverse_tunnels *reverse_tunnels;
+    struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
     const char *component_metrics; /* apiserver/proxy/component_metrics.h */
     struct service_networks service_networks;
