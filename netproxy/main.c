@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "common/ip.h"
+#include "common/kube/client/multiplex.h"
 #include "common/kube/client/process.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
@@ -44,6 +45,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (MIN(me->conntrack.per_core, me->conntrack.min) < 0 || MAX(me->conntrack.per_core, me->conntrack.min) > CONNTRACK_ENTRIES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--conntrack-max-per-core and --conntrack-min must be from 0 to %d", CONNTRACK_ENTRIES_MAX);
     uv_env_add_proc(p->uv);
+    kube_client_multiplex(p->client);
     int rv = me->resolv_conf[0] == '\0' || me->master_ip != NULL ? 0 : text_file_read(me->resolv_conf, &me->resolv_conf_text, reterr);
     if (rv != 0)
         (void)err_wrap(reterr, rv, "--resolv-conf");

@@ -6,6 +6,7 @@
 
 #include "common/kube/version.h"
 #include "common/kube/client/client_metrics.h"
+#include "common/kube/client/multiplex.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_devices.h"
@@ -187,6 +188,7 @@ static void client_open(struct nodeagent *a, const struct nodeagent_options *o)
     struct kube_client_options client = {.endpoints = o->endpoints, .endpoint_count = o->endpoint_count, .tls = o->tls,
                                          .user_agent = "keelson-nodeagent"};
     a->client = kube_client_new(a->env, &client);
+    kube_client_multiplex(a->client);
     kube_client_measure(a->client, a->metrics);
     a->events = events_new(a->env, a->client, "kubelet", a->name);
     a->registry = plugin_registry_new(a->env, HOST_KUBELET "/plugins_registry");

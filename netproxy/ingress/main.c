@@ -1,6 +1,7 @@
 /* The ingress program: parses the flags, creates the real env and runs the controller. */
 #include "common/base.h"
 
+#include "common/kube/client/multiplex.h"
 #include "common/kube/client/process.h"
 #include "common/mem.h"
 #include "common/uv/uv_confine.h"
@@ -102,6 +103,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         rv = open_state(p, me->state, &durable, reterr);
     if (rv == 0) {
         uv_env_add_proc(p->uv);
+        kube_client_multiplex(p->client);
         const struct ingress_options o = {
             .client = p->client,
             .durable = durable,

@@ -1,11 +1,17 @@
-/* HTTP calls that share one HTTP/2 connection with TLS to their server. Components use them to read and write single
- * objects, because one system call then carries many requests or responses. uv/http_client.c calls it.
+/* HTTP calls that share one HTTP/2 connection with TLS to their server, for each `struct tls`. One system call then
+ * carries many requests or responses, and a server holds many more clients. uv/http_client.c calls it.
  *
- *   call:        on its server's connection ──▶ done, or passed to HTTP/1.1 if the server lacks HTTP/2
- *   connection:  opening ──▶ open ──▶ draining ──▶ closed
+ *   call:        on a connection to its server ──▶ done, or passed to HTTP/1.1 if the server lacks HTTP/2
+ *   connection:  taking calls ──▶ draining ──▶ closing
  *
- * A call that the server has not started is retried on a new connection. A call that may have been executed is retried
- * only if it is idempotent. */
+ * A connection drains after a GOAWAY, a change of the credentials, or a call that gave up on its silence. Further
+ * connections take calls only while the server's limit on streams is reached.
+ *
+ * A call that the server has not started is retried on another connection. A call that may have been executed is
+ * retried only if it is idempotent.
+ *
+ * The caller of a stream must be able to resume it. A stream on a draining connection ends with ERR_BUSY, after its
+ * response has begun, as soon as another connection works. */
 #ifndef COMMON_HTTP_HTTP2_CALLS_H
 #define COMMON_HTTP_HTTP2_CALLS_H
 

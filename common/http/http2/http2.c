@@ -2,10 +2,13 @@
 #include "common/base.h"
 #include "common/http/http2/http2.h"
 
+#include "common/http/http2/stream_limits.h"
+
 #include <nghttp2/nghttp2.h>
 
 #define WINDOW_BYTES (1024 * 1024) /* in flight to this client, whatever the latency */
 #define WIRE_BYTES (64 * 1024)     /* collected for one write */
+#define WIRE_KEPT_BYTES 4096       /* a larger buffer is freed after the write, because most connections are idle */
 
 /* --- out --- */
 
@@ -30,6 +33,8 @@ static void run_flush(struct deferred *d)
     }
     if (h->open)
         pass_on(h);
+    if (h->wire.capacity > WIRE_KEPT_BYTES)
+        buf_release(&h->wire);
     if (h->open && !nghttp2_session_want_read(h->session) && !nghttp2_session_want_write(h->session))
         net_close(&h->env->net, &h->conn, true); /* the peer sent GOAWAY, and no stream is open */
 }
@@ -144,6 +149,8 @@ static void on_close(struct net_conn *c, const struct err *why)
 {
     struct http2 *h = c->data;
     const struct err no_http2 = {.code = ERR_UNAVAILABLE, .message = "the server does not support HTTP/2"};
+    /* A server that knows ALPN but not HTTP/2 may end the handshake with this alert (RFC 7301, section 3.2). */
+    h->refused |= why->code == ERR_TLS && strstr(why->message, "no application protocol") != NULL;
     h->open = false;
     why = h->refused ? &no_http2 : why;
     while (!list_empty(&h->streams)) { /* a `done` may cancel other streams */
@@ -225,6 +232,18 @@ void http2_request(struct http2 *h, struct http2_stream *s)
 bool http2_takes(struct http2 *h)
 {
     return h->session != NULL && nghttp2_session_check_request_allowed(h->session) != 0;
+}
+
+uint32_t http2_streams_max(struct http2 *h)
+{
+    return nghttp2_session_get_remote_settings(h->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
+}
+
+void http2_limit_window(struct http2 *h, uint32_t bytes)
+{
+    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, bytes};
+    const int rv = nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &window, 1);
+    ASSERT(rv == 0); /* fails only when out of memory */
 }
 
 void http2_cancel(struct http2 *h, struct http2_stream *s)

@@ -8,6 +8,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/kube/client/client_metrics.h"
+#include "common/kube/client/multiplex.h"
 
 #include <stdio.h>
 
@@ -30,6 +31,7 @@ struct kube_client {
     struct kube_informer_counts informers;
     struct metrics *metrics; /* may be NULL */
     char heartbeat_phase[8];
+    bool multiplexes;
     struct list requests, waiting; /* waiting: for a turn, the first first */
     size_t calls, calls_max;
     struct deferred closed_turn;
@@ -82,6 +84,8 @@ struct env *kube_client_env(struct kube_client *c) { return c->env; }
 struct kube_informer_counts *kube_client_informers(struct kube_client *c) { return &c->informers; }
 
 void kube_client_measure(struct kube_client *c, struct metrics *m) { c->metrics = m; }
+
+void kube_client_multiplex(struct kube_client *c) { c->multiplexes = true; }
 
 void kube_client_on_fenced(struct kube_client *c, void (*fenced)(void *arg), void *arg)
 {
@@ -277,6 +281,8 @@ static void answered(struct http_call *http, int status, const struct err *why)
         status = err_set(&err, ERR_TIMEOUT, "%s does not respond", c->endpoints[r->endpoint]);
         why = &err;
     }
+    if (r->stream != NULL && status == ERR_BUSY) /* a newer connection has replaced the watch's, so the server is not at fault */
+        status = 0;
     if (c->metrics != NULL && r->call != NULL)
         kube_metrics_add(c->metrics, c->endpoints[r->endpoint], r->method, status == 0 ? http->http_status : 0,
                          clock_monotonic_ns(&c->env->clock) - r->sent_ns);
@@ -404,7 +410,7 @@ static void start_call(struct kube_client *c, struct kube_call *call, const char
     r->idempotent = idempotent;
     r->http.timeout_ms = call->timeout_ms != 0 ? call->timeout_ms : KUBE_CALL_TIMEOUT_MS;
     r->http.body_bytes_max = call->body_bytes_max;
-    r->http.shares = strchr(path, '?') == NULL; /* a long list would hold up the others */
+    r->http.shares = c->multiplexes || strchr(path, '?') == NULL; /* otherwise lists get connections of their own, for speed */
     buf_append_slice(&r->body, body);
     if (c->leads != NULL && strcmp(method, "GET") != 0) { /* a queued or retried write keeps the term that decided it */
         r->leads = mem_strdup(c->leads);
@@ -514,6 +520,7 @@ void kube_watch(struct kube_client *c, struct kube_stream *s, const char *path)
     r->stream = s;
     r->http.on_data = stream_data;
     r->http.silence_ms = KUBE_WATCH_SILENCE_MS;
+    r->http.shares = c->multiplexes;
     s->impl = r;
     send(r);
 }

@@ -67,6 +67,14 @@ expect "headers of 60 KB" "^400$" "$(curl -s -o /dev/null -w '%{http_code}' -H "
 addresses() { [ "$(kubectl get ingress names -o 'jsonpath={.status.loadBalancer.ingress[*].ip}')" = "$ip $network.102" ]; }
 until_true 5 "its addresses" addresses
 
+step "each process of a node has one connection to the API server"
+connected() { # the processes at node-1's ends of those connections
+    local agent
+    read -r agent _ <"$CLUSTER_DIR/pids/node-1.nodeagent"
+    nsenter -t "$agent" -n ss -Htnp state established dport = :6443 | cut -d '"' -f 2 | sort | xargs
+}
+until_output 5 "three connections" '^ingress netproxy nodeagent$' connected
+
 step "HTTPS"
 kubectl patch ingress names -p '{"spec": {"tls": [{"hosts": ["a.example"], "secretName": "certificate"}]}}' >/dev/null || fail "patch"
 secure() { curl -s -m 2 --cacert "$work/$1.crt" --resolve "a.example:443:$ip" https://a.example/x; }

@@ -3,6 +3,9 @@
 
 #include "common/uv/http_server.h"
 #include "common/http/http2/http2.h"
+#include "common/kube/client/client.h"
+#include "common/kube/client/multiplex.h"
+#include "common/kube/heartbeat.h"
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
@@ -12,8 +15,10 @@
 
 #define MANY 300
 
-/* A core with four paths: /echo answers at once, /later when the test says so, /never never, /cut by ending the stream.
- */
+#define LONG_BYTES (16 * 1024 * 1024)
+
+/* A core with these paths: /echo answers at once, /later when the test says so, /never never, /cut by ending the stream,
+ * /watch with one heartbeat, and /long with LONG_BYTES. */
 struct fixture {
     struct uv_env *uv;
     struct env *env;
@@ -63,6 +68,19 @@ static void on_request(void *core, struct http_exchange *x)
     if (slice_is(path, "/cut")) {
         http_begin(x, 200, NULL, 0);
         http_end(x, false);
+        return;
+    }
+    if (slice_is(path, "/watch")) {
+        struct bytes *heartbeat = bytes_new(SLICE("\n"));
+        http_begin(x, 200, NULL, 0);
+        http_write(x, heartbeat);
+        bytes_unref(heartbeat);
+        return;
+    }
+    if (slice_is(path, "/long")) {
+        char *zeros = mem_zalloc(LONG_BYTES);
+        http_respond(x, 200, NULL, 0, slice_of(zeros, LONG_BYTES), NULL);
+        mem_free(zeros);
         return;
     }
     f->waiting = x;
@@ -227,6 +245,7 @@ static void one_that_ends_leaves_the_others(void **state)
     assert_int_equal(unsent->status, ERR_CANCELED);
     until(f, begin(f, 5, "POST", "/echo", "x"));
     assert_int_equal(f->requests, 5); /* none was made twice, and the one that was taken back at once not at all */
+    assert_int_equal(f->connections, 1);
 }
 
 /* A server that says nothing may be gone without a word: whoever comes next does not wait for it, too. */
@@ -276,6 +295,250 @@ static void the_end_of_a_server_is_told(void **state)
     assert_int_equal(makes->status, ERR_EOF);     /* it may have been carried out */
     assert_int_equal(reads->status, ERR_CONNECT); /* asked again, of nobody */
 }
+
+/* --- clients of the API with one connection --- */
+
+struct watch {
+    struct kube_stream stream;
+    struct fixture *f;
+    bool open;
+    int status;
+};
+
+static void watch_accepted(struct kube_stream *s)
+{
+    struct watch *w = s->data;
+    w->open = true;
+    w->f->open--;
+    uv_env_stop(w->f->uv);
+}
+
+static void watch_closed(struct kube_stream *s, int status, UNUSED const struct err *why)
+{
+    struct watch *w = s->data;
+    assert_true(w->open);
+    w->open = false;
+    w->status = status;
+    uv_env_stop(w->f->uv);
+}
+
+static void until_idle(struct fixture *f)
+{
+    while (f->open > 0)
+        uv_env_run(f->uv, NULL, NULL);
+}
+
+static void until_closed(struct watch *w)
+{
+    while (w->open)
+        uv_env_run(w->f->uv, NULL, NULL);
+}
+
+static void open_watches(struct fixture *f, struct kube_client *c, struct watch *all, size_t count)
+{
+    for (struct watch *w = all; w < all + count; w++) {
+        *w = (struct watch){.stream = {.accepted = watch_accepted, .closed = watch_closed, .data = w}, .f = f};
+        f->open++;
+        kube_watch(c, &w->stream, "/watch?watch=true");
+    }
+    until_idle(f);
+}
+
+static void count_down(void *arg)
+{
+    struct fixture *f = arg;
+    f->open--;
+    uv_env_stop(f->uv);
+}
+
+static void listed(struct kube_call *call, int status, UNUSED struct slice body, UNUSED const struct err *why)
+{
+    assert_ok(status);
+    count_down(call->data);
+}
+
+static void list(struct fixture *f, struct kube_client *c)
+{
+    struct kube_call call = {.done = listed, .data = f};
+    f->open++;
+    kube_get(c, &call, "/echo?limit=1");
+    until_idle(f);
+}
+
+static struct kube_client *client_new(struct fixture *f, struct tls *tls)
+{
+    char url[64];
+    (void)snprintf(url, sizeof url, "https://127.0.0.1:%d", http_server_port(f->server));
+    struct kube_client *c = kube_client_new(
+        f->env, &(struct kube_client_options){
+                    .endpoints = (const char *[]){url}, .endpoint_count = 1, .tls = tls, .user_agent = "test"});
+    kube_client_multiplex(c);
+    return c;
+}
+
+static void client_close(struct fixture *f, struct kube_client *c)
+{
+    f->open++;
+    kube_client_close(c, count_down, f);
+    until_idle(f);
+}
+
+static void each_identity_has_one_connection(void **state)
+{
+    struct fixture *f = *state;
+    struct tls *tls = pki_fixture_tls(&f->pki, "ca", "other", false);
+    struct kube_client *clients[] = {client_new(f, f->client_tls), client_new(f, tls)};
+    struct watch watches[2][8];
+    for (size_t i = 0; i < ARRAY_LEN(clients); i++) {
+        open_watches(f, clients[i], watches[i], ARRAY_LEN(watches[i]));
+        list(f, clients[i]);
+        assert_int_equal(f->connections, i + 1);
+    }
+    for (size_t i = 0; i < ARRAY_LEN(clients); i++)
+        client_close(f, clients[i]);
+    tls_unref(tls);
+}
+
+static void watches_work_without_http2(void **state)
+{
+    struct fixture *f = *state;
+    struct kube_client *c = client_new(f, f->client_tls);
+    struct watch watches[3];
+    open_watches(f, c, watches, ARRAY_LEN(watches));
+    list(f, c);
+    assert_int_equal(f->connections, 4);
+    client_close(f, c);
+}
+
+/* The watch ends without an error, and is resumed on the second connection. */
+static void assert_moved(struct fixture *f, struct kube_client *c, struct watch *w)
+{
+    until_closed(w);
+    assert_ok(w->status);
+    open_watches(f, c, w, 1);
+    assert_int_equal(f->connections, 2);
+    client_close(f, c);
+}
+
+static void watches_follow_after_goaway(void **state)
+{
+    struct fixture *f = *state;
+    struct kube_client *c = client_new(f, f->client_tls);
+    struct watch w;
+    open_watches(f, c, &w, 1);
+    http_server_retire(f->server);
+    list(f, c); /* its response comes after the GOAWAY */
+    list(f, c);
+    assert_moved(f, c, &w);
+}
+
+static void watches_follow_a_renewed_certificate(void **state)
+{
+    struct fixture *f = *state;
+    struct tls *tls = pki_fixture_tls(&f->pki, "ca", "renewed", false);
+    struct kube_client *c = client_new(f, tls);
+    struct watch w;
+    open_watches(f, c, &w, 1);
+    tls_unref(pki_fixture_tls(&f->pki, "ca", "renewed", false));
+    assert_int_equal(tls_refresh(tls, NULL), 1);
+    list(f, c);
+    assert_moved(f, c, &w);
+    tls_unref(tls);
+}
+
+struct later_clock {
+    struct clock real;
+    uint64_t ahead_ms;
+};
+
+static uint64_t later_ns(void *impl)
+{
+    struct later_clock *c = impl;
+    return clock_monotonic_ns(&c->real) + c->ahead_ms * 1000000;
+}
+
+static int64_t later_wall_ms(void *impl) { return clock_wall_ms(&((struct later_clock *)impl)->real); }
+
+static void stop_after(struct kube_client *c, struct watch *w, uint64_t silent_ms)
+{
+    static const struct clock_ops ops = {later_ns, later_wall_ms};
+    struct later_clock later = {w->f->env->clock, silent_ms};
+    w->f->env->clock = (struct clock){&ops, &later};
+    kube_watch_stop(c, &w->stream);
+    w->f->env->clock = later.real;
+    until_closed(w);
+}
+
+static void a_missed_heartbeat_ends_the_connection(void **state)
+{
+    struct fixture *f = *state;
+    struct kube_client *c = client_new(f, f->client_tls);
+    struct watch watches[3];
+    open_watches(f, c, watches, ARRAY_LEN(watches));
+    stop_after(c, &watches[0], 0);
+    list(f, c);
+    assert_int_equal(f->connections, 1);
+    stop_after(c, &watches[1], HEARTBEAT_SILENCE_MS);
+    list(f, c);
+    assert_moved(f, c, &watches[2]);
+}
+
+static void requests_do_not_wait_for_a_stream(void **state)
+{
+    struct fixture *f = *state;
+    struct kube_client *c = client_new(f, f->client_tls);
+    struct watch *watches = mem_alloc(HTTP2_STREAMS_MAX * sizeof *watches);
+    open_watches(f, c, watches, HTTP2_STREAMS_MAX);
+    assert_int_equal(f->connections, 1);
+    list(f, c);
+    assert_int_equal(f->connections, 2);
+    for (size_t i = 0; i < HTTP2_STREAMS_MAX; i++)
+        assert_true(watches[i].open);
+    client_close(f, c);
+    mem_free(watches);
+}
+
+/* --- streams --- */
+
+static void keep_data(struct http_call *c, struct slice bytes)
+{
+    buf_append_slice(&c->response, bytes);
+    uv_env_stop(((struct asked *)c->data)->f->uv);
+}
+
+static struct asked *begin_stream(struct fixture *f, size_t i, const char *path)
+{
+    f->asked[i].call.on_data = keep_data;
+    struct asked *a = begin(f, i, "GET", path, "");
+    while (a->call.response.size == 0 && !a->done)
+        uv_env_run(f->uv, NULL, NULL);
+    return a;
+}
+
+static void a_silent_stream_ends_the_connection(void **state)
+{
+    struct fixture *f = *state;
+    until(f, begin(f, 0, "POST", "/echo", "x"));
+    f->asked[1].call.silence_ms = 30;
+    const struct asked *silent = begin_stream(f, 1, "/watch");
+    until(f, silent);
+    assert_int_equal(silent->status, ERR_TIMEOUT);
+    until(f, begin(f, 0, "POST", "/echo", "x"));
+    assert_int_equal(f->connections, 2);
+}
+
+static void a_short_response_overtakes_a_long_one(void **state)
+{
+    struct fixture *f = *state;
+    const struct asked *large = begin_stream(f, 0, "/long");
+    until(f, begin(f, 1, "PUT", "/echo", "x"));
+    assert_in_range(large->call.response.size, 1, 768 * 1024);
+    until(f, large);
+    assert_int_equal(large->call.response.size, LONG_BYTES);
+    assert_int_equal(f->connections, 1);
+}
+
+/* --- single frames --- */
 
 static const struct asked *respond_with_header(struct fixture *f, size_t size)
 {
@@ -338,6 +601,14 @@ int main(void)
         cmocka_unit_test_setup_teardown(silence_ends_the_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(a_farewell_loses_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(the_end_of_a_server_is_told, setup, teardown),
+        cmocka_unit_test_setup_teardown(each_identity_has_one_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(watches_work_without_http2, setup_old, teardown),
+        cmocka_unit_test_setup_teardown(watches_follow_after_goaway, setup, teardown),
+        cmocka_unit_test_setup_teardown(watches_follow_a_renewed_certificate, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_missed_heartbeat_ends_the_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(requests_do_not_wait_for_a_stream, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_silent_stream_ends_the_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_short_response_overtakes_a_long_one, setup, teardown),
         cmocka_unit_test_setup_teardown(only_end_stream_completes_a_response, setup, teardown),
         cmocka_unit_test_setup_teardown(large_headers_arrive_or_reset_the_stream, setup, teardown),
     };
