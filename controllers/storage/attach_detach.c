@@ -22,6 +22,7 @@
 #define UNUSED_SINCE "keelson.io/unused-since" /* on an attachment: since when no pod needs it */
 #define VOLUME_KEY "volume/"
 #define UNMOUNT_MAX_US (6 * 60 * 1000000LL) /* how long Kubernetes waits for an unresponsive node */
+#define DRIVER_CHANGE_US (60 * 1000000LL)   /* how often Kubernetes checks whether a driver still attaches */
 
 /* --- nodes to reconcile --- */
 
@@ -187,6 +188,24 @@ static bool must_be_attached(const struct view *v, struct plan *plan, struct sli
     return driver.size > 0 && (o == NULL || json_bool_at(object_tree(o, plan->doc), "spec.attachRequired", true));
 }
 
+/* False once the time has passed. Until then the node is reconciled again at that time. */
+static bool is_ahead(const struct look *l, int64_t time_us)
+{
+    if (time_us <= l->v->wall_us)
+        return false;
+    const uint64_t left_ms = (uint64_t)(time_us - l->v->wall_us) / 1000 + 1;
+    l->plan->again_ms = l->plan->again_ms == 0 ? left_ms : MIN(l->plan->again_ms, left_ms);
+    return true;
+}
+
+/* A driver whose new CSIDriver requires no attachments may still need them for the pods that are starting. */
+static bool keeps_attachments(const struct look *l, struct slice driver)
+{
+    const struct object *o = driver.size == 0 ? NULL : view_get(l->v, DRIVERS, driver);
+    return must_be_attached(l->v, l->plan, driver) ||
+           (o != NULL && is_ahead(l, view_since_us(l->v, o, o->created_us) + DRIVER_CHANGE_US));
+}
+
 static void want_claim(void *arg, struct object *o)
 {
     struct look *l = arg;
@@ -196,7 +215,7 @@ static void want_claim(void *arg, struct object *o)
     const struct json *tree = volume == NULL ? NULL : object_tree(volume, d);
     struct slice driver = json_string_at(tree, "spec.csi.driver"),
                  handle = json_string_at(tree, "spec.csi.volumeHandle");
-    if (!volume_is_for(tree, claim) || !must_be_attached(l->v, l->plan, driver))
+    if (!volume_is_for(tree, claim) || !keeps_attachments(l, driver))
         return;
     const char *name = attachment_name(&l->plan->arena, driver, handle, l->node);
     struct json *want = json_get(l->wanted, name);
@@ -375,10 +394,7 @@ static bool is_overdue(const struct look *l, const struct object *attachment, co
         plan_patch_metadata(l->plan, ATTACHMENTS, attachment, "annotations", annotations);
         since_us = l->v->wall_us;
     }
-    int64_t left_us = view_since_us(l->v, attachment, since_us) + UNMOUNT_MAX_US - l->v->wall_us;
-    if (left_us > 0)
-        l->plan->again_ms = (uint64_t)left_us / 1000 + 1;
-    return left_us <= 0 && l->silent;
+    return !is_ahead(l, view_since_us(l->v, attachment, since_us) + UNMOUNT_MAX_US) && l->silent;
 }
 
 static void want_again(const struct look *l, const struct object *attachment, const struct json *tree)
@@ -422,7 +438,9 @@ static void judge(void *arg, struct object *attachment)
                                          json_string_at(volume, "spec.csi.volumeHandle"));
     if (attachment->deleting || !is_ours(attachment))
         return;
-    bool is_mounted = !l->forced && json_has(l->in_use, name);
+    /* A kubelet stops reporting a volume whose driver no longer attaches. A node agent does not. */
+    bool is_mounted =
+        !l->forced && json_has(l->in_use, name) && keeps_attachments(l, json_string_at(tree, "spec.attacher"));
     if (want != NULL)
         want_again(l, attachment, tree);
     if (want != NULL || (is_mounted && !is_overdue(l, attachment, tree)))

@@ -19,13 +19,15 @@ fail_attachment() { # volume, gRPC code
         -p "{\"status\":{\"attachError\":{\"message\":\"no slot\",\"errorCode\":$2}}}" >/dev/null || fail "patch the attachment"
 }
 
-step "a volume is attached only while its driver has no CSIDriver"
+step "a volume is attached while its driver has no CSIDriver, and for a minute more"
 start_pod early
 until_true 30 "the pod runs" phase_is pod/early Running
 kubectl delete csidriver "$driver" >/dev/null || fail "delete the CSIDriver"
 until_true 5 "an attachment appears" attachment_of early
 create_driver '{"attachRequired":false}'
-until_true 5 "it disappears" is_gone volumeattachments
+changed=$SECONDS
+until_true 70 "it disappears" is_gone volumeattachments
+[ $((SECONDS - changed)) -ge 45 ] || fail "the attachment was deleted after $((SECONDS - changed)) s instead of a minute"
 kubectl delete pod/early "csidriver/$driver" >/dev/null || fail "delete"
 
 step "a node waits for an attachment that does not exist yet"

@@ -204,6 +204,29 @@ static void a_silent_node_has_six_minutes(void **state)
     }
 }
 
+/* Kubernetes' controller checks once a minute. Its test of this change needs the attachment until the pod has started,
+ * and expects the deletion while the pod runs. */
+static void an_attachment_outlives_its_drivers_need_by_a_minute(void **state)
+{
+    struct fake_view *v = *state;
+    add_volume(v, "ReadWriteOnce", SOURCE);
+    add_pod(v, "a", "n", "Pending");
+    add_attachment(v, "n", "\"attached\":true");
+    fake_view_add(v, "csidrivers.storage.k8s.io",
+                  "{\"metadata\":{\"name\":\"d.e\",\"uid\":\"u-d\",\"creationTimestamp\":\"2026-01-01T00:00:00Z\"},"
+                  "\"spec\":{\"attachRequired\":false}}");
+    for (int seconds = 10; seconds <= 60; seconds += 50) {
+        v->view.wall_us = (1767225600 + seconds) * INT64_C(1000000);
+        for (int mounted = 0; mounted < 2; mounted++) {
+            add_node(v, "n", "", mounted ? IN_USE "," LISTED : LISTED);
+            struct plan *p = reconcile(v, "n");
+            assert_int_equal(fake_plan_count(p, PLAN_DELETE), seconds == 60);
+            assert_int_equal(p->again_ms, seconds == 60 ? 0 : 50001);
+            plan_free(p);
+        }
+    }
+}
+
 static void a_node_that_is_gone_has_nothing(void **state)
 {
     struct fake_view *v = *state;
@@ -275,6 +298,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_missing_node_or_volume_is_confirmed, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_node_is_waited_for, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_silent_node_has_six_minutes, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(an_attachment_outlives_its_drivers_need_by_a_minute, fake_view_setup,
+                                        fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_node_that_is_gone_has_nothing, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(the_older_pod_has_the_volume, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(one_node_at_a_time, fake_view_setup, fake_view_teardown),
