@@ -15,7 +15,6 @@
 
 #include "common/closing.h"
 #include "common/ip.h"
-#include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
@@ -23,7 +22,6 @@
 #include "netproxy/services/announcer.h"
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
-#include "netproxy/reduce.h"
 #include "netproxy/dns/dns.h"
 #include "netproxy/dns/dns_config.h"
 #include "netproxy/dns/dns_endpoint.h"
@@ -40,6 +38,7 @@
 #include "netproxy/netproxy.h"
 #include "netproxy/services/relays.h"
 #include "netproxy/routes/routes.h"
+#include "netproxy/services/view.h"
 #include "netproxy/services/warnings.h"
 #include "netproxy/services/changed_services.h"
 
@@ -81,7 +80,10 @@ struct netproxy {
     struct timer settle, again; /* again: a failed preparation */
     struct timer forget;        /* connections that lead past what changed */
     struct informer *services, *slices; /* slices: NULL without DNS and Service proxy */
-    struct informer *node;   /* NULL: no Service needs its zone or addresses yet */
+    struct informer *nodes;  /* all, for the routes or the DNS endpoint; NULL: neither exists */
+    struct informer *node;   /* only its own, if that was needed before `nodes`; else NULL */
+    bool needs_node;         /* a Service needs its zone or addresses */
+    bool awaits_nodes;       /* so `unsynced` counts `nodes` */
     char *node_zone;         /* that the node says; NULL: none */
     unsigned unsynced, open; /* open: informers and the server */
     struct changed_services watched;
@@ -147,6 +149,8 @@ static void serve_dns_endpoint(const struct netproxy *n)
     dns_endpoint_repeat(n->dns_endpoint);
 }
 
+static void watch_nodes(struct netproxy *n);
+
 /* The node goes on responding when it is no longer listed, because proxies learn that later. */
 static void follow_dns_endpoints(struct netproxy *n, const struct json *const *slices, size_t count)
 {
@@ -154,8 +158,8 @@ static void follow_dns_endpoints(struct netproxy *n, const struct json *const *s
     if (n->dns_endpoint != NULL || !dns_endpoint_find(slices, count, n->node_name, address))
         return;
     ip_host_port(slice_str(address), DNS_ENDPOINT_PORT, n->dns_endpoint_listen, sizeof n->dns_endpoint_listen);
-    n->dns_endpoint = dns_endpoint_new(n->client, dns_client_changed, n);
-    n->open++;
+    watch_nodes(n);
+    n->dns_endpoint = dns_endpoint_new(informer_objects(n->nodes), dns_client_changed, n);
     serve_dns_endpoint(n);
     if (n->is_dns_endpoint != NULL)
         n->is_dns_endpoint(n->arg, address);
@@ -452,22 +456,60 @@ static void node_changed(void *arg, struct object *old, struct object *new)
     update_all(n);
 }
 
-/* The Node is watched once an object has `sign` in its text: each watch of each node costs the apiservers memory. At the
+static void any_node_changed(void *arg, struct object *old, struct object *new)
+{
+    struct netproxy *n = arg;
+    if (n->routes != NULL)
+        routes_node_changed(n->routes, old, new);
+    if (n->dns_endpoint != NULL)
+        dns_endpoint_node_changed(n->dns_endpoint, old, new);
+    if (n->needs_node && n->node == NULL && slice_is((new != NULL ? new : old)->name, n->node_name))
+        node_changed(n, old, new);
+}
+
+static void nodes_synced(void *arg)
+{
+    struct netproxy *n = arg;
+    if (n->routes != NULL)
+        routes_nodes_synced(n->routes);
+    if (n->awaits_nodes)
+        synced(n);
+}
+
+static void watch_nodes(struct netproxy *n)
+{
+    if (n->nodes != NULL)
+        return;
+    n->open++;
+    n->nodes = view_informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
+                                                                       .reduce = netproxy_reduce_node,
+                                                                       .changed = any_node_changed,
+                                                                       .synced = nodes_synced,
+                                                                       .arg = n});
+}
+
+/* The Node is followed once an object has `sign` in its text: each watch of each node costs the apiservers memory. At the
  * start it is awaited, because the first commit replaces an earlier netproxy's rules. */
 static void learn_node_for(struct netproxy *n, const struct object *o, const char *sign)
 {
-    if (n->node != NULL || o == NULL || memmem(o->json->data, o->json->size, sign, strlen(sign)) == NULL)
+    if (n->needs_node || o == NULL || memmem(o->json->data, o->json->size, sign, strlen(sign)) == NULL)
         return;
-    char *itself = mem_printf("metadata.name=%s", n->node_name);
-    const bool is_awaited = n->unsynced > 0;
-    n->open++;
+    const bool is_awaited = n->unsynced > 0 && (n->nodes == NULL || !informer_synced(n->nodes));
+    n->needs_node = true;
     n->unsynced += is_awaited;
-    n->node = informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
-                                                                 .field_selector = itself,
-                                                                 .reduce = reduce_own_node,
-                                                                 .changed = node_changed,
-                                                                 .synced = is_awaited ? synced : NULL,
-                                                                 .arg = n});
+    if (n->nodes != NULL) {
+        n->awaits_nodes = is_awaited;
+        node_changed(n, NULL, informer_get(n->nodes, slice_str(n->node_name)));
+        return;
+    }
+    char *itself = mem_printf("metadata.name=%s", n->node_name);
+    n->open++;
+    n->node = view_informer_new(n->client, &(struct informer_options){.path = "/api/v1/nodes",
+                                                                      .field_selector = itself,
+                                                                      .reduce = netproxy_reduce_node,
+                                                                      .changed = node_changed,
+                                                                      .synced = is_awaited ? synced : NULL,
+                                                                      .arg = n});
     mem_free(itself);
 }
 
@@ -632,22 +674,23 @@ static void watch_api(struct netproxy *n)
         open_firewall(n);
     loop_timer_start(&n->env->loop, &n->inspect, 0);
     if (n->route_mode != ROUTE_MODE_NONE) {
+        watch_nodes(n);
         n->routes = routes_new(&(struct routes_options){
-            .env = n->env, .client = n->client, .mode = n->route_mode, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
+            .env = n->env, .client = n->client, .nodes = n->nodes, .mode = n->route_mode, .cluster_cidr = n->cluster_cidr, .node_name = n->node_name});
         n->open++;
     }
-    n->services = informer_new(n->client, &(struct informer_options){.path = "/api/v1/services",
-                                                                     .reduce = reduce_service,
-                                                                     .changed = service_changed,
-                                                                     .synced = synced,
-                                                                     .arg = n});
+    n->services = view_informer_new(n->client, &(struct informer_options){.path = "/api/v1/services",
+                                                                          .reduce = netproxy_reduce_service,
+                                                                          .changed = service_changed,
+                                                                          .synced = synced,
+                                                                          .arg = n});
     if (!needs_slices)
         return;
-    n->slices = informer_new(n->client, &(struct informer_options){.path = "/apis/discovery.k8s.io/v1/endpointslices",
-                                                                   .reduce = reduce_endpoint_slice,
-                                                                   .changed = slice_changed,
-                                                                   .synced = synced,
-                                                                   .arg = n});
+    n->slices = view_informer_new(n->client, &(struct informer_options){.path = "/apis/discovery.k8s.io/v1/endpointslices",
+                                                                        .reduce = netproxy_reduce_endpoint_slice,
+                                                                        .changed = slice_changed,
+                                                                        .synced = synced,
+                                                                        .arg = n});
 }
 
 /* --- preparing --- */
@@ -876,6 +919,7 @@ static void prepare_again(struct timer *t)
 static void free_all(struct netproxy *n)
 {
     relays_free(n->relays);
+    dns_endpoint_free(n->dns_endpoint);
     for (size_t i = 0; i < n->stack_count; i++) {
         backend_free(n->stacks[i].backend);
         rule_table_release(&n->stacks[i].book);
@@ -986,13 +1030,14 @@ static int routes_only_new(struct env *env, const struct netproxy_options *o, st
     } while (rest.size > 0);
     ip_print(&address, text);
     struct netproxy *n = NEW(struct netproxy);
-    *n = (struct netproxy){.env = env, .state = NETPROXY_SERVING, .routes_only = true, .open = 1};
+    *n = (struct netproxy){.env = env, .client = o->client, .state = NETPROXY_SERVING, .routes_only = true, .open = 1};
     timer_init(&n->settle, update);
     timer_init(&n->forget, forget);
     timer_init(&n->again, prepare_again);
     timer_init(&n->inspect, inspect);
+    watch_nodes(n);
     n->routes = routes_new(&(struct routes_options){
-        .env = env, .client = o->client, .mode = route_mode, .cluster_cidr = o->cluster_cidr, .master_address = text});
+        .env = env, .client = o->client, .nodes = n->nodes, .mode = route_mode, .cluster_cidr = o->cluster_cidr, .master_address = text});
     *ret = n;
     return 0;
 }
@@ -1188,8 +1233,8 @@ void netproxy_close(struct netproxy *n, void (*closed)(void *arg), void *arg)
     }
     if (n->routes != NULL)
         routes_close(n->routes, part_closed, n);
-    if (n->dns_endpoint != NULL)
-        dns_endpoint_close(n->dns_endpoint, part_closed, n);
+    if (n->nodes != NULL)
+        informer_close(n->nodes, part_closed, n);
     if (n->dns_config != NULL)
         dns_config_close(n->dns_config, part_closed, n);
     if (n->dns != NULL) {

@@ -11,6 +11,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/cache_feed.h"
+#include "apiserver/cache/fanout.h"
 #include "apiserver/cache/ordered.h"
 #include "apiserver/cache/watcher_index.h"
 #include "apiserver/cache/stored.h"
@@ -78,6 +79,7 @@ struct watch_cache {
     int64_t page_revision;
     struct list watchers, waiting, wanting; /* wanting: for the next freshness read */
     struct watcher_index watcher_index;               /* further watchers */
+    struct fanout *fanout;                  /* one of the watchers; NULL: no netproxy watches */
     struct list reading;                    /* the freshness read in flight serves them */
     bool fresh_in_flight;
     struct list fetching;
@@ -113,6 +115,8 @@ struct kv_span watch_cache_span(const struct watch_cache *c) { return c->span; }
 int64_t watch_cache_changed(const struct watch_cache *c) { return c->changed; }
 uint64_t watch_cache_changes(const struct watch_cache *c) { return c->changes; }
 size_t watch_cache_count(const struct watch_cache *c) { return c->objects.count; }
+
+struct fanout **watch_cache_fanout(struct watch_cache *c) { return &c->fanout; }
 
 bool watch_cache_on_demand(const struct watch_cache *c) { return c->on_demand; }
 bool watch_cache_loads(const struct watch_cache *c) { return !c->live && !c->dormant; }

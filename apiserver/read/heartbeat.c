@@ -20,6 +20,8 @@ static void beat(struct timer *t)
     struct bytes *line = bytes_new(SLICE("\n"));
     http_write(x, line);
     bytes_unref(line);
+    if (h->beats != NULL)
+        h->beats(h);
 }
 
 void heartbeat_start(struct heartbeat *h, struct api_request *r)

@@ -12,6 +12,7 @@ struct heartbeat {
     struct api_request *request;
     struct timer timer;
     unsigned phase_ms;
+    void (*beats)(struct heartbeat *h); /* may add to the same write; NULL, or set after heartbeat_start */
 };
 
 void heartbeat_start(struct heartbeat *h, struct api_request *r); /* before the stream's first event */

@@ -3,12 +3,14 @@
 #include "common/base.h"
 
 #include "apiserver/cache/continue_token.h"
+#include "apiserver/cache/earlier_page.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/fields/print/columns.h"
 #include "apiserver/fields/convert.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/read/read.h"
+#include "apiserver/read/view.h"
 #include "apiserver/request/damaged.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/request.h"
@@ -21,6 +23,7 @@
 /* With so many operations of the store under way a GET waits for the next word on how fresh the cache is, which serves
  * all that wait for it, and is answered with the cache's bytes; alone, it is answered sooner by the store. */
 #define GETS_TOGETHER 4
+#define REDUCED_BYTES_MAX (1024 * 1024) /* of objects whose view a list makes at once: about two milliseconds */
 
 static void answer_scale(struct api_request *r, const struct kv *objects, size_t count)
 {
@@ -115,6 +118,7 @@ struct list_stream {
     int64_t remaining; /* -1: not said */
     bool begun, headed;
     /* what was asked */
+    cached_view_fn *view; /* NULL: the standard form */
     struct selection selection;
     int64_t limit, wanted;
     bool has_revision, exact;
@@ -142,6 +146,9 @@ void list_free(struct list_stream *l)
 }
 
 static bool is_table(const struct api_request *r) { return r->accept.table; }
+
+/* The format that objects still have to be printed in. A view shows no more than pods/network does. */
+static enum event_format format_of(const struct api_request *r) { return r->list->view != NULL ? EVENT_JSON : r->accept.format; }
 
 static void list_head(struct api_request *r, struct buf *out)
 {
@@ -184,7 +191,7 @@ static void list_begin(struct api_request *r)
     struct buf head = {0};
     l->begun = true;
     request_begin_long(r, "application/json");
-    if (r->gzip == NULL && r->pretty == NULL && r->accept.format == EVENT_JSON && !l->headed) {
+    if (r->gzip == NULL && r->pretty == NULL && format_of(r) == EVENT_JSON && !l->headed) {
         l->is_plain = true;
         l->headed = true;
         list_head(r, &head);
@@ -194,19 +201,24 @@ static void list_begin(struct api_request *r)
 }
 
 /* The next objects, with commas: some RESPONSE_CHUNK_BYTES, as one write costs less than many. */
-static struct bytes *next_piece(struct list_stream *l)
+static struct bytes *next_piece(struct list_stream *l, size_t *reduced)
 {
     size_t size = 0, end = l->next;
-    while (end < l->count && size < RESPONSE_CHUNK_BYTES)
-        size += 1 + l->objects[end++]->json_size;
+    for (; end < l->count && size < RESPONSE_CHUNK_BYTES && *reduced < REDUCED_BYTES_MAX; end++)
+        size += 1 + (l->view != NULL ? cached_view(l->objects[end], l->view, reduced)->size : l->objects[end]->json_size);
     struct bytes *piece = bytes_alloc(size);
     char *at = piece->data;
     for (; l->next < end; l->next++) {
         struct cached *o = l->objects[l->next];
         if (l->written++ > 0)
             *at++ = ',';
-        cached_json_copy(o, at);
-        at += o->json_size;
+        if (l->view != NULL) {
+            const struct bytes *view = cached_view(o, l->view, reduced);
+            at = mempcpy(at, view->data, view->size);
+        } else {
+            cached_json_copy(o, at);
+            at += o->json_size;
+        }
         cached_unref(o);
     }
     piece->size = (size_t)(at - piece->data);
@@ -217,8 +229,9 @@ static struct bytes *next_piece(struct list_stream *l)
 static bool write_plain(struct api_request *r)
 {
     struct list_stream *l = r->list;
-    while (l->next < l->count && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
-        struct bytes *piece = next_piece(l);
+    size_t reduced = 0;
+    while (l->next < l->count && r->x->pending_bytes < STREAM_WINDOW_BYTES && reduced < REDUCED_BYTES_MAX) {
+        struct bytes *piece = next_piece(l, &reduced);
         flow_sends(r, piece->size);
         http_write(r->x, piece);
         bytes_unref(piece);
@@ -271,10 +284,10 @@ static struct piece *piece_take(struct api_request *r)
     if (!l->headed && !r->accept.protobuf)
         list_head(r, &p->out);
     l->headed = true;
-    while (l->next < l->count && p->bytes < RESPONSE_CHUNK_BYTES) {
+    for (size_t reduced = 0; l->next < l->count && p->bytes < RESPONSE_CHUNK_BYTES;) {
         struct cached *o = l->objects[l->next++];
         ARRAY_GROW(p->objects, p->count, p->capacity, 16);
-        p->objects[p->count++] = cached_json(o);
+        p->objects[p->count++] = l->view != NULL ? bytes_ref(cached_view(o, l->view, &reduced)) : cached_json(o);
         p->bytes += o->json_size;
         cached_unref(o);
     }
@@ -285,7 +298,7 @@ static struct piece *piece_take(struct api_request *r)
 
 static size_t piece_weight(const struct api_request *r, const struct piece *p)
 {
-    const bool parses = r->accept.protobuf || r->accept.format != EVENT_JSON;
+    const bool parses = r->accept.protobuf || format_of(r) != EVENT_JSON;
     return r->list->is_plain ? 0 : (parses ? p->bytes / 4 : 0) + request_encoding_weight(r, p->bytes + p->out.size);
 }
 
@@ -301,7 +314,7 @@ static void piece_make(struct api_request *r, void *data)
         else if (is_table(r))
             format_row(r->route.kind, r->accept.format, json, p->now_ms, &p->out);
         else
-            format_object(r->route.kind, r->accept.format, json, 0, false, &p->out);
+            format_object(r->route.kind, format_of(r), json, 0, false, &p->out);
     }
     if (p->last && !r->accept.protobuf)
         buf_append_str(&p->out, "]}\n");
@@ -362,8 +375,11 @@ static void list_pump(struct api_request *r)
             list_exact_more(r);
             return;
         }
-        if (l->is_plain && !write_plain(r))
+        if (l->is_plain && !write_plain(r)) {
+            if (client_takes_more(r))
+                flow_work(r, list_pump);
             return;
+        }
         struct piece *p = piece_take(r);
         const size_t weight = piece_weight(r, p);
         if (request_wants_job(r, weight)) {
@@ -391,12 +407,18 @@ static void list_drained(struct http_exchange *x)
 static void page_from_cache(struct api_request *r, int64_t revision, size_t limit)
 {
     struct list_stream *l = r->list;
+    struct watch_cache *c = request_cache(r);
     struct cache_page page;
     if (l->start.size == 0 && damaged_check_list(r, &l->selection) != 0) {
         request_fail(r);
         return;
     }
-    if (!watch_cache_select(request_cache(r), &l->selection, buf_slice(&l->start), limit, &page)) {
+    if (l->exact && revision < watch_cache_changed(c)) {
+        if (!earlier_page(c, &(struct earlier_page_options){r->route.kind, &l->selection, buf_slice(&l->start), limit, revision}, &page)) {
+            list_exact_more(r);
+            return;
+        }
+    } else if (!watch_cache_select(c, &l->selection, buf_slice(&l->start), limit, &page)) {
         request_fail_wait(r, ERR_UNAVAILABLE);
         return;
     }
@@ -566,12 +588,12 @@ static void list_exact_more(struct api_request *r)
     buf_release(&to);
 }
 
-/* What has not changed since that revision is in the cache as it was then. */
+/* What has not changed since that revision is in the cache as it was then. For a view, the ring supplies the rest. */
 static void list_exact(struct api_request *r, int status)
 {
     struct list_stream *l = r->list;
     struct watch_cache *c = request_cache(r);
-    if (status == 0 && watch_cache_changed(c) <= l->wanted && l->wanted <= watch_cache_revision(c))
+    if (status == 0 && (l->view != NULL || watch_cache_changed(c) <= l->wanted) && l->wanted <= watch_cache_revision(c))
         page_from_cache(r, l->wanted, (size_t)l->limit);
     else
         list_exact_more(r); /* which also knows what is too old or too new */
@@ -652,6 +674,7 @@ void read_list(struct api_request *r)
 {
     struct list_stream *l = NEW(struct list_stream);
     l->remaining = -1;
+    l->view = view_requested(r);
     r->list = l;
     r->x->drained = list_drained;
     /* A namespaced list's key range ends with the namespace; one over all ends with the resource. */

@@ -2,13 +2,16 @@
  * over
  *
  * A watcher is a cursor over the cache's ring. It writes while the client takes what was written (STREAM_WINDOW_BYTES),
- * and goes on when the exchange has drained; one that falls off the ring gets 410 and ends. */
+ * and goes on when the exchange has drained; one that falls off the ring gets 410 and ends. A live watch of
+ * netproxy's view is a member of a fan-out instead. */
 #include "common/base.h"
 
+#include "apiserver/cache/fanout.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/flow/shares.h"
 #include "apiserver/read/heartbeat.h"
 #include "apiserver/read/read.h"
+#include "apiserver/read/view.h"
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
@@ -19,9 +22,14 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define FELL_BEHIND "too old resource version: this watch fell behind; list again"
+#define VIEW_WINDOW_BYTES (64 * 1024) /* small, because only unwritten changes are merged */
+
 struct watch_stream {
     struct api_request *request;
     struct cache_watcher watcher;
+    cached_view_fn *view;        /* NULL: the standard form */
+    struct fanout_member member; /* replaces `watcher` for a view */
     struct selection selection;
     struct fair_claim terms;
     struct buf namespace;            /* of the selection, once the request's head is gone */
@@ -31,7 +39,7 @@ struct watch_stream {
     bool initial_events;             /* begins with what is there */
     bool tells_end;                  /* and tells, with a bookmark, when that was all (KEP-3157) */
     int64_t revision;                /* asked for, then the initial snapshot's */
-    int64_t last_sent;               /* highest revision the client knows of */
+    int64_t last_sent;               /* highest revision the client knows of; with a view: by a bookmark */
     struct cached **initial;
     size_t initial_count, initial_next;
     struct heartbeat heartbeat;
@@ -47,6 +55,7 @@ void watch_stream_free(struct watch_stream *w)
     loop_timer_stop(loop, &w->timeout);
     loop_timer_stop(loop, &w->bookmark);
     watch_cache_leave(&w->watcher);
+    fanout_leave(&w->member);
     for (size_t i = w->initial_next; i < w->initial_count; i++)
         cached_unref(w->initial[i]);
     mem_free(w->initial);
@@ -223,6 +232,7 @@ static void finish(struct watch_stream *w)
     loop_timer_stop(loop, &w->timeout);
     loop_timer_stop(loop, &w->bookmark);
     watch_cache_leave(&w->watcher);
+    fanout_leave(&w->member);
     request_end_stream(w->request, true);
 }
 
@@ -295,14 +305,22 @@ static void send_bookmark(struct watch_stream *w, int64_t revision, bool ends_in
     buf_release(&out);
 }
 
-static void send_progress(struct watch_stream *w)
+static bool view_has_room(struct fanout_member *m)
 {
-    send_bookmark(w, MAX(watch_cache_revision(request_cache(w->request)), w->last_sent), false);
+    const struct http_exchange *x = container_of(m, struct watch_stream, member)->request->x;
+    return x != NULL && x->pending_bytes < VIEW_WINDOW_BYTES;
 }
 
-static bool caught_up(struct watch_stream *w)
+/* Sends a bookmark, unless the client has yet to take earlier events. */
+static void send_progress(struct watch_stream *w)
 {
-    return w->live && watch_cache_has_read_all(request_cache(w->request), &w->watcher);
+    const struct watch_cache *c = request_cache(w->request);
+    if (!w->live)
+        return;
+    if (w->view != NULL && view_has_room(&w->member))
+        send_bookmark(w, w->last_sent = fanout_revision(&w->member), false);
+    else if (w->view == NULL && watch_cache_has_read_all(c, &w->watcher))
+        send_bookmark(w, MAX(watch_cache_revision(c), w->last_sent), false);
 }
 
 static void cut(struct watch_stream *w, const char *text)
@@ -323,7 +341,7 @@ static void pump_live(struct watch_stream *w)
         enum event_type type;
         struct cache_event *e = watch_cache_next(c, &w->watcher, &lost);
         if (lost) {
-            cut(w, "too old resource version: this watch fell behind; list again");
+            cut(w, FELL_BEHIND);
             return;
         }
         if (e == NULL)
@@ -334,15 +352,61 @@ static void pump_live(struct watch_stream *w)
     }
 }
 
+static void view_write(struct fanout_member *m, struct bytes *lines, size_t count)
+{
+    struct api_request *r = container_of(m, struct watch_stream, member)->request;
+    http_write(r->x, lines);
+    metric_add(r->api->count.watch_events, (int64_t)count);
+}
+
+static void view_lost(struct fanout_member *m)
+{
+    struct watch_stream *w = container_of(m, struct watch_stream, member);
+    if (w->request->x != NULL)
+        cut(w, FELL_BEHIND);
+}
+
+/* Events that the view omits still fill the ring. With an old revision, the client could not resume on another server. */
+static void view_beats(struct heartbeat *h)
+{
+    struct watch_stream *w = container_of(h, struct watch_stream, heartbeat);
+    if (w->bookmarks && watch_cache_changed(request_cache(w->request)) > w->last_sent)
+        send_progress(w);
+}
+
+/* The selection's namespace is borrowed from the request's head until then. */
+static void keep_namespace(struct watch_stream *w)
+{
+    buf_append_slice(&w->namespace, w->selection.namespace);
+    w->selection.namespace = buf_slice(&w->namespace);
+}
+
+static int join(struct watch_stream *w, struct err *reterr)
+{
+    static const struct fanout_member_ops ops = {view_has_room, view_write, view_lost};
+    struct api_request *r = w->request;
+    struct watch_cache *c = request_cache(r);
+    if (w->view != NULL) {
+        if (w->selection.namespace.size > 0)
+            keep_namespace(w);
+        w->member.ops = &ops;
+        w->heartbeat.beats = view_beats;
+        return fanout_join(&w->member, &(struct fanout_options){&r->api->env->loop, c, {r->route.kind, w->view, &w->selection}, w->revision}, reterr);
+    }
+    const int rv = watch_cache_join(c, &w->watcher, w->revision, reterr);
+    if (rv == 0)
+        watch_cache_narrow(c, &w->watcher, &w->selection);
+    return rv;
+}
+
 static void go_live(struct watch_stream *w)
 {
     struct err why;
-    if (watch_cache_join(request_cache(w->request), &w->watcher, w->revision, &why) != 0) {
+    if (join(w, &why) != 0) {
         cut(w, why.message);
         return;
     }
     w->live = true;
-    watch_cache_narrow(request_cache(w->request), &w->watcher, &w->selection);
     flow_leave(w->request); /* what comes now costs as it happens, not as somebody asks */
     /* Who asks was judged, and need not be remembered for as long as the watch lasts. */
     w->request->user = (struct user){0};
@@ -351,11 +415,19 @@ static void go_live(struct watch_stream *w)
     w->last_sent = w->revision;
     if (w->tells_end)
         send_bookmark(w, w->revision, true);
-    pump_live(w);
+    if (w->view == NULL)
+        pump_live(w);
 }
 
-static void send_initial(struct watch_stream *w, const struct cached *o)
+static void send_initial(struct watch_stream *w, struct cached *o, size_t *work)
 {
+    struct apiserver *a = w->request->api;
+    if (w->view != NULL) {
+        struct bytes *const parts[] = {a->event_heads[EVENT_ADDED], cached_view(o, w->view, work), a->event_end};
+        http_write_all(w->request->x, parts, ARRAY_LEN(parts));
+        metric_add(a->count.watch_events, 1);
+        return;
+    }
     if (w->request->accept.format == EVENT_JSON) {
         send_shared(w, EVENT_ADDED, o);
         return;
@@ -372,12 +444,12 @@ static void pump_piece(struct api_request *r) { pump(r->watch); }
 static void pump(struct watch_stream *w)
 {
     struct api_request *r = w->request;
-    size_t before = r->x == NULL ? 0 : r->x->pending_bytes;
+    size_t before = r->x == NULL ? 0 : r->x->pending_bytes, work = 0;
     while (r->x != NULL && w->initial_next < w->initial_count && r->x->pending_bytes < STREAM_WINDOW_BYTES) {
         struct cached *o = w->initial[w->initial_next++];
-        send_initial(w, o);
+        send_initial(w, o, &work);
         cached_unref(o);
-        if (flow_cuts(r) && r->x != NULL && r->x->pending_bytes - before >= RESPONSE_CHUNK_BYTES) {
+        if (flow_cuts(r) && r->x != NULL && r->x->pending_bytes - before + work >= RESPONSE_CHUNK_BYTES) {
             flow_sends(r, r->x->pending_bytes - before);
             flow_work(r, pump_piece);
             return;
@@ -385,10 +457,12 @@ static void pump(struct watch_stream *w)
     }
     if (w->request->x == NULL || w->initial_next < w->initial_count)
         return;
-    if (w->live)
-        pump_live(w);
-    else
+    if (!w->live)
         go_live(w);
+    else if (w->view != NULL)
+        fanout_resume(&w->member);
+    else
+        pump_live(w);
 }
 
 static void wake(struct cache_watcher *watcher)
@@ -420,7 +494,7 @@ static void on_timeout(struct timer *t)
     struct watch_stream *w = container_of(t, struct watch_stream, timeout);
     if (w->request->x == NULL)
         return;
-    if (w->bookmarks && caught_up(w))
+    if (w->bookmarks)
         send_progress(w);
     finish(w);
 }
@@ -430,8 +504,7 @@ static void on_bookmark(struct timer *t)
     struct watch_stream *w = container_of(t, struct watch_stream, bookmark);
     if (w->request->x == NULL)
         return;
-    if (caught_up(w))
-        send_progress(w);
+    send_progress(w);
     loop_timer_start(&w->request->api->env->loop, &w->bookmark, w->request->api->bookmark_ms);
 }
 
@@ -443,8 +516,7 @@ static bool begin_stream(struct watch_stream *w)
         heartbeat_start(&w->heartbeat, r);
         return true;
     }
-    buf_append_slice(&w->namespace, w->selection.namespace);
-    w->selection.namespace = buf_slice(&w->namespace);
+    keep_namespace(w);
     w->over_socket = true;
     return r->accept.protobuf ? watch_socket_begin_bytes(r) : watch_socket_begin(r);
 }
@@ -569,6 +641,7 @@ void watch_begin(struct api_request *r)
     struct watch_cache *c = request_cache(r);
     struct buf text = {0};
     w->request = r;
+    w->view = view_requested(r);
     w->watcher.wake = wake;
     w->watcher.lost = lost;
     list_init(&w->watcher.link);

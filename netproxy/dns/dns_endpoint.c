@@ -2,20 +2,15 @@
 #include "common/base.h"
 #include "netproxy/dns/dns_endpoint.h"
 
-#include "common/closing.h"
-#include "common/kube/client/informer.h"
-#include "common/kube/client/reduce.h"
 #include "common/kube/network_parts.h"
 #include "common/mem.h"
 
 #define NODE_ADDRESSES_MAX 16 /* per Node */
 
 struct dns_endpoint {
-    struct informer *nodes;
     struct map addresses; /* canonical text → the number of its uses */
     void (*changed)(void *arg, struct slice address, bool is_node);
     void *arg;
-    struct closing close;
 };
 
 /* The pods of another DNS may be endpoints too, but have other ports. */
@@ -40,13 +35,6 @@ bool dns_endpoint_find(const struct json *const *slices, size_t count, const cha
     return false;
 }
 
-static void reduce_node_addresses(struct slice json, struct buf *out)
-{
-    static const struct reduce_field fields[] = {REDUCE_IDENTITY, {.path = "status.addresses"}};
-    static const struct reduction table = {REDUCE_FIELDS(fields)};
-    reduce_write(&table, json, out);
-}
-
 static void count_addresses(struct dns_endpoint *e, const struct object *node, bool up)
 {
     struct json_doc *d = json_doc_new();
@@ -58,29 +46,30 @@ static void count_addresses(struct dns_endpoint *e, const struct object *node, b
             continue;
         ip_print(&address, text);
         map_count(&e->addresses, slice_str(text), up);
-        if (map_counted(&e->addresses, slice_str(text)) == (up ? 1 : 0))
+        if (e->changed != NULL && map_counted(&e->addresses, slice_str(text)) == (up ? 1 : 0))
             e->changed(e->arg, slice_str(text), up);
     }
     json_doc_free(d);
 }
 
 /* The new version first, so that an address that stays is not reported. */
-static void node_changed(void *arg, struct object *old, struct object *new)
+void dns_endpoint_node_changed(struct dns_endpoint *e, const struct object *old, const struct object *new)
 {
     if (new != NULL)
-        count_addresses(arg, new, true);
+        count_addresses(e, new, true);
     if (old != NULL)
-        count_addresses(arg, old, false);
+        count_addresses(e, old, false);
 }
 
-struct dns_endpoint *dns_endpoint_new(struct kube_client *client,
+struct dns_endpoint *dns_endpoint_new(const struct map *nodes,
                                       void (*changed)(void *arg, struct slice address, bool is_node), void *arg)
 {
     struct dns_endpoint *e = NEW(struct dns_endpoint);
-    *e = (struct dns_endpoint){.changed = changed, .arg = arg};
-    e->nodes = informer_new(
-        client, &(struct informer_options){
-                    .path = "/api/v1/nodes", .reduce = reduce_node_addresses, .changed = node_changed, .arg = e});
+    const struct map_entry *node;
+    for (size_t at = 0; (node = map_next(nodes, &at)) != NULL;)
+        count_addresses(e, node->value, true);
+    e->changed = changed;
+    e->arg = arg;
     return e;
 }
 
@@ -91,15 +80,10 @@ void dns_endpoint_repeat(const struct dns_endpoint *e)
         e->changed(e->arg, map_key(entry), true);
 }
 
-static void informer_closed(void *arg)
+void dns_endpoint_free(struct dns_endpoint *e)
 {
-    struct dns_endpoint *e = arg;
+    if (e == NULL)
+        return;
     map_release(&e->addresses);
-    closing_free(e->close, e);
-}
-
-void dns_endpoint_close(struct dns_endpoint *e, void (*closed)(void *arg), void *arg)
-{
-    closing_begin(&e->close, closed, arg);
-    informer_close(e->nodes, informer_closed, e);
+    mem_free(e);
 }

@@ -2,23 +2,25 @@
  *
  *   idle (no policies) ──▶ listing pods and namespaces ──▶ enforcing ──▶ idle
  *
+ * Pods and namespaces are no longer watched after a minute without policies.
  * If the kernel rejects a change, a new table is built from the whole index. */
 #include "common/base.h"
 
 #include "common/closing.h"
 #include "common/env/clock.h"
-#include "common/kube/client/informer.h"
 #include "common/kube/client/share.h"
 #include "common/map.h"
 #include "common/mem.h"
 #include "netproxy/policy/enforcer.h"
 #include "netproxy/policy/index.h"
 #include "netproxy/policy/nft.h"
+#include "netproxy/services/view.h"
 #include "netproxy/services/warnings.h"
 
 #define SETTLE_MS 20     /* batches bursts of pods */
 #define RETRY_MIN_MS 100 /* a firewall that is being reloaded flushes more than once */
 #define RETRY_MAX_MS 5000
+#define UNUSED_MS 60000                 /* a policy that is replaced must not make every node list all pods again */
 #define WAITING_BYTES_MAX (1024 * 1024) /* no more policies are processed until the kernel has this much */
 
 /* The state of one IP family. */
@@ -39,7 +41,7 @@ struct enforcer {
     struct side sides[IP_FAMILIES];
     size_t count;
     struct warnings warnings;
-    struct timer settle;
+    struct timer settle, unused;
     uint64_t sent_ms, failures, unread;
     unsigned open, retry_ms;
     struct deferred end;
@@ -127,20 +129,42 @@ static void synced(void *arg) { wake(arg, 0); }
 static void learn(struct enforcer *g)
 {
     g->open += 2;
-    g->namespaces = informer_new(g->client, &(struct informer_options){.path = "/api/v1/namespaces",
-                                                                       .reduce = policy_reduce_namespace,
-                                                                       .passes = passes,
-                                                                       .changed = namespace_changed,
-                                                                       .gone = namespace_gone,
-                                                                       .synced = synced,
-                                                                       .arg = g});
-    g->pods = informer_new(g->client, &(struct informer_options){.path = "/api/v1/pods",
-                                                                 .reduce = policy_reduce_pod,
-                                                                 .passes = passes,
-                                                                 .changed = pod_changed,
-                                                                 .gone = pod_gone,
-                                                                 .synced = synced,
-                                                                 .arg = g});
+    g->namespaces = view_informer_new(g->client, &(struct informer_options){.path = "/api/v1/namespaces",
+                                                                            .reduce = netproxy_reduce_namespace,
+                                                                            .passes = passes,
+                                                                            .changed = namespace_changed,
+                                                                            .gone = namespace_gone,
+                                                                            .synced = synced,
+                                                                            .arg = g});
+    g->pods = view_informer_new(g->client, &(struct informer_options){.path = "/api/v1/pods",
+                                                                      .reduce = netproxy_reduce_pod,
+                                                                      .passes = passes,
+                                                                      .changed = pod_changed,
+                                                                      .gone = pod_gone,
+                                                                      .synced = synced,
+                                                                      .arg = g});
+}
+
+static void part_closed(void *arg);
+
+static void close_pods(struct enforcer *g)
+{
+    informer_close(g->namespaces, part_closed, g);
+    informer_close(g->pods, part_closed, g);
+    g->namespaces = g->pods = NULL;
+}
+
+static void forget_pods(struct timer *t)
+{
+    struct enforcer *g = container_of(t, struct enforcer, unused);
+    close_pods(g);
+    for (struct side *s = g->sides; s < g->sides + g->count; s++) {
+        char *node_name = mem_strdup(s->index.node_name);
+        ASSERT(!s->begun && s->index.policies.size == 0);
+        policy_index_release(&s->index);
+        policy_index_init(&s->index, s->nft.batch.family, node_name, &policy_nft_table, &s->nft);
+        mem_free(node_name);
+    }
 }
 
 /* --- policies --- */
@@ -148,6 +172,7 @@ static void learn(struct enforcer *g)
 static void policy_changed(void *arg, struct object *old, struct object *new)
 {
     struct enforcer *g = arg;
+    loop_timer_stop(&g->env->loop, &g->unused);
     map_put(&g->changed, slice_str(new != NULL ? new->key : old->key), g);
     wake(g, 0);
 }
@@ -275,6 +300,8 @@ static void settle(struct timer *t)
         for (size_t i = 0; i < g->count; i++)
             if (!g->sides[i].cleared)
                 clear(g, &g->sides[i]);
+        if (g->pods != NULL && !timer_armed(&g->unused))
+            loop_timer_start(&g->env->loop, &g->unused, UNUSED_MS);
     } else if (g->pods == NULL) {
         learn(g);
     } else if (informer_synced(g->namespaces) && informer_synced(g->pods)) {
@@ -324,13 +351,15 @@ struct enforcer *enforcer_new(struct env *env, struct kube_client *client, struc
     }
     warnings_init(&g->warnings, env, client);
     timer_init(&g->settle, settle);
+    timer_init(&g->unused, forget_pods);
     deferred_init(&g->end, end);
     g->open = 2; /* the warnings, and the informer of policies */
-    g->policies = informer_new(client, &(struct informer_options){.path = "/apis/networking.k8s.io/v1/networkpolicies",
-                                                                  .reduce = policy_reduce_policy,
-                                                                  .changed = policy_changed,
-                                                                  .synced = synced,
-                                                                  .arg = g});
+    g->policies =
+        view_informer_new(client, &(struct informer_options){.path = "/apis/networking.k8s.io/v1/networkpolicies",
+                                                             .reduce = netproxy_reduce_policy,
+                                                             .changed = policy_changed,
+                                                             .synced = synced,
+                                                             .arg = g});
     return g;
 }
 
@@ -356,10 +385,9 @@ void enforcer_close(struct enforcer *g, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&g->close, closed, arg);
     loop_timer_stop(&g->env->loop, &g->settle);
+    loop_timer_stop(&g->env->loop, &g->unused);
     warnings_close(&g->warnings, part_closed, g);
     informer_close(g->policies, part_closed, g);
-    if (g->pods != NULL) {
-        informer_close(g->namespaces, part_closed, g);
-        informer_close(g->pods, part_closed, g);
-    }
+    if (g->pods != NULL)
+        close_pods(g);
 }

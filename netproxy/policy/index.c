@@ -2,7 +2,6 @@
 #include "common/base.h"
 
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/reduce.h"
 #include "common/kube/selector.h"
 #include "common/mem.h"
 #include "netproxy/services/model.h"
@@ -178,11 +177,23 @@ static void leave_sets(struct policy_index *b, struct pod_class *s, bool namespa
     s->member_count = kept;
 }
 
+/* A reduced pod has them all in its first container. Empty: it has none. */
+static struct slice ports_of(const struct object *pod)
+{
+    static const char *const paths[] = {"ports"};
+    struct slice container, ports;
+    size_t at = 0;
+    const bool found =
+        json_pick_element(pod->containers, &at, &container) && json_pick(container, paths, 1, &ports, NULL) == 0;
+    return found ? ports : SLICE("");
+}
+
 static void join_ports(struct policy_index *b, struct pod_class *s, struct named_set *set)
 {
     static const char *const paths[] = {"name", "containerPort", "protocol"};
+    const struct slice ports = ports_of(s->like);
     struct slice one, v[ARRAY_LEN(paths)];
-    for (size_t at = 0; s->like->containers.size > 0 && json_pick_element(s->like->containers, &at, &one);) {
+    for (size_t at = 0; json_pick_element(ports, &at, &one);) {
         char number[8] = {0};
         if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || !slice_is(json_unquoted(v[0]), set->port) ||
             policy_protocol(json_unquoted(v[2])) != set->protocol || v[1].size >= sizeof number)
@@ -784,72 +795,3 @@ void policy_index_release(struct policy_index *b)
     map_release(&b->spaces);
     mem_free(b->node_name);
 }
-
-/* --- reductions --- */
-
-static void put_ports(struct buf *out, struct slice containers, bool sidecars)
-{
-    static const char *const paths[] = {"ports", "restartPolicy"}, *const port_paths[] = {"name"};
-    struct slice one, port, name, v[ARRAY_LEN(paths)];
-    for (size_t at = 0; containers.size > 0 && json_pick_element(containers, &at, &one);) {
-        if (json_pick(one, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size == 0 ||
-            (sidecars && !slice_is(v[1], "\"Always\"")))
-            continue;
-        for (size_t i = 0; json_pick_element(v[0], &i, &port);)
-            if (json_pick(port, port_paths, 1, &name, NULL) == 0 && name.size > 0) {
-                if (out->data[out->size - 1] != '[')
-                    buf_append_char(out, ',');
-                buf_append_slice(out, port);
-            }
-    }
-}
-
-/* Replaces the containers with the list of their named ports. */
-static void write_named_ports(const struct reduce_source *s, struct slice containers, struct buf *out)
-{
-    buf_append_char(out, '[');
-    put_ports(out, containers, false);
-    put_ports(out, reduce_value(s, "spec.initContainers"), true);
-    buf_append_char(out, ']');
-}
-
-enum { HAS_ADDRESS = 1, DUAL_STACK = 2 };
-
-/* A hostNetwork pod has no address of its own, so it cannot be distinguished from its node. */
-static unsigned pod_traits(const struct reduce_source *s)
-{
-    if (slice_is(reduce_value(s, "spec.hostNetwork"), "true"))
-        return 0;
-    return HAS_ADDRESS | (reduce_contains(s, "status.podIPs", ",") ? DUAL_STACK : 0);
-}
-
-static const struct reduce_field pod_fields[] = {
-    REDUCE_IDENTITY,
-    {.path = "metadata.labels"},
-    {.path = "spec.nodeName"},
-    {.path = "spec.hostNetwork", .when = REDUCE_NEVER},
-    {.path = "spec.initContainers", .when = REDUCE_NEVER},
-    {.path = "spec.containers", .write = write_named_ports},
-    {.path = "status.phase"},
-    {.path = "status.podIP", .when = HAS_ADDRESS},
-    {.path = "status.podIPs", .when = DUAL_STACK},
-};
-static const struct reduction pod_table = {REDUCE_FIELDS(pod_fields), .traits = pod_traits};
-
-static const struct reduce_field namespace_fields[] = {
-    REDUCE_IDENTITY,
-    {.path = "metadata.labels"},
-};
-static const struct reduction namespace_table = {REDUCE_FIELDS(namespace_fields)};
-
-static const struct reduce_field rules_fields[] = {
-    REDUCE_IDENTITY,
-    {.path = "spec"},
-};
-static const struct reduction rules_table = {REDUCE_FIELDS(rules_fields)};
-
-void policy_reduce_pod(struct slice json, struct buf *out) { reduce_write(&pod_table, json, out); }
-
-void policy_reduce_namespace(struct slice json, struct buf *out) { reduce_write(&namespace_table, json, out); }
-
-void policy_reduce_policy(struct slice json, struct buf *out) { reduce_write(&rules_table, json, out); }

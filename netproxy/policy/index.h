@@ -58,7 +58,7 @@ void policy_index_init(struct policy_index *b, enum ip_family family, const char
                        const struct policy_table *table, void *arg);
 void policy_index_release(struct policy_index *b); /* emits no changes */
 
-/* These take objects from informers that use the policy_reduce_… functions. */
+/* These take objects in the form of common/kube/client/netproxy_reduce.h. */
 void policy_index_pod(struct policy_index *b, const struct object *pod);
 void policy_index_no_pod(struct policy_index *b, struct slice key);
 void policy_index_namespace(struct policy_index *b, const struct object *space);
@@ -69,9 +69,5 @@ void policy_index_no_policy(struct policy_index *b, struct slice key);
 
 /* Replays everything into an empty table. */
 void policy_index_all(struct policy_index *b);
-
-void policy_reduce_pod(struct slice json, struct buf *out);
-void policy_reduce_namespace(struct slice json, struct buf *out);
-void policy_reduce_policy(struct slice json, struct buf *out);
 
 #endif

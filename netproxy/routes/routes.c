@@ -8,7 +8,6 @@
 
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
-#include "common/kube/client/reduce.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
@@ -42,7 +41,7 @@ enum routes_state { ROUTES_NEW, ROUTES_LISTING, ROUTES_IDLE, ROUTES_CHANGING };
 struct routes {
     struct env *env;
     char *node_name, *all_pods; /* node_name: "" on a master without pods */
-    struct informer *nodes;
+    const struct informer *nodes;
     struct informer *masters;
     bool masters_overdue; /* an older API server forbids that watch */
     bool removed;         /* this master's entry was deleted, which `keelson master remove` does */
@@ -65,24 +64,12 @@ struct routes {
     struct commands commands; /* the steps of the listing or change in progress */
     struct timer settle, relist;
     unsigned changes; /* since the last Node update */
-    unsigned open;    /* informers, command and API call */
+    unsigned open;    /* informer, command and API call */
     struct deferred end;
     struct closing close;
 };
 
 /* --- Nodes --- */
-
-static const char *const node_annotations[] = {MODE_ANNOTATION, HOST_WIREGUARD_ANNOTATION, NULL};
-static const struct reduce_field node_fields[] = {
-    REDUCE_IDENTITY,
-    {.path = "metadata.annotations", .keys = node_annotations},
-    {.path = "spec.podCIDR"},
-    {.path = "spec.podCIDRs"},
-    {.path = "status.addresses"},
-};
-static const struct reduction node_table = {REDUCE_FIELDS(node_fields)};
-
-static void reduce_node(struct slice json, struct buf *out) { reduce_write(&node_table, json, out); }
 
 static struct slice internal_address(const struct json *node)
 {
@@ -427,7 +414,7 @@ static void relist(struct timer *t)
     loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
 }
 
-/* Ignores the frequent status updates of Nodes that do not affect routes. */
+/* A server without netproxy's view also sends the frequent status updates that do not affect routes. */
 static bool affects_routes(const struct object *old, const struct object *new)
 {
     static const char *const paths[] = {"spec", "status", "metadata.annotations"};
@@ -437,9 +424,8 @@ static bool affects_routes(const struct object *old, const struct object *new)
            !slice_equal(a[1], b[1]) || !slice_equal(a[2], b[2]);
 }
 
-static void changed(void *arg, struct object *old, struct object *new)
+void routes_node_changed(struct routes *r, const struct object *old, const struct object *new)
 {
-    struct routes *r = arg;
     if (old != NULL && new != NULL && !affects_routes(old, new))
         return;
     r->changes = 0;
@@ -466,10 +452,11 @@ static void masters_changed(void *arg, struct object *old, struct object *new)
         log_warn(r->env->log, "this master's entry was removed; netproxy writes it again only after a restart",
                  "configmap=kube-system/%s", MASTERS_NAME);
     }
-    changed(r, NULL, NULL);
+    routes_node_changed(r, NULL, NULL);
 }
 
 static void synced(void *arg) { settle_in(arg, 0); }
+void routes_nodes_synced(struct routes *r) { settle_in(r, 0); }
 
 /* --- life cycle --- */
 
@@ -506,15 +493,13 @@ struct routes *routes_new(const struct routes_options *o)
     timer_init(&r->settle, settle);
     timer_init(&r->relist, relist);
     deferred_init(&r->end, end);
-    r->open = 2;
+    r->nodes = o->nodes;
+    r->open = 1;
     r->masters = informer_new(o->client, &(struct informer_options){.path = CONFIG_MAPS,
                                                                     .field_selector = "metadata.name=" MASTERS_NAME,
                                                                     .changed = masters_changed,
                                                                     .synced = synced,
                                                                     .arg = r});
-    r->nodes = informer_new(
-        o->client, &(struct informer_options){
-                       .path = "/api/v1/nodes", .reduce = reduce_node, .changed = changed, .synced = synced, .arg = r});
     loop_timer_start(&r->env->loop, &r->relist, RELIST_MS);
     return r;
 }
@@ -541,6 +526,5 @@ void routes_close(struct routes *r, void (*closed)(void *arg), void *arg)
         kube_cancel(r->client, &r->publish);
     if (r->state == ROUTES_LISTING || r->state == ROUTES_CHANGING)
         proc_run_kill(&r->env->proc, &r->command);
-    informer_close(r->nodes, informer_closed, r);
     informer_close(r->masters, informer_closed, r);
 }

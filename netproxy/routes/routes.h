@@ -9,11 +9,14 @@
 #include "common/kube/client/client.h"
 #include "netproxy/routes/route_table.h"
 
+struct informer;
+struct object;
 struct routes;
 
 struct routes_options {
     struct env *env;
     struct kube_client *client;
+    const struct informer *nodes; /* all Nodes; read until routes_close */
     enum route_mode mode;
     const char *cluster_cidr;   /* "10.244.0.0/16", or two comma-separated CIDRs */
     const char *node_name;      /* on a node; otherwise NULL */
@@ -22,6 +25,9 @@ struct routes_options {
 
 /* Strings are copied. */
 struct routes *routes_new(const struct routes_options *o);
+/* The owner of `nodes` forwards its callbacks. */
+void routes_node_changed(struct routes *r, const struct object *old, const struct object *new);
+void routes_nodes_synced(struct routes *r);
 /* False until the kernel's routes have matched the Nodes once; appends the reason to `why`, which may be NULL. */
 bool routes_ready(const struct routes *r, struct buf *why);
 size_t routes_held(const struct routes *r);

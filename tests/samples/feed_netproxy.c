@@ -2,12 +2,12 @@
  * Nothing is sent to the kernel. */
 #include "common/base.h"
 
+#include "common/kube/client/netproxy_reduce.h"
 #include "common/kube/client/reduce.h"
 #include "tests/samples/samples.h"
 
 #include "netproxy/services/backend.h"
 #include "netproxy/services/rule_table.h"
-#include "netproxy/reduce.h"
 #include "netproxy/dns/dns_zone.h"
 #include "netproxy/services/iptables_rules.h"
 #include "netproxy/services/ipvs_rules.h"
@@ -81,7 +81,7 @@ static size_t slices_of(const struct object *service, const struct json *all, st
         if (!slice_equal(json_string(json_get(json_at(i.value, "metadata.labels"), "kubernetes.io/service-name")),
                          service->name))
             continue;
-        struct object *slice = reduced_copy(i.value, reduce_endpoint_slice);
+        struct object *slice = reduced_copy(i.value, netproxy_reduce_endpoint_slice);
         ret[count++] = object_tree(slice, d);
         object_unref(slice);
     }
@@ -93,7 +93,7 @@ enum round { ROUND_WHOLE, ROUND_HALF, ROUND_WHOLE_AGAIN, ROUND_GONE, ROUNDS };
 static void feed_service(struct proxy *p, const struct json *tree, const struct json *all_slices, enum round round)
 {
     struct json_doc *d = json_doc_new();
-    struct object *o = reduced_copy(tree, reduce_service);
+    struct object *o = reduced_copy(tree, netproxy_reduce_service);
     const struct json *service = object_tree(o, d),
                       **slices = mem_alloc((json_size(all_slices) + 1) * sizeof(struct json *));
     const size_t count = slices_of(o, all_slices, d, slices);
@@ -150,10 +150,10 @@ static void feed_policies(const struct json *cluster)
         void (*reduce)(struct slice json, struct buf *out);
         void (*apply)(struct policy_index *b, const struct object *o);
     } steps[] = {
-        {"pods", policy_reduce_pod, policy_index_pod},
-        {"networkpolicies", policy_reduce_policy, put_policy},
-        {"namespaces", policy_reduce_namespace, policy_index_namespace},
-        {"networkpolicies", policy_reduce_policy, remove_policy},
+        {"pods", netproxy_reduce_pod, policy_index_pod},
+        {"networkpolicies", netproxy_reduce_policy, put_policy},
+        {"namespaces", netproxy_reduce_namespace, policy_index_namespace},
+        {"networkpolicies", netproxy_reduce_policy, remove_policy},
     };
     struct policy_index book;
     struct policy_nft table = {.batch = {.family = IP_V4, .table = "policies"}};

@@ -3,6 +3,7 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/informer_accept.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/client/seen_versions.h"
 #include "common/kube/client/share.h"
@@ -46,6 +47,7 @@ struct informer {
     struct env *env;
     struct informer_options options;
     char *path, *selectors; /* selectors: "&fieldSelector=…", encoded */
+    const char *accept;     /* NULL: by the options */
     struct cache cache;
     struct seen_versions seen; /* of objects that have passed */
     enum informer_state state;
@@ -439,7 +441,7 @@ static void list_next(struct informer *i)
     i->call = (struct kube_call){
         .done = listed,
         .data = i,
-        .accept = i->options.metadata_only ? KUBE_METADATA_LIST : NULL,
+        .accept = i->options.metadata_only ? KUBE_METADATA_LIST : i->accept,
         .body_bytes_max = i->limit > 1 ? INFORMER_PAGE_BYTES_MAX : 0,
         .gives_up = i->limit > 1,
         .attempts_max = may_fall_back ? INFORMER_FIRST_ATTEMPTS : 0,
@@ -517,7 +519,7 @@ static void watch(struct informer *i)
                                      .accepted = watch_accepted,
                                      .closed = watch_closed,
                                      .data = i,
-                                     .accept = i->options.metadata_only ? KUBE_METADATA : NULL};
+                                     .accept = i->options.metadata_only ? KUBE_METADATA : i->accept};
     kube_watch(i->client, &i->stream, path.data);
     buf_release(&path);
 }
@@ -563,9 +565,13 @@ static void informer_free(struct deferred *d)
     closing_free(i->close, i);
 }
 
-struct informer *informer_new(struct kube_client *c, const struct informer_options *o)
+struct informer *informer_new(struct kube_client *c, const struct informer_options *o) { return informer_new_accepting(c, o, NULL); }
+
+struct informer *informer_new_accepting(struct kube_client *c, const struct informer_options *o, const char *accept)
 {
     struct informer *i = NEW(struct informer);
+    ASSERT(accept == NULL || !o->metadata_only);
+    i->accept = accept;
     i->client = c;
     i->env = kube_client_env(c);
     i->options = *o;

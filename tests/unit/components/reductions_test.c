@@ -6,10 +6,10 @@
 #include "apiserver/fields/print/pod_network.h"
 #include "common/encoding/json_kept.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/netproxy_reduce.h"
 #include "common/kube/client/reduce.h"
 #include "controllers/engine/runtime.h"
 #include "controllers/framework/reduce.h"
-#include "netproxy/reduce.h"
 #include "netproxy/policy/index.h"
 #include "netproxy/services/model.h"
 #include "scheduler/cycle/framework.h"
@@ -221,10 +221,10 @@ static void every_cycle_is_the_same(void **state UNUSED)
 static void make_rules(const struct json *all_kinds, bool reduced, struct buf *out)
 {
     struct object *a = cached(with(json_get(all_kinds, "Service"), "{'spec':{'clusterIP':'10.96.0.9'}}"),
-                              reduced ? reduce_service : NULL);
+                              reduced ? netproxy_reduce_service : NULL);
     struct object *b =
         cached(with(json_get(all_kinds, "EndpointSlice"), "{'metadata':{'labels':{'kubernetes.io/service-name':'x'}}}"),
-               reduced ? reduce_endpoint_slice : NULL);
+               reduced ? netproxy_reduce_endpoint_slice : NULL);
     const struct json *service = object_tree(a, samples.doc), *slice = object_tree(b, samples.doc);
     struct rules all;
     model_rules(&(struct model_input){.services = &service,
@@ -253,7 +253,7 @@ static void make_rules(const struct json *all_kinds, bool reduced, struct buf *o
 static void read_for_policies(const struct json *pod, bool reduced, struct buf *out)
 {
     struct object *sent = cached(with(pod, "{" RUNNING "}"), reduced ? pod_network_print : NULL);
-    policy_reduce_pod(bytes_slice(sent->json), out);
+    netproxy_reduce_pod(bytes_slice(sent->json), out);
     object_unref(sent);
 }
 

@@ -3,8 +3,10 @@
 #include "tests/test.h"
 
 #include "apiserver/apiserver.h"
+#include "common/encoding/json.h"
+#include "common/kube/client/netproxy_reduce.h"
 #include "common/kube/host_names.h"
-#include "netproxy/policy/index.h"
+#include "common/kube/netproxy_view.h"
 #include "tests/support/api/direct_store.h"
 
 #define RBAC "/apis/rbac.authorization.k8s.io/v1/"
@@ -132,7 +134,7 @@ static void no_format_shows_a_spec(void **state)
     struct fixture *f = *state;
     static const char *const paths[] = {"/api/v1/pods", PODS "?limit=1", PODS "?includeObject=Object",
                                         PODS "?fieldSelector=metadata.name%3Dfirst", PODS "?resourceVersion=0"};
-    static const char *const types[] = {"application/json", "application/yaml",
+    static const char *const types[] = {"application/json", "application/yaml", NETPROXY_VIEW_ACCEPT,
                                         "application/json;as=Table;v=v1;g=meta.k8s.io",
                                         "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"};
     for (size_t i = 0; i < ARRAY_LEN(paths) * ARRAY_LEN(types); i++) {
@@ -167,7 +169,7 @@ static void reduce_first_pod(struct fixture *f, const struct net_peer *peer, str
     assert_int_equal(ask(f, peer, "GET", PODS, ""), 200);
     assert_ok(json_parse(d, buf_slice(&f->last.body), &list, NULL));
     json_print(json_element(json_get(list, "items"), 0), &pod);
-    policy_reduce_pod(buf_slice(&pod), out);
+    netproxy_reduce_pod(buf_slice(&pod), out);
     buf_release(&pod);
     json_doc_free(d);
 }

@@ -3,6 +3,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json.h"
+#include "common/kube/client/netproxy_reduce.h"
 #include "common/kube/selector.h"
 #include "netproxy/policy/index.h"
 
@@ -408,11 +409,11 @@ static void tell(struct world *w, unsigned i, struct slice text)
     struct buf kept = {0};
     struct object *o;
     if (i < SPACES)
-        policy_reduce_namespace(text, &kept);
+        netproxy_reduce_namespace(text, &kept);
     else if (i < SPACES + PODS)
-        policy_reduce_pod(text, &kept);
+        netproxy_reduce_pod(text, &kept);
     else
-        policy_reduce_policy(text, &kept);
+        netproxy_reduce_policy(text, &kept);
     assert_ok(object_new(buf_slice(&kept), &o, NULL));
     if (i < SPACES)
         policy_index_namespace(&w->book, o);

@@ -2,7 +2,6 @@
 
 #include "netproxy/services/rule_table.h"
 #include "netproxy/services/conntrack.h"
-#include "netproxy/reduce.h"
 #include "netproxy/services/changed_services.h"
 
 #include <stdio.h>
@@ -213,39 +212,6 @@ static void slices_and_their_services(void **state)
     object_unref(moved);
 }
 
-/* --- what is kept --- */
-
-static void kept(void (*reduce)(struct slice json, struct buf *out), const char *text, const char *wanted)
-{
-    struct buf out = {0};
-    reduce(slice_str(text), &out);
-    assert_true(slice_is(buf_slice(&out), wanted));
-    buf_release(&out);
-}
-
-#define KEPT_METADATA                                                                                                  \
-    "\"metadata\":{\"name\":\"a\",\"namespace\":\"ns\",\"uid\":\"u\",\"resourceVersion\":\"7\",\"labels\":{\"x.y/"     \
-    "z\":\"1\"}}"
-#define METADATA                                                                                                       \
-    "\"metadata\":{\"name\":\"a\",\"namespace\":\"ns\",\"uid\":\"u\",\"resourceVersion\":\"7\",\"labels\":{\"x.y/"     \
-    "z\":\"1\"},"                                                                                                      \
-    "\"managedFields\":[{}],\"ownerReferences\":[]}"
-
-static void reductions(void **state)
-{
-    (void)state;
-    kept(reduce_service, "{\"kind\":\"Service\"," METADATA ",\"spec\":{\"ports\":[]},\"status\":{}}",
-         "{" KEPT_METADATA ",\"spec\":{\"ports\":[]},\"status\":{}}");
-    kept(reduce_endpoint_slice,
-         "{" METADATA ",\"addressType\":\"IPv4\",\"ports\":[{\"port\":1}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\"],"
-         "\"conditions\":{\"ready\":true},\"nodeName\":\"n\",\"hostname\":\"h\",\"targetRef\":{\"name\":\"p\"}},7,{}]}",
-         "{" KEPT_METADATA
-         ",\"addressType\":\"IPv4\",\"ports\":[{\"port\":1}],\"endpoints\":[{\"addresses\":[\"10.0.0.1\"],"
-         "\"conditions\":{\"ready\":true},\"hostname\":\"h\",\"nodeName\":\"n\"},{}]}");
-    kept(reduce_endpoint_slice, "{" METADATA ",\"endpoints\":null}", "{" KEPT_METADATA "}");
-    kept(reduce_endpoint_slice, "7", "7");
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -253,7 +219,6 @@ int main(void)
         cmocka_unit_test(endpoints_keep_their_places),
         cmocka_unit_test(stale_entries),
         cmocka_unit_test(slices_and_their_services),
-        cmocka_unit_test(reductions),
     };
     return RUN_TESTS(tests);
 }
