@@ -11,6 +11,7 @@
 #include "apiserver/cluster/store_monitor.h"
 #include "apiserver/core.h"
 #include "apiserver/discovery/discovery.h"
+#include "apiserver/discovery/scrape.h"
 #include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/proxy/proxy.h"
@@ -21,6 +22,7 @@
 #include "apiserver/write/snapshot.h"
 #include "apiserver/write/write.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 #include "apiserver/cluster/release.h"
 #include "common/crypto/tls.h"
 
@@ -45,6 +47,12 @@ void apiserver_trust(struct apiserver *a, const char *client_ca, const char *pro
         bootstrap_start(a);
 }
 
+void apiserver_wake(struct apiserver *a)
+{
+    if (!a->closing)
+        scrape_report(a);
+}
+
 void apiserver_leave(struct apiserver *a) { a->leaving = true; }
 
 static void finish_close(struct deferred *d)
@@ -63,6 +71,7 @@ static void finish_close(struct deferred *d)
     flow_status_free(a->flow_status);
     policy_status_free(a->policy_status);
     flow_free(a->flow);
+    scrapes_free(a->scrapes);
     claims_free(a->repair);
     unsupported_events_free(a->unsupported_events);
     expiry_free(a);
@@ -184,6 +193,8 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->env = env;
     a->calls = o->calls;
     a->hooks = &core_hooks;
+    a->siblings = o->siblings;
+    a->scrapes = scrapes_new(a);
     a->plugins = plugins;
     a->admission = o->admission;
     admission_config_warn(a->admission, plugins, env->log);
@@ -205,6 +216,9 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->request_shares.capacity = o->requests_max == 0 ? REQUESTS_MAX : o->requests_max;
     a->term_shares.capacity = WATCHED_TERMS_MAX;
     a->node_stream_shares.capacity = MIN(a->request_shares.capacity, (size_t)NODE_STREAMS_MAX);
+    a->request_shares.board = siblings_board(a->siblings, "requests");
+    a->term_shares.board = siblings_board(a->siblings, "terms");
+    a->node_stream_shares.board = siblings_board(a->siblings, "node streams");
     a->delete_collection_max = o->delete_collection_max == 0 ? DELETE_COLLECTION_MAX : o->delete_collection_max;
     a->event_ttl_ms = o->event_ttl_ms == 0 ? EVENT_TTL_MS : o->event_ttl_ms;
     a->repair_ms = o->repair_ms == 0 ? REPAIR_MS : o->repair_ms;

@@ -19,10 +19,12 @@ struct pod_routes;
 struct admission_config;
 struct audit;
 struct auth_settings;
+struct siblings;
 struct vault;
 
 struct apiserver_options {
     struct store_client *store;      /* borrowed; outlives the apiserver */
+    struct siblings *siblings;       /* common/siblings.h: the processes of this server; NULL: it has one; borrowed */
     struct tls *store_tls;           /* how to reach each member of the store; NULL: plain TCP (tests); borrowed */
     struct tls *kubelet_tls;         /* how to reach node agents; NULL: plain HTTP (tests) */
     struct pod_routes *pod_routes;   /* apiserver/proxy/pod_routes.h; NULL: pods are reached directly; borrowed */
@@ -72,6 +74,7 @@ bool apiserver_ready(const struct apiserver *a);
 bool apiserver_loads_missed(struct apiserver *a);
 /* Extension servers are told of these from now on, as of apiserver_options; borrowed. */
 void apiserver_trust(struct apiserver *a, const char *client_ca, const char *proxy_ca);
+void apiserver_wake(struct apiserver *a); /* a sibling has woken this process */
 void apiserver_leave(struct apiserver *a); /* is ready no more, and serves on: clients go over to others meanwhile */
 
 #endif

@@ -8,7 +8,7 @@
 #include "common/kube/version.h"
 #include "common/process/flags.h"
 #include "common/process/health.h"
-#include "common/uv/uv_siblings.h"
+#include "common/siblings.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -376,7 +376,7 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
         {.name = "processes",
          .type = FLAG_INT,
          .target = &o->processes,
-         .help = "number of processes that serve the port, at most 16; each has its own caches, request limits, metrics and audit log file"},
+         .help = "number of processes that serve the port, at most 16; each has its own caches; they share the limits, the metrics and the audit log"},
         {.name = "workers",
          .type = FLAG_INT,
          .target = &o->workers,
@@ -453,8 +453,8 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--event-ttl must be at least 1s");
     if (ret->reads_max < 0 || ret->mutations_max < 0 || ret->reads_max > INFLIGHT_MAX || ret->mutations_max > INFLIGHT_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--max-requests-inflight and --max-mutating-requests-inflight must be 0 to %d", INFLIGHT_MAX);
-    if (ret->processes < 1 || ret->processes > UV_SIBLINGS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--processes must be 1 to %d", UV_SIBLINGS_MAX);
+    if (ret->processes < 1 || ret->processes > SIBLINGS_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--processes must be 1 to %d", SIBLINGS_MAX);
     if (ret->processes > 1 && slice_has_suffix(slice_str(ret->listen), SLICE(":0")))
         return err_set(reterr, ERR_BAD_REQUEST, "--processes above 1 needs a fixed port in --listen");
     if (ret->workers < 0 || ret->workers > WORKERS_MAX)

@@ -53,29 +53,32 @@ struct process {
     struct admission_config *admission;
     struct audit *audit;
     struct vault *vault;
-    bool stopping, closed;
+    bool stopping;
     struct timer stop;
     unsigned shutdown_delay; /* ms */
     unsigned finish_looks;
 };
 
-/* The other processes would be killed if this one exited first. */
-static void exit_if_last(struct process *p)
-{
-    if (p->closed && p->siblings.running == 0)
-        uv_env_stop(p->uv);
-}
-
-static void vault_closed(void *arg)
-{
-    struct process *p = arg;
-    p->closed = true;
-    exit_if_last(p);
-}
-
+static void vault_closed(void *arg) { uv_env_stop(((struct process *)arg)->uv); }
 static void store_closed(void *arg) { vault_close(((struct process *)arg)->vault, vault_closed, arg); }
 static void audit_closed(void *arg) { store_client_close(((struct process *)arg)->store, store_closed, arg); }
-static void api_closed(void *arg) { audit_close(((struct process *)arg)->audit, audit_closed, arg); }
+
+/* The first process waits for the others. It writes their last audit events, and they would be killed if it exited. */
+static void close_if_last(struct process *p)
+{
+    if (p->api != NULL || p->siblings.running > 0)
+        return;
+    uv_siblings_ignore(&p->siblings);
+    audit_close(p->audit, audit_closed, p);
+}
+
+static void api_closed(void *arg)
+{
+    struct process *p = arg;
+    p->api = NULL;
+    close_if_last(p);
+}
+
 static void health_closed(void *arg) { apiserver_close(((struct process *)arg)->api, api_closed, arg); }
 static void http_closed(void *arg) { health_close(((struct process *)arg)->health, health_closed, arg); }
 
@@ -100,7 +103,7 @@ static void on_signal(void *arg)
 {
     struct process *p = arg;
     const bool waits = timer_armed(&p->stop);
-    if (p->stopping && (!waits || p->siblings.number > 0))
+    if (p->stopping && (!waits || !siblings_is_first(p->siblings.shared)))
         return;
     p->stopping = true;
     uv_siblings_stop(&p->siblings);
@@ -117,7 +120,15 @@ static void on_sibling_exit(void *arg)
     struct process *p = arg;
     if (!p->stopping)
         on_signal(p);
-    exit_if_last(p);
+    close_if_last(p);
+}
+
+static void on_sibling_wake(void *arg)
+{
+    struct process *p = arg;
+    audit_collect(p->audit);
+    if (p->api != NULL)
+        apiserver_wake(p->api);
 }
 
 /* A further process gets no connections before it is ready, because /readyz could not tell of it. */
@@ -263,6 +274,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     p->store = store_client_new(env, &store);
     vault_on_keys(p->vault, &(struct vault_readers){list_again, resume_reading, p});
     struct apiserver_options api = {.store = p->store,
+                                    .siblings = p->siblings.shared,
                                     .store_tls = p->store_tls,
                                     .kubelet_tls = p->kubelet_tls,
                                     .pod_routes = o->tunnel_to_pods ? &p->pod_routes : NULL,
@@ -295,11 +307,13 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
     if ((code = apiserver_new(env, &api, &p->api, why)) != 0)
         return code;
     p->http_options = (struct http_server_options){
-        .address = o->listen, .shared = o->processes > 1, .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
+        .address = o->listen, .shared = p->siblings.shared != NULL, .siblings = p->siblings.shared,
+        .tls = p->server_tls, .on_request = on_request, .core = p, .on_limit = on_limit, .proxies = p->auth.proxies,
         .identify = identify, .on_head_only = on_head_only};
     tls_watch_on_change(&p->credentials, trust_anew, p);
-    uv_siblings_start(&p->siblings, p->uv, on_sibling_exit, p);
-    if (p->siblings.number > 0) {
+    static const struct uv_siblings_callbacks sibling_callbacks = {on_sibling_exit, on_sibling_wake};
+    uv_siblings_start(&p->siblings, p->uv, &sibling_callbacks, p);
+    if (!siblings_is_first(p->siblings.shared)) {
         listen_when_ready(&p->listen);
         return 0;
     }
@@ -326,11 +340,12 @@ int main(int argc, char **argv)
     p.shutdown_delay = o.shutdown_delay;
     if (code == 0)
         code = uv_siblings_fork(&p.siblings, (size_t)o.processes, &why);
-    o.audit.process = p.siblings.number;
-    if (p.siblings.number > 0 && mallctl != NULL) /* jemalloc disables it in a child; without it, freed memory returns later */
+    o.audit.siblings = p.siblings.shared;
+    const bool is_first = siblings_is_first(p.siblings.shared);
+    if (!is_first && mallctl != NULL) /* jemalloc disables it in a child; without it, freed memory returns later */
         (void)mallctl("background_thread", NULL, NULL, &(bool){true}, sizeof(bool));
     if (code == 0 && (code = start(&p, &o, &why)) == 0) {
-        if (p.siblings.number == 0)
+        if (is_first)
             uv_notify_start(p.uv, is_ready, &p);
         uv_env_run(p.uv, on_signal, &p);
     }

@@ -15,15 +15,20 @@
 #include "common/closing.h"
 #include "common/env/clock.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 #include "common/text_file.h"
 
 #include <ctype.h>
+
+#define COLLECT_BYTES ((size_t)1024 * 1024) /* from each sibling in one event-loop iteration */
 
 struct audit {
     struct env *env;
     struct audit_policy *policy;
     struct audit_log *log;       /* may be NULL */
     struct audit_sender *sender; /* may be NULL */
+    struct siblings *siblings;   /* may be NULL */
+    struct deferred collect;
     struct metric *events, *dropped;
     struct closing close;
 };
@@ -60,31 +65,68 @@ int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], 
 /* A maximum size of 0 means 100 MiB, as in Kubernetes. */
 static int log_open(struct env *env, const struct audit_flags *f, struct audit_log **ret, struct err *reterr)
 {
-    const char *slash = strrchr(f->path, '/'), *given = slash == NULL ? f->path : slash + 1;
-    const char *extension = strrchr(given, '.') == NULL ? given + strlen(given) : strrchr(given, '.');
-    char *name = f->process == 0
-                     ? mem_strdup(given)
-                     : mem_printf("%.*s-process%zu%s", (int)(extension - given), given, f->process + 1, extension);
-    struct audit_log_options o = {.name = name,
+    const char *slash = strrchr(f->path, '/');
+    struct audit_log_options o = {.name = slash == NULL ? f->path : slash + 1,
                                   .bytes_max = (uint64_t)(f->megabytes_max == 0 ? 100 : f->megabytes_max) * 1024 * 1024,
                                   .files_max = (unsigned)f->files_max,
                                   .age_max_ms = (uint64_t)f->days_max * 86400000};
-    const int code = audit_log_new(env, &o, ret, reterr);
-    mem_free(name);
-    return code;
+    return audit_log_new(env, &o, ret, reterr);
+}
+
+/* `event` is NULL if only its text is at hand. The first process counts the events of all. */
+static void deliver(struct audit *a, const struct json *event, struct slice line)
+{
+    if (!siblings_is_first(a->siblings)) {
+        metric_add(a->dropped, !siblings_send(a->siblings, line));
+        return;
+    }
+    metric_add(a->log == NULL || audit_log_write(a->log, line) ? a->events : a->dropped, 1);
+    if (a->sender != NULL)
+        audit_sender_add(a->sender, event, line);
+}
+
+/* True if more may be waiting. */
+static bool collect_some(struct audit *a, size_t bytes_max)
+{
+    struct buf line = {0};
+    bool has_more = false;
+    for (size_t i = 1; a->siblings != NULL && a->siblings->own == 0 && i < a->siblings->count; i++) {
+        size_t bytes = 0;
+        for (; bytes < bytes_max && siblings_receive(a->siblings, i, &line); bytes += line.size)
+            deliver(a, NULL, buf_slice(&line));
+        has_more = has_more || bytes >= bytes_max;
+    }
+    buf_release(&line);
+    return has_more;
+}
+
+static void collect(struct deferred *d)
+{
+    struct audit *a = container_of(d, struct audit, collect);
+    if (collect_some(a, COLLECT_BYTES))
+        audit_collect(a);
+}
+
+void audit_collect(struct audit *a)
+{
+    if (a != NULL)
+        loop_defer(&a->env->loop, &a->collect);
 }
 
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr)
 {
     struct audit *a = NEW(struct audit);
     struct buf text = {0};
+    const bool is_first = siblings_is_first(f->siblings);
     a->env = env;
+    a->siblings = f->siblings;
+    deferred_init(&a->collect, collect);
     int code = text_file_read(f->policy_file, &text, reterr);
     if (code == 0 && (code = audit_policy_parse(buf_slice(&text), &a->policy, reterr)) != 0)
         (void)err_wrap(reterr, code, "%s", f->policy_file); /* returns the same code */
-    if (code == 0 && f->webhook.config_file != NULL)
+    if (code == 0 && is_first && f->webhook.config_file != NULL)
         code = audit_sender_new(env, &f->webhook, &a->sender, reterr);
-    if (code == 0 && f->path != NULL)
+    if (code == 0 && is_first && f->path != NULL)
         code = log_open(env, f, &a->log, reterr);
     buf_release(&text);
     if (code == 0) {
@@ -132,6 +174,8 @@ void audit_close(struct audit *a, void (*closed)(void *arg), void *arg)
         return;
     }
     closing_begin(&a->close, closed, arg);
+    loop_undefer(&a->env->loop, &a->collect);
+    (void)collect_some(a, SIBLINGS_OUTBOX_BYTES);
     if (a->sender != NULL)
         audit_sender_close(a->sender, sender_closed, a);
     else
@@ -150,9 +194,7 @@ static void log_stage(struct api_request *r, enum audit_stage stage)
     json_set_str(e->doc, e->event, "stage", audit_stage_names[stage]);
     json_set_str(e->doc, e->event, "stageTimestamp", when);
     json_print(e->event, &line);
-    metric_add(a->log == NULL || audit_log_write(a->log, buf_slice(&line)) ? a->events : a->dropped, 1);
-    if (a->sender != NULL)
-        audit_sender_add(a->sender, e->event, buf_slice(&line));
+    deliver(a, e->event, buf_slice(&line));
     buf_release(&line);
 }
 

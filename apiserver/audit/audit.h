@@ -11,13 +11,15 @@
 
 struct api_request;
 struct audit;
+struct siblings;
 
 #define AUDIT_OBJECT_BYTES_MAX (4 * 1024 * 1024) /* larger bodies are left out of events */
 
 struct audit_flags {
     const char *policy_file, *path; /* NULL: not given */
     int64_t days_max, files_max, megabytes_max;
-    size_t process; /* this process's number; each but 0 has its own file beside `path` */
+    struct siblings
+        *siblings; /* only the first has the log and the webhook, and gets the others' events; may be NULL */
     struct audit_sender_flags webhook;
 };
 
@@ -27,7 +29,9 @@ struct audit_flags {
 int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], bool *ret_wanted, struct err *reterr);
 /* ERR_BAD_REQUEST for an invalid policy, or the error of a file. */
 int audit_new(struct env *env, const struct audit_flags *f, struct audit **ret, struct err *reterr);
-void audit_metrics(struct audit *a, struct metrics *m);                  /* NULL `m` unregisters; `a` may be NULL */
+void audit_metrics(struct audit *a, struct metrics *m); /* NULL `m` unregisters; `a` may be NULL */
+/* Takes the events that siblings have sent. audit_close takes the last ones, so they must have exited by then. */
+void audit_collect(struct audit *a);                                     /* `a` may be NULL */
 void audit_close(struct audit *a, void (*closed)(void *arg), void *arg); /* after the last event; `a` may be NULL */
 
 /* Called for each request in this order. Without a policy they do nothing. */

@@ -232,10 +232,16 @@ static void enqueue(struct audit_sender *s, struct slice text)
     schedule(s);
 }
 
-static void print_truncated(const struct json *event, struct buf *out)
+/* Prints nothing if the event is too deep to parse again. */
+static void print_truncated(const struct json *event, struct slice text, struct buf *out)
 {
     struct json_doc *d = json_doc_new();
-    struct json *small = json_new_object(d);
+    struct json *small = json_new_object(d), *parsed = NULL;
+    if (event == NULL && json_parse(d, text, &parsed, NULL) != 0) {
+        json_doc_free(d);
+        return;
+    }
+    event = event == NULL ? parsed : event;
     for (struct json_iterator i = json_iterate(event); json_next(&i);)
         if (!slice_is(i.key, "requestObject") && !slice_is(i.key, "responseObject"))
             json_add_slice(d, small, i.key, json_share(d, i.value));
@@ -249,8 +255,8 @@ void audit_sender_add(struct audit_sender *s, const struct json *event, struct s
     struct buf truncated = {0};
     ASSERT(!s->close.begun);
     if (s->flags.truncates && text.size > (size_t)s->flags.event_bytes) {
-        print_truncated(event, &truncated);
-        text = buf_slice(&truncated);
+        print_truncated(event, text, &truncated);
+        text = truncated.size > 0 ? buf_slice(&truncated) : text;
     }
     if (s->flags.truncates && text.size > (size_t)s->flags.event_bytes)
         lose(s, LOSS_TRUNCATE, 1, "event is too large even after truncating");

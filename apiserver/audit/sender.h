@@ -31,7 +31,7 @@ int audit_sender_flags_check(const struct audit_sender_flags *f,
 int audit_sender_new(struct env *env, const struct audit_sender_flags *f, struct audit_sender **ret,
                      struct err *reterr);
 void audit_sender_metrics(struct audit_sender *s, struct metrics *m); /* NULL unregisters */
-/* `text` is `event` as JSON. */
+/* `text` is `event` as JSON. `event` may be NULL, and only spares parsing it. */
 void audit_sender_add(struct audit_sender *s, const struct json *event, struct slice text);
 /* Sends the waiting events without pauses or retries, frees the sender, and calls `closed`. */
 void audit_sender_close(struct audit_sender *s, void (*closed)(void *arg), void *arg);

@@ -16,12 +16,13 @@
 #include "apiserver/cache/watcher_index.h"
 #include "apiserver/cache/stored.h"
 #include "apiserver/cache/watch_cache.h"
+#include "apiserver/cache/written.h"
 #include "apiserver/fields/limits.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/closing.h"
 #include "common/encoding/compressor.h"
 #include "common/mem.h"
-#include "common/encoding/wire/frame.h"
+#include "common/siblings.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -44,13 +45,6 @@ struct fetch {
 
 #define FOREIGN_BYTES_MAX (32 * 1024 * 1024) /* of events that wait for the conversion webhook; with more the cache is filled anew */
 
-/* What this replica itself has written lately comes back soon, and need not be judged again. */
-#define WRITTEN_KEPT 64
-struct written {
-    size_t size;
-    uint32_t sum;
-};
-
 struct watch_cache {
     struct env *env;
     struct store_client *store;
@@ -66,8 +60,7 @@ struct watch_cache {
     struct map damaged, listed_damaged;
     int64_t damaged_changed; /* the revision at which `damaged` last changed */
     uint64_t changes;
-    struct written written[WRITTEN_KEPT];
-    size_t written_next;
+    struct written written;
     struct cache_event **ring;
     size_t ring_capacity; /* a power of two; grows up to RING_EVENTS_MAX */
     uint64_t head, tail; /* events are tail … head-1 */
@@ -340,24 +333,12 @@ static struct slice key_of(const struct watch_cache *c, struct slice key)
     return slice_from(key, MIN(c->span.key.size, key.size));
 }
 
-static struct written sum_of(struct slice stored)
-{
-    return (struct written){.size = stored.size, .sum = crc32c(0, stored.data, stored.size)};
-}
+void watch_cache_share(struct watch_cache *c, struct siblings *s) { c->written.board = siblings_board(s, "written"); }
 
 void watch_cache_wrote(struct watch_cache *c, struct slice stored)
 {
     if (c->live)
-        c->written[c->written_next++ % WRITTEN_KEPT] = sum_of(stored);
-}
-
-static bool was_written(const struct watch_cache *c, struct slice stored)
-{
-    const struct written w = sum_of(stored);
-    for (size_t i = 0; i < WRITTEN_KEPT; i++)
-        if (c->written[i].size == w.size && c->written[i].sum == w.sum)
-            return w.size > 0; /* an unused slot matches the empty value */
-    return false;
+        written_add(&c->written, stored);
 }
 
 const struct map *watch_cache_damaged(const struct watch_cache *c) { return &c->damaged; }
@@ -375,7 +356,7 @@ static struct cached *ingest(struct watch_cache *c, const struct kv *kv, struct 
     struct err why;
     int (*make)(const struct kind *, struct slice, struct slice, int64_t, bool, struct cached **, struct err *) =
         c->feed != NULL ? cached_new_converted : cached_new;
-    if (make(c->kind, key_of(c, kv->key), kv->value, kv->mod_revision, was_written(c, kv->value), &o, &why) == 0)
+    if (make(c->kind, key_of(c, kv->key), kv->value, kv->mod_revision, written_has(&c->written, kv->value), &o, &why) == 0)
         return o;
     const struct slice key = key_of(c, kv->key);
     char *text = stored_key_text(c->kind, key);
@@ -823,6 +804,7 @@ struct watch_cache *watch_cache_new_foreign(struct env *env, struct store_client
     c->prefix = mem_printf("/registry/%s/", k->storage_prefix);
     c->prefix_end = mem_printf("/registry/%s0", k->storage_prefix); /* '0' follows '/' */
     c->span = (struct kv_span){slice_str(c->prefix), slice_str(c->prefix_end)};
+    c->written.prefix = c->span.key;
     c->ring_capacity = RING_BEGIN;
     c->ring = mem_zalloc(RING_BEGIN * sizeof(struct cache_event *));
     list_init(&c->watchers);

@@ -8,6 +8,7 @@
 #include "common/env/steady_clock.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -99,7 +100,7 @@ static void written(struct self_call *call, int status, struct slice body)
 
 void identity_start(struct apiserver *a)
 {
-    if (a->advertise == NULL)
+    if (a->advertise == NULL || !siblings_is_first(a->siblings))
         return;
     struct identity *s = a->identity = NEW(struct identity);
     s->api = a;

@@ -5,7 +5,7 @@
  *
  * Each replica puts /registry/masterleases/ADDRESS every MASTER_BEAT_MS. One whose key has not changed for
  * MASTER_SILENCE_MS of this replica's own clock counts as gone, so no two clocks are compared. Its key is then deleted:
- * a replica that starts later would take it for a live one. */
+ * a replica that starts later would take it for a live one. Of several processes only the first writes. */
 #include "common/base.h"
 
 #include "apiserver/cluster/bootstrap_objects.h"
@@ -15,6 +15,7 @@
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 #include "common/transition.h"
 
 #include <inttypes.h>
@@ -273,14 +274,14 @@ static void beat_done(struct store_call *call, int status, const struct err *why
         again(m);
         return;
     }
-    const struct kv_range_result *all = &call->txn.results[1].range;
+    const struct kv_range_result *all = &call->txn.results[siblings_is_first(a->siblings) ? 1 : 0].range;
     for (size_t i = 0; i < m->seen_count; i++)
         m->seen[i].stored = false;
     for (size_t i = 0; i < all->kv_count; i++)
         note(m, slice_from(all->kvs[i].key, strlen(LEASE_PREFIX)), all->kvs[i].mod_revision, now);
     judge_silence(m, now);
-    release_observe(a, all, &call->txn.results[2].range);
-    if (a->bootstrapped)
+    release_observe(a, all, &call->txn.results[siblings_is_first(a->siblings) ? 2 : 1].range);
+    if (a->bootstrapped && siblings_is_first(a->siblings))
         write_service(m);
     else
         again(m);
@@ -312,6 +313,8 @@ static void masters_beat(struct timer *t)
         {.kind = KV_OP_DELETE, .delete = {.span = {.key = slice_str(silent)}}},
     };
     struct kv_txn txn = {.success = ops, .success_count = silent[0] == '\0' ? 3 : 4};
+    if (!siblings_is_first(a->siblings))
+        txn = (struct kv_txn){.success = ops + 1, .success_count = 2};
     store_txn(a->store, &b->call, &txn, STORE_TIMEOUT_MS);
     buf_release(&key);
     buf_release(&value);

@@ -11,6 +11,7 @@
 #include "common/kube/version.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 
 #define FIRST_OBJECT "/registry/namespaces/default"
 
@@ -184,7 +185,7 @@ void release_observe(struct apiserver *a, const struct kv_range_result *leases, 
     }
     if (publish(r))
         bootstrap_start(a);
-    if (r->oldest_live > r->recorded)
+    if (r->oldest_live > r->recorded && siblings_is_first(a->siblings)) /* the others may miss their own lease */
         store_member_list(a->store, call_begin(r, STEP_LISTING), false, STORE_TIMEOUT_MS);
 }
 

@@ -6,13 +6,12 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/health.h"
 #include "apiserver/discovery/discovery_extensions.h"
+#include "apiserver/discovery/scrape.h"
 #include "common/kube/version.h"
 #include "apiserver/flow/flow.h"
-#include "apiserver/proxy/component_metrics.h"
 #include "apiserver/request/request.h"
 #include "common/crypto/sha256.h"
 #include "common/encoding/base64.h"
-#include "common/process/health.h"
 #include "common/crypto/jwt.h"
 #include "common/map.h"
 #include "common/mem.h"
@@ -373,36 +372,6 @@ static void answer_version(struct api_request *r)
     mem_free(text);
 }
 
-static void answer_metrics(struct api_request *r)
-{
-    struct buf out = {0};
-    if (component_metrics_respond(r))
-        return;
-    LIST_FOR_EACH(node, registry_entries(r->api->registry))
-    {
-        const struct registry_entry *e = container_of(node, struct registry_entry, link);
-        char name[400];
-        if (e->cache == NULL || e->cache_closing)
-            continue;
-        (void)snprintf(name, sizeof name, "apiserver_cache_objects{resource=\"%s%s%s\"}", e->kind->plural,
-                       e->custom == NULL ? "" : ".", e->custom == NULL ? "" : e->kind->group); /* names are shorter */
-        metric_set(metrics_gauge(r->api->metrics, name, "Objects held in the watch cache."),
-                   (int64_t)watch_cache_count(e->cache));
-    }
-    metric_set(
-        metrics_gauge(r->api->metrics, "apiserver_requests_open", "Requests in flight, including watches."),
-        (int64_t)r->api->request_count);
-    metrics_print(r->api->metrics, &out);
-    counts_print_open(r->api, &out);
-    flow_metrics(r->api->flow, &out);
-    extensions_print_metrics(r->api, &out);
-    buf_append_str(&out, KUBE_BUILD_INFO_METRIC);
-    health_process_metrics(&out);
-    health_loop_metrics("apiserver", &r->api->env->loop, &out);
-    request_answer(r, 200, "text/plain; version=0.0.4", buf_slice(&out));
-    buf_release(&out);
-}
-
 /* Where others find the key that proves tokens of service accounts (OpenID Connect Discovery 1.0, section 4.2). */
 static void answer_issuer(struct api_request *r)
 {
@@ -509,7 +478,7 @@ bool discovery_answer(struct api_request *r)
     if (slice_is(path, "/version"))
         answer_version(r);
     else if (slice_is(path, "/metrics"))
-        answer_metrics(r);
+        scrape_begin(r);
     else if (slice_has_prefix(path, SLICE(FLOW_TABLES)))
         return answer_flow_table(r, path);
     else if (slice_is(path, "/"))

@@ -3,7 +3,9 @@
 
 #include "apiserver/flow/flow_parts.h"
 #include "apiserver/flow/shares.h"
+#include "common/ledger.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 
 #include <stdlib.h>
 
@@ -12,6 +14,7 @@
 #define SEND_NS_A_BYTE 1      /* later cost of TLS and the kernel: 0.8 s per GB */
 #define LET_IN 64             /* queued requests of a level that start in one iteration: a few milliseconds */
 #define LOOK_MS 1000
+#define SLOW_LOOK_MS 5000
 
 static uint64_t now_ms(const struct flow *f) { return clock_monotonic_ms(&f->api->env->clock); }
 
@@ -48,6 +51,7 @@ static void give_back(struct flow *f, struct flow_ticket *t, enum flow_reason wh
         observe(&c->worked, now - t->place.since_ms);
     }
     flow_queues_leave(&c->level->queues, &t->place, now);
+    flow_seats_post(f->board, c->level, now);
     flow_dispatch_soon(f);
 }
 
@@ -60,9 +64,17 @@ static void refuse(struct flow *f, struct flow_ticket *t, enum flow_reason why)
     request_fail_crowded(t->request, LIMIT_FLOW);
 }
 
-static void begin(struct flow_ticket *t, uint64_t waited_ms)
+static void start_once(struct flow *f, struct timer *t, uint64_t delay_ms)
+{
+    if (!timer_armed(t))
+        loop_timer_start(&f->api->env->loop, t, delay_ms);
+}
+
+static void begin(struct flow *f, struct flow_ticket *t, uint64_t waited_ms)
 {
     struct flow_count *c = t->count;
+    if (f->board != NULL)
+        start_once(f, &f->slow, SLOW_LOOK_MS);
     c->dispatched++;
     c->working++;
     c->seats += t->place.seats;
@@ -144,41 +156,56 @@ static void enter_level(struct flow *f, struct flow_ticket *t)
     t->count = f->counts[at];
     t->count->references++;
     struct flow_level *l = t->count->level;
+    const uint64_t now = now_ms(f);
     uint64_t number = 0;
     unsigned seats = 1, free = 1;
     if (!l->queues.limits.exempt) {
         number = flow_number(&f->schemas[at], &r->user, &r->route);
         seats = flow_level_width(l, objects_of(r));
-        free = l->queues.seats + seats <= l->nominal ? seats : flow_levels_free(&f->levels, l);
+        free = flow_seats_claim(f->board, &f->levels, l, seats, now);
     }
-    switch (flow_queues_arrive(&l->queues, &t->place, number, seats, free, now_ms(f))) {
+    const enum flow_verdict verdict = flow_queues_arrive(&l->queues, &t->place, number, seats, free, now);
+    flow_seats_post(f->board, l, now);
+    switch (verdict) {
     case FLOW_GOES:
-        begin(t, 0);
+        begin(f, t, 0);
         go_on(f, t);
         break;
     case FLOW_QUEUED:
         t->count->waiting++;
         f->waiting++;
-        if (!timer_armed(&f->look))
-            loop_timer_start(&f->api->env->loop, &f->look, LOOK_MS);
+        start_once(f, &f->look, LOOK_MS);
+        if (f->board != NULL)
+            start_once(f, &f->poll, FLOW_POLL_MS);
         break;
     case FLOW_NO_SEAT: refuse(f, t, FLOW_REASON_NO_SEAT); break;
     case FLOW_QUEUE_FULL: refuse(f, t, FLOW_REASON_FULL); break;
     }
 }
 
+static struct slice kind_of(const struct flow_ticket *t) { return t->mutates ? SLICE("writes") : SLICE("reads"); }
+
+static void uncount(struct flow *f, struct flow_ticket *t)
+{
+    --*(t->mutates ? &f->mutations : &f->reads);
+    ledger_add(f->board, kind_of(t), -1);
+    t->counted = false;
+}
+
 /* Without priority levels there are two limits. Administrators, health checks and the cluster's Leases are exempt. */
 static void enter_without_levels(struct flow *f, struct flow_ticket *t)
 {
     struct api_request *r = t->request;
-    unsigned *under_way = t->mutates ? &f->mutations : &f->reads;
-    if (*under_way >= (t->mutates ? f->options.mutations_max : f->options.reads_max) &&
+    const size_t own = ++*(t->mutates ? &f->mutations : &f->reads);
+    ledger_add(f->board, kind_of(t), 1);
+    t->counted = true;
+    if (own + ledger_held_elsewhere(f->board, kind_of(t)) >
+            (t->mutates ? f->options.mutations_max : f->options.reads_max) &&
         !user_in_group(&r->user, SLICE("system:masters")) && !share_is_vital(&r->route, r->x->request.path)) {
+        uncount(f, t);
         request_fail_crowded(r, LIMIT_FLOW);
         return;
     }
-    t->counted = true;
-    ++*under_way;
     t->go(r);
 }
 
@@ -208,8 +235,7 @@ void flow_leave(struct api_request *r)
     if (t == NULL)
         return;
     if (t->counted)
-        --*(t->mutates ? &f->mutations : &f->reads);
-    t->counted = false;
+        uncount(f, t);
     if (t->count == NULL)
         return;
     give_back(f, t, FLOW_REASON_GONE);
@@ -229,6 +255,15 @@ void flow_forget(struct api_request *r)
 
 /* --- queued requests --- */
 
+static struct flow_place *seat_next(struct flow *f, struct flow_level *l, uint64_t now)
+{
+    if (l->queues.waiting_count == 0)
+        return NULL;
+    struct flow_place *p = flow_queues_next(&l->queues, flow_seats_claim_next(f->board, &f->levels, l, now), now);
+    flow_seats_post(f->board, l, now);
+    return p;
+}
+
 /* All seats are assigned before any request continues, because a request may change the lists that this iterates
  * over. */
 static void dispatch(struct deferred *d)
@@ -241,14 +276,13 @@ static void dispatch(struct deferred *d)
         struct flow_level *l = f->levels.list[i];
         struct flow_place *p = NULL;
         for (int n = 0; n < LET_IN; n++) {
-            p = l->queues.waiting_count == 0 ? NULL
-                                             : flow_queues_next(&l->queues, flow_levels_free(&f->levels, l), now);
+            p = seat_next(f, l, now);
             if (p == NULL)
                 break;
             struct flow_ticket *t = container_of(p, struct flow_ticket, place);
             t->count->waiting--;
             f->waiting--;
-            begin(t, p->waited_ms);
+            begin(f, t, p->waited_ms);
             list_push_back(&go, &p->in_queue);
         }
         if (p != NULL)
@@ -261,6 +295,13 @@ static void dispatch(struct deferred *d)
     }
 }
 
+static void release_slow(struct flow *f, const struct flow_queues *q, uint64_t now)
+{
+    struct flow_place *p;
+    while ((p = flow_queues_slow(q, now)) != NULL)
+        give_back(f, container_of(p, struct flow_ticket, place), FLOW_REASON_GONE);
+}
+
 static void look(struct timer *timer)
 {
     struct flow *f = container_of(timer, struct flow, look);
@@ -268,13 +309,35 @@ static void look(struct timer *timer)
     for (size_t i = 0; i < f->levels.count; i++) {
         const struct flow_queues *q = &f->levels.list[i]->queues;
         struct flow_place *p;
-        while ((p = flow_queues_slow(q, now)) != NULL)
-            give_back(f, container_of(p, struct flow_ticket, place), FLOW_REASON_GONE);
+        release_slow(f, q, now);
         while ((p = flow_queues_expired(q, now)) != NULL)
             refuse(f, container_of(p, struct flow_ticket, place), FLOW_REASON_TIMEOUT);
     }
     if (f->waiting > 0)
         loop_timer_start(&f->api->env->loop, &f->look, LOOK_MS);
+}
+
+static void look_for_slow(struct timer *timer)
+{
+    struct flow *f = container_of(timer, struct flow, slow);
+    const uint64_t now = now_ms(f);
+    const bool others_wait = flow_seats_read(f->board, &f->levels, now);
+    for (size_t i = 0; i < f->levels.count; i++) {
+        const struct flow_queues *q = &f->levels.list[i]->queues;
+        if (others_wait)
+            release_slow(f, q, now);
+        if (q->seats > 0)
+            start_once(f, timer, SLOW_LOOK_MS);
+    }
+}
+
+/* Waking the waiting processes whenever a seat is freed would cost a system call for each request of an overload. */
+static void poll_seats(struct timer *timer)
+{
+    struct flow *f = container_of(timer, struct flow, poll);
+    flow_dispatch_soon(f);
+    if (f->waiting > 0)
+        start_once(f, timer, FLOW_POLL_MS);
 }
 
 /* --- the time of the loop --- */
@@ -370,10 +433,13 @@ struct flow *flow_new(struct apiserver *a, const struct flow_options *o)
     f->stored_levels = a->caches[kinds_index(&kind_prioritylevelconfiguration)];
     f->levels.seats =
         (o->reads_max == FLOW_NO_LIMIT ? 0 : o->reads_max) + (o->mutations_max == FLOW_NO_LIMIT ? 0 : o->mutations_max);
+    f->board = siblings_board(a->siblings, "flow");
     f->seen = UINT64_MAX;
     deferred_init(&f->dispatch, dispatch);
     deferred_init(&f->work, work);
     timer_init(&f->look, look);
+    timer_init(&f->poll, poll_seats);
+    timer_init(&f->slow, look_for_slow);
     flow_jobs_init(f);
     return f;
 }
@@ -382,6 +448,8 @@ void flow_stop(struct flow *f)
 {
     loop_undefer(&f->api->env->loop, &f->dispatch);
     loop_timer_stop(&f->api->env->loop, &f->look);
+    loop_timer_stop(&f->api->env->loop, &f->poll);
+    loop_timer_stop(&f->api->env->loop, &f->slow);
 }
 
 void flow_free(struct flow *f)

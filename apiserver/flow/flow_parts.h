@@ -5,6 +5,7 @@
 #include "apiserver/flow/flow.h"
 #include "apiserver/flow/levels.h"
 #include "apiserver/flow/match.h"
+#include "apiserver/flow/seats.h"
 #include "apiserver/request/request.h"
 #include "common/env/loop.h"
 
@@ -41,6 +42,7 @@ struct flow {
     struct flow_options options;
     struct watch_cache *stored_schemas, *stored_levels;
     struct flow_levels levels;
+    const struct board *board;      /* shares the seats, or without levels the two limits; NULL: there is one process */
     struct flow_schema *schemas;    /* in matching order */
     struct flow_count **counts;     /* one for each schema */
     size_t schema_count, catch_all; /* catch_all: index of the schema for unmatched requests */
@@ -52,6 +54,8 @@ struct flow {
     unsigned reads, mutations; /* requests in flight */
     struct deferred dispatch, work;
     struct timer look; /* expires queued requests; runs while any is waiting */
+    struct timer poll; /* looks for seats that other processes have freed; likewise */
+    struct timer slow; /* frees the seats of slow requests for other processes; runs while any seat is in use */
     uint64_t turn;     /* the event-loop iteration in which spent_ns was used */
     uint64_t spent_ns;
     bool working; /* a piece is running */

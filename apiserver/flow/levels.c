@@ -67,12 +67,14 @@ void flow_levels_divide(struct flow_levels *all)
     }
 }
 
-static unsigned unused(const struct flow_level *l) { return l->nominal - MIN(l->nominal, l->queues.seats); }
+unsigned flow_level_used(const struct flow_level *level) { return level->queues.seats + level->queues.seats_elsewhere; }
+
+static unsigned unused(const struct flow_level *l) { return l->nominal - MIN(l->nominal, flow_level_used(l)); }
 
 /* An exempt level never counts as borrowing, so no request waits because of it. */
 static unsigned borrowed(const struct flow_level *l)
 {
-    return l->queues.limits.exempt ? 0 : l->queues.seats - MIN(l->nominal, l->queues.seats);
+    return l->queues.limits.exempt ? 0 : flow_level_used(l) - MIN(l->nominal, flow_level_used(l));
 }
 
 unsigned flow_levels_lent(const struct flow_levels *all)

@@ -47,7 +47,8 @@ struct flow_level *flow_level_new(struct slice name); /* with one reference; cal
 struct flow_level *flow_level_ref(struct flow_level *level);
 void flow_level_unref(struct flow_level *level); /* accepts NULL */
 
-void flow_levels_divide(struct flow_levels *all); /* the server's seats, by shares */
+unsigned flow_level_used(const struct flow_level *level); /* seats, in all processes */
+void flow_levels_divide(struct flow_levels *all);         /* the server's seats, by shares */
 unsigned flow_levels_free(const struct flow_levels *all,
                           const struct flow_level *level); /* seats that it may take now */
 unsigned flow_levels_lent(const struct flow_levels *all);  /* seats that levels use beyond their nominal ones */

@@ -65,7 +65,7 @@ static unsigned deal(const struct flow_queues *q, uint64_t flow)
 /* A request that is alone may run even if it needs more seats than exist. A level with no seats runs nothing. */
 static bool fits(const struct flow_queues *q, unsigned seats, unsigned free)
 {
-    return q->limits.exempt || seats <= free || (q->working_count == 0 && free > 0);
+    return q->limits.exempt || seats <= free || (q->seats + q->seats_elsewhere == 0 && free > 0);
 }
 
 static void take_seats(struct flow_queues *q, struct flow_place *p, uint64_t now_ms)
@@ -119,7 +119,7 @@ static void stop_waiting(struct flow_queues *q, struct flow_place *p)
     q->waiting_count--;
 }
 
-struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64_t now_ms)
+struct flow_place *flow_queues_peek(const struct flow_queues *q)
 {
     struct flow_queue *next = NULL;
     if (q->waiting_count == 0)
@@ -130,8 +130,13 @@ struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64
             next = one;
     }
     ASSERT(next != NULL);
-    struct flow_place *p = container_of(next->waiting.next, struct flow_place, in_queue);
-    if (!fits(q, p->seats, free))
+    return container_of(next->waiting.next, struct flow_place, in_queue);
+}
+
+struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64_t now_ms)
+{
+    struct flow_place *p = flow_queues_peek(q);
+    if (p == NULL || !fits(q, p->seats, free))
         return NULL;
     stop_waiting(q, p);
     p->waited_ms = now_ms - p->since_ms;

@@ -50,6 +50,7 @@ struct flow_queues {
     unsigned count;                               /* allocated queues; those beyond limits.queues are draining */
     struct list waiting, working;                 /* struct flow_place, the oldest first */
     unsigned waiting_count, working_count, seats; /* seats: in use */
+    unsigned seats_elsewhere;                     /* in use by other processes (seats.h) */
     uint64_t now;                                 /* virtual time of the queue that was served last */
     unsigned last;                                /* that queue */
 };
@@ -63,6 +64,7 @@ enum flow_verdict { FLOW_GOES, FLOW_QUEUED, FLOW_NO_SEAT, FLOW_QUEUE_FULL };
 /* `free`: the seats that the level may take now. Unless it is rejected, `p` must stay valid until flow_queues_leave. */
 enum flow_verdict flow_queues_arrive(struct flow_queues *q, struct flow_place *p, uint64_t flow, unsigned seats,
                                      unsigned free, uint64_t now_ms);
+struct flow_place *flow_queues_peek(const struct flow_queues *q); /* the next request; NULL: none is waiting */
 /* Gives seats to the next request. NULL: none is waiting, or it needs more seats than are free. No request overtakes
  * it. */
 struct flow_place *flow_queues_next(struct flow_queues *q, unsigned free, uint64_t now_ms);

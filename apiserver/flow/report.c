@@ -63,7 +63,7 @@ static uint64_t upper(const struct flow *f, const struct flow_level *l)
 }
 static uint64_t current(const struct flow *f, const struct flow_level *l)
 {
-    return l->queues.seats + flow_levels_free(&f->levels, l);
+    return flow_level_used(l) + flow_levels_free(&f->levels, l);
 }
 
 static uint64_t dispatched(const struct flow_count *c) { return c->dispatched; }
@@ -75,6 +75,7 @@ void flow_metrics(const struct flow *f, struct buf *out)
 {
     if (f->options.unfair)
         return;
+    (void)flow_seats_read(f->board, &f->levels, clock_monotonic_ms(&f->api->env->clock));
     of_levels(f, "nominal_limit_seats", "Nominal seats of each priority level, by its shares.", nominal, out);
     of_levels(f, "lower_limit_seats", "Seats that each priority level never lends.", lower, out);
     of_levels(f, "upper_limit_seats", "Maximum seats of each priority level.", upper, out);

@@ -1,6 +1,7 @@
 /* The kind, cache, query parameters and store calls of a request. */
 #include "common/base.h"
 
+#include "apiserver/cache/written.h"
 #include "apiserver/request/request.h"
 #include "common/kube/selector_index.h"
 #include "common/mem.h"
@@ -11,6 +12,7 @@ struct watch_cache *api_cache(struct apiserver *a, struct registry_entry *e)
 {
     if (e->cache == NULL && !e->kind->never_stored && !a->closing) {
         e->cache = watch_cache_new_foreign(a->env, a->store, e->kind, e->kind->webhook != NULL ? &a->converter : NULL);
+        watch_cache_share(e->cache, a->siblings);
         a->caches_open++;
     }
     return e->cache;

@@ -2,7 +2,9 @@
 
 #include "common/uv/http_server_parts.h"
 #include "common/env/beat.h"
+#include "common/ledger.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_inherit.h"
 #include "common/uv/uv_net.h"
@@ -54,6 +56,11 @@ const struct http_identity *http_connection_who(struct connection *c)
     return c->who;
 }
 
+bool http_server_is_full(const struct http_server *s)
+{
+    return s->connection_count + ledger_used_elsewhere(s->connection_board) >= s->options.connections_max;
+}
+
 /* Nobody is accepted while there are as many connections as there may be. So the last place is kept free as long as
  * somebody is connected who asks nothing: clients open a connection again when they need one. A caller that has
  * more than half of all connections loses one even before that, and one with more than a sixteenth after it. */
@@ -61,12 +68,12 @@ void http_server_make_room(struct http_server *s)
 {
     struct connection *longest = LIST_FIRST(&s->unused, struct connection, unused);
     const uint64_t now_ms = clock_monotonic_ms(&s->env->clock);
-    if (s->connection_count < s->options.connections_max)
+    if (!http_server_is_full(s))
         return;
     http_server_hit(s, HTTP_LIMIT_CONNECTIONS);
     if (s->full_told_ms == 0 || now_ms - s->full_told_ms >= HTTP_SERVER_FULL_TOLD_MS) {
         log_warn(s->env->log, "connection limit reached", "connections=%zu open_files_max=%zu port=%d",
-                 s->connection_count, uv_env_files_max(s->uv), s->port);
+                 s->connection_count + ledger_used_elsewhere(s->connection_board), uv_env_files_max(s->uv), s->port);
         s->full_told_ms = now_ms;
     }
     if (http_server_evict(s, s->options.connections_max / (longest == NULL ? 16 : 2)) || longest == NULL)
@@ -151,6 +158,8 @@ static void look(struct timer *t)
         if (c->protocol != NULL)
             c->protocol->look(c, now_ms);
     }
+    if (s->connection_board != NULL) /* the process that took the last place may have nothing to close */
+        http_server_make_room(s);
     http_server_accept(s); /* descriptors may be there again */
     loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, MIN(shortest, (unsigned)HTTP_SERVER_LOOK_MS), 0));
 }
@@ -167,6 +176,10 @@ static void set_options(struct http_server *s, const struct http_server_options 
     s->connection_shares.capacity = mine->connections_max;
     s->tunnel_shares.capacity = mine->tunnels_max;
     s->body_shares.capacity = o->bodies_bytes_max == 0 ? HTTP_SERVER_BODIES_BYTES : o->bodies_bytes_max;
+    s->connection_board = siblings_board(o->siblings, "connections");
+    s->connection_shares.board = siblings_board(o->siblings, "connection shares");
+    s->tunnel_shares.board = siblings_board(o->siblings, "tunnels");
+    s->body_shares.board = siblings_board(o->siblings, "bodies");
     mine->head_ms = o->head_ms == 0 ? HTTP_SERVER_HEAD_S * 1000 : o->head_ms;
     mine->body_ms = o->body_ms == 0 ? HTTP_SERVER_BODY_S * 1000 : o->body_ms;
     mine->stall_ms = o->stall_ms == 0 ? HTTP_SERVER_STALL_S * 1000 : o->stall_ms;

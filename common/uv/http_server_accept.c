@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "common/uv/http_server_parts.h"
+#include "common/ledger.h"
 #include "common/mem.h"
 #include "common/uv/uv_net.h"
 
@@ -22,6 +23,7 @@ void http_connection_over(struct connection *c)
     mem_free(c->who);
     mem_free(c);
     s->connection_count--;
+    ledger_add(s->connection_board, SLICE(""), -1);
     http_server_accept(s);
     http_server_settle(s);
 }
@@ -51,6 +53,7 @@ struct connection *http_connection_new(struct http_server *s)
     list_push_back(&s->connections, &c->link);
     list_init(&c->unused);
     s->connection_count++;
+    ledger_add(s->connection_board, SLICE(""), 1);
     http_server_make_room(s); /* before it is charged: it cannot be closed yet */
     http_connection_charge(c);
     return c;
@@ -62,8 +65,10 @@ static void listener_ready(uv_poll_t *poll, int status, int events)
     (void)status;
     (void)events;
     for (int i = 0; i < ACCEPTS_MAX; i++) {
-        if (s->connection_count >= s->options.connections_max) {
-            (void)uv_poll_stop(poll); /* until a connection closes */
+        if (http_server_is_full(s)) {
+            (void)uv_poll_stop(poll);                  /* until a connection closes */
+            if (i == 0 && s->connection_board != NULL) /* a close in another process would not restart the poll */
+                http_server_make_room(s);
             return;
         }
         int fd = accept4(s->listen_fd, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK);

@@ -30,6 +30,7 @@ struct http_server {
     struct list connections; /* struct connection */
     struct list unused;      /* those between two requests, the longest idle first */
     size_t connection_count, tunnel_count;
+    const struct board *connection_board; /* counts the connections of all processes; may be NULL */
     struct fair_pool connection_shares, tunnel_shares, body_shares;
     uint64_t full_told_ms; /* when the log was last told that there is no room; 0: never */
     char date[32];         /* of answers, as of second `dated` */
@@ -104,6 +105,7 @@ const struct http_identity *http_connection_who(struct connection *c);
 /* It waits for its next request, or begins one. The one that waits for longest ends when there is no room for another. */
 void http_connection_unused(struct connection *c);
 void http_connection_used(struct connection *c);
+bool http_server_is_full(const struct http_server *s); /* with the connections of its siblings */
 void http_server_make_room(struct http_server *s);
 struct slice http_server_date(struct http_server *s);
 /* What a request asks for. Why the core does not get to see it; NULL: it does, with its path decoded into `path`. `text` has room

@@ -1,22 +1,50 @@
-/* Starts and stops the sibling processes of a server; see uv_siblings.h. */
+/* Starts, wakes and stops the sibling processes of a server. */
 #include "common/base.h"
 #include "common/uv/uv_siblings.h"
 
 #include <errno.h>
 #include <signal.h>
+#include <sys/eventfd.h>
+#include <sys/mman.h>
 #include <sys/prctl.h>
 #include <unistd.h>
 
 #include "common/env/beat.h"
 #include "common/uv/uv_env.h"
+#include "common/uv/uv_fd.h"
 
 #define STUCK_S 60 /* as the watchdog of the systemd units */
 #define ALIVE_MS 10000
 
+static void wake(void *impl, size_t process)
+{
+    const struct uv_siblings *s = impl;
+    (void)eventfd_write(s->wake_fds[process], 1); /* it fails only after 2^64 unread calls */
+}
+
+/* The memory and the descriptors last until the processes exit. */
+static int share(struct uv_siblings *s, size_t count, struct err *reterr)
+{
+    void *memory =
+        mmap(NULL, siblings_bytes(count), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    if (memory == MAP_FAILED)
+        return err_set_errno(reterr, errno, "cannot map the shared memory of %zu processes", count);
+    (void)madvise(memory, siblings_bytes(count), MADV_DONTDUMP); /* a dump would touch every page */
+    for (size_t i = 0; i < count; i++)
+        if ((s->wake_fds[i] = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) < 0)
+            return err_set_errno(reterr, errno, "cannot create an eventfd");
+    s->view = (struct siblings){.count = count, .memory = memory, .wake = wake, .impl = s};
+    s->shared = &s->view;
+    return 0;
+}
+
 int uv_siblings_fork(struct uv_siblings *s, size_t count, struct err *reterr)
 {
     const pid_t first = getpid();
-    ASSERT(count >= 1 && count <= UV_SIBLINGS_MAX);
+    ASSERT(count >= 1 && count <= SIBLINGS_MAX);
+    const int code = count == 1 ? 0 : share(s, count, reterr);
+    if (code != 0)
+        return code;
     for (size_t number = 1; number < count; number++) {
         const pid_t pid = fork();
         if (pid < 0)
@@ -25,7 +53,9 @@ int uv_siblings_fork(struct uv_siblings *s, size_t count, struct err *reterr)
             s->others[s->running++].pid = pid;
             continue;
         }
-        *s = (struct uv_siblings){.number = number};
+        s->view.own = number;
+        s->running = 0;
+        memset(s->others, 0, sizeof s->others);
         if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0 || getppid() != first) /* it may have died before the call */
             return err_set(reterr, ERR_CANCELED, "the first process has exited");
         break;
@@ -44,7 +74,21 @@ static void on_other_exited(struct proc_watch *w, const struct proc_exit *exit)
     }
     w->pid = 0;
     s->running--;
-    s->on_exit(s->arg);
+    siblings_mark_exited(s->shared, (size_t)(w - s->others) + 1);
+    s->callbacks->on_exit(s->arg);
+}
+
+static void on_woken(void *arg, struct slice count)
+{
+    const struct uv_siblings *s = arg;
+    (void)count;
+    s->callbacks->on_wake(s->arg);
+}
+
+static void on_wake_failed(void *arg)
+{
+    (void)arg;
+    PANIC("cannot read an eventfd");
 }
 
 /* SIGALRM ends the process. */
@@ -55,13 +99,19 @@ static void postpone_alarm(struct timer *t)
     loop_timer_start(&s->env->loop, t, beat_delay_ms(&s->env->clock, ALIVE_MS, 0));
 }
 
-void uv_siblings_start(struct uv_siblings *s, struct uv_env *uv, void (*on_exit)(void *arg), void *arg)
+void uv_siblings_start(struct uv_siblings *s, struct uv_env *uv, const struct uv_siblings_callbacks *callbacks,
+                       void *arg)
 {
+    static const struct uv_fd_callbacks woken = {.on_read = on_woken, .on_end = on_wake_failed};
+    if (s->shared == NULL)
+        return;
     s->env = uv_env_env(uv);
-    s->on_exit = on_exit;
+    s->callbacks = callbacks;
     s->arg = arg;
     timer_init(&s->alive, postpone_alarm);
-    if (s->number > 0)
+    s->woken = uv_fd_new(uv_env_loop(uv), s->wake_fds[s->view.own], NULL, &woken, s);
+    ASSERT(s->woken != NULL); /* an eventfd can be polled */
+    if (s->view.own > 0)
         postpone_alarm(&s->alive);
     if (s->running > 0)
         uv_env_add_proc(uv);
@@ -78,4 +128,10 @@ void uv_siblings_stop(struct uv_siblings *s)
     for (size_t i = 0; i < ARRAY_LEN(s->others); i++)
         if (s->others[i].pid != 0)
             proc_kill(&s->env->proc, s->others[i].pid, SIGTERM);
+}
+
+void uv_siblings_ignore(struct uv_siblings *s)
+{
+    uv_fd_free(s->woken);
+    s->woken = NULL;
 }

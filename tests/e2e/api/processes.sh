@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
-# An API server with --processes 3. All processes serve one port, a write is visible in each at once, each has its own audit
-# log, and they end together.
+# An API server with --processes 3. All processes serve one port, and a write is visible in each at once. They have one set of
+# metrics, the same limits and one audit log, and they end together.
 . tests/e2e/lib/lib.sh
-echo '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Metadata, resources: [{resources: [configmaps]}]}]}' >"$work/policy.yaml"
-out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments \
-    "--processes 3 --audit-policy-file $work/policy.yaml --audit-log-path $work/audit.log" 2>&1) || fail "keelson up: $out"
-pki=$CLUSTER_DIR/pki server=https://$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json"):6443
-maps=/api/v1/namespaces/default/configmaps
-ask() { curl -fsS --cacert "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" "$server$1" "${@:2}"; } # path, arguments of curl
+echo '{apiVersion: audit.k8s.io/v1, kind: Policy, rules: [{level: Request, verbs: [create], resources: [{resources: [configmaps]}]}]}' >"$work/policy.yaml"
+printf '%s\n' seated,seated,1 watcher,watcher,2 >"$work/tokens.csv"
+echo '{apiVersion: v1, kind: Config, clusters: [{name: c, cluster: {server: "http://127.0.0.1:9080"}}], users: [{name: u, user: {}}],
+    contexts: [{name: c, context: {cluster: c, user: u}}], current-context: c}' >"$work/webhook.yaml"
+mkdir "$work/audit"
+out=$(keelson up --masters 1 --nodes 0 --apiserver-arguments "--processes 3 --token-auth-file $work/tokens.csv --shutdown-delay-duration $((3 * patience))s \
+    --audit-policy-file $work/policy.yaml --audit-log-path $work/audit/audit.log --audit-log-maxsize 1 \
+    --audit-webhook-config-file $work/webhook.yaml --audit-webhook-truncate-enabled --audit-webhook-truncate-max-event-size 4000" 2>&1) || fail "keelson up: $out"
+address=$(jq -r '.members[0].address' "$CLUSTER_DIR/cluster.json")
+client() { node tests/e2e/lib/processes_client.js "$1" "https://$address:6443" "$CLUSTER_DIR/pki" "$first" || fail "$1"; }
 find_processes() {
     read -r first _ <"$CLUSTER_DIR/pids/master-1.apiserver"
     read -ra others <"/proc/$first/task/$first/children"
@@ -19,36 +23,52 @@ start_again() {
     until_true 30 "three listeners" find_processes
 }
 until_true 30 "three listeners" find_processes
+nsenter -t "$first" -n node tests/e2e/lib/processes_client.js webhooks >"$work/batches" &
+helpers+=($!)
+webhooks_listen() { nsenter -t "$first" -n ss -Hltn 'sport = 9443' | grep -q .; }
+until_true 20 "the webhooks" webhooks_listen
 
-step "each request has a connection of its own, until all three processes have served a write and a list"
-count=0
-all_have_served() {
-    local log
-    for log in audit audit-process2 audit-process3; do
-        grep -q '"verb":"create".*"name":"c[0-9]' "$work/$log.log" && grep -q '"verb":"list".*"userAgent":"curl' "$work/$log.log" || return 1
-    done 2>/dev/null
-}
-until all_have_served; do
-    [ $((count += 1)) -le 200 ] || fail "not all processes have served: $(wc -l "$work"/audit*.log)"
-    ask "$maps" -H 'Content-Type: application/json' -d "{\"metadata\": {\"name\": \"c$count\"}}" -o /dev/null || fail "create c$count"
-    expect "the list after a write" "\"name\": ?\"c$count\"" "$(ask "$maps")"
-done
+step "each process serves the metrics of all, also while one is stopped"
+client metrics
 
-step "SIGTERM ends all of them without an error"
+step "a user's share holds for all processes, and one connection can use all of it"
+kubectl create rolebinding users --clusterrole=cluster-admin --user=seated --user=watcher >/dev/null || fail "the binding"
+client shares
+
+step "SIGTERM ends all of them without an error, and one rotated log and the webhook have every event once"
+client audited
 kill "$first"
 until_true 20 "their end" have_ended
 refuse_output "the log" 'a process of this server has exited' cat "$CLUSTER_DIR/logs/master-1.apiserver.log"
+expect "the files" '^(audit-[0-9T.-]+\.log ){2}audit\.log$' "$(cd "$work/audit" && LC_ALL=C && echo *)"
+refuse_output "files beyond the size" . find "$work/audit" -size +1024k
+expect "events; different ones" '^\[60,60\]$' \
+    "$(jq -sc 'map(.requestObject.metadata.name // empty | select(startswith("audited-"))) | [length, (unique | length)]' "$work"/audit/*)"
+expect "truncated events at the webhook" '^60$' \
+    "$(jq -s '[.[].items[] | select(.stage == "ResponseComplete" and .annotations["audit.k8s.io/truncated"])] | length' "$work/batches")"
 
 step "if the first one dies, the others die"
 start_again
 kill -9 "$first"
 until_true 20 "their end" have_ended
 
-step "if another one dies, the server exits so that its supervisor restarts it"
+step "seats hold for all processes; if one dies its seats are free, and the server exits so that its supervisor restarts it"
 start_again
-kill -9 "${others[1]}"
+kubectl create -f - >/dev/null <<'YAML' || fail "the level and the webhook"
+# A comment keeps kubectl from taking this for JSON.
+{apiVersion: admissionregistration.k8s.io/v1, kind: ValidatingWebhookConfiguration, metadata: {name: silent}, webhooks: [{
+  name: silent.example.com, clientConfig: {url: "https://127.0.0.1:9443"}, timeoutSeconds: 30, sideEffects: None, admissionReviewVersions: [v1],
+  objectSelector: {matchLabels: {held: "yes"}}, rules: [{apiGroups: [""], apiVersions: [v1], operations: [CREATE], resources: [configmaps]}]}]}
+---
+{apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: PriorityLevelConfiguration, metadata: {name: seated}, spec: {type: Limited,
+  limited: {nominalConcurrencyShares: 2, borrowingLimitPercent: 0, limitResponse: {type: Reject}}}}
+---
+{apiVersion: flowcontrol.apiserver.k8s.io/v1, kind: FlowSchema, metadata: {name: seated}, spec: {priorityLevelConfiguration: {name: seated},
+  rules: [{subjects: [{kind: User, user: {name: seated}}], resourceRules: [{verbs: ["*"], apiGroups: ["*"], resources: ["*"], namespaces: ["*"]}]}]}}
+YAML
+client seats
 until_true 20 "their end" have_ended
-expect "the log" "a process of this server has exited.* pid=${others[1]} .*signal=9" "$(cat "$CLUSTER_DIR/logs/master-1.apiserver.log")"
+expect "the log" "a process of this server has exited.* pid=${others[0]} .*signal=9" "$(cat "$CLUSTER_DIR/logs/master-1.apiserver.log")"
 
 step "refusals"
 expect "too many" 'must be 1 to 16' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 17 2>&1)"

@@ -2,8 +2,10 @@
 #include "tests/test.h"
 
 #include "apiserver/cache/watch_cache.h"
+#include "apiserver/cache/written.h"
 #include "apiserver/kinds/kinds.h"
 #include "common/encoding/compressor.h"
+#include "tests/support/fake_siblings.h"
 
 #include <stdio.h>
 
@@ -62,8 +64,24 @@ static void the_index_outlives_the_json(void **state UNUSED)
     compressor_free(c);
 }
 
+static void siblings_know_what_was_written_for_a_resource(void **state)
+{
+    struct fake_siblings f;
+    (void)state;
+    fake_siblings_init(&f);
+    struct written own = {.prefix = SLICE("/registry/pods/"), .board = siblings_board(&f.views[0], "written")},
+                   other = {.prefix = own.prefix, .board = siblings_board(&f.views[1], "written")};
+    written_add(&own, SLICE("{}"));
+    assert_true(written_has(&own, SLICE("{}")) && written_has(&other, SLICE("{}")));
+    assert_false(written_has(&other, SLICE("{ }")) || written_has(&other, SLICE("")));
+    other.prefix = SLICE("/registry/secrets/");
+    assert_false(written_has(&other, SLICE("{}")));
+    fake_siblings_release(&f);
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(the_index_outlives_the_json)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(the_index_outlives_the_json),
+                                       cmocka_unit_test(siblings_know_what_was_written_for_a_resource)};
     return RUN_TESTS(tests);
 }

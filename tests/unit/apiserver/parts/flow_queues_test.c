@@ -1,9 +1,10 @@
 /* Who is carried out, who waits and who is refused; what levels lend each other; whose turn it is on the loop. */
 #include "tests/test.h"
 
-#include "apiserver/flow/levels.h"
+#include "apiserver/flow/seats.h"
 #include "common/mem.h"
 #include "common/env/random.h"
+#include "tests/support/fake_siblings.h"
 
 #define PLACES 64
 
@@ -143,7 +144,7 @@ static void server_init(struct server *s, unsigned seats, const char *const *spe
     for (size_t i = 0; i < n; i++) {
         struct json *v = NULL;
         assert_ok(json_parse(s->doc, slice_str(specs[i]), &v, NULL));
-        s->levels[i] = flow_level_new(SLICE("l"));
+        s->levels[i] = flow_level_new(slice_of(&"abcd"[i], 1));
         flow_level_read(v, s->levels[i]);
     }
     s->all = (struct flow_levels){.list = s->levels, .count = n, .seats = seats};
@@ -343,6 +344,124 @@ static void turns_of_the_loop(void **state)
     server_release(&s);
 }
 
+/* --- several processes --- */
+
+struct process {
+    struct server server;
+    const struct board *board;
+    struct flow_place places[PLACES];
+    unsigned served;
+};
+
+static void processes_init(struct fake_siblings *f, struct process *p, unsigned seats, const char *const *specs,
+                           size_t n)
+{
+    fake_siblings_init(f);
+    for (size_t i = 0; i < FAKE_SIBLINGS; i++) {
+        p[i] = (struct process){.board = siblings_board(&f->views[i], "flow")};
+        server_init(&p[i].server, seats, specs, n);
+    }
+}
+
+static void processes_release(struct fake_siblings *f, struct process *p, size_t level)
+{
+    for (size_t i = 0; i < FAKE_SIBLINGS; i++) {
+        for (size_t k = 0; k < PLACES; k++)
+            flow_queues_leave(&p[i].server.levels[level]->queues, &p[i].places[k], 1000000);
+        server_release(&p[i].server);
+    }
+    fake_siblings_release(f);
+}
+
+static enum flow_verdict arrive_at(struct process *p, size_t level, size_t place, uint64_t flow, uint64_t now)
+{
+    struct flow_level *l = p->server.levels[level];
+    const unsigned free = flow_seats_claim(p->board, &p->server.all, l, 1, now);
+    const enum flow_verdict verdict = flow_queues_arrive(&l->queues, &p->places[place], flow, 1, free, now);
+    flow_seats_post(p->board, l, now);
+    return verdict;
+}
+
+static bool seat_next(struct process *p, uint64_t now)
+{
+    struct flow_level *l = p->server.levels[0];
+    const bool found =
+        l->queues.waiting_count > 0 &&
+        flow_queues_next(&l->queues, flow_seats_claim_next(p->board, &p->server.all, l, now), now) != NULL;
+    flow_seats_post(p->board, l, now);
+    return found;
+}
+
+static void leave(struct process *p, size_t place, uint64_t now)
+{
+    flow_queues_leave(&p->server.levels[0]->queues, &p->places[place], now);
+    flow_seats_post(p->board, p->server.levels[0], now);
+}
+
+static void processes_borrow_from_one_stock(void **state)
+{
+    static const char *const specs[] = {LIMITED("10", ""), LIMITED("10", ",\"lendablePercent\":50")};
+    struct fake_siblings f;
+    struct process p[FAKE_SIBLINGS];
+    (void)state;
+    processes_init(&f, p, 20, specs, 2);
+    for (size_t i = 0; i < 14; i++)
+        assert_int_equal(arrive_at(&p[1], 0, i, i, 0), FLOW_GOES);
+    /* Two race for the last seat. */
+    assert_int_equal(flow_seats_claim(p[0].board, &p[0].server.all, p[0].server.levels[0], 1, 0), 1);
+    assert_int_equal(arrive_at(&p[2], 0, 0, 0, 0), FLOW_NO_SEAT);
+    assert_int_equal(arrive_at(&p[0], 0, 0, 0, 0), FLOW_GOES);
+    assert_int_equal(arrive_at(&p[1], 0, 14, 0, 0), FLOW_NO_SEAT);
+    siblings_mark_exited(&f.views[0], 1);
+    for (size_t i = 0; i < 15; i++)
+        assert_int_equal(arrive_at(&p[2], 0, i, i, 0), i < 14 ? FLOW_GOES : FLOW_NO_SEAT);
+    processes_release(&f, p, 0);
+}
+
+/* Process 0 has three busy flows, and process 1 has one, which it looks after only every fifth millisecond. */
+static void flows_of_all_processes_get_the_same(void **state)
+{
+    static const char *const specs[] = {LIMITED("1", QUEUES("4", "1", "50"))};
+    struct fake_siblings f;
+    struct process p[FAKE_SIBLINGS];
+    (void)state;
+    processes_init(&f, p, 8, specs, 1);
+    for (uint64_t now = 0; now < 10000; now++) {
+        for (size_t i = 0; i < (now % 5 == 0 ? 2 : 1); i++) {
+            for (size_t k = 0; k < 48; k++) {
+                if (p[i].places[k].state == FLOW_HAS_SEATS && now - p[i].places[k].since_ms >= 50) {
+                    leave(&p[i], k, now);
+                    p[i].served++;
+                }
+                if (p[i].places[k].state == FLOW_OUT)
+                    (void)arrive_at(&p[i], 0, k, i == 0 ? k % 3 : 3, now);
+            }
+            while (seat_next(&p[i], now))
+                continue;
+        }
+        assert_in_range(p[0].server.levels[0]->queues.seats + p[1].server.levels[0]->queues.seats, 0, 8);
+    }
+    assert_in_range(p[0].served + p[1].served, 1500, 1600); /* 8 seats for 10 s serve at most 1600 */
+    assert_in_range(p[0].served * 100 / p[1].served, 280, 320);
+    processes_release(&f, p, 0);
+}
+
+static void no_seat_is_left_to_a_stuck_process(void **state)
+{
+    static const char *const specs[] = {LIMITED("1", QUEUES("1", "1", "50"))};
+    struct fake_siblings f;
+    struct process p[FAKE_SIBLINGS];
+    (void)state;
+    processes_init(&f, p, 1, specs, 1);
+    assert_int_equal(arrive_at(&p[0], 0, 0, 0, 0), FLOW_GOES);
+    assert_int_equal(arrive_at(&p[1], 0, 0, 0, 0), FLOW_QUEUED);
+    leave(&p[0], 0, 10);
+    assert_int_equal(arrive_at(&p[0], 0, 0, 0, 10), FLOW_QUEUED);
+    assert_false(seat_next(&p[0], FLOW_SILENT_MS - 1));
+    assert_true(seat_next(&p[0], FLOW_SILENT_MS));
+    processes_release(&f, p, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -355,6 +474,9 @@ int main(void)
         cmocka_unit_test(few_seats),
         cmocka_unit_test(random_arrivals),
         cmocka_unit_test(turns_of_the_loop),
+        cmocka_unit_test(processes_borrow_from_one_stock),
+        cmocka_unit_test(flows_of_all_processes_get_the_same),
+        cmocka_unit_test(no_seat_is_left_to_a_stuck_process),
     };
     return RUN_TESTS(tests);
 }

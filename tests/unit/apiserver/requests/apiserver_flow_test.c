@@ -1,6 +1,7 @@
 /* Priority and fairness through the whole request core: what is answered, told in headers, counted and shown. Requests
  * stay under way while the store tells nothing new, as consistent lists wait for that. */
 #include "tests/support/api/api_fixture.h"
+#include "tests/support/fake_siblings.h"
 
 #define FLOW "/apis/flowcontrol.apiserver.k8s.io/v1"
 #define MAPS "/api/v1/namespaces/default/configmaps"
@@ -339,6 +340,122 @@ static void bounds_alone(void **state)
         hang_up(&r[i]);
 }
 
+/* --- two processes --- */
+
+static struct fake_siblings siblings;
+static struct apiserver *second;
+
+static int setup_two(void **state, struct apiserver_options o)
+{
+    fake_siblings_init(&siblings);
+    siblings_mark_exited(&siblings.views[0], 2);
+    options = o;
+    options.siblings = &siblings.views[0];
+    (void)setup_with(state);
+    struct fixture *f = *state;
+    options.siblings = &siblings.views[1];
+    assert_ok(apiserver_new(&f->d.env, &options, &second, NULL));
+    direct_run_ms(&f->d, 100);
+    return 0;
+}
+
+static int setup_two_few(void **state)
+{
+    return setup_two(state, (struct apiserver_options){.reads_max = 40, .mutations_max = 9});
+}
+
+static int setup_two_unfair(void **state)
+{
+    return setup_two(state, (struct apiserver_options){.unfair = true, .reads_max = 2, .mutations_max = 1});
+}
+
+static void second_closed(void *arg) { *(struct apiserver **)arg = NULL; }
+
+static int teardown_two(void **state)
+{
+    struct fixture *f = *state;
+    apiserver_close(second, second_closed, &second);
+    direct_run_ms(&f->d, 100);
+    assert_null(second);
+    (void)teardown(state);
+    fake_siblings_release(&siblings);
+    return 0;
+}
+
+static void call_second(struct fixture *f, struct caller *r, const char *user, const char *line)
+{
+    struct apiserver *first = f->api;
+    f->api = second;
+    call(f, r, user, line);
+    f->api = first;
+}
+
+static void abandon(struct fixture *f, struct caller *r)
+{
+    r->c.x.gone(&r->c.x);
+    r->c.ended = true;
+    direct_run_ms(&f->d, 10);
+}
+
+/* Lists time out 10 s after they got their seat. */
+static void a_freed_seat_goes_to_the_other_process(void **state)
+{
+    struct fixture *f = *state;
+    struct caller r[3] = {{.c = {.status = 0}}};
+    make_narrow(f, 5);
+    hold(f);
+    call(f, &r[0], "jane", "GET " MAPS);
+    call(f, &r[1], "jane", "GET " MAPS);
+    call_second(f, &r[2], "jane", "GET " MAPS);
+    direct_run_ms(&f->d, 2000);
+    abandon(f, &r[0]);
+    direct_run_ms(&f->d, 9000);
+    assert_false(r[1].c.answered || r[2].c.answered);
+    direct_run_ms(&f->d, 2000);
+    assert_false(r[1].c.answered);
+    assert_int_equal(r[2].c.status, 503);
+    f->d.mute = false;
+    for (size_t i = 0; i < ARRAY_LEN(r); i++)
+        hang_up(&r[i]);
+}
+
+static void the_two_limits_hold_for_both_processes(void **state)
+{
+    struct fixture *f = *state;
+    struct caller r[4] = {{.c = {.status = 0}}};
+    hold(f);
+    call(f, &r[0], "jane", "GET " MAPS);
+    call(f, &r[1], "joe", "GET " MAPS);
+    call_second(f, &r[2], "jane", "GET " MAPS "/unheard-of");
+    assert_int_equal(r[2].c.status, 429);
+    abandon(f, &r[0]);
+    call_second(f, &r[3], "jane", "GET " MAPS "/unheard-of");
+    assert_int_equal(r[3].c.status, 200);
+    f->d.mute = false;
+    for (size_t i = 0; i < ARRAY_LEN(r); i++)
+        hang_up(&r[i]);
+}
+
+/* The first process reports once, and is then stuck. The last scrape is in progress when the server closes. */
+static void a_scrape_waits_for_a_stuck_process_only_briefly(void **state)
+{
+    struct fixture *f = *state;
+    static struct caller r[3];
+    assert_int_equal(ask(f, "DELETE " MAPS "/nobody", "", NULL, NULL), 404);
+    call_second(f, &r[0], "jane", "GET /metrics");
+    assert_false(r[0].c.answered);
+    apiserver_wake(f->api);
+    direct_run_ms(&f->d, 20);
+    assert_non_null(strstr(r[0].c.answer.data, "\napiserver_unresponsive_processes 1\n"));
+    call_second(f, &r[1], "jane", "GET /metrics");
+    direct_run_ms(&f->d, 2100);
+    assert_non_null(strstr(r[1].c.answer.data, "\napiserver_unresponsive_processes 2\n"));
+    assert_non_null(strstr(r[1].c.answer.data, "\napiserver_requests_total{verb=\"delete\",code=\"404\"} 1\n"));
+    call_second(f, &r[2], "jane", "GET /metrics");
+    for (size_t i = 0; i < ARRAY_LEN(r); i++)
+        hang_up(&r[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -350,6 +467,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(late_in_a_turn, setup_few, teardown),
         cmocka_unit_test_setup_teardown(long_lists, setup_few, teardown),
         cmocka_unit_test_setup_teardown(bounds_alone, setup_unfair, teardown),
+        cmocka_unit_test_setup_teardown(a_freed_seat_goes_to_the_other_process, setup_two_few, teardown_two),
+        cmocka_unit_test_setup_teardown(the_two_limits_hold_for_both_processes, setup_two_unfair, teardown_two),
+        cmocka_unit_test_setup_teardown(a_scrape_waits_for_a_stuck_process_only_briefly, setup_two_few, teardown_two),
     };
     return RUN_TESTS(tests);
 }

@@ -3,9 +3,11 @@
 #include "tests/test.h"
 
 #include "common/uv/http_server_parts.h"
+#include "common/ledger.h"
 #include "common/mem.h"
 #include "tests/sim/raw_http2.h"
 #include "tests/sim/whole_store.h"
+#include "tests/support/fake_siblings.h"
 
 #define KIB ((size_t)1024)
 #define BODIES_BYTES (256 * KIB)
@@ -274,6 +276,25 @@ static void flood_with(struct fixture *f, const char *path)
 static void a_flood_of_watches_displaces_its_own_connections(void **state) { flood_with(*state, "/a/watch"); }
 static void so_does_a_flood_of_silent_connections(void **state) { flood_with(*state, NULL); }
 
+/* A flood has nearly all of its connections in another process. */
+static void connections_of_other_processes_count(void **state)
+{
+    struct fixture *f = *state;
+    struct fake_siblings siblings;
+    fake_siblings_init(&siblings);
+    f->server.connection_board = siblings_board(&siblings.views[0], "connections");
+    f->server.connection_shares.board = siblings_board(&siblings.views[0], "shares");
+    ledger_add(siblings_board(&siblings.views[1], "connections"), SLICE(""), CONNECTIONS - 4);
+    ledger_add(siblings_board(&siblings.views[1], "shares"), SLICE("a"), CONNECTIONS - 4);
+    for (int i = 0; i < 4; i++)
+        assert_int_equal(post(f, client_new(f), i == 0 ? "/b" : "/a/watch", "", 0, 0), 200);
+    assert_false(f->clients[0].closed);
+    assert_true(f->clients[1].closed);
+    assert_int_equal(ledger_used_elsewhere(siblings_board(&siblings.views[1], "connections")), 3);
+    f->server.connection_board = f->server.connection_shares.board = NULL;
+    fake_siblings_release(&siblings);
+}
+
 /* --- HTTP/2 --- */
 
 static void flush_2(struct fixture *f, struct raw_http2 *c)
@@ -342,6 +363,7 @@ int main(void)
         CASE(a_caller_gets_half_of_the_bodies),      CASE(a_connection_is_identified_once_for_each_credential),
         CASE(a_caller_gets_half_of_the_tunnels),     CASE(a_flood_of_watches_displaces_its_own_connections),
         CASE(so_does_a_flood_of_silent_connections), CASE(the_same_over_http2),
+        CASE(connections_of_other_processes_count),
     };
     return RUN_TESTS(tests);
 }
