@@ -10,7 +10,7 @@ struct controllers {
     struct env *env;
     struct kube_client *client;
     struct leader *leader;
-    struct controller_runtime *runtime; /* while it leads */
+    struct controller_runtime *runtime; /* while it leads or stands by */
     struct buf root_ca;
     struct signer signer;
     struct address_pool pool;
@@ -29,14 +29,17 @@ static void tick(struct timer *t)
     loop_timer_start(&c->env->loop, t, beat_delay_ms(&c->env->clock, CONTROLLER_TICK_MS, 0));
 }
 
-static void *start(void *arg)
+static void *new_runtime(struct controllers *c, bool stands_by)
 {
-    struct controllers *c = arg;
     c->runtime = controller_runtime_new(c->env, &(struct controller_runtime_options){
-        .client = c->client, .clock = c->clock, .root_ca = buf_slice(&c->root_ca), .signer = c->signs ? &c->signer : NULL,
+        .client = c->client, .stands_by = stands_by, .clock = c->clock, .root_ca = buf_slice(&c->root_ca), .signer = c->signs ? &c->signer : NULL,
         .pool = c->balances ? &c->pool : NULL, .pod_networks = c->gives_networks ? &c->pod_networks : NULL, .finished_pods = c->finished_pods});
     return c;
 }
+
+static void *start(void *arg) { return new_runtime(arg, false); }
+static void *stand_by(void *arg) { return new_runtime(arg, true); }
+static void promote(void *session, uint64_t version) { controller_runtime_promote(((struct controllers *)session)->runtime, version); }
 
 static void close_runtime(void *session, void (*closed)(void *arg), void *arg)
 {
@@ -69,6 +72,8 @@ struct controllers *controllers_new(struct env *env, const struct controllers_op
         .renew_ms = o->renew_ms,
         .retry_ms = o->retry_ms,
         .start = start,
+        .stand_by = stand_by,
+        .promote = promote,
         .close = close_runtime,
         .arg = c,
     };
@@ -92,9 +97,8 @@ bool controllers_leads(const struct controllers *c) { return leader_leads(c->lea
 
 void controllers_metrics(const struct controllers *c, struct buf *out)
 {
-    buf_printf(out, "# TYPE leader_election_master_status gauge\nleader_election_master_status{name=\"kube-controller-manager\"} %d\n",
-               controllers_leads(c));
-    if (c->runtime != NULL)
+    leader_metrics(c->leader, out);
+    if (controllers_leads(c))
         controller_runtime_metrics(c->runtime, out);
 }
 

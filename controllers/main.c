@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/client/multiplex.h"
 #include "common/kube/client/process.h"
 #include "common/crypto/tls.h"
 #include "common/uv/uv_seed.h"
@@ -22,6 +23,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     struct address_pool pool;
     bool signs = c->signing_certificate != NULL || c->signing_key != NULL;
     struct pod_networks pods;
+    kube_client_multiplex(p->client); /* a takeover restarts every watch, and must not wait for as many handshakes */
     int code = p->ca == NULL ? 0 : tls_read_pem(p->ca, &ca, reterr);
     if (code == 0 && signs)
         code = signer_init(&signer, c->signing_certificate, c->signing_key, c->signing_duration, reterr);

@@ -1,5 +1,6 @@
 #include "common/base.h"
 
+#include "common/kube/client/multiplex.h"
 #include "common/kube/client/process.h"
 #include "common/text_file.h"
 #include "common/uv/uv_seed.h"
@@ -28,6 +29,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     const int code = me->config_file == NULL ? 0 : read_config(me, reterr);
     if (code != 0)
         return code;
+    kube_client_multiplex(p->client); /* a takeover restarts every watch, and must not wait for as many handshakes */
     me->scheduler = scheduler_new(p->env, &(struct scheduler_options){
                                               .client = p->client,
                                               .identity = p->identity,

@@ -12,7 +12,7 @@ struct scheduler {
     const struct scheduler_config *config;
     struct scheduler_config defaults;
     struct leader *leader;
-    struct scheduler_session *session; /* while it leads */
+    struct scheduler_session *session; /* while it leads or stands by */
     struct closing close;
 };
 
@@ -22,6 +22,15 @@ static void *start(void *arg)
     s->session = scheduler_session_new(s->env, s->client, s->config);
     return s;
 }
+
+static void *stand_by(void *arg)
+{
+    struct scheduler *s = arg;
+    s->session = scheduler_session_new_standby(s->env, s->client, s->config);
+    return s;
+}
+
+static void promote(void *arg, uint64_t version) { scheduler_session_promote(((struct scheduler *)arg)->session, version); }
 
 static void close_session(void *arg, void (*closed)(void *arg), void *closed_arg)
 {
@@ -45,6 +54,8 @@ struct scheduler *scheduler_new(struct env *env, const struct scheduler_options 
         .renew_ms = o->renew_ms,
         .retry_ms = o->retry_ms,
         .start = start,
+        .stand_by = stand_by,
+        .promote = promote,
         .close = close_session,
         .arg = s,
     };
@@ -56,10 +67,8 @@ bool scheduler_leads(const struct scheduler *s) { return leader_leads(s->leader)
 
 void scheduler_metrics(const struct scheduler *s, struct buf *out)
 {
-    buf_printf(out,
-               "# TYPE leader_election_master_status gauge\nleader_election_master_status{name=\"kube-scheduler\"} %d\n",
-               scheduler_leads(s));
-    if (s->session != NULL)
+    leader_metrics(s->leader, out);
+    if (scheduler_leads(s))
         scheduler_session_metrics(s->session, out);
 }
 

@@ -11,6 +11,7 @@
 #include "apiserver/cluster/bootstrap_objects.h"
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/cluster/release.h"
+#include "apiserver/cluster/roll_call.h"
 #include "apiserver/cluster/self.h"
 #include "apiserver/request/request.h"
 #include "common/env/beat.h"
@@ -57,6 +58,7 @@ struct masters {
     enum masters_step step;
     struct timer timer;
     struct self_call call;
+    struct roll_calls roll_calls;
     struct beat *beat; /* under way, or NULL */
     struct master seen[MASTERS_MAX];
     size_t seen_count;
@@ -86,8 +88,11 @@ void masters_free(struct masters *m)
     if (m == NULL)
         return;
     self_release(&m->call);
+    roll_calls_release(&m->roll_calls);
     mem_free(m);
 }
+
+struct roll_calls *masters_roll_calls(const struct apiserver *a) { return a->masters == NULL ? NULL : &a->masters->roll_calls; }
 
 static int by_address(const void *a, const void *b)
 {
@@ -117,7 +122,10 @@ static void judge_silence(struct masters *m, uint64_t now)
 {
     for (size_t i = 0; i < m->seen_count; i++) {
         struct master *seen = &m->seen[i];
+        const bool was_alive = seen->alive;
         seen->alive = now - seen->changed_ms < MASTER_SILENCE_MS || strcmp(seen->address, m->address) == 0;
+        for (size_t n = 0; was_alive && !seen->alive && n < ROLL_CALL_LEASES; n++)
+            roll_call_start(&m->roll_calls.of[n]); /* a standby may have run on its host */
     }
     qsort(m->seen, m->seen_count, sizeof m->seen[0], by_address);
 }
@@ -359,6 +367,7 @@ void masters_start(struct apiserver *a)
     ip_print(&own, m->address);
     m->port = (int)strtol(strrchr(a->advertise, ':') + 1, NULL, 10);
     self_init(&m->call, a, masters_answered);
+    roll_calls_init(&m->roll_calls, a);
     timer_init(&m->timer, masters_beat);
     a->masters = m;
     loop_timer_start(&a->env->loop, &m->timer, 0);

@@ -7,6 +7,7 @@
 #include "common/base.h"
 
 #include "apiserver/cache/fanout.h"
+#include "apiserver/cluster/roll_call.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/flow/shares.h"
 #include "apiserver/read/heartbeat.h"
@@ -35,6 +36,8 @@ struct watch_stream {
     struct buf namespace;            /* of the selection, once the request's head is gone */
     bool live, bookmarks, described; /* described: a Table's columns were sent */
     bool over_socket;
+    bool catches_up;                 /* a bookmark is due once all that preceded the request is sent */
+    struct roll_call *roll_call;     /* started if the client leaves; NULL: none */
     bool from_now;                   /* begins at the newest revision, or at the one of the initial events */
     bool initial_events;             /* begins with what is there */
     bool tells_end;                  /* and tells, with a bookmark, when that was all (KEP-3157) */
@@ -59,6 +62,8 @@ void watch_stream_free(struct watch_stream *w)
     for (size_t i = w->initial_next; i < w->initial_count; i++)
         cached_unref(w->initial[i]);
     mem_free(w->initial);
+    if (w->live && w->roll_call != NULL)
+        roll_call_start(w->roll_call);
     heartbeat_stop(&w->heartbeat);
     selection_release(&w->selection);
     fair_leave(&w->terms);
@@ -233,6 +238,7 @@ static void finish(struct watch_stream *w)
     loop_timer_stop(loop, &w->bookmark);
     watch_cache_leave(&w->watcher);
     fanout_leave(&w->member);
+    w->roll_call = NULL;
     request_end_stream(w->request, true);
 }
 
@@ -343,6 +349,10 @@ static void pump_live(struct watch_stream *w)
         if (lost) {
             cut(w, FELL_BEHIND);
             return;
+        }
+        if (e == NULL && w->catches_up) {
+            w->catches_up = false;
+            send_progress(w);
         }
         if (e == NULL)
             return;
@@ -603,6 +613,7 @@ static int parameters(struct api_request *r, struct watch_stream *w)
     w->from_now = w->revision == 0 || sends;
     w->initial_events = given ? sends : w->revision == 0;
     w->bookmarks = query_bool(r->x->request.query, "allowWatchBookmarks");
+    w->catches_up = query_bool(r->x->request.query, "catchUp");
     return code;
 }
 
@@ -663,7 +674,8 @@ void watch_begin(struct api_request *r)
         return;
     }
     watch_cache_demand(c, w->from_now ? 0 : w->revision);
-    if (w->from_now && w->revision == 0 && !any)
+    w->roll_call = roll_call_of_watch(r, &w->selection);
+    if ((w->from_now && w->revision == 0 && !any) || (w->catches_up && !w->from_now))
         request_wait_fresh(r, c, begin);
     else if (w->from_now && w->revision > 0)
         request_wait(r, c, w->revision, FUTURE_WAIT_MS, begin);

@@ -1,10 +1,14 @@
 /* A controller starts when the caches that it needs are filled: then it looks at every object once, a share of each
- * loop turn, and from then on at what changes. */
+ * loop turn, and from then on at what changes.
+ *
+ * A standby only fills the caches of the built-in resources. After its promotion, a controller starts when its caches
+ * have caught up, and looks at the latest changes before all others. */
 #include "common/base.h"
 
 #include "common/closing.h"
 #include "common/env/beat.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
 #include "common/list.h"
@@ -19,6 +23,7 @@
 #include "controllers/engine/metadata_stream.h"
 #include "controllers/engine/discovery.h"
 #include "controllers/engine/poll.h"
+#include "controllers/engine/recent.h"
 #include "controllers/framework/resource.h"
 #include "controllers/engine/runtime.h"
 #include "controllers/framework/shared.h"
@@ -43,7 +48,9 @@
 #define SCALES_MAX 1024 /* read in one round */
 #define EXTRA_BEGIN_MS 10 /* the same, of resources that were discovered: there may be a thousand */
 #define LOOKED_PER_MS 10 /* objects: the pause between two looks at all of them, while CRDs keep coming */
-#define BEGIN_MS 4       /* between the beginnings of two caches: each has a connection of its own to make */
+#define BEGIN_MS 2       /* between the beginnings of two caches: without HTTP/2, each has a connection of its own to make */
+#define FIRST_LOOK_MS 1000 /* after a promotion, unless all controllers have started: it would slow the catching up */
+#define FIRST_LOOK_SOON_MS 100 /* after they have: the latest changes are dealt with by then */
 #define INTERESTS_MAX 64 /* watches of one resource */
 
 /* The table: one row each. */
@@ -104,6 +111,7 @@ struct runner {
     struct map failures; /* key → those of its last plan, as text; of keys whose last one went well there is none */
     size_t missing; /* caches that it needs and that are not filled */
     bool started;
+    uint64_t recent_at;  /* the recent changes before it are still to be looked at */
     size_t resource, at; /* where its look at every object is; watched_count(): at its end */
     struct deferred look;
 };
@@ -120,6 +128,7 @@ struct watched {
     size_t index; /* of resource_at; not of a discovered one */
     struct interest interests[INTERESTS_MAX];
     size_t count;
+    enum { CACHE_UNUSED, CACHE_AWAITED, CACHE_USABLE } state; /* in this term; not of a discovered one */
 };
 
 /* A resource that was discovered. */
@@ -136,7 +145,11 @@ struct controller_runtime {
     struct poll *polls[RESOURCES_MAX];         /* of those that are not watched */
     struct watched watched[RESOURCES_MAX];
     struct runner runners[ARRAY_LEN(controllers_table)];
-    struct resource_discovery *discovery;
+    bool leads;
+    uint64_t term_version; /* a cache is usable when it has reached it */
+    bool postpones;        /* it stands by, or was just promoted: changes go into `recent`, and no look begins */
+    struct recent recent;
+    struct resource_discovery *discovery; /* only while it leads, as is the metadata stream */
     struct metadata_stream *metadata_stream; /* feeds what was discovered */
     size_t replacing; /* caches that hold a part of a new list */
     size_t filling; /* discovered ones whose caches are not filled yet */
@@ -162,7 +175,7 @@ struct job {
 };
 
 /* The table's come first, then the discovered ones. */
-static size_t watched_count(const struct controller_runtime *r) { return resource_cache_count() + resource_discovery_rows(r->discovery)->count; }
+static size_t watched_count(const struct controller_runtime *r) { return resource_cache_count() + (r->leads ? resource_discovery_rows(r->discovery)->count : 0); }
 
 static struct extra *extra_at(const struct controller_runtime *r, size_t index)
 {
@@ -206,8 +219,10 @@ static struct cache *view_cache(const struct view *v, const char *resource)
 static uint64_t view_version(const struct view *v, const char *resource)
 {
     const struct controller_runtime *r = v->impl;
-    const struct informer *i = resource_find(resource) == NULL ? discovered_informer(r, resource) : r->informers[resource_index(resource)];
-    return i == NULL ? 0 : informer_version(i);
+    const bool is_built_in = resource_find(resource) != NULL;
+    const struct informer *i = is_built_in ? r->informers[resource_index(resource)] : discovered_informer(r, resource);
+    const uint64_t version = i == NULL ? 0 : informer_version(i);
+    return is_built_in && version < r->term_version ? 0 : version; /* one that has not caught up counts as not filled */
 }
 
 static void view_owning(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg)
@@ -219,6 +234,8 @@ static void view_owning(const struct view *v, struct slice owner_uid, view_resou
 /* --- changes → keys --- */
 
 static void add_to_queue(void *arg, struct slice key) { workqueue_add(arg, key); }
+
+static void add_unhurried(void *arg, struct slice key) { workqueue_add_unhurried(arg, key); }
 
 static void gather_in_queue(void *arg, struct slice key)
 {
@@ -262,9 +279,18 @@ static void changed(void *arg, struct object *old, struct object *new)
     struct controller_runtime *r = w->runtime;
     if (r->close.begun)
         return;
+    bool moved = old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0 || has_moved(old, new));
+    if (r->postpones && w->index < resource_cache_count() && informer_synced(r->informers[w->index])) {
+        const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+        if (moved)
+            recent_add(&r->recent, w->index, old, now_ms);
+        if (new != NULL)
+            recent_add(&r->recent, w->index, new, now_ms);
+    }
+    if (!r->leads)
+        return;
     if (strcmp(w->resource->name, DEFINITIONS) == 0 || strcmp(w->resource->name, API_SERVICES) == 0)
         resource_discovery_refresh(r->discovery);
-    bool moved = old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0 || has_moved(old, new));
     for (size_t n = 0; n < w->count; n++) {
         const struct interest *i = &w->interests[n];
         if (!i->runner->started ||
@@ -341,12 +367,34 @@ static void begin_following(void *arg)
 
 /* --- a look at every object --- */
 
+/* The newest first. False: the time slice is over. */
+static bool look_at_recent(struct runner *runner, const struct share *share)
+{
+    struct controller_runtime *r = runner->runtime;
+    for (const struct recent_change *c; (c = recent_before(&r->recent, &runner->recent_at)) != NULL;) {
+        const struct watched *w = &r->watched[c->resource];
+        bool watches = false;
+        for (size_t n = 0; n < w->count; n++)
+            if (w->interests[n].runner == runner) {
+                tell(r, &w->interests[n], w->resource, c->object);
+                watches = true;
+            }
+        if (watches && share_is_over(share))
+            return false;
+    }
+    return true;
+}
+
 static void look_at_all(struct deferred *d)
 {
     struct runner *runner = container_of(d, struct runner, look);
     struct controller_runtime *r = runner->runtime;
     struct share share = share_begin(r->env);
-    for (; runner->resource < watched_count(r); runner->resource++, runner->at = 0) {
+    if (!look_at_recent(runner, &share)) {
+        loop_defer(&r->env->loop, &runner->look);
+        return;
+    }
+    for (; !r->postpones && runner->resource < watched_count(r); runner->resource++, runner->at = 0) {
         const struct watched *w = watched_at(r, runner->resource);
         const struct informer *cache = informer_at(r, runner->resource);
         struct map_entry *e;
@@ -357,7 +405,7 @@ static void look_at_all(struct deferred *d)
         while (watches && (e = map_next(informer_objects(cache), &runner->at)) != NULL) {
             for (size_t n = 0; n < w->count; n++)
                 if (w->interests[n].runner == runner)
-                    tell(r, &w->interests[n], w->resource, e->value);
+                    add_keys(&r->view, w->interests[n].watch, w->resource, e->value, (struct controller_adder){add_unhurried, runner->queue});
             if (share_is_over(&share)) {
                 loop_defer(&r->env->loop, &runner->look);
                 return;
@@ -375,6 +423,7 @@ static void begin_look(struct runner *runner)
 static void resync(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, resync);
+    r->postpones = !r->leads;
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
         if (r->runners[i].started)
             begin_look(&r->runners[i]);
@@ -387,6 +436,7 @@ static void tick(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, tick);
     (void)steady_clock_ms(&r->timeline.clock, &r->env->clock); /* for its state */
+    recent_expire(&r->recent, clock_monotonic_ms(&r->env->clock));
     if (r->jumps != r->timeline.clock.jumps) {
         log_warn(r->env->log, "the host's clock has jumped, and the controllers follow it", "jumps=%u", r->timeline.clock.jumps);
         r->jumps = r->timeline.clock.jumps;
@@ -400,13 +450,17 @@ static void start_runner(struct runner *runner)
     struct controller_runtime *r = runner->runtime;
     size_t started = 0;
     runner->started = true;
+    runner->recent_at = r->recent.end;
     workqueue_pause(runner->queue, r->replacing > 0);
     begin_look(runner);
     for (size_t i = 0; i < ARRAY_LEN(controllers_table); i++)
         started += r->runners[i].started;
     log_debug(r->env->log, "controller starts", "controller=%s", runner->controller->name);
-    if (started == ARRAY_LEN(controllers_table))
-        log_info(r->env->log, "caches are synced, all controllers are running", "controllers=%zu", started);
+    if (started < ARRAY_LEN(controllers_table))
+        return;
+    log_info(r->env->log, "caches are synced, all controllers are running", "controllers=%zu", started);
+    if (r->postpones)
+        loop_timer_start(&r->env->loop, &r->resync, FIRST_LOOK_SOON_MS);
 }
 
 /* All masters have been upgraded, so other resources are new as well. */
@@ -419,21 +473,30 @@ static void appeared(const struct watched *w)
     executor_caches_moved(w->runtime->executor);
 }
 
-/* Also when the resource is not served: no controller waits for it then. */
-static void synced(void *arg)
+/* The cache has caught up. Also when the resource is not served: no controller waits for it then. */
+static void usable(void *arg)
 {
-    const struct watched *w = arg;
-    const struct informer *cache = w->runtime->informers[w->index];
-    if (informer_is_absent(cache) && informer_synced(cache)) {
+    struct watched *w = arg;
+    if (w->state == CACHE_USABLE && informer_synced(w->runtime->informers[w->index]))
         appeared(w);
+    if (w->state != CACHE_AWAITED)
         return;
-    }
+    w->state = CACHE_USABLE;
     for (size_t n = 0; n < w->count; n++) {
         struct runner *runner = w->interests[n].runner;
         if (!w->interests[n].watch->spare && --runner->missing == 0)
             start_runner(runner);
     }
     executor_caches_moved(w->runtime->executor);
+}
+
+static void await_cache(struct controller_runtime *r, size_t index)
+{
+    struct informer *cache = r->informers[index];
+    r->watched[index].state = CACHE_AWAITED;
+    if (informer_is_absent(cache) && !informer_synced(cache))
+        usable(&r->watched[index]);
+    informer_catch_up(cache, r->term_version, usable);
 }
 
 static void replacing(void *arg, bool begins)
@@ -592,9 +655,8 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .selects = resource->seen->selects,
         .reduce = resource->seen->reduce,
         .changed = changed,
-        .synced = synced,
         .replacing = replacing,
-        .absent = resource->seen->late ? synced : NULL,
+        .absent = resource->seen->late ? usable : NULL,
         .references = resource->seen->references,
         .arg = &r->watched[index],
     };
@@ -753,20 +815,34 @@ static void start_poll(struct controller_runtime *r, size_t index)
     r->polls[index] = poll_new(r->env, r->client, &o);
 }
 
+/* Starts the resource's cache, and its catching up if this process leads. False: there was nothing to do. */
+static bool begin_cache(struct controller_runtime *r, size_t index)
+{
+    if (resource_at(index)->seen == NULL)
+        return false;
+    if (!resource_is_stored(resource_at(index))) {
+        if (r->leads)
+            start_poll(r, index);
+        return false;
+    }
+    const bool is_new = r->informers[index] == NULL, awaits = r->leads && r->watched[index].state == CACHE_UNUSED;
+    if (is_new)
+        start_informer(r, index);
+    if (awaits)
+        await_cache(r, index);
+    return is_new || awaits;
+}
+
 static void begin_next(struct timer *t)
 {
     struct controller_runtime *r = container_of(t, struct controller_runtime, begin);
-    if (r->informers[resource_index("pods")] == NULL) /* first, because their list is the longest */
-        start_informer(r, resource_index("pods"));
-    while (r->begun < resource_cache_count() && (resource_at(r->begun)->seen == NULL || r->informers[r->begun] != NULL))
-        r->begun++;
-    if (r->begun == resource_cache_count()) {
+    bool began = begin_cache(r, resource_index("pods")); /* first, because their list is the longest */
+    while (!began && r->begun < resource_cache_count())
+        began = begin_cache(r, r->begun++);
+    if (began)
+        loop_timer_start(&r->env->loop, &r->begin, BEGIN_MS);
+    else if (r->leads)
         begin_extra(r);
-        return;
-    }
-    (resource_is_stored(resource_at(r->begun)) ? start_informer : start_poll)(r, r->begun);
-    r->begun++;
-    loop_timer_start(&r->env->loop, &r->begin, BEGIN_MS);
 }
 
 static void runtime_free(struct deferred *d)
@@ -779,8 +855,31 @@ static void runtime_free(struct deferred *d)
     executor_free(r->executor);
     timeline_release(&r->timeline);
     dependents_release(&r->dependents);
-    resource_discovery_free(r->discovery);
+    recent_release(&r->recent);
+    if (r->leads)
+        resource_discovery_free(r->discovery);
     closing_free(r->close, r);
+}
+
+/* Discovered resources are listed only now, so they need no catching up. */
+static void begin_term(struct controller_runtime *r, uint64_t version)
+{
+    ASSERT(!r->leads);
+    r->leads = true;
+    r->term_version = version;
+    r->timeline.term_us = (int64_t)clock_monotonic_ms(&r->env->clock) * 1000;
+    r->discovery = resource_discovery_new(r->env, r->client, &(struct resource_discovery_hooks){.added = resource_added, .removed = resource_removed, .arg = r});
+    r->view.resources = &resource_discovery_rows(r->discovery)->resources; /* also of groups whose server is away */
+    r->metadata_stream = metadata_stream_new(r->client);
+    r->informers_open += 2;
+    r->begun = 0;
+    loop_timer_start(&r->env->loop, &r->begin, 0);
+}
+
+void controller_runtime_promote(struct controller_runtime *r, uint64_t version)
+{
+    begin_term(r, version);
+    loop_timer_start(&r->env->loop, &r->resync, FIRST_LOOK_MS);
 }
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o)
@@ -814,13 +913,12 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
         for (size_t n = 0; resource_at(i)->seen != NULL && n < ARRAY_LEN(controllers_table); n++)
             find_interests(&r->runners[n], &r->watched[i]);
     }
-    r->discovery = resource_discovery_new(env, o->client, &(struct resource_discovery_hooks){.added = resource_added, .removed = resource_removed, .arg = r});
-    r->view.resources = &resource_discovery_rows(r->discovery)->resources; /* also of groups whose server is away */
-    r->metadata_stream = metadata_stream_new(o->client);
-    r->informers_open += 2;
     timer_init(&r->begin, begin_next);
     loop_timer_start(&env->loop, &r->begin, 0);
     loop_timer_start(&env->loop, &r->resync, RESYNC_MS);
+    r->postpones = o->stands_by;
+    if (!o->stands_by)
+        begin_term(r, 0); /* its lists are newer than the term */
     return r;
 }
 
@@ -852,10 +950,12 @@ void controller_runtime_close(struct controller_runtime *r, void (*closed)(void 
         loop_undefer(&r->env->loop, &r->runners[i].look);
     }
     executor_stop(r->executor);
-    for (size_t i = 0; i < resource_discovery_rows(r->discovery)->count; i++)
-        resource_removed(r, resource_discovery_rows(r->discovery)->list[i]);
-    resource_discovery_close(r->discovery, part_closed, r);
-    metadata_stream_close(r->metadata_stream, part_closed, r);
+    if (r->leads) {
+        for (size_t i = 0; i < resource_discovery_rows(r->discovery)->count; i++)
+            resource_removed(r, resource_discovery_rows(r->discovery)->list[i]);
+        resource_discovery_close(r->discovery, part_closed, r);
+        metadata_stream_close(r->metadata_stream, part_closed, r);
+    }
     for (size_t i = 0; i < resource_cache_count(); i++) {
         if (r->informers[i] != NULL)
             informer_close(r->informers[i], part_closed, r);

@@ -1,4 +1,5 @@
-/* Runs the table of controllers: caches, a queue per controller, plans carried out. Exists while this process leads. */
+/* Runs the table of controllers: caches, a queue per controller, plans carried out. Exists while this process leads
+ * or stands by. */
 #ifndef CONTROLLERS_RUNTIME_H
 #define CONTROLLERS_RUNTIME_H
 
@@ -25,11 +26,14 @@ struct controller_runtime_options {
     const struct pod_networks *pod_networks; /* NULL: nodes bring the addresses of their pods */
     int64_t finished_pods;                   /* how many stay; 0: 12 500 */
     struct steady_clock clock;               /* as the process has read it so far */
+    bool stands_by;                          /* it only fills its caches, until controller_runtime_promote */
 };
 
 const struct controller *controller_at(size_t index); /* of the table; NULL past its end */
 
 struct controller_runtime *controller_runtime_new(struct env *env, const struct controller_runtime_options *o);
+/* Each controller starts when its caches have every change up to `version`. */
+void controller_runtime_promote(struct controller_runtime *r, uint64_t version);
 void controller_runtime_trust(struct controller_runtime *r, struct slice root_ca); /* and looks at every object again */
 /* Appends a line for each key for which a resync would write something or set a timer, although no change has queued it. That is
  * a fault in a controller's watches. It changes nothing, and takes as long as a resync: the simulations call it. */

@@ -22,10 +22,13 @@ void timeline_sweep(struct timeline *t)
     t->sightings = (struct map){0};
 }
 
-int64_t view_seen_us(const struct view *v, const struct object *o)
+int64_t view_sighting_us(const struct view *v, int64_t monotonic_us)
 {
-    return o->seen_us + v->timeline->clock.offset_ms * 1000;
+    const struct timeline *t = v->timeline;
+    return (t->term_us != 0 ? MAX(monotonic_us, t->term_us) : monotonic_us) + t->clock.offset_ms * 1000;
 }
+
+int64_t view_seen_us(const struct view *v, const struct object *o) { return view_sighting_us(v, o->seen_us); }
 
 bool view_is_future(const struct view *v, int64_t time_us) { return time_us > v->wall_us + STEADY_STEP_MS * 1000; }
 

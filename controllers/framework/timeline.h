@@ -13,6 +13,7 @@ struct view;
 /* Zero-initialised is ready for use. */
 struct timeline {
     struct steady_clock clock;
+    int64_t term_us; /* when this process began to lead, by the monotonic clock */
     /* An object's uid and a future time in it → when that was first seen, by the monotonic clock. */
     struct map sightings, older_sightings;
 };
@@ -20,8 +21,10 @@ struct timeline {
 void timeline_release(struct timeline *t);
 void timeline_sweep(struct timeline *t); /* forgets the sightings that were not needed since the last sweep */
 
-int64_t view_seen_us(const struct view *v, const struct object *o); /* when the cache got this version */
-bool view_is_future(const struct view *v, int64_t time_us);         /* by more than clocks usually differ */
+/* When the cache got this version, but not before the term began: a standby may have been cut off, or the store down. */
+int64_t view_seen_us(const struct view *v, const struct object *o);
+int64_t view_sighting_us(const struct view *v, int64_t monotonic_us); /* the same for any time that a cache has noted */
+bool view_is_future(const struct view *v, int64_t time_us);           /* by more than clocks usually differ */
 /* When something happened that `o` records at `time_us`. Time that the clock has skipped does not count as its age.
  * A future time counts from when it was first seen. */
 int64_t view_since_us(const struct view *v, const struct object *o, int64_t time_us);

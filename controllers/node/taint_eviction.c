@@ -33,7 +33,7 @@ static int64_t tainted_us(const struct view *v, const struct object *node, const
     int64_t us;
     if (time_parse(json_string_at(taint, "timeAdded"), &us) == 0)
         return view_since_us(v, node, us);
-    return view_seen_us(v, node) - (node->seen_us - object_taint_since(node, taint));
+    return view_sighting_us(v, object_taint_since(node, taint));
 }
 
 /* When the pod has to go because of one taint: INT64_MAX never, else a wall time in µs. */

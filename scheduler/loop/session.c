@@ -3,6 +3,7 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/workqueue.h"
 #include "common/kube/resource_claim.h"
 #include "common/mem.h"
@@ -43,6 +44,8 @@ struct scheduler_session {
     struct scheduler_metrics metrics;
     struct timer wake, flush;
     uint64_t quiet_until_ms; /* for warn_of_overrun */
+    bool leads;
+    uint64_t term_version; /* the caches must have reached it before the first decision */
     size_t informers_open;
     size_t replacing; /* caches that hold a part of a new list */
     struct deferred closed_turn;
@@ -369,9 +372,19 @@ static bool asks_anew(const struct object *old, const struct object *new)
 /* What is needed of a pod with a node is in the snapshot. */
 static bool has_node(const struct object *pod) { return pod->node.size > 0; }
 
+/* A standby hands out no key, so those of the pods that the leader has dealt with would pile up. */
+static void unqueue(struct scheduler_session *s, struct slice key)
+{
+    if (s->leads)
+        return;
+    workqueue_remove(s->queue, key);
+    scheduler_metrics_forget(&s->metrics, key);
+}
+
 static void pod_gone(void *arg, struct slice key)
 {
     struct scheduler_session *s = arg;
+    unqueue(s, key);
     const size_t taken = s->snapshot.placed.size;
     snapshot_remove_pod(&s->snapshot, key);
     forget(s, key, NULL);
@@ -414,7 +427,9 @@ static void pod_changed(void *arg, struct object *old, struct object *new)
     s->backlog.room |= s->snapshot.placed.size < taken || (is_resized(old) && !is_resized(new));
     if (s->backlog.room || s->backlog.pods_came)
         wake_soon(s);
-    if (!has_node(new) && asks_anew(old, new)) {
+    if (has_node(new)) {
+        unqueue(s, slice_str(new->key));
+    } else if (asks_anew(old, new)) {
         scheduler_metrics_queued(&s->metrics, slice_str(new->key), now_ns(s));
         workqueue_rank(s->queue, slice_str(new->key), priority_of(new));
         workqueue_add(s->queue, slice_str(new->key));
@@ -529,14 +544,16 @@ static void device_slice_changed(void *arg, struct object *old, struct object *n
     wake_soon(s);
 }
 
-/* A cache is filled, or its resource is not served. Devices are allocated only when all allocations are known. */
+/* A cache is up to date, or its resource is not served. Devices are allocated only when all allocations are known. */
 static void synced(void *arg)
 {
     struct scheduler_session *s = arg;
-    bool ready = true, served = true;
+    bool ready = s->leads, served = true;
     for (size_t i = 0; i < INFORMERS; i++) {
-        ready &= informer_synced(s->informers[i]) || informer_is_absent(s->informers[i]);
-        served &= informer_synced(s->informers[i]);
+        const struct informer *cache = s->informers[i];
+        const bool is_current = informer_synced(cache) && informer_version(cache) >= s->term_version;
+        ready &= is_current || (informer_is_absent(cache) && !informer_synced(cache));
+        served &= is_current;
     }
     s->snapshot.devices.served = served;
     if (!ready)
@@ -602,7 +619,6 @@ static void start_informers(struct scheduler_session *s)
     for (size_t i = 0; i < INFORMERS; i++) {
         struct informer_options o = all[i];
         o.newest = true;
-        o.synced = synced;
         o.replacing = replacing;
         o.arg = s;
         s->informers[i] = informer_new(s->client, &o);
@@ -617,8 +633,8 @@ static void start_informers(struct scheduler_session *s)
     s->snapshot.devices.claims = informer_objects(s->informers[DEVICE_CLAIMS]);
 }
 
-struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
-                                                const struct scheduler_config *config)
+struct scheduler_session *scheduler_session_new_standby(struct env *env, struct kube_client *client,
+                                                        const struct scheduler_config *config)
 {
     struct scheduler_session *s = NEW(struct scheduler_session);
     s->env = env;
@@ -650,6 +666,23 @@ struct scheduler_session *scheduler_session_new(struct env *env, struct kube_cli
     workqueue_pause(s->queue, true);
     start_informers(s);
     loop_timer_start(&env->loop, &s->flush, SCHEDULER_FLUSH_MS);
+    return s;
+}
+
+void scheduler_session_promote(struct scheduler_session *s, uint64_t version)
+{
+    ASSERT(!s->leads);
+    s->leads = true;
+    s->term_version = version;
+    for (size_t i = 0; i < INFORMERS; i++)
+        informer_catch_up(s->informers[i], version, synced);
+}
+
+struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
+                                                const struct scheduler_config *config)
+{
+    struct scheduler_session *s = scheduler_session_new_standby(env, client, config);
+    scheduler_session_promote(s, 0); /* its lists are newer than the term */
     return s;
 }
 

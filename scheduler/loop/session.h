@@ -13,6 +13,11 @@ struct scheduler_session;
 /* `config` outlives it. */
 struct scheduler_session *scheduler_session_new(struct env *env, struct kube_client *client,
                                                 const struct scheduler_config *config);
+/* It fills its caches and its queue, and writes nothing until it is promoted. */
+struct scheduler_session *scheduler_session_new_standby(struct env *env, struct kube_client *client,
+                                                        const struct scheduler_config *config);
+/* Scheduling starts when all caches have every change up to `version`. */
+void scheduler_session_promote(struct scheduler_session *s, uint64_t version);
 void scheduler_session_metrics(const struct scheduler_session *s, struct buf *out);
 void scheduler_session_close(struct scheduler_session *s, void (*closed)(void *arg), void *arg);
 

@@ -4,23 +4,39 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/env/beat.h"
+#include "common/kube/client/informer.h"
 #include "common/kube/path.h"
+#include "common/kube/standby.h"
 #include "common/mem.h"
 #include "common/saturate.h"
 
+#include <stdlib.h>
+
 #define NEW_CLUSTER_MS 100
+#define ROLL_CALL_MS 400   /* in which a live leader responds, also if it must first resume its watch */
+#define HEAD_START_MS 1000 /* of the standby over the other candidates, for the Lease and for its own place */
 #define BLIND_MS_MAX 20000 /* longer than informers need to move to another server */
 
 /*  looking ──▶ holding (renews every retry_ms) ──▶ looking, when renewals failed for renew_ms or the term is over
  *
  * A term is one holder and one acquireTime. Another process may have led between two terms, so each has its own
- * `started` and `stopped`. */
+ * `started` and `stopped`.
+ *
+ * One of those that look is the standby. It and the holder also watch the Lease: to see a roll call at once, and so that
+ * an API server notices when their process exits. */
 struct elector {
     struct kube_client *client;
     struct env *env;
     struct elector_options options;
     char *path, *cached_path, *collection, *identity;
-    bool leads, busy;
+    bool leads, stands_by, busy;
+    bool hurries;         /* the Lease has changed during the call in flight, so the next look follows at once */
+    bool is_named;        /* the record names us as the standby */
+    uint64_t roll_call_end_ms; /* the holder must have renewed by then; 0: no roll call is open */
+    uint64_t claim_ms;    /* from then on we may take the standby's vacant place; 0: it is not vacant */
+    uint64_t term_version;
+    struct informer *watch; /* NULL unless it leads or stands by */
+    unsigned watches;     /* with those that are closing */
     bool follows; /* another one holds it beyond the next look, which may therefore be served from the cache */
     uint64_t observed_ms; /* monotonic: when the record last changed before our eyes */
     uint64_t sent_ms;
@@ -37,6 +53,50 @@ struct elector {
     struct closing close;
 };
 
+static void end_if_closing(struct elector *e)
+{
+    if (e->close.begun && !e->busy && e->watches == 0)
+        loop_defer(&e->env->loop, &e->closed_turn);
+}
+
+static void watch_closed(void *arg)
+{
+    struct elector *e = arg;
+    e->watches--;
+    end_if_closing(e);
+}
+
+static void lease_changed(void *arg, struct object *old, struct object *new);
+
+static void watch_refused(void *arg) { (void)arg; /* the looks remain */ }
+
+static void update_watch(struct elector *e)
+{
+    const bool wanted = e->options.standing_by != NULL && (e->leads || e->stands_by);
+    if (wanted && e->watch == NULL) {
+        char *selector = mem_printf("metadata.name=%s", e->options.name);
+        e->watches++;
+        e->watch = informer_new(e->client, &(struct informer_options){.path = e->collection, .field_selector = selector, .optional = true,
+                                                                      .changed = lease_changed, .absent = watch_refused, .arg = e});
+        mem_free(selector);
+    } else if (!wanted && e->watch != NULL) {
+        informer_close(e->watch, watch_closed, e);
+        e->watch = NULL;
+    }
+}
+
+static void set_standing_by(struct elector *e, bool stands_by)
+{
+    if (e->stands_by == stands_by)
+        return;
+    e->stands_by = stands_by;
+    if (!e->leads)
+        log_info(e->env->log, stands_by ? "standing by with warm caches" : "no longer standing by", "lease=%s/%s identity=%s",
+                 e->options.namespace, e->options.name, e->identity);
+    update_watch(e);
+    e->options.standing_by(e->options.arg, stands_by);
+}
+
 static void set_leading(struct elector *e, bool leads)
 {
     if (e->leads == leads)
@@ -45,6 +105,7 @@ static void set_leading(struct elector *e, bool leads)
     log_info(e->env->log, leads ? "leading" : "no longer leading", "lease=%s/%s identity=%s", e->options.namespace,
              e->options.name, e->identity);
     e->sighted_ms = clock_monotonic_ms(&e->env->clock);
+    update_watch(e);
     if (leads)
         e->options.started(e->options.arg);
     else
@@ -54,35 +115,33 @@ static void set_leading(struct elector *e, bool leads)
 /* Leads in the term of the Lease that was just written. */
 static void lead(struct elector *e)
 {
-    static const char *const paths[] = {"spec.acquireTime"};
-    struct slice since = {0};
-    if (json_pick(buf_slice(&e->held), paths, 1, &since, NULL) == 0)
-        since = json_unquoted(since);
+    static const char *const paths[] = {"spec.acquireTime", "metadata.resourceVersion"};
+    struct slice v[ARRAY_LEN(paths)];
+    const bool valid = json_pick(buf_slice(&e->held), paths, ARRAY_LEN(paths), v, NULL) == 0;
+    const struct slice since = valid ? json_unquoted(v[0]) : (struct slice){0};
     if (e->leads && slice_is(since, e->since))
         return;
     set_leading(e, false);
+    e->term_version = valid && v[1].size > 2 ? strtoull(v[1].data + 1, NULL, 10) : 0;
+    if (e->term_version == 0)
+        set_standing_by(e, false); /* its caches have nothing to catch up with */
     mem_free(e->since);
     e->since = mem_slice_dup(since);
     kube_client_lead(e->client, e->options.namespace, e->options.name, e->identity, since);
     set_leading(e, true);
+    set_standing_by(e, false);
 }
 
 static void again(struct elector *e, unsigned delay_ms)
 {
     if (!e->close.begun)
-        loop_timer_start(&e->env->loop, &e->next, delay_ms);
+        loop_timer_start(&e->env->loop, &e->next, e->hurries ? 0 : delay_ms);
 }
 
 /* An apiserver that takes a request and is silent leaves time to ask another one. */
 static struct kube_call new_call(struct elector *e, void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
 {
     return (struct kube_call){.done = done, .data = e, .timeout_ms = e->options.renew_ms / 2, .probes = true};
-}
-
-static void end_if_closing(struct elector *e)
-{
-    if (e->close.begun && !e->busy)
-        loop_defer(&e->env->loop, &e->closed_turn);
 }
 
 /* Another one may take the lease soon: stop acting before it does, whatever a call under way is doing. */
@@ -131,6 +190,30 @@ static void set_times(struct elector *e, struct json_doc *d, struct json *spec, 
     json_set_int(d, spec, "leaseDurationSeconds", (int64_t)((e->options.lease_ms + 999) / 1000));
 }
 
+/* Empty if there is none. An acquisition by a patch leaves the annotation, which then names the holder. */
+static struct slice standby_of(const struct json *lease)
+{
+    const struct slice standby = json_string(json_get(json_at(lease, "metadata.annotations"), STANDBY_ANNOTATION));
+    return slice_equal(standby, json_string_at(lease, "spec.holderIdentity")) ? SLICE("") : standby;
+}
+
+static bool has_fenced_holder(const struct json *lease)
+{
+    const struct slice term = json_string(json_get(json_at(lease, "metadata.annotations"), FENCED_TERM_ANNOTATION));
+    return term.size > 0 && slice_equal(term, json_string_at(lease, "spec.acquireTime"));
+}
+
+/* A standby that has not won is probably gone. If it is not, it takes its place again. */
+static void annotate(const struct elector *e, struct json_doc *d, struct json *lease, bool acquires)
+{
+    if (e->options.standing_by == NULL)
+        return;
+    struct json *annotations = json_ensure_object(d, lease, "metadata.annotations");
+    json_set_string(d, annotations, FENCED_TERM_ANNOTATION, json_string_at(lease, "spec.acquireTime"));
+    if (acquires || standby_of(lease).size == 0)
+        (void)json_remove(annotations, STANDBY_ANNOTATION); /* it may be absent */
+}
+
 static void send(struct elector *e, const struct json *lease, bool create)
 {
     struct buf text = {0};
@@ -158,6 +241,7 @@ static void update(struct elector *e, struct json_doc *d, struct json *lease, bo
     buf_append_str(&e->patch, "},{\"op\":\"replace\",\"path\":\"/spec\",\"value\":");
     json_print(spec, &e->patch);
     buf_append_str(&e->patch, "}]");
+    annotate(e, d, lease, acquires);
     send(e, lease, false);
 }
 
@@ -174,12 +258,13 @@ static void create(struct elector *e)
     struct json *spec = json_ensure_object(d, lease, "spec");
     set_times(e, d, spec, true);
     json_set_int(d, spec, "leaseTransitions", 0);
+    annotate(e, d, lease, true);
     send(e, lease, true);
     json_doc_free(d);
 }
 
-/* Whoever holds it has not renewed it for a whole lease, by our own monotonic clock: 0, or in how many ms that may be. */
-static uint64_t expires_in(struct elector *e, const struct json *lease)
+/* Notes when the record changed, by our own monotonic clock. */
+static void observe(struct elector *e, const struct json *lease)
 {
     struct slice version = json_string_at(lease, "metadata.resourceVersion");
     uint64_t now = clock_monotonic_ms(&e->env->clock);
@@ -193,22 +278,113 @@ static uint64_t expires_in(struct elector *e, const struct json *lease)
     if (renewed) {
         e->observed_ms = now;
         e->seen_lease_ms = (uint64_t)MAX(json_int_at(lease, "spec.leaseDurationSeconds", 1), (int64_t)1) * 1000;
+        e->roll_call_end_ms = 0;
     }
-    const uint64_t end = e->observed_ms + e->seen_lease_ms + 1;
+    const struct slice standby = standby_of(lease);
+    if (!renewed && e->is_named && standby.size == 0 && e->roll_call_end_ms == 0)
+        e->roll_call_end_ms = now + ROLL_CALL_MS;
+    e->is_named = slice_is(standby, e->identity);
+    if (standby.size > 0 || e->leads)
+        e->claim_ms = 0;
+    else if (e->claim_ms == 0)
+        e->claim_ms = now + HEAD_START_MS;
+}
+
+/* The time until we may take the Lease from another holder, or from none. A fenced holder can do no harm, so the standby
+ * waits only until that holder must have stopped by itself, or has missed a roll call. */
+static uint64_t expires_in(const struct elector *e, const struct json *lease, bool defers)
+{
+    const uint64_t now = clock_monotonic_ms(&e->env->clock);
+    uint64_t end = e->observed_ms + (json_string_at(lease, "spec.holderIdentity").size > 0 ? e->seen_lease_ms + 1 : 0);
+    if (defers) {
+        end += HEAD_START_MS;
+    } else if (e->stands_by && has_fenced_holder(lease)) {
+        end = MIN(end, e->observed_ms + e->options.renew_ms);
+        end = e->roll_call_end_ms != 0 ? MIN(end, e->roll_call_end_ms) : end;
+    }
     return end > now ? end - now : 0;
 }
+
+static void hurry(struct elector *e)
+{
+    e->follows = false;
+    e->hurries = true;
+    if (!e->busy)
+        again(e, 0);
+}
+
+/* The watch only prompts looks and renewals, so a stale event decides nothing. */
+static void lease_changed(void *arg, struct object *old, struct object *new)
+{
+    struct elector *e = arg;
+    struct json_doc *d = json_doc_new();
+    const struct json *lease = new == NULL ? NULL : object_tree(new, d);
+    if (e->leads) {
+        if (old != NULL && standby_of(lease).size == 0 && standby_of(object_tree(old, d)).size > 0)
+            hurry(e);
+    } else if (new != NULL && strtoull(new->resource_version, NULL, 10) > (e->seen == NULL ? 0 : strtoull(e->seen, NULL, 10))) {
+        observe(e, lease);
+        if (!e->is_named || json_string_at(lease, "spec.holderIdentity").size == 0)
+            hurry(e);
+    }
+    json_doc_free(d);
+}
+
+/* After a write that acquires nothing. The next look shows its effect. */
+static void patched(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct elector *e = call->data;
+    (void)body;
+    e->busy = false;
+    if (status != 0 && status != ERR_CONFLICT && status != ERR_CANCELED)
+        log_warn(e->env->log, "cannot write the lease", "reason=\"%s\"", why->message);
+    again(e, status == 0 ? 0 : status == ERR_CONFLICT ? ROLL_CALL_MS / 3 : e->options.retry_ms);
+    end_if_closing(e);
+}
+
+/* The version makes sure that only one candidate succeeds. */
+static void claim_standby(struct elector *e, const struct json *lease)
+{
+    struct buf patch = {0};
+    buf_append_str(&patch, "{\"metadata\":{\"resourceVersion\":");
+    json_print_string(json_string_at(lease, "metadata.resourceVersion"), &patch);
+    buf_append_str(&patch, ",\"annotations\":{\"" STANDBY_ANNOTATION "\":");
+    json_print_string(slice_str(e->identity), &patch);
+    buf_append_str(&patch, "}}}");
+    e->busy = true;
+    e->claim_ms = 0;
+    e->call = new_call(e, patched);
+    kube_patch(e->client, &e->call, e->path, KUBE_PATCH_MERGE, buf_slice(&patch));
+    buf_release(&patch);
+}
+
+static void release(struct elector *e);
 
 static void consider(struct elector *e, struct json_doc *d, struct json *lease)
 {
     struct json *spec = json_ensure_object(d, lease, "spec");
     struct slice holder = json_string_at(spec, "holderIdentity");
     bool ours = slice_is(holder, e->identity);
-    uint64_t left = !ours && holder.size > 0 ? expires_in(e, lease) : 0;
+    observe(e, lease);
     if (e->leads && (!ours || !slice_is(json_string_at(spec, "acquireTime"), e->since)))
         set_leading(e, false);
+    const bool is_candidate = e->options.standing_by != NULL && !e->leads, is_vacant = standby_of(lease).size == 0;
+    if (is_candidate && !is_vacant)
+        set_standing_by(e, e->is_named);
+    const bool defers = is_candidate && !is_vacant && !e->is_named;
+    if (ours && defers) { /* we have restarted or lost our caches, and the standby has not */
+        release(e);
+        return;
+    }
+    const uint64_t left = ours ? 0 : expires_in(e, lease, defers);
+    if (left > 0 && is_candidate && is_vacant &&
+        (e->stands_by || (e->claim_ms != 0 && clock_monotonic_ms(&e->env->clock) >= e->claim_ms))) {
+        claim_standby(e, lease);
+        return;
+    }
     if (left > 0) {
         const unsigned look_ms = beat_delay_ms(&e->env->clock, e->options.retry_ms, e->options.retry_ms / 20); /* just after its renewal */
-        e->follows = left > look_ms;
+        e->follows = left > look_ms && !(is_candidate && is_vacant); /* a claim needs the newest version */
         again(e, (unsigned)MIN(left, (uint64_t)look_ms)); /* nobody leads after its end */
         return;
     }
@@ -270,6 +446,7 @@ static bool is_blind(struct elector *e)
 static void look(struct timer *t)
 {
     struct elector *e = container_of(t, struct elector, next);
+    e->hurries = false;
     if (e->leads && is_blind(e)) {
         log_warn(e->env->log, "giving up the Lease: most watches keep failing", "lease=%s/%s", e->options.namespace, e->options.name);
         set_leading(e, false);
@@ -334,6 +511,8 @@ struct elector *elector_new(struct kube_client *c, const struct elector_options 
 }
 
 bool elector_leads(const struct elector *e) { return e->leads; }
+bool elector_stands_by(const struct elector *e) { return e->stands_by; }
+uint64_t elector_term_version(const struct elector *e) { return e->term_version; }
 
 /* Gives the lease back by a patch that only applies while we hold it: a test of holderIdentity comes first. */
 static void release(struct elector *e)
@@ -343,7 +522,7 @@ static void release(struct elector *e)
     json_print_string(slice_str(e->identity), &patch);
     buf_append_str(&patch, "},{\"op\":\"replace\",\"path\":\"/spec/holderIdentity\",\"value\":\"\"}]");
     e->busy = true;
-    e->call = (struct kube_call){.done = written, .data = e};
+    e->call = new_call(e, patched);
     kube_patch(e->client, &e->call, e->path, KUBE_PATCH_JSON, buf_slice(&patch));
     buf_release(&patch);
 }
@@ -355,6 +534,7 @@ void elector_close(struct elector *e, void (*closed)(void *arg), void *arg)
     loop_timer_stop(&e->env->loop, &e->next);
     loop_timer_stop(&e->env->loop, &e->deadline);
     set_leading(e, false);
+    set_standing_by(e, false);
     closing_begin(&e->close, closed, arg);
     if (led && !e->busy)
         release(e);

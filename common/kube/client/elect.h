@@ -14,11 +14,17 @@ struct elector_options {
     unsigned lease_ms, renew_ms, retry_ms; /* 0: 15000, 10000, 2000 */
     void (*started)(void *arg);    /* leading from now on */
     void (*stopped)(void *arg);    /* no longer: act on nothing more */
+    /* This candidate becomes, or ceases to be, the one warm standby (common/kube/standby.h). A standby that wins gets
+     * `started` first. NULL: this Lease has no standby. */
+    void (*standing_by)(void *arg, bool stands_by);
     void *arg;
 };
 
 struct elector *elector_new(struct kube_client *c, const struct elector_options *o);
 bool elector_leads(const struct elector *e);
+bool elector_stands_by(const struct elector *e);
+/* The resourceVersion of the write that began the current term. Every fenced write of an earlier term has a lower one. */
+uint64_t elector_term_version(const struct elector *e);
 void elector_close(struct elector *e, void (*closed)(void *arg), void *arg); /* gives the Lease back when leading */
 
 #endif

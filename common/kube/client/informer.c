@@ -4,6 +4,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/informer_accept.h"
+#include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/reduce.h"
 #include "common/kube/client/seen_versions.h"
 #include "common/kube/client/share.h"
@@ -22,6 +23,8 @@
 #define INFORMER_RETRY_MAX_MS 5000
 #define INFORMER_STEP_MIN 512     /* changes of a list that are applied in one iteration, however long they take */
 #define INFORMER_FIRST_ATTEMPTS 3 /* of a first list that may fall back to a replica's cache */
+#define INFORMER_ACCEPT_MS 2000   /* a watch that catches up and is not accepted in this time gives way to a list */
+#define INFORMER_BOOKMARK_MS 500  /* so does an accepted one that is silent for this time */
 #define INFORMER_OUTAGES_MAX 2    /* such lists that fail before it does */
 
 /*  listing ──▶ sweeping ──▶ replacing ──▶ watching ──▶ pausing ──▶ watching (resume from the last version)
@@ -73,6 +76,10 @@ struct informer {
     struct kube_call call;
     struct kube_stream stream;
     struct timer pause;
+    uint64_t wanted;            /* the version of informer_catch_up */
+    void (*reached)(void *arg); /* NULL: no version is awaited */
+    struct timer patience;      /* runs during a watch that catches up */
+    bool hurries;               /* the next pause is skipped */
     struct deferred closed_turn;
     bool busy; /* a call or a stream is open */
     struct closing close;
@@ -232,8 +239,51 @@ static void pause_then(struct informer *i, bool relist)
     forget_pages(i);
     TRANSITION(i->state, FROM(INFORMER_LISTING, INFORMER_WATCHING), INFORMER_PAUSING);
     i->relist = relist;
-    loop_timer_start(&i->env->loop, &i->pause, i->retry_ms);
+    loop_timer_stop(&i->env->loop, &i->patience);
+    loop_timer_start(&i->env->loop, &i->pause, i->hurries ? 0 : i->retry_ms);
+    i->hurries = false;
     i->retry_ms = MIN(i->retry_ms * 2, (unsigned)INFORMER_RETRY_MAX_MS);
+}
+
+static void check_reached(struct informer *i)
+{
+    void (*reached)(void *arg) = i->reached;
+    if (reached == NULL || i->state == INFORMER_CLOSING || !i->synced || informer_version(i) < i->wanted)
+        return;
+    i->reached = NULL;
+    loop_timer_stop(&i->env->loop, &i->patience);
+    reached(i->options.arg);
+}
+
+static void restart_watch(struct informer *i)
+{
+    i->hurries = true;
+    kube_watch_stop(i->client, &i->stream);
+}
+
+static void lose_patience(struct timer *t)
+{
+    struct informer *i = container_of(t, struct informer, patience);
+    i->relist = true;
+    restart_watch(i);
+}
+
+static void await_bookmark(struct informer *i)
+{
+    if (timer_armed(&i->patience))
+        loop_timer_start(&i->env->loop, &i->patience, INFORMER_BOOKMARK_MS);
+}
+
+void informer_catch_up(struct informer *i, uint64_t version, void (*reached)(void *arg))
+{
+    ASSERT(i->reached == NULL && !informer_is_fed(i));
+    i->wanted = version;
+    i->reached = reached;
+    check_reached(i);
+    if (i->reached != NULL && i->state == INFORMER_WATCHING)
+        restart_watch(i);
+    else if (i->reached != NULL && i->state == INFORMER_PAUSING)
+        loop_timer_start(&i->env->loop, &i->pause, 0);
 }
 
 static void begin_list(struct informer *i)
@@ -276,6 +326,7 @@ static void finish_list(struct informer *i)
     remember_version(i, slice_str(i->list_version));
     i->retry_ms = INFORMER_RETRY_MIN_MS;
     is_whole(i);
+    check_reached(i);
     if (i->state != INFORMER_CLOSING)
         watch(i);
 }
@@ -485,9 +536,15 @@ static void event(struct kube_stream *s, struct slice type, struct slice text)
         set_failing(i, !i->relist);
         kube_watch_stop(i->client, s);
     }
+    check_reached(i);
+    await_bookmark(i);
 }
 
-static void watch_accepted(struct kube_stream *s) { set_failing(s->data, false); }
+static void watch_accepted(struct kube_stream *s)
+{
+    set_failing(s->data, false);
+    await_bookmark(s->data);
+}
 
 static void watch_closed(struct kube_stream *s, int status, const struct err *why)
 {
@@ -514,6 +571,10 @@ static void watch(struct informer *i)
     i->watched_ms = clock_monotonic_ms(&i->env->clock);
     buf_printf(&path, "%s?watch=true&allowWatchBookmarks=true&timeoutSeconds=%d&resourceVersion=%s%s", i->path,
                300 + (int)random_below(&i->env->random, 300), i->version == NULL ? "0" : i->version, i->selectors);
+    if (i->reached != NULL) {
+        buf_append_str(&path, "&catchUp=true");
+        loop_timer_start(&i->env->loop, &i->patience, INFORMER_ACCEPT_MS);
+    }
     i->busy = true;
     i->stream = (struct kube_stream){.on_event = event,
                                      .accepted = watch_accepted,
@@ -584,6 +645,7 @@ struct informer *informer_new_accepting(struct kube_client *c, const struct info
     i->limit = INFORMER_PAGE;
     kube_client_informers(c)->all += !o->optional;
     timer_init(&i->pause, pause_over);
+    timer_init(&i->patience, lose_patience);
     deferred_init(&i->work, work);
     deferred_init(&i->closed_turn, informer_free);
     if (o->fed)
@@ -612,6 +674,7 @@ static void go_over(struct informer *i, enum informer_state to)
     i->state = to;
     set_failing(i, false);
     loop_timer_stop(&i->env->loop, &i->pause);
+    loop_timer_stop(&i->env->loop, &i->patience);
     forget_pages(i);
     if (was == INFORMER_LISTING && i->busy)
         kube_cancel(i->client, &i->call);

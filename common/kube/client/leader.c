@@ -6,8 +6,9 @@
 #include "common/mem.h"
 #include "common/transition.h"
 
-/*  waiting ──▶ leading (a session) ──▶ ending ──▶ waiting, or leading again when the Lease came back meanwhile */
-enum leader_state { LEADER_WAITING, LEADER_LEADING, LEADER_ENDING };
+/*  waiting ──────────────▶ leading (a session) ──▶ ending ──▶ waiting, and on at once if it was elected meanwhile
+ *     └──▶ standing by (a session) ──┴────────────────▲ */
+enum leader_state { LEADER_WAITING, LEADER_STANDING_BY, LEADER_LEADING, LEADER_ENDING };
 
 struct leader {
     struct leader_options options;
@@ -28,6 +29,12 @@ static void begin(struct leader *l)
     l->session = l->options.start(l->options.arg);
 }
 
+static void stand_by(struct leader *l)
+{
+    TRANSITION(l->state, FROM(LEADER_WAITING), LEADER_STANDING_BY);
+    l->session = l->options.stand_by(l->options.arg);
+}
+
 static void ended(void *arg)
 {
     struct leader *l = arg;
@@ -37,22 +44,41 @@ static void ended(void *arg)
         finish(l);
     else if (!l->close.begun && elector_leads(l->elector))
         begin(l);
+    else if (!l->close.begun && elector_stands_by(l->elector))
+        stand_by(l);
 }
 
 static void won(void *arg)
 {
     struct leader *l = arg;
-    if (l->state == LEADER_WAITING)
+    if (l->state == LEADER_WAITING) {
         begin(l);
+    } else if (l->state == LEADER_STANDING_BY) {
+        l->state = LEADER_LEADING;
+        l->options.promote(l->session, elector_term_version(l->elector));
+    }
+}
+
+static void end(struct leader *l)
+{
+    TRANSITION(l->state, FROM(LEADER_STANDING_BY, LEADER_LEADING), LEADER_ENDING);
+    l->options.close(l->session, ended, l);
 }
 
 static void lost(void *arg)
 {
     struct leader *l = arg;
-    if (l->state != LEADER_LEADING)
-        return;
-    l->state = LEADER_ENDING;
-    l->options.close(l->session, ended, l);
+    if (l->state == LEADER_LEADING)
+        end(l);
+}
+
+static void standing_by(void *arg, bool stands_by)
+{
+    struct leader *l = arg;
+    if (stands_by && l->state == LEADER_WAITING)
+        stand_by(l);
+    else if (!stands_by && l->state == LEADER_STANDING_BY)
+        end(l);
 }
 
 struct leader *leader_new(struct kube_client *client, const struct leader_options *o)
@@ -68,6 +94,7 @@ struct leader *leader_new(struct kube_client *client, const struct leader_option
         .retry_ms = o->lease_ms != 0 ? o->retry_ms : 1500,
         .started = won,
         .stopped = lost,
+        .standing_by = o->stand_by != NULL ? standing_by : NULL,
         .arg = l,
     };
     l->elector = elector_new(client, &lease);
@@ -75,6 +102,14 @@ struct leader *leader_new(struct kube_client *client, const struct leader_option
 }
 
 bool leader_leads(const struct leader *l) { return l->state == LEADER_LEADING; }
+
+void leader_metrics(const struct leader *l, struct buf *out)
+{
+    buf_printf(out,
+               "# TYPE leader_election_master_status gauge\nleader_election_master_status{name=\"%s\"} %d\n"
+               "# TYPE leader_election_standby_status gauge\nleader_election_standby_status{name=\"%s\"} %d\n",
+               l->options.lease, leader_leads(l), l->options.lease, l->state == LEADER_STANDING_BY);
+}
 
 static void elector_closed(void *arg)
 {

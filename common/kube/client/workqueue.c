@@ -9,6 +9,7 @@
 
 #define BACKOFF_MIN_MS 5
 #define BACKOFF_MAX_MS 1000000
+#define UNHURRIED_EVERY 8
 
 /* Ready keys of one rank. Queues have few. */
 struct rank {
@@ -20,7 +21,8 @@ struct rank {
 struct item {
     struct workqueue *queue;
     char *key;
-    struct list ready; /* in its rank's list, in its tenant's list of `parked`, or self-linked */
+    struct list ready; /* in its rank's list, in `unhurried`, in its tenant's list of `parked`, or self-linked */
+    bool is_unhurried; /* it is in that list */
     struct fair_claim share;
     int64_t rank;
     struct timer later, rest;
@@ -38,6 +40,8 @@ struct workqueue {
     void *arg;
     struct map items; /* key → struct item *: everything queued, delayed, active or with failures to remember */
     struct rank *highest;
+    struct list unhurried;
+    unsigned taken; /* keys so far */
     struct fair_pool shares; /* of active keys; no capacity: tenants are not told apart */
     struct map parked;       /* tenant → struct list * of ready keys that wait until one of its active keys is done */
     struct workqueue_stats stats;
@@ -46,10 +50,13 @@ struct workqueue {
 
 static struct item *first_ready(const struct workqueue *q)
 {
+    struct item *unhurried = list_empty(&q->unhurried) ? NULL : container_of(q->unhurried.next, struct item, ready);
+    if (unhurried != NULL && q->taken % UNHURRIED_EVERY == UNHURRIED_EVERY - 1)
+        return unhurried;
     for (const struct rank *r = q->highest; r != NULL; r = r->lower)
         if (!list_empty(&r->ready))
             return container_of(r->ready.next, struct item, ready);
-    return NULL;
+    return unhurried;
 }
 
 static struct rank *rank_of(struct workqueue *q, int64_t value)
@@ -128,6 +135,8 @@ static void hand_out(struct deferred *d)
     struct item *item;
     while (!q->paused && q->stats.active < q->concurrency && (item = first_ready(q)) != NULL) {
         list_remove(&item->ready);
+        item->is_unhurried = false;
+        q->taken++;
         if (take_share_or_park(q, item)) {
             begin(q, item);
             q->work(q->arg, slice_str(item->key));
@@ -139,8 +148,18 @@ static void hand_out(struct deferred *d)
     }
 }
 
+static void hurry(struct item *item)
+{
+    if (!item->is_unhurried)
+        return;
+    item->is_unhurried = false;
+    list_remove(&item->ready);
+    list_push_back(&rank_of(item->queue, item->rank)->ready, &item->ready);
+}
+
 static void make_ready(struct item *item)
 {
+    hurry(item);
     loop_timer_stop(&item->queue->env->loop, &item->later);
     if (item->active || timer_armed(&item->rest))
         item->again = true;
@@ -210,6 +229,7 @@ struct workqueue *workqueue_new(struct env *env, unsigned concurrency, void (*wo
     q->concurrency = concurrency;
     q->work = work;
     q->arg = arg;
+    list_init(&q->unhurried);
     deferred_init(&q->turn, hand_out);
     return q;
 }
@@ -218,9 +238,33 @@ void workqueue_share(struct workqueue *q) { q->shares.capacity = q->concurrency;
 
 void workqueue_add(struct workqueue *q, struct slice key) { make_ready(item_of(q, key)); }
 
+void workqueue_add_unhurried(struct workqueue *q, struct slice key)
+{
+    struct item *item = item_of(q, key);
+    if (!list_empty(&item->ready))
+        return;
+    make_ready(item);
+    if (list_empty(&item->ready))
+        return; /* it is handed out, or rests */
+    item->is_unhurried = true;
+    list_remove(&item->ready);
+    list_push_back(&q->unhurried, &item->ready);
+}
+
+void workqueue_remove(struct workqueue *q, struct slice key)
+{
+    struct item *item = map_remove(&q->items, key);
+    if (item == NULL)
+        return;
+    ASSERT(!item->active);
+    q->stats.depth -= !list_empty(&item->ready);
+    item_free(item);
+}
+
 void workqueue_rank(struct workqueue *q, struct slice key, int64_t rank)
 {
     struct item *item = item_of(q, key);
+    hurry(item);
     const bool ready = !list_empty(&item->ready);
     if (item->rank == rank)
         return;
@@ -233,6 +277,7 @@ void workqueue_rank(struct workqueue *q, struct slice key, int64_t rank)
 void workqueue_add_after(struct workqueue *q, struct slice key, uint64_t delay_ms)
 {
     struct item *item = item_of(q, key);
+    hurry(item);
     if (!list_empty(&item->ready))
         return;
     uint64_t deadline = clock_monotonic_ms(&q->env->clock) + delay_ms;

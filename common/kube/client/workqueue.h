@@ -16,6 +16,9 @@ void workqueue_share(struct workqueue *q);
 /* The namespace in "NAMESPACE/NAME" or "RESOURCE|NAMESPACE/NAME". A key without a namespace is its own tenant. */
 struct slice workqueue_tenant(struct slice key);
 void workqueue_add(struct workqueue *q, struct slice key);
+/* For a pass over all keys. While other keys are ready, such keys get one turn in eight. Any other add makes it one of those. */
+void workqueue_add_unhurried(struct workqueue *q, struct slice key);
+void workqueue_remove(struct workqueue *q, struct slice key); /* it must not be handed out */
 void workqueue_add_after(struct workqueue *q, struct slice key, uint64_t delay_ms); /* the earlier of two wins */
 /* Of keys that are ready those of the highest rank are handed out first. It is 0 unless said, and is to be said again when
  * the queue has done with a key. */

@@ -11,6 +11,8 @@ struct direct_http {
     struct apiserver *api;
     unsigned refuses, swallows, cuts;
     unsigned delay_ms; /* at most, before a request arrives */
+    char standby[16];  /* the group of clients that must only read; empty: none */
+    bool standby_lags; /* a stream of theirs that gets data now stays silent for good, as if its server had died */
 };
 
 struct direct_exchange {
@@ -22,12 +24,17 @@ struct direct_exchange {
     struct timer arrival;
     struct deferred begin, end;
     int status; /* how the call ends */
-    bool begun, over, canceled, cut;
+    bool begun, over, canceled, cut, silent;
 };
 
 static bool direct_http_fault(struct direct_http *http, unsigned per_mille)
 {
     return per_mille > 0 && random_below(&http->d->env.random, 1000) < per_mille;
+}
+
+static bool direct_http_is_standby(const struct direct_exchange *e)
+{
+    return e->peer.organization_count > 0 && strcmp(e->peer.organizations[0], e->http->standby) == 0;
 }
 
 static void direct_http_finish(struct direct_exchange *e, int status)
@@ -91,7 +98,9 @@ static void direct_http_begin(struct http_exchange *x, int status, const struct 
 static void direct_http_write(struct http_exchange *x, struct bytes *chunk)
 {
     struct direct_exchange *e = container_of(x, struct direct_exchange, x);
-    direct_http_data(e, bytes_slice(chunk));
+    e->silent |= e->http->standby_lags && e->call->on_data != NULL && direct_http_is_standby(e);
+    if (!e->silent)
+        direct_http_data(e, bytes_slice(chunk));
     if (!e->canceled && direct_http_fault(e->http, e->http->cuts)) {
         e->canceled = e->cut = true;
         loop_defer(&e->http->d->env.loop, &e->end);
@@ -143,6 +152,8 @@ static void direct_http_start(void *impl, struct http_call *call)
     memcpy(e->peer.common_name, user.data, MIN(user.size, sizeof e->peer.common_name - 1));
     e->http = impl;
     e->call = call;
+    if (direct_http_is_standby(e) && strcmp(call->method, "GET") != 0)
+        fail_msg("a standby sends %s %s", call->method, call->url);
     call->impl = e;
     call->http_status = 0;
     assert_ok(http_percent_decode(slice_cut(&rest, '?'), false, &e->path));

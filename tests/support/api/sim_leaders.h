@@ -20,6 +20,10 @@ struct sim {
     struct controller_runtime *controllers;
     struct scheduler_config scheduling;
     struct scheduler_session *scheduler;
+    struct kube_client *standby_clients[2];
+    struct controller_runtime *standby_controllers;
+    struct scheduler_session *standby_scheduler;
+    unsigned standbys; /* so far */
     uint64_t seed;
     char name[32];
     unsigned open;
@@ -96,16 +100,21 @@ static struct kube_client *client_of(struct sim *s, const char *endpoint)
         &s->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
 }
 
+static struct controller_runtime *new_controllers(struct sim *s, struct kube_client *client, bool stands_by)
+{
+    return controller_runtime_new(&s->f->d.env, &(struct controller_runtime_options){.client = client,
+                                                                                     .root_ca = SLICE("PEM"),
+                                                                                     .signer = s->signer,
+                                                                                     .pool = s->pool,
+                                                                                     .finished_pods = s->finished_pods,
+                                                                                     .stands_by = stands_by});
+}
+
 static UNUSED void begin_leaders(struct sim *s)
 {
     s->clients[0] = client_of(s, "https://system:kube-controller-manager");
     s->clients[1] = client_of(s, "https://system:kube-scheduler");
-    s->controllers =
-        controller_runtime_new(&s->f->d.env, &(struct controller_runtime_options){.client = s->clients[0],
-                                                                                  .root_ca = SLICE("PEM"),
-                                                                                  .signer = s->signer,
-                                                                                  .pool = s->pool,
-                                                                                  .finished_pods = s->finished_pods});
+    s->controllers = new_controllers(s, s->clients[0], false);
     scheduler_config_default(&s->scheduling, "default-scheduler");
     s->scheduler = scheduler_session_new(&s->f->d.env, s->clients[1], &s->scheduling);
 }
@@ -120,12 +129,46 @@ static UNUSED void end_leaders(struct sim *s)
     scheduler_session_close(s->scheduler, closed, s);
     direct_run_ms(&s->f->d, 200);
     assert_int_equal(s->open, 0);
-    scheduler_config_release(&s->scheduling);
+    if (s->standby_scheduler == NULL)
+        scheduler_config_release(&s->scheduling);
     s->open = 2;
     kube_client_close(s->clients[0], closed, s);
     kube_client_close(s->clients[1], closed, s);
     direct_run_ms(&s->f->d, 200);
     assert_int_equal(s->open, 0);
+}
+
+/* They fill their caches beside the leaders, until http.standby_lags is set. */
+static UNUSED void begin_standbys(struct sim *s)
+{
+    static const char *const users[] = {"system:kube-controller-manager", "system:kube-scheduler"};
+    (void)snprintf(s->http.standby, sizeof s->http.standby, "standby-%u", ++s->standbys);
+    for (size_t i = 0; i < ARRAY_LEN(users); i++) {
+        char endpoint[80];
+        (void)snprintf(endpoint, sizeof endpoint, "https://%s+%s", users[i], s->http.standby);
+        s->standby_clients[i] = client_of(s, endpoint);
+    }
+    s->standby_controllers = new_controllers(s, s->standby_clients[0], true);
+    s->standby_scheduler = scheduler_session_new_standby(&s->f->d.env, s->standby_clients[1], &s->scheduling);
+}
+
+/* The leaders crash. The version of a list stands for that of the write that acquires the Lease. */
+static UNUSED void promote_standbys(struct sim *s)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    end_leaders(s);
+    must(s, ask(s->f, "GET /api/v1/namespaces?limit=1", "", d, &list), "a list");
+    const uint64_t version = strtoull(json_string_at(list, "metadata.resourceVersion").data, NULL, 10);
+    json_doc_free(d);
+    s->http.standby[0] = '\0';
+    s->http.standby_lags = false;
+    memcpy(s->clients, s->standby_clients, sizeof s->clients);
+    s->controllers = s->standby_controllers;
+    s->scheduler = s->standby_scheduler;
+    s->standby_scheduler = NULL;
+    controller_runtime_promote(s->controllers, version);
+    scheduler_session_promote(s->scheduler, version);
 }
 
 /* Every change must wake the controllers that it concerns, so a full resync must find nothing to do. */

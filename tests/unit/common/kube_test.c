@@ -553,6 +553,25 @@ static void queue_hands_out_each_key_once(void **state)
     workqueue_free(q.queue);
 }
 
+static void queue_serves_a_pass_last_but_does_not_starve_it(void **state)
+{
+    struct fixture *f = *state;
+    struct queue_fixture q = {.f = f};
+    q.queue = workqueue_new(f->env, 1, work, &q);
+    for (const char *key = "uvwxy"; *key != '\0'; key++)
+        workqueue_add_unhurried(q.queue, slice_of(key, 1));
+    for (const char *key = "1234x5678"; *key != '\0'; key++)
+        workqueue_add(q.queue, slice_of(key, 1));
+    workqueue_add_unhurried(q.queue, SLICE("1"));
+    workqueue_add_after(q.queue, SLICE("y"), 1000);
+    workqueue_remove(q.queue, SLICE("2"));
+    workqueue_remove(q.queue, SLICE("v"));
+    uv_env_run(f->uv, NULL, NULL);
+    assert_string_equal(q.order, "1 3 4 x 5 6 7 u 8 y w ");
+    assert_int_equal(workqueue_stats(q.queue)->depth, 0);
+    workqueue_free(q.queue);
+}
+
 static void costly_work(void *arg, struct slice key)
 {
     struct queue_fixture *q = arg;
@@ -599,6 +618,7 @@ int main(void)
         CASE(elector_outlasts_a_silent_apiserver),
         CASE(elector_waits_for_another_ones_lease_to_run_out),
         CASE(queue_hands_out_each_key_once),
+        CASE(queue_serves_a_pass_last_but_does_not_starve_it),
         CASE(queue_lets_a_costly_key_rest),
     };
     return RUN_TESTS(tests);

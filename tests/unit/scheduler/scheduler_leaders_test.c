@@ -1,5 +1,5 @@
 /* Two schedulers beside an apiserver in virtual time: one takes the Lease over, the other does not know it yet and goes
- * on. Requests and answers are lost, watches are cut, others write to the same pods. At no time may a node have more
+ * on. Every second successor was a standby whose caches lag. Requests and answers are lost, watches are cut, others write to the same pods. At no time may a node have more
  * pods than it has room for, or two that must be apart,
  * and no device may have two claims. SEEDS=n: so many histories; SEED=n: that one alone. */
 #include "tests/support/api/direct_http.h"
@@ -20,6 +20,7 @@ struct reign {
     struct kube_client *client;
     struct scheduler_session *session;
     unsigned open;
+    bool leads;
 };
 
 struct world {
@@ -47,11 +48,38 @@ static int tell(struct world *w, const char *line, const char *format, ...)
 
 static void closed(void *arg) { ((struct reign *)arg)->open--; }
 
+static void run(struct world *w, uint64_t ms);
+
+static void stand_by(struct world *w, struct reign *r)
+{
+    (void)snprintf(w->http.standby, sizeof w->http.standby, "term-%u", w->term);
+    r->session = scheduler_session_new_standby(&w->f->d.env, r->client, &w->scheduling);
+    run(w, 1000);
+    w->http.standby_lags = true;
+    run(w, 500);
+    w->http.standby_lags = false;
+}
+
+static uint64_t lease_version(struct world *w)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *lease = NULL;
+    assert_int_equal(ask(w->f, "GET " LEASES "/kube-scheduler", "", d, &lease), 200);
+    const uint64_t version = strtoull(json_string_at(lease, "metadata.resourceVersion").data, NULL, 10);
+    json_doc_free(d);
+    return version;
+}
+
 static void begin_reign(struct world *w)
 {
-    const char *endpoint = "https://system:kube-scheduler";
-    char since[32], holder[16];
+    char since[32], holder[16], url[64];
+    const char *endpoint = url;
     struct reign *r = &w->reigns[++w->term % 2];
+    (void)snprintf(url, sizeof url, "https://system:kube-scheduler+term-%u", w->term);
+    r->client = kube_client_new(
+        &w->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
+    if (w->term % 2 == 0)
+        stand_by(w, r);
     (void)snprintf(since, sizeof since, "2026-01-01T10:00:%02u.000000Z", w->term);
     if (w->term == 1)
         assert_int_equal(tell(w, "POST " LEASES,
@@ -63,11 +91,14 @@ static void begin_reign(struct world *w)
         assert_int_equal(tell(w, "PATCH " LEASES "/kube-scheduler",
                               "{'spec':{'holderIdentity':'%u','acquireTime':'%s'}}", w->term, since),
                          200);
-    r->client = kube_client_new(
-        &w->f->d.env, &(struct kube_client_options){.endpoints = &endpoint, .endpoint_count = 1, .user_agent = "test"});
     (void)snprintf(holder, sizeof holder, "%u", w->term);
     kube_client_lead(r->client, "kube-system", "kube-scheduler", holder, slice_str(since));
-    r->session = scheduler_session_new(&w->f->d.env, r->client, &w->scheduling);
+    w->http.standby[0] = '\0';
+    r->leads = true;
+    if (r->session != NULL)
+        scheduler_session_promote(r->session, lease_version(w));
+    else
+        r->session = scheduler_session_new(&w->f->d.env, r->client, &w->scheduling);
 }
 
 static void end_reign(struct world *w, struct reign *r)
@@ -185,7 +216,7 @@ static void run(struct world *w, uint64_t ms)
         const unsigned after = look(w, names, &count);
         look_at_claims(w);
         w->bound += after > before ? after - before : 0;
-        w->rivals += after > before && w->reigns[0].session != NULL && w->reigns[1].session != NULL;
+        w->rivals += after > before && w->reigns[0].leads && w->reigns[1].leads;
         const char *name = names[below(w, count)];
         (void)snprintf(line, sizeof line, "PATCH " PODS "/%s", name);
         assert_int_equal(tell(w, line, "{'metadata':{'annotations':{'at':'%llu'}}}", w->f->d.now_ms), 200);

@@ -336,10 +336,17 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
     w->sim.http.delay_ms = 20;
     w->sim.http.refuses = w->sim.http.swallows = w->sim.http.cuts = 20 + (unsigned)below(&w->sim, 100);
     for (w->round = 0; w->round < 6; w->round++) {
+        const bool is_warm = w->round % 3 == 1;
+        if (is_warm)
+            begin_standbys(&w->sim);
         run(w, 500 + below(&w->sim, 60000), 100);
         check_resync(&w->sim);
         EACH_SUBJECT(s, change)(w);
-        if (chance(w, 2)) {
+        if (is_warm) { /* they have seen the changes, but not what the leaders do about them */
+            w->sim.http.standby_lags = true;
+            run_into_work(w);
+            promote_standbys(&w->sim);
+        } else if (chance(w, 2)) {
             run_into_work(w);
             end_leaders(&w->sim);
             begin_leaders(&w->sim);

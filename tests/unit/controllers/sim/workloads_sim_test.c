@@ -405,10 +405,18 @@ static unsigned one_history(struct fixture *f, uint64_t seed)
     w.sim.http.delay_ms = 20;
     w.sim.http.refuses = w.sim.http.swallows = w.sim.http.cuts = 20 + (unsigned)below(&w.sim, 100);
     for (int round = 0; round < 6; round++) {
+        const bool is_warm = (seed + (uint64_t)round) % 2 == 0;
+        if (is_warm)
+            begin_standbys(&w.sim);
         run(&w, 500 + below(&w.sim, 6000));
         check_resync(&w.sim);
         change_something(&w);
-        if (below(&w.sim, 2) > 0) {
+        if (is_warm) {
+            direct_run_ms(&f->d, below(&w.sim, 100));
+            w.sim.http.standby_lags = true;
+            run(&w, below(&w.sim, 1000));
+            promote_standbys(&w.sim);
+        } else if (below(&w.sim, 2) > 0) {
             run(&w, below(&w.sim, 1000));
             end_leaders(&w.sim);
             begin_leaders(&w.sim);

@@ -1,0 +1,16 @@
+/* The annotations by which the candidates for a leader's Lease agree on one warm standby.
+ *
+ * A candidate becomes the standby by writing its identity into STANDBY_ANNOTATION. An API server that suspects the
+ * leader or the standby to be gone removes that annotation, which is a roll call. The leader responds with a renewal,
+ * and the standby by writing the annotation again. A false suspicion therefore costs three writes and nothing else. */
+#ifndef COMMON_KUBE_STANDBY_H
+#define COMMON_KUBE_STANDBY_H
+
+#include "common/base.h"
+
+#define STANDBY_ANNOTATION "keelson.io/standby"
+/* The acquireTime of a holder that fences its writes and responds to roll calls. Only such a holder is replaced before
+ * its Lease expires. */
+#define FENCED_TERM_ANNOTATION "keelson.io/fenced-term"
+
+#endif
