@@ -5,8 +5,10 @@
 
 #include <nghttp2/nghttp2.h>
 
-#define PARTS 16                         /* pieces that are handled at once */
-#define OUT_KEPT_BYTES (64 * 1024)       /* a stream's larger buffer is freed when it is empty */
+#define PARTS 16                   /* pieces that are handled at once */
+#define OUT_KEPT_BYTES (64 * 1024) /* a stream's larger buffer is freed when it is empty */
+#define WIRE_KEPT_BYTES 4096       /* the same for each of thousands of connections */
+#define FRAME_BYTES (16 * 1024)
 #define SMALL_RESPONSE_BYTES (16 * 1024) /* such a response is not reset for other streams' unread bytes */
 #define LATE_ACK_MS 100                  /* see estimating_ping */
 #define SETTINGS_COST 16                 /* in idle frames: a new window size updates every stream */
@@ -200,6 +202,8 @@ static void say_goaway(struct http2_serving *s)
 static void run_flush(struct deferred *d)
 {
     struct http2_serving *s = container_of(d, struct http2_serving, flush);
+    if (s->copied + s->shared > WIRE_KEPT_BYTES && !is_full(s)) /* growing would copy the frames again */
+        buf_reserve(&s->wire, MIN(s->copied + s->shared, (size_t)HTTP2_UNSENT_MAX) + FRAME_BYTES);
     const int rv = s->is_over ? 0 : nghttp2_session_send(s->session);
     if (s->owes_goaway)
         say_goaway(s);
@@ -209,9 +213,9 @@ static void run_flush(struct deferred *d)
         struct slice part = buf_slice(&s->wire);
         net_write(&s->env->net, s->conn, &part, 1);
         buf_reset(&s->wire);
-        if (s->wire.capacity > HTTP2_UNSENT_MAX)
-            buf_release(&s->wire);
     }
+    if (s->wire.capacity > WIRE_KEPT_BYTES)
+        buf_release(&s->wire);
     while (!list_empty(&s->emptied)) {
         struct http2_exchange *x = container_of(s->emptied.next, struct http2_exchange, emptied);
         list_remove(&x->emptied);
@@ -452,7 +456,12 @@ void http2_serving_read(struct http2_serving *s, struct slice bytes)
     flush_soon(s);
 }
 
-void http2_serving_drained(struct http2_serving *s) { flush_soon(s); }
+/* Most writes leave nothing waiting. */
+void http2_serving_drained(struct http2_serving *s)
+{
+    if (!s->is_over && (s->room != NULL || nghttp2_session_want_write(s->session)))
+        flush_soon(s);
+}
 
 void http2_serving_end(struct http2_serving *s)
 {
