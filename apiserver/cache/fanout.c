@@ -14,7 +14,7 @@
 
 /* Work is counted in bytes of about a nanosecond each. A clock would miss the encryption and the system call, which
  * follow a write in later iterations. */
-#define WORK_MAX (2 * 1024 * 1024) /* in one event-loop iteration */
+#define WORK_MAX (1024 * 1024) /* in one event-loop iteration, in which six resources may have a round */
 #define WORK_OF_WRITE (16 * 1024)
 #define WORK_OF_EVENT 256
 #define WORK_OF_SKIP 128
@@ -91,7 +91,7 @@ static size_t read_piece(struct fanout *f, struct fanout_member *m, struct cache
     bool lost;
     for (struct cache_event *e;
          (e = watch_cache_next(f->cache, cursor, &lost)) != NULL && e->revision <= f->released;) {
-        if (e->revision > m->revision && (work >= WORK_MAX / 2 || ret->bytes >= BATCH_BYTES))
+        if (e->revision > m->revision && (work >= WORK_MAX || ret->bytes >= BATCH_BYTES))
             return work;
         work += WORK_OF_EVENT + view_changes_add(ret, &f->filter, e);
         m->revision = e->revision;

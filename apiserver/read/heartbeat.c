@@ -7,6 +7,9 @@
 #include "common/env/beat.h"
 #include "common/kube/heartbeat.h"
 
+/* Clients within one step share a wakeup, which costs more than their writes. */
+#define PHASE_STEP_MS 100
+
 static void beat(struct timer *t)
 {
     struct heartbeat *h = container_of(t, struct heartbeat, timer);
@@ -32,7 +35,8 @@ void heartbeat_start(struct heartbeat *h, struct api_request *r)
     if (phase.size == 0)
         return;
     const int64_t phase_ms = decimal_parse(phase, INT32_MAX);
-    *h = (struct heartbeat){.request = r, .phase_ms = phase_ms < 0 ? 0 : (unsigned)phase_ms};
+    *h = (struct heartbeat){.request = r,
+                            .phase_ms = phase_ms < 0 ? 0 : (unsigned)(phase_ms - phase_ms % PHASE_STEP_MS)};
     timer_init(&h->timer, beat);
     beat(&h->timer);
 }

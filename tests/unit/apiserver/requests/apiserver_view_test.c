@@ -159,7 +159,7 @@ static int64_t now(const struct fixture *f) { return mvcc_revision(f->d.mvcc); }
 
 static void a_round_shares_one_batch_and_yields_to_the_loop(void **state)
 {
-    enum { WATCHES = 600, WRITES_IN_ITERATION_MAX = 128 };
+    enum { WATCHES = 600, WRITES_IN_ITERATION_MAX = 64 };
     struct fixture *f = *state;
     struct watch *all = mem_zalloc(WATCHES * sizeof *all), *last = &all[WATCHES - 1];
     for (size_t i = 0; i < WATCHES; i++)
