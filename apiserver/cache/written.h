@@ -13,7 +13,7 @@ struct watch_cache;
 
 /* The values of one resource. Zero-initialised but for `prefix`. */
 struct written {
-    struct slice prefix;       /* of its keys; borrowed */
+    struct slice prefix;       /* what its keys begin with; borrowed */
     const struct board *board; /* has the values of all resources and processes (common/siblings.h); may be NULL */
     uint64_t hashes[WRITTEN_KEPT];
     size_t next;
@@ -22,7 +22,7 @@ struct written {
 void written_add(struct written *w, struct slice value);
 bool written_has(const struct written *w, struct slice value); /* false says nothing */
 
-/* The cache also trusts what these processes have written. `s` may be NULL. */
+/* The cache also trusts what these processes have written, and compresses sooner. `s` may be NULL. */
 void watch_cache_share(struct watch_cache *c, struct siblings *s);
 
 #endif

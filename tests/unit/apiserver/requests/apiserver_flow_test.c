@@ -3,6 +3,8 @@
 #include "tests/support/api/api_fixture.h"
 #include "tests/support/fake_siblings.h"
 
+#include "apiserver/request/request.h"
+
 #define FLOW "/apis/flowcontrol.apiserver.k8s.io/v1"
 #define MAPS "/api/v1/namespaces/default/configmaps"
 
@@ -456,6 +458,34 @@ static void a_scrape_waits_for_a_stuck_process_only_briefly(void **state)
         hang_up(&r[i]);
 }
 
+static void stay_behind(UNUSED struct cache_watcher *w) {}
+
+/* Creates a ConfigMap that is too large to stay plain, and looks at it 10 ms later. */
+static bool is_compressed_at_once(struct fixture *f, struct watch_cache *c, const char *name)
+{
+    struct cache_page page;
+    char *body = mem_printf("{\"metadata\":{\"name\":\"%s\"},\"data\":{\"a\":\"%040000d\"}}", name, 0);
+    assert_int_equal(ask(f, "POST " MAPS, body, NULL, NULL), 201);
+    assert_true(watch_cache_select(c, &(struct selection){.namespace = SLICE("default")}, SLICE(""), 0, &page));
+    assert_slice_equal(page.objects[page.count - 1]->name, name);
+    const bool is_compressed = page.objects[page.count - 1]->packed != NULL;
+    cache_page_release(&page);
+    mem_free(body);
+    return is_compressed;
+}
+
+static void a_process_compresses_what_its_watchers_have_read(void **state)
+{
+    struct fixture *f = *state;
+    struct watch_cache *c = api_cache_of(second, &kind_configmap);
+    struct cache_watcher slow = {.wake = stay_behind};
+    direct_run_ms(&f->d, 100);
+    assert_true(is_compressed_at_once(f, c, "y"));
+    assert_ok(watch_cache_join(c, &slow, watch_cache_revision(c), NULL));
+    assert_false(is_compressed_at_once(f, c, "z"));
+    watch_cache_leave(&slow);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -469,6 +499,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(bounds_alone, setup_unfair, teardown),
         cmocka_unit_test_setup_teardown(a_freed_seat_goes_to_the_other_process, setup_two_few, teardown_two),
         cmocka_unit_test_setup_teardown(the_two_limits_hold_for_both_processes, setup_two_unfair, teardown_two),
+        cmocka_unit_test_setup_teardown(a_process_compresses_what_its_watchers_have_read, setup_two_few, teardown_two),
         cmocka_unit_test_setup_teardown(a_scrape_waits_for_a_stuck_process_only_briefly, setup_two_few, teardown_two),
     };
     return RUN_TESTS(tests);
