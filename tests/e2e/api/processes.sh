@@ -18,8 +18,8 @@ find_processes() {
     [ "${#others[@]}" = 2 ] && [ "$(nsenter -t "$first" -n ss -Hltn 'sport = 6443' | wc -l)" = 3 ]
 }
 have_ended() { ! grep -qsE '^State:.[RSD]' "/proc/$first/status" "/proc/${others[0]}/status" "/proc/${others[1]}/status"; }
-start_again() {
-    keelson start master-1 >/dev/null || fail "keelson start"
+start_again() { # limit of open files, or nothing
+    (ulimit -n "${1:-hard}" && keelson start master-1 >/dev/null) || fail "keelson start"
     until_true 30 "three listeners" find_processes
 }
 until_true 30 "three listeners" find_processes
@@ -47,8 +47,9 @@ expect "events; different ones" '^\[60,60\]$' \
 expect "truncated events at the webhook" '^60$' \
     "$(jq -s '[.[].items[] | select(.stage == "ResponseComplete" and .annotations["audit.k8s.io/truncated"])] | length' "$work/batches")"
 
-step "if the first one dies, the others die"
-start_again
+step "the limit of connections holds for all processes; if the first one dies, the others die"
+start_again 400 # the server leaves half of so few descriptors to itself
+client connections
 kill -9 "$first"
 until_true 20 "their end" have_ended
 

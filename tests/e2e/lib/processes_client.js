@@ -148,6 +148,20 @@ async function shares() {
   for (const session of all) assert.equal(await watch(session), 429, 'a watch beyond the share');
 }
 
+// The server may have 200 connections, and the kernel gives each process about 100 of these.
+async function connections() {
+  const { hostname, port } = new URL(server);
+  let open = 300;
+  for (let i = 0; i < 300; i++)
+    net
+      .connect(port, hostname)
+      .on('error', () => {})
+      .on('close', () => open--);
+  await until('connections beyond the limit are closed', () => open < 200);
+  assert(open > 150, `only ${open} are left`);
+  await asAdministrator();
+}
+
 // Each process gets 20 writes of 40 KB at once.
 async function audited() {
   const data = { text: 'x'.repeat(40000) };
@@ -169,7 +183,7 @@ function webhooks() {
   return new Promise(() => {});
 }
 
-({ metrics, seats, shares, audited, webhooks })[step]().then(
+({ metrics, seats, shares, connections, audited, webhooks })[step]().then(
   () => process.exit(0),
   error => {
     console.error(error.message);
