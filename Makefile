@@ -100,7 +100,7 @@ all: ## build everything into build/bin
 	@$(MAKE) --no-print-directory build
 	@$(if $(KEELSON_CROSS),,ln -sfn release/bin build/bin)
 
-build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(FAULTS)
+build: $(BINARIES) $(TOOLS) $(MANUAL) $(ENVTEST) $(JEPSEN) $(B)/run_cases $(B)/csi-driver $(B)/device-driver $(B)/bench_nodes $(FAULTS)
 
 test: deps ## install what is missing; lint, unit tests, simulation, end-to-end tests; T=name runs the cases that match
 	@tests/run $(if $(T),"$(T)")
@@ -286,6 +286,9 @@ $(B)/bench_objects: $(B)/tests/bench/objects.o $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
 $(B)/bench_scale $(B)/bench_placed: $(B)/bench_%: $(B)/tests/bench/%.o $(B)/libcommon.a
+	$(if $(V),,@echo "  LD $@";) $(LINK)
+
+$(B)/bench_nodes: $(call objects,$(wildcard tests/bench/nodes/*.c)) $(B)/libnodeagent.a $(B)/libcommon.a
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 
 # What controllers decide, at size: tests/bench/reconcile.c.

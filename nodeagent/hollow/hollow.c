@@ -62,48 +62,52 @@ static void address_text(uint32_t address, char ret[16])
     (void)inet_ntop(AF_INET, &a, ret, 16); /* fits */
 }
 
-static void name_nodes(struct hollow_nodes *n)
+void hollow_node_init(struct hollow_node *n, const char *prefix, uint32_t index)
 {
-    n->list = mem_zalloc(n->count * sizeof *n->list);
-    for (uint32_t i = 0; i < n->count; i++) {
-        struct hollow_node *one = &n->list[i];
-        char first[16];
-        (void)snprintf(one->name, sizeof one->name, "%s-%u", n->prefix, i); /* fits: see start() */
-        (void)snprintf(one->user, sizeof one->user, "system:node:%s", one->name);
-        address_text(NODE_NETWORK + i + 1, one->address);
-        one->first = POD_NETWORK + i * HOLLOW_ADDRESSES;
-        address_text(one->first, first);
-        (void)snprintf(one->pod_cidr, sizeof one->pod_cidr, "%s/24", first);
-    }
+    char first[16];
+    ASSERT(strlen(prefix) <= HOLLOW_PREFIX_MAX && index < HOLLOW_NODES_MAX);
+    *n = (struct hollow_node){.first = POD_NETWORK + index * HOLLOW_ADDRESSES};
+    (void)snprintf(n->name, sizeof n->name, "%s-%u", prefix, index);
+    (void)snprintf(n->user, sizeof n->user, "system:node:%s", n->name);
+    address_text(NODE_NETWORK + index + 1, n->address);
+    address_text(n->first, first);
+    (void)snprintf(n->pod_cidr, sizeof n->pod_cidr, "%s/24", first);
 }
 
-static struct json *no_images(void *arg, struct json_doc *d, size_t max)
+static void name_nodes(struct hollow_nodes *n)
+{
+    n->list = mem_alloc(n->count * sizeof *n->list);
+    for (uint32_t i = 0; i < n->count; i++)
+        hollow_node_init(&n->list[i], n->prefix, i);
+}
+
+struct json *hollow_no_images(void *arg, struct json_doc *d, size_t max)
 {
     (void)arg;
     (void)max;
     return json_new_array(d);
 }
 
+struct report_facts hollow_facts(const struct hollow_node *n)
+{
+    return (struct report_facts){.name = n->name,
+                                 .node_ip = n->address,
+                                 .pod_cidr = n->pod_cidr,
+                                 .runtime_version = "hollow://1",
+                                 .agent_version = KUBE_PLAIN_VERSION,
+                                 .port = 10250,
+                                 .host = {.os_image = "Linux",
+                                          .kernel = "hollow",
+                                          .architecture = "amd64",
+                                          .cpu_count = CPUS,
+                                          .memory_bytes = MEMORY_BYTES,
+                                          .disk_bytes = DISK_BYTES}};
+}
+
 static void begin_node(struct hollow *h, struct hollow_node *n)
 {
     struct report_options o = {
-        .env = h->env,
-        .client = h->client,
-        .as_node = n->user,
-        .images = no_images,
-        .facts = {.name = n->name,
-                  .node_ip = n->address,
-                  .pod_cidr = n->pod_cidr,
-                  .runtime_version = "hollow://1",
-                  .agent_version = KUBE_PLAIN_VERSION,
-                  .port = 10250,
-                  .host = {.os_image = "Linux",
-                           .kernel = "hollow",
-                           .architecture = "amd64",
-                           .cpu_count = CPUS,
-                           .memory_bytes = MEMORY_BYTES,
-                           .disk_bytes = DISK_BYTES}},
-    };
+        .env = h->env, .client = h->client, .as_node = n->user, .images = hollow_no_images, .facts = hollow_facts(n)};
     n->report = report_new(&o);
     h->open++;
 }
@@ -137,9 +141,9 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
     if (f->count < 1 || f->count > HOLLOW_NODES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld must be from 1 to %d", (long long)f->count,
                        HOLLOW_NODES_MAX);
-    if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_NAME_MAX - 8)
+    if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_PREFIX_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--name '%s' must have 1 to %d characters", f->prefix,
-                       HOLLOW_NAME_MAX - 8);
+                       HOLLOW_PREFIX_MAX);
     h->env = p->env;
     h->client = p->client;
     h->nodes = (struct hollow_nodes){.prefix = f->prefix, .count = (size_t)f->count};

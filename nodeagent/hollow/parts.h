@@ -6,12 +6,12 @@
 #include "common/buf.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "nodeagent/node/report.h"
 
 #define HOLLOW_NODES_MAX 16384 /* each has 256 addresses for pods */
 #define HOLLOW_NAME_MAX 64
+#define HOLLOW_PREFIX_MAX (HOLLOW_NAME_MAX - 8)
 #define HOLLOW_ADDRESSES 256
-
-struct report;
 
 struct hollow_node {
     char name[HOLLOW_NAME_MAX], user[HOLLOW_NAME_MAX + sizeof "system:node:"];
@@ -26,6 +26,10 @@ struct hollow_nodes {
     struct hollow_node *list;
     size_t count;
 };
+
+void hollow_node_init(struct hollow_node *n, const char *prefix, uint32_t index);
+struct report_facts hollow_facts(const struct hollow_node *n); /* they borrow from `n` */
+struct json *hollow_no_images(void *arg, struct json_doc *d, size_t max);
 
 /* NULL: no hollow node has that name. */
 struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name);

@@ -30,7 +30,7 @@ struct scale {
     struct env *env;
     struct kube_client *client;
     const char *server, *ca, *certificate, *key;
-    int64_t deployments, replicas, first, await, seconds;
+    int64_t deployments, replicas, first, await, seconds, namespaces, every_ms;
     bool change;
     int64_t each;
     const char *method, *path, *body;
@@ -39,7 +39,7 @@ struct scale {
     struct kube_call calls[AT_ONCE];
     struct informer *slices;
     int64_t ready; /* endpoints of all slices */
-    struct timer write, end;
+    struct timer write, end, pace;
     uint32_t *took_us;
     uint64_t began_ns;
     int64_t writes;
@@ -48,14 +48,21 @@ struct scale {
 
 /* --- Deployments and Services --- */
 
+static char *collection(const struct scale *s, const char *group, const char *resource, int64_t deployment)
+{
+    if (s->namespaces == 0)
+        return mem_printf("%s/namespaces/default/%s", group, resource);
+    return mem_printf("%s/namespaces/team-%lld/%s", group, (long long)(deployment % s->namespaces), resource);
+}
+
 static void create_one(struct scale *s, struct kube_call *call, int64_t n)
 {
     const long long i = (long long)(s->first + n / 2);
     char *body;
     if (n % 2 == 0)
         body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"Service\",\"metadata\":{\"name\":\"d%lld\"},\"spec\":{"
-                          "\"clusterIP\":\"None\",\"selector\":{\"app\":\"d%lld\"},\"ports\":[{\"port\":80}]}}",
-                          i, i);
+                          "\"clusterIP\":\"%s\",\"selector\":{\"app\":\"d%lld\"},\"ports\":[{\"port\":80}]}}",
+                          i, s->namespaces == 0 ? "None" : "", i);
     else
         body =
             mem_printf("{\"apiVersion\":\"apps/v1\",\"kind\":\"Deployment\",\"metadata\":{\"name\":\"d%lld\"},"
@@ -64,17 +71,20 @@ static void create_one(struct scale *s, struct kube_call *call, int64_t n)
                        "\"image\":\"registry.example/team/app:1.2.3\",\"resources\":{\"requests\":{\"cpu\":\"100m\","
                        "\"memory\":\"128Mi\"}}}]}}}}",
                        i, (long long)s->replicas, i, i);
-    kube_create(s->client, call,
-                n % 2 == 0 ? "/api/v1/namespaces/default/services" : "/apis/apps/v1/namespaces/default/deployments",
-                slice_str(body));
+    char *path =
+        n % 2 == 0 ? collection(s, "/api/v1", "services", i) : collection(s, "/apis/apps/v1", "deployments", i);
+    kube_create(s->client, call, path, slice_str(body));
+    mem_free(path);
     mem_free(body);
 }
 
 static void change_one(struct scale *s, struct kube_call *call, int64_t n)
 {
-    char *path = mem_printf("/apis/apps/v1/namespaces/default/deployments/d%lld", (long long)(s->first + n));
+    char *all = collection(s, "/apis/apps/v1", "deployments", s->first + n);
+    char *path = mem_printf("%s/d%lld", all, (long long)(s->first + n));
     char *body = mem_printf("{\"spec\":{\"replicas\":%lld}}", (long long)s->replicas);
     kube_patch(s->client, call, path, KUBE_PATCH_MERGE, slice_str(body));
+    mem_free(all);
     mem_free(path);
     mem_free(body);
 }
@@ -85,14 +95,14 @@ static void expand(struct scale *s, const char *template, int64_t n, struct buf 
 {
     static const struct {
         const char *name;
-        int64_t divisor;
-    } numbers[] = {{"{n}", 1}, {"{n/10}", 10}, {"{n/100}", 100}};
+        int64_t divisor, modulus;
+    } numbers[] = {{"{n}", 1, INT64_MAX}, {"{n/10}", 10, INT64_MAX}, {"{n/100}", 100, INT64_MAX}, {"{n%200}", 1, 200}};
     for (struct slice rest = slice_str(template); rest.size > 0;) {
         size_t i = 0;
         while (i < ARRAY_LEN(numbers) && !slice_has_prefix(rest, slice_str(numbers[i].name)))
             i++;
         if (i < ARRAY_LEN(numbers)) {
-            buf_append_int(out, n / numbers[i].divisor);
+            buf_append_int(out, (s->first + n) / numbers[i].divisor % numbers[i].modulus);
             rest = slice_from(rest, strlen(numbers[i].name));
         } else if (slice_has_prefix(rest, SLICE("{noise}"))) {
             for (size_t size = 0; size < NOISE_BYTES; size += 16)
@@ -113,6 +123,8 @@ static void send_one(struct scale *s, struct kube_call *call, int64_t n)
     expand(s, s->body == NULL ? "" : s->body, n, &body);
     if (strcmp(s->method, "POST") == 0)
         kube_create(s->client, call, path.data, buf_slice(&body));
+    else if (strcmp(s->method, "PATCH") == 0)
+        kube_patch(s->client, call, path.data, KUBE_PATCH_MERGE, buf_slice(&body));
     else if (strcmp(s->method, "DELETE") == 0)
         kube_delete(s->client, call, path.data, buf_slice(&body));
     else
@@ -144,7 +156,7 @@ static void one_done(struct kube_call *call, int status, struct slice body, cons
     s->ended++;
     if (status != 0 && s->failed++ == 0)
         fprintf(stderr, "%s\n", why->message);
-    if (status != ERR_CANCELED) /* by a signal */
+    if (status != ERR_CANCELED && (s->every_ms == 0 || s->ended == s->total)) /* canceled: by a signal */
         next(s, call);
 }
 
@@ -156,6 +168,17 @@ static void next(struct scale *s, struct kube_call *call)
         return;
     *call = (struct kube_call){.done = one_done, .data = s};
     (s->each > 0 ? send_one : s->change ? change_one : create_one)(s, call, s->next++);
+}
+
+static void pace(struct timer *t)
+{
+    struct scale *s = container_of(t, struct scale, pace);
+    const int64_t due = (int64_t)(clock_monotonic_ns(&s->env->clock) - s->began_ns) / 1000000 / s->every_ms + 1;
+    for (size_t i = 0; i < AT_ONCE && s->next < MIN(due, s->total); i++)
+        if (s->calls[i].impl == NULL)
+            next(s, &s->calls[i]);
+    if (s->next < s->total)
+        loop_timer_start(&s->env->loop, t, (uint64_t)s->every_ms);
 }
 
 /* --- every EndpointSlice --- */
@@ -198,6 +221,8 @@ static void written(struct kube_call *call, int status, struct slice body, const
     s->writing = false;
     if (s->took_us[s->writes - 1] >= SLOW_WRITE_MS * 1000) /* with its time, to compare with the masters' logs */
         log_error(s->env->log, "slow write", "took_ms=%u", s->took_us[s->writes - 1] / 1000);
+    if (status == 0)
+        printf("acknowledged %lld\n", (long long)(s->first + s->writes - 1));
     if (status != 0 && s->failed++ == 0)
         fprintf(stderr, "%s\n", why->message);
     if (s->over)
@@ -212,7 +237,7 @@ static void write_one(struct timer *t)
         return; /* its own time says enough */
     char *body = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"ConfigMap\",\"metadata\":{\"generateName\":\"user-\"},"
                             "\"data\":{\"n\":\"%lld\"}}",
-                            (long long)s->writes);
+                            (long long)(s->first + s->writes));
     s->writing = true;
     s->began_ns = clock_monotonic_ns(&s->env->clock);
     s->calls[0] = (struct kube_call){.done = written, .data = s};
@@ -270,7 +295,10 @@ static void run(struct scale *s)
         loop_timer_start(&s->env->loop, &s->end, (uint64_t)s->seconds * 1000);
     } else {
         s->total = s->each > 0 ? s->each : s->change ? s->deployments : 2 * s->deployments;
-        for (int64_t i = 0; i < AT_ONCE; i++)
+        s->began_ns = clock_monotonic_ns(&s->env->clock);
+        if (s->every_ms > 0)
+            loop_timer_start(&s->env->loop, &s->pace, 0);
+        for (int64_t i = 0; s->every_ms == 0 && i < AT_ONCE; i++)
             next(s, &s->calls[i]);
     }
     uv_env_run(s->uv, on_signal, s);
@@ -294,14 +322,16 @@ int main(int argc, char **argv)
         {"cert", FLAG_TEXT, &s.certificate, "PEM file of an administrator's certificate", 0, NULL},
         {"key", FLAG_TEXT, &s.key, "PEM file of its key", 0, NULL},
         {"deployments", FLAG_INT, &s.deployments, "Deployments to create, each with a Service", 0, NULL},
-        {"first", FLAG_INT, &s.first, "number in the first one's name", 0, NULL},
+        {"first", FLAG_INT, &s.first, "number of the first Deployment, request or write", 0, NULL},
         {"replicas", FLAG_INT, &s.replicas, "pods of each", 0, NULL},
+        {"namespaces", FLAG_INT, &s.namespaces, "spreads them over team-0 and so on, with cluster IPs", 0, NULL},
+        {"every", FLAG_INT, &s.every_ms, "milliseconds between requests; 0: as fast as possible", 0, NULL},
         {"change", FLAG_BOOL, &s.change, "they are there: only their number of pods changes", 0, NULL},
         {"await", FLAG_INT, &s.await, "ends when so many endpoints are ready", 0, NULL},
         {"seconds", FLAG_INT, &s.seconds, "writes a ConfigMap every 50 ms for so long, or until SIGTERM", 0, NULL},
-        {"each", FLAG_INT, &s.each, "requests to send; {n}, {n/10} and {n/100} are their number, {noise} is random", 0,
-         NULL},
-        {"method", FLAG_TEXT, &s.method, "their method: GET, POST or DELETE", 0, NULL},
+        {"each", FLAG_INT, &s.each,
+         "requests to send; {n}, {n/10}, {n/100} and {n%200} are their number, {noise} is random", 0, NULL},
+        {"method", FLAG_TEXT, &s.method, "their method: GET, POST, PATCH or DELETE", 0, NULL},
         {"path", FLAG_TEXT, &s.path, "their path", 0, NULL},
         {"body", FLAG_TEXT, &s.body, "their body", 0, NULL},
         {0},
@@ -327,6 +357,7 @@ int main(int argc, char **argv)
     s.env = uv_env_env(s.uv);
     timer_init(&s.write, write_one);
     timer_init(&s.end, user_ends);
+    timer_init(&s.pace, pace);
     s.client = kube_client_new(
         s.env,
         &(struct kube_client_options){.endpoints = &s.server, .endpoint_count = 1, .tls = tls, .user_agent = "scale"});

@@ -128,7 +128,7 @@ part_kubelet() {
     local test
     tested waits 60 "the same pods as under a kubelet" tests/differential/node
     for test in runtime_classes pod_features device_plugins dra_drivers huge_pages new_image; do e2e 15 "$test" E2E_RUNTIME=containerd; done
-    for test in device_plugins dra_drivers huge_pages new_image; do e2e 15 "$test" E2E_AGENT=kubelet; done
+    for test in device_plugins dra_drivers huge_pages new_image simulated_nodes; do e2e 15 "$test" E2E_AGENT=kubelet; done
 }
 
 part_network() { tested waits 15 "the same DNS responses as CoreDNS" tests/differential/dns; }

@@ -1,0 +1,34 @@
+# Starts the simulated nodes of tests/bench/nodes for a benchmark, which has $work and `fail`, and ends "${simulators[@]}".
+# shellcheck shell=bash
+simulators=()
+simulate() { # directory with the CA, API servers, whose requests, number of nodes
+    local first=0 each=5000 port
+    [ "$3" != b5602b47 ] || each=1000 # a process may open 20 000 files
+    mkdir -p "$work/certificates"
+    for (( ; first < $4; first += each)); do
+        port=$((10949 + ${#simulators[@]}))
+        build/release/bench_nodes --apiservers "$2" --like "$3" --first "$first" --nodes $(($4 - first < each ? $4 - first : each)) --ca "$1/ca.crt" \
+            --ca-key "$1/ca.key" --directory "$work/certificates" --listen-http "127.0.0.1:$port" 2>>"$work/nodes.log" &
+        simulators+=("$!")
+        await_simulators curl -sf -o /dev/null "127.0.0.1:$port/readyz"
+    done
+}
+await_simulators() { # command…
+    local end=$((SECONDS + ${MINUTES:-30} * 60))
+    until "$@"; do
+        kill -0 "${simulators[@]}" && [ "$SECONDS" -lt "$end" ] || fail "$*: $(tail -n 3 "$work/nodes.log")"
+        read -rt 0.5 <> <(:) || true
+    done
+}
+node_series() { # name: its value in each process
+    local i
+    for i in "${!simulators[@]}"; do curl -s --retry 5 "127.0.0.1:$((10949 + i))/metrics"; done | awk -v name="nodes_$1" '$1 == name {print $2}'
+}
+node_total() { node_series "$1_total" | awk '{sum += $1} END {printf "%.0f\n", sum}'; }
+all_nodes_have() { [ "$(node_series oldest_slice_version | sort -n | head -n 1)" -ge "$1" ]; } # revision of an EndpointSlice
+end_simulators() {
+    local id
+    kill "${simulators[@]}"
+    for id in "${simulators[@]}"; do wait "$id" || fail "$(grep -m 3 'out of order' "$work/nodes.log")"; done
+    simulators=()
+}
