@@ -62,11 +62,13 @@ static const struct reduction volume_table = {REDUCE_FIELDS(volume_fields), .tra
 static unsigned condition_traits(const struct reduce_source *s)
 {
     const struct slice type = reduce_value(s, "type");
-    return slice_is(type, "\"Ready\"") || slice_is(type, "\"DisruptionTarget\"") ? REDUCE_WHOLE : REDUCE_DROP;
+    return slice_is(type, "\"Ready\"") ? 0 : slice_is(type, "\"DisruptionTarget\"") ? REDUCE_WHOLE : REDUCE_DROP;
 }
 
 static const struct reduce_field condition_fields[] = {
     {.path = "type"},
+    {.path = "status"},
+    {.path = "lastTransitionTime"},
 };
 static const struct reduction condition_table = {REDUCE_FIELDS(condition_fields), .traits = condition_traits};
 

@@ -22,8 +22,7 @@ struct cache_set {
 
 struct membership {
     struct list link;
-    struct cache_set *set;
-    struct place *place;
+    struct place *place; /* NULL: it is in no set */
 };
 
 struct place {
@@ -79,6 +78,9 @@ static bool same_claim(const struct object_claim *a, const struct object_claim *
     return slice_equal(a->namespace, b->namespace) && slice_equal(a->name, b->name);
 }
 
+/* Those of the namespace, the node and, if the resource has one, the selector. */
+static size_t common_sets(const struct cache *c) { return c->selects == CACHE_SELECTS_NOTHING ? 2 : 3; }
+
 /* The key of the object's nth set. False after the last one. An empty key is to be skipped. */
 static bool nth_key(struct cache *c, const struct place *p, size_t n, struct slice *ret)
 {
@@ -106,7 +108,7 @@ static bool nth_key(struct cache *c, const struct place *p, size_t n, struct sli
         *ret = key_of(&c->scratch, SORT_NODE, o->node, none, none);
     else if (n == 2 && p->selects)
         *ret = selector_key(c, p);
-    return n < 3;
+    return n < common_sets(c);
 }
 
 static size_t set_size(const struct cache *c, struct slice key)
@@ -126,7 +128,6 @@ static void join(struct cache *c, struct place *p, size_t n, struct slice key)
         return; /* it names an owner or a claim twice */
     }
     set->count++;
-    p->in[n].set = set;
     p->in[n].place = p;
     list_push_back(&set->members, &p->in[n].link);
 }
@@ -175,7 +176,7 @@ static struct buf references_of(const struct cache *c, const struct object *o)
 
 static void enter(struct cache *c, struct object *o)
 {
-    const size_t plain = (size_t)o->owner_count + o->label_count + o->claim_count + 3;
+    const size_t plain = (size_t)o->owner_count + o->label_count + o->claim_count + common_sets(c);
     struct buf references = references_of(c, o);
     size_t count = plain;
     for (struct slice rest = buf_slice(&references); rest.size > 0; count++)
@@ -199,12 +200,13 @@ static void enter(struct cache *c, struct object *o)
 
 static void leave_set(struct cache *c, struct membership *m, struct slice key)
 {
-    if (m->set == NULL)
+    if (m->place == NULL)
         return;
+    struct cache_set *set = map_get(&c->sets, key);
     list_remove(&m->link);
-    if (--m->set->count == 0) {
+    if (--set->count == 0) {
         map_remove(&c->sets, key);
-        mem_free(m->set);
+        mem_free(set);
     }
 }
 
