@@ -8,5 +8,6 @@
 struct api_request;
 
 cached_view_fn *view_requested(const struct api_request *r); /* NULL: the standard form */
+bool view_is_lean(const struct api_request *r);              /* common/kube/lean_watch.h */
 
 #endif

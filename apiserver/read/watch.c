@@ -16,6 +16,7 @@
 #include "apiserver/request/protobuf.h"
 #include "apiserver/request/watch_socket.h"
 #include "common/encoding/base64.h"
+#include "common/kube/object.h"
 #include "common/kube/query.h"
 #include "common/kube/selector_index.h"
 #include "common/mem.h"
@@ -36,6 +37,7 @@ struct watch_stream {
     struct buf namespace;            /* of the selection, once the request's head is gone */
     bool live, bookmarks, described; /* described: a Table's columns were sent */
     bool over_socket;
+    bool is_lean;                    /* its events omit managedFields */
     bool catches_up;                 /* a bookmark is due once all that preceded the request is sent */
     struct roll_call *roll_call;     /* started if the client leaves; NULL: none */
     bool from_now;                   /* begins at the newest revision, or at the one of the initial events */
@@ -188,6 +190,26 @@ static void send_encoded(struct watch_stream *w, struct cache_event *e, enum eve
     metric_add(w->request->api->count.watch_events, 1);
 }
 
+/* The standard form of an addition or a modification needs no frame, so its place is free. */
+static void send_lean(struct watch_stream *w, struct cache_event *e, enum event_type type)
+{
+    if (e->frames == NULL)
+        e->frames = NEW(struct event_frames);
+    struct bytes **shared = &e->frames->of[type][EVENT_JSON];
+    if (*shared == NULL) {
+        struct bytes *json = cached_json(e->object);
+        struct buf out = {0};
+        buf_reserve(&out, json->size + w->request->api->event_heads[type]->size + 2);
+        buf_append_slice(&out, bytes_slice(w->request->api->event_heads[type]));
+        object_without_managers(bytes_slice(json), &out);
+        buf_append_str(&out, "}\n");
+        *shared = bytes_new(buf_slice(&out));
+        buf_release(&out);
+        bytes_unref(json);
+    }
+    send(w, *shared);
+}
+
 /* JSON goes out as the cache holds it. Other forms are framed once per type and format for all watchers; a Table's
  * first event carries the columns and is one's own. */
 static void send_event(struct watch_stream *w, struct cache_event *e, enum event_type type)
@@ -202,6 +224,10 @@ static void send_event(struct watch_stream *w, struct cache_event *e, enum event
     }
     if (w->request->accept.protobuf && !w->over_socket) {
         send_encoded(w, e, type);
+        return;
+    }
+    if (w->is_lean && type != EVENT_DELETED) {
+        send_lean(w, e, type);
         return;
     }
     if (format == EVENT_JSON && (type != EVENT_DELETED || e->is_delete)) {
@@ -653,6 +679,7 @@ void watch_begin(struct api_request *r)
     struct buf text = {0};
     w->request = r;
     w->view = view_requested(r);
+    w->is_lean = view_is_lean(r);
     w->watcher.wake = wake;
     w->watcher.lost = lost;
     list_init(&w->watcher.link);

@@ -75,18 +75,32 @@ static void set_counts(struct rollout *r)
     set_terminating(r);
 }
 
-/* The deployment shows the revision of its current set. False when it does already. */
-static bool plan_revision(struct rollout *r)
+/* In a crowd, a new Deployment's first status waits for that of its first set, which brings the key back. */
+static bool status_can_wait(const struct rollout *r)
 {
-    if (r->current == NULL || r->current->revision == 0 || revision_of(r->deployment) == r->current->revision)
+    if (!r->plan->is_terse || json_size(json_get(r->deployment, "status")) > 0 || r->view->failures.size > 0)
         return false;
+    return r->current == NULL ? r->count == 0 && r->plan->count > 0
+                              : json_int_at(r->current->tree, "status.observedGeneration", 0) == 0;
+}
+
+/* The Deployment shows the revision of its current set. As in Kubernetes, that annotation goes with the status. */
+static void write_status(struct rollout *r)
+{
     struct json_doc *d = r->plan->doc;
-    struct json *patch = json_new_object(d);
-    char *text = arena_printf(&r->plan->arena, "%lld", (long long)r->current->revision);
-    json_set_str(d, json_ensure_object(d, patch, "metadata.annotations"), DEPLOYMENT_REVISION, text);
-    plan_patch(r->plan, "deployments.apps", json_string_at(r->deployment, "metadata.namespace"),
-               json_string_at(r->deployment, "metadata.name"), patch);
-    return true;
+    const bool revises = r->current != NULL && r->current->revision != 0 && revision_of(r->deployment) != r->current->revision;
+    if (!revises) {
+        plan_status(r->plan, "deployments.apps", r->deployment, r->status);
+        return;
+    }
+    const bool is_alone = json_equal(json_get(r->deployment, "status"), r->status);
+    struct json *body = is_alone ? json_new_object(d) : json_copy(d, r->deployment);
+    json_set_str(d, json_ensure_object(d, body, "metadata.annotations"), DEPLOYMENT_REVISION,
+                 arena_printf(&r->plan->arena, "%lld", (long long)r->current->revision));
+    if (is_alone)
+        plan_patch(r->plan, "deployments.apps", r->object->namespace, r->object->name, body);
+    else
+        plan_status(r->plan, "deployments.apps", body, r->status);
 }
 
 static void act(struct rollout *r)
@@ -122,8 +136,8 @@ static void deployment_reconcile(const struct view *v, struct slice key, struct 
         if (!o->deleting)
             act(&r);
         rollout_conditions(&r);
-        if (!plan_revision(&r)) /* both write the deployment: the status follows when the cache shows the patch */
-            plan_status(plan, "deployments.apps", r.deployment, r.status);
+        if (!status_can_wait(&r))
+            write_status(&r);
     }
     mem_free(r.sets);
 }

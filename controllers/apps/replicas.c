@@ -145,7 +145,10 @@ void replicas_reconcile(const struct replicas_kind *k, const struct view *v, str
         return;
     }
     const int64_t missing = o->deleting ? 0 : json_int_at(set, "spec.replicas", 1) - (int64_t)pods.count;
-    write_status(k, v, plan, o, set, &pods, missing);
+    /* In a crowd, a new set's first status waits for its pods, whose arrival or failure brings the key back. */
+    const bool is_starting = missing > 0 && pods.count == 0 && json_int_at(set, "status.observedGeneration", 0) == 0;
+    if (!plan->is_terse || !is_starting || v->failures.size > 0)
+        write_status(k, v, plan, o, set, &pods, missing);
     if (missing > 0) {
         create_pods(k, plan, set, (size_t)missing);
     } else if (missing < 0) {

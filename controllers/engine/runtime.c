@@ -8,9 +8,11 @@
 #include "common/closing.h"
 #include "common/env/beat.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/informer_accept.h"
 #include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
+#include "common/kube/lean_watch.h"
 #include "common/list.h"
 #include "controllers/apps/apps.h"
 #include "controllers/auth/auth.h"
@@ -550,6 +552,7 @@ static void work(void *arg, struct slice key)
     struct controller_runtime *r = runner->runtime;
     struct plan *plan = plan_new();
     plan->resources = r->view.resources;
+    plan->is_terse = executor_is_crowded(r->executor, key);
     r->view.wall_us = steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000;
     r->view.discovering = is_discovering(r);
     r->view.resources_state = !resource_discovery_rows(r->discovery)->loaded ? RESOURCES_UNKNOWN
@@ -661,7 +664,7 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .arg = &r->watched[index],
     };
     r->informers_open++;
-    r->informers[index] = informer_new(r->client, &o);
+    r->informers[index] = informer_new_accepting(r->client, &o, o.metadata_only ? NULL : LEAN_WATCH_ACCEPT);
     arena_clear(&arena);
 }
 

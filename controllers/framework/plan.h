@@ -80,7 +80,7 @@ struct plan {
     struct plan_action *actions;
     size_t count, capacity, event_count;
     struct plan_tally tallies[4]; /* more reasons than these are not counted together */
-    bool is_terse;        /* one event stands for all successes with the same reason */
+    bool is_terse;        /* its namespace is crowded: it merges events, and omits states that will not last */
     bool cut;             /* more was wanted than fits: the key is reconciled again after these */
     bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
     struct work_budget budget;

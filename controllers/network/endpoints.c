@@ -203,7 +203,8 @@ static void endpoints_reconcile(const struct view *v, struct slice key, struct p
         return;
     service_pods_collect(&pods, v, plan, o, service, json_bool_at(service, "spec.publishNotReadyAddresses", false));
     keep_family(&pods, service_families(service).first);
-    write_endpoints(v, plan, o, service, &pods);
+    if (old != NULL || !service_awaits_pods(v, plan, o, &pods))
+        write_endpoints(v, plan, o, service, &pods);
     service_pods_release(&pods);
 }
 

@@ -459,7 +459,7 @@ static void create_missing(struct slicing *s, enum ip_family family)
     for (size_t i = 0; i < s->pods.count && s->of[family].homeless > 0 && !s->plan->cut; i++)
         if (!s->pods.pods[i].placed[family] && service_pod_address(s->pods.pods[i].object, family).size > 0 && may_write(s))
             create_slice(s, family, s->pods.pods[i].ports);
-    if (needs_empty(s, family))
+    if (needs_empty(s, family) && (s->count > 0 || !service_awaits_pods(s->view, s->plan, s->object, &s->pods)))
         create_slice(s, family, SIZE_MAX);
 }
 

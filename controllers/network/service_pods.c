@@ -246,3 +246,16 @@ bool service_ports_equal(const struct json *a, const struct json *b)
             return false;
     return true;
 }
+
+#define AWAIT_MIN_MS 500
+#define AWAIT_MAX_MS 300000
+
+/* The pauses grow with the age, because thousands of Services may wait. */
+bool service_awaits_pods(const struct view *v, struct plan *plan, const struct object *o, const struct service_pods *l)
+{
+    const int64_t age_ms = (v->wall_us - view_seen_us(v, o)) / 1000;
+    if (!plan->is_terse || l->count > 0 || age_ms >= AWAIT_MAX_MS)
+        return false;
+    plan->again_ms = (uint64_t)MIN(MAX(age_ms / 2, (int64_t)AWAIT_MIN_MS), AWAIT_MAX_MS - age_ms);
+    return true;
+}

@@ -36,6 +36,10 @@ void service_pods_collect(struct service_pods *l, const struct view *v, struct p
                           const struct json *service, bool terminating);
 void service_pods_release(struct service_pods *l);
 
+/* True if a new Service without pods gets no empty Endpoints or slice yet, because its namespace is crowded and its pods
+ * are probably among the waiting. The plan is then repeated later. */
+bool service_awaits_pods(const struct view *v, struct plan *plan, const struct object *o, const struct service_pods *l);
+
 /* {kind, namespace, name, uid} of a pod. */
 struct json *service_pod_reference(struct json_doc *d, const struct object *pod);
 /* The name that a pod has in the Service's domain; empty: none. */

@@ -1,6 +1,7 @@
 /* Writes events and pod conditions; see report.h. */
 #include "common/base.h"
 
+#include "common/kube/client/workqueue_metrics.h"
 #include "common/kube/condition.h"
 #include "common/kube/decision.h"
 #include "common/kube/event.h"
@@ -56,7 +57,8 @@ static void create_event(struct report *report)
 static void begin_patient(struct reporter *r)
 {
     const size_t beyond = r->patient_count - MIN(r->patient_count, (size_t)REPORT_PATIENT_KEPT);
-    while (!list_empty(&r->patient) && r->patient_active < REPORT_PATIENT_MAX + beyond / 16) {
+    const size_t usual = r->pods->depth + r->pods->active == 0 ? REPORT_PATIENT_IDLE : REPORT_PATIENT_MAX;
+    while (!list_empty(&r->patient) && r->patient_active < usual + beyond / 16) {
         struct report *next = LIST_FIRST(&r->patient, struct report, turn);
         list_remove(&next->turn);
         next->patient = true;

@@ -10,6 +10,7 @@
 #include "scheduler/loop/backlog.h"
 
 struct placed_pod;
+struct workqueue_stats;
 
 /* If a pod stays pending with the same message, its event is updated when the decision changes, or before the event
  * expires. Each pod is checked at most once a minute. All pods together get five updates a second, with a burst of
@@ -19,8 +20,10 @@ struct placed_pod;
 #define REPORT_SHARE_MS 200
 
 /* The number of concurrent writes of low-priority events. It is small, so that bindings go first. It grows with the
- * queue when more than REPORT_PATIENT_KEPT events wait. */
+ * queue when more than REPORT_PATIENT_KEPT events wait. While no pod is being scheduled it is REPORT_PATIENT_IDLE, so
+ * that many events share one sync of the store. */
 #define REPORT_PATIENT_MAX 4
+#define REPORT_PATIENT_IDLE 28
 #define REPORT_PATIENT_KEPT 2000
 
 struct reporter {
@@ -29,6 +32,7 @@ struct reporter {
     struct list open;                     /* in flight or in `patient` */
     struct list patient;                  /* queued low-priority events, the oldest first */
     size_t patient_count, patient_active; /* queued; in flight */
+    const struct workqueue_stats *pods;   /* of the queue that has priority; set by the owner */
     uint64_t paid_ms;                     /* the rate limit for updates is used up to this time */
     void (*idle)(void *arg);              /* after the last response */
     void *arg;

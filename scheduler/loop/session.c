@@ -3,8 +3,10 @@
 #include "common/closing.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
+#include "common/kube/client/informer_accept.h"
 #include "common/kube/client/informer_catch_up.h"
 #include "common/kube/client/workqueue.h"
+#include "common/kube/lean_watch.h"
 #include "common/kube/resource_claim.h"
 #include "common/mem.h"
 #include "scheduler/loop/backlog.h"
@@ -621,7 +623,7 @@ static void start_informers(struct scheduler_session *s)
         o.newest = true;
         o.replacing = replacing;
         o.arg = s;
-        s->informers[i] = informer_new(s->client, &o);
+        s->informers[i] = informer_new_accepting(s->client, &o, LEAN_WATCH_ACCEPT);
     }
     s->consultations.pods = informer_objects(s->informers[PODS]);
     s->snapshot.extenders = s->config->extenders;
@@ -663,6 +665,7 @@ struct scheduler_session *scheduler_session_new_standby(struct env *env, struct 
     timer_init(&s->flush, flush);
     deferred_init(&s->closed_turn, session_free);
     s->queue = workqueue_new(env, SCHEDULER_BINDINGS_MAX, work, s);
+    s->reporter.pods = workqueue_stats(s->queue);
     workqueue_pause(s->queue, true);
     start_informers(s);
     loop_timer_start(&env->loop, &s->flush, SCHEDULER_FLUSH_MS);

@@ -250,8 +250,9 @@ static void deployment_gives_an_old_template_a_new_revision(void **state)
     assert_slice_equal(annotation(a, "deployment.kubernetes.io/revision"), "3");
     assert_slice_equal(annotation(a, "deployment.kubernetes.io/revision-history"), "1");
     assert_int_equal(json_int_at(a->body, "spec.replicas", -1), 1);
-    const struct plan_action *patch = fake_plan_find(p, PLAN_PATCH, 0);
-    assert_slice_equal(annotation(patch, "deployment.kubernetes.io/revision"), "3");
+    const struct plan_action *status = update_of(p, "/apis/apps/v1/namespaces/ns/deployments/web/status");
+    assert_slice_equal(annotation(status, "deployment.kubernetes.io/revision"), "3");
+    assert_int_equal(fake_plan_count(p, PLAN_PATCH), 0);
     plan_free(p);
 }
 
