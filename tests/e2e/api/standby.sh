@@ -2,7 +2,10 @@
 # check-all: faults
 # The warm standbys of the controllers and the scheduler take over while a Deployment grows: when the leaders' processes die, and when
 # a leader's host is cut off. No pod is created twice, and no node gets more pods than fit. The test prints each takeover's duration, and
-# controllers_standby_test has the exact limits. Needs root (addresses of masters).
+# controllers_standby_test has the exact limits. Then they stand by for the last release's controllers and for kube-scheduler, and
+# follow them. Needs root (addresses of masters).
+peer=$(tests/support/kube_apiserver.sh 1.34.3) || { echo "$peer" && exit 1; } # downloads, so before lib.sh
+old=$(tests/released/build.sh b5602b47) || exit 1
 . tests/e2e/lib/lib.sh
 step "up"
 out=$(keelson up --masters 3 --nodes 0 2>&1) || fail "keelson up: $out"
@@ -75,6 +78,35 @@ step "it comes back"
 grow
 until_true 30 "all pods are bound" all_are_bound
 await_standbys
+
+step "the last release's controllers and kube-scheduler lead"
+servers=$(for master in master-{1,2,3}; do echo "https://$(address_of "$master")"; done | paste -s -d ,)
+"$old/controllers" --apiservers "$servers" --ca "$pki/ca.crt" --cert "$pki/controller-manager.crt" --key "$pki/controller-manager.key" \
+    --identity old 2>"$work/old.log" &
+helpers+=($!)
+"$peer/kube-scheduler" --kubeconfig "$KUBECONFIG" --secure-port 0 2>"$work/kube-scheduler.log" &
+helpers+=($!)
+cat "$CLUSTER_DIR"/pids/master-?.{controllers,scheduler} | cut -d ' ' -f 1 | xargs kill
+until_output 20 "the old controllers lead" '^old$' leader controllers
+until_output 30 "kube-scheduler leads" _ leader scheduler
+for program in controllers scheduler; do former[$program]=$(leader "$program"); done
+for master in master-{1,2,3}; do keelson start "$master" >/dev/null || fail "start $master"; done
+await_standbys
+for program in controllers scheduler; do # a roll call
+    edit "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/${leases[$program]}" '{"metadata":{"annotations":{"keelson.io/standby":null}}}'
+done
+grow
+until_true 30 "all pods are bound" all_are_bound
+await_standbys
+for program in controllers scheduler; do
+    expect "the leader of the $program" "^${former[$program]}$" "$(leader "$program")"
+    next[$program]=$(standby "$program")
+done
+kill "${helpers[@]}"
+for program in controllers scheduler; do until_output 30 "the standby of the $program leads" "^${next[$program]}$" leader "$program"; done
+grow
+until_true 30 "all pods are bound" all_are_bound
+
 history=$(api "/api/v1/namespaces/default/pods?watch=true&resourceVersion=$first&timeoutSeconds=1") || fail "the history of pods"
 expect "pods that were ever created" "^$replicas$" "$(jq -s 'map(select(.type == "ADDED")) | length' <<<"$history")"
 expect "pods of each node" '^\[10\]$' "$(pods | jq -c '.items | group_by(.spec.nodeName) | map(length) | unique')"
