@@ -4,6 +4,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/flow/flow_parts.h"
 #include "common/mem.h"
+#include "common/siblings.h"
 
 #include <stdlib.h>
 
@@ -44,13 +45,15 @@ static struct flow_level *level_find(const struct flow_levels *all, struct slice
     return NULL;
 }
 
-static void take_level(struct flow_levels *all, const struct json *object)
+static void take_level(struct flow *f, const struct json *object)
 {
+    struct flow_levels *all = &f->levels;
     struct slice name = json_string_at(object, "metadata.name");
     struct flow_level *l = level_find(all, name);
     if (l == NULL) {
         all->list = mem_realloc(all->list, (all->count + 1) * sizeof all->list[0]);
         l = all->list[all->count++] = flow_level_new(name);
+        l->queues.lengths = siblings_board(f->api->siblings, "queues");
     }
     l->quiescing = false;
     flow_level_read(object, l);
@@ -151,7 +154,7 @@ void flow_refresh(struct flow *f)
         f->levels.list[i]->quiescing = true;
     struct json_iterator i = json_iterate(all_of(f, f->stored_levels, mandatory_levels, false));
     while (json_next(&i))
-        take_level(&f->levels, i.value);
+        take_level(f, i.value);
     read_schemas(f, all_of(f, f->stored_schemas, mandatory_schemas, true));
     drop_levels(&f->levels);
     flow_levels_divide(&f->levels);

@@ -3,6 +3,7 @@
 
 #include "apiserver/flow/levels.h"
 #include "common/mem.h"
+#include "common/table_hash.h"
 
 #define TIME_SCALE 64 /* keeps a short time divided by a large weight above zero */
 
@@ -14,6 +15,7 @@ struct flow_level *flow_level_new(struct slice name)
     for (size_t i = 0; i < FLOW_RESOURCES; i++)
         list_init(&l->use[i].pieces);
     flow_queues_init(&l->queues, &(struct flow_limits){.queues = 0});
+    l->queues.level_hash = table_hash(name);
     return l;
 }
 

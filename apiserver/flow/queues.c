@@ -2,6 +2,7 @@
 #include "common/base.h"
 
 #include "apiserver/flow/queues.h"
+#include "common/ledger.h"
 #include "common/mem.h"
 #include "common/transition.h"
 
@@ -43,11 +44,25 @@ void flow_queues_release(struct flow_queues *q)
     q->all = NULL;
 }
 
-/* The queue with the fewest seats in the flow's hand. The hand is dealt without replacement: card i is one of the
- * remaining queues. */
-static unsigned deal(const struct flow_queues *q, uint64_t flow)
+static unsigned length_elsewhere(const struct flow_queues *q, unsigned queue)
 {
-    unsigned hand[FLOW_HAND_MAX], best = 0, queues = MAX(q->limits.queues, 1u);
+    const uint64_t name[] = {q->level_hash, queue};
+    return (unsigned)ledger_held_elsewhere(q->lengths, slice_of(name, sizeof name));
+}
+
+static void length_add(struct flow_queues *q, unsigned queue, int amount)
+{
+    const uint64_t name[] = {q->level_hash, queue};
+    ledger_add(q->lengths, slice_of(name, sizeof name), amount);
+    q->all[queue].length += (unsigned)amount;
+    q->waiting_count += (unsigned)amount;
+}
+
+/* The queue with the fewest seats in the flow's hand. The hand is dealt without replacement: card i is one of the
+ * remaining queues. For a request that must wait, the requests that wait in other processes count too. */
+static unsigned deal(const struct flow_queues *q, uint64_t flow, bool waits)
+{
+    unsigned hand[FLOW_HAND_MAX], best = 0, least = 0, queues = MAX(q->limits.queues, 1u);
     for (unsigned i = 0; i < q->limits.hand; i++) {
         unsigned card = (unsigned)(flow % (queues - i)), at = 0;
         flow /= queues - i;
@@ -55,8 +70,11 @@ static unsigned deal(const struct flow_queues *q, uint64_t flow)
             card++;
         memmove(&hand[at + 1], &hand[at], (i - at) * sizeof hand[0]);
         hand[at] = card;
-        if (i == 0 || q->all[card].seats < q->all[best].seats)
+        const unsigned load = q->all[card].seats + (waits ? length_elsewhere(q, card) : 0);
+        if (i == 0 || load < least) {
             best = card;
+            least = load;
+        }
     }
     ASSERT(best < q->count);
     return best;
@@ -89,9 +107,9 @@ enum flow_verdict flow_queues_arrive(struct flow_queues *q, struct flow_place *p
     bool goes = q->limits.exempt || (q->waiting_count == 0 && fits(q, seats, free));
     if (!goes && q->limits.queues == 0)
         return FLOW_NO_SEAT;
-    p->queue = q->limits.exempt ? 0 : deal(q, flow);
+    p->queue = q->limits.exempt ? 0 : deal(q, flow, !goes);
     struct flow_queue *queue = &q->all[p->queue];
-    if (!goes && queue->length >= q->limits.length)
+    if (!goes && queue->length + length_elsewhere(q, p->queue) >= q->limits.length)
         return FLOW_QUEUE_FULL;
     if (queue->length + queue->busy == 0)
         queue->had = MAX(queue->had, q->now); /* idle time earns no credit */
@@ -104,8 +122,7 @@ enum flow_verdict flow_queues_arrive(struct flow_queues *q, struct flow_place *p
     }
     p->state = FLOW_WAITS;
     p->since_ms = now_ms;
-    queue->length++;
-    q->waiting_count++;
+    length_add(q, p->queue, 1);
     list_push_back(&queue->waiting, &p->in_queue);
     list_push_back(&q->waiting, &p->in_level);
     return FLOW_QUEUED;
@@ -115,8 +132,7 @@ static void stop_waiting(struct flow_queues *q, struct flow_place *p)
 {
     list_remove(&p->in_queue);
     list_remove(&p->in_level);
-    q->all[p->queue].length--;
-    q->waiting_count--;
+    length_add(q, p->queue, -1);
 }
 
 struct flow_place *flow_queues_peek(const struct flow_queues *q)

@@ -44,7 +44,11 @@ struct flow_place {
     struct list in_queue, in_level;
 };
 
+struct board;
+
 struct flow_queues {
+    const struct board *lengths; /* a ledger (common/ledger.h) of all processes' queue lengths; may be NULL */
+    uint64_t level_hash;         /* identifies this level to other processes */
     struct flow_limits limits;
     struct flow_queue *all;
     unsigned count;                               /* allocated queues; those beyond limits.queues are draining */

@@ -4,7 +4,6 @@
 
 #include "apiserver/flow/seats.h"
 #include "common/siblings.h"
-#include "common/table_hash.h"
 
 #include <stdatomic.h>
 
@@ -21,7 +20,7 @@ struct entry {
 
 #define ENTRIES (BOARD_PAGE_BYTES / sizeof(struct entry))
 
-static uint64_t key_of(const struct flow_level *l) { return table_hash(slice_str(l->name)) | UINT64_C(1) << 63; }
+static uint64_t key_of(const struct flow_level *l) { return l->queues.level_hash | UINT64_C(1) << 63; }
 
 static const struct entry *find(const struct entry *page, uint64_t key)
 {

@@ -360,6 +360,8 @@ static void processes_init(struct fake_siblings *f, struct process *p, unsigned 
     for (size_t i = 0; i < FAKE_SIBLINGS; i++) {
         p[i] = (struct process){.board = siblings_board(&f->views[i], "flow")};
         server_init(&p[i].server, seats, specs, n);
+        for (size_t k = 0; k < n; k++)
+            p[i].server.levels[k]->queues.lengths = siblings_board(&f->views[i], "queues");
     }
 }
 
@@ -446,6 +448,23 @@ static void flows_of_all_processes_get_the_same(void **state)
     processes_release(&f, p, 0);
 }
 
+/* Flow 0 has the queues 0 and 1, and flow 4 has 0 and 2. */
+static void queues_are_full_for_all_processes(void **state)
+{
+    static const char *const specs[] = {LIMITED("1", QUEUES("4", "2", "3"))};
+    struct fake_siblings f;
+    struct process p[FAKE_SIBLINGS];
+    (void)state;
+    processes_init(&f, p, 1, specs, 1);
+    for (size_t i = 0; i < 7; i++)
+        assert_int_equal(arrive_at(&p[0], 0, i, 0, 0), i == 0 ? FLOW_GOES : FLOW_QUEUED);
+    assert_int_equal(arrive_at(&p[1], 0, 0, 0, 0), FLOW_QUEUE_FULL);
+    assert_int_equal(arrive_at(&p[1], 0, 0, 4, 0), FLOW_QUEUED);
+    leave(&p[0], 6, 0);
+    assert_int_equal(arrive_at(&p[2], 0, 0, 0, 0), FLOW_QUEUED);
+    processes_release(&f, p, 0);
+}
+
 static void no_seat_is_left_to_a_stuck_process(void **state)
 {
     static const char *const specs[] = {LIMITED("1", QUEUES("1", "1", "50"))};
@@ -476,6 +495,7 @@ int main(void)
         cmocka_unit_test(turns_of_the_loop),
         cmocka_unit_test(processes_borrow_from_one_stock),
         cmocka_unit_test(flows_of_all_processes_get_the_same),
+        cmocka_unit_test(queues_are_full_for_all_processes),
         cmocka_unit_test(no_seat_is_left_to_a_stuck_process),
     };
     return RUN_TESTS(tests);
