@@ -185,10 +185,10 @@ static struct connection *connection_new(struct server *s)
     loop_timer_start(&s->all->env->loop, &c->idle, IDLE_MS_MAX);
     s->users++;
     list_push_back(&s->connections, &c->link);
-    http2_connect(
+    http2_connect_limited(
         &c->http2, s->all->env,
-        &(struct net_connect_options){.address = s->key.address, .tls = s->key.tls, .timeout_ms = CONNECT_TIMEOUT_MS});
-    http2_limit_window(&c->http2, RESPONSE_WINDOW_BYTES);
+        &(struct net_connect_options){.address = s->key.address, .tls = s->key.tls, .timeout_ms = CONNECT_TIMEOUT_MS},
+        RESPONSE_WINDOW_BYTES);
     return c;
 }
 

@@ -165,14 +165,16 @@ static void on_close(struct net_conn *c, const struct err *why)
     h->closed(h, why);
 }
 
-static void *session_new(struct http2 *h)
+/* All settings go into one frame. Go's servers acknowledge several frames at once, and nghttp2 would then never apply
+ * the later ones. */
+static void *session_new(struct http2 *h, uint32_t stream_window)
 {
     nghttp2_session_callbacks *callbacks;
     nghttp2_session *session;
     nghttp2_option *options;
     const nghttp2_settings_entry settings[] = {{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
                                                {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, HTTP2_HEADER_BYTES_MAX},
-                                               {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, WINDOW_BYTES}};
+                                               {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, stream_window}};
     int rv = nghttp2_session_callbacks_new(&callbacks);
     ASSERT(rv == 0); /* fails only when out of memory, like the calls below */
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
@@ -195,13 +197,18 @@ static void *session_new(struct http2 *h)
 
 void http2_connect(struct http2 *h, struct env *env, const struct net_connect_options *o)
 {
+    http2_connect_limited(h, env, o, WINDOW_BYTES);
+}
+
+void http2_connect_limited(struct http2 *h, struct env *env, const struct net_connect_options *o, uint32_t bytes)
+{
     static const struct net_conn_callbacks callbacks = {.on_open = on_open, .on_read = on_read, .on_close = on_close};
     h->env = env;
     h->open = h->refused = false;
     h->asked = o->tls != NULL;
     h->wire = (struct buf){0};
     deferred_init(&h->flush, run_flush);
-    h->session = session_new(h);
+    h->session = session_new(h, bytes);
     h->conn = (struct net_conn){.callbacks = &callbacks, .data = h};
     list_init(&h->streams);
     struct net_connect_options connect = *o;
@@ -237,13 +244,6 @@ bool http2_takes(struct http2 *h)
 uint32_t http2_streams_max(struct http2 *h)
 {
     return nghttp2_session_get_remote_settings(h->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS);
-}
-
-void http2_limit_window(struct http2 *h, uint32_t bytes)
-{
-    const nghttp2_settings_entry window = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, bytes};
-    const int rv = nghttp2_submit_settings(h->session, NGHTTP2_FLAG_NONE, &window, 1);
-    ASSERT(rv == 0); /* fails only when out of memory */
 }
 
 void http2_cancel(struct http2 *h, struct http2_stream *s)

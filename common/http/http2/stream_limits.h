@@ -4,11 +4,13 @@
 
 #include "common/base.h"
 
+struct env;
 struct http2;
+struct net_connect_options;
 
 /* How many streams the server allows at once. It is known once the server has responded to one, or refused one. */
 uint32_t http2_streams_max(struct http2 *h);
-/* Limits the bytes in flight of each response. Call it before the first request. */
-void http2_limit_window(struct http2 *h, uint32_t bytes);
+/* As http2_connect, with a limit for the bytes in flight of each response. */
+void http2_connect_limited(struct http2 *h, struct env *env, const struct net_connect_options *o, uint32_t bytes);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "common/uv/http_server.h"
 #include "common/http/http2/http2.h"
+#include "common/http/http2/stream_limits.h"
 #include "common/kube/client/client.h"
 #include "common/kube/client/multiplex.h"
 #include "common/kube/heartbeat.h"
@@ -592,6 +593,37 @@ static void only_end_stream_completes_a_response(void **state)
     assert_int_equal(status_after_reset(*state, SLICE("\0\0\1\0\0\0\0\0\1x")), ERR_UNAVAILABLE);
 }
 
+static void note_window_update(struct net_conn *c, const struct slice *parts, size_t n)
+{
+    const struct slice head = SLICE("\0\0\4\x08\0\0\0\0\1"); /* for stream 1 */
+    for (size_t i = 0; i < n; i++)
+        *(bool *)((struct http2 *)c->data)->data |= memmem(parts[i].data, parts[i].size, head.data, head.size) != NULL;
+}
+
+/* kube-apiserver 1.34.3 sends one acknowledgment for all SETTINGS frames that arrive together. */
+static void a_full_window_opens_after_one_acknowledgment(void **state)
+{
+    enum { FRAME_BYTES = 16384, FRAMES = 16 };
+    static const struct net_ops ops = {.connect = ignore_connect, .write = note_window_update};
+    static const char data[9 + FRAME_BYTES] = "\0\x40\0\0\0\0\0\0\1";
+    bool opened = false;
+    int status;
+    struct env env = *((struct fixture *)*state)->env;
+    struct http2 h = {.closed = ignore_closed, .data = &opened};
+    struct http2_stream s = {.on_header = ignore_header, .on_data = ignore_data, .done = keep_status, .data = &status};
+    env.net.ops = &ops;
+    http2_connect_limited(&h, &env, &(struct net_connect_options){.tls = NULL}, FRAMES * FRAME_BYTES);
+    h.conn.callbacks->on_open(&h.conn);
+    http2_request(&h, &s);
+    h.flush.run(&h.flush);
+    h.conn.callbacks->on_read(&h.conn, SLICE("\0\0\0\4\0\0\0\0\0\0\0\0\4\1\0\0\0\0\0\0\1\1\4\0\0\0\1\x88"));
+    for (size_t i = 0; i < FRAMES; i++)
+        h.conn.callbacks->on_read(&h.conn, slice_of(data, sizeof data));
+    h.flush.run(&h.flush);
+    assert_true(opened);
+    h.conn.callbacks->on_close(&h.conn, &(struct err){.code = ERR_EOF});
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -610,6 +642,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_silent_stream_ends_the_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(a_short_response_overtakes_a_long_one, setup, teardown),
         cmocka_unit_test_setup_teardown(only_end_stream_completes_a_response, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_full_window_opens_after_one_acknowledgment, setup, teardown),
         cmocka_unit_test_setup_teardown(large_headers_arrive_or_reset_the_stream, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
