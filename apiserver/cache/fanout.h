@@ -9,7 +9,7 @@
 #include "apiserver/cache/view_changes.h"
 #include "common/base.h"
 
-#define FANOUT_PAUSE_MS_EACH 2   /* for each member */
+#define FANOUT_PAUSE_MS_EACH 6   /* for each member */
 #define FANOUT_PAUSE_MS_MAX 1000 /* kube-proxy's default minSyncPeriod */
 #define FANOUT_POLICY_DIVISOR                                                                                          \
     10 /* of both, for what NetworkPolicies read: a new pod is unprotected until it is known */

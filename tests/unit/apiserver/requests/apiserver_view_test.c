@@ -193,7 +193,7 @@ static void a_round_shares_one_batch_and_yields_to_the_loop(void **state)
 
 static void policies_wait_a_tenth_as_long(void **state)
 {
-    enum { WATCHES = 50, PAUSE_MS = 10 };
+    enum { WATCHES = 50, PAUSE_MS = 30 };
     struct fixture *f = *state;
     struct watch *all = mem_zalloc(WATCHES * sizeof *all);
     for (size_t i = 0; i < WATCHES; i++)
