@@ -60,7 +60,7 @@ until_true 20 "the default account" kubectl get serviceaccount default
 kubectl run probe --labels=app=probe --image="$registry/keelson/demo:1" --image-pull-policy=Always >/dev/null || fail "run"
 until_true 30 "the pod runs" running app=probe 1
 layer=$(ls -S build/images/blobs/sha256 | head -n 1)
-downloads() { [ "$(kubectl exec probe -- sh -c "curl -sS -m 5 http://$registry/v2/keelson/demo/blobs/sha256:$layer | sha256sum")" = "$layer  -" ]; }
+downloads() { [ "$(kubectl exec probe -- sh -c "curl -sS --connect-timeout 5 --speed-time 5 http://$registry/v2/keelson/demo/blobs/sha256:$layer | sha256sum")" = "$layer  -" ]; }
 until_true 20 "the pod downloads a large file" downloads
 kubectl exec probe -- ping -c 1 -W 5 192.168.77.1 >/dev/null || fail "ping"
 kubectl exec probe -- ping -c 1 -W 1 192.168.77.3 >/dev/null 2>&1 && fail "the administrator's rule does not apply to the cluster"
