@@ -444,8 +444,13 @@ static void send(struct shared_call *s)
     n = add_header(names, headers, n, SLICE(":scheme"), SLICE("https"));
     n = add_header(names, headers, n, SLICE(":authority"), slice_str(address));
     n = add_header(names, headers, n, SLICE(":path"), slice_of(path.data, strcspn(path.data, "#")));
-    for (size_t i = 0; i < c->header_count; i++)
-        n = add_header(names, headers, n, c->headers[i].name, c->headers[i].value);
+    bool is_last = false;
+    for (size_t i = 0; i < c->header_count; i++) {
+        if (http_header_is(&c->headers[i], "Connection")) /* which HTTP/2 forbids */
+            is_last |= http_token_listed(c->headers[i].value, "close");
+        else
+            n = add_header(names, headers, n, c->headers[i].name, c->headers[i].value);
+    }
     if (c->body.size > 0) {
         const int digits = snprintf(size, sizeof size, "%zu", c->body.size);
         n = add_header(names, headers, n, SLICE("content-length"), slice_of(size, (size_t)digits));
@@ -462,6 +467,8 @@ static void send(struct shared_call *s)
                                       .done = on_done,
                                       .data = s};
     http2_request(&s->connection->http2, &s->stream);
+    if (is_last)
+        connection_drain(s->connection);
 }
 
 bool http2_calls_start(struct http2_calls *all, struct http_call *c)

@@ -4,8 +4,8 @@
  *   call:        on a connection to its server ──▶ done, or passed to HTTP/1.1 if the server lacks HTTP/2
  *   connection:  taking calls ──▶ draining ──▶ closing
  *
- * A connection drains after a GOAWAY, a change of the credentials, or a call that gave up on its silence. Further
- * connections take calls only while the server's limit on streams is reached.
+ * A connection drains after a GOAWAY, a change of the credentials, a call with "Connection: close", or a call that
+ * gave up on its silence. Further connections take calls only while the server's limit on streams is reached.
  *
  * A call that the server has not started is retried on another connection. A call that may have been executed is
  * retried only if it is idempotent.

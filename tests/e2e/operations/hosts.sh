@@ -69,6 +69,10 @@ expect "exec" "^$pod$" "$(kubectl exec "$pod" -- hostname 2>&1)"
 expect "from pod to the API" "^ok$" "$(kubectl exec "$pod" -- curl -sS -m 5 --cacert /var/run/secrets/kubernetes.io/serviceaccount/ca.crt https://kubernetes.default.svc/readyz 2>&1)"
 expect "from pod to Service by name" "$pod|web-" "$(kubectl exec "$pod" -- curl -sf -m 5 http://web.default.svc.cluster.local 2>&1)"
 
+step "a node holds three connections: the agent's, netproxy's, and one for health checks"
+masters_of() { on "$1" ss -Htn state established dst "$network.0/24" dport = :6443 | awk '{ print $4 }' | uniq -c | xargs; }
+for i in 4 5; do until_output 10 "all of host $i to one master" '^3 [^ ]+$' masters_of "$i"; done
+
 step "what people see of it"
 expect "master list" "alpha +$network.1:2379 +leader" "$(host 2 master list 2>&1)"
 expect "status" "charlie, a master that runs pods" "$(host 3 status 2>&1)"

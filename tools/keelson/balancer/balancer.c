@@ -4,7 +4,11 @@
  * if another is ready. It never uses a server whose epoch is older than the newest that it has seen (membership/epoch.h).
  *
  * It checks every 200 ms while clients connect, send often or wait for a response. Otherwise it checks a ready server
- * only once a second. */
+ * only once a second.
+ *
+ * With `one_master`, as on a node, new connections go to one chosen server instead, and the others are spares. A spare
+ * is checked once a minute, on a connection that closes, because each master would otherwise hold one for every node.
+ * Each host ranks the servers at random, which spreads the nodes evenly, also those of a failed master. */
 #include "common/base.h"
 #include "tools/keelson/membership/epoch.h"
 
@@ -28,6 +32,10 @@
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
 #define PROBE_MS 200
 #define IDLE_PROBE_MS 1000
+#define SPARE_PROBE_MS 60000 /* at most; the intervals are random, so that nodes do not probe in step */
+#define CHOSEN_MS                                                                                                      \
+    (10 * 60 * 1000) /* shorter than a connection's life, so that nodes return to a master that was down */
+#define SHUNNED_MS 60000
 #define IDLE_SENDS_MAX 4 /* between two probes of an idle target: controllers and schedulers poll their Leases */
 #define BUSY_MS 3000     /* after a new connection: all targets are probed every PROBE_MS */
 #define LEARN_MIN_MS 1000
@@ -54,6 +62,8 @@ struct target {
     uint64_t probed_ms, idle_until_ms; /* when its last probe ended, and when the next one was due then */
     uint64_t changed_ms;               /* when it entered its state */
     unsigned sends;                    /* writes by clients since that probe */
+    uint32_t rank;                     /* with `one_master`, the highest is preferred */
+    uint64_t shunned_until_ms;         /* it has left a handshake unanswered, as at its limit of connections */
     struct timer timer;
     struct http_call call;
     bool calling;
@@ -66,9 +76,10 @@ struct pair {
     bool client_open, server_open, server_connected; /* not yet closed; connected */
     struct target *target;
     uint64_t responded_ms; /* when the server last sent data; 0: the client has sent data since */
-    unsigned round_trips;  /* how often the client has sent data after a response */
-    unsigned tried;        /* bit set of targets */
-    struct buf held;       /* the client's data, until the server is connected */
+    bool has_responded;
+    unsigned round_trips; /* how often the client has sent data after a response */
+    unsigned tried;       /* bit set of targets */
+    struct buf held;      /* the client's data, until the server is connected */
     struct list link;
 };
 
@@ -90,6 +101,9 @@ struct balance {
     struct target targets[TARGETS_MAX];
     size_t target_count, connections;
     unsigned next_target;
+    bool one_master;
+    struct target *chosen; /* NULL: none yet, or `one_master` is not set */
+    uint64_t chosen_until_ms;
     uint64_t busy_until_ms;
     struct health_port health;
     bool closing;
@@ -120,6 +134,20 @@ static bool is_idle(const struct target *t)
            now_ms_of(t) >= t->balance->busy_until_ms;
 }
 
+static bool chosen_is_ready(const struct balance *b) { return b->chosen != NULL && b->chosen->state == TARGET_READY; }
+
+static bool is_spare(const struct target *t)
+{
+    return chosen_is_ready(t->balance) && t != t->balance->chosen && list_empty(&t->pairs);
+}
+
+static void choose(struct target *t)
+{
+    log_info(t->balance->env->log, "chose the API server for new connections", "address=%s", t->address);
+    t->balance->chosen = t;
+    t->balance->chosen_until_ms = now_ms_of(t) + CHOSEN_MS;
+}
+
 /* A response shows that an idle target is alive, so the probe that its request has brought forward can wait. */
 static void probe_later(struct target *t)
 {
@@ -132,6 +160,8 @@ static void pair_check(struct pair *p)
     if (p->client_open || p->server_open)
         return;
     struct balance *b = p->balance;
+    if (p->target != NULL && p->round_trips > 0 && !p->has_responded)
+        p->target->shunned_until_ms = now_ms_of(p->target) + SHUNNED_MS;
     b->connections--;
     list_remove(&p->link);
     buf_release(&p->held);
@@ -208,6 +238,7 @@ static void on_server_read(struct net_conn *c, struct slice bytes)
 {
     struct pair *p = c->data;
     p->responded_ms = clock_monotonic_ms(&p->balance->env->clock);
+    p->has_responded = true;
     probe_later(p->target);
     if (p->client_open)
         forward(p, &p->server, &p->client, bytes);
@@ -241,21 +272,35 @@ static const struct net_conn_callbacks client_callbacks = {
 static const struct net_conn_callbacks server_callbacks = {
     .on_open = on_server_open, .on_read = on_server_read, .on_close = on_server_close, .on_drain = on_server_drain};
 
-/* Chooses round-robin among the ready targets, then among those not known to be dead, then among the dead. After a
- * recovery, a target that has not responded may be an old master that has just booted. */
+/* With `one_master`: the chosen target first, and the shunned ones last. */
+static int64_t preference(const struct target *t)
+{
+    const uint64_t now_ms = now_ms_of(t);
+    if (now_ms < t->shunned_until_ms)
+        return -(int64_t)t->shunned_until_ms;
+    return t == t->balance->chosen && now_ms < t->balance->chosen_until_ms ? INT64_MAX : t->rank;
+}
+
+/* Chooses among the ready targets, then among those not known to be dead, then among the dead. After a recovery, a
+ * target that has not responded may be an old master that has just booted. */
 static struct target *target_choose(struct balance *b, unsigned tried)
 {
     static const enum target_state order[] = {TARGET_READY, TARGET_UNKNOWN, TARGET_UNREADY, TARGET_DEAD};
     unsigned next_target = b->next_target++;
-    for (size_t o = 0; o < ARRAY_LEN(order); o++)
+    struct target *best = b->chosen;
+    if (best == NULL || best->state != TARGET_UNKNOWN || tried != 0) /* clients stay together until its first probe */
+        best = NULL;
+    for (size_t o = 0; o < ARRAY_LEN(order) && best == NULL; o++)
         for (size_t i = 0; i < b->target_count; i++) {
             if (b->epoch > 0 && (order[o] == TARGET_UNKNOWN || order[o] == TARGET_DEAD))
                 break;
-            size_t at = (next_target + i) % b->target_count;
-            if (b->targets[at].state == order[o] && (tried >> at & 1) == 0)
-                return &b->targets[at];
+            const size_t at = (next_target + i) % b->target_count;
+            struct target *t = &b->targets[at];
+            if (t->state == order[o] && (tried >> at & 1) == 0 &&
+                (best == NULL || (b->one_master && preference(t) > preference(best))))
+                best = t;
         }
-    return NULL;
+    return best;
 }
 
 static void pair_connect(struct pair *p)
@@ -269,6 +314,9 @@ static void pair_connect(struct pair *p)
     }
     p->tried |= 1U << (t - b->targets);
     p->target = t;
+    if (b->one_master && t != b->chosen)
+        choose(t);
+    probe_soon(t);
     list_remove(&p->link);
     list_push_back(&t->pairs, &p->link);
     p->server = (struct net_conn){.callbacks = &server_callbacks, .data = p};
@@ -286,7 +334,8 @@ static struct net_conn *on_accept(struct net_listener *l)
     b->connections++;
     b->busy_until_ms = clock_monotonic_ms(&b->env->clock) + BUSY_MS;
     for (size_t i = 0; i < b->target_count; i++)
-        probe_soon(&b->targets[i]);
+        if (!is_spare(&b->targets[i]))
+            probe_soon(&b->targets[i]);
     p->balance = b;
     list_init(&p->link);
     p->client = (struct net_conn){.callbacks = &client_callbacks, .data = p};
@@ -342,8 +391,11 @@ static void state_set(struct target *t, enum target_state state)
     log_info(t->balance->env->log, "apiserver", "address=%s state=%s", t->address, texts[state]);
     if (state == TARGET_DEAD || state == TARGET_OBSOLETE)
         cut(t, false);
-    for (size_t i = 0; state == TARGET_UNREADY && i < t->balance->target_count; i++)
-        probe_soon(&t->balance->targets[i]); /* for has_alternative */
+    if (t->balance->one_master && t->balance->chosen == NULL && state == TARGET_READY)
+        choose(t);
+    const bool needs_others = state == TARGET_UNREADY || (t == t->balance->chosen && state != TARGET_READY);
+    for (size_t i = 0; needs_others && i < t->balance->target_count; i++)
+        probe_soon(&t->balance->targets[i]); /* for has_alternative, and because a spare's state may be old */
     if (t->balance->learned != NULL && !t->balance->learning) {
         t->balance->learn_ms = LEARN_MIN_MS;
         loop_timer_start(&t->balance->env->loop, &t->balance->learn, PROBE_MS);
@@ -378,26 +430,38 @@ static void epoch_take(struct target *t, uint64_t epoch)
 static void probe_again(struct target *t, int status)
 {
     struct env *env = t->balance->env;
-    const unsigned delay_ms = is_idle(t) ? beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0)
-                              : t->state == TARGET_READY && status == ERR_TIMEOUT ? 0
-                                                                                  : PROBE_MS;
+    const bool has_closed = t->call.header_count > 0;
+    unsigned delay_ms = t->state == TARGET_READY && status == ERR_TIMEOUT ? 0 : PROBE_MS;
+    if (is_spare(t) && has_closed)
+        delay_ms = SPARE_PROBE_MS / 2 + (unsigned)random_below(&env->random, SPARE_PROBE_MS / 2);
+    else if (is_idle(t))
+        delay_ms = beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0);
     t->sends = 0;
     t->probed_ms = now_ms_of(t);
     t->idle_until_ms = t->probed_ms + delay_ms;
     loop_timer_start(&env->loop, &t->timer, delay_ms);
 }
 
+static struct http_call call_to(const struct target *t, const char *url,
+                                void (*done)(struct http_call *, int, const struct err *), void *data)
+{
+    static const struct http_header closes = {SLICE("Connection"), SLICE("close")};
+    return (struct http_call){.method = "GET",
+                              .url = url,
+                              .headers = &closes,
+                              .header_count = is_spare(t) ? 1 : 0,
+                              .tls = t->balance->tls,
+                              .timeout_ms = PROBE_TIMEOUT_MS,
+                              .shares = true,
+                              .done = done,
+                              .data = data};
+}
+
 static void target_get(struct target *t, const char *path, void (*done)(struct http_call *, int, const struct err *))
 {
     (void)snprintf(t->url, sizeof t->url, "https://%s%s", t->address, path); /* fits */
     t->calling = true;
-    t->call = (struct http_call){.method = "GET",
-                                 .url = t->url,
-                                 .tls = t->balance->tls,
-                                 .timeout_ms = PROBE_TIMEOUT_MS,
-                                 .shares = true,
-                                 .done = done,
-                                 .data = t};
+    t->call = call_to(t, t->url, done, t);
     http_call_start(&t->balance->env->http, &t->call);
 }
 
@@ -494,6 +558,7 @@ static int target_add(struct balance *b, struct slice address, struct err *reter
     if (t == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--targets must list 1 to %d addresses as HOST:PORT", TARGETS_MAX);
     t->state = TARGET_UNKNOWN;
+    t->rank = (uint32_t)random_u64(&b->env->random);
     (void)snprintf(t->address, sizeof t->address, "%.*s", SLICE_ARGS(address));
     loop_timer_start(&b->env->loop, &t->timer, 0);
     return 0;
@@ -558,7 +623,7 @@ static void on_learned(struct http_call *call, int status, const struct err *why
 static void on_learn(struct timer *timer)
 {
     struct balance *b = container_of(timer, struct balance, learn);
-    const struct target *t = target_choose(b, 0);
+    const struct target *t = chosen_is_ready(b) ? b->chosen : target_choose(b, 0);
     if (t == NULL || t->state != TARGET_READY) {
         loop_timer_start(&b->env->loop, timer, PROBE_MS);
         return;
@@ -566,12 +631,7 @@ static void on_learn(struct timer *timer)
     (void)snprintf(b->learn_url, sizeof b->learn_url, "https://%s/api/v1/namespaces/default/endpoints/kubernetes",
                    t->address);
     b->learning = true;
-    b->learn_call = (struct http_call){.method = "GET",
-                                       .url = b->learn_url,
-                                       .tls = b->tls,
-                                       .timeout_ms = PROBE_TIMEOUT_MS,
-                                       .done = on_learned,
-                                       .data = b};
+    b->learn_call = call_to(t, b->learn_url, on_learned, b);
     http_call_start(&b->env->http, &b->learn_call);
 }
 
@@ -662,6 +722,7 @@ int balancer_run(const struct balancer_options *o, struct err *reterr)
 {
     struct balance *b = NEW(struct balance);
     b->resting = o->resting;
+    b->one_master = o->one_master;
     struct tls_options files = {.certificate_file = o->cert, .key_file = o->key, .ca_file = o->ca};
     int rv = tls_new(&files, &b->tls, reterr);
     if (rv < 0)

@@ -9,6 +9,7 @@
 struct balancer_options {
     const char *listen, *listen_http, *targets, *ca;
     const char *cert, *key, *learned, *resting; /* may be NULL */
+    bool one_master;
 };
 
 /* Returns after a signal, or with an error at startup. The process must then exit. */

@@ -697,6 +697,8 @@ static void plan_balance(const struct cluster *c, const struct member *m, struct
     }
     flag_file(p, "ca", c, "ca.crt");
     flag_identity(p, c, borrows ? "node" : "balance");
+    if (c->installed && c->masters == 0) /* a variable, which an older release ignores after a rollback */
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_BALANCE_ONE_MASTER=true");
 }
 
 /* Forwards the members' queries to the servers of the machine's resolv.conf (cluster/uplink.c). */

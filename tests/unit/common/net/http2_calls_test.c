@@ -264,6 +264,23 @@ static void silence_ends_the_connection(void **state)
     assert_int_equal(f->connections, 2);
 }
 
+static void a_call_can_close_its_connection(void **state)
+{
+    struct fixture *f = *state;
+    static const struct http_header closes = {SLICE("Connection"), SLICE("close")};
+    struct asked *a = begin(f, 0, "GET", "/echo", "");
+    until(f, a);
+    a->done = false;
+    a->call.headers = &closes;
+    f->open++;
+    http_call_start(&f->env->http, &a->call);
+    until(f, a);
+    assert_ok(a->status);
+    assert_int_equal(f->connections, 1);
+    until(f, begin(f, 1, "GET", "/echo", ""));
+    assert_int_equal(f->connections, 2);
+}
+
 /* Who retires a server loses nothing: what is under way is answered, and what comes next takes another connection. */
 static void a_farewell_loses_nothing(void **state)
 {
@@ -631,6 +648,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_server_without_http2_is_asked_otherwise, setup_old, teardown),
         cmocka_unit_test_setup_teardown(one_that_ends_leaves_the_others, setup, teardown),
         cmocka_unit_test_setup_teardown(silence_ends_the_connection, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_call_can_close_its_connection, setup, teardown),
         cmocka_unit_test_setup_teardown(a_farewell_loses_nothing, setup, teardown),
         cmocka_unit_test_setup_teardown(the_end_of_a_server_is_told, setup, teardown),
         cmocka_unit_test_setup_teardown(each_identity_has_one_connection, setup, teardown),
