@@ -15,6 +15,7 @@
 #include "apiserver/encryption/vault.h"
 #include "apiserver/flow/flow.h"
 #include "apiserver/proxy/proxy.h"
+#include "apiserver/proxy/reverse/tunnels.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/request.h"
 #include "apiserver/verbs/admission/admission.h"
@@ -63,6 +64,7 @@ static void finish_close(struct deferred *d)
     bootstrap_free(a->bootstrap);
     store_monitor_free(a->store_monitor);
     masters_free(a->masters);
+    reverse_tunnels_free(a->reverse_tunnels);
     release_free(a->release_record);
     service_cidrs_free(a->service_cidrs);
     service_networks_extend(&a->service_networks, NULL);
@@ -255,6 +257,7 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     store_monitor_start(a, watches_end_lost);
     definitions_start(a);
     extensions_start(a);
+    reverse_tunnels_start(a);
     compaction_start(a, o->compaction_ms, o->history_versions);
     if (a->advertise != NULL)
         masters_start(a);
@@ -270,6 +273,7 @@ void apiserver_close(struct apiserver *a, void (*closed)(void *arg), void *arg)
     store_monitor_stop(a);
     bootstrap_stop(a);
     masters_stop(a);
+    reverse_tunnels_stop(a);
     release_stop(a);
     service_cidrs_stop(a);
     ip_addresses_stop(a);

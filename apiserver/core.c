@@ -15,6 +15,7 @@
 #include "apiserver/flow/flow.h"
 #include "apiserver/flow/shares.h"
 #include "apiserver/proxy/proxy.h"
+#include "apiserver/proxy/reverse/tunnels.h"
 #include "apiserver/read/read.h"
 #include "apiserver/request/damaged.h"
 #include "apiserver/request/request.h"
@@ -319,7 +320,7 @@ static void dispatch(struct api_request *r)
         members_begin(r);
     else if (r->route.is_resource)
         resource_request(r);
-    else
+    else if (!reverse_tunnels_serve(r))
         discover(r);
 }
 

@@ -7,12 +7,14 @@
 #include "common/kube/version.h"
 #include "common/kube/client/client_metrics.h"
 #include "common/kube/client/multiplex.h"
+#include "common/kube/reverse_tunnel.h"
 #include "common/mem.h"
 #include "nodeagent/node/agent.h"
 #include "nodeagent/node/agent_devices.h"
 #include "nodeagent/node/agent_runtime.h"
 #include "nodeagent/node/netproxy_monitor.h"
 #include "nodeagent/node/pods.h"
+#include "nodeagent/server/dial_back.h"
 #include "nodeagent/server/forward.h"
 #include "nodeagent/server/tunnels.h"
 #include "nodeagent/runtime/image_node.h"
@@ -227,7 +229,7 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
     report->facts = (struct report_facts){.name = a->name, .node_ip = a->node_ip, .pod_cidr = a->pod_cidr, .volumes_folder = a->volumes_folder,
                                           .volumes_id = a->volumes_id, .requests_pod_cidr = o->requests_pod_cidr,
                                           .labels = o->labels, .taints = o->taints, .pods_max = o->pods_max,
-                                          .agent_version = KUBE_VERSION, .port = o->port, .reserved = o->reserved};
+                                          .agent_version = KUBE_VERSION, .port = o->port, .reverse_tunnel = o->reverse_tunnel, .reserved = o->reserved};
     int rv = host_facts(a->root, &report->facts.host, reterr);
     const struct host_facts *host = &report->facts.host;
     report->facts.host.limited_swap = o->policy.limited_swap;
@@ -269,6 +271,8 @@ static int work_begin(struct nodeagent *a, const struct nodeagent_options *o, st
                                              .directory = a->volumes_folder,
                                              .self = o->self};
     a->reclaim = volume_reclaim_new(&reclaim);
+    if (o->reverse_tunnel != NULL && strcmp(o->reverse_tunnel, REVERSE_TUNNEL_NEVER) != 0)
+        a->dial_back = dial_back_new(&(struct dial_back_options){.client = a->client, .tls = o->tls, .node = a->name, .listen = o->listen});
     agent_runtime_report(a);
     return 0;
 }
@@ -349,6 +353,7 @@ enum close_step {
     CLOSE_DEVICES,
     CLOSE_CSI,
     CLOSE_RUNTIME,
+    CLOSE_DIAL_BACK,
     CLOSE_CLIENT,
     CLOSE_MEMORY,
 };
@@ -400,6 +405,7 @@ static void close_next(void *arg)
     case CLOSE_DEVICES: devices_close(a->devices, close_next, a); break;
     case CLOSE_CSI: csi_close(a->csi, close_next, a); break;
     case CLOSE_RUNTIME: agent_runtime_close(a, close_next); break;
+    case CLOSE_DIAL_BACK: dial_back_close(a->dial_back, close_next, a); break;
     case CLOSE_CLIENT: kube_client_close(a->client, close_next, a); break;
     case CLOSE_MEMORY: {
         const struct closing closing = a->close;

@@ -11,6 +11,7 @@
 #include "common/ip.h"
 #include "common/encoding/json.h"
 #include "common/kube/names.h"
+#include "common/kube/reverse_tunnel.h"
 #include "common/mem.h"
 #include "common/text_file.h"
 #include "nodeagent/host/host.h"
@@ -93,6 +94,9 @@ static int check(const struct options *o, struct err *reterr)
         return err_set(reterr, ERR_BAD_REQUEST, "--image-credential-provider-config and --image-credential-provider-bin-dir must be set together");
     if (strchr(o->listen, ':') == NULL)
         return err_set(reterr, ERR_BAD_REQUEST, "--listen %s must be HOST:PORT", o->listen);
+    if (strcmp(o->reverse_tunnel, REVERSE_TUNNEL_FALLBACK) != 0 && strcmp(o->reverse_tunnel, REVERSE_TUNNEL_ALWAYS) != 0 &&
+        strcmp(o->reverse_tunnel, REVERSE_TUNNEL_NEVER) != 0)
+        return err_set(reterr, ERR_BAD_REQUEST, "--reverse-tunnel %s must be fallback, always or never", o->reverse_tunnel);
     if (strcmp(o->swap_behavior, "NoSwap") != 0 && strcmp(o->swap_behavior, "LimitedSwap") != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--swap-behavior %s must be NoSwap or LimitedSwap", o->swap_behavior);
     if (strcmp(o->image_verification, VERIFICATION_DEFAULT) != 0 && strcmp(o->image_verification, "NeverVerify") != 0)
@@ -201,7 +205,7 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
                             .manifests_every_ms = 20000, .manifest_url_every_ms = 20000, .runtime_request_ms = 120000,
                             .eviction_hard = EVICTION_HARD_DEFAULT, .eviction_soft = "", .eviction_soft_grace = "", .eviction_transition_ms = 300000,
                             .system_reserved = "", .kube_reserved = "", .pod_pids_max = -1, .shutdown_by_priority = "", .serves_system_logs = true,
-                            .swap_behavior = "NoSwap", .image_verification = VERIFICATION_DEFAULT};
+                            .swap_behavior = "NoSwap", .reverse_tunnel = REVERSE_TUNNEL_FALLBACK, .image_verification = VERIFICATION_DEFAULT};
     const struct flag flags[] = {
         {.name = "name", .type = FLAG_TEXT, .target = &ret->name, .help = "name of the Node"},
         {.name = "node-ip", .type = FLAG_TEXT, .target = &ret->node_ip, .help = "IP address of the node; for dual-stack, two comma-separated addresses"},
@@ -214,6 +218,8 @@ int agent_options_parse(int argc, char **argv, char *(*lookup)(const char *name)
          .help = "HOST:PORT on which to serve /livez, /readyz and the metrics of the process without TLS; if empty, there is no such listener"},
         {.name = "authenticate-health", .type = FLAG_BOOL, .target = &ret->guards_health, .environment = "KEELSON_AUTHENTICATE_HEALTH",
          .help = "require credentials for /healthz, /livez and /readyz of --listen, as a kubelet does"},
+        {.name = "reverse-tunnel", .type = FLAG_TEXT, .target = &ret->reverse_tunnel, .environment = "KEELSON_REVERSE_TUNNEL",
+         .help = "when API servers reach --listen over connections that this node opens: fallback (if a direct connection fails), always or never"},
         {.name = "netproxy-address", .type = FLAG_TEXT, .target = &ret->netproxy_address, .environment = "KEELSON_NETPROXY_ADDRESS",
          .help = "HOST:PORT of netproxy's /readyz; after 20 seconds of failures, the Node is not Ready; if empty, netproxy is not monitored"},
         {.name = "enable-system-log-handler", .type = FLAG_BOOL, .target = &ret->serves_system_logs, .environment = "KEELSON_ENABLE_SYSTEM_LOG_HANDLER",
@@ -359,6 +365,8 @@ struct nodeagent_options agent_options_component(const struct options *o, struct
         .cni_builtin_dir = o->cni_builtin_dir,
         .tunnel_bytes = (unsigned)o->tunnel_bytes,
         .netproxy_address = o->netproxy_address,
+        .reverse_tunnel = o->reverse_tunnel,
+        .listen = o->listen,
         .cluster_dns = o->cluster_dns,
         .cluster_domain = o->cluster_domain,
         .resolv_conf = o->resolv_conf,

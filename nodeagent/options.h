@@ -10,7 +10,7 @@
 
 struct options {
     const char *name, *node_ip, *apiservers, *ca, *cert, *key, *listen, *listen_http, *server_cert, *server_key, *root, *pod_cidr;
-    const char *netproxy_address;
+    const char *netproxy_address, *reverse_tunnel;
     const char *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *log_level, *cluster_dns, *cluster_domain;
     const char *cni_builtin_dir; /* main.c sets it */
     const char *runtime_endpoint, *image_endpoint; /* paths, once parsed */

@@ -10,6 +10,7 @@
 
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/proxy/pod_target.h"
+#include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/request/computed_response.h"
 #include "common/kube/condition.h"
 #include "common/map.h"
@@ -19,6 +20,7 @@
 
 #define ASKS_MAX 64     /* concurrent calls to agents */
 #define AGENT_MS 2000   /* timeout of one call */
+#define TUNNEL_MS 4000  /* the same through a reverse tunnel, which the node may have to open first */
 #define READER_MS 10000 /* timeout of one request; the autoscaler reads every 15 s */
 #define SUMMARY_BYTES_MAX (4 * 1024 * 1024)
 
@@ -27,7 +29,7 @@ struct usage_ask {
     struct usages *owner;
     struct http_call call;
     struct slice node; /* a key of `nodes` */
-    char address[POD_TARGET_ADDRESS_MAX];
+    struct node_route route;
     char *url;
 };
 
@@ -215,15 +217,27 @@ static void keep_all(struct usages *u, struct slice node, const struct json *sum
     buf_release(&key);
 }
 
+static void call_agent(struct usage_ask *ask)
+{
+    struct apiserver *a = ask->owner->api;
+    ask->call.timeout_ms = ask->route.tunnels ? TUNNEL_MS : AGENT_MS;
+    node_route_apply(a, &ask->route, &ask->call);
+    http_call_start(&a->env->http, &ask->call);
+}
+
 static void requested(struct http_call *call, int status, const struct err *why)
 {
     struct usage_ask *ask = container_of(call, struct usage_ask, call);
     struct usages *u = ask->owner;
+    if (status != 0 && node_route_failed(u->api, &ask->route, call->http_status == 0, status, why)) {
+        call_agent(ask);
+        return;
+    }
     struct json_doc *d = json_doc_new();
     struct json *summary = NULL;
     struct err bad = {0};
     if (status != 0)
-        bad = why != NULL ? *why : bad;
+        bad = ask->route.failure;
     else if (call->http_status != 200)
         status = err_set(&bad, ERR_UNAVAILABLE, "it responded with status %d", call->http_status);
     else
@@ -231,7 +245,7 @@ static void requested(struct http_call *call, int status, const struct err *why)
     if (status == 0)
         keep_all(u, ask->node, summary);
     else
-        log_debug(u->api->env->log, "cannot read the resource usage of a node", "agent=%s why=\"%s\"", ask->address,
+        log_debug(u->api->env->log, "cannot read the resource usage of a node", "agent=%s why=\"%s\"", ask->route.agent,
                   bad.message);
     json_doc_free(d);
     buf_release(&call->response);
@@ -262,37 +276,38 @@ static bool find_agent(struct apiserver *a, struct slice name, char ret_address[
     return found;
 }
 
-static void ask_agent(struct usages *u, struct map_entry *node, const char *address)
+static void ask_agent(struct usages *u, struct map_entry *node, const struct node_route *route)
 {
     struct apiserver *a = u->api;
     struct usage_ask *ask = NEW(struct usage_ask);
     ask->owner = u;
     ask->node = map_key(node);
-    memcpy(ask->address, address, sizeof ask->address);
+    ask->route = *route;
     ask->url = mem_printf("%s://%s/stats/summary?only_cpu_and_memory=true", a->kubelet_tls != NULL ? "https" : "http",
-                          address);
+                          route->agent);
     ask->call = (struct http_call){.method = "GET",
                                    .url = ask->url,
                                    .tls = a->kubelet_tls,
-                                   .timeout_ms = AGENT_MS,
                                    .body_bytes_max = SUMMARY_BYTES_MAX,
                                    .done = requested};
     node->value = ask;
     u->open++;
     a->usage_asks++;
-    http_call_start(&a->env->http, &ask->call);
+    call_agent(ask);
 }
 
 /* Returns false if this request has no more nodes to call. */
 static bool ask_next(struct usages *u)
 {
     char address[POD_TARGET_ADDRESS_MAX];
+    struct node_route route;
     struct map_entry *e;
     if (u->request == NULL || u->api->closing || clock_monotonic_ms(&u->api->env->clock) >= u->deadline_ms)
         return false;
     while ((e = map_next(&u->nodes, &u->next)) != NULL)
-        if (find_agent(u->api, map_key(e), address)) {
-            ask_agent(u, e, address);
+        if (find_agent(u->api, map_key(e), address) &&
+            node_route_begin(u->api, &route, map_key(e), address, NULL) == 0) {
+            ask_agent(u, e, &route);
             return true;
         }
     return false;

@@ -8,6 +8,7 @@
 
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/proxy.h"
+#include "apiserver/proxy/reverse/node_route.h"
 #include "common/http/splice.h"
 #include "apiserver/request/request.h"
 #include "common/http/http_dial.h"
@@ -23,7 +24,7 @@ struct connection {
     struct apiserver *api;
     struct api_request *request; /* NULL: spliced, or gone */
     char container[POD_TARGET_NAME_MAX], address[POD_TARGET_ADDRESS_MAX];
-    char node_name[POD_TARGET_NAME_MAX];
+    struct node_route route;
     struct buf target;
     struct http_header headers[HEADERS_MAX];
     size_t header_count;
@@ -105,6 +106,8 @@ static void agreed(struct connection *c)
     splice_open(&c->splice.near);
 }
 
+static void dial_node(struct connection *c);
+
 static void on_answered(struct http_dial *d, int status, const struct err *why)
 {
     struct connection *c = d->data;
@@ -118,12 +121,16 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
         connection_check(c);
         return;
     }
+    if (status != 0 && node_route_failed(c->api, &c->route, !node_route_dial_was_sent(d), status, why)) {
+        dial_node(c);
+        return;
+    }
     struct slice type = http_header_get(d->answer, d->answer_count, "Content-Type");
     if (status != 0) {
-        request_fail_with(r, ERR_INTERNAL, "error dialing backend: node \"%s\" at %s: %s", c->node_name, c->address,
-                          why->message);
+        request_fail_with(r, ERR_INTERNAL, "error dialing backend: node \"%s\" at %s: %s", c->route.node, c->address,
+                          c->route.failure.message);
     } else if (d->http_status < 400 || d->http_status > 599) {
-        request_fail_with(r, ERR_INTERNAL, "node \"%s\" at %s responded to the upgrade request with status %d", c->node_name, c->address,
+        request_fail_with(r, ERR_INTERNAL, "node \"%s\" at %s responded to the upgrade request with status %d", c->route.node, c->address,
                           d->http_status);
     } else {
         char text[128];
@@ -192,6 +199,17 @@ static void copy_headers(struct connection *c, const struct http_request *q)
 /* Ports are the whole pod's: it has no container. */
 static bool is_forward(const struct api_request *r) { return slice_is(r->route.subresource, "portforward"); }
 
+static void dial_node(struct connection *c)
+{
+    c->dial = (struct http_dial){.env = c->api->env, .address = c->address, .tls = c->api->kubelet_tls,
+                                 .method = slice_is(c->request->x->request.method, "POST") ? "POST" : "GET", .target = buf_slice(&c->target),
+                                 .headers = c->headers, .header_count = c->header_count, .answered = on_answered, .data = c,
+                                 .tunnel = &c->splice.far.tunnel};
+    node_route_apply_dial(&c->route, &c->dial);
+    c->dialing = true;
+    http_dial_start(&c->dial);
+}
+
 static void ask_node(struct connection *c)
 {
     struct api_request *r = c->request;
@@ -205,12 +223,7 @@ static void ask_node(struct connection *c)
     copy_query(c, q->query);
     copy_headers(c, q);
     splice_init(&c->splice, spliced_closed);
-    c->dial = (struct http_dial){.env = c->api->env, .address = c->address, .tls = c->api->kubelet_tls,
-                                 .method = slice_is(q->method, "POST") ? "POST" : "GET", .target = buf_slice(&c->target),
-                                 .headers = c->headers, .header_count = c->header_count, .answered = on_answered, .data = c,
-                                 .tunnel = &c->splice.far.tunnel};
-    c->dialing = true;
-    http_dial_start(&c->dial);
+    dial_node(c);
 }
 
 static void pod_done(struct api_request *r, struct store_call *call, int status, const struct err *why)
@@ -226,9 +239,9 @@ static void pod_done(struct api_request *r, struct store_call *call, int status,
     } else if ((!is_forward(r) && pod_target_container(r, pod, c->container) != 0) || pod_target_assigned(r, pod) != 0 ||
                pod_target_node(r, pod, c->address) != 0) {
         request_fail(r);
+    } else if (node_route_begin(r->api, &c->route, json_string_at(pod, "spec.nodeName"), c->address, &bad) != 0) {
+        request_fail_with(r, ERR_INTERNAL, "error dialing backend: %s", bad.message);
     } else {
-        struct slice node = json_string_at(pod, "spec.nodeName");
-        (void)snprintf(c->node_name, sizeof c->node_name, "%.*s", SLICE_ARGS(node)); /* names are at most 253 long */
         ask_node(c);
     }
 }

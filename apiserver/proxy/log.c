@@ -4,6 +4,7 @@
 #include "apiserver/fields/lookup.h"
 #include "apiserver/proxy/pod_target.h"
 #include "apiserver/proxy/proxy.h"
+#include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/request/watch_socket.h"
 #include "apiserver/request/request.h"
 #include "common/kube/path.h"
@@ -18,6 +19,7 @@ struct log_stream {
     struct apiserver *api;
     struct buf url, error;
     char container[POD_TARGET_NAME_MAX];
+    struct node_route route;
     bool begun, running, canceled;
     struct deferred over;
     struct list link;
@@ -101,6 +103,8 @@ static void fail_from_node(struct api_request *r, const struct log_stream *l)
                       text.size == 0 ? "the node agent rejected the request" : text.data);
 }
 
+static void call_start(struct log_stream *l);
+
 static void on_done(struct http_call *c, int status, const struct err *why)
 {
     struct log_stream *l = container_of(c, struct log_stream, call);
@@ -115,9 +119,10 @@ static void on_done(struct http_call *c, int status, const struct err *why)
         return;
     if (l->begun)
         request_end_stream(r, status == 0);
+    else if (status != 0 && node_route_failed(l->api, &l->route, c->http_status == 0, status, why))
+        call_start(l);
     else if (status != 0)
-        request_fail_with(r, ERR_INTERNAL, "Get \"%s\": error dialing backend: %s", l->url.data,
-                          why == NULL ? err_text(status) : why->message);
+        request_fail_with(r, ERR_INTERNAL, "Get \"%s\": error dialing backend: %s", l->url.data, l->route.failure.message);
     else if (c->http_status != 200)
         fail_from_node(r, l);
     else if (watch_socket_wanted(r) && stream_begin(l))
@@ -174,6 +179,7 @@ static void call_start(struct log_stream *l)
     l->call.url = l->url.data;
     l->call.on_data = on_data;
     l->call.done = on_done;
+    node_route_apply(l->api, &l->route, &l->call);
     l->running = true;
     l->api->ops_open++;
     http_call_start(&l->api->env->http, &l->call);
@@ -205,6 +211,8 @@ static void pod_done(struct api_request *r, struct store_call *call, int status,
         request_answer(r, 204, "text/plain", SLICE("")); /* nobody runs it yet: an empty log, not an error */
     } else if (check_started(r, pod, r->log) != 0 || pod_target_node(r, pod, address) != 0) {
         request_fail(r);
+    } else if (node_route_begin(r->api, &r->log->route, json_string_at(pod, "spec.nodeName"), address, &bad) != 0) {
+        request_fail_with(r, ERR_INTERNAL, "error dialing backend: %s", bad.message);
     } else {
         start(r, address);
     }

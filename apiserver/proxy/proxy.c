@@ -17,6 +17,7 @@
 #include "apiserver/proxy/proxy.h"
 #include "apiserver/proxy/proxy_headers.h"
 #include "apiserver/proxy/proxy_target.h"
+#include "apiserver/proxy/reverse/node_route.h"
 #include "apiserver/proxy/service_target.h"
 #include "common/http/splice.h"
 #include "apiserver/request/request.h"
@@ -38,6 +39,7 @@ struct proxying {
     struct proxy_name name;      /* of the route's name */
     struct slice service_port;   /* its port's name */
     char address[POD_TARGET_ADDRESS_MAX];
+    struct node_route route; /* set only for a node agent */
     struct tls *tls;   /* NULL: plain */
     char *server_name; /* of an aggregated server; NULL: it is none */
     struct buf target, prefix, forwarded_for, forwarded_uri, location;
@@ -243,6 +245,8 @@ static void agreed(struct proxying *p)
                                      : "the request needs HTTP/1.1 and an Upgrade header");
 }
 
+static void dial(struct proxying *p);
+
 static void on_answered(struct http_dial *d, int status, const struct err *why)
 {
     struct proxying *p = d->data;
@@ -256,11 +260,13 @@ static void on_answered(struct http_dial *d, int status, const struct err *why)
     else if (r != NULL && r->x != NULL && p->redirects)
         request_answer(r, 502, "text/plain; charset=utf-8",
                        SLICE("the backend attempted to redirect this request, which is not permitted"));
+    else if (r != NULL && r->x != NULL && !p->refused && node_route_failed(p->api, &p->route, !node_route_dial_was_sent(d), status, why))
+        dial(p);
     else if (r != NULL && r->x != NULL) {
         if (p->refused)
             (void)snprintf(text, sizeof text, "error trying to reach service: it responded with status %d", d->http_status);
         else /* cut when longer */
-            (void)snprintf(text, sizeof text, "error trying to reach service: %s", why == NULL ? err_text(status) : why->message);
+            (void)snprintf(text, sizeof text, "error trying to reach service: %s", p->route.failure.message);
         refuse(p, text);
     }
     proxying_check(p); /* else the request is released later, and looks for us then */
@@ -336,19 +342,10 @@ static const char *method_of(const struct http_request *q)
     return NULL; /* no verb of a proxy */
 }
 
-static void send_on(struct proxying *p, struct slice path)
+static void dial(struct proxying *p)
 {
     struct api_request *r = p->request;
     const struct http_request *q = &r->x->request;
-    proxy_encode_path(path, &p->target);
-    if (q->query.size > 0)
-        buf_append_char(&p->target, '?');
-    proxy_encode_query(q->query, &p->target);
-    if (p->target.size > PROXY_TARGET_BYTES_MAX) {
-        request_fail_with(r, ERR_BAD_REQUEST, "path and query are longer than %d bytes", PROXY_TARGET_BYTES_MAX);
-        return;
-    }
-    splice_init(&p->splice, spliced_closed);
     p->dial = (struct http_dial){.env = p->api->env,
                                  .address = p->address,
                                  .tls = p->tls,
@@ -366,6 +363,9 @@ static void send_on(struct proxying *p, struct slice path)
                                  .answered = on_answered,
                                  .data = p,
                                  .tunnel = &p->splice.far.tunnel};
+    node_route_apply_dial(&p->route, &p->dial);
+    buf_reset(&p->forwarded_for);
+    buf_reset(&p->forwarded_uri);
     set_headers(p, q);
     if (p->server_name != NULL && !proxy_add_user(&r->user, r->doc, p->headers, ARRAY_LEN(p->headers), &p->dial.header_count)) {
         refuse(p, "error trying to reach service: the user's identity cannot be passed in headers");
@@ -373,6 +373,22 @@ static void send_on(struct proxying *p, struct slice path)
     }
     p->dialing = true;
     http_dial_start(&p->dial);
+}
+
+static void send_on(struct proxying *p, struct slice path)
+{
+    struct api_request *r = p->request;
+    const struct http_request *q = &r->x->request;
+    proxy_encode_path(path, &p->target);
+    if (q->query.size > 0)
+        buf_append_char(&p->target, '?');
+    proxy_encode_query(q->query, &p->target);
+    if (p->target.size > PROXY_TARGET_BYTES_MAX) {
+        request_fail_with(r, ERR_BAD_REQUEST, "path and query are longer than %d bytes", PROXY_TARGET_BYTES_MAX);
+        return;
+    }
+    splice_init(&p->splice, spliced_closed);
+    dial(p);
 }
 
 static void ask(struct proxying *p)
@@ -422,6 +438,12 @@ static void ask_node(struct proxying *p, const struct json *node)
         return;
     }
     if (port == 0 || port == agent_port) {
+        char agent[POD_TARGET_ADDRESS_MAX];
+        struct err why;
+        if (pod_target_agent(node, agent) && node_route_begin(p->api, &p->route, p->name.name, agent, &why) != 0) {
+            request_fail_with(p->request, ERR_UNAVAILABLE, "error trying to reach service: %s", why.message);
+            return;
+        }
         port = agent_port;
         tls_unref(p->tls);
         p->tls = p->api->kubelet_tls == NULL ? NULL : tls_ref(p->api->kubelet_tls);

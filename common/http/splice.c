@@ -56,4 +56,12 @@ void splice_shut(struct splice_side *side)
     http_tunnel_close(&side->tunnel, false);
 }
 
+void splice_abort(struct splice *s)
+{
+    if (s->near.open && !s->near.closing)
+        splice_shut(&s->near);
+    if (s->far.open && !s->far.closing)
+        splice_shut(&s->far);
+}
+
 bool splice_is_open(const struct splice *s) { return s->near.open || s->far.open; }

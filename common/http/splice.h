@@ -26,6 +26,7 @@ void splice_init(struct splice *s, void (*closed)(struct splice *s));
 /* A side has become a tunnel. */
 void splice_open(struct splice_side *side);
 void splice_shut(struct splice_side *side); /* without what is pending */
+void splice_abort(struct splice *s);        /* splice_shut of each side that is open and not closing */
 bool splice_is_open(const struct splice *s);
 
 #endif

@@ -78,6 +78,7 @@ struct nodeagent {
     struct list forwards; /* clients of port-forward, forward.c */
     size_t forward_count;
     void (*forwards_closed)(void *agent); /* as of sessions */
+    struct dial_back *dial_back;          /* NULL: the node opens no reverse tunnels */
     struct tunnels *tunnels;              /* NULL until the first one */
     struct closing close;
     unsigned close_step;   /* the next one; see nodeagent.c */

@@ -24,6 +24,8 @@ struct nodeagent_options {
     const char *pod_cidr, *images, *runtime, *cgroup_root, *pause_image, *cni_plugins, *cni_conf_dir, *self;
     const char *cni_builtin_dir;  /* see netns_options */
     const char *cluster_dns;      /* NULL: none */
+    const char *reverse_tunnel;   /* a value of REVERSE_TUNNEL_ANNOTATION; NULL: the Node has none */
+    const char *listen;           /* "host:port" of the agent's server, for reverse tunnels */
     const char *netproxy_address; /* serves /readyz; NULL or "": it is not monitored */
     const char *cluster_domain;   /* NULL: "cluster.local" */
     const char *resolv_conf;      /* the file that pods inherit DNS settings from; "": none; NULL: the host's */

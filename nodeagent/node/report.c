@@ -14,6 +14,7 @@
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
 #include "common/kube/quantity.h"
+#include "common/kube/reverse_tunnel.h"
 #include "common/mem.h"
 #include "nodeagent/runtime/runtime.h"
 
@@ -105,6 +106,8 @@ struct json *report_node(struct json_doc *d, const struct report_facts *f)
         json_set_str(d, json_ensure_object(d, meta, "annotations"), REPORT_VOLUMES_FOLDER, f->volumes_folder);
     if (f->volumes_id != NULL)
         json_set_str(d, json_ensure_object(d, meta, "annotations"), HOST_VOLUMES_ID_ANNOTATION, f->volumes_id);
+    if (f->reverse_tunnel != NULL)
+        json_set_str(d, json_ensure_object(d, meta, "annotations"), REVERSE_TUNNEL_ANNOTATION, f->reverse_tunnel);
     if (f->requests_pod_cidr) {
         json_set_str(d, json_ensure_object(d, meta, "annotations"), HOST_POD_CIDRS_ANNOTATION, f->pod_cidr);
     } else {

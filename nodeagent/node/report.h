@@ -20,6 +20,7 @@ struct report_facts {
     const char *name, *node_ip, *pod_cidr, *runtime_version, *agent_version;
     const char *volumes_folder; /* where volumes of this node may be; NULL: it has none */
     const char *volumes_id;     /* see HOST_VOLUMES_ID_ANNOTATION; NULL: none */
+    const char *reverse_tunnel; /* the value of REVERSE_TUNNEL_ANNOTATION; NULL: none */
     bool requests_pod_cidr;     /* the controllers allocate pod CIDRs, and another node may have got this one */
     const char *labels, *taints; /* more of the new Node, as report_mark takes them; NULL: none */
     unsigned pods_max; /* how many it takes; 0: REPORT_PODS_MAX */

@@ -6,6 +6,7 @@
 #include "nodeagent/server/tunnels.h"
 
 #include "common/http/http_gateway.h"
+#include "common/http/net_tunnel.h"
 #include "common/http/splice.h"
 #include "common/ip.h"
 #include "common/mem.h"
@@ -28,7 +29,7 @@ struct tunnel {
     struct list link;
     struct fair_claim share;
     struct http_exchange *exchange; /* NULL: it has its response, or the client has left */
-    struct net_conn pod;
+    struct net_tunnel pod;
     struct splice splice;
 };
 
@@ -56,41 +57,9 @@ static void tunnel_free(struct splice *s)
 
 /* --- the connection to the pod, as one side of the splice --- */
 
-static void pod_write(struct http_tunnel *side, struct slice bytes)
-{
-    struct tunnel *t = side->impl;
-    net_write(net_of(t), &t->pod, &bytes, 1);
-    side->pending_bytes = t->pod.write_bytes_pending;
-}
-
-static void pod_pause(struct http_tunnel *side, bool paused)
-{
-    struct tunnel *t = side->impl;
-    net_read_pause(net_of(t), &t->pod, paused);
-}
-
-static void pod_close(struct http_tunnel *side, bool flush)
-{
-    struct tunnel *t = side->impl;
-    net_close(net_of(t), &t->pod, flush);
-}
-
-static void on_read(struct net_conn *c, struct slice bytes)
-{
-    struct http_tunnel *side = &((struct tunnel *)c->data)->splice.far.tunnel;
-    side->callbacks->on_read(side, bytes);
-}
-
-static void on_drain(struct net_conn *c)
-{
-    struct http_tunnel *side = &((struct tunnel *)c->data)->splice.far.tunnel;
-    side->pending_bytes = 0;
-    side->callbacks->on_drain(side);
-}
-
 static void on_open(struct net_conn *c)
 {
-    struct tunnel *t = c->data;
+    struct tunnel *t = container_of(c, struct tunnel, pod.conn);
     struct http_exchange *x = t->exchange;
     const struct http_header upgrade = {SLICE("Upgrade"), SLICE(HTTP_GATEWAY_PROTOCOL)};
     t->exchange = NULL;
@@ -106,12 +75,12 @@ static void on_open(struct net_conn *c)
 
 static void on_close(struct net_conn *c, const struct err *why)
 {
-    struct tunnel *t = c->data;
+    struct tunnel *t = container_of(c, struct tunnel, pod.conn);
     if (t->exchange != NULL) {
         t->exchange->gone = NULL;
         server_respond(t->exchange, 502, why->message);
     }
-    t->splice.far.tunnel.callbacks->on_close(&t->splice.far.tunnel);
+    net_tunnel_on_close(c, why);
 }
 
 static void on_gone(struct http_exchange *x)
@@ -125,8 +94,8 @@ static void on_gone(struct http_exchange *x)
 
 static void tunnel_begin(struct tunnels *all, struct http_exchange *x, struct slice namespace, const char *address)
 {
-    static const struct http_tunnel_ops ops = {pod_write, pod_pause, pod_close};
-    static const struct net_conn_callbacks callbacks = {on_open, on_read, on_close, on_drain, NULL};
+    static const struct net_conn_callbacks callbacks = {on_open, net_tunnel_on_read, on_close, net_tunnel_on_drain,
+                                                        NULL};
     struct tunnel *t = NEW(struct tunnel);
     if (!fair_take(&all->shares, namespace, FAIR_HALF, &t->share)) {
         mem_free(t);
@@ -135,15 +104,13 @@ static void tunnel_begin(struct tunnels *all, struct http_exchange *x, struct sl
     }
     t->of = all;
     t->exchange = x;
-    t->pod = (struct net_conn){.callbacks = &callbacks, .data = t, .close_gently = true};
     list_push_back(&all->all, &t->link);
     splice_init(&t->splice, tunnel_free);
-    t->splice.far.tunnel.ops = &ops;
-    t->splice.far.tunnel.impl = t;
+    net_tunnel_init(&t->pod, net_of(t), &t->splice.far.tunnel, &callbacks);
     splice_open(&t->splice.far);
     x->data = t;
     x->gone = on_gone;
-    net_connect(net_of(t), &t->pod,
+    net_connect(net_of(t), &t->pod.conn,
                 &(struct net_connect_options){.address = address, .timeout_ms = CONNECT_MS, .patient = true});
 }
 

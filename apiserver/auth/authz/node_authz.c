@@ -1,4 +1,5 @@
 /* The rules of the Node authorizer. */
+#include "common/kube/reverse_tunnel.h"
 #include "common/base.h"
 
 #include "apiserver/auth/authz/node_authz.h"
@@ -279,8 +280,10 @@ bool node_authz(const struct node_authz *z, const struct user *u, const struct a
     if (a->is_resource && netproxy_identity(u, &q.node) && slice_is(a->verb, "patch") && a->group.size == 0 &&
         slice_is(a->resource, "nodes") && a->subresource.size == 0 && slice_equal(a->name, q.node))
         return true;
-    if (!a->is_resource || !node_identity(u, &q.node))
+    if (!node_identity(u, &q.node))
         return false;
+    if (!a->is_resource)
+        return q.node.size > 0 && slice_equal(reverse_tunnel_node(a->path, &(struct slice){0}), q.node);
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
         const struct row *row = &rows[i];
         if (slice_is(a->group, row->group) && slice_is(a->resource, row->resource) &&

@@ -17,7 +17,7 @@
 #define IDLE_MS_MAX 110000 /* servers close connections that are idle for two minutes */
 #define OLD_MS 60000       /* then HTTP/2 is tried again: the server may have been upgraded */
 #define CONNECTIONS_MAX 16 /* that take calls for one server; further calls wait for a stream */
-#define REFUSALS_MAX 3     /* of one call */
+#define REFUSALS_MAX 3     /* for one call */
 /* A stream that is canceled after this much silence is taken to have missed a heartbeat (common/kube/heartbeat.h). */
 #define SILENT_MS 10000
 /* A long response puts at most so much in front of a short one. */
@@ -43,7 +43,7 @@ struct server {
     struct server_key key;
     struct list connections; /* the oldest first */
     size_t users;            /* calls and connections */
-    uint32_t streams_max;    /* of each connection, as last announced */
+    uint32_t streams_max;    /* for each connection, as last announced */
     uint64_t old_until_ms;   /* HTTP/1.1 is used until then; 0: HTTP/2 is assumed */
 };
 

@@ -39,6 +39,8 @@ static void watch(struct feed *f);
 
 static struct kube_client *client_of(const struct feed *f) { return f->node->clients[f->row->process]; }
 
+static bool is_plain(const struct feed *f) { return f->row->selectors == NULL; }
+
 static uint64_t version_of(struct slice text) { return (uint64_t)MAX(decimal_parse(text, INT64_MAX), (int64_t)0); }
 
 static void feed_free(struct feed *f)
@@ -55,7 +57,7 @@ static void feed_free(struct feed *f)
 static void pause_over(struct timer *t)
 {
     struct feed *f = container_of(t, struct feed, pause);
-    if (f->version == 0)
+    if (f->version == 0 && !is_plain(f))
         list(f, (struct slice){0});
     else
         watch(f);
@@ -74,7 +76,7 @@ static void ended(struct feed *f, int status, const struct err *why)
     }
     if (status == ERR_EXPIRED)
         f->version = 0;
-    if (f->version != 0 && clock_monotonic_ms(&env->clock) - f->watched_ms >= PAUSE_MAX_MS)
+    if ((f->version != 0 || is_plain(f)) && clock_monotonic_ms(&env->clock) - f->watched_ms >= PAUSE_MAX_MS)
         f->pause_ms = PAUSE_MIN_MS;
     loop_timer_start(&env->loop, &f->pause, f->pause_ms / 2 + random_below(&env->random, f->pause_ms));
     f->pause_ms = MIN(f->pause_ms * 2, (uint64_t)PAUSE_MAX_MS);
@@ -124,7 +126,7 @@ static void json_event(struct kube_stream *s, struct slice type, struct slice ob
     struct feed *f = s->data;
     const bool expired = slice_is(type, "ERROR") && slice_is(first_value(object, "\"reason\":\""), "Expired");
     f->node->totals->bytes += object.size;
-    if (!take_event(f, type, json_version(object), expired))
+    if (!is_plain(f) && !take_event(f, type, json_version(object), expired))
         kube_watch_stop(client_of(f), s);
 }
 
@@ -228,7 +230,7 @@ static void watch(struct feed *f)
     } else {
         f->stream =
             (struct kube_stream){.on_event = json_event, .closed = json_ended, .data = f, .accept = f->row->accept};
-        kube_watch(client_of(f), &f->stream, path.data);
+        kube_watch(client_of(f), &f->stream, is_plain(f) ? f->path.data : path.data);
     }
     buf_release(&path);
 }
@@ -283,10 +285,11 @@ struct feed *feed_new(struct node *n, const struct feed_row *row, const struct p
     struct feed *f = NEW(struct feed);
     *f = (struct feed){.node = n, .row = row, .limit = FIRST_PAGE, .pause_ms = PAUSE_MIN_MS};
     template_expand(row->path, n, pod, &f->path);
-    template_expand(row->selectors, n, pod, &f->selectors);
+    if (!is_plain(f))
+        template_expand(row->selectors, n, pod, &f->selectors);
     timer_init(&f->pause, pause_over);
     n->feeds_waiting++;
-    list(f, (struct slice){0});
+    pause_over(&f->pause);
     return f;
 }
 

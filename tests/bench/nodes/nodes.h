@@ -16,8 +16,9 @@ enum process { AGENT, PROXY, PROCESS_COUNT };
 /* Paths, selectors and bodies are templates; script.c has the variables. A table ends with a row without a path. */
 struct feed_row {
     enum process process;
-    const char *path, *selectors;
-    const char *accept; /* NULL: the standard form */
+    const char *path;
+    const char *selectors; /* NULL: it is a stream without a list, a query or revisions */
+    const char *accept;    /* NULL: the standard form */
 };
 
 enum method { GET, POST, PUT, MERGE, STRATEGIC, DELETE };

@@ -4,6 +4,7 @@
 
 #include "common/kube/host_names.h"
 #include "common/kube/netproxy_view.h"
+#include "common/kube/reverse_tunnel.h"
 #include "tests/bench/nodes/nodes.h"
 
 #define NODE "/api/v1/nodes/{node}"
@@ -76,7 +77,8 @@
         PROXY, "/api/v1/nodes", "", view                                                                               \
     }
 
-static const struct feed_row keelson_feeds[] = {KEELSON_FEEDS(NETPROXY_VIEW_ACCEPT), {0}};
+static const struct feed_row keelson_feeds[] = {
+    KEELSON_FEEDS(NETPROXY_VIEW_ACCEPT), {AGENT, REVERSE_TUNNEL_PATH "{node}", NULL, NULL}, {0}};
 static const struct feed_row released_feeds[] = {KEELSON_FEEDS(NULL), {PROXY, "/api/v1/nodes", "", NULL}, {0}};
 
 static const struct request_row keelson_registration[] = {
