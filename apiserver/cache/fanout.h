@@ -11,8 +11,8 @@
 
 #define FANOUT_PAUSE_MS_EACH 6   /* for each member */
 #define FANOUT_PAUSE_MS_MAX 1000 /* kube-proxy's default minSyncPeriod */
-#define FANOUT_POLICY_DIVISOR                                                                                          \
-    10 /* of both, for what NetworkPolicies read: a new pod is unprotected until it is known */
+/* Both are shorter for the kinds that NetworkPolicies read, because a new pod is unprotected until it is known. */
+#define FANOUT_POLICY_DIVISOR 10
 
 struct fanout;
 struct fanout_member;

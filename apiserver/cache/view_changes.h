@@ -20,7 +20,7 @@ struct view_filter {
 struct view_changes {
     struct map by_key;   /* key → struct view_change */
     struct list ordered; /* the same, by revision */
-    size_t bytes;        /* of their objects */
+    size_t bytes;        /* the size of their objects */
     int64_t first, last; /* revisions of the visible events, including replaced ones; 0: there are none */
 };
 

@@ -134,7 +134,7 @@ static void no_format_shows_a_spec(void **state)
     struct fixture *f = *state;
     static const char *const paths[] = {"/api/v1/pods", PODS "?limit=1", PODS "?includeObject=Object",
                                         PODS "?fieldSelector=metadata.name%3Dfirst", PODS "?resourceVersion=0"};
-    static const char *const types[] = {"application/json", "application/yaml", NETPROXY_VIEW_ACCEPT,
+    static const char *const types[] = {"application/json", "application/yaml", NETPROXY_VIEW_TYPE,
                                         "application/json;as=Table;v=v1;g=meta.k8s.io",
                                         "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io"};
     for (size_t i = 0; i < ARRAY_LEN(paths) * ARRAY_LEN(types); i++) {
