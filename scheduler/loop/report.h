@@ -32,7 +32,7 @@ struct reporter {
     struct list open;                     /* in flight or in `patient` */
     struct list patient;                  /* queued low-priority events, the oldest first */
     size_t patient_count, patient_active; /* queued; in flight */
-    const struct workqueue_stats *pods;   /* of the queue that has priority; set by the owner */
+    const struct workqueue_stats *pods;   /* the queue that has priority; set by the owner */
     uint64_t paid_ms;                     /* the rate limit for updates is used up to this time */
     void (*idle)(void *arg);              /* after the last response */
     void *arg;
