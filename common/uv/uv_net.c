@@ -28,6 +28,7 @@
 #define NET_RECEIVE_BYTES (2 * 1024 * 1024)
 #define NET_READ_BYTES (64 * 1024)
 #define NET_KEPT_BYTES (16 * 1024)
+#define NET_CROWD_KEPT_BYTES 4096 /* the same for the HTTP server, which may write a batch to thousands */
 #define NET_RECORD_BYTES (16 * 1024) /* of TLS */
 #define NET_LONG_BYTES (32 * 1024) /* what is longer does not wait for the turn's end */
 #define NET_CONNECT_TIMEOUT_MS 5000
@@ -292,7 +293,7 @@ static void flush(struct uv_conn *u)
     }
     if (sent == u->next.size) {
         buf_reset(&u->next);
-        if (u->next.capacity > NET_KEPT_BYTES) /* connections are many, and few of them have much to say */
+        if (u->next.capacity > (u->accepted && u->patient ? NET_CROWD_KEPT_BYTES : NET_KEPT_BYTES)) /* connections are many, and few of them have much to say */
             buf_release(&u->next);
         account(u);
         if (u->close_when_flushed && !u->closing)
