@@ -199,7 +199,8 @@ static void watch_frames(struct feed *f, const char *path)
     buf_reset(&f->partial);
     buf_printf(&f->url, "%s%s", n->server, path);
     f->headers[0] = (struct http_header){SLICE("Accept"), SLICE(PROTOBUF)};
-    f->headers[1] = (struct http_header){SLICE("User-Agent"), slice_str(n->profile->user_agents[f->row->process])};
+    f->headers[1] =
+        (struct http_header){SLICE("User-Agent"), slice_str(n->profile->identities[f->row->process].user_agent)};
     f->frames = (struct http_call){.method = "GET",
                                    .url = f->url.data,
                                    .headers = f->headers,

@@ -19,14 +19,13 @@
 struct periodic {
     struct script script;
     struct timer timer;
-    const struct request_row *rows;
-    uint64_t period_ms;
+    const struct periodic_row *row;
 };
 
 struct started_node {
     struct node node;
     struct script registration;
-    struct periodic lease, status;
+    struct periodic periodic[PERIODIC_COUNT];
 };
 
 struct cluster {
@@ -46,21 +45,23 @@ struct cluster {
 static void period_over(struct timer *t)
 {
     struct periodic *p = container_of(t, struct periodic, timer);
-    script_start(&p->script, p->rows);
+    script_start(&p->script, p->row->rows);
 }
 
 static void await_period(struct script *s)
 {
     struct periodic *p = container_of(s, struct periodic, script);
-    loop_timer_start(&s->node->env->loop, &p->timer, p->period_ms);
+    loop_timer_start(&s->node->env->loop, &p->timer, p->row->period_ms);
 }
 
-static void periodic_start(struct periodic *p, struct node *n, const struct request_row *rows, uint64_t period_ms)
+static void periodic_start(struct periodic *p, struct node *n, const struct periodic_row *row)
 {
-    *p = (struct periodic){.script = {.node = n, .done = await_period}, .rows = rows, .period_ms = period_ms};
+    *p = (struct periodic){.script = {.node = n, .process = row->process, .done = await_period}, .row = row};
     timer_init(&p->timer, period_over);
-    if (rows != NULL)
+    if (row->process == AGENT) /* its registration has just done the same */
         await_period(&p->script);
+    else
+        script_start(&p->script, row->rows);
 }
 
 static void registered(struct script *s)
@@ -72,17 +73,22 @@ static void registered(struct script *s)
         return;
     }
     one->node.registered = true;
-    periodic_start(&one->lease, s->node, s->node->profile->lease, REPORT_LEASE_MS);
-    periodic_start(&one->status, s->node, s->node->profile->status, REPORT_STATUS_MS);
+    for (size_t i = 0; i < PERIODIC_COUNT; i++)
+        periodic_start(&one->periodic[i], s->node, &s->node->profile->periodic[i]);
+}
+
+static bool has_process(const struct cluster *c, enum process process)
+{
+    return process < PROCESS_COUNT && c->profile->identities[process].user != NULL;
 }
 
 static int issue(const struct cluster *c, struct node *n, enum process process, struct err *reterr)
 {
     struct buf user = {0};
-    const char *const groups[] = {process == AGENT ? "system:nodes" : c->profile->proxy_group, NULL};
+    const char *const groups[] = {c->profile->identities[process].group, NULL};
     char *certificate = mem_printf("%s/%s-%d.crt", c->directory, n->facts.name, process);
     char *key = mem_printf("%s/%s-%d.key", c->directory, n->facts.name, process);
-    template_expand(process == AGENT ? "system:node:{node}" : c->profile->proxy_user, n, NULL, &user);
+    template_expand(c->profile->identities[process].user, n, NULL, &user);
     const struct pki_request request = {.ca_certificate_file = c->process->ca,
                                         .ca_key_file = c->ca_key,
                                         .common_name = user.data,
@@ -111,11 +117,11 @@ static void connect_process(const struct cluster *c, struct node *n, enum proces
         servers[i] = c->servers[(node + (onward ? i : c->server_count - i)) % c->server_count];
     }
     n->server = servers[0];
-    n->clients[process] =
-        kube_client_new(n->env, &(struct kube_client_options){.endpoints = servers,
-                                                              .endpoint_count = c->server_count,
-                                                              .tls = n->tls[process],
-                                                              .user_agent = c->profile->user_agents[process]});
+    n->clients[process] = kube_client_new(
+        n->env, &(struct kube_client_options){.endpoints = servers,
+                                              .endpoint_count = c->server_count,
+                                              .tls = n->tls[process],
+                                              .user_agent = c->profile->identities[process].user_agent});
     if (c->profile->multiplexes)
         kube_client_multiplex(n->clients[process]);
 }
@@ -123,9 +129,9 @@ static void connect_process(const struct cluster *c, struct node *n, enum proces
 static void begin_node(struct cluster *c, struct started_node *one)
 {
     struct node *n = &one->node;
-    connect_process(c, n, AGENT);
-    connect_process(c, n, PROXY);
-    if (c->profile->lease == NULL)
+    for (enum process process = AGENT; has_process(c, process); process++)
+        connect_process(c, n, process);
+    if (c->profile->reports)
         (void)report_new(&(struct report_options){
             .env = n->env, .client = n->clients[AGENT], .facts = n->facts, .images = hollow_no_images});
     one->registration = (struct script){.node = n, .done = registered};
@@ -172,7 +178,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
         *n = (struct node){.profile = c->profile, .totals = &c->totals, .env = p->env};
         hollow_node_init(&n->addresses, c->prefix, (uint32_t)(c->first + i));
         n->facts = hollow_facts(&n->addresses);
-        for (enum process process = AGENT; rv == 0 && process < PROCESS_COUNT; process++)
+        for (enum process process = AGENT; rv == 0 && has_process(c, process); process++)
             rv = issue(c, n, process, reterr);
     }
     c->began_ms = clock_monotonic_ms(&p->env->clock);

@@ -1,5 +1,5 @@
 /* Simulated nodes that cost the masters what real ones do. Each has the identities, connections, watches and requests
- * of a node agent and a netproxy, or of a kubelet and a kube-proxy. e2e/simulated_nodes compares them with real ones.
+ * of a node agent, a netproxy and an API load balancer, or of a kubelet and a kube-proxy. e2e/simulated_nodes compares them with real ones.
  * `nodeagent --hollow` is the light alternative, with one watch for all nodes. */
 #ifndef TESTS_BENCH_NODES_NODES_H
 #define TESTS_BENCH_NODES_NODES_H
@@ -10,8 +10,9 @@
 #include "nodeagent/node/report.h"
 
 #define RETRY_MS 1000
+#define PERIODIC_COUNT 2
 
-enum process { AGENT, PROXY, PROCESS_COUNT };
+enum process { AGENT, PROXY, BALANCER, PROCESS_COUNT };
 
 /* Paths, selectors and bodies are templates; script.c has the variables. A table ends with a row without a path. */
 struct feed_row {
@@ -30,14 +31,20 @@ struct request_row {
 
 struct profile {
     const char *name;
-    const char *user_agents[PROCESS_COUNT];
-    const char *proxy_user, *proxy_group;
+    struct identity {
+        const char *user, *group, *user_agent; /* `user` NULL: the node has no such process */
+    } identities[PROCESS_COUNT];
     bool multiplexes; /* each process has one HTTP/2 connection */
     bool protobuf;    /* for the feeds */
     const struct feed_row *feeds, *pod_feeds;
     const struct request_row *registration;
     const struct request_row *proxy_registration; /* NULL: none */
-    const struct request_row *lease, *status;     /* NULL: the node agent's own code sends them */
+    bool reports;                                 /* the node agent's own code maintains the Node and its Lease */
+    struct periodic_row {
+        enum process process;
+        uint64_t period_ms;
+        const struct request_row *rows;
+    } periodic[PERIODIC_COUNT];
     const struct request_row *pod_start, *pod_stop;
     const struct request_row *pod_refresh; /* NULL: none */
 };

@@ -94,6 +94,11 @@ static const struct request_row netproxy_registration[] = {
     {0},
 };
 
+/* A load balancer of b5602b47 also probes the other masters, which is not simulated. */
+static const struct request_row balancer_probe[] = {{GET, "/readyz?store-id", NULL}, {0}};
+static const struct request_row balancer_discovery[] = {{GET, "/api/v1/namespaces/default/endpoints/kubernetes", NULL},
+                                                        {0}};
+
 #define MASTER_SERVICE {GET, "/api/v1/namespaces/default/services/kubernetes", NULL}
 #define SERVICES {GET, NAMESPACE "/services", NULL}
 #define ROOT_CA {GET, NAMESPACE "/configmaps/kube-root-ca.crt", NULL}
@@ -181,26 +186,26 @@ static const struct request_row kubelet_pod_stop[] = {
     {0},
 };
 
+#define NODE_USER "system:node:{node}", "system:nodes"
 #define KEELSON                                                                                                        \
-    .user_agents = {"keelson-nodeagent", "keelson-netproxy"}, .proxy_user = "keelson:netproxy:{node}",                 \
-    .proxy_group = "keelson:netproxy", .registration = keelson_registration,                                           \
-    .proxy_registration = netproxy_registration, .pod_start = keelson_pod_start, .pod_refresh = keelson_pod_refresh,   \
-    .pod_stop = keelson_pod_stop
+    .identities = {{NODE_USER, "keelson-nodeagent"},                                                                   \
+                   {"keelson:netproxy:{node}", "keelson:netproxy", "keelson-netproxy"},                                \
+                   {"keelson:balance:{node}", "keelson:balance", "keelson"}},                                          \
+    .reports = true, .periodic = {{BALANCER, 1000, balancer_probe}, {BALANCER, 60000, balancer_discovery}},            \
+    .registration = keelson_registration, .proxy_registration = netproxy_registration, .pod_start = keelson_pod_start, \
+    .pod_refresh = keelson_pod_refresh, .pod_stop = keelson_pod_stop
 
 static const struct profile profiles[] = {
     {.name = "keelson", KEELSON, .multiplexes = true, .feeds = keelson_feeds},
     {.name = "b5602b47", KEELSON, .feeds = released_feeds},
     {.name = "kubernetes",
-     .user_agents = {"kubelet/v1.34.3", "kube-proxy/v1.34.3"},
-     .proxy_user = "system:kube-proxy",
-     .proxy_group = "system:node-proxier",
+     .identities = {{NODE_USER, "kubelet/v1.34.3"}, {"system:kube-proxy", "system:node-proxier", "kube-proxy/v1.34.3"}},
      .multiplexes = true,
      .protobuf = true,
      .feeds = kubernetes_feeds,
      .pod_feeds = kubelet_pod_feeds,
      .registration = kubelet_registration,
-     .lease = kubelet_lease,
-     .status = kubelet_status,
+     .periodic = {{AGENT, REPORT_LEASE_MS, kubelet_lease}, {AGENT, REPORT_STATUS_MS, kubelet_status}},
      .pod_start = kubelet_pod_start,
      .pod_stop = kubelet_pod_stop},
 };

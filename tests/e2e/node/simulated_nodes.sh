@@ -15,7 +15,7 @@ if [ "${E2E_AGENT:-}" = kubelet ]; then
     bin=$work/bin like=kubernetes
 fi
 
-step "a real node, with the proxy of an installed host"
+step "a real node, with the proxy and the load balancer of an installed host"
 echo '{"apiVersion": "audit.k8s.io/v1", "kind": "Policy", "rules": [{"level": "Metadata"}]}' >"$work/policy.yaml"
 out=$(keelson up --masters 1 --nodes 1 --apiserver-arguments "--audit-policy-file $work/policy.yaml --audit-log-path $work/audit" 2>&1) ||
     fail "keelson up: $out"
@@ -36,6 +36,13 @@ if [ "$like" = kubernetes ]; then
 fi
 ip netns exec "$namespace" "${proxy[@]}" 2>"$work/proxy.log" &
 helpers+=("$!")
+if [ "$like" = keelson ]; then
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=keelson:balance/CN=keelson:balance:node-1 -CA "$pki/ca.crt" \
+        -CAkey "$pki/ca.key" -addext basicConstraints=CA:FALSE -keyout "$work/balance.key" -out "$work/balance.crt" 2>"$work/openssl.log" || fail "openssl"
+    ip netns exec "$namespace" "$bin/keelson" balance --one-master --listen 127.0.0.1:6443 --targets "${server#https://}" --learned "$work/learned" \
+        --ca "$pki/ca.crt" --cert "$work/balance.crt" --key "$work/balance.key" 2>"$work/balance.log" &
+    helpers+=("$!")
+fi
 
 step "a simulated node"
 mkdir "$work/certificates"
@@ -57,9 +64,9 @@ kubectl delete pods -l app=one --grace-period=2 --timeout="$((60 * patience))s" 
 step "the same requests"
 # A kubelet and kube-proxy also report their own start in Events.
 requests() { # real or simulated: a line for each kind of request, with the identity
-    jq -r --arg real "$real" --arg side "$1" 'select(.stage == "RequestReceived" and (.userAgent // "" | test("^(keelson-(nodeagent|netproxy)|kubelet|kube-proxy)")))
+    jq -r --arg real "$real" --arg side "$1" 'select(.stage == "RequestReceived" and (.user.username | test("^(system:(node:|kube-proxy)|keelson:(netproxy|balance):)")))
         | select((.sourceIPs[0] == $real) == ($side == "real"))
-        | select((.userAgent | test("netproxy") | not) or $ARGS.named.like == "keelson")
+        | select((.user.username | test("netproxy") | not) or $ARGS.named.like == "keelson")
         | select(.objectRef.resource != "events" or (.verb == "create" and .objectRef.apiGroup == null))
         | [.user.username, (.user.groups | sort | join(",")), .verb, (.requestURI | split("?") | .[0], (.[1] // "" | split("&")[] | select(test("Selector="))))]
         | join(" ") | gsub("node-1|simulated-0"; "NODE")' --arg like "$like" "$work/audit" | sort -u
