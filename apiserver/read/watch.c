@@ -350,7 +350,7 @@ static void send_progress(struct watch_stream *w)
     if (!w->live)
         return;
     if (w->view != NULL && view_has_room(&w->member))
-        send_bookmark(w, w->last_sent = fanout_revision(&w->member), false);
+        send_bookmark(w, w->last_sent = MAX(fanout_revision(&w->member), w->last_sent), false);
     else if (w->view == NULL && watch_cache_has_read_all(c, &w->watcher))
         send_bookmark(w, MAX(watch_cache_revision(c), w->last_sent), false);
 }

@@ -191,6 +191,36 @@ static void a_round_shares_one_batch_and_yields_to_the_loop(void **state)
     mem_free(all);
 }
 
+static void a_bookmark_during_a_round_does_not_go_back(void **state)
+{
+    enum { WATCHES = 200, HALF_PAUSE_MS = FANOUT_PAUSE_MS_MAX / 2 };
+    struct list rest_of_round;
+    struct fixture *f = *state;
+    struct watch *all = mem_zalloc(WATCHES * sizeof *all), *last = &all[WATCHES - 1];
+    for (size_t i = 0; i < WATCHES; i++)
+        watch_open(f, &all[i], SLICES, now(f), NETPROXY_VIEW_ACCEPT);
+    direct_run_ms(&f->d, BOOKMARK_MS - HALF_PAUSE_MS);
+    put_slice(f, (struct slice_spec){.note = 0});
+    put_slice(f, (struct slice_spec){.note = 1});
+    put_slice(f, (struct slice_spec){.address = 1});
+    direct_run_ms(&f->d, HALF_PAUSE_MS);
+    const size_t writes = all[0].writes;
+    while (all[0].writes == writes)
+        assert_true(direct_step(&f->d, f->d.now_ms + HALF_PAUSE_MS));
+    list_init(&rest_of_round); /* a real loop runs timers between the slices of a round */
+    list_splice(&rest_of_round, &f->d.deferred);
+    direct_run_ms(&f->d, BOOKMARK_MS);
+    list_splice(&f->d.deferred, &rest_of_round);
+    direct_run_ms(&f->d, 0);
+    int64_t revision = 0;
+    for (struct slice line; next_line(last, &line); revision = revision_of(pick(line, "object")))
+        assert_true(revision_of(pick(line, "object")) >= revision);
+    assert_int_equal(revision, now(f));
+    for (size_t i = 0; i < WATCHES; i++)
+        watch_close(&all[i]);
+    mem_free(all);
+}
+
 static void policies_wait_a_tenth_as_long(void **state)
 {
     enum { WATCHES = 50, PAUSE_MS = 30 };
@@ -604,6 +634,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_round_shares_one_batch_and_yields_to_the_loop, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_bookmark_during_a_round_does_not_go_back, setup, teardown),
         cmocka_unit_test_setup_teardown(policies_wait_a_tenth_as_long, setup, teardown),
         cmocka_unit_test_setup_teardown(a_node_status_only_moves_the_revision, setup, teardown),
         cmocka_unit_test_setup_teardown(a_stalled_watch_gets_the_last_change_or_410, setup, teardown),
