@@ -25,7 +25,7 @@ struct http_call {
     unsigned timeout_ms;     /* of the whole call; 0: none (streams) */
     unsigned silence_ms;     /* give up when nothing arrives for so long; 0: never */
     size_t body_bytes_max;   /* of a collected body; 0 means HTTP_BODY_MAX */
-    bool shares;             /* its connection, with others that say so, where the server speaks HTTP/2; no stream, no `silence_ms` */
+    bool shares;             /* its connection, with others that say so, where the server speaks HTTP/2 */
     /* Behave like Go's default client, for webhooks and OIDC issuers: follow redirects, and without `address` use the proxy
      * of HTTPS_PROXY and NO_PROXY. Not for streams. */
     bool external;
