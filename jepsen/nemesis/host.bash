@@ -4,12 +4,12 @@
 # A timer is a script in a directory of the host, MEMBER@FAULT@UNIQUE.timer, and a process that runs it. The process undoes the fault
 # when the time is over, and exits early when the file is removed. It depends on no connection and on no other machine.
 
-# Prints the start time of a process, unless it has exited.
+# Prints the start time of a process, unless it has exited. A zombie with further threads still holds its files and locks.
 started() { # pid
     stat=$(cat "/proc/$1/stat" 2>/dev/null) || return 1
     # shellcheck disable=SC2086 # fields
     set -- ${stat##*) }
-    [ "$1" != Z ] && [ "$1" != X ] && echo "${20}"
+    { [ "$1" != Z ] || [ "${18}" -gt 1 ]; } && [ "$1" != X ] && echo "${20}"
 }
 
 store_pid() { # pid file, systemd unit

@@ -196,6 +196,17 @@ if full; then
     settled
 fi
 
+step "a process has not ended while one of its threads remains"
+python3 -c 'import ctypes, threading; threading.Timer(60, int).start(); ctypes.CDLL(None).pthread_exit(0)' &
+zombie=$!
+helpers+=("$zombie")
+until_true 10 "its first thread is a zombie" grep -q '^State:.Z' "/proc/$zombie/status"
+born=$(sh jepsen/nemesis/host.bash started "$zombie") || fail "the faults take it for ended"
+mv "$CLUSTER_DIR/pids/master-1.scheduler" "$work/scheduler.pid" && echo "$zombie $born" >"$CLUSTER_DIR/pids/master-1.scheduler"
+expect "keelson status" "scheduler +running +$zombie" "$(keelson status)"
+mv "$work/scheduler.pid" "$CLUSTER_DIR/pids/master-1.scheduler"
+kill -9 "$zombie"
+
 step "disk"
 nemesis disk start sync-error --member master-1
 until_true 15 "sync error: the member ends itself" died master-1

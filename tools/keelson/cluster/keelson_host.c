@@ -368,7 +368,16 @@ static char *pid_file(const struct cluster *c, const struct member *m, const cha
     return mem_printf("%s/pids/%s.%s", c->directory, m->name, process);
 }
 
-/* Start time in clock ticks since boot: tells a process from a later one with the same number. 0: no such process. */
+/* `at` is the end of the second field of /proc/PID/stat. */
+static unsigned long long stat_field(const char *at, int number)
+{
+    for (int field = 2; field < number && at != NULL; field++)
+        at = strchr(at + 1, ' ');
+    return at == NULL ? 0 : strtoull(at + 1, NULL, 10);
+}
+
+/* Start time in clock ticks since boot: tells a process from a later one with the same number. 0: no such process.
+ * A zombie with further threads, such as one in a sync, still holds its ports and locks. */
 static unsigned long long start_time(int pid)
 {
     char path[64];
@@ -377,11 +386,8 @@ static unsigned long long start_time(int pid)
     (void)snprintf(path, sizeof path, "/proc/%d/stat", pid);
     if (text_file_read(path, &text, NULL) == 0) {
         const char *at = strrchr(text.data, ')');
-        if (at != NULL && at[1] == ' ' && at[2] != 'Z' && at[2] != 'X') {
-            for (int field = 2; field < 22 && at != NULL; field++)
-                at = strchr(at + 1, ' ');
-            ticks = at == NULL ? 0 : strtoull(at + 1, NULL, 10);
-        }
+        if (at != NULL && at[1] == ' ' && (at[2] != 'Z' || stat_field(at, 20) > 1) && at[2] != 'X')
+            ticks = stat_field(at, 22);
     }
     buf_release(&text);
     return ticks;
