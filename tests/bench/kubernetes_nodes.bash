@@ -25,7 +25,7 @@ change_slices() { # side, number of the first change, milliseconds between chang
     awk "BEGIN {printf \"%.3f\", ($(cpu_ns "$1") - $before - $idle_ns * ($EPOCHREALTIME - $began)) / $count / 1e6}"
 }
 endpoints() {
-    local side before every i results=() nodes=${NODES:-500} periods=(2000 100 10)
+    local side before every i results=() nodes=${NODES:-500} periods=(100 20)
     for side in "${sides[@]}"; do
         requests "$side" --each 200 --method POST --path "$slices" --body "{\"metadata\": {\"name\": \"s{n}\", \"labels\": {\"kubernetes.io/service-name\": \"s{n}\"}},
             \"addressType\": \"IPv4\", \"ports\": [{\"name\": \"http\", \"port\": 8080}], \"endpoints\": $(slice_endpoints)}"

@@ -84,6 +84,8 @@ static void services_finish(struct world *w)
     for (size_t at = 0; (pod = next(w, PODS, &at)) != NULL;)
         if (has_app(pod, "old") && is_ready(pod))
             (void)snprintf(name, sizeof name, "%.*s", SLICE_ARGS(name_of(pod)));
+    if (name[0] == '\0') /* the pods change their readiness at random */
+        return;
     (void)try(w, "{'status':{'conditions':[{'type':'Ready','status':'False'}]}}", "PATCH " CORE "/pods/%s/status",
               name);
 }
