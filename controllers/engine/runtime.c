@@ -131,6 +131,7 @@ struct watched {
     struct interest interests[INTERESTS_MAX];
     size_t count;
     enum { CACHE_UNUSED, CACHE_AWAITED, CACHE_USABLE } state; /* in this term; not of a discovered one */
+    bool catches_up; /* for a plan */
 };
 
 /* A resource that was discovered. */
@@ -546,6 +547,18 @@ static bool is_discovering(const struct controller_runtime *r)
            (r->filling > 0 && clock_monotonic_ms(&r->env->clock) - r->filling_since_ms < DISCOVERING_MS_MAX);
 }
 
+static void caught_up(void *arg) { ((struct watched *)arg)->catches_up = false; }
+
+/* A quiet cache would otherwise learn of a newer version only from its next bookmark, a minute later. */
+static void hurry_cache(struct controller_runtime *r, const char *resource, uint64_t version)
+{
+    struct watched *w = &r->watched[resource_index(resource)];
+    if (w->catches_up || view_version(&r->view, resource) == 0)
+        return;
+    w->catches_up = true;
+    informer_catch_up(r->informers[w->index], version, caught_up);
+}
+
 static void work(void *arg, struct slice key)
 {
     struct runner *runner = arg;
@@ -562,6 +575,8 @@ static void work(void *arg, struct slice key)
     r->view.failures = slice_str(failures == NULL ? "" : failures);
     uint64_t began_ns = clock_monotonic_ns(&r->env->clock);
     runner->controller->reconcile(&r->view, key, plan);
+    if (plan->lagging != NULL)
+        hurry_cache(r, plan->lagging, plan->lagging_version);
     uint64_t took_ns = clock_monotonic_ns(&r->env->clock) - began_ns;
     if (took_ns >= COSTLY_NS)
         workqueue_rest(runner->queue, key, MAX(took_ns / 100000, MIN(took_ns / 25000, (uint64_t)REST_UNFELT_MS)));

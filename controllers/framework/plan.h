@@ -85,6 +85,8 @@ struct plan {
     bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
     struct work_budget budget;
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
+    const char *lagging;  /* a built-in resource whose cache must catch up with `lagging_version`; NULL: none */
+    uint64_t lagging_version;
     struct buf failures;  /* of those carried out: why, one a line, as far as PLAN_FAILURES_BYTES_MAX reach */
 };
 

@@ -10,7 +10,10 @@
 #include "controllers/framework/shared.h"
 #include "controllers/storage/volumes.h"
 
-#define SETTLE_US 1000000 /* by then the cache has every user from before the deletion */
+#include <stdlib.h>
+
+#define SETTLE_US 1000000 /* by then a busy cache has passed the deletion by itself */
+#define CATCH_UP_MS 200
 
 static bool pod_matters(const struct object *old, const struct object *new)
 {
@@ -65,8 +68,22 @@ static bool volume_in_use(const struct view *v, const struct object *o, const st
 struct protection {
     const char *resource, *finalizer;
     bool (*in_use)(const struct view *v, const struct object *o, const struct json *tree);
-    bool settles; /* its users are in other caches, which may lag */
+    const char *users[2]; /* other caches, which may lag; NULL: no more */
 };
+
+/* A cache that has not reached the deletion may lack a user from before it. */
+static bool users_are_known(const struct protection *p, const struct view *v, const struct object *o, struct plan *plan)
+{
+    const uint64_t version = strtoull(o->resource_version, NULL, 10);
+    for (size_t i = 0; v->version != NULL && i < ARRAY_LEN(p->users) && p->users[i] != NULL; i++)
+        if (v->version(v, p->users[i]) < version) {
+            plan->lagging = p->users[i];
+            plan->lagging_version = version;
+            plan->again_ms = CATCH_UP_MS;
+            return false;
+        }
+    return true;
+}
 
 static void protect(const struct protection *p, const struct view *v, struct slice key, struct plan *plan)
 {
@@ -85,17 +102,17 @@ static void protect(const struct protection *p, const struct view *v, struct sli
     }
     if (!o->deleting || rest == NULL || p->in_use(v, o, tree))
         return;
-    int64_t left_us = p->settles ? view_seen_us(v, o) + SETTLE_US - v->wall_us : 0;
+    int64_t left_us = p->users[0] != NULL ? view_seen_us(v, o) + SETTLE_US - v->wall_us : 0;
     if (left_us > 0)
         plan->again_ms = (uint64_t)left_us / 1000 + 1;
-    else
+    else if (users_are_known(p, v, o, plan))
         plan_patch_metadata(plan, resource, o, "finalizers", json_size(rest) > 0 ? rest : NULL);
 }
 
 static void protection_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
-    static const struct protection claims = {CLAIMS, CLAIM_PROTECTION, claim_in_use, true},
-                                   volumes = {VOLUMES, VOLUME_PROTECTION, volume_in_use, false};
+    static const struct protection claims = {CLAIMS, CLAIM_PROTECTION, claim_in_use, {"pods"}},
+                                   volumes = {VOLUMES, VOLUME_PROTECTION, volume_in_use, {NULL}};
     protect(slice_find(key, '/') < key.size ? &claims : &volumes, v, key, plan);
 }
 
@@ -150,7 +167,8 @@ static bool class_in_use(const struct view *v, const struct object *class, const
 
 static void class_reconcile(const struct view *v, struct slice key, struct plan *plan)
 {
-    static const struct protection classes = {ATTRIBUTES_CLASSES, "kubernetes.io/vac-protection", class_in_use, true};
+    static const struct protection classes = {
+        ATTRIBUTES_CLASSES, "kubernetes.io/vac-protection", class_in_use, {CLAIMS, VOLUMES}};
     protect(&classes, v, key, plan);
 }
 

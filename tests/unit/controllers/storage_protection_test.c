@@ -94,6 +94,28 @@ static void claims_stay_for_a_moment(void **state)
     assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), "null", 0);
 }
 
+static uint64_t pods_version;
+
+static uint64_t version_of(UNUSED const struct view *v, UNUSED const char *resource) { return pods_version; }
+
+/* Its watch may have been cut for longer than that moment, and miss the claim's pod. */
+static void claims_stay_until_the_pods_cache_has_reached_them(void **state)
+{
+    struct fake_view *v = *state;
+    add(v, CLAIMS, NS, "c", GOING HELD("pvc"), "");
+    v->view.wall_us += LATER_US;
+    v->view.version = version_of;
+    pods_version = 4;
+    struct plan *p = fake_view_reconcile(v, &controller_storage_protection, "ns/c");
+    assert_int_equal(p->count, 0);
+    assert_string_equal(p->lagging, "pods");
+    assert_int_equal(p->lagging_version, 5);
+    assert_true(p->again_ms > 0);
+    plan_free(p);
+    pods_version = 5;
+    assert_finalizers(fake_view_reconcile(v, &controller_storage_protection, "ns/c"), "null", 0);
+}
+
 static void volumes_wait_for_claims(void **state)
 {
     static const struct {
@@ -137,6 +159,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(ephemeral_claims_do_not_wait_for_a_stopped_pod, fake_view_setup,
                                         fake_view_teardown),
         cmocka_unit_test_setup_teardown(claims_stay_for_a_moment, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test_setup_teardown(claims_stay_until_the_pods_cache_has_reached_them, fake_view_setup,
+                                        fake_view_teardown),
         cmocka_unit_test_setup_teardown(volumes_wait_for_claims, fake_view_setup, fake_view_teardown),
         cmocka_unit_test_setup_teardown(a_pod_that_goes_leads_to_its_claims, fake_view_setup, fake_view_teardown),
     };
