@@ -1,9 +1,18 @@
 # Starts the simulated nodes of tests/bench/nodes for a benchmark, which has $work and `fail`, and ends "${simulators[@]}".
 # shellcheck shell=bash
 simulators=()
+# Only installed clusters let the load balancers find the masters.
+allow_balancers() { # directory with the certificates, API server
+    local post=(curl -sf -o /dev/null --cacert "$1/ca.crt" --cert "$1/admin.crt" --key "$1/admin.key" -H 'Content-Type: application/json')
+    local rbac=$2/apis/rbac.authorization.k8s.io/v1/namespaces/default
+    "${post[@]}" "$rbac/roles" -d '{"metadata": {"name": "masters"}, "rules": [{"apiGroups": [""], "resources": ["endpoints"], "verbs": ["get"]}]}' &&
+        "${post[@]}" "$rbac/rolebindings" -d '{"metadata": {"name": "masters"}, "roleRef": {"kind": "Role", "name": "masters"},
+            "subjects": [{"kind": "Group", "name": "keelson:balance"}]}' || fail "the load balancers' role was not created"
+}
 simulate() { # directory with the CA, API servers, whose requests, number of nodes
     local first=0 each=5000 port
     [ "$3" != b5602b47 ] || each=1000 # a process may open 20 000 files
+    [ "$3" = kubernetes ] || allow_balancers "$1" "${2%%,*}"
     mkdir -p "$work/certificates"
     for (( ; first < $4; first += each)); do
         port=$((10949 + ${#simulators[@]}))
