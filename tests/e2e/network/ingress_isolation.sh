@@ -4,8 +4,22 @@
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
-out=$(keelson up --masters 1 --nodes 1 --ingress 2>&1) || fail "keelson up: $out"
-ip=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1).101
+step "keelson up waits for the proxies of a node that is Ready"
+keelson up --masters 1 --nodes 1 --ingress >"$work/up" 2>&1 &
+up=$!
+until_true 30 "the ingress controller has started" test -s "$CLUSTER_DIR/pids/node-1.ingress"
+read -r paused _ <"$CLUSTER_DIR/pids/node-1.ingress"
+kill -STOP "$paused"
+node_ip() { echo "$(grep -oE -m 1 '172\.30\.[0-9]+' "$KUBECONFIG").101"; }
+the_rest_is_ready() { kubectl get ingressclass keelson && kubectl get --raw /readyz && curl -fsS "http://$(node_ip):10256/readyz"; }
+(until_true 30 "all else is ready" the_rest_is_ready) &&
+    ! timeout 1 tail -s 0.1 --pid "$up" -f /dev/null
+waited=$?
+kill -CONT "$paused"
+wait "$up" || fail "keelson up: $(<"$work/up")"
+[ "$waited" = 0 ] || fail "keelson up has ended while the controller was paused"
+ip=$(node_ip)
+curl -fsS "http://$ip:10254/readyz" >/dev/null || fail "the ingress controller is not ready"
 kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
     kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
 object() { printf -- '---\napiVersion: %s\nkind: %s\nmetadata: {namespace: "%s", name: %s, annotations: {%s}}\n%s\n' "$1" "$2" "${3%/*}" "${3#*/}" "${5:-}" "$4"; }

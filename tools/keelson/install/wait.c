@@ -59,7 +59,8 @@ struct waiting {
     struct first firsts[3];
     size_t first_count, made;
     bool calling, over;
-    bool made_all; /* only /readyz remains: the apiserver may still be creating the default roles */
+    bool made_all;     /* only /readyz remains: the apiserver may still be creating the default roles */
+    size_t next_proxy; /* counts through the members and their proxies */
     size_t ready;
     int status;
     struct err err;
@@ -125,6 +126,27 @@ static void ask_master(struct waiting *w)
     loop_timer_start(&w->env->loop, &w->probe, 0);
 }
 
+/* The proxies start before their roles exist, so they may become ready seconds after their nodes. */
+static void ask_next_proxy(struct waiting *w)
+{
+    static const struct {
+        const char *name;
+        unsigned port;
+    } proxies[] = {{"netproxy", 10256}, {"ingress", 10254}};
+    char address[80];
+    while (w->next_proxy < w->c->member_count * ARRAY_LEN(proxies)) {
+        const struct member *m = &w->c->members[w->next_proxy / ARRAY_LEN(proxies)];
+        const size_t i = w->next_proxy++ % ARRAY_LEN(proxies);
+        if (plan_has_node(w->c, m) && process_state(w->c, m, proxies[i].name, NULL) == PROCESS_RUNNING) {
+            ip_host_port(slice_str(m->address), proxies[i].port, address, sizeof address);
+            (void)snprintf(w->url, sizeof w->url, "http://%s/readyz", address); /* fits */
+            loop_timer_start(&w->env->loop, &w->probe, 0);
+            return;
+        }
+    }
+    finish(w, 0);
+}
+
 static void on_first_made(struct http_call *call, int status, const struct err *why)
 {
     struct waiting *w = call->data;
@@ -176,7 +198,8 @@ static void on_response(struct http_call *call, int status, const struct err *wh
     else if (status < 0)
         w->last = *why;
     else
-        (void)err_set(&w->last, ERR_UNAVAILABLE, "the API returned %d", call->http_status);
+        (void)err_set(&w->last, ERR_UNAVAILABLE, "%s returned %d: %.*s", w->url, call->http_status,
+                      (int)MIN(call->response.size, (size_t)200), call->response.size == 0 ? "" : call->response.data);
     bool responded = status == 0 && call->http_status == 200;
     buf_release(&call->response);
     buf_release(&call->content_type);
@@ -188,7 +211,7 @@ static void on_response(struct http_call *call, int status, const struct err *wh
         (void)printf("%zu of %u nodes Ready\n", w->ready, nodes_of(w->c));
     (void)fflush(stdout);
     if (responded && w->made_all)
-        finish(w, 0);
+        ask_next_proxy(w);
     else if (responded && w->ready >= nodes_of(w->c))
         make_first(w);
     else
@@ -207,8 +230,12 @@ static void on_probe(struct timer *t)
         return;
     }
     w->calling = true;
-    w->call = (struct http_call){
-        .method = "GET", .url = w->url, .tls = w->tls, .timeout_ms = PROBE_TIMEOUT_MS, .done = on_response, .data = w};
+    w->call = (struct http_call){.method = "GET",
+                                 .url = w->url,
+                                 .tls = w->next_proxy == 0 ? w->tls : NULL,
+                                 .timeout_ms = PROBE_TIMEOUT_MS,
+                                 .done = on_response,
+                                 .data = w};
     http_call_start(&w->env->http, &w->call);
 }
 

@@ -4,7 +4,7 @@
 
 #include "tools/keelson/settings/plan.h"
 
-/* Returns when the API responds and every node is Ready. Fails as soon as a process exits. */
+/* Returns when the API responds, and all nodes and their proxies are ready. Fails as soon as a process exits. */
 int wait_ready(const struct cluster *c, struct err *reterr);
 /* Appends the JSON of the Service kube-dns. */
 void dns_service_print(const struct cluster *c, struct buf *out);
