@@ -187,17 +187,17 @@ static const struct request_row kubelet_pod_stop[] = {
 };
 
 #define NODE_USER "system:node:{node}", "system:nodes"
-#define KEELSON                                                                                                        \
+#define KEELSON(probe_ms)                                                                                                        \
     .identities = {{NODE_USER, "keelson-nodeagent"},                                                                   \
                    {"keelson:netproxy:{node}", "keelson:netproxy", "keelson-netproxy"},                                \
                    {"keelson:balance:{node}", "keelson:balance", "keelson"}},                                          \
-    .reports = true, .periodic = {{BALANCER, 1000, balancer_probe}, {BALANCER, 60000, balancer_discovery}},            \
+    .reports = true, .periodic = {{BALANCER, probe_ms, balancer_probe}, {BALANCER, 60000, balancer_discovery}},            \
     .registration = keelson_registration, .proxy_registration = netproxy_registration, .pod_start = keelson_pod_start, \
     .pod_refresh = keelson_pod_refresh, .pod_stop = keelson_pod_stop
 
 static const struct profile profiles[] = {
-    {.name = "keelson", KEELSON, .multiplexes = true, .feeds = keelson_feeds},
-    {.name = "b5602b47", KEELSON, .feeds = released_feeds},
+    {.name = "keelson", KEELSON(4875), .multiplexes = true, .feeds = keelson_feeds},
+    {.name = "b5602b47", KEELSON(1000), .feeds = released_feeds},
     {.name = "kubernetes",
      .identities = {{NODE_USER, "kubelet/v1.34.3"}, {"system:kube-proxy", "system:node-proxier", "kube-proxy/v1.34.3"}},
      .multiplexes = true,

@@ -8,6 +8,7 @@
  *
  * With `one_master`, as on a node, new connections go to one chosen server instead, and the others are spares. A spare
  * is checked once a minute, on a connection that closes, because each master would otherwise hold one for every node.
+ * An idle chosen server is checked about every five seconds: the probes of all nodes are most of an idle master's work.
  * Each host ranks the servers at random, which spreads the nodes evenly, also those of a failed master. */
 #include "common/base.h"
 #include "tools/keelson/membership/epoch.h"
@@ -32,7 +33,8 @@
 #define LISTENERS_MAX 2 /* loopback, and the virtual address of the masters */
 #define PROBE_MS 200
 #define IDLE_PROBE_MS 1000
-#define SPARE_PROBE_MS 60000 /* at most; the intervals are random, so that nodes do not probe in step */
+#define CHOSEN_PROBE_MS 6500 /* at most; the intervals are random, so that nodes do not probe in step */
+#define SPARE_PROBE_MS 60000 /* the same */
 #define CHOSEN_MS                                                                                                      \
     (10 * 60 * 1000) /* shorter than a connection's life, so that nodes return to a master that was down */
 #define SHUNNED_MS 60000
@@ -426,6 +428,8 @@ static void epoch_take(struct target *t, uint64_t epoch)
             state_set(&b->targets[i], TARGET_OBSOLETE);
 }
 
+static unsigned up_to(struct env *env, unsigned ms) { return ms / 2 + (unsigned)random_below(&env->random, ms / 2); }
+
 /* After the first timeout the next probe follows at once, which makes up for an idle target's longer pause. */
 static void probe_again(struct target *t, int status)
 {
@@ -433,9 +437,9 @@ static void probe_again(struct target *t, int status)
     const bool has_closed = t->call.header_count > 0;
     unsigned delay_ms = t->state == TARGET_READY && status == ERR_TIMEOUT ? 0 : PROBE_MS;
     if (is_spare(t) && has_closed)
-        delay_ms = SPARE_PROBE_MS / 2 + (unsigned)random_below(&env->random, SPARE_PROBE_MS / 2);
+        delay_ms = up_to(env, SPARE_PROBE_MS);
     else if (is_idle(t))
-        delay_ms = beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0);
+        delay_ms = t->balance->one_master ? up_to(env, CHOSEN_PROBE_MS) : beat_delay_ms(&env->clock, IDLE_PROBE_MS, 0);
     t->sends = 0;
     t->probed_ms = now_ms_of(t);
     t->idle_until_ms = t->probed_ms + delay_ms;
