@@ -13,8 +13,9 @@
 #include <stdlib.h>
 
 #define QUOTAS "resourcequotas"
-#define SETTLED_US 1000000 /* caches have seen all charges of a quota that is unchanged for this long */
+#define SETTLED_US 1000000 /* by then a busy cache has passed the quota's version by itself */
 #define AGAIN_MS 100
+#define CATCH_UP_MS 40 /* short, because the caches of a quota catch up one after the other */
 
 static void add_quota(void *adder, struct object *o) { controller_add_key(adder, o); }
 
@@ -177,12 +178,18 @@ static bool keep(const struct view *v, const struct json *quota, const char *res
     return true;
 }
 
-/* A charge is written together with its object, so a cache that is as new as the quota has all charged objects. With
- * an older cache, the quota must be unchanged for a while. */
-static bool is_seen(const struct view *v, const struct object *quota, const char *resource)
+/* A charge is written together with its object, so a cache that is as new as the quota has all charged objects. The
+ * caches of custom resources share a stream that cannot be asked to catch up, so they only get time. */
+static bool is_seen(const struct view *v, const struct object *quota, const char *resource, struct plan *plan)
 {
-    return v->version == NULL || v->version(v, resource) >= strtoull(quota->resource_version, NULL, 10) ||
-           v->wall_us - view_seen_us(v, quota) >= SETTLED_US;
+    const uint64_t version = strtoull(quota->resource_version, NULL, 10);
+    const bool is_settled = v->wall_us - view_seen_us(v, quota) >= SETTLED_US;
+    if (v->version == NULL || v->version(v, resource) >= version || (is_settled && resource_find(resource) == NULL))
+        return true;
+    plan->again_ms = is_settled ? CATCH_UP_MS : AGAIN_MS;
+    plan->lagging = is_settled ? resource : NULL;
+    plan->lagging_version = version;
+    return false;
 }
 
 /* Limits that cannot be counted, such as of a kind that is not served, are not enforced. */
@@ -215,10 +222,8 @@ static void quota_reconcile(const struct view *v, struct slice key, struct plan 
             keep(v, quota, r->name, &kept))
             continue;
         enter(hard, r->name, &used);
-        if (!is_seen(v, o, r->name)) {
-            plan->again_ms = AGAIN_MS;
+        if (!is_seen(v, o, r->name, plan))
             return;
-        }
         c.resource = r->name;
         view_in(v, r->name, o->namespace, count, &c);
     }

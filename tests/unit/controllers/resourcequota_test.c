@@ -117,8 +117,13 @@ static void waits_for_what_was_charged(void **state)
     seen_until = 50;
     expect_status(v, "{\"hard\":{\"pods\":\"9\"},\"used\":{\"pods\":\"0\"}}");
     seen_until = 49;
-    v->view.wall_us += 2000000; /* no such pod comes any more */
-    expect_status(v, "{\"hard\":{\"pods\":\"9\"},\"used\":{\"pods\":\"0\"}}");
+    v->view.wall_us += 2000000; /* the cache may be quiet, or its watch may be cut */
+    p = fake_view_reconcile(v, &controller_resourcequota, KEY);
+    assert_int_equal(p->count, 0);
+    assert_true(p->again_ms > 0);
+    assert_string_equal(p->lagging, "pods");
+    assert_int_equal(p->lagging_version, 50);
+    plan_free(p);
 }
 
 /* Custom resources: what is served beside the table, with a cache of its own that fills later. */
