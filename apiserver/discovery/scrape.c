@@ -105,6 +105,9 @@ void scrape_report(struct apiserver *a)
     if (request == 0)
         return;
     print_own(a, &text);
+    if (text.size > SIBLINGS_REPORT_BYTES_MAX)
+        log_warn(a->env->log, "the metrics of this process are truncated", "bytes=%zu limit=%zu", text.size,
+                 SIBLINGS_REPORT_BYTES_MAX);
     siblings_publish(a->siblings, request, buf_slice(&text));
     buf_release(&text);
 }
