@@ -1,5 +1,5 @@
 /* Aligns periodic timers to the wall clock. Periodic work of one process then shares a wakeup, and the periodic writes
- * of all masters share a sync of the store. It is not for requests of nodes, because thousands would come at once. */
+ * of all masters share a sync of the store. Nodes need different phases, or thousands of requests come at once. */
 #ifndef COMMON_ENV_BEAT_H
 #define COMMON_ENV_BEAT_H
 

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #include "common/closing.h"
+#include "common/env/beat.h"
 #include "common/kube/condition.h"
 #include "common/kube/host_names.h"
 #include "common/kube/path.h"
@@ -19,6 +20,7 @@
 #include "nodeagent/runtime/runtime.h"
 
 #define LEASE_SECONDS 40
+#define LEASE_STEP_MS 500 /* nodes that renew in one step share log entries and syncs of the store */
 #define LEASES "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 
 enum report_state { REPORT_REGISTER, REPORT_CREATE, REPORT_LEASE, REPORT_LEASE_CREATE, REPORT_STATUS, REPORT_REST, REPORT_STATE_COUNT };
@@ -333,6 +335,12 @@ static void move(struct report *r, enum report_state to)
     r->state = to;
 }
 
+/* A node keeps its place in the period, so thousands do not renew at once. */
+static unsigned rest_ms(const struct report *r)
+{
+    return REPORT_LEASE_MS - LEASE_STEP_MS + beat_delay_ms(&r->o.env->clock, LEASE_STEP_MS, 0);
+}
+
 static void finish_close(struct report *r)
 {
     mem_free(r->written);
@@ -532,7 +540,7 @@ static void step(struct report *r)
     default:
         r->seen = false;
         r->rested_at_ms = clock_monotonic_ms(&r->o.env->clock);
-        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : r->awaits_cidr ? REPORT_RETRY_MS : REPORT_LEASE_MS);
+        loop_timer_start(&r->o.env->loop, &r->timer, r->stale ? 0 : r->awaits_cidr ? REPORT_RETRY_MS : rest_ms(r));
         r->stale = false;
     }
     json_doc_free(d);

@@ -187,11 +187,11 @@ static const struct request_row kubelet_pod_stop[] = {
 };
 
 #define NODE_USER "system:node:{node}", "system:nodes"
-#define KEELSON(probe_ms)                                                                                                        \
+#define KEELSON(probe_ms)                                                                                              \
     .identities = {{NODE_USER, "keelson-nodeagent"},                                                                   \
                    {"keelson:netproxy:{node}", "keelson:netproxy", "keelson-netproxy"},                                \
                    {"keelson:balance:{node}", "keelson:balance", "keelson"}},                                          \
-    .reports = true, .periodic = {{BALANCER, probe_ms, balancer_probe}, {BALANCER, 60000, balancer_discovery}},            \
+    .reports = true, .periodic = {{BALANCER, probe_ms, balancer_probe}, {BALANCER, 60000, balancer_discovery}},        \
     .registration = keelson_registration, .proxy_registration = netproxy_registration, .pod_start = keelson_pod_start, \
     .pod_refresh = keelson_pod_refresh, .pod_stop = keelson_pod_stop
 
