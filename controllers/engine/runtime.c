@@ -672,6 +672,7 @@ static void start_informer(struct controller_runtime *r, size_t index)
         .metadata_only = resource->seen->metadata_only,
         .selects = resource->seen->selects,
         .reduce = resource->seen->reduce,
+        .outline = resource->seen->outline,
         .changed = changed,
         .replacing = replacing,
         .absent = resource->seen->late ? usable : NULL,

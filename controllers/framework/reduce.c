@@ -36,6 +36,16 @@ static const struct reduce_field metadata_fields[] = {
 };
 static const struct reduction metadata_table = {REDUCE_FIELDS(metadata_fields)};
 
+static const struct reduce_field outline_fields[] = {
+    {.path = "metadata", .of = &metadata_table},
+    {.path = "spec.replicas"},
+    {.path = "spec.selector"},
+    {.path = "spec.template.metadata.labels"},
+};
+static const struct reduction outline_table = {REDUCE_FIELDS(outline_fields)};
+
+void reduce_to_outline(struct slice json, struct buf *out) { reduce_write(&outline_table, json, out); }
+
 /* --- pods --- */
 
 /* Also of a container without ports and requests, because an autoscaler must see that it has no requests. */

@@ -7,6 +7,8 @@
 #include "common/buf.h"
 #include "common/encoding/json.h"
 
+/* For objects that are also kept whole and compressed: the metadata, and of a workload its scale and what it selects. */
+void reduce_to_outline(struct slice json, struct buf *out);
 /* Keeps the metadata without managedFields, generateName and most annotations, the node, status and claims, the
  * containers' ports and requests, and the tolerations. */
 void reduce_pod(struct slice json, struct buf *out);

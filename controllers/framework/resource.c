@@ -14,6 +14,10 @@ static const struct resource_seen metadata = {.metadata_only = true}, whole = {0
                                   selecting = {.selects = CACHE_SELECTS_BY_SELECTOR},
                                   selecting_by_map = {.selects = CACHE_SELECTS_BY_MAP};
 
+/* There is one or more for each application, and each is read only when it or its pods change. */
+static const struct resource_seen packed = {.outline = reduce_to_outline},
+                                  packed_selecting = {.outline = reduce_to_outline, .selects = CACHE_SELECTS_BY_SELECTOR};
+
 /* One after the other: an autoscaler decides on the last one that it needs, and the Scales have the selectors for the readings. */
 #define POLLED .every_ms = 15000, .needed_for = "horizontalpodautoscalers.autoscaling"
 static const struct resource_seen scales = {POLLED, .timeout_ms = 5000},
@@ -45,11 +49,11 @@ static const struct resource resources[] = {
     {"customresourcedefinitions.apiextensions.k8s.io", "/apis/apiextensions.k8s.io/v1", "customresourcedefinitions",
      "apiextensions.k8s.io/v1", "CustomResourceDefinition", false, &metadata},
     {"daemonsets.apps", "/apis/apps/v1", "daemonsets", "apps/v1", "DaemonSet", true, &selecting},
-    {"deployments.apps", "/apis/apps/v1", "deployments", "apps/v1", "Deployment", true, &selecting},
+    {"deployments.apps", "/apis/apps/v1", "deployments", "apps/v1", "Deployment", true, &packed_selecting},
     {DEVICE_CLASSES, RESOURCE_API, "deviceclasses", "resource.k8s.io/v1", "DeviceClass", false, &late},
-    {"endpoints", "/api/v1", "endpoints", "v1", "Endpoints", true, &whole},
+    {"endpoints", "/api/v1", "endpoints", "v1", "Endpoints", true, &packed},
     {"endpointslices.discovery.k8s.io", "/apis/discovery.k8s.io/v1", "endpointslices", "discovery.k8s.io/v1",
-     "EndpointSlice", true, &whole},
+     "EndpointSlice", true, &packed},
     {"events", "/api/v1", "events", "v1", "Event", true, NULL},
     {"flowschemas.flowcontrol.apiserver.k8s.io", "/apis/flowcontrol.apiserver.k8s.io/v1", "flowschemas",
      "flowcontrol.apiserver.k8s.io/v1", "FlowSchema", false, &metadata},
@@ -78,7 +82,7 @@ static const struct resource resources[] = {
     {"prioritylevelconfigurations.flowcontrol.apiserver.k8s.io", "/apis/flowcontrol.apiserver.k8s.io/v1",
      "prioritylevelconfigurations", "flowcontrol.apiserver.k8s.io/v1", "PriorityLevelConfiguration", false, &metadata},
     {AUTOSCALER_READINGS, "/apis/custom.metrics.k8s.io/v1beta2", "metrics", "custom.metrics.k8s.io/v1beta2", "MetricValueList", true, &readings},
-    {"replicasets.apps", "/apis/apps/v1", "replicasets", "apps/v1", "ReplicaSet", true, &selecting},
+    {"replicasets.apps", "/apis/apps/v1", "replicasets", "apps/v1", "ReplicaSet", true, &packed_selecting},
     {"replicationcontrollers", "/api/v1", "replicationcontrollers", "v1", "ReplicationController", true, &selecting_by_map},
     {RESOURCE_CLAIMS, RESOURCE_API, "resourceclaims", "resource.k8s.io/v1", "ResourceClaim", true, &claims},
     {CLAIM_TEMPLATES, RESOURCE_API, "resourceclaimtemplates", "resource.k8s.io/v1", "ResourceClaimTemplate", true, &late},

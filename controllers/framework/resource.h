@@ -11,6 +11,7 @@
 struct resource_seen {
     bool metadata_only;                                 /* no more is asked of the apiserver */
     void (*reduce)(struct slice json, struct buf *out); /* the parts that are kept (reduce.h); NULL: all of it */
+    void (*outline)(struct slice json, struct buf *out); /* the rest is kept compressed (informer.h); may be NULL */
     enum cache_selects selects;                         /* by its spec.selector */
     unsigned every_ms;      /* computed when it is read, and not watched: listed so often; 0: an ordinary one */
     unsigned timeout_ms;    /* of such a list */

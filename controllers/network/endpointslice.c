@@ -336,7 +336,7 @@ static void add_part(void *arg, struct object *o)
     struct slicing *s = arg;
     struct slice v[ARRAY_LEN(paths)];
     if (o->deleting || !slice_is(object_label(o, SLICE(MANAGER_LABEL)), MANAGER) ||
-        json_pick(bytes_slice(o->json), paths, ARRAY_LEN(paths), v, NULL) != 0)
+        json_pick(object_text(o, &s->plan->arena), paths, ARRAY_LEN(paths), v, NULL) != 0)
         return;
     struct part *part = arena_alloc(&s->plan->arena, sizeof *part);
     part->object = o;

@@ -1,6 +1,7 @@
 #include "tests/test.h"
 
 #include "common/encoding/json_scan.h"
+#include "common/encoding/compressor.h"
 #include "common/kube/client/reduce.h"
 #include "common/mem.h"
 #include "controllers/framework/resource.h"
@@ -13,7 +14,7 @@ static struct cache *cache_of(const struct view *view, const char *resource)
     const struct fake_view *v = view->impl;
     size_t index = resource_index(resource);
     const struct resource_seen *seen = resource_at(index)->seen;
-    return seen == NULL ? NULL : v->shows_unreduced && seen->reduce != NULL ? &v->unreduced[index] : &v->caches[index];
+    return seen == NULL ? NULL : v->shows_unreduced && (seen->reduce != NULL || seen->outline != NULL) ? &v->unreduced[index] : &v->caches[index];
 }
 
 static void every_discovered_resource(const struct view *v, struct slice owner_uid UNUSED, view_resource_fn *each, void *arg)
@@ -94,10 +95,13 @@ struct object *fake_view_add(struct fake_view *v, const char *resource, const ch
     keep(seen, slice_str(text), &kept);
     if (object_new(buf_slice(&kept), &o, &err) != 0)
         fail_msg("%s: %s", err.message, text);
-    if (seen->reduce != NULL) {
+    if (seen->reduce != NULL || seen->outline != NULL) {
+        struct compressor *compressor = compressor_new();
         object_seen(o, NULL, now_us);
         object_unref(cache_put(&v->unreduced[resource_index(resource)], o));
-        assert_ok(reduce_object(seen->reduce, slice_str(text), &kept, &o, NULL));
+        assert_ok(seen->outline != NULL ? outline_object(seen->outline, compressor, slice_str(text), &kept, &o, NULL)
+                                        : reduce_object(seen->reduce, slice_str(text), &kept, &o, NULL));
+        compressor_free(compressor);
     }
     object_seen(o, cache_get(c, slice_str(o->key)), now_us);
     object_unref(cache_put(c, o));

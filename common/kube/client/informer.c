@@ -1,6 +1,7 @@
 #include "common/base.h"
 
 #include "common/closing.h"
+#include "common/encoding/compressor.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/informer.h"
 #include "common/kube/client/informer_accept.h"
@@ -19,6 +20,11 @@
 #define INFORMER_PAGE_MAX 4000
 #define INFORMER_PAGE_BYTES (1024 * 1024)         /* what later ones aim at */
 #define INFORMER_PAGE_BYTES_MAX (4 * 1024 * 1024) /* a longer one is asked for again in smaller ones */
+#ifdef KEELSON_SLOW_CHECKS
+#define PLAIN_OBJECTS_MAX 0 /* so that tests meet packed objects */
+#else
+#define PLAIN_OBJECTS_MAX 256 /* so few do not pay for a compressor's tables */
+#endif
 #define INFORMER_RETRY_MIN_MS 100
 #define INFORMER_RETRY_MAX_MS 5000
 #define INFORMER_STEP_MIN 512     /* changes of a list that are applied in one iteration, however long they take */
@@ -72,6 +78,7 @@ struct informer {
     size_t at;          /* in `items`, or in the cache when sweeping */
     size_t seen_at;     /* in `seen`, after the cache */
     struct buf kept;    /* what is kept of the object at hand */
+    struct compressor *compressor; /* NULL: objects are not packed yet */
     struct deferred work;
     struct kube_call call;
     struct kube_stream stream;
@@ -307,7 +314,10 @@ static void pause_over(struct timer *t)
 
 static int read_object(struct informer *i, struct slice text, struct object **ret, struct err *reterr)
 {
-    return reduce_object(i->options.reduce, text, &i->kept, ret, reterr);
+    if (i->compressor == NULL && i->options.outline != NULL && i->cache.objects.size + 1 > PLAIN_OBJECTS_MAX)
+        i->compressor = compressor_new();
+    return i->compressor != NULL ? outline_object(i->options.outline, i->compressor, text, &i->kept, ret, reterr)
+                                 : reduce_object(i->options.reduce, text, &i->kept, ret, reterr);
 }
 
 static void is_whole(struct informer *i)
@@ -618,6 +628,7 @@ static void informer_free(struct deferred *d)
     cache_release(&i->cache);
     seen_versions_release(&i->seen);
     buf_release(&i->kept);
+    compressor_free(i->compressor);
     mem_free(i->path);
     mem_free(i->selectors);
     mem_free(i->version);

@@ -25,6 +25,8 @@ struct informer_options {
     /* Appends what is to be kept of an object; it need not be checked, and what is kept will be. NULL: all but
      * managedFields. */
     void (*reduce)(struct slice json, struct buf *out);
+    /* Instead of `reduce`: a large cache keeps only this of each object as text, and the whole compressed. May be NULL. */
+    void (*outline)(struct slice json, struct buf *out);
     /* Objects of which whoever is told by `changed` keeps what it needs: the cache lets go of them, and `old` is NULL when
      * they change. NULL: there are none. */
     bool (*passes)(const struct object *o);

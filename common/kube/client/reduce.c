@@ -3,6 +3,7 @@
 
 #include "common/kube/client/reduce.h"
 
+#include "common/encoding/compressor.h"
 #include "common/encoding/json_kept.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/object.h"
@@ -238,5 +239,24 @@ int reduce_object(void (*reduce)(struct slice json, struct buf *out), struct sli
     const int code = object_new(buf_slice(scratch), ret, reterr);
     if (JSON_KEPT_CHECKS && code == 0 && last_applied != NULL)
         json_kept_begin((*ret)->json->data, paths_of(last_applied));
+    return code;
+}
+
+int outline_object(void (*outline)(struct slice json, struct buf *out), struct compressor *c, struct slice json,
+                   struct buf *scratch, struct object **ret, struct err *reterr)
+{
+    struct dictionary *dictionary;
+    buf_reset(scratch);
+    object_without_managers(json, scratch);
+    const size_t size = scratch->size;
+    const bool is_valid = json_check(buf_slice(scratch), NULL) == 0;
+    const struct slice packed = is_valid ? compressor_run(c, buf_slice(scratch), size / 2, &dictionary) : SLICE("");
+    if (packed.size == 0)
+        return object_new(buf_slice(scratch), ret, reterr);
+    const int code = reduce_object(outline, json, scratch, ret, reterr);
+    if (code == 0)
+        object_attach_packed(*ret, packed, size, dictionary);
+    else
+        dictionary_unref(dictionary);
     return code;
 }

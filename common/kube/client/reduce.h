@@ -8,6 +8,7 @@
 #include "common/err.h"
 
 struct reduce_source; /* the object or element that is being reduced */
+struct compressor;
 struct object;
 
 /* Traits of a source. A table defines its own in the lower bits, and nested tables inherit those. */
@@ -47,5 +48,9 @@ bool reduce_contains(const struct reduce_source *s, const char *path, const char
 /* object_new of what `reduce` keeps. If that is NULL, it keeps all but managedFields. `scratch` is overwritten. */
 int reduce_object(void (*reduce)(struct slice json, struct buf *out), struct slice json, struct buf *scratch,
                   struct object **ret, struct err *reterr);
+/* The same for an object that is needed whole, but seldom. It keeps what `outline` does, and all but managedFields
+ * compressed, for object_tree and object_text. An object that compresses badly is kept as it is. */
+int outline_object(void (*outline)(struct slice json, struct buf *out), struct compressor *c, struct slice json,
+                   struct buf *scratch, struct object **ret, struct err *reterr);
 
 #endif

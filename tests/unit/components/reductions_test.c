@@ -4,6 +4,7 @@
 
 #include "apiserver/fields/patch/patch.h"
 #include "apiserver/fields/print/pod_network.h"
+#include "common/encoding/compressor.h"
 #include "common/encoding/json_kept.h"
 #include "common/encoding/json_scan.h"
 #include "common/kube/client/netproxy_reduce.h"
@@ -302,11 +303,36 @@ static void a_lookup_of_a_dropped_field_aborts_sanitized_builds(void **state UNU
     object_unref(pod);
 }
 
+static void an_outlined_object_is_whole_for_its_readers(void **state UNUSED)
+{
+    size_t at = 0;
+    const struct json *whole = with(next_sample("Deployment", &at), "{'metadata':{'managedFields':null}}");
+    const struct slice text = print(with(whole, "{'metadata':{'managedFields':[{'manager':'m'}]}}"));
+    struct compressor *c = compressor_new();
+    struct buf scratch = {0};
+    struct object *o;
+    assert_ok(outline_object(reduce_to_outline, c, text, &scratch, &o, NULL));
+    compressor_free(c); /* an object may outlast its cache */
+    assert_non_null(o->packed);
+    assert_null(strstr(o->json->data, "containers"));
+    assert_true(json_equal(object_tree(o, samples.doc), whole));
+    assert_true(slice_equal(object_text(o, &samples.arena), print(whole)));
+    assert_int_equal(lookup_aborts(o, NULL, "spec.strategy"), JSON_KEPT_CHECKS);
+    object_unref(o);
+
+    c = compressor_new();
+    const struct slice broken = SLICE("{\"metadata\":{\"name\":\"x\"},\"status\":{\"replicas\":0x1,\"x\":1}}");
+    assert_int_not_equal(outline_object(reduce_to_outline, c, broken, &scratch, &o, NULL), 0);
+    compressor_free(c);
+    buf_release(&scratch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lookup_of_a_dropped_field_aborts_sanitized_builds),
         cmocka_unit_test_setup_teardown(every_reconcile_is_the_same, fake_view_setup, fake_view_teardown),
+        cmocka_unit_test(an_outlined_object_is_whole_for_its_readers),
         cmocka_unit_test(every_cycle_is_the_same),
         cmocka_unit_test(every_rule_set_is_the_same),
     };

@@ -987,6 +987,8 @@ static void others_are_not_parsed(void **state)
     assert_plan(v, &controller_replicaset, "ns/web-x", PLAN_CREATE);
     fake_view_add(v, "replicasets.apps", "{\"metadata\":{\"name\":\"web-x\",\"namespace\":\"ns\",\"uid\":\"rs1\"" GOING
                                          ",\"finalizers\":[\"foregroundDeletion\"]}}");
+    v->shows_unreduced = true; /* a compressed copy would stay readable */
+    view_each(&v->view, "pods", spoil, NULL);
     view_each(&v->view, "replicasets.apps", spoil, NULL);
     assert_plan(v, &controller_garbage, "pods|ns/a", PLAN_DELETE);
     buf_release(&keys);
