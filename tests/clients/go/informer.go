@@ -216,6 +216,14 @@ func (r *account) deleted(object any) {
 	r.told++
 }
 
+// knowsExactly is true if the handlers have heard of these objects, and that all others are gone.
+func (r *account) knowsExactly(objects []any) bool {
+	r.lock.Lock()
+	defer r.lock.Unlock()
+	isUnheard := func(object any) bool { return r.heard[object.(metav1.Object).GetUID()] == 0 }
+	return len(r.heard)-len(r.gone) == len(objects) && !slices.ContainsFunc(objects, isUnheard)
+}
+
 // follower is one client with its own connections, and an informer per kind.
 type follower struct {
 	gate    *gate
@@ -451,6 +459,10 @@ func judge(w *writer, followers []*follower, streaming bool) {
 				return saw == "", saw
 			})
 			r := f.records[kind]
+			// An informer updates its store first, and calls the handlers from another goroutine.
+			await(20*time.Second, r.name, func() (bool, string) {
+				return r.knowsExactly(informer.GetStore().List()), "its handlers and its store differ"
+			})
 			r.lock.Lock()
 			r.nothingMissed(w.versions[kind], w.deleted[kind])
 			events, bookmarks, told, unchanged = events+r.events, bookmarks+r.bookmarks, told+r.told, unchanged+r.unchanged
