@@ -325,9 +325,11 @@ static bool is_replaced(const struct oci_spec_options *o, const char *target)
     return false;
 }
 
-static void put_standard_mounts(struct json_doc *d, struct json *mounts, const struct oci_spec_options *o)
+static void put_standard_mounts(struct json_doc *d, struct json *mounts, const struct oci_spec_options *o, bool shares)
 {
     const bool writable = o->container != NULL && o->container->privileged;
+    /* Under a kubelet, the hierarchies of cgroup v1 are then shared like the volumes. */
+    const char *writable_cgroups = shares && !o->host->cgroup_v2 ? "nosuid,noexec,nodev,relatime,rw,rshared" : "nosuid,noexec,nodev,relatime,rw";
     const struct {
         const char *type, *source, *target, *options;
     } standard[] = {
@@ -338,7 +340,7 @@ static void put_standard_mounts(struct json_doc *d, struct json *mounts, const s
         {"mqueue", "mqueue", "/dev/mqueue", "nosuid,noexec,nodev"},
         {"sysfs", "sysfs", "/sys", writable ? "nosuid,noexec,nodev" : "nosuid,noexec,nodev,ro"},
         /* Language runtimes size their heaps and thread pools by it. The last row: the sandbox does without. */
-        {"cgroup", "cgroup", "/sys/fs/cgroup", writable ? "nosuid,noexec,nodev,relatime,rw" : "nosuid,noexec,nodev,relatime,ro"},
+        {"cgroup", "cgroup", "/sys/fs/cgroup", writable ? writable_cgroups : "nosuid,noexec,nodev,relatime,ro"},
     };
     for (size_t i = 0; i < ARRAY_LEN(standard) - (o->container == NULL ? 1 : 0); i++)
         if (!is_replaced(o, standard[i].target))
@@ -349,7 +351,9 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
 {
     enum pod_propagation most = POD_MOUNTS_PRIVATE;
     struct json *mounts = json_new_array(d);
-    put_standard_mounts(d, mounts, o);
+    for (size_t i = 0; i < o->bind_count; i++)
+        most = o->binds[i].filesystem == NULL ? MAX(most, o->binds[i].propagation) : most;
+    put_standard_mounts(d, mounts, o, most == POD_MOUNTS_SHARED);
     for (size_t i = 0; i < o->bind_count; i++) {
         static const char *const words[] = {"rprivate", "rslave", "rshared"}; /* enum pod_propagation */
         char options[64];
@@ -363,10 +367,10 @@ static void put_mounts(struct json_doc *d, struct json *spec, const struct oci_s
                        b->recursive ? "ro,rro" : b->read_only ? "ro" : "rw", (b->restrictions & HOST_NO_EXEC) != 0 ? ",noexec" : "",
                        (b->restrictions & HOST_NO_SUID) != 0 ? ",nosuid" : "", (b->restrictions & HOST_NO_DEVICES) != 0 ? ",nodev" : "");
         put_mount(d, mounts, "bind", b->source, b->target, options);
-        most = MAX(most, b->propagation);
-        if (b->propagation == most && most > POD_MOUNTS_PRIVATE) /* else the runtime cuts off all mounts of the container */
-            json_set_str(d, json_ensure_object(d, spec, "linux"), "rootfsPropagation", words[most]);
     }
+    /* Without it, the runtime cuts off all mounts of the container. With "rshared", crun would mark them all as shared. */
+    if (most > POD_MOUNTS_PRIVATE)
+        json_set_str(d, json_ensure_object(d, spec, "linux"), "rootfsPropagation", most == POD_MOUNTS_SHARED ? "shared" : "rslave");
     json_set(d, spec, "mounts", mounts);
 }
 
