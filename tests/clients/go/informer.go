@@ -451,7 +451,8 @@ func judge(w *writer, followers []*follower, streaming bool) {
 	var events, bookmarks, told, unchanged, expired, watches, relists, beginnings int
 	for _, f := range followers {
 		for kind, informer := range f.stores {
-			await(40*time.Second, f.records[kind].name, func() (bool, string) {
+			// After repeated failures, client-go pauses for 30 to 60 seconds before it lists again.
+			await(75*time.Second, f.records[kind].name, func() (bool, string) {
 				saw := differs(informer, there[kind])
 				if saw != "" {
 					there = current(w.client)

@@ -41,7 +41,7 @@ for subject in ${SUBJECTS-typed calls untyped apply election}; do
     timeout 100 "$clients" "$subject" 2>"$work/said" || { tail -n 20 "$work/said"; fail "$subject"; }
 done
 step "informers"
-timeout $((SECONDS_LONG + 120)) "$clients" informer 2>"$work/said" || { tail -n 20 "$work/said"; fail "informers"; }
+timeout $((SECONDS_LONG + 180)) "$clients" informer 2>"$work/said" || { tail -n 20 "$work/said"; fail "informers"; }
 step "informers whose lists are streamed"
-KUBE_FEATURE_WatchListClient=true timeout $((SECONDS_LONG + 120)) "$clients" informer 2>"$work/said" || { tail -n 20 "$work/said"; fail "informers whose lists are streamed"; }
+KUBE_FEATURE_WatchListClient=true timeout $((SECONDS_LONG + 180)) "$clients" informer 2>"$work/said" || { tail -n 20 "$work/said"; fail "informers whose lists are streamed"; }
 echo "clients_go: all of it holds"
