@@ -168,10 +168,13 @@ struct showing {
 
 static void show(void *arg, struct object *o)
 {
+    struct arena arena = {0};
+    const struct slice text = object_text(o, &arena);
     const struct showing *s = arg;
     struct object *known = view_get(&s->view->view, s->resource, slice_str(o->key));
     if (known == NULL || strcmp(known->resource_version, o->resource_version) != 0)
-        fake_view_add(s->view, s->resource, "%.*s", SLICE_ARGS(bytes_slice(o->json)));
+        fake_view_add(s->view, s->resource, "%.*s", SLICE_ARGS(text));
+    arena_clear(&arena);
 }
 
 static void find_gone(void *arg, struct object *o)
