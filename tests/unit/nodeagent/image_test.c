@@ -382,7 +382,10 @@ static void layers_are_unpacked_during_the_download(void **state)
     store_open(f, false, 0);
     get_start(f, &g, "stuck/more:1", "sesame");
     f->open--; /* so that the shell does not wait for the request */
-    shell(f, "until [ -e $1/layers/$(cat $1/small)/d/x ]; do sleep 0.02; done; [ $(ls $1/layers | wc -l) = 1 ]", NULL);
+    shell(f,
+          "until [ -e $1/layers/$(cat $1/small)/d/x ]; do [ $SECONDS -lt 100 ]; sleep 0.02; done;"
+          " [ $(ls $1/layers | wc -l) = 1 ]",
+          NULL);
     f->open++;
     image_cancel(f->images, &g.request);
     await(f);
