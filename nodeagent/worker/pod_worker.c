@@ -77,6 +77,7 @@ struct pod_worker {
     char *found_namespace, *found_name;
     struct pod_action action;
     struct runtime_call call;
+    struct runtime_exit *early_exit; /* of the container that `call` starts, if it was reported first; else NULL */
     uint64_t called_ms;
     struct kube_call confirm, write;
     bool writing;
@@ -642,6 +643,10 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     case POD_GET_IMAGE: image_got(w, status, why); break;
     case POD_START_CONTAINER:
         container_started(w, status, why);
+        if (w->early_exit != NULL)
+            pod_worker_ended(w, w->pod->containers[w->action.index].name, w->call.attempt, w->early_exit);
+        mem_free(w->early_exit);
+        w->early_exit = NULL;
         drop_services(w, w->fetched);
         break;
     case POD_SIGNAL_CONTAINER: signalled(w, status, why); break;
@@ -1541,6 +1546,11 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
         if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1) {
             pod_observe_end(c, exit, now_ms(w));
             pod_metrics_container_ended(w->o->metrics, &w->pod->containers[c - w->observed.containers], exit);
+        } else if (w->state == WORKER_ACTING && w->action.kind == POD_START_CONTAINER && w->call.impl != NULL &&
+                   c == &w->observed.containers[w->action.index] && attempt == w->call.attempt) {
+            /* An earlier agent has begun it, and it has already ended. Nothing would report that again. */
+            mem_free(w->early_exit);
+            w->early_exit = mem_dup(exit, sizeof *exit);
         }
         for (size_t i = 0; i < w->found_count; i++)
             if (strcmp(w->found[i].container, container) == 0 && w->found[i].as.attempts == attempt + 1) {

@@ -53,6 +53,29 @@ for file in pod.json sandbox/shim.pid sandbox/pid etc/hosts containers/first/0/s
     wait "$!"
     until_true 30 "killed at $file: it runs" running app=one "$i"
 done
+
+step "a container that the killed agent has begun ends before the next one has its pods"
+read -r apiserver _ <"$CLUSTER_DIR/pids/master-1.apiserver"
+is_beginning() { # sets $shim
+    local attempt
+    for attempt in "$run"/*/containers/first/0; do
+        [ -e "$attempt/started" ] || ! [ -s "$attempt/shim.pid" ] || { shim=$(<"$attempt/shim.pid") && return; }
+    done
+    return 1
+}
+i=$((i + 1))
+pod "one-$i" | kubectl create -f - >/dev/null &
+has_begun() { is_beginning || at_least containers/first/0/started "$i"; } # the loop may miss the moment
+shim=""
+at_once has_begun
+# shellcheck disable=SC2086 # it may be empty
+kill -STOP $shim "$apiserver"
+kill_agent
+until_true 10 "the next agent has looked at the containers" curl -sk -m 1 "https://$(grep -oE -m 1 '172\.30\.[0-9]+' "$KUBECONFIG").101:10250"
+[ -z "$shim" ] || { kill -CONT "$shim" && until_true 10 "the container has ended" test ! -e "/proc/$shim"; }
+kill -CONT "$apiserver"
+wait "$!"
+until_true 30 "the pod runs" running app=one "$i"
 started_once one
 
 step "killed while a pod ends"
