@@ -251,7 +251,6 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
     o->event_ttl = EVENT_TTL_MS;
     o->compaction_interval = COMPACTION_MS;
     o->fairness = true;
-    o->processes = 1;
     o->worker_threshold = JOB_WEIGHT_MIN;
     o->reads_max = READS_MAX;
     o->mutations_max = MUTATIONS_MAX;
@@ -376,7 +375,8 @@ static void table(struct command_line *o, struct flag out[FLAGS_MAX])
         {.name = "processes",
          .type = FLAG_INT,
          .target = &o->processes,
-         .help = "number of processes that serve the port, at most 16; each has its own caches; they share the limits, the metrics and the audit log"},
+         .environment = "KEELSON_APISERVER_PROCESSES",
+         .help = "number of processes that serve the port, at most 16; each has its own caches; 0 means one for every 2 cores and 2 GiB of memory, at most 4"},
         {.name = "workers",
          .type = FLAG_INT,
          .target = &o->workers,
@@ -453,10 +453,13 @@ int command_line_parse(int argc, char **argv, struct command_line *ret, bool *re
         return err_set(reterr, ERR_BAD_REQUEST, "--event-ttl must be at least 1s");
     if (ret->reads_max < 0 || ret->mutations_max < 0 || ret->reads_max > INFLIGHT_MAX || ret->mutations_max > INFLIGHT_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--max-requests-inflight and --max-mutating-requests-inflight must be 0 to %d", INFLIGHT_MAX);
-    if (ret->processes < 1 || ret->processes > SIBLINGS_MAX)
-        return err_set(reterr, ERR_BAD_REQUEST, "--processes must be 1 to %d", SIBLINGS_MAX);
-    if (ret->processes > 1 && slice_has_suffix(slice_str(ret->listen), SLICE(":0")))
-        return err_set(reterr, ERR_BAD_REQUEST, "--processes above 1 needs a fixed port in --listen");
+    if (ret->processes < 0 || ret->processes > SIBLINGS_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--processes must be 0 to %d", SIBLINGS_MAX);
+    if (slice_has_suffix(slice_str(ret->listen), SLICE(":0"))) {
+        if (ret->processes > 1)
+            return err_set(reterr, ERR_BAD_REQUEST, "--processes above 1 needs a fixed port in --listen");
+        ret->processes = 1;
+    }
     if (ret->workers < 0 || ret->workers > WORKERS_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--workers must be 0 to %d", WORKERS_MAX);
     if (ret->worker_threshold < 0)

@@ -4,6 +4,7 @@
 #include "apiserver/proxy/pod_routes.h"
 #include "apiserver/command_line.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/process_count.h"
 #include "apiserver/write/admission_config.h"
 #include "common/uv/http_server.h"
 #include "common/crypto/jwt.h"
@@ -339,7 +340,7 @@ int main(int argc, char **argv)
     timer_init(&p.listen, listen_when_ready);
     p.shutdown_delay = o.shutdown_delay;
     if (code == 0)
-        code = uv_siblings_fork(&p.siblings, (size_t)o.processes, &why);
+        code = uv_siblings_fork(&p.siblings, o.processes > 0 ? (size_t)o.processes : process_count_default(uv_siblings_resources()), &why);
     o.audit.siblings = p.siblings.shared;
     const bool is_first = siblings_is_first(p.siblings.shared);
     if (!is_first && mallctl != NULL) /* jemalloc disables it in a child; without it, freed memory returns later */

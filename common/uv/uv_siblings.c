@@ -16,6 +16,13 @@
 #define STUCK_S 60 /* as the watchdog of the systemd units */
 #define ALIVE_MS 10000
 
+struct cgroup_limits uv_siblings_resources(void)
+{
+    const struct cgroup_limits l = cgroup_limits_read("/proc/self/cgroup", "/sys/fs/cgroup");
+    return (struct cgroup_limits){MIN(l.cpu_milli, uv_available_parallelism() * UINT64_C(1000)),
+                                  MIN(l.memory_bytes, uv_get_total_memory())};
+}
+
 static void wake(void *impl, size_t process)
 {
     const struct uv_siblings *s = impl;

@@ -4,6 +4,7 @@
 #define COMMON_UV_UV_SIBLINGS_H
 
 #include "common/base.h"
+#include "common/cgroup_limits.h"
 #include "common/env/env.h"
 #include "common/err.h"
 #include "common/siblings.h"
@@ -32,6 +33,8 @@ struct uv_siblings {
     void *arg;
 };
 
+/* The cores and the memory that this process may use, by its affinity, its cgroups and the machine. */
+struct cgroup_limits uv_siblings_resources(void);
 /* Returns in each of `count` processes. Call it before any thread or event loop exists. */
 int uv_siblings_fork(struct uv_siblings *s, size_t count, struct err *reterr);
 /* A process other than the first exits if its loop is stuck for a minute, because no supervisor watches it. */

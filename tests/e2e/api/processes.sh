@@ -72,6 +72,6 @@ until_true 20 "their end" have_ended
 expect "the log" "a process of this server has exited.* pid=${others[0]} .*signal=9" "$(cat "$CLUSTER_DIR/logs/master-1.apiserver.log")"
 
 step "refusals"
-expect "too many" 'must be 1 to 16' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 17 2>&1)"
+expect "too many" 'must be 0 to 16' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 17 2>&1)"
 expect "a port that the kernel chooses" 'needs a fixed port' "$("$bin/apiserver" --store 127.0.0.1:1 --processes 2 --listen 127.0.0.1:0 2>&1)"
 echo "passed"

@@ -389,6 +389,8 @@ int keelson_envtest(struct keelson_args a)
         rv = s->plan(&f, &p, &err);
     }
     if (rv == 0) {
+        (void)setenv("KEELSON_APISERVER_PROCESSES", "1",
+                     0); /* test suites run many at once; it fails only without memory */
         (void)execv(p.argv[0], p.argv);
         rv = err_set_errno(&err, errno, "start %s", p.argv[0]);
     }

@@ -498,13 +498,15 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
     /* These are no flags, because an older release would not start with them after a rollback. */
-    ASSERT(p->variable_count + 4 <= KEELSON_VARIABLES_MAX);
+    ASSERT(p->variable_count + 5 <= KEELSON_VARIABLES_MAX);
     p->variables[p->variable_count++] =
         mem_printf("KEELSON_COMPONENT_METRICS=store=127.0.0.1:%u,controllers=127.0.0.1:%u,scheduler=127.0.0.1:%u",
                    port_of(m, PORT_STORE_HTTP), port_of(m, PORT_CONTROLLERS), port_of(m, PORT_SCHEDULER));
     if (plan_tunnels_to_pods(c))
         p->variables[p->variable_count++] = mem_strdup("KEELSON_TUNNEL_TO_PODS=true");
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
+    if (!c->installed) /* all members share this machine's cores */
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_PROCESSES=1");
     if (c->strict_rules)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
 }

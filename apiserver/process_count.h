@@ -1,0 +1,17 @@
+/* Chooses the default of --processes, for main.c. Pure. */
+#ifndef APISERVER_PROCESS_COUNT_H
+#define APISERVER_PROCESS_COUNT_H
+
+#include "common/base.h"
+#include "common/cgroup_limits.h"
+
+/* Each process gets two cores, because the store, the controllers and the workers need theirs. It also gets 2 GiB,
+ * about nine times its caches at 150 000 pods. More than four have not been measured, and each repeats a part of
+ * every write. */
+static inline size_t process_count_default(struct cgroup_limits available)
+{
+    const uint64_t count = MIN(available.cpu_milli / 2000, available.memory_bytes / (UINT64_C(2) << 30));
+    return (size_t)MAX(MIN(count, UINT64_C(4)), UINT64_C(1));
+}
+
+#endif
