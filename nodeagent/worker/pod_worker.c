@@ -77,7 +77,7 @@ struct pod_worker {
     char *found_namespace, *found_name;
     struct pod_action action;
     struct runtime_call call;
-    struct runtime_exit *early_exit; /* of the container that `call` starts, if it was reported first; else NULL */
+    struct runtime_exit *early_exit; /* of the sandbox or container that `call` starts, if it was reported first; else NULL */
     uint64_t called_ms;
     struct kube_call confirm, write;
     bool writing;
@@ -621,6 +621,14 @@ static void on_refresh(struct timer *t)
     wake(w);
 }
 
+static void take_early_exit(struct pod_worker *w, const char *container)
+{
+    if (w->early_exit != NULL)
+        pod_worker_ended(w, container, w->call.attempt, w->early_exit);
+    mem_free(w->early_exit);
+    w->early_exit = NULL;
+}
+
 static void on_called(struct runtime_call *call, int status, const struct err *why)
 {
     struct pod_worker *w = call->data;
@@ -636,6 +644,7 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     case POD_START_SANDBOX:
         pod_metrics_sandbox_tried(w->o->metrics, w->pod, status < 0 && status != ERR_CANCELED);
         sandbox_started(w, status, why);
+        take_early_exit(w, NULL);
         if (status == 0 && !w->closing && !timer_armed(&w->refresh_timer)) /* a pod with only emptyDirs has none yet */
             loop_timer_start(&w->o->env->loop, &w->refresh_timer, VOLUMES_REFRESH_MS);
         break;
@@ -643,10 +652,7 @@ static void on_called(struct runtime_call *call, int status, const struct err *w
     case POD_GET_IMAGE: image_got(w, status, why); break;
     case POD_START_CONTAINER:
         container_started(w, status, why);
-        if (w->early_exit != NULL)
-            pod_worker_ended(w, w->pod->containers[w->action.index].name, w->call.attempt, w->early_exit);
-        mem_free(w->early_exit);
-        w->early_exit = NULL;
+        take_early_exit(w, w->pod->containers[w->action.index].name);
         drop_services(w, w->fetched);
         break;
     case POD_SIGNAL_CONTAINER: signalled(w, status, why); break;
@@ -1535,8 +1541,24 @@ void pod_worker_gone(struct pod_worker *w)
     wake(w);
 }
 
+static bool is_being_started(struct pod_worker *w, const char *container, unsigned attempt)
+{
+    if (w->state != WORKER_ACTING || w->call.impl == NULL)
+        return false;
+    if (container == NULL)
+        return w->action.kind == POD_START_SANDBOX;
+    return w->action.kind == POD_START_CONTAINER && attempt == w->call.attempt &&
+           observed_named(w, container) == &w->observed.containers[w->action.index];
+}
+
 void pod_worker_ended(struct pod_worker *w, const char *container, unsigned attempt, const struct runtime_exit *exit)
 {
+    /* A sandbox can end while its network is set up, and a container if an earlier agent has begun it. Nothing would
+     * report that again. */
+    if (is_being_started(w, container, attempt)) {
+        mem_free(w->early_exit);
+        w->early_exit = mem_dup(exit, sizeof *exit);
+    }
     if (container == NULL) {
         if (w->observed.sandbox == POD_SANDBOX_READY)
             w->observed.sandbox = POD_SANDBOX_ENDED;
@@ -1546,11 +1568,6 @@ void pod_worker_ended(struct pod_worker *w, const char *container, unsigned atte
         if (c != NULL && c->state == POD_CONTAINER_RUNNING && c->attempts == attempt + 1) {
             pod_observe_end(c, exit, now_ms(w));
             pod_metrics_container_ended(w->o->metrics, &w->pod->containers[c - w->observed.containers], exit);
-        } else if (w->state == WORKER_ACTING && w->action.kind == POD_START_CONTAINER && w->call.impl != NULL &&
-                   c == &w->observed.containers[w->action.index] && attempt == w->call.attempt) {
-            /* An earlier agent has begun it, and it has already ended. Nothing would report that again. */
-            mem_free(w->early_exit);
-            w->early_exit = mem_dup(exit, sizeof *exit);
         }
         for (size_t i = 0; i < w->found_count; i++)
             if (strcmp(w->found[i].container, container) == 0 && w->found[i].as.attempts == attempt + 1) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The pod IPs that results of Debian's CNI plugins yield, and a plugin's time limit. Needs root.
+# The pod IPs that results of Debian's CNI plugins yield, a plugin's time limit, and a sandbox that ends while a plugin runs. Needs root.
 # check-all: network
 own_mounts=1
 . tests/e2e/lib/lib.sh
@@ -8,7 +8,18 @@ tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_CNI_CONF_DIR=$work/net.d
 mkdir "$work/net.d" "$work/plugins"
 printf '#!/bin/sh\n[ "$CNI_COMMAND" != ADD ] || sleep 31\nexec /usr/lib/cni/ptp\n' >"$work/plugins/slow"
-chmod +x "$work/plugins/slow"
+# The first ADD ends the pod's sandbox, and returns when the agent has seen that.
+cat >"$work/plugins/fatal" <<SH
+#!/bin/sh
+sandbox=$CLUSTER_DIR/data/node-1/run/\$CNI_CONTAINERID/sandbox
+if [ "\$CNI_COMMAND" = ADD ] && mkdir "$work/killed" 2>/dev/null; then
+    read -r shim <"\$sandbox/shim.pid"
+    kill -9 "\$(cat "\$sandbox/pid")" && timeout 10 tail -s 0.05 --pid "\$shim" -f /dev/null
+fi
+exec /usr/lib/cni/ptp
+SH
+chmod +x "$work/plugins/"{slow,fatal}
+mount --bind "$work/plugins/fatal" /usr/lib/cni/macvlan || fail "mount"
 mount --bind "$work/plugins/slow" /usr/lib/cni/vlan || fail "mount" # only this test sees it
 out=$(keelson up --masters 1 --nodes 1 2>&1) || fail "keelson up: $out"
 check() { # pod, CNI version, plugin, wanted addresses, subnets
@@ -20,4 +31,5 @@ check() { # pod, CNI version, plugin, wanted addresses, subnets
 }
 check several 0.4.0 ptp '10.99.1.2 fd00:99::2' fd00:99::/64 10.99.1.0/24 10.99.2.0/24
 check old 0.2.0 ptp 10.99.3.2 10.99.3.0/24
+check fatal 0.4.0 macvlan 10.99.5.3 10.99.5.0/24 # the second sandbox has the second address
 check slow 0.4.0 vlan 10.99.4.2 10.99.4.0/24
