@@ -4,22 +4,15 @@
 
 #include "apiserver/cache/watch_cache.h"
 #include "common/encoding/compressor.h"
-#include "common/mem.h"
 
 #define PACKED_BYTES_MIN 512
-
-struct packed_json {
-    struct dictionary *dictionary;
-    uint32_t size;
-    char bytes[];
-};
 
 void cached_json_copy(const struct cached *o, char *to)
 {
     if (o->json != NULL)
         memcpy(to, o->json->data, o->json_size);
     else
-        dictionary_read(o->packed->dictionary, slice_of(o->packed->bytes, o->packed->size), to, o->json_size);
+        packed_text_read(o->packed, to);
 }
 
 struct bytes *cached_json(const struct cached *o)
@@ -33,15 +26,9 @@ struct bytes *cached_json(const struct cached *o)
 
 void cached_pack(struct cached *o, struct compressor *c)
 {
-    struct dictionary *dictionary;
     if (o->packed != NULL || o->json_size < PACKED_BYTES_MIN)
         return;
-    struct slice packed = compressor_run(c, bytes_slice(o->json), o->json_size / 4 * 3, &dictionary);
-    if (packed.size == 0)
-        return;
-    o->packed = mem_alloc(sizeof *o->packed + packed.size);
-    *o->packed = (struct packed_json){dictionary, (uint32_t)packed.size};
-    memcpy(o->packed->bytes, packed.data, packed.size);
+    o->packed = packed_text_new(c, bytes_slice(o->json), o->json_size / 4 * 3);
     cached_close(o);
 }
 
@@ -56,7 +43,5 @@ void cached_close(struct cached *o)
 void cached_json_release(struct cached *o)
 {
     bytes_unref(o->json);
-    if (o->packed != NULL)
-        dictionary_unref(o->packed->dictionary);
-    mem_free(o->packed);
+    packed_text_free(o->packed);
 }

@@ -17,14 +17,14 @@
 struct watch_cache;
 
 struct compressor;
-struct packed_json;
+struct packed_text;
 
 /* An object as held: immutable, counted. One piece of memory beside its bytes, which are shared with answers. */
 struct cached {
     uint32_t references;
     uint32_t label_count;
     struct bytes *json;         /* with metadata.resourceVersion spliced in; NULL while it is compressed: cached_json */
-    struct packed_json *packed; /* NULL: it never was */
+    struct packed_text *packed; /* NULL: it never was */
     int64_t revision;
     struct slice namespace, name; /* into key */
     uint32_t json_size;

@@ -142,3 +142,35 @@ void dictionary_read(const struct dictionary *d, struct slice packed, char *out,
     if (got != (int)size)
         memset(out, 0, size);
 }
+
+struct packed_text {
+    struct dictionary *dictionary;
+    uint32_t size, packed_size;
+    char bytes[];
+};
+
+struct packed_text *packed_text_new(struct compressor *c, struct slice text, size_t max)
+{
+    struct dictionary *dictionary = NULL;
+    const struct slice packed = compressor_run(c, text, max, &dictionary);
+    if (packed.size == 0)
+        return NULL;
+    struct packed_text *p = mem_alloc(sizeof *p + packed.size);
+    *p = (struct packed_text){dictionary, (uint32_t)text.size, (uint32_t)packed.size};
+    memcpy(p->bytes, packed.data, packed.size);
+    return p;
+}
+
+size_t packed_text_size(const struct packed_text *p) { return p->size; }
+
+void packed_text_read(const struct packed_text *p, char *out)
+{
+    dictionary_read(p->dictionary, slice_of(p->bytes, p->packed_size), out, p->size);
+}
+
+void packed_text_free(struct packed_text *p)
+{
+    if (p != NULL)
+        dictionary_unref(p->dictionary);
+    mem_free(p);
+}

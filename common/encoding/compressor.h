@@ -21,4 +21,13 @@ struct slice compressor_run(struct compressor *c, struct slice text, size_t max,
 void dictionary_read(const struct dictionary *d, struct slice packed, char *out, size_t size);
 void dictionary_unref(struct dictionary *d); /* NULL is fine */
 
+/* One compressed text in an allocation of its own, with the reference to its dictionary. */
+struct packed_text;
+
+/* NULL if the compressed bytes would be longer than `max`. */
+struct packed_text *packed_text_new(struct compressor *c, struct slice text, size_t max);
+size_t packed_text_size(const struct packed_text *p);          /* of the original text */
+void packed_text_read(const struct packed_text *p, char *out); /* as dictionary_read */
+void packed_text_free(struct packed_text *p);
+
 #endif

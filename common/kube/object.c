@@ -17,12 +17,6 @@
 #define LIST_MAX UINT16_MAX /* labels, owners or taints that are known of one object */
 #define UNSORTED_LABELS_MAX 32 /* more labels are sorted and found by binary search */
 
-struct packed_object {
-    struct dictionary *dictionary;
-    uint32_t size, packed_size;
-    char bytes[];
-};
-
 enum fact {
     FACT_NAMESPACE,
     FACT_NAME,
@@ -448,9 +442,7 @@ void object_unref(struct object *o)
     if (JSON_KEPT_CHECKS)
         json_kept_end(o->json->data);
     bytes_unref(o->json);
-    if (o->packed != NULL)
-        dictionary_unref(o->packed->dictionary);
-    mem_free(o->packed);
+    packed_text_free(o->packed);
     mem_free(o);
 }
 
@@ -489,23 +481,15 @@ const struct object_owner *object_controller(const struct object *o)
     return NULL;
 }
 
-void object_attach_packed(struct object *o, struct slice packed, size_t size, struct dictionary *d)
-{
-    ASSERT(o->packed == NULL && size <= UINT32_MAX);
-    o->packed = mem_alloc(sizeof *o->packed + packed.size);
-    *o->packed = (struct packed_object){d, (uint32_t)size, (uint32_t)packed.size};
-    memcpy(o->packed->bytes, packed.data, packed.size);
-}
-
 struct slice object_text(const struct object *o, struct arena *a)
 {
-    const struct packed_object *p = o->packed;
-    if (p == NULL)
+    if (o->packed == NULL)
         return bytes_slice(o->json);
-    char *text = arena_alloc(a, (size_t)p->size + 1);
-    dictionary_read(p->dictionary, slice_of(p->bytes, p->packed_size), text, p->size);
-    text[p->size] = '\0';
-    return slice_of(text, p->size);
+    const size_t size = packed_text_size(o->packed);
+    char *text = arena_alloc(a, size + 1);
+    packed_text_read(o->packed, text);
+    text[size] = '\0';
+    return slice_of(text, size);
 }
 
 struct json *object_tree(const struct object *o, struct json_doc *d)

@@ -10,7 +10,7 @@
 #include "common/encoding/json.h"
 
 struct arena;
-struct dictionary;
+struct packed_text;
 struct selector;
 
 /* A taint of a Node that says no time by itself. */
@@ -39,7 +39,7 @@ struct object {
     uint32_t references;
     uint32_t list;                /* of the informer: the last list that showed it */
     struct bytes *json;           /* the whole object, or what its cache keeps of it */
-    struct packed_object *packed; /* NULL, or the whole object, of which `json` is then only an outline */
+    struct packed_text *packed;   /* NULL, or the whole object, of which `json` is then only an outline */
     char *key;                    /* "namespace/name", or "name" for cluster-scoped ones */
     struct slice namespace, name; /* into key */
     char *uid, *resource_version;
@@ -95,9 +95,6 @@ bool object_matches_next(const struct object *o, const struct selector *s, struc
 /* The owner reference with controller: true; NULL when there is none. */
 const struct object_owner *object_controller(const struct object *o);
 
-/* Gives an outline its whole object: `size` bytes of valid JSON, which compressor_run has made `packed`. It takes the
- * reference to the dictionary. */
-void object_attach_packed(struct object *o, struct slice packed, size_t size, struct dictionary *d);
 /* The text of the whole object, or of what its cache keeps. It lasts as long as both the object and the arena. */
 struct slice object_text(const struct object *o, struct arena *a);
 /* The tree of an object in a doc of its own; NULL doc never. Free the doc after. */

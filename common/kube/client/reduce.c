@@ -245,18 +245,16 @@ int reduce_object(void (*reduce)(struct slice json, struct buf *out), struct sli
 int outline_object(void (*outline)(struct slice json, struct buf *out), struct compressor *c, struct slice json,
                    struct buf *scratch, struct object **ret, struct err *reterr)
 {
-    struct dictionary *dictionary;
     buf_reset(scratch);
     object_without_managers(json, scratch);
-    const size_t size = scratch->size;
     const bool is_valid = json_check(buf_slice(scratch), NULL) == 0;
-    const struct slice packed = is_valid ? compressor_run(c, buf_slice(scratch), size / 2, &dictionary) : SLICE("");
-    if (packed.size == 0)
+    struct packed_text *packed = is_valid ? packed_text_new(c, buf_slice(scratch), scratch->size / 2) : NULL;
+    if (packed == NULL)
         return object_new(buf_slice(scratch), ret, reterr);
     const int code = reduce_object(outline, json, scratch, ret, reterr);
     if (code == 0)
-        object_attach_packed(*ret, packed, size, dictionary);
+        (*ret)->packed = packed;
     else
-        dictionary_unref(dictionary);
+        packed_text_free(packed);
     return code;
 }
