@@ -6,6 +6,8 @@
 #include "common/base.h"
 #include "common/err.h"
 
+struct arena;
+
 /* Mounts the volumes that POD_DIRECTORY/exposed.json lists, if it exists, and removes that file. An entry is {"name",
  * "source", "target", "mode", "readOnly"}. `source` is a path among the mounts of the process `sandbox`, to which this
  * first adds the volumes of POD_DIRECTORY/memory.json. `target` is "PLUGIN/NAME", and `mode` is that of the directory
@@ -21,6 +23,10 @@ int host_expose_withdraw(const char *root, const char *uid, struct err *reterr);
 int host_expose_remove(const char *root, const char *uid, struct err *reterr);
 /* Removes the directories of pods that an older release has deleted. */
 void host_expose_sweep(const char *root);
+
+/* Returns the name by which we reach `path` among the mounts of process `pid`. A link in the node's directory `root` is
+ * resolved first, because an absolute one would lead back to our own mounts. */
+char *host_path_in_mounts_of(int pid, const char *root, const char *path, struct arena *arena);
 
 /* Whether both paths lead to one file. It sends no request to a network filesystem. */
 bool host_is_same_file(const char *a, const char *b);

@@ -29,6 +29,16 @@
 #define STACKED_MOUNTS_MAX 16
 #define CSI_PLUGIN "kubernetes.io~csi" /* the drivers mount and unmount these */
 
+char *host_path_in_mounts_of(int pid, const char *root, const char *path, struct arena *arena)
+{
+    const size_t size = strlen(root);
+    char *real = strncmp(path, root, size) == 0 && path[size] == '/' ? realpath(root, NULL) : NULL;
+    char *name =
+        arena_printf(arena, "/proc/%d/root%s%s", pid, real != NULL ? real : "", real != NULL ? path + size : path);
+    free(real);
+    return name;
+}
+
 bool host_is_same_file(const char *a, const char *b)
 {
     struct statx x, y;

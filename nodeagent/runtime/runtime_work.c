@@ -17,6 +17,7 @@
 #include "nodeagent/pod/env_file.h"
 #include "nodeagent/runtime/cgroup.h"
 #include "nodeagent/runtime/log_links.h"
+#include "nodeagent/host/host_expose.h"
 #include "nodeagent/host/logs.h"
 #include "nodeagent/runtime/pod_etc.h"
 #include "nodeagent/runtime/recovery.h"
@@ -165,7 +166,8 @@ static struct log_link log_link_of(const struct runtime_work *w, const char *con
 
 char *runtime_memory_of(const struct runtime_place *p, const char *uid, struct arena *arena)
 {
-    return arena_printf(arena, "/proc/%d/root%s/run/%s/" HOST_MEMORY, p->mounts_of(p, uid), p->root, uid);
+    const char *path = arena_printf(arena, "%s/run/%s/" HOST_MEMORY, p->root, uid);
+    return host_path_in_mounts_of(p->mounts_of(p, uid), p->root, path, arena);
 }
 
 struct slice runtime_words(const struct buf *text)
@@ -367,10 +369,11 @@ static int env_file_read(const void *arg, const char *volume, const char *path, 
 {
     const struct runtime_work *w = arg;
     const char *uid = w->request->pod->uid;
-    char *root = mem_printf("/proc/%d/root%s/run/%s/volumes/%s", w->place->mounts_of(w->place, uid), w->place->root,
-                            uid, volume);
+    struct arena arena = {0};
+    const char *directory = arena_printf(&arena, "%s/run/%s/volumes/%s", w->place->root, uid, volume);
+    const char *root = host_path_in_mounts_of(w->place->mounts_of(w->place, uid), w->place->root, directory, &arena);
     const int rv = host_read_in_root(root, path, ENV_FILE_BYTES_MAX, out, reterr);
-    mem_free(root);
+    arena_clear(&arena);
     return rv;
 }
 

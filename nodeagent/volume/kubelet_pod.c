@@ -135,7 +135,7 @@ static int mount_list(const struct volumes *v, const struct pod_volume *real, st
     const bool is_empty_dir = real->kind == POD_VOLUME_EMPTY_DIR,
                is_own = is_empty_dir || real->kind == POD_VOLUME_FILES;
     const char *source = volumes_data(v, real);
-    if (host_is_same_file(arena_printf(v->arena, "/proc/%d/root%s", v->sandbox, source), kubelet_pod_volume(v, real)))
+    if (host_is_same_file(host_path_in_mounts_of(v->sandbox, v->root, source, v->arena), kubelet_pod_volume(v, real)))
         return 0;
     int rv = is_own ? ready_mark(v, real, reterr) : 0;
     /* This also applies fsGroup, which must not change a directory that containers already use. */

@@ -75,7 +75,7 @@ files_are_seen node-1
 volumes_are_seen node-1
 if ! on_containerd; then # whose own files in the node's directory cannot move
     step "the node restarts with its directory on another disk, behind a link"
-    keelson kill node-1 >/dev/null && mv "$CLUSTER_DIR/data/node-1" /var/lib/disk && ln -sr /var/lib/disk "$CLUSTER_DIR/data/node-1" &&
+    keelson kill node-1 >/dev/null && mv "$CLUSTER_DIR/data/node-1" /var/lib/disk && ln -s /var/lib/disk "$CLUSTER_DIR/data/node-1" &&
         keelson start node-1 >/dev/null || fail "moving the node"
     until_true 20 "the pod is back" kubectl exec survivor -- sh -c 'echo memory >/v/memory/file && echo message >/dev/termination-log'
     until_true 20 "the backup agent is back" kubectl exec backup -- true
