@@ -8,7 +8,7 @@
 #   covers_everything                   the part's programs record no coverage, so any change of the product makes it stale
 
 # With any of these variables set, a pass is not recorded.
-shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
+shorteners=(KEELSON_BIN SIM_SECONDS FUZZ_SECONDS MUTATOR_SEEDS SEED SEEDS RUNS FOCUS SKIP SHARD SHARE ETCD TEST_SHARD TEST_FILTER E2E_RUNTIME E2E_AGENT)
 
 declare -A merged_into=([certificates]=soak [churn]=soak [chaos]=faults [compilers]=threads [configuration]=operations [devices]=kubelet
     [dist]=package [hangups]=interruptions [hosts]=network [ipvs]=machines ["jepsen-replicas"]=replicas [kubectl]=clients [planted]=sim
@@ -163,10 +163,15 @@ part_conformance() {
 }
 
 part_suite() {
+    local share
     covers_everything
     skips KEELSON_SUITE "the suite is not in the repository"
     skips 'outside Conformance' "the suite skips the features that a storage driver lacks, and what needs ssh or a cloud"
-    step alone 400 "Kubernetes' tests outside Conformance" tests/checks/commands suite others
+    step waits 180 "parallel tests outside Conformance" env SHARE=parallel tests/checks/commands suite others
+    # These tests mostly wait, so each share has a cluster of its own.
+    for share in {1..4}/4; do
+        step waits 120 "serial tests outside Conformance, $share" env "SHARE=$share" PROCESSES=1 tests/checks/commands suite others
+    done
 }
 
 part_addons() {
