@@ -158,8 +158,8 @@ part_package() { covers_everything; }
 part_conformance() {
     covers_everything
     skips KEELSON_SUITE "the suite is not in the repository"
-    step alone 120 "on the built-in runtime" tests/checks/commands suite conformance
-    step alone 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
+    step waits 120 "on the built-in runtime" tests/checks/commands suite conformance
+    step waits 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
 }
 
 part_suite() {
