@@ -172,6 +172,7 @@ part_suite() {
     for share in {1..4}/4; do
         step waits 120 "serial tests outside Conformance, $share" env "SHARE=$share" PROCESSES=1 tests/checks/commands suite others
     done
+    step alone 90 "benchmarks outside Conformance" env SHARE=benchmarks PROCESSES=1 tests/checks/commands suite others
 }
 
 part_addons() {
