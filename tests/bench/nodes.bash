@@ -9,7 +9,7 @@ allow_balancers() { # directory with the certificates, API server
         "${post[@]}" "$rbac/rolebindings" -d '{"metadata": {"name": "masters"}, "roleRef": {"kind": "Role", "name": "masters"},
             "subjects": [{"kind": "Group", "name": "keelson:balance"}]}' || fail "the load balancers' role was not created"
 }
-simulate() { # directory with the CA, API servers, whose requests, number of nodes
+simulate() { # directory with the CA, API servers, whose requests, number of nodes, more flags
     local first=0 each=5000 port
     [ "$3" != b5602b47 ] || each=1000 # a process may open 20 000 files
     [ "$3" = kubernetes ] || allow_balancers "$1" "${2%%,*}"
@@ -17,7 +17,7 @@ simulate() { # directory with the CA, API servers, whose requests, number of nod
     for (( ; first < $4; first += each)); do
         port=$((10949 + ${#simulators[@]}))
         build/release/bench_nodes --apiservers "$2" --like "$3" --first "$first" --nodes $(($4 - first < each ? $4 - first : each)) --ca "$1/ca.crt" \
-            --ca-key "$1/ca.key" --directory "$work/certificates" --listen-http "127.0.0.1:$port" 2>>"$work/nodes.log" &
+            --ca-key "$1/ca.key" --directory "$work/certificates" --listen-http "127.0.0.1:$port" "${@:5}" 2>>"$work/nodes.log" &
         simulators+=("$!")
         await_simulators curl -sf -o /dev/null "127.0.0.1:$port/readyz"
     done
@@ -34,6 +34,7 @@ node_series() { # name: its value in each process
     for i in "${!simulators[@]}"; do curl -s --retry 5 "127.0.0.1:$((10949 + i))/metrics"; done | awk -v name="nodes_$1" '$1 == name {print $2}'
 }
 node_total() { node_series "$1_total" | awk '{sum += $1} END {printf "%.0f\n", sum}'; }
+all_proxies_watch() { [ "$(node_series proxies_waiting | grep -cx 0)" = "${#simulators[@]}" ]; }
 all_nodes_have() { [ "$(node_series oldest_slice_version | sort -n | head -n 1)" -ge "$1" ]; } # revision of an EndpointSlice
 end_simulators() {
     local id

@@ -31,12 +31,13 @@ struct started_node {
 struct cluster {
     int64_t count, first, spread_ms;
     const char *like, *prefix, *ca_key, *directory;
+    const char *proxies_after; /* NULL: each proxy watches as soon as its node starts */
     const struct profile *profile;
     struct kube_process *process;
     const char *servers[KUBE_ENDPOINTS_MAX];
     size_t server_count;
     struct started_node *nodes;
-    int64_t begun, running; /* the first so many */
+    int64_t begun, running, proxies_begun, proxies_running; /* the first so many */
     uint64_t began_ms;
     struct timer tick;
     struct totals totals;
@@ -126,6 +127,13 @@ static void connect_process(const struct cluster *c, struct node *n, enum proces
         kube_client_multiplex(n->clients[process]);
 }
 
+static void feeds_start(struct node *n, bool of_proxy)
+{
+    for (const struct feed_row *row = n->profile->feeds; row->path != NULL; row++)
+        if ((row->process == PROXY) == of_proxy)
+            (void)feed_new(n, row, NULL);
+}
+
 static void begin_node(struct cluster *c, struct started_node *one)
 {
     struct node *n = &one->node;
@@ -137,13 +145,22 @@ static void begin_node(struct cluster *c, struct started_node *one)
     one->registration = (struct script){.node = n, .done = registered};
     script_start(&one->registration, c->profile->registration);
     pods_start(n);
-    for (const struct feed_row *row = c->profile->feeds; row->path != NULL; row++)
-        (void)feed_new(n, row, NULL);
+    feeds_start(n, false);
+    if (c->proxies_after == NULL)
+        feeds_start(n, true);
 }
 
 static bool runs(const struct node *n)
 {
     return n->registered && n->feeds_waiting == 0 && informer_synced(n->pod_informer);
+}
+
+static void late_proxies_start(struct cluster *c)
+{
+    while (c->proxies_running < c->proxies_begun && runs(&c->nodes[c->proxies_running].node))
+        c->proxies_running++;
+    for (; c->proxies_begun < MIN(c->count, c->proxies_running + STARTING_MAX); c->proxies_begun++)
+        feeds_start(&c->nodes[c->proxies_begun].node, true);
 }
 
 static void tick(struct timer *t)
@@ -155,7 +172,11 @@ static void tick(struct timer *t)
         c->running++;
     for (; c->begun < MIN(MIN(due, c->count), c->running + STARTING_MAX); c->begun++)
         begin_node(c, &c->nodes[c->begun]);
-    if (c->running < c->count)
+    if (c->proxies_after == NULL)
+        c->proxies_running = c->running;
+    else if (c->running == c->count && access(c->proxies_after, F_OK) == 0)
+        late_proxies_start(c);
+    if (c->proxies_running < c->count)
         loop_timer_start(&env->loop, t, TICK_MS);
 }
 
@@ -204,6 +225,7 @@ static void metrics(void *component, struct buf *out)
         uint64_t value;
     } series[] = {
         {"running", (uint64_t)c->running},
+        {"proxies_waiting", (uint64_t)(c->count - c->proxies_running)},
         {"oldest_slice_version", oldest},
         {"lists_total", c->totals.lists},
         {"events_total", c->totals.events},
@@ -236,6 +258,7 @@ int main(int argc, char **argv)
         {"spread", FLAG_INT, &c.spread_ms, "milliseconds over which they start, at least", 0, NULL},
         {"ca-key", FLAG_TEXT, &c.ca_key, "PEM file of the CA's key", 0, NULL},
         {"directory", FLAG_TEXT, &c.directory, "existing directory for their certificates", 0, NULL},
+        {"proxies-after", FLAG_TEXT, &c.proxies_after, "the proxies begin to watch when this file exists", 0, NULL},
         {0},
     };
     const struct kube_process_spec spec = {
