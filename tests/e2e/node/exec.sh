@@ -195,8 +195,10 @@ for client in "${clients[0]}" "${clients[-1]}"; do
     kill "$forwarding" 2>/dev/null # newer ones have left by themselves
     wait "$forwarding" 2>/dev/null
 done
-no_forwards() { ! pgrep -f "nodeagent forward [0-9]+ 9001"; }
-until_true 10 "nothing of it is left" no_forwards
+if ! on_containerd; then # which forwards without a helper
+    sandbox=$(<"$CLUSTER_DIR/data/node-1/run/$(kubectl get pod p -o 'jsonpath={.metadata.uid}')/sandbox/pid") || fail "p has no sandbox"
+    until_true 10 "nothing of it is left" runs_not "nodeagent forward $sandbox 9001"
+fi
 
 if ! on_containerd; then # which lets it go on
 step "a client that leaves takes its command along"
