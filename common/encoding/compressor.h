@@ -26,7 +26,7 @@ struct packed_text;
 
 /* NULL if the compressed bytes would be longer than `max`. */
 struct packed_text *packed_text_new(struct compressor *c, struct slice text, size_t max);
-size_t packed_text_size(const struct packed_text *p);          /* of the original text */
+size_t packed_text_size(const struct packed_text *p);          /* the original text's */
 void packed_text_read(const struct packed_text *p, char *out); /* as dictionary_read */
 void packed_text_free(struct packed_text *p);
 
