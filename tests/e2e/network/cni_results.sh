@@ -8,7 +8,7 @@ tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 export KEELSON_CNI_CONF_DIR=$work/net.d
 mkdir "$work/net.d" "$work/plugins"
 printf '#!/bin/sh\n[ "$CNI_COMMAND" != ADD ] || sleep 31\nexec /usr/lib/cni/ptp\n' >"$work/plugins/slow"
-# The first ADD ends the pod's sandbox, and returns when the agent has seen that.
+# The first ADD ends the pod's sandbox, and continues when its shim has exited.
 cat >"$work/plugins/fatal" <<SH
 #!/bin/sh
 sandbox=$CLUSTER_DIR/data/node-1/run/\$CNI_CONTAINERID/sandbox

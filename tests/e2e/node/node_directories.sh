@@ -74,9 +74,9 @@ expect "a long name is cut" "^255$" "$(kubectl exec two -- sh -c 'cd /var/log/co
 files_are_seen node-1
 volumes_are_seen node-1
 if ! on_containerd; then # whose own files in the node's directory cannot move
-    step "the node restarts with its directory on another disk, behind a link"
-    keelson kill node-1 >/dev/null && mv "$CLUSTER_DIR/data/node-1" /var/lib/disk && ln -s /var/lib/disk "$CLUSTER_DIR/data/node-1" &&
-        keelson start node-1 >/dev/null || fail "moving the node"
+    step "the node restarts with its directory on another disk, behind a relative and an absolute link"
+    keelson kill node-1 >/dev/null && mv "$CLUSTER_DIR/data/node-1" /var/lib/disk && ln -s /var/lib/disk /var/lib/link &&
+        ln -s "$(realpath --relative-to="$CLUSTER_DIR/data" /var/lib)/link" "$CLUSTER_DIR/data/node-1" && keelson start node-1 >/dev/null || fail "moving the node"
     until_true 20 "the pod is back" kubectl exec survivor -- sh -c 'echo memory >/v/memory/file && echo message >/dev/termination-log'
     until_true 20 "the backup agent is back" kubectl exec backup -- true
     has_kubelet_directory survivor
