@@ -24,13 +24,13 @@ static void on_abort(int number)
 static int usage(void)
 {
     fputs("usage: sim --seed N | --seeds A-B [--members 1..5] [--witness] [--scenario NAME] [--store] [--fixed] [--verbose]\n"
-          "           [--seconds N] [--first] [--reach] [--stops]\n", stderr);
+          "           [--seconds N] [--first] [--reach] [--stops] [--archive]\n", stderr);
     return 2;
 }
 
 struct totals {
     uint64_t writes, reads, crashes, elections, events, added, promoted, removed, transfers, wiped, damaged, forgotten, cut_off, witnessed;
-    uint64_t stopped, ended_early, moments[MOMENT_COUNT];
+    uint64_t stopped, ended_early, archived, gaps_found, moments[MOMENT_COUNT];
 };
 
 /* False: one was never reached. */
@@ -82,6 +82,8 @@ static bool run_one(const struct sim_options *o, struct totals *totals)
     totals->damaged += s->damaged;
     totals->forgotten += s->forgotten;
     totals->witnessed += s->witnessed;
+    totals->archived += s->archived;
+    totals->gaps_found += s->gaps_found;
     totals->stopped += s->stopped;
     totals->ended_early += s->ended_early;
     for (size_t i = 0; i < MOMENT_COUNT; i++)
@@ -99,7 +101,7 @@ int main(int argc, char **argv)
     bool first = false, reach = false;
     const struct { const char *name; bool *value; } switches[] = {
         {"--verbose", &o.verbose}, {"--store", &o.store}, {"--witness", &o.witness}, {"--fixed", &o.fixed},
-        {"--stops", &o.stops},     {"--first", &first},   {"--reach", &reach},
+        {"--stops", &o.stops},     {"--first", &first},   {"--reach", &reach},       {"--archive", &o.archive},
     };
     for (int i = 1; i < argc; i++) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
@@ -140,6 +142,7 @@ int main(int argc, char **argv)
     struct totals totals = {0};
     uint64_t bad = 0;
     o.quiet = from != to;
+    o.store |= o.archive;
     if (o.witness && o.members == 0)
         o.members = 3;
     setvbuf(stdout, NULL, _IOLBF, 0);
@@ -158,5 +161,9 @@ int main(int argc, char **argv)
                totals.added, totals.promoted, totals.removed, totals.transfers, totals.wiped, totals.damaged, totals.forgotten, totals.cut_off, totals.witnessed, totals.ended_early);
     if (o.stops)
         printf("%" PRIu64 " times the tally stopped a member\n", totals.stopped);
+    if (o.archive)
+        printf("%" PRIu64 " archived revisions equal the store's, and %" PRIu64 " planted gaps were found\n", totals.archived, totals.gaps_found);
+    if (o.archive && o.quiet && (totals.archived < 1000 || totals.gaps_found == 0))
+        return 1;
     return (!reach || print_moments(&totals)) && (!o.stops || totals.stopped > 0) && bad == 0 ? 0 : 1;
 }

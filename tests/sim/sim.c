@@ -642,6 +642,8 @@ void sim_release(struct sim *s)
     for (size_t i = 0; i < s->members; i++)
         if (s->nodes[i].up)
             sim_node_crash(&s->nodes[i]);
+    if (s->archive != NULL)
+        store_archive_release(s);
     if (s->store != NULL)
         store_load_release(s);
     struct heap_node *h;

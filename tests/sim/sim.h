@@ -21,6 +21,7 @@
 struct sim;
 struct sim_node;
 struct store_sim;
+struct archive_sim;
 
 struct sim_event {
     struct heap_node heap;
@@ -229,6 +230,7 @@ struct sim_options {
     bool fixed;           /* no changes of membership: what seeds below 10000 were first found with */
     bool verbose;
     bool store;           /* the real store behind the driver, and real clients */
+    bool archive;         /* with `store`: an archiver is one more client */
     bool witness;         /* the last of the first members is one: witness.c */
     bool stops;           /* libraft is known to be wrong: a member that the tally stops is started again */
 };
@@ -245,6 +247,8 @@ struct sim {
     size_t host_count;
     struct list streams;
     struct store_sim *store;
+    struct archive_sim *archive;
+    uint64_t archived, gaps_found; /* revisions that were compared with it, and planted gaps */
     int64_t keep_revisions; /* the store compacts by itself to so many; 0: it does not */
     size_t pending_bytes;   /* for a client that does not read, before it is cut off; 0: as in the real store */
     struct fake_net net;
@@ -342,7 +346,13 @@ void scenario_lost_record(struct sim *s);
 void scenario_mixed_formats(struct sim *s); /* mixed.c */
 void scenario_rights(struct sim *s);        /* users.c */
 
+/* store_archive.c */
+void store_archive_start(struct sim *s);
+void store_archive_finish(struct sim *s); /* after the last write */
+void store_archive_release(struct sim *s);
+
 /* store_load.c: clients of the store */
+struct store_client *store_load_client(struct sim_node *host); /* a new one, for the members that there are now */
 void store_load_start(struct sim *s, size_t clients, uint64_t pause_us);
 void store_load_fault(struct sim *s);  /* those that only the store knows */
 void store_load_finish(struct sim *s); /* after the faults: everything is answered, seen and expired; then the clients close */

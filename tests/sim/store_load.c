@@ -478,23 +478,25 @@ static void watch_begin(struct timer *t)
 
 /* --- clients --- */
 
-static void client_begin(struct load *l)
+struct store_client *store_load_client(struct sim_node *host)
 {
-    struct sim *s = sim_of(l);
+    struct sim *s = host->sim;
     struct sim_node *leader = sim_leader(s);
     char texts[ENDPOINTS_MAX][STORE_TEXT_MAX];
     const char *endpoints[ENDPOINTS_MAX];
     const struct configuration *c = leader == NULL ? NULL : driver_configuration(leader->driver, NULL);
     size_t n = 0;
     if (c == NULL || c->count == 0) /* the last client must reach a member, and all founders may have been removed */
-        c = l->store->stopping ? causes_committed(s) : &s->nodes[0].options.bootstrap;
+        c = s->store->stopping ? causes_committed(s) : &s->nodes[0].options.bootstrap;
     for (size_t i = 0; i < c->count && n < ENDPOINTS_MAX; i++) {
         (void)snprintf(texts[n], sizeof texts[n], "%.*s", STORE_TEXT_MAX - 1, c->members[i].client_address);
         endpoints[n] = texts[n];
         n += texts[n][0] != '\0'; /* a member that was only announced has none */
     }
-    l->client = store_client_new(&l->host->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n});
+    return store_client_new(&host->env, &(struct store_client_options){.endpoints = endpoints, .endpoint_count = n});
 }
+
+static void client_begin(struct load *l) { l->client = store_load_client(l->host); }
 
 static void client_closed(void *arg)
 {

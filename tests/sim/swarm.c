@@ -144,6 +144,8 @@ void swarm_run(struct sim *s)
         store_load_start(s, MIN(clients, (size_t)4), pause_us * 4);
     else
         sim_clients_start(s, clients, pause_us);
+    if (s->options.archive)
+        store_archive_start(s);
     membership_grow(s, members);
     uint64_t end = s->now_us + (sim_chance(s, 33) ? LONG_FAULTS_MS : FAULTS_MS) * MS;
     while (s->now_us < end && s->violation[0] == '\0') {
@@ -178,4 +180,6 @@ void swarm_run(struct sim *s)
         sim_violation(s, "no convergence within %d ms after the faults ended", HEAL_MS);
     if (s->violation[0] == '\0')
         check_converged(s);
+    if (s->violation[0] == '\0' && s->options.archive)
+        store_archive_finish(s);
 }

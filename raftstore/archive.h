@@ -1,0 +1,12 @@
+/* The archive of the store's changes, for other components. */
+#ifndef RAFTSTORE_ARCHIVE_H
+#define RAFTSTORE_ARCHIVE_H
+
+#include "raftstore/archive/append.h"
+#include "raftstore/archive/change.h"
+#include "raftstore/archive/file.h"
+#include "raftstore/archive/index.h"
+#include "raftstore/archive/scan.h"
+#include "raftstore/archive/tail.h"
+
+#endif

@@ -1,0 +1,191 @@
+/* Turns the store's history into files of the archive; see append.h. */
+#include "common/base.h"
+#include "raftstore/archive/append.h"
+
+#include "common/text_file.h"
+
+#define FILE_PLAIN_BYTES ((uint64_t)64 << 20) /* after which a file of changes ends */
+#define IDLE_FILE_MS 120000                   /* a file without changes, before the store compacts its revisions */
+#define BASE_TIMEOUT_MS 600000
+
+/* --- files --- */
+
+static int file_add(struct archive_append *a, const struct change *c)
+{
+    int rv = a->writer.path != NULL ? 0
+                                    : archive_writer_begin(&a->writer, a->archive->index.directory, &a->archive->key,
+                                                           a->head, &a->failure);
+    if (rv == 0 && c != NULL)
+        rv = archive_writer_add(&a->writer, c, &a->failure);
+    if (rv == 0 && a->writer.bytes >= a->room_bytes)
+        rv = err_set(&a->failure, ERR_NO_SPACE, "the disk of %s is nearly full, and the rest is left to the store",
+                     a->archive->index.directory);
+    return rv;
+}
+
+/* A recovery changes the store before it changes its host's files. */
+static int check_cluster(struct archive_append *a)
+{
+    struct buf id = {0};
+    store_client_print_cluster(a->client, &id);
+    const bool is_same = strcmp(id.data, a->cluster) == 0;
+    buf_release(&id);
+    return is_same ? 0 : err_set(&a->failure, ERR_IDENTITY, "the store belongs to another cluster than the archive");
+}
+
+/* The next file continues where this one ends. */
+static int file_publish(struct archive_append *a, int64_t last, int64_t end_ms)
+{
+    struct archive_entry *e = &a->entry;
+    e->last = last;
+    e->end_ms = end_ms;
+    e->begin_ms = e->begin_ms == 0 ? end_ms : MIN(e->begin_ms, end_ms);
+    char *path = archive_entry_path(&a->archive->index, e);
+    int rv = check_cluster(a);
+    if (rv == 0)
+        rv = file_add(a, NULL);
+    if (rv == 0)
+        rv = archive_writer_end(&a->writer, e, &a->failure);
+    if (rv == 0)
+        rv = a->publish(a, e, a->writer.path, path, &a->failure);
+    if (rv == 0) {
+        e->bytes = file_stamp(path).size;
+        a->room_bytes -= MIN(a->room_bytes, e->bytes);
+        archive_index_add(&a->archive->index, e);
+        e->after = last;
+        e->begin_ms = end_ms;
+    }
+    archive_writer_release(&a->writer);
+    mem_free(path);
+    return rv;
+}
+
+/* Revision 1 is the empty store, so a history from there needs only an empty base. */
+static int file_finish(struct archive_append *a, int64_t last, int64_t end_ms)
+{
+    struct archive_entry first = a->entry;
+    int rv = file_publish(a, last, end_ms);
+    if (rv != 0 || first.after != 0)
+        return rv;
+    const struct archive_entry next = a->entry;
+    first.is_base = true;
+    first.after = 1;
+    a->entry = first;
+    rv = file_publish(a, 1, first.begin_ms == 0 ? end_ms : MIN(first.begin_ms, end_ms));
+    a->entry = next;
+    return rv;
+}
+
+static void note_failure(struct archive_append *a, int status, const struct err *why)
+{
+    if (status != 0 && a->failure.code == 0)
+        (void)err_set(&a->failure, status, "read the store: %s", why == NULL ? err_text(status) : why->message);
+}
+
+static void finish(struct deferred *d)
+{
+    struct archive_append *a = container_of(d, struct archive_append, ending);
+    archive_writer_release(&a->writer);
+    archive_index_order(&a->archive->index, a->cluster);
+    a->done(a);
+}
+
+/* --- a base --- */
+
+static void on_base_part(struct store_call *call, const struct kv *kvs, size_t n)
+{
+    struct archive_append *a = container_of(call, struct archive_append, base);
+    for (size_t i = 0; a->failure.code == 0 && i < n; i++)
+        if (change_key_is_archived(&kvs[i]))
+            (void)file_add(a, &(struct change){.kv = kvs[i]}); /* it sets the failure */
+}
+
+static void on_base(struct store_call *call, int status, const struct err *why)
+{
+    struct archive_append *a = container_of(call, struct archive_append, base);
+    note_failure(a, status, why);
+    if (status == 0)
+        on_base_part(call, call->range.kvs, call->range.kv_count);
+    if (a->failure.code == 0)
+        (void)file_finish(a, a->tail.position, a->tail.clock.limit_ms); /* likewise */
+    loop_defer(&a->env->loop, &a->ending);
+}
+
+static void base_begin(struct archive_append *a)
+{
+    const struct kv_range all = {.span = {SLICE("\0"), SLICE("\0")}, .revision = a->tail.position};
+    a->entry.is_base = true;
+    a->entry.begin_ms = a->tail.clock.limit_ms;
+    a->base = (struct store_call){.done = on_base, .part = on_base_part};
+    store_range(a->client, &a->base, &all, BASE_TIMEOUT_MS);
+}
+
+/* --- changes --- */
+
+static void cut_file(struct archive_append *a)
+{
+    const struct change_clock *clock = &a->tail.clock;
+    if (a->failure.code == 0)
+        (void)file_finish(a, a->tail.position,
+                          clock->now_ms != 0 ? clock->now_ms : clock->limit_ms); /* it sets the failure */
+}
+
+static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
+{
+    struct archive_append *a = container_of(t, struct archive_append, tail);
+    if (a->entry.begin_ms == 0)
+        a->entry.begin_ms = t->clock.now_ms;
+    for (size_t i = 0; a->failure.code == 0 && i < n; i++)
+        (void)file_add(a, &changes[i]); /* it sets the failure */
+    if (a->writer.plain_bytes >= FILE_PLAIN_BYTES)
+        cut_file(a);
+    return a->failure.code == 0;
+}
+
+static void on_gap(struct store_tail *t, int64_t last)
+{
+    struct archive_append *a = container_of(t, struct archive_append, tail);
+    if (a->archive->index.total > 0)
+        a->on_gap(a, t->position + 1, last);
+    if (a->writer.path != NULL)
+        cut_file(a);
+    a->entry.after = last;
+    a->entry.begin_ms = 0;
+}
+
+static bool is_file_due(const struct archive_append *a)
+{
+    const int64_t idle_ms = a->tail.clock.limit_ms - a->entry.begin_ms;
+    return a->writer.path != NULL || idle_ms < 0 || idle_ms >= MIN((int64_t)IDLE_FILE_MS, a->limits.keep_ms / 4);
+}
+
+/* A base needs a file of changes that ends at its revision, or it would follow a gap. */
+static void on_tail(struct store_tail *t, int status, const struct err *why)
+{
+    struct archive_append *a = container_of(t, struct archive_append, tail);
+    note_failure(a, status, why);
+    if (a->failure.code == 0 && is_file_due(a))
+        (void)file_finish(a, t->position, t->clock.limit_ms); /* it sets the failure */
+    archive_index_order(&a->archive->index, a->cluster);
+    const bool needs_base = a->needs_base || archive_base_is_due(&a->archive->index, &a->limits);
+    if (a->failure.code == 0 && needs_base && a->entry.after < t->position)
+        (void)file_finish(a, t->position, t->clock.limit_ms);
+    if (a->failure.code == 0 && needs_base)
+        base_begin(a);
+    else
+        loop_defer(&a->env->loop, &a->ending);
+}
+
+void archive_append_start(struct archive_append *a)
+{
+    const struct archive_entry *newest = archive_index_newest(&a->archive->index);
+    ASSERT(strlen(a->cluster) == sizeof a->entry.cluster - 1);
+    a->entry = (struct archive_entry){.after = newest == NULL ? 0 : newest->last,
+                                      .begin_ms = newest == NULL ? 0 : newest->end_ms};
+    memcpy(a->entry.cluster, a->cluster, sizeof a->entry.cluster);
+    a->tail = (struct store_tail){
+        a->env,           a->client,      a->entry.after, {.now_ms = a->entry.begin_ms}, .on_revision = on_revision,
+        .on_gap = on_gap, .done = on_tail};
+    deferred_init(&a->ending, finish);
+    store_tail_start(&a->tail);
+}

@@ -1,0 +1,53 @@
+/* One change of a key with its time and its user, and the rules for which changes are archived. Pure.
+ *
+ * The store knows neither times nor users. An API server therefore puts AUTHOR_KEY in the transaction of a write, so that
+ * both are replicated with the change. */
+#ifndef RAFTSTORE_ARCHIVE_CHANGE_H
+#define RAFTSTORE_ARCHIVE_CHANGE_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/encoding/wire/pack.h"
+#include "common/mem.h"
+#include "raftstore/api/kv.h"
+
+#define AUTHOR_KEY "keelson/author"
+#define AUTHOR_USER_BYTES_MAX 1024
+
+struct author {
+    int64_t time_ms;    /* 0: unknown */
+    struct slice user;  /* empty: unknown */
+    bool is_deliberate; /* not a write of the cluster's own components, and not one of a status */
+    bool is_undo;       /* a write of `keelson undo` */
+};
+
+void author_print(const struct author *a, struct buf *out); /* appends the value of AUTHOR_KEY */
+
+struct change {
+    struct kv kv; /* a deletion has only the key and mod_revision, and no key has a lease */
+    struct author author;
+    bool is_delete;
+    struct slice previous; /* the value before a deletion or a deliberate update; otherwise empty */
+};
+
+/* False for Events, for keys with a lease, and for keys that mean something only while their writer runs. */
+bool change_key_is_archived(const struct kv *kv);
+/* True for the key of a Lease. Its renewals are not archived, so the archive has an older version of it. */
+bool change_key_is_renewed(struct slice key);
+
+/* Gives a time to each revision in turn. It never goes back, and stays between two readings of the caller's clock. */
+struct change_clock {
+    int64_t now_ms; /* starts as the lower bound; 0: there is none */
+    int64_t limit_ms;
+};
+
+/* Returns the archived changes among the events of one revision, which should have their previous values. They borrow
+ * from the events and from `arena`. */
+size_t changes_of_revision(const struct kv_event *events, size_t n, struct change_clock *clock, struct arena *arena,
+                           struct change **ret);
+
+void change_pack(const struct change *c, struct buf *out);
+/* False: the record is malformed. `ret` borrows from the input. */
+bool change_unpack(struct unpack *u, struct change *ret);
+
+#endif

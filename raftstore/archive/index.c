@@ -1,0 +1,298 @@
+/* Parses the names of an archive's files, and decides from them; see index.h. */
+#include "common/base.h"
+#include "raftstore/archive/index.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "common/decimal.h"
+#include "common/env/clock.h"
+#include "common/hex.h"
+#include "common/mem.h"
+#include "common/text_file.h"
+
+#define STAMP_SIZE 20                /* 20261229T213000.123Z */
+#define RESTORE_STEP 500000000       /* a recovery or a restore raises the revision by twice as much */
+#define FILE_AGE_MS_MAX (300 * 1000) /* what one file adds to an age, whatever the clock has done meanwhile */
+#define BASE_AGE_MS (24 * 3600 * 1000)
+#define BASE_AFTER_BYTES ((uint64_t)16 << 20) /* or the size of the last base, if that is larger */
+#define DURATION_MS_MAX ((int64_t)1 << 47)
+
+/* --- names --- */
+
+void archive_entry_name(const struct archive_entry *e, char ret[ARCHIVE_NAME_MAX])
+{
+    const time_t seconds = e->end_ms / 1000;
+    char stamp[STAMP_SIZE];
+    struct tm parts;
+    (void)strftime(stamp, sizeof stamp, "%Y%m%dT%H%M%S", gmtime_r(&seconds, &parts));
+    (void)snprintf(ret, ARCHIVE_NAME_MAX, "%.15s.%03dZ-%" PRId64 "-%" PRId64 "-%" PRId64 "-%.32s.%s", stamp,
+                   (int)(e->end_ms % 1000), e->end_ms - e->begin_ms, e->after, e->last, e->cluster,
+                   e->is_base ? "base" : "changes");
+}
+
+static bool stamp_parse(struct slice s, int64_t *ret_ms)
+{
+    char text[TIME_TEXT_MAX];
+    int64_t us;
+    if (s.size != STAMP_SIZE)
+        return false;
+    (void)snprintf(text, sizeof text, "%.4s-%.2s-%.5s:%.2s:%.7s", s.data, s.data + 4, s.data + 6, s.data + 11,
+                   s.data + 13);
+    if (time_parse(slice_str(text), &us) != 0 || us < 0)
+        return false;
+    *ret_ms = us / 1000;
+    return true;
+}
+
+bool archive_entry_parse(const char *name, struct archive_entry *ret)
+{
+    struct slice rest = slice_str(name);
+    struct archive_entry e = {0};
+    char canonical[ARCHIVE_NAME_MAX];
+    if (!stamp_parse(slice_cut(&rest, '-'), &e.end_ms))
+        return false;
+    const int64_t duration_ms = decimal_parse(slice_cut(&rest, '-'), MIN(e.end_ms, DURATION_MS_MAX));
+    e.after = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
+    e.last = decimal_parse(slice_cut(&rest, '-'), INT64_MAX / 2);
+    const struct slice cluster = slice_cut(&rest, '.');
+    e.begin_ms = e.end_ms - duration_ms;
+    e.is_base = slice_is(rest, "base");
+    if (duration_ms < 0 || e.after < 0 || e.last < e.after || (e.is_base && e.last != e.after) ||
+        cluster.size != sizeof e.cluster - 1 || !hex_is_lower(cluster))
+        return false;
+    memcpy(e.cluster, cluster.data, cluster.size);
+    archive_entry_name(&e, canonical);
+    *ret = e;
+    return strcmp(canonical, name) == 0;
+}
+
+char *archive_entry_path(const struct archive_index *x, const struct archive_entry *e)
+{
+    char name[ARCHIVE_NAME_MAX];
+    archive_entry_name(e, name);
+    return mem_printf("%s/%s", x->directory, name);
+}
+
+/* --- the index --- */
+
+void archive_index_add(struct archive_index *x, const struct archive_entry *e)
+{
+    ARRAY_GROW(x->entries, x->total, x->capacity, 64);
+    x->entries[x->total++] = *e;
+}
+
+static int order(int64_t a, int64_t b) { return (a > b) - (a < b); }
+
+/* A base comes before the changes that follow it. */
+static int by_revision(const void *left, const void *right)
+{
+    const struct archive_entry *a = left, *b = right;
+    if (a->after != b->after)
+        return order(a->after, b->after);
+    if (a->is_base != b->is_base)
+        return a->is_base ? -1 : 1;
+    return a->last != b->last ? order(a->last, b->last) : order(a->end_ms, b->end_ms);
+}
+
+/* Among the files that are not in the history yet, and that end at or below `ceiling`. */
+static bool newest_cluster(const struct archive_index *x, int64_t ceiling, char ret[ARCHIVE_CLUSTER_TEXT])
+{
+    const struct archive_entry *newest = NULL;
+    for (const struct archive_entry *e = x->entries + x->count; e < x->entries + x->total; e++)
+        if (e->last <= ceiling && (newest == NULL || e->end_ms > newest->end_ms))
+            newest = e;
+    if (newest != NULL)
+        memcpy(ret, newest->cluster, ARCHIVE_CLUSTER_TEXT);
+    return newest != NULL;
+}
+
+/* Moves the cluster's files into the history, and returns the lowest revision among them; -1: it has none. */
+static int64_t adopt(struct archive_index *x, const char *cluster, int64_t ceiling)
+{
+    int64_t lowest = -1;
+    for (size_t i = x->count; i < x->total; i++) {
+        const struct archive_entry e = x->entries[i];
+        if (e.last > ceiling || strcmp(e.cluster, cluster) != 0)
+            continue;
+        lowest = lowest < 0 ? e.after : MIN(lowest, e.after);
+        x->entries[i] = x->entries[x->count];
+        x->entries[x->count++] = e;
+    }
+    return lowest;
+}
+
+void archive_index_order(struct archive_index *x, const char *cluster)
+{
+    char next[ARCHIVE_CLUSTER_TEXT];
+    x->count = 0;
+    int64_t ceiling = cluster == NULL ? INT64_MAX : adopt(x, cluster, INT64_MAX) - RESTORE_STEP;
+    while (ceiling >= 0 && newest_cluster(x, ceiling, next))
+        ceiling = adopt(x, next, ceiling) - RESTORE_STEP;
+    if (x->count > 1)
+        qsort(x->entries, x->count, sizeof x->entries[0], by_revision);
+}
+
+int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr)
+{
+    struct archive_entry e;
+    *ret = (struct archive_index){.directory = mem_strdup(directory)};
+    DIR *listing = opendir(directory);
+    if (listing == NULL)
+        return err_set_errno(reterr, errno, "read the archive %s", directory);
+    for (const struct dirent *f; ret->total <= ARCHIVE_FILES_MAX && (f = readdir(listing)) != NULL;)
+        if (archive_entry_parse(f->d_name, &e))
+            archive_index_add(ret, &e);
+    (void)closedir(listing);
+    if (ret->total > ARCHIVE_FILES_MAX)
+        return err_set(reterr, ERR_TOO_LARGE, "the archive %s has more than %d files: move the old ones away",
+                       directory, ARCHIVE_FILES_MAX);
+    archive_index_order(ret, cluster);
+    return 0;
+}
+
+void archive_index_measure(struct archive_index *x)
+{
+    for (size_t i = 0; i < x->total; i++) {
+        char *path = archive_entry_path(x, &x->entries[i]);
+        x->entries[i].bytes = file_stamp(path).size;
+        mem_free(path);
+    }
+}
+
+void archive_index_release(struct archive_index *x)
+{
+    mem_free(x->directory);
+    mem_free(x->entries);
+    *x = (struct archive_index){0};
+}
+
+/* --- lookups --- */
+
+const struct archive_entry *archive_index_at(const struct archive_index *x, int64_t time_ms)
+{
+    const struct archive_entry *found = NULL;
+    for (size_t i = 0; i < x->count; i++) {
+        const struct archive_entry *e = &x->entries[i];
+        if (e->begin_ms <= time_ms &&
+            (found == NULL || e->last > found->last || (e->last == found->last && e->end_ms > found->end_ms)))
+            found = e;
+    }
+    return found;
+}
+
+const struct archive_entry *archive_index_newest(const struct archive_index *x)
+{
+    return archive_index_at(x, INT64_MAX);
+}
+
+bool archive_index_covers(const struct archive_index *x, const struct archive_entry *e)
+{
+    int64_t reached = e->after;
+    for (size_t i = 0; i < x->count && x->entries[i].after <= reached && reached < e->last; i++)
+        reached = MAX(reached, x->entries[i].last);
+    return reached >= e->last;
+}
+
+/* --- spans --- */
+
+bool archive_span_next(const struct archive_index *x, size_t *at, struct archive_span *ret)
+{
+    while (*at < x->count && !x->entries[*at].is_base)
+        ++*at;
+    if (*at == x->count)
+        return false;
+    const struct archive_entry *base = &x->entries[*at];
+    *ret = (struct archive_span){base->last, base->last, base->end_ms, base->end_ms};
+    for (size_t i = 0; i < x->count && x->entries[i].after <= ret->last; i++) {
+        const struct archive_entry *e = &x->entries[i];
+        if (e->last > ret->last || (e->last == ret->last && e->end_ms > ret->end_ms)) {
+            ret->last = e->last;
+            ret->end_ms = e->end_ms;
+        }
+        *at = MAX(*at, i + 1);
+    }
+    return true;
+}
+
+static void print_period(const char *indent, const char *what, struct archive_span s, struct buf *out)
+{
+    char begin[TIME_TEXT_MAX], end[TIME_TEXT_MAX];
+    time_format(s.begin_ms * 1000, 0, begin);
+    time_format(s.end_ms * 1000, 0, end);
+    buf_printf(out, "%s%s from %s to %s (revisions %" PRId64 " to %" PRId64 ")\n", indent, what, begin, end, s.first,
+               s.last);
+}
+
+size_t archive_spans_print(const struct archive_index *x, const char *indent, struct buf *out)
+{
+    struct archive_span s, before = {0};
+    size_t count = 0;
+    for (size_t at = 0; archive_span_next(x, &at, &s); before = s) {
+        if (count++ > 0)
+            print_period(indent, "GAP", (struct archive_span){before.last + 1, s.first - 1, before.end_ms, s.begin_ms},
+                         out);
+        print_period(indent, "restorable", s, out);
+    }
+    const struct archive_entry *newest = archive_index_newest(x);
+    if (count == 0) {
+        buf_printf(out, "%snothing can be restored yet\n", indent);
+        return 0;
+    }
+    if (newest->last == before.last)
+        return count - 1;
+    print_period(indent, "GAP", (struct archive_span){before.last + 1, newest->last, before.end_ms, newest->end_ms},
+                 out);
+    return count;
+}
+
+/* --- limits --- */
+
+/* Sums from the newest file back. */
+struct sums {
+    int64_t age_ms, reached;
+    uint64_t bytes;
+};
+
+static void sums_add(struct sums *s, const struct archive_entry *e)
+{
+    s->bytes += e->bytes;
+    if (e->is_base || e->last > s->reached) /* it overlaps another master's file, which has counted */
+        return;
+    s->age_ms += MIN(e->end_ms - e->begin_ms, (int64_t)FILE_AGE_MS_MAX);
+    s->reached = e->after;
+}
+
+int64_t archive_expired_before(const struct archive_index *x, const struct archive_limits *limits)
+{
+    struct sums s = {.reached = INT64_MAX};
+    int64_t kept = 0;
+    for (size_t i = x->count; i-- > 0;) {
+        sums_add(&s, &x->entries[i]);
+        if (s.bytes > limits->bytes_max && kept != 0)
+            return kept;
+        kept = x->entries[i].is_base ? x->entries[i].last : kept;
+        if (x->entries[i].is_base && s.age_ms >= limits->keep_ms)
+            return kept;
+    }
+    return 0;
+}
+
+bool archive_base_is_due(const struct archive_index *x, const struct archive_limits *limits)
+{
+    struct archive_span last = {0};
+    struct sums s = {.reached = INT64_MAX};
+    for (size_t at = 0; archive_span_next(x, &at, &last);) {
+    }
+    if (last.first == 0 || last.last < archive_index_newest(x)->last)
+        return true;
+    size_t i = x->count - 1;
+    for (; !x->entries[i].is_base; i--)
+        sums_add(&s, &x->entries[i]);
+    return s.age_ms >= MIN(limits->keep_ms / 2, (int64_t)BASE_AGE_MS) ||
+           s.bytes > MAX(x->entries[i].bytes, MIN(limits->bytes_max / 4, BASE_AFTER_BYTES));
+}

@@ -1,0 +1,71 @@
+/* The files of an archive, as their names describe them: which revisions and times they cover, and which of them have
+ * expired. Only archive_index_read does I/O.
+ *
+ *   base ── changes ── changes ── base ── changes      (gap)      base ── changes
+ *   └──────────── a span that can be restored ───┘                └─ another ──┘
+ *
+ * A base has every key at one revision. Files from several masters may overlap. */
+#ifndef RAFTSTORE_ARCHIVE_INDEX_H
+#define RAFTSTORE_ARCHIVE_INDEX_H
+
+#include "common/base.h"
+#include "common/buf.h"
+#include "common/err.h"
+
+#define ARCHIVE_NAME_MAX 128
+#define ARCHIVE_CLUSTER_TEXT 33
+#define ARCHIVE_FILES_MAX 1000000
+
+struct archive_entry {
+    char cluster[ARCHIVE_CLUSTER_TEXT];
+    bool is_base;
+    int64_t after, last;      /* it has the revisions above `after`, up to `last`; equal for a base */
+    int64_t begin_ms, end_ms; /* by the clock of the master that wrote it */
+    uint64_t bytes;           /* 0 until archive_index_measure */
+};
+
+void archive_entry_name(const struct archive_entry *e, char ret[ARCHIVE_NAME_MAX]);
+bool archive_entry_parse(const char *name, struct archive_entry *ret); /* false: it is no file of an archive */
+
+struct archive_index {
+    char *directory;
+    struct archive_entry *entries; /* the first `count` are one cluster's history in order of revisions; then others' */
+    size_t count, total, capacity;
+};
+
+/* `cluster` selects whose history it is; NULL: that of the newest file. The history includes the clusters that this one
+ * was recovered or restored from. Release `ret` in any case. ERR_NOT_FOUND: there is no such directory. */
+int archive_index_read(const char *directory, const char *cluster, struct archive_index *ret, struct err *reterr);
+/* Adds an entry, which counts after the next archive_index_order. */
+void archive_index_add(struct archive_index *x, const struct archive_entry *e);
+void archive_index_order(struct archive_index *x, const char *cluster);
+void archive_index_measure(struct archive_index *x); /* sets `bytes` */
+void archive_index_release(struct archive_index *x);
+char *archive_entry_path(const struct archive_index *x, const struct archive_entry *e); /* the caller frees it */
+
+const struct archive_entry *archive_index_newest(const struct archive_index *x); /* NULL: it is empty */
+/* The file with the highest revisions that began at or before that time; NULL: all began later. */
+const struct archive_entry *archive_index_at(const struct archive_index *x, int64_t time_ms);
+/* True if the history has every change that the file of changes `e` has. */
+bool archive_index_covers(const struct archive_index *x, const struct archive_entry *e);
+
+struct archive_span {
+    int64_t first, last, begin_ms, end_ms;
+};
+
+/* Finds the next span that can be restored. `*at` starts as 0. False: there is none. */
+bool archive_span_next(const struct archive_index *x, size_t *at, struct archive_span *ret);
+/* Appends a line for each span and each gap between two, or one that says that there is none. Returns the number of gaps. */
+size_t archive_spans_print(const struct archive_index *x, const char *indent, struct buf *out);
+
+/* Ages are the archived time after a file, not differences of clocks, so a clock that jumps expires nothing. */
+struct archive_limits {
+    int64_t keep_ms;
+    uint64_t bytes_max;
+};
+
+/* These two need measured entries. Returns the revision of the base before which all files have expired, or 0. */
+int64_t archive_expired_before(const struct archive_index *x, const struct archive_limits *limits);
+bool archive_base_is_due(const struct archive_index *x, const struct archive_limits *limits);
+
+#endif
