@@ -7,6 +7,7 @@
 #include "apiserver/cluster/bootstrap_parts.h"
 
 #include "common/encoding/json.h"
+#include "common/kube/archive_api.h"
 
 #define NAMESPACES "/api/v1/namespaces"
 #define SERVICES "/api/v1/namespaces/default/services"
@@ -146,7 +147,8 @@ static void put_storage(size_t at, const struct bootstrap_facts *facts, struct b
     buf_printf(
         out,
         "{\"kind\":\"StorageClass\",\"metadata\":{\"name\":\"%s\",\"annotations\":{"
-        "\"storageclass.kubernetes.io/is-default-class\":\"true\",\"defaultVolumeType\":\"local\"}},"
+        "\"storageclass.kubernetes.io/is-default-class\":\"true\",\"defaultVolumeType\":\"local\","
+        "\"" KEEP_DELETED_ANNOTATION "\":\"24h\"}},"
         "\"provisioner\":\"keelson.io/local-path\","
         "\"reclaimPolicy\":\"Delete\",\"volumeBindingMode\":\"WaitForFirstConsumer\",\"allowVolumeExpansion\":true}",
         storage[at]);

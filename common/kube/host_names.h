@@ -50,4 +50,6 @@ static inline void host_key_convert(struct slice text, char from, char to, char 
     ret[length] = '\0';
 }
 
+#define HOST_SIMULATED_VOLUMES "/simulated" /* the volume directory of a simulated node, which stores nothing */
+
 #endif

@@ -5,6 +5,8 @@
  * ("namespace/name") and of volumes ("name"). */
 #include "common/base.h"
 
+#include "common/duration.h"
+#include "common/kube/archive_api.h"
 #include "common/kube/fields.h"
 #include "common/kube/host_names.h"
 #include "common/kube/selector.h"
@@ -15,6 +17,7 @@
 #define COMPONENT LOCAL_PATH_PROVISIONER
 #define DIRECTORY_ANNOTATION "keelson.io/volumes-folder" /* on a Node: its volume directory */
 #define NO_ATTRIBUTES "volumeAttributesClassName is not supported: a directory has no attributes"
+#define DEFAULT_CLASS "local-path"
 #define HOSTNAME "kubernetes.io/hostname"
 #define DIRECTORY_RETRY_MS 2000 /* the retry interval for a node without that annotation */
 
@@ -32,13 +35,53 @@ static void node_keys(const struct view *v, struct object *node, controller_add_
         view_each(v, VOLUMES, add_if_going, &(struct controller_adder){add, arg});
 }
 
+static void class_keys(const struct view *v, struct object *class, controller_add_fn *add, void *arg)
+{
+    (void)class;
+    view_each(v, VOLUMES, controller_add_key, &(struct controller_adder){add, arg});
+}
+
 static const struct controller_watch local_path_watches[] = {
     {.resource = CLAIMS},
     {.resource = VOLUMES},
-    {.resource = CLASSES, .keys = controller_no_keys},
+    {.resource = CLASSES, .keys = class_keys},
     {.resource = "nodes", .keys = node_keys, .matters = controller_never}, /* only its creation and deletion matter */
     {0},
 };
+
+/* --- the data of deleted volumes --- */
+
+static struct slice class_keeps(const struct view *v, struct plan *plan, struct slice name)
+{
+    const struct object *class = view_get(v, CLASSES, name);
+    return class == NULL ? SLICE("") : volume_annotation(object_tree(class, plan->doc), KEEP_DELETED_ANNOTATION);
+}
+
+/* The class of a new cluster has the annotation and that of an upgraded one lacks it, so it is every class's default. */
+static struct slice keep_for(const struct view *v, struct plan *plan, const struct json *object)
+{
+    const struct slice own = class_keeps(v, plan, volume_class_name(object));
+    return own.size > 0 ? own : class_keeps(v, plan, SLICE(DEFAULT_CLASS));
+}
+
+/* The node cannot read classes, so the volume carries the duration. */
+static void follow_class(const struct view *v, const struct object *o, struct plan *plan)
+{
+    const struct json *volume = object_tree(o, plan->doc);
+    if (!slice_is(volume_annotation(volume, PROVISIONED_BY), LOCAL_PATH_PROVISIONER))
+        return;
+    const struct slice keep = keep_for(v, plan, volume);
+    if (keep.size > 0 && duration_parse_s(keep.data, KEEP_DELETED_S_MAX) < 0)
+        plan_event_once(plan, volume, COMPONENT, "Warning", "InvalidAnnotation",
+                        "the StorageClass's " KEEP_DELETED_ANNOTATION
+                        " must be a duration of at most a year, such as 24h or 0s: a day is used",
+                        v->wall_us);
+    if (keep.size == 0 || slice_equal(keep, volume_annotation(volume, KEEP_DELETED_ANNOTATION)))
+        return;
+    struct json *annotations = json_new_object(plan->doc);
+    json_set_string(plan->doc, annotations, KEEP_DELETED_ANNOTATION, keep);
+    plan_patch_metadata(plan, VOLUMES, o, "annotations", annotations);
+}
 
 /* --- a volume for a claim --- */
 
@@ -150,6 +193,9 @@ static struct json *volume_on(const struct provisioning *p, const struct object 
     const struct slice id = volume_annotation(object_tree(node, d), HOST_VOLUMES_ID_ANNOTATION);
     if (id.size > 0)
         json_set_string(d, json_at(volume, "metadata.annotations"), HOST_VOLUMES_ID_ANNOTATION, id);
+    const struct slice keep = keep_for(p->view, p->plan, claim);
+    if (keep.size > 0)
+        json_set_string(d, json_at(volume, "metadata.annotations"), KEEP_DELETED_ANNOTATION, keep);
     struct json *spec = json_get(volume, "spec"), *ref = json_get(spec, "claimRef");
     if (json_get(spec, "hostPath") != NULL)
         json_set_str(d, json_get(spec, "hostPath"), "type", "DirectoryOrCreate");
@@ -260,7 +306,12 @@ static void volume_end(const struct view *v, const struct object *o, struct plan
     const struct json *volume = object_tree(o, plan->doc);
     struct json *rest = volume_finalizers_without(plan->doc, volume, LOCAL_PATH_PROVISIONER);
     struct slice hostname = hostname_in(volume);
-    bool deletes = slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
+    const struct object *node = view_get(v, "nodes", hostname);
+    const bool is_simulated =
+        node != NULL &&
+        slice_is(volume_annotation(object_tree(node, plan->doc), DIRECTORY_ANNOTATION), HOST_SIMULATED_VOLUMES);
+    const bool deletes =
+        !is_simulated && slice_is(json_string_at(volume, "spec.persistentVolumeReclaimPolicy"), "Delete");
     if (rest == NULL || json_size(rest) > 0 || (deletes && has_node(v, plan, hostname)))
         return; /* in use, or the agent will remove it */
     plan_patch_metadata(plan, VOLUMES, o, "finalizers", NULL);
@@ -278,10 +329,10 @@ static void local_path_reconcile(const struct view *v, struct slice key, struct 
 {
     bool of_claim = slice_find(key, '/') < key.size;
     const struct object *o = view_get(v, of_claim ? CLAIMS : VOLUMES, key);
-    if (o == NULL || o->deleting == of_claim)
+    if (o == NULL || (of_claim && o->deleting))
         return;
     if (!of_claim) {
-        volume_end(v, o, plan);
+        (o->deleting ? volume_end : follow_class)(v, o, plan);
         return;
     }
     const struct json *claim = object_tree(o, plan->doc);

@@ -5,10 +5,11 @@
 #include "nodeagent/hollow/hollow.h"
 
 #include "common/closing.h"
-#include "common/decimal.h"
 #include "common/kube/client/process.h"
+#include "common/kube/host_names.h"
 #include "common/kube/version.h"
 #include "common/mem.h"
+#include "common/text_file.h"
 #include "nodeagent/hollow/parts.h"
 #include "nodeagent/node/report.h"
 
@@ -23,6 +24,7 @@
 #define CALLS_MAX 32
 #define BEGIN_TICK_MS 20
 #define BEGIN_MS_EACH 4 /* so that registrations do not starve other API clients */
+#define FEW_NODES 250   /* whose renewals need no spreading */
 #define CPUS 32
 #define MEMORY_BYTES ((uint64_t)256 << 30)
 #define DISK_BYTES ((uint64_t)1 << 40)
@@ -46,15 +48,7 @@ bool hollow_wanted(int argc, char **argv)
     return false;
 }
 
-struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name)
-{
-    const size_t prefix = strlen(n->prefix);
-    if (name.size < prefix + 2 || name.size > prefix + 6 || memcmp(name.data, n->prefix, prefix) != 0 ||
-        name.data[prefix] != '-')
-        return NULL;
-    const int64_t index = decimal_parse(slice_from(name, prefix + 1), (int64_t)n->count - 1);
-    return index >= 0 && slice_is(name, n->list[index].name) ? &n->list[index] : NULL;
-}
+struct hollow_node *hollow_find(const struct hollow_nodes *n, struct slice name) { return map_get(&n->by_name, name); }
 
 static void address_text(uint32_t address, char ret[16])
 {
@@ -74,11 +68,30 @@ void hollow_node_init(struct hollow_node *n, const char *prefix, uint32_t index)
     (void)snprintf(n->pod_cidr, sizeof n->pod_cidr, "%s/24", first);
 }
 
-static void name_nodes(struct hollow_nodes *n)
+/* `adopted` has a name on each line. */
+static int name_nodes(struct hollow_nodes *n, const char *prefix, size_t numbered, struct slice adopted,
+                      struct err *reterr)
 {
-    n->list = mem_alloc(n->count * sizeof *n->list);
-    for (uint32_t i = 0; i < n->count; i++)
-        hollow_node_init(&n->list[i], n->prefix, i);
+    size_t most = numbered + 1;
+    for (size_t i = 0; i < adopted.size; i++)
+        most += adopted.data[i] == '\n';
+    n->list = mem_alloc(MIN(most, (size_t)HOLLOW_NODES_MAX) * sizeof *n->list);
+    while (n->count < numbered || adopted.size > 0) {
+        const struct slice name = n->count < numbered ? SLICE("") : slice_cut(&adopted, '\n');
+        if (n->count >= numbered && (name.size == 0 || hollow_find(n, name) != NULL))
+            continue;
+        if (n->count == HOLLOW_NODES_MAX || name.size >= HOLLOW_NAME_MAX)
+            return err_set(reterr, ERR_BAD_REQUEST, "--adopt: a name is too long, or there are more than %d nodes",
+                           HOLLOW_NODES_MAX);
+        struct hollow_node *node = &n->list[n->count];
+        hollow_node_init(node, prefix, (uint32_t)n->count++);
+        if (name.size > 0) {
+            (void)snprintf(node->name, sizeof node->name, "%.*s", SLICE_ARGS(name));
+            (void)snprintf(node->user, sizeof node->user, "system:node:%.*s", SLICE_ARGS(name));
+        }
+        (void)map_put(&n->by_name, slice_str(node->name), node);
+    }
+    return 0;
 }
 
 struct json *hollow_no_images(void *arg, struct json_doc *d, size_t max)
@@ -108,6 +121,7 @@ static void begin_node(struct hollow *h, struct hollow_node *n)
 {
     struct report_options o = {
         .env = h->env, .client = h->client, .as_node = n->user, .images = hollow_no_images, .facts = hollow_facts(n)};
+    o.facts.volumes_folder = HOST_SIMULATED_VOLUMES;
     n->report = report_new(&o);
     h->open++;
 }
@@ -115,7 +129,8 @@ static void begin_node(struct hollow *h, struct hollow_node *n)
 static void begin_some(struct timer *t)
 {
     struct hollow *h = container_of(t, struct hollow, begin);
-    const uint64_t span_ms = MAX((uint64_t)REPORT_LEASE_MS, (uint64_t)h->nodes.count * BEGIN_MS_EACH);
+    const uint64_t span_ms =
+        MAX(h->nodes.count > FEW_NODES ? REPORT_LEASE_MS : (uint64_t)1, (uint64_t)h->nodes.count * BEGIN_MS_EACH);
     const uint64_t past_ms = clock_monotonic_ms(&h->env->clock) - h->began_ms;
     const size_t due = (size_t)MIN((uint64_t)h->nodes.count, past_ms * h->nodes.count / span_ms + 1);
     while (h->begun < due)
@@ -130,7 +145,7 @@ static void begin_some(struct timer *t)
 
 struct flags_of_hollow {
     int64_t count;
-    const char *prefix;
+    const char *prefix, *adopt;
     struct hollow hollow;
 };
 
@@ -138,7 +153,7 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
 {
     struct flags_of_hollow *f = component;
     struct hollow *h = &f->hollow;
-    if (f->count < 1 || f->count > HOLLOW_NODES_MAX)
+    if (f->count < (f->adopt == NULL) || f->count > HOLLOW_NODES_MAX)
         return err_set(reterr, ERR_BAD_REQUEST, "--hollow %lld must be from 1 to %d", (long long)f->count,
                        HOLLOW_NODES_MAX);
     if (strlen(f->prefix) == 0 || strlen(f->prefix) > HOLLOW_PREFIX_MAX)
@@ -146,8 +161,13 @@ static int start(void *component, struct kube_process *p, struct err *reterr)
                        HOLLOW_PREFIX_MAX);
     h->env = p->env;
     h->client = p->client;
-    h->nodes = (struct hollow_nodes){.prefix = f->prefix, .count = (size_t)f->count};
-    name_nodes(&h->nodes);
+    struct buf adopted = {0};
+    int rv = f->adopt == NULL ? 0 : text_file_read(f->adopt, &adopted, reterr);
+    if (rv == 0)
+        rv = name_nodes(&h->nodes, f->prefix, (size_t)f->count, buf_slice(&adopted), reterr);
+    buf_release(&adopted);
+    if (rv != 0)
+        return rv;
     h->pods = hollow_pods_new(h->env, h->client, &h->nodes);
     h->began_ms = clock_monotonic_ms(&h->env->clock);
     timer_init(&h->begin, begin_some);
@@ -173,6 +193,7 @@ static void one_closed(void *arg)
     struct hollow *h = arg;
     if (--h->open > 0)
         return;
+    map_release(&h->nodes.by_name);
     mem_free(h->nodes.list);
     closing_end(h->close);
 }
@@ -197,6 +218,10 @@ int hollow_main(int argc, char **argv)
          .type = FLAG_TEXT,
          .target = &f.prefix,
          .help = "prefix of the node names, which are NAME-0, NAME-1 and so on"},
+        {.name = "adopt",
+         .type = FLAG_TEXT,
+         .target = &f.adopt,
+         .help = "file with the names of further nodes to simulate, one on each line"},
         {0},
     };
     const struct kube_process_spec spec = {

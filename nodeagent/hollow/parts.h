@@ -6,11 +6,12 @@
 #include "common/buf.h"
 #include "common/env/env.h"
 #include "common/kube/client/client.h"
+#include "common/map.h"
 #include "nodeagent/node/report.h"
 
 #define HOLLOW_NODES_MAX 16384 /* each has 256 addresses for pods */
-#define HOLLOW_NAME_MAX 64
-#define HOLLOW_PREFIX_MAX (HOLLOW_NAME_MAX - 8)
+#define HOLLOW_NAME_MAX 254
+#define HOLLOW_PREFIX_MAX 56
 #define HOLLOW_ADDRESSES 256
 
 struct hollow_node {
@@ -22,8 +23,8 @@ struct hollow_node {
 };
 
 struct hollow_nodes {
-    const char *prefix; /* nodes are PREFIX-0, PREFIX-1 … */
-    struct hollow_node *list;
+    struct hollow_node *list; /* PREFIX-0, PREFIX-1 …, and then the adopted ones */
+    struct map by_name;
     size_t count;
 };
 

@@ -205,6 +205,10 @@ until_true 30 "the volume is gone, and its folder" gone_with "pv/$(basename "$fo
 until_true 10 "the other one is released" phase_is "pv/$(basename "$kept")" Released
 [ -d "$kept" ] || fail "a folder that was to stay is gone"
 made=$(dirname "$(dirname "$folder")")/volumes-made
+deleted=$(dirname "$folder")/.deleted
+compgen -G "$deleted/*-${folder##*/}/f" >/dev/null || fail "its data is not kept: $(ls "$deleted")"
+mv "$deleted"/*-"${folder##*/}" "$deleted/1-${folder##*/}" || fail "let it expire"
+until_true 30 "expired data is removed" test ! -e "$deleted/1-${folder##*/}" -a ! -e "$deleted/0-${folder##*/}"
 [ -e "$made/$(basename "$kept")" ] && [ ! -e "$made/$(basename "$folder")" ] || fail "what is noted of volumes: $(ls "$made")"
 [ -d "$(dirname "$folder")/pvc-stranger" ] || fail "a folder without a volume was removed"
 echo "volumes: all of it holds"
