@@ -207,6 +207,8 @@ int apiserver_new(struct env *env, const struct apiserver_options *o, struct api
     a->pod_routes = o->pod_routes;
     a->advertise = o->advertise;
     a->component_metrics = o->component_metrics;
+    a->archive_directory = o->archive_directory;
+    a->archive_key_file = o->archive_key_file;
     a->service_networks = networks;
     a->client_ca = o->client_ca;
     a->proxy_ca = o->proxy_ca;

@@ -35,6 +35,7 @@ struct apiserver_options {
     const char *issuer;              /* of tokens; NULL: https://kubernetes.default.svc.cluster.local; borrowed */
     const char *advertise;           /* "host:port" that others reach this replica by; NULL: unknown; borrowed */
     const char *component_metrics;   /* apiserver/proxy/component_metrics.h; NULL: none; borrowed */
+    const char *archive_directory, *archive_key_file; /* NULL: writes record no author; borrowed */
     const char *service_networks;    /* "10.96.0.0/16,fd00:10:96::/112": of the addresses of Services; NULL: the first */
     const char *client_ca;           /* PEM of who vouches for clients, told to extension servers; NULL: nobody; borrowed */
     const char *proxy_ca;            /* the same, of who vouches for front proxies */

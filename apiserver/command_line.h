@@ -13,14 +13,14 @@
 struct command_line {
     const char *listen, *advertise, *store, *store_ca, *store_cert, *store_key, *tls_cert, *tls_key, *client_ca,
         *kubelet_ca, *kubelet_cert, *kubelet_key, *service_account_key_file, *service_account_issuer, *log_level;
-    const char *listen_http, *component_metrics;
+    const char *listen_http, *component_metrics, *archive_directory, *archive_key_file;
     const char *proxy_cert, *proxy_key;
     const char *service_networks;
     const char *enabled_plugins, *disabled_plugins; /* of admission */
     const char *admission_config;
     const char *emulated_version;
     unsigned emulated_minor; /* parsed from it; 0: not given */
-    bool strict_rules, tunnel_to_pods;
+    bool strict_rules, tunnel_to_pods, isolated;
     unsigned service_repair_interval, event_ttl, compaction_interval, shutdown_delay; /* ms */
     bool fairness;
     int64_t reads_max, mutations_max; /* under way; 0: no bound */

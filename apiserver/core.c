@@ -10,6 +10,7 @@
 #include "apiserver/cluster/cluster.h"
 #include "apiserver/discovery/discovery.h"
 #include "apiserver/encryption/vault.h"
+#include "apiserver/explain/archive.h"
 #include "apiserver/explain/decision.h"
 #include "apiserver/explain/explain.h"
 #include "apiserver/flow/flow.h"
@@ -38,6 +39,7 @@ static void handlers_free(struct api_request *r)
     usages_leave(r->usages);
     blockers_free(r->blockers);
     changes_free(r->changes);
+    archive_query_free(r->archive);
     metadata_free(r->metadata);
     r->list = NULL;
     r->watch = NULL;
@@ -48,6 +50,7 @@ static void handlers_free(struct api_request *r)
     r->usages = NULL;
     r->blockers = NULL;
     r->changes = NULL;
+    r->archive = NULL;
     r->metadata = NULL;
     request_drop_held(r);
 }
@@ -320,7 +323,7 @@ static void dispatch(struct api_request *r)
         members_begin(r);
     else if (r->route.is_resource)
         resource_request(r);
-    else if (!reverse_tunnels_serve(r))
+    else if (!reverse_tunnels_serve(r) && !archive_changes_serve(r) && !archive_files_serve(r))
         discover(r);
 }
 

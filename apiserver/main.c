@@ -247,6 +247,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
         (code = credentials(&p->kubelet_tls, o->kubelet_cert, o->kubelet_key, o->kubelet_ca, TLS_VERIFY_PEER, why)) !=
             0)
         return code;
+    if (o->isolated)
+        uv_net_isolate(uv_env_net(p->uv), o->endpoints, o->endpoint_count);
     if (o->tunnel_to_pods && o->kubelet_cert == NULL)
         return err_set(why, ERR_BAD_REQUEST, "--tunnel-to-pods needs --kubelet-cert, with which node agents admit this API server");
     if (o->tunnel_to_pods)
@@ -281,6 +283,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
                                     .pod_routes = o->tunnel_to_pods ? &p->pod_routes : NULL,
                                     .advertise = o->advertise,
                                     .component_metrics = o->component_metrics,
+                                    .archive_directory = slice_str(o->archive_directory).size > 0 ? o->archive_directory : NULL,
+                                    .archive_key_file = o->archive_key_file,
                                     .service_networks = o->service_networks,
                                     .client_ca = p->client_ca.data,
                                     .proxy_ca = p->proxy_ca.data,

@@ -5,6 +5,7 @@
 #include "apiserver/encryption/vault.h"
 #include "apiserver/kinds/kubernetes_storage.h"
 #include "common/closing.h"
+#include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/process/config_watch.h"
 
@@ -107,6 +108,40 @@ static struct slice open_value(void *data, struct slice key, struct slice stored
             "cannot decrypt a stored value: add its key to the encryption configuration, or repair its KMS plugin",
             "key=\"%.*s\" file=%s", SLICE_ARGS(key), v->file.file);
     }
+    return stored;
+}
+
+/* The providers are not bound to plugins, so they open no value of a KMS. */
+static bool open_with_former_keys(struct slice key, struct slice stored, struct slice head, struct buf *out)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *parsed = NULL;
+    bool opened = false, outdated = false;
+    (void)json_parse(d, head, &parsed, NULL); /* it then lists none */
+    for (struct json_iterator i = json_iterate(json_get(parsed, "encryption")); !opened && json_next(&i);) {
+        struct providers *p = NULL;
+        opened = providers_parse(json_string(i.value), &p, NULL) == 0 &&
+                 providers_open(p, key, stored, out, &outdated) == OPENED;
+        providers_free(p);
+    }
+    json_doc_free(d);
+    return opened;
+}
+
+struct slice vault_open_archived(struct vault *v, struct slice key, struct slice stored, struct slice head,
+                                 struct arena *arena, bool *ret_waits)
+{
+    struct buf out = {0};
+    bool outdated = false;
+    if (!slice_has_prefix(stored, SLICE("k8s:enc:")))
+        return stored;
+    *ret_waits |= v != NULL && !providers_ready(v->providers, key, stored);
+    if ((v != NULL && providers_open(v->providers, key, stored, &out, &outdated) == OPENED) ||
+        (!slice_has_prefix(stored, SLICE("k8s:enc:kms:")) && open_with_former_keys(key, stored, head, &out))) {
+        convert_foreign(key, &out, &outdated);
+        return in_arena(&out, arena);
+    }
+    buf_release(&out);
     return stored;
 }
 

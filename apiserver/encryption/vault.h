@@ -30,6 +30,10 @@ bool vault_healthy(const struct vault *v);                                /* all
 /* True if a value below /registry/PREFIX/ failed to decrypt with the current keys. The cache of that resource is
  * then incomplete. */
 bool vault_misses(const struct vault *v, const char *prefix); /* false for NULL */
+/* Decrypts a value from the archive with the current keys, or with those that `head`, the head of its file, lists.
+ * Returns `stored` if it is not encrypted or no key fits. Sets *ret_waits while a KMS plugin is asked. Accepts NULL. */
+struct slice vault_open_archived(struct vault *v, struct slice key, struct slice stored, struct slice head,
+                                 struct arena *arena, bool *ret_waits);
 const struct store_codec *vault_codec(const struct vault *v); /* NULL for NULL */
 /* After the store's client has closed. Frees the vault, and then calls `closed`. Accepts NULL. */
 void vault_close(struct vault *v, void (*closed)(void *arg), void *arg);

@@ -44,6 +44,7 @@ struct components;
 struct usages;
 struct blockers;
 struct changes;
+struct archive_query;
 struct metadata_stream;
 
 struct api_request {
@@ -104,6 +105,7 @@ struct api_request {
     struct usages *usages;
     struct blockers *blockers;
     struct changes *changes;
+    struct archive_query *archive;
     struct metadata_stream *metadata;
 };
 

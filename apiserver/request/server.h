@@ -63,7 +63,9 @@ struct apiserver {
     struct reverse_tunnels *reverse_tunnels;
     struct tls *any_tls; /* for proxied https requests, whose certificates are not verified */
     const char *advertise, *issuer, *client_ca;
-    const char *component_metrics; /* apiserver/proxy/component_metrics.h */
+    const char *component_metrics;                    /* apiserver/proxy/component_metrics.h */
+    const char *archive_directory, *archive_key_file; /* NULL: writes record no author */
+    uint64_t authors_until_ms;                        /* the rate limit of write/write_author.c */
     struct service_networks service_networks;
     uint64_t service_cidr_changes;      /* change count of the ServiceCIDR cache when its ranges were read */
     const struct jwt_key *token_key;    /* NULL: no tokens */

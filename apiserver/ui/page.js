@@ -1,6 +1,7 @@
 // The web UI's entry point: the watched lists, the views, navigation by URL fragment, and signing in.
 
 import { Follow, get, session, whoAmI } from './api.js';
+import { RecentChanges } from './changes.js';
 import { age, bytes, h, meter, Rows, set } from './dom.js';
 import { showEvent, showPod } from './detail.js';
 import { event, node, pod, quantity, workload } from './kinds.js';
@@ -18,6 +19,7 @@ const $ = id => document.getElementById(id);
 /** @param {'namespace' | 'token'} id */
 const input = id => /** @type {HTMLInputElement} */ ($(id));
 const MEMBERS_MS = 3000;
+const CHANGES_MS = 3000;
 const USAGE_MS = 15000;
 const USAGE_LARGE_MS = 60000; // each request queries every node
 
@@ -592,7 +594,29 @@ const eventList = listView('Events', () => ({
   }),
 }));
 
-const views = { overview, nodes: nodeList, workloads: workloadList, pods: podList, events: eventList };
+// It is drawn only when it has changed, so that a command stays selected while it is copied.
+const changeList = {
+  title: 'Changes',
+  /** @type {RecentChanges | null} */
+  recent: null,
+  begin() {
+    this.element = h('div');
+    this.recent = null;
+    return this.element;
+  },
+  async poll() {
+    const recent = this.recent;
+    if (view === this && (await recent?.poll()) && recent === this.recent) this.element.replaceChildren(recent.element());
+  },
+  draw() {
+    if (this.recent?.namespace === scope()) return;
+    this.recent = new RecentChanges(scope());
+    this.element.replaceChildren(this.recent.element());
+    this.poll();
+  },
+};
+
+const views = { overview, nodes: nodeList, workloads: workloadList, pods: podList, events: eventList, changes: changeList };
 
 // A ServiceAccount that cannot list all namespaces starts in its own.
 function goHome() {
@@ -708,6 +732,10 @@ addEventListener('detail-close', () => {
   else location.hash = `#/${detailOf.split('/')[0]}`;
 });
 again(askMembers, () => MEMBERS_MS);
+again(
+  () => changeList.poll(),
+  () => CHANGES_MS,
+);
 again(askUsage, () => (nodes.rows.size > 500 ? USAGE_LARGE_MS : USAGE_MS));
 setInterval(() => !document.hidden && draw(), 10000); // ages
 enter();

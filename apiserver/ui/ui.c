@@ -18,6 +18,7 @@ FILE_BYTES(ui_api_js, "api.js");
 FILE_BYTES(ui_dom_js, "dom.js");
 FILE_BYTES(ui_kinds_js, "kinds.js");
 FILE_BYTES(ui_detail_js, "detail.js");
+FILE_BYTES(ui_changes_js, "changes.js");
 FILE_BYTES(ui_icon_svg, "icon.svg");
 
 /* Allows only these files and this server's API, and forbids framing. */
@@ -35,6 +36,7 @@ static const struct file {
     {ROOT "/dom.js", "text/javascript; charset=utf-8", ui_dom_js, ui_dom_js_end},
     {ROOT "/kinds.js", "text/javascript; charset=utf-8", ui_kinds_js, ui_kinds_js_end},
     {ROOT "/detail.js", "text/javascript; charset=utf-8", ui_detail_js, ui_detail_js_end},
+    {ROOT "/changes.js", "text/javascript; charset=utf-8", ui_changes_js, ui_changes_js_end},
     {ROOT "/icon.svg", "image/svg+xml", ui_icon_svg, ui_icon_svg_end},
 };
 

@@ -182,6 +182,7 @@ void write_commit(struct api_request *r)
         w->looks[i] =
             (uint8_t)(t.txn.failure_count > before && t.look[before].kind == KV_OP_RANGE ? t.txn.failure_count : 0);
     }
+    author_join(r, &t);
     t.txn.compares = t.compares;
     t.txn.success = t.done;
     t.txn.failure = t.look;

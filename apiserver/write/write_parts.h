@@ -207,6 +207,9 @@ struct write_condition {
 extern const struct write_condition condition_budget, condition_claims, condition_decision, condition_guards,
     condition_leader, condition_quota, condition_turn;
 
+/* write_author.c: adds the time and the user of the write to its transaction. */
+void author_join(struct api_request *r, struct write_txn *t);
+
 /* write_decision.c: moves the scheduler's annotation from the body of an event's write into w->decision. */
 void decision_take(struct api_request *r);
 

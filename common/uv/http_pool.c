@@ -34,6 +34,7 @@
 
 struct http_pool {
     uv_loop_t *uv;
+    struct uv_net *net;
     struct env *env;
     struct map servers;                /* see key_of */
     struct list backlog;               /* servers with waiting requests */
@@ -628,7 +629,9 @@ static bool is_found(struct server *s)
     s->lookup->server = s;
     s->users++;
     (void)snprintf(port, sizeof port, "%u", s->port); /* fits */
-    const int rv = uv_getaddrinfo(s->pool->uv, &s->lookup->request, looked_up, s->dialed, port, &hints);
+    const int rv = uv_net_is_isolated(s->pool->net)
+                       ? UV_EPERM
+                       : uv_getaddrinfo(s->pool->uv, &s->lookup->request, looked_up, s->dialed, port, &hints);
     if (rv != 0) /* an invalid name */
         looked_up(&s->lookup->request, rv, NULL);
     return false;
@@ -836,6 +839,7 @@ struct http_pool *http_pool_new(struct uv_env *uv)
 {
     struct http_pool *pool = NEW(struct http_pool);
     pool->uv = uv_env_loop(uv);
+    pool->net = uv_env_net(uv);
     pool->env = uv_env_env(uv);
     list_init(&pool->backlog);
     list_init(&pool->idle);

@@ -49,6 +49,8 @@ struct uv_net {
     struct handshakes handshakes;
     uint64_t refusal_told_ms; /* when the log was last told that a connection could not be taken; 0: never */
     uint64_t detour_told_ms;  /* the same, that a gateway has failed */
+    const char *const *allowed;      /* see uv_net_isolate; NULL: all addresses are */
+    size_t allowed_count;
     struct uv_net_gateways gateways; /* zero: all connections are direct */
     char read_buffer[NET_READ_BYTES];
     struct buf plain; /* the same, decrypted */
@@ -622,6 +624,22 @@ static void connect_directly(struct uv_conn *failed)
 
 void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g) { n->gateways = *g; }
 
+void uv_net_isolate(struct uv_net *n, const char *const *addresses, size_t count)
+{
+    n->allowed = addresses;
+    n->allowed_count = count;
+}
+
+bool uv_net_is_isolated(const struct uv_net *n) { return n->allowed != NULL; }
+
+static bool is_allowed(const struct uv_net *n, const char *address)
+{
+    bool is = n->allowed == NULL;
+    for (size_t i = 0; !is && i < n->allowed_count; i++)
+        is = strcmp(n->allowed[i], address) == 0;
+    return is;
+}
+
 static void net_connect_(void *impl, struct net_conn *c, const struct net_connect_options *o)
 {
     struct uv_net *net = impl;
@@ -643,6 +661,10 @@ static void net_connect_(void *impl, struct net_conn *c, const struct net_connec
     c->write_bytes_pending = 0;
     memset(&c->peer, 0, sizeof c->peer);
     u->connecting.data = u;
+    if (!is_allowed(net, o->address)) {
+        close_now(u, &(struct err){ERR_CONNECT, "this cluster is an isolated copy"});
+        return;
+    }
     if (is_local) {
         connect_local(u, o->address + strlen(LOCAL_PREFIX));
         return;

@@ -31,6 +31,10 @@ struct uv_net_gateways {
     void *arg;
 };
 void uv_net_use_gateways(struct uv_net *n, const struct uv_net_gateways *g);
+/* From now on, only these addresses can be connected to, and no name is looked up. They are borrowed for good. */
+void uv_net_isolate(struct uv_net *n, const char *const *addresses, size_t count);
+bool uv_net_is_isolated(const struct uv_net *n);
+
 /* Whether the connection keeps uv_env_run from returning, as a new one does. */
 void uv_net_keep_loop(struct net_conn *c, bool keeps);
 /* Numeric "host:port", the host in brackets where it has colons. ERR_BAD_REQUEST. */

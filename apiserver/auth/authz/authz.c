@@ -10,6 +10,7 @@
 #include "apiserver/fields/print/pod_network.h"
 #include "common/buf.h"
 #include "common/encoding/json.h"
+#include "common/kube/archive_api.h"
 #include "common/kube/selector.h"
 
 struct rule {
@@ -97,6 +98,7 @@ static const struct rule rules[] = {
      .resources = "leases",
      .verbs = "create,get,update,patch"},
     {.verbs = "get", .paths = "/healthz,/healthz/*,/livez,/livez/*,/readyz,/readyz/*,/version,/version/"},
+    {.group = "system:authenticated", .verbs = "get", .paths = ARCHIVE_CHANGES_PATH}, /* it authorizes each change */
     {.verbs = "get", .paths = "/ui,/ui/*"}, /* static files without cluster data */
 };
 

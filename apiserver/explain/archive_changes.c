@@ -1,0 +1,297 @@
+/* Serves GET /keelson.io/v1/archive/changes: the changes that users made and all deletions, oldest first, in pages.
+ *
+ *   job: read the files ──they have later revisions──▶ judge ──▶ respond
+ *            └──they have none──▶ read the store's history ──┘  └─▶ read a namespace's creation ──▶ judge
+ *
+ * The caller sees what /keelson.io/v1/changes would show of the past: nothing without the verb list, and nothing from
+ * before the creation of the namespace that grants it. Other changes are left out. */
+#include "common/base.h"
+#include "apiserver/explain/archive.h"
+
+#include <inttypes.h>
+
+#include "apiserver/auth/authz/authz.h"
+#include "apiserver/encryption/vault.h"
+#include "apiserver/explain/archive_query.h"
+#include "apiserver/request/request.h"
+#include "common/encoding/json_scan.h"
+#include "common/kube/archive_api.h"
+#include "common/kube/query.h"
+
+#define SELECTORS_MAX 200
+#define TAIL_REVISIONS_MAX 100000 /* for one page */
+
+enum access { ACCESS_UNKNOWN, ACCESS_NONE, ACCESS_NAMESPACE, ACCESS_EVERYWHERE };
+
+void archive_query_free(struct archive_query *q)
+{
+    if (q == NULL)
+        return;
+    buf_release(&q->cluster);
+    buf_release(&q->selectors);
+    buf_release(&q->user);
+    buf_release(&q->gaps);
+    map_release(&q->access);
+    map_release(&q->created);
+    arena_clear(&q->memory);
+    mem_free(q->items);
+    mem_free(q);
+}
+
+/* --- the caller's access --- */
+
+static bool may_list(const struct api_request *r, const struct object_key *k, struct slice namespace)
+{
+    const struct attributes a = {.is_resource = true,
+                                 .verb = SLICE("list"),
+                                 .group = k->group,
+                                 .version = SLICE("*"),
+                                 .resource = k->resource,
+                                 .namespace = namespace};
+    return authorizer_allows(r->api->authorizer, &r->user, &a, NULL);
+}
+
+static enum access access_to(struct archive_query *q, const struct object_key *k)
+{
+    const struct slice name = slice_str(arena_printf(&q->memory, "%.*s/%.*s/%.*s", SLICE_ARGS(k->group),
+                                                     SLICE_ARGS(k->resource), SLICE_ARGS(k->namespace)));
+    enum access access = (enum access)(uintptr_t)map_get(&q->access, name);
+    if (access != ACCESS_UNKNOWN)
+        return access;
+    access = may_list(q->request, k, SLICE(""))                               ? ACCESS_EVERYWHERE
+             : k->namespace.size > 0 && may_list(q->request, k, k->namespace) ? ACCESS_NAMESPACE
+                                                                              : ACCESS_NONE;
+    (void)map_put(&q->access, name, (void *)(uintptr_t)access); /* NOLINT(performance-no-int-to-ptr) */
+    return access;
+}
+
+static bool is_visible(struct archive_query *q, const struct archive_item *item)
+{
+    const enum access access = access_to(q, &item->key);
+    return access == ACCESS_EVERYWHERE ||
+           (access == ACCESS_NAMESPACE &&
+            item->change.kv.mod_revision > *(const int64_t *)map_get(&q->created, item->key.namespace));
+}
+
+/* --- the response --- */
+
+/* Empty: the value cannot be decrypted, or is damaged. Sets *ret_waits if a KMS plugin has yet to respond. */
+static struct slice readable(struct archive_query *q, const struct archive_item *item, struct slice stored,
+                             bool *ret_waits)
+{
+    struct slice value = stored;
+    if (item->head.size > 0)
+        value =
+            vault_open_archived(q->request->api->vault, item->change.kv.key, stored, item->head, &q->memory, ret_waits);
+    return slice_has_prefix(value, SLICE("{")) && json_check(value, NULL) == 0 ? value : SLICE("");
+}
+
+static bool is_terminating(struct slice object)
+{
+    static const char *const path = "metadata.deletionTimestamp";
+    struct slice found;
+    return object.size > 0 && json_pick(object, &path, 1, &found, NULL) == 0 && found.size > 0;
+}
+
+/* The request to delete an object is its deletion, also if a finalizer keeps it for a while. */
+static const char *event_of(const struct change *c, struct slice now, struct slice before)
+{
+    if (is_terminating(before))
+        return c->is_delete ? "gone" : "finalized";
+    if (c->is_delete || is_terminating(now))
+        return "deleted";
+    return c->kv.version == 1 ? "created" : "changed";
+}
+
+static void print_text(const char *name, struct slice text, struct buf *out)
+{
+    buf_printf(out, ",\"%s\":", name);
+    json_print_string(text, out);
+}
+
+static void print_item(struct archive_query *q, const struct archive_item *item, struct buf *out, bool *ret_waits)
+{
+    const struct change *c = &item->change;
+    const struct slice now = readable(q, item, c->kv.value, ret_waits),
+                       before = readable(q, item, c->previous, ret_waits);
+    char when[TIME_TEXT_MAX];
+    time_format(c->author.time_ms * 1000, 3, when);
+    buf_printf(out, "{\"revision\":%" PRId64 ",\"event\":\"%s\"", c->kv.mod_revision, event_of(c, now, before));
+    if (c->author.time_ms > 0)
+        print_text("time", slice_str(when), out);
+    print_text("user", c->author.user, out);
+    print_text("group", item->key.group, out);
+    print_text("resource", item->key.resource, out);
+    print_text("namespace", item->key.namespace, out);
+    print_text("name", item->key.name, out);
+    buf_append_str(out, c->author.is_deliberate ? "" : ",\"automatic\":true");
+    buf_append_str(out, c->author.is_undo ? ",\"undo\":true" : "");
+    if ((!c->is_delete && now.size == 0) || ((c->is_delete || c->kv.version > 1) && before.size == 0))
+        buf_append_str(out, ",\"unreadable\":true");
+    if (q->wants_objects && now.size > 0)
+        buf_printf(out, ",\"object\":%.*s", SLICE_ARGS(now));
+    if (q->wants_objects && before.size > 0)
+        buf_printf(out, ",\"previous\":%.*s", SLICE_ARGS(before));
+    buf_append_char(out, '}');
+}
+
+static void respond(struct archive_query *q)
+{
+    struct buf out = {0};
+    bool waits = false;
+    buf_printf(&out,
+               "{\"kind\":\"ArchivedChangeList\",\"apiVersion\":\"keelson.io/v1\",\"revision\":%" PRId64
+               ",\"more\":%s,\"gaps\":[%s],\"items\":[",
+               q->position, q->is_last ? "false" : "true", q->gaps.size > 0 ? q->gaps.data : "");
+    for (size_t i = 0, shown = 0; i < q->count; i++) {
+        if (!is_visible(q, &q->items[i]))
+            continue;
+        buf_append_str(&out, shown++ > 0 ? "," : "");
+        print_item(q, &q->items[i], &out, &waits);
+    }
+    buf_append_str(&out, "]}\n");
+    if (waits)
+        request_fail_with(q->request, ERR_BUSY, "the KMS plugin is still decrypting the keys of archived objects");
+    else
+        request_answer(q->request, 200, "application/json", buf_slice(&out));
+    buf_release(&out);
+}
+
+static void judge(struct archive_query *q);
+
+/* An earlier namespace of the same name may have belonged to another tenant. */
+static void on_namespace(struct api_request *r, struct store_call *call, int status, const struct err *why)
+{
+    struct archive_query *q = r->archive;
+    if (status != 0) {
+        request_fail_store(r, status, why);
+        return;
+    }
+    const int64_t created = call->range.kv_count == 0 ? INT64_MAX : call->range.kvs[0].create_revision;
+    (void)map_put(&q->created, q->items[q->judged].key.namespace, arena_dup(&q->memory, &created, sizeof created));
+    judge(q);
+}
+
+static void judge(struct archive_query *q)
+{
+    struct api_request *r = q->request;
+    for (; q->judged < q->count; q->judged++) {
+        const struct object_key *k = &q->items[q->judged].key;
+        const enum access access = access_to(q, k);
+        if (access != ACCESS_EVERYWHERE && request_decides_again(r))
+            return;
+        if (access != ACCESS_NAMESPACE || map_get(&q->created, k->namespace) != NULL)
+            continue;
+        struct buf key = {0};
+        store_key(&kind_namespace, SLICE(""), k->namespace, &key);
+        const struct kv_range range = {.span.key = buf_slice(&key), .keys_only = true};
+        store_range(r->api->store, &request_op(r, on_namespace)->call, &range, STORE_TIMEOUT_MS);
+        buf_release(&key);
+        return;
+    }
+    respond(q);
+}
+
+/* --- the store's history --- */
+
+static bool on_revision(struct store_tail *t, const struct change *changes, size_t n)
+{
+    struct archive_query *q = container_of(t, struct archive_query, tail);
+    bool has_room = q->request->x != NULL && t->position - q->position < TAIL_REVISIONS_MAX;
+    for (size_t i = 0; i < n; i++)
+        has_room &= archive_query_take(q, &changes[i], SLICE(""));
+    return has_room;
+}
+
+static void on_compacted(struct store_tail *t, int64_t last)
+{
+    archive_query_note_gap(container_of(t, struct archive_query, tail), t->position, last,
+                           "they are not archived, and the store has compacted them");
+}
+
+static void on_tail(struct store_tail *t, int status, const struct err *why)
+{
+    struct archive_query *q = container_of(t, struct archive_query, tail);
+    struct api_request *r = q->request;
+    q->position = MIN(t->position, t->current);
+    q->is_last = t->position >= t->current;
+    if (r->x != NULL && status != 0)
+        request_fail_store(r, status, why);
+    else if (r->x != NULL)
+        judge(q);
+    request_let_go(r);
+}
+
+/* --- the files --- */
+
+static void read_files(struct api_request *r, void *data)
+{
+    (void)r;
+    archive_query_read_files(data);
+}
+
+static void on_files(struct api_request *r, void *data)
+{
+    struct archive_query *q = data;
+    if (q->failure.code != 0) {
+        request_fail_with(r, ERR_INTERNAL, "cannot read the archive: %s", q->failure.message);
+    } else if (q->position > q->after) {
+        judge(q);
+    } else {
+        q->tail = (struct store_tail){r->api->env,
+                                      r->api->store,
+                                      q->position,
+                                      {.now_ms = q->time_ms},
+                                      .on_revision = on_revision,
+                                      .on_gap = on_compacted,
+                                      .done = on_tail};
+        r->ops++; /* keeps the request alive */
+        store_tail_start(&q->tail);
+    }
+}
+
+static int parse_query(struct api_request *r, struct archive_query *q)
+{
+    struct buf since = {0};
+    int64_t since_us = 0;
+    size_t selectors = 0;
+    const bool is_time = !request_query(r, "since", &since) || time_parse(buf_slice(&since), &since_us) == 0;
+    buf_release(&since);
+    (void)request_query(r, "select", &q->selectors); /* absent is empty */
+    (void)request_query(r, "user", &q->user);
+    q->since_ms = since_us / 1000;
+    q->wants_objects = query_bool(r->x->request.query, "objects");
+    q->wants_deliberate = query_bool(r->x->request.query, "deliberate");
+    if (!is_time)
+        return failure_set(&r->failure, ERR_BAD_REQUEST, "since must be a time in RFC 3339");
+    for (struct slice rest = buf_slice(&q->selectors); rest.size > 0;) {
+        size_t parts = 0;
+        for (struct slice one = slice_cut(&rest, ','); one.data != NULL; parts++)
+            (void)slice_cut(&one, '/');
+        if (parts != 4 || ++selectors > SELECTORS_MAX)
+            return failure_set(&r->failure, ERR_BAD_REQUEST,
+                               "select must be a list of at most %d times GROUP/RESOURCE/NAMESPACE/NAME",
+                               SELECTORS_MAX);
+    }
+    const int code = request_query_int(r, "after", -1, &q->after);
+    q->after = MIN(q->after, INT64_MAX / 2);
+    return code;
+}
+
+bool archive_changes_serve(struct api_request *r)
+{
+    static const struct job_ops ops = {.run = read_files, .done = on_files};
+    if (r->route.verb != ROUTE_GET || !slice_is(r->x->request.path, ARCHIVE_CHANGES_PATH))
+        return false;
+    struct archive_query *q = r->archive = NEW(struct archive_query);
+    *q = (struct archive_query){
+        .request = r, .directory = r->api->archive_directory, .key_file = r->api->archive_key_file};
+    store_client_print_cluster(r->api->store, &q->cluster);
+    if (q->directory == NULL)
+        request_fail_with(r, ERR_NOT_FOUND, "this API server records no changes, because it has no --archive-dir");
+    else if (parse_query(r, q) != 0)
+        request_fail(r);
+    else
+        request_lend(r, &ops, q, JOB_WEIGHT_SLOW);
+    return true;
+}

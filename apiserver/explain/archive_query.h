@@ -1,0 +1,55 @@
+/* One page of the archive's changes while it is made. Private to archive_changes.c, which serves it, and
+ * archive_select.c, which fills it. */
+#ifndef APISERVER_EXPLAIN_ARCHIVE_QUERY_H
+#define APISERVER_EXPLAIN_ARCHIVE_QUERY_H
+
+#include "common/base.h"
+#include "common/map.h"
+#include "raftstore/archive.h"
+
+struct api_request;
+
+/* What a store key says about its object. It borrows from the key and from the kinds' tables. */
+struct object_key {
+    struct slice group, resource, namespace, name;
+};
+
+struct archive_item {
+    struct change change; /* a copy */
+    struct object_key key;
+    struct slice head; /* that of its file; empty: it came from the store, whose client has decrypted it */
+};
+
+struct archive_query {
+    struct api_request *request;
+    const char *directory, *key_file;
+    struct buf cluster;
+
+    struct buf selectors, user; /* the parameters; empty: any */
+    int64_t after, since_ms;    /* `after` -1: the page begins at `since_ms` */
+    bool wants_objects, wants_deliberate;
+
+    struct archive_scan scan;
+    struct store_tail tail;
+    int64_t position; /* the last revision on the page */
+    int64_t time_ms;  /* the archive's end; 0: there is none */
+    bool is_last;     /* the page ends at the store's current revision */
+    struct err failure;
+
+    struct arena memory;
+    struct archive_item *items;
+    size_t count, capacity, bytes, seen_bytes;
+    struct buf gaps; /* JSON objects, separated by commas */
+
+    struct map access;  /* "GROUP/RESOURCE/NAMESPACE" → enum access */
+    struct map created; /* namespace → its create revision, in `memory` */
+    size_t judged;      /* items whose entries in these two exist */
+};
+
+/* Adds the change to the page if the query selects it. False: the page is full. On any thread. */
+bool archive_query_take(struct archive_query *q, const struct change *c, struct slice head);
+void archive_query_note_gap(struct archive_query *q, int64_t after, int64_t last, const char *why);
+/* Fills the page from the archive's files. It blocks. */
+void archive_query_read_files(struct archive_query *q);
+
+#endif
