@@ -29,7 +29,7 @@ includes_only() { # directory, pattern of allowed headers, excluded subdirectory
 }
 for component in common raftstore controllers scheduler nodeagent netproxy/ingress; do includes_only "$component" "$component/"; done
 includes_only netproxy netproxy/ netproxy/ingress/
-for component in apiserver jepsen; do includes_only "$component" "$component/|raftstore/(api/)?client\.h"; done
+for component in apiserver jepsen; do includes_only "$component" "$component/|raftstore/((api/)?client|archive)\.h"; done
 { tools/layers.sh 2>&1 || echo "tools/layers.sh failed"; } | complain "the order of directories in tools/layers.txt"
 sources 'tests/unit/*.[ch]' | xargs grep -HoE '^#include "tests/unit/[^"]+' | awk -F ':#include "' '{ a = $1; b = $2; sub(/[^\/]*$/, "", a); sub(/[^\/]*$/, "", b) } a != b' |
     complain "a unit test includes another directory of tests/unit: move the header to tests/support"
@@ -52,7 +52,7 @@ home 'archive' 'nodeagent/host/image_tar\.c'
 home 'crypt\.h' 'common/crypto/password\.c'
 home 'msgpack' 'common/encoding/wire/pack\.c'
 home 'zlib\.h' 'common/(encoding/gzip|http/spdy)\.c'
-home 'lz4' '(common/encoding/compressor|raftstore/log/snapfile)\.c'
+home 'lz4' '(common/encoding/compressor|raftstore/(log/snapfile|archive/file))\.c'
 home 'xxhash' '(raftstore/state/mvcc_hash|common/table_hash)\.c|tests/explore/.*'
 home 'nftables/' '' # it parses other programs' tables, and crashes on some
 home 'libnftnl/' 'common/nft/nft_(batch|rule)\.c'

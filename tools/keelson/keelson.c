@@ -57,7 +57,7 @@ const struct keelson_verb keelson_verbs[] = {
      "[--ingress] "
      "| " KEELSON_EPHEMERAL_USAGE,
      "start a local cluster and wait until it is Ready; --ephemeral starts a control plane for tests, which is deleted "
-     "when the command exits",
+     "when the command exits; with --from it is an isolated copy of a backup",
      "keelson up --masters 1 --nodes 1"},
     {"down", keelson_down, KEELSON_DOWN_USAGE,
      "stop the cluster and delete it; on an installed host, leave the cluster and remove this host's state, but keep "
@@ -89,6 +89,10 @@ const struct keelson_verb keelson_verbs[] = {
     {"why", keelson_why, KEELSON_WHY_USAGE,
      "explain why a pod is pending and what would help, or why it was scheduled to its node",
      "keelson why pod/web-0 -n shop"},
+    {"undo", keelson_undo, KEELSON_UNDO_USAGE,
+     "undo the last change of an object, the deletion of a namespace, or all changes in a span of time; it prints its "
+     "plan and asks, and exits with 3 if conflicts remain",
+     "keelson undo namespace/shop"},
     {"chaos", keelson_chaos, KEELSON_CHAOS_USAGE,
      "break the cluster on purpose: isolate hosts for a while, or run a checked load under faults and write a report; "
      "on installed hosts, run it on a master that reaches the others by ssh",

@@ -5,6 +5,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "tools/rsctl/rsctl_past.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -27,9 +28,9 @@ static int run_shell(struct rsctl *r);
 const struct rsctl_verb rsctl_verbs[] = {
     {"get", "KEY [END]", "get keys and their values", rsctl_get,
      "kind namespace all-namespaces pretty prefix from-key keys-only count-only print-value-only limit order sort-by rev consistency min-mod-rev max-mod-rev "
-     "min-create-rev max-create-rev",
+     "min-create-rev max-create-rev at archive backup-key",
      "  rsctl get greeting\n  rsctl get --prefix --keys-only /registry/pods/\n  rsctl get greeting --rev 7 -w json\n"
-     "  rsctl get -k pods -n default web-0\n  rsctl get -k deployments --all-namespaces --keys-only\n", "simple json fields table", 0},
+     "  rsctl get -k pods -n default web-0\n  rsctl get -k deploy web --at 14:05\n  rsctl get -k deployments --all-namespaces --keys-only\n", "simple json fields table", 0},
     {"put", "KEY [VALUE]", "set a key; without VALUE, the value is read from standard input", rsctl_put,
      "prev-kv ignore-value ignore-lease lease", "  rsctl put greeting hello\n  rsctl put big <file\n", "simple json fields", 0},
     {"del", "KEY [END]", "delete keys", rsctl_del, "kind namespace prefix from-key prev-kv range", "  rsctl del greeting\n  rsctl del --prefix old/\n  rsctl del -k leases -n kube-node-lease n1\n", "simple json fields", 0},
@@ -56,7 +57,7 @@ const struct rsctl_verb rsctl_verbs[] = {
     {"top", "", "show a live view of the members with their roles, lag and latency", rsctl_top, "interval once",
      "  rsctl top\n  rsctl top --once -w json\n", "simple json", 0},
     {"snapshot", "save FILE|status FILE|verify FILE|restore FILE", "save the store to a file, inspect such a file, or restore a new cluster from it", rsctl_snapshot,
-     "data-dir cluster-id member-id members clients bump-revision mark-compacted skip-hash-check kubernetes",
+     "data-dir cluster-id member-id members clients bump-revision mark-compacted skip-hash-check kubernetes at archive backup-key",
      "  rsctl snapshot save backup\n  rsctl snapshot status backup -w table\n", "simple json fields table", 0},
     {"import", "", "copy a running etcd, with revisions and leases, into the data directories of a new cluster", rsctl_import,
      "data-dir cluster-id members clients kubernetes",
@@ -66,12 +67,14 @@ const struct rsctl_verb rsctl_verbs[] = {
     {"recover", "", "create a new cluster from one member's data directory, after quorum is permanently lost", rsctl_recover,
      "data-dir cluster-id bump-revision mark-compacted dry-run",
      "  rsctl recover --data-dir /var/lib/m1 --dry-run\n  rsctl recover --data-dir /var/lib/m1\n", "simple json", 0},
-    {"tree", "[PREFIX]", "show the keys under /registry or PREFIX as a tree, with counts and sizes", rsctl_tree, "depth rev",
+    {"tree", "[PREFIX]", "show the keys under /registry or PREFIX as a tree, with counts and sizes", rsctl_tree, "depth rev at archive backup-key",
      "  rsctl tree\n  rsctl tree /registry/pods --depth 2\n", "simple json", 0},
-    {"diff", "REVISION REVISION [PREFIX]", "show the keys added (+), removed (-) and changed (~) between two revisions", rsctl_diff, "",
-     "  rsctl diff 1200 1300\n  rsctl diff 1200 1300 /registry/deployments -w json\n", "simple json", 0},
-    {"history", "KEY", "show each uncompacted version of a key, and what changed", rsctl_history, "kind namespace",
+    {"diff", "FROM TO [PREFIX]", "show the keys added (+), removed (-) and changed (~) between two revisions or times", rsctl_diff, "archive backup-key",
+     "  rsctl diff 1200 1300\n  rsctl diff 1200 1300 /registry/deployments -w json\n  rsctl diff 1h 0s /registry/services\n", "simple json", 0},
+    {"history", "KEY", "show each version of a key that the archive or the store has, and what changed", rsctl_history, "kind namespace since until archive backup-key",
      "  rsctl history /registry/pods/default/web-0\n  rsctl history -k deploy web\n", "simple json", 0},
+    {"archive", "status|verify", "show which times the archive can restore; verify also reads every file, and fails at damage or a gap", rsctl_archive,
+     "archive backup-key samples", "  rsctl archive status\n  rsctl archive verify --archive ./shipped --backup-key backup.key\n", "simple", 0},
     {"shell", "", "run commands from standard input, one per line, over one connection", run_shell, "*", "  echo put a 1 | rsctl shell\n", "simple json fields table", 0},
     {"completion", "bash|zsh", "print a shell completion script", rsctl_completion, "", "  . <(rsctl completion bash)\n", "simple", 0},
     {"version", "", "print the version of rsctl and of its protocol", run_version, "", "  rsctl version\n", "simple json", 0},
@@ -108,6 +111,7 @@ static int run_line(struct rsctl *r, char *line)
     r->arguments = words + 1;
     r->argument_count = n - 1;
     int code = verb->run(r);
+    rsctl_past_close(r); /* the next command sees newer files */
     rsctl_flush(r);
     return code;
 }
@@ -369,7 +373,9 @@ static void hint_at_variable(const char *name, const char *flag, bool has_own)
 static int run_verb(struct rsctl *r, const struct rsctl_verb *verb)
 {
     const bool has_endpoints = r->flags.endpoints != default_endpoints;
-    if (!has_endpoints && !given(r->flags.ca) && !given(r->flags.cert) && !given(r->flags.key))
+    const bool has_store = has_endpoints || given(r->flags.ca) || given(r->flags.cert) || given(r->flags.key);
+    r->is_offline = !has_store && given(r->flags.archive);
+    if (!has_store && !r->is_offline)
         rsctl_use_host(r);
     if (!rsctl_has_word("version completion recover", verb->name)) {
         hint_at_variable("ENDPOINTS", "endpoints", has_endpoints);
@@ -391,6 +397,7 @@ static int run_verb(struct rsctl *r, const struct rsctl_verb *verb)
     r->env = uv_env_env(r->uv);
     if (code == RSCTL_OK)
         code = verb->run(r);
+    rsctl_past_close(r);
     if (r->client != NULL)
         store_client_close(r->client, client_closed, r);
     while (r->client != NULL)

@@ -20,11 +20,12 @@ enum rsctl_format { RSCTL_SIMPLE, RSCTL_JSON, RSCTL_FIELDS, RSCTL_TABLE, RSCTL_L
 
 struct rsctl_flags {
     const char *endpoints, *ca, *cert, *key, *user, *write_out, *order, *sort_by, *consistency, *peer_urls, *client_urls, *data_dir, *cluster_id, *member_id, *members, *clients, *load, *check_prefix, *kind, *object_namespace;
+    const char *at, *since, *until, *archive, *backup_key;
     unsigned timeout_ms, dial_timeout_ms, duration_ms, interval_ms;
     bool hex, prefix, from_key, keys_only, count_only, value_only, prev_kv, ignore_value, ignore_lease, progress_notify,
         interactive, range, physical, keys, once, learner, force, mark_compacted, listen, auto_compact, cluster, all_namespaces, pretty, dry_run, skip_hash_check, kubernetes;
     const char *lease_text; /* hexadecimal */
-    int64_t limit, rev, lease, min_mod, max_mod, min_create, max_create, bump_revision, depth, ttl;
+    int64_t limit, rev, lease, min_mod, max_mod, min_create, max_create, bump_revision, depth, ttl, samples;
 };
 
 struct rsctl {
@@ -42,6 +43,8 @@ struct rsctl {
     const char *endpoints[STORE_ENDPOINTS_MAX];
     size_t endpoint_count;
     struct store_client *client; /* to all endpoints; made when first wanted */
+    struct archive *archive;     /* rsctl_past.h; NULL: not open */
+    bool is_offline;             /* there is an archive, and no store to ask */
     struct buf out;              /* written to standard output at the end, and by rsctl_flush */
     int exit_code;
     struct store_member_request member; /* of the verb at work */
@@ -85,6 +88,7 @@ int rsctl_remove_folder(const char *folder); /* that we wrote: files, and no fol
 int rsctl_tree(struct rsctl *r);
 int rsctl_diff(struct rsctl *r);
 int rsctl_history(struct rsctl *r);
+int rsctl_archive(struct rsctl *r);
 bool rsctl_number(const char *text, int64_t *ret); /* false: no decimal number of that size */
 bool rsctl_lease_id(const char *text, int64_t *ret); /* false: no positive hexadecimal number */
 
@@ -93,7 +97,7 @@ struct rsctl_call {
     struct store_call call;
     struct rsctl *r;
     void (*print)(struct rsctl *r, struct store_call *call);
-    bool done;
+    bool done, is_archived; /* is_archived: rsctl_read has answered it from the archive */
     int status;
     struct err why;
 };

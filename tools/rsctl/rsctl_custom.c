@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "tools/rsctl/rsctl_kinds.h"
+#include "tools/rsctl/rsctl_past.h"
 
 #include <ctype.h>
 
@@ -41,8 +42,13 @@ static int look_up(struct rsctl *r, const struct rsctl_flags *f, struct arena *a
     if (code != RSCTL_OK)
         return code;
     rsctl_call_init(&l.call, r, read_scope);
-    store_range(rsctl_client(r), &l.call.call, &range, r->flags.timeout_ms);
-    code = rsctl_finish(&l.call);
+    range.revision = f->rev;
+    if (f->rev != 0) /* the CRD may have been deleted since */
+        rsctl_read_quietly(&l.call, &range);
+    range.revision = r->is_offline ? f->rev : 0;
+    rsctl_call_init(&l.call, r, read_scope);
+    if (l.result == CRD_ABSENT)
+        code = rsctl_read(&l.call, &range);
     if (l.result == CRD_UNREADABLE)
         return rsctl_complain(
             ERR_CORRUPT,

@@ -6,7 +6,8 @@
 
 #include <unistd.h>
 
-#define SETTINGS_FILE "/var/lib/keelson/rsctl.env"
+#define STATE_DIRECTORY "/var/lib/keelson"
+#define SETTINGS_FILE STATE_DIRECTORY "/rsctl.env"
 
 /* Returns the value of the line `export NAME=VALUE`, without its single quotes. NULL: there is none. */
 static const char *setting(struct rsctl *r, struct slice text, const char *name)
@@ -38,4 +39,6 @@ void rsctl_use_host(struct rsctl *r)
     r->flags.ca = ca;
     r->flags.cert = cert;
     r->flags.key = key;
+    r->flags.archive = STATE_DIRECTORY "/backups/archive";
+    r->flags.backup_key = r->flags.backup_key != NULL ? r->flags.backup_key : STATE_DIRECTORY "/backup.key";
 }

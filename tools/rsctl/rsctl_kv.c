@@ -4,6 +4,7 @@
 #include "tools/rsctl/rsctl_kinds.h"
 
 #include "common/encoding/json.h"
+#include "tools/rsctl/rsctl_past.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -18,15 +19,17 @@ int rsctl_get(struct rsctl *r)
     struct rsctl_target target = {0};
     struct kv_range range;
     struct rsctl_call call;
-    int code = rsctl_resolve(r, &r->flags, r->arguments, r->argument_count, &target);
+    struct rsctl_flags flags = r->flags;
+    int code = rsctl_wanted_revision(r, &flags.rev);
     if (code == RSCTL_OK)
-        code = rsctl_range(&r->flags, target.span, &range);
-    if (code == RSCTL_OK && range.serializable)
+        code = rsctl_resolve(r, &flags, r->arguments, r->argument_count, &target);
+    if (code == RSCTL_OK)
+        code = rsctl_range(&flags, target.span, &range);
+    if (code == RSCTL_OK && range.serializable && !r->is_offline)
         code = rsctl_choose_serializable(r);
     if (code == RSCTL_OK) {
         rsctl_call_init(&call, r, print_get);
-        store_range(rsctl_client(r), &call.call, &range, r->flags.timeout_ms);
-        code = rsctl_finish(&call);
+        code = rsctl_read(&call, &range);
     }
     rsctl_target_release(&target);
     return code;

@@ -5,8 +5,9 @@
 
 #include "common/encoding/json.h"
 #include "common/uv/uv_env.h"
-#include "tools/rsctl/rsctl_changes.h"
+#include "common/kube/changes.h"
 #include "tools/rsctl/rsctl_kinds.h"
+#include "tools/rsctl/rsctl_past.h"
 
 /* All keys that begin with `prefix`, which may be empty; `scratch` keeps the end. */
 static struct kv_span span_of(const char *prefix, struct buf *scratch)
@@ -106,9 +107,10 @@ int rsctl_tree(struct rsctl *r)
     t.depth_max = r->flags.depth == 0 ? TREE_DEPTH_MAX - 1 : (size_t)r->flags.depth;
     (void)line_add(&t, name, 0);
     rsctl_call_init(&t.call, r, print_tree);
-    store_range(rsctl_client(r), &t.call.call, &(struct kv_range){.span = span_of(prefix, &scratch), .revision = r->flags.rev},
-                r->flags.timeout_ms);
-    int code = rsctl_finish(&t.call);
+    struct kv_range range = {.span = span_of(prefix, &scratch)};
+    int code = rsctl_wanted_revision(r, &range.revision);
+    if (code == RSCTL_OK)
+        code = rsctl_read(&t.call, &range);
     mem_free(t.lines);
     buf_release(&scratch);
     return code;
@@ -139,8 +141,7 @@ static void keep_side(struct rsctl *r, struct store_call *call)
 static int ask_side(struct rsctl *r, struct side *s, const struct kv_span *span, int64_t revision)
 {
     rsctl_call_init(&s->call, r, keep_side);
-    store_range(rsctl_client(r), &s->call.call, &(struct kv_range){.span = *span, .revision = revision}, r->flags.timeout_ms);
-    return rsctl_finish(&s->call);
+    return rsctl_read(&s->call, &(struct kv_range){.span = *span, .revision = revision});
 }
 
 /* NULL on one side: the key is not there. */
@@ -163,6 +164,7 @@ static void print_difference(struct rsctl *r, const struct kv *old, const struct
 /* Both sides are in the order of their keys. */
 static void print_differences(struct rsctl *r, const struct side *old, const struct side *new)
 {
+    const bool uses_archive = old->call.is_archived || new->call.is_archived;
     bool first = true;
     if (r->format == RSCTL_JSON)
         buf_append_char(&r->out, '[');
@@ -171,6 +173,9 @@ static void print_differences(struct rsctl *r, const struct side *old, const str
         const struct kv *a = order <= 0 ? &old->kvs[i++] : NULL, *b = order >= 0 ? &new->kvs[j++] : NULL;
         if (a != NULL && b != NULL && a->mod_revision == b->mod_revision)
             continue;
+        const struct kv *kv = a != NULL ? a : b;
+        if (slice_is(kv->key, AUTHOR_KEY) || (uses_archive && (!change_key_is_archived(kv) || (a != NULL && b != NULL && change_key_is_renewed(kv->key)))))
+            continue;
         print_difference(r, a, b, first);
         first = false;
     }
@@ -178,17 +183,19 @@ static void print_differences(struct rsctl *r, const struct side *old, const str
         buf_append_str(&r->out, "]\n");
 }
 
-static bool parse_revision(const char *text, int64_t *ret) { return rsctl_number(text, ret) && *ret > 0; }
-
 int rsctl_diff(struct rsctl *r)
 {
     int64_t from, to;
     struct buf scratch = {0};
     struct side old = {0}, new = {0};
-    if (r->argument_count < 2 || r->argument_count > 3 || !parse_revision(r->arguments[0], &from) || !parse_revision(r->arguments[1], &to))
-        return rsctl_usage("diff requires two positive revisions, and optionally a PREFIX");
+    if (r->argument_count < 2 || r->argument_count > 3)
+        return rsctl_usage("diff requires two positive revisions or times, and optionally a PREFIX");
     struct kv_span span = span_of(r->argument_count == 3 ? r->arguments[2] : "", &scratch);
-    int code = ask_side(r, &old, &span, from);
+    int code = rsctl_revision_of(r, r->arguments[0], &from);
+    if (code == RSCTL_OK)
+        code = rsctl_revision_of(r, r->arguments[1], &to);
+    if (code == RSCTL_OK)
+        code = ask_side(r, &old, &span, from);
     if (code == RSCTL_OK)
         code = ask_side(r, &new, &span, to);
     if (code == RSCTL_OK)
@@ -210,34 +217,56 @@ struct history {
     struct timer silence; /* the client retries a watch for ever */
     bool closed, stopped, timed_out;
     struct kv_header chosen;
-    size_t printed;
+    size_t printed, seen;
+    int64_t since, until; /* only the revisions above the one and up to the other are printed */
     int64_t oldest;   /* readable, when the watch says that it is not the first */
     int status;
     struct err why;
 };
 
-static void print_event(struct history *h, int64_t revision, const struct kv_event *e)
+/* Without an author, the time is that in the object. */
+static void print_version(struct history *h, const struct change *c)
 {
     struct rsctl *r = h->r;
     struct buf time = {0};
-    const char *type = e->is_delete ? "DELETED" : !h->live && e->kv.version == 1 ? "ADDED" : "MODIFIED";
-    changes_time(&time, e->kv.value);
+    char when[TIME_TEXT_MAX];
+    const struct slice user = c->author.user;
+    const char *type = c->is_delete ? "DELETED" : !h->live && c->kv.version == 1 ? "ADDED" : "MODIFIED";
+    time_format(c->author.time_ms * 1000, 0, when);
+    if (c->author.time_ms != 0)
+        buf_append_str(&time, when);
+    else
+        changes_time(&time, c->kv.value);
     if (r->format == RSCTL_JSON) {
-        buf_printf(&r->out, "%s{\"revision\":%lld,\"type\":\"%s\",\"version\":%lld,\"time\":\"%.*s\",\"bytes\":%zu,\"changes\":[", h->printed > 0 ? "," : "[",
-                   (long long)revision, type, (long long)e->kv.version, SLICE_ARGS(buf_slice(&time)), e->kv.value.size);
+        buf_printf(&r->out, "%s{\"revision\":%lld,\"type\":\"%s\",\"version\":%lld,\"time\":\"%.*s\",\"bytes\":%zu,", h->printed > 0 ? "," : "[",
+                   (long long)c->kv.mod_revision, type, (long long)c->kv.version, SLICE_ARGS(buf_slice(&time)), c->kv.value.size);
     } else {
-        buf_printf(&r->out, "%lld  %s  version %lld  %zu bytes%s%.*s\n", (long long)revision, type, (long long)e->kv.version,
-                   e->kv.value.size, time.size > 0 ? "  " : "", SLICE_ARGS(buf_slice(&time)));
+        buf_printf(&r->out, "%lld  %s  version %lld  %zu bytes%s%.*s", (long long)c->kv.mod_revision, type, (long long)c->kv.version,
+                   c->kv.value.size, time.size > 0 ? "  " : "", SLICE_ARGS(buf_slice(&time)));
     }
-    if (h->live && !e->is_delete)
-        (void)changes_print(&r->out, buf_slice(&h->value), e->kv.value, r->format == RSCTL_JSON);
+    if (user.size > 0) {
+        buf_append_str(&r->out, r->format == RSCTL_JSON ? "\"user\":" : "  by ");
+        json_print_string(user, &r->out);
+        buf_append_str(&r->out, r->format == RSCTL_JSON ? "," : "");
+    }
+    buf_append_str(&r->out, r->format == RSCTL_JSON ? "\"changes\":[" : "\n");
+    if (h->live && !c->is_delete)
+        (void)changes_print(&r->out, buf_slice(&h->value), c->kv.value, r->format == RSCTL_JSON);
     if (r->format == RSCTL_JSON)
         buf_append_str(&r->out, "]}");
     h->printed++;
-    h->live = !e->is_delete;
-    buf_reset(&h->value);
-    buf_append_slice(&h->value, e->kv.value);
     buf_release(&time);
+}
+
+static void see_change(void *history, const struct change *c)
+{
+    struct history *h = history;
+    if (c->kv.mod_revision > h->since && c->kv.mod_revision <= h->until)
+        print_version(h, c);
+    h->seen++;
+    h->live = !c->is_delete;
+    buf_reset(&h->value);
+    buf_append_slice(&h->value, c->kv.value);
 }
 
 static void history_silent(struct timer *t)
@@ -255,8 +284,9 @@ static void history_expect(struct history *h)
 static void history_events(struct store_watch *w, int64_t revision, const struct kv_event *events, size_t n)
 {
     struct history *h = container_of(w, struct history, watch);
+    (void)revision;
     for (size_t i = 0; i < n; i++)
-        print_event(h, revision, &events[i]);
+        see_change(h, &(struct change){.kv = events[i].kv, .is_delete = events[i].is_delete});
     history_expect(h);
 }
 
@@ -299,7 +329,7 @@ static void print_base(struct rsctl *r, struct store_call *call)
     struct history *h = r->verb_data;
     if (call->range.kv_count == 0 || call->range.kvs[0].mod_revision >= h->oldest)
         return; /* what is newer the watch tells */
-    print_event(h, call->range.kvs[0].mod_revision, &(struct kv_event){.kv = call->range.kvs[0]});
+    see_change(h, &(struct change){.kv = call->range.kvs[0]});
 }
 
 /* The version that is older than all events that can still be told. */
@@ -313,28 +343,40 @@ static int history_base(struct history *h, struct slice key)
     return rsctl_finish(&call);
 }
 
+static int history_of_store(struct history *h, struct slice key)
+{
+    int code = rsctl_choose_current(h->r, &h->chosen);
+    if (code != RSCTL_OK)
+        return code;
+    history_watch(h, key, 1);
+    if (h->status == ERR_COMPACTED) {
+        code = history_base(h, key);
+        if (code == RSCTL_OK)
+            history_watch(h, key, h->oldest);
+    }
+    return code == RSCTL_OK && h->status != ERR_CANCELED ? rsctl_complain(h->status, h->why.message) : code;
+}
+
 int rsctl_history(struct rsctl *r)
 {
-    struct history h = {.watch = {.on_events = history_events, .on_progress = history_progress, .on_closed = history_closed}, .r = r};
+    struct history h = {.watch = {.on_events = history_events, .on_progress = history_progress, .on_closed = history_closed}, .r = r, .until = INT64_MAX};
     struct rsctl_target target = {0};
+    struct rsctl_flags flags = r->flags;
     if (r->argument_count != 1 || r->arguments[0][0] == '\0')
         return rsctl_usage("history requires a KEY, or --kind and a NAME");
-    int code = rsctl_resolve(r, &r->flags, r->arguments, 1, &target);
-    struct slice key = target.span.key;
+    int code = flags.since == NULL ? RSCTL_OK : rsctl_revision_of(r, flags.since, &h.since);
+    if (code == RSCTL_OK && flags.until != NULL)
+        code = rsctl_revision_of(r, flags.until, &h.until);
+    flags.rev = h.since; /* at which a CRD is looked up */
+    if (code == RSCTL_OK && flags.rev == 0)
+        code = rsctl_wanted_revision(r, &flags.rev);
     if (code == RSCTL_OK)
-        code = rsctl_choose_current(r, &h.chosen);
-    if (code != RSCTL_OK) {
-        rsctl_target_release(&target);
-        return code;
-    }
-    history_watch(&h, key, 1);
-    if (h.status == ERR_COMPACTED) {
-        code = history_base(&h, key);
-        if (code == RSCTL_OK)
-            history_watch(&h, key, h.oldest);
-    }
-    if (code == RSCTL_OK && h.status != ERR_CANCELED)
-        code = rsctl_complain(h.status, h.why.message);
+        code = rsctl_resolve(r, &flags, r->arguments, 1, &target);
+    const struct slice key = target.span.key;
+    if (code == RSCTL_OK && (r->is_offline || !change_key_is_renewed(key)))
+        code = rsctl_past_history(r, key, see_change, &h);
+    if (code == RSCTL_OK && h.seen == 0 && !r->is_offline) /* there is no archive, or it leaves the key out */
+        code = history_of_store(&h, key);
     if (code == RSCTL_OK && r->format == RSCTL_JSON)
         buf_append_str(&r->out, h.printed > 0 ? "]\n" : "[]\n");
     buf_release(&h.value);

@@ -10,6 +10,7 @@
 #include "raftstore/log/etcdfile.h"
 #include "raftstore/raftstore.h"
 #include "tools/rsctl/rsctl_etcd.h"
+#include "tools/rsctl/rsctl_past.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -322,6 +323,8 @@ static int run_restore(struct rsctl *r)
     if (memcmp(o.cluster_id, (const uint8_t[STORE_ID_BYTES]){0}, STORE_ID_BYTES) == 0)
         return rsctl_usage("--cluster-id must not be all zero");
     code = load(r, &place, &b);
+    if (code == RSCTL_OK && r->flags.at != NULL)
+        code = rsctl_past_rewind(r, &b);
     if (code == RSCTL_OK && memcmp(b.cluster_id, o.cluster_id, STORE_ID_BYTES) == 0)
         code = rsctl_usage("--cluster-id is the ID of the saved cluster: the new cluster needs a different one, or old members could join it");
     else if (code == RSCTL_OK)
@@ -340,6 +343,8 @@ int rsctl_snapshot(struct rsctl *r)
         const char *name;
         int (*run)(struct rsctl *r);
     } verbs[] = {{"save", run_save}, {"status", run_status}, {"verify", run_verify}, {"restore", run_restore}};
+    if (r->flags.at != NULL && (r->argument_count == 0 || strcmp(r->arguments[0], "restore") != 0))
+        return rsctl_usage("--at is only for snapshot restore");
     for (size_t i = 0; i < ARRAY_LEN(verbs); i++)
         if (r->argument_count == 2 && strcmp(r->arguments[0], verbs[i].name) == 0)
             return verbs[i].run(r);

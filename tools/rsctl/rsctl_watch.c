@@ -6,7 +6,7 @@
 
 #include "common/env/clock.h"
 #include "common/uv/uv_env.h"
-#include "tools/rsctl/rsctl_changes.h"
+#include "common/kube/changes.h"
 #include "tools/rsctl/rsctl_kinds.h"
 #include "tools/rsctl/rsctl_words.h"
 

@@ -74,6 +74,19 @@ async function story(b) {
   assert.equal(await b.run('return document.querySelectorAll("#view img, #detail img, #view script, #detail script").length'), 0);
   assert.equal(await b.run('return document.title'), 'keelson');
 
+  step('recent changes have the command that undoes them');
+  kubectl('create', 'configmap', 'hidden');
+  kubectl('create', 'deployment', 'mistake', '--image=x', '--replicas=0');
+  kubectl('delete', 'deployment', 'mistake');
+  await b.run('location.hash = "#/changes"');
+  const command = 'return document.querySelector(".changes .bad code")?.textContent';
+  await b.until('the deletion', `${command}?.includes('deployments.apps/mistake')`);
+  assert.doesNotMatch(await b.run('return document.body.innerText'), /configmaps/, 'this user may not list them');
+  await picture('changes');
+  execFileSync(process.env.KEELSON, [...(await b.run(command)).split(' ').slice(1), '--yes'], { stdio: ['ignore', 'ignore', 'inherit'] });
+  kubectl('get', 'deployment', 'mistake');
+  await b.until('the undo', 'return document.querySelector(".changes").innerText.includes("created by an undo")');
+
   step('a telephone');
   await b.resize(390, 800);
   for (const [place, shown] of [
@@ -82,6 +95,7 @@ async function story(b) {
     ['workloads', '.rows.workloads'],
     ['pods', '.pods .row[href]'],
     ['events', '.events .row[href]'],
+    ['changes', '.changes'],
     ['pods/default/talker', '.log'],
   ]) {
     await b.run(`location.hash = "#/${place}"`);

@@ -70,6 +70,13 @@ set_clocks $((300 * day)) 1 2 3 4
 until_true 120 "the node renews its certificates" is_future 4 netproxy
 comes_back
 
+step "no jump has cost the archive a revision"
+for i in 1 2 3; do
+    # shellcheck disable=SC1090 # written by keelson init and join
+    out=$(. "$work/$i/rsctl.env" && on "$i" "$bin/rsctl" archive verify --samples 50 2>&1) || fail "the archive of h$i: $out"
+    [ "$i" != 1 ] || expect "it still begins with the cluster" "revisions 1 to" "$out"
+done
+
 step "the supervisors follow a change"
 echo 'backup: {every: 4h}' >"$work/change.yaml"
 succeeds 2 config apply "$work/change.yaml"

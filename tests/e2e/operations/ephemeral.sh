@@ -101,10 +101,25 @@ until_true 60 "another one at the same place" again
 [ ! -e "$folder" ] || fail "$folder is still there"
 kill "${parents[0]}"
 
+step "with simulated nodes, a Deployment becomes available and a Job completes"
+runs_workloads() { # a command like kubectl
+    "$@" create deployment simulated --image=x --replicas=3 >/dev/null && "$@" create job once --image=x >/dev/null || fail "create"
+    "$@" wait --timeout=60s --for=condition=Available deployment/simulated >/dev/null || fail "the Deployment: $("$@" get pods,events 2>&1)"
+    "$@" wait --timeout=60s --for=condition=Complete job/once >/dev/null || fail "the Job: $("$@" get pods,events 2>&1)"
+}
+"${user[@]}" env HOME="$home" "$bin/keelson" up --ephemeral --nodes 2 --kubeconfig "$home/six" >"$home/six.out" 2>&1 &
+helpers+=($!)
+until_true 60 "six is ready" is_ready six
+export KUBECONFIG=$home/six
+expect "its nodes" "^simulated-0 +Ready.*simulated-1 +Ready" "$(kubectl get nodes --no-headers | tr '\n' ' ')"
+runs_workloads kubectl
+kill "${helpers[-1]}"
+
 step "bad input"
 touch "$home/mine"
 expect "a file that is there" "mine already exists" "$(as_user "$bin/keelson" up --ephemeral --kubeconfig "$home/mine" 2>&1)"
-expect "nodes" "no nodes" "$("$bin/keelson" up --ephemeral --nodes 2 2>&1)"
+expect "nodes" "0 to 5000 --nodes" "$("$bin/keelson" up --ephemeral --nodes 5001 2>&1)"
+expect "--at alone" "usage: .*--from BACKUP" "$("$bin/keelson" up --ephemeral --at 10m 2>&1)"
 expect "--kubeconfig alone" "requires --ephemeral" "$("$bin/keelson" up --kubeconfig x 2>&1)"
 expect "an argument that the apiserver does not know" "unknown flag.*zork" "$(as_user "$bin/keelson" up --ephemeral --apiserver-arguments --zork 2>&1)"
 
@@ -145,9 +160,20 @@ expect "once /healthz is good all is there" "^namespace/default$" "$(ask get nam
 expect "a pod without an account" "created" "$(ask run first --image=x)"
 expect "a token" "^ey" "$(ask create serviceaccount robot >/dev/null && ask create token robot)"
 
+step "one variable adds the controllers and simulated nodes, which end with the API server"
+kill -TERM "$server"
+wait "$server" || fail "kube-apiserver ended with $?"
+KEELSON_ENVTEST_NODES=2 "${kube_apiserver[@]}" "--etcd-servers=$etcd" 2>"$work/nodes.log" &
+server=$!
+helpers+=("$server")
+until_true 20 "/healthz" curl -fksS "https://127.0.0.1:$api/healthz"
+runs_workloads ask
+beside=$(pgrep -P "$server" -x keelson) && beside+=" $(pgrep -P "$beside")" || fail "the controllers' processes"
+
 step "they end on TERM; the store keeps what it had"
 kill -TERM "$server"
 wait "$server" || fail "kube-apiserver ended with $?"
+until_true 10 "the controllers end" bash -c 'for p in $0; do ! grep -qsE "^State:.[RSD]" "/proc/$p/status" || exit 1; done' "$beside"
 kill -TERM "$store"
 wait "$store" || fail "etcd ended with $?"
 "$assets/etcd" "--data-dir=$work/etcd" "--listen-client-urls=$etcd" 2>"$work/etcd.err" &

@@ -135,7 +135,7 @@ refused 1 "" snapshot save "$dir/none/backup"
 refused 128 "requires --data-dir" snapshot restore "$dir/none"
 refused 128 "requires --data-dir" recover
 refused 128 "at most one PREFIX" tree a b
-refused 128 "two positive revisions" diff 1 x
+refused 128 "is not a revision, or a time" diff 1 x
 refused 128 "history requires a KEY" history
 refused 128 "version takes no" version now
 refused 128 "shell takes no" shell now

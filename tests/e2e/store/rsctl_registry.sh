@@ -56,7 +56,7 @@ cmp -s "$dir/out" "$dir/wanted" || fail "diff says $(cat "$dir/out")"
 [ "$(rs diff "$first" "$last" $pod -w json | jq -c '[.[].changes[] | .path]')" = '["metadata.managedFields","spec.replicas","spec.ports[1]"]' ] || fail "fields of diff as json"
 [ "$(rs diff "$first" "$first" -w json)" = '[]' ] || fail "no difference"
 refused 128 'two positive revisions' diff 3
-refused 128 'two positive revisions' diff 3 -- -4
+refused 128 'is not a revision, or a time' diff 3 -- -4
 refused 1 'future' diff "$first" 99999
 
 rs history /registry/nodes/n1 | cut -d' ' -f3-6 >"$dir/out" || fail history

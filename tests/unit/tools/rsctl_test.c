@@ -18,7 +18,7 @@ int rsctl_usage(const char *format, ...)
     return RSCTL_USAGE;
 }
 
-#include "tools/rsctl/rsctl_changes.c"
+#include "common/kube/changes.c"
 #include "tools/rsctl/rsctl_check_judge.c"
 #include "tools/rsctl/rsctl_flags.c"
 #include "tools/rsctl/rsctl_kinds.c"

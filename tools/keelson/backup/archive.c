@@ -1,113 +1,241 @@
-/* The encrypted file format of backups; see archive.h. */
+/* The task that appends to the archive, and expires its old files; see archive.h. */
 #include "common/base.h"
 #include "tools/keelson/backup/archive.h"
 
-#include <errno.h>
-#include <sys/random.h>
-#include <sys/stat.h>
+#include <inttypes.h>
+#include <sys/statvfs.h>
+#include <time.h>
 #include <unistd.h>
 
-static const char magic[] = "keelson backup 1";
-#define MAGIC_SIZE (sizeof magic - 1)
-#define SALT_SIZE 8
+#include "common/crypto/tls.h"
+#include "common/uv/uv_env.h"
+#include "raftstore/archive.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/backup/handover.h"
+#include "tools/keelson/cluster/files.h"
 
-_Static_assert(SALT_SIZE + sizeof(uint32_t) == CIPHER_GCM_NONCE_SIZE, "a salt and a number are a nonce");
+#define RESERVE_BYTES ((uint64_t)512 << 20) /* stay free; twice the store's own floor, like the percentage */
+#define RESERVE_PERCENT 2
+#define CONFIGURATIONS_MAX 3 /* a value may have been encrypted before the last two changes of the keys */
+#define FETCH_FOR_MS 600000  /* after a gap, during which the other masters finish their files */
 
-/* --- blocks --- */
+struct archiver {
+    const struct cluster *c;
+    struct archive archive;
+    struct buf head;
+    struct uv_env *uv;
+    struct archive_append append;
+};
 
-static void next_nonce(struct archive *a)
+/* --- space --- */
+
+static uint64_t bytes_of(const struct archive_index *x)
 {
-    const uint32_t number = a->number++;
-    for (size_t i = 0; i < sizeof number; i++)
-        a->nonce[SALT_SIZE + i] = (uint8_t)(number >> (24 - 8 * i));
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < x->total; i++)
+        bytes += x->entries[i].bytes;
+    return bytes;
 }
 
-static struct slice key_of(const struct archive *a) { return slice_of((const char *)a->key, sizeof a->key); }
-static struct slice about(bool last) { return slice_str(last ? "the last block" : "a block"); }
-
-static int write_error(const struct archive *a, struct err *reterr)
+/* What the disk has beyond its reserve; negative if it lacks some of that. */
+static int64_t spare_bytes(const char *directory)
 {
-    return err_set_errno(reterr, errno != 0 ? errno : EIO, "write %s", a->path);
+    struct statvfs fs;
+    if (statvfs(directory, &fs) != 0)
+        return 0;
+    return (int64_t)(fs.f_bavail * fs.f_frsize) -
+           (int64_t)MAX(RESERVE_BYTES, (uint64_t)fs.f_blocks * fs.f_frsize / 100 * RESERVE_PERCENT);
 }
 
-int archive_create(struct archive *a, const char *path, struct err *reterr)
+/* The files of an unrelated cluster that this host had before go with the first of ours. */
+static void expire(struct archiver *a)
 {
-    a->path = path;
-    a->number = 0;
-    a->file = fopen(path, "we");
-    if (a->file == NULL || fchmod(fileno(a->file), 0600) != 0)
-        return write_error(a, reterr);
-    if (getrandom(a->nonce, SALT_SIZE, 0) != SALT_SIZE)
-        return err_set_errno(reterr, errno, "ask for random numbers");
-    return fwrite(magic, 1, MAGIC_SIZE, a->file) == MAGIC_SIZE && fwrite(a->nonce, 1, SALT_SIZE, a->file) == SALT_SIZE
-               ? 0
-               : write_error(a, reterr);
+    struct archive_index *x = &a->archive.index;
+    archive_index_order(x, a->c->id);
+    const int64_t base = archive_expired_before(x, &a->append.limits);
+    const size_t count = x->count, total = x->total;
+    x->count = x->total = 0;
+    for (size_t i = 0; i < total; i++) {
+        const struct archive_entry e = x->entries[i];
+        char *path = archive_entry_path(x, &e);
+        const bool has_expired = base != 0 && (i >= count || (e.after < base && e.last <= base));
+        if (has_expired && unlink(path) == 0)
+            archive_copy_forget(a->c, &e);
+        else
+            archive_index_add(x, &e);
+        mem_free(path);
+    }
+    archive_index_order(x, a->c->id);
 }
 
-int archive_put(struct archive *a, struct slice block, bool last, struct err *reterr)
+/* A disk that runs short lowers the limit, so that the oldest files make room. */
+static void make_room(struct archiver *a)
 {
-    struct buf sealed = {0};
-    uint8_t size[4];
-    ASSERT(block.size <= ARCHIVE_BLOCK);
-    ASSERT(a->number < UINT32_MAX); /* a nonce must never repeat */
-    next_nonce(a);
-    cipher_gcm_seal(key_of(a), a->nonce, about(last), block, &sealed);
-    for (size_t i = 0; i < sizeof size; i++)
-        size[i] = (uint8_t)(sealed.size >> (24 - 8 * i));
-    bool written = fwrite(size, 1, sizeof size, a->file) == sizeof size &&
-                   fwrite(sealed.data, 1, sealed.size, a->file) == sealed.size &&
-                   (!last || (fflush(a->file) == 0 && fsync(fileno(a->file)) == 0));
-    int rv = written ? 0 : write_error(a, reterr);
-    buf_release(&sealed);
+    struct archive_index *x = &a->archive.index;
+    archive_index_measure(x);
+    const int64_t possible = (int64_t)bytes_of(x) + spare_bytes(x->directory);
+    a->append.limits.bytes_max = MIN(a->append.limits.bytes_max, (uint64_t)MAX(possible - possible / 4, (int64_t)0));
+    expire(a);
+    a->append.room_bytes = (uint64_t)MAX(spare_bytes(x->directory), (int64_t)0);
+}
+
+/* --- the task --- */
+
+/* A cluster of keelson up gets its backup key only here. */
+static int prepare_key(struct archiver *a, struct err *reterr)
+{
+    uint8_t backup_key[SEALED_KEY_SIZE];
+    char text[SEALED_KEY_TEXT];
+    struct buf old = {0};
+    int rv = a->c->installed ? 0 : backup_key_make(a->c, text, reterr);
+    if (rv == 0)
+        rv = backup_key_bytes(a->c, backup_key, reterr);
+    if (rv != 0)
+        return rv;
+    a->archive.key = archive_key_of(backup_key);
+    sealed_key_print(a->archive.key.bytes, text);
+    char *path = mem_printf(KEELSON_ARCHIVE_KEY_FILE, a->c->directory);
+    if (text_file_read(path, &old, NULL) != 0 || !slice_is(buf_slice(&old), text))
+        rv = file_write_durably(path, slice_str(text), 0600, reterr);
+    buf_release(&old);
+    mem_free(path);
     return rv;
 }
 
-int archive_open(struct archive *a, const char *path, struct err *reterr)
+/* Each file has the keys for its encrypted values, so that these outlive a rotation of the keys. */
+static int prepare_head(struct archiver *a, struct err *reterr)
 {
-    char begin[MAGIC_SIZE];
-    a->path = path;
-    a->number = 0;
-    a->ended = false;
-    a->file = fopen(path, "re");
-    if (a->file == NULL)
-        return err_set_errno(reterr, errno, "read %s", path);
-    return fread(begin, 1, MAGIC_SIZE, a->file) == MAGIC_SIZE && memcmp(begin, magic, MAGIC_SIZE) == 0 &&
-                   fread(a->nonce, 1, SALT_SIZE, a->file) == SALT_SIZE
-               ? 0
-               : err_set(reterr, ERR_FORMAT, "%s is not a keelson backup", path);
+    const struct archive_entry *newest = archive_index_newest(&a->archive.index);
+    struct json_doc *d = json_doc_new();
+    struct json *head = json_new_object(d), *list = json_new_array(d), *former = NULL;
+    struct buf current = {0};
+    int rv = handover_encryption(a->c, &current, reterr);
+    if (current.size > 0)
+        json_append(list, json_new_string(d, buf_slice(&current)));
+    if (newest != NULL)
+        (void)archive_file_head(&a->archive.index, newest, &a->archive.key, d, &former, NULL); /* readers name damage */
+    for (struct json_iterator i = json_iterate(json_get(former, "encryption")); json_next(&i);)
+        if (json_size(list) < CONFIGURATIONS_MAX && !slice_equal(json_string(i.value), buf_slice(&current)))
+            json_append(list, json_copy(d, i.value));
+    json_set(d, head, "encryption", list);
+    json_print(head, &a->head);
+    if (rv == 0 && a->head.size > ARCHIVE_HEAD_BYTES_MAX)
+        rv = err_set(reterr, ERR_TOO_LARGE, "the encryption configuration is too large for the archive");
+    buf_release(&current);
+    json_doc_free(d);
+    return rv;
 }
 
-int archive_take(struct archive *a, struct buf *out, struct err *reterr)
+static int publish(struct archive_append *append, const struct archive_entry *e, const char *from, const char *to,
+                   struct err *reterr)
 {
-    uint8_t size[4];
-    size_t length = 0;
-    struct buf sealed = {0};
-    ASSERT(!a->ended);
-    if (fread(size, 1, sizeof size, a->file) == sizeof size)
-        length = (size_t)size[0] << 24 | (size_t)size[1] << 16 | (size_t)size[2] << 8 | size[3];
-    int rv = length >= CIPHER_GCM_TAG_SIZE && length <= ARCHIVE_BLOCK + CIPHER_GCM_TAG_SIZE ? 0 : ERR_CORRUPT;
-    if (rv == 0) {
-        buf_reserve(&sealed, length);
-        sealed.size = fread(sealed.data, 1, length, a->file);
-        rv = sealed.size == length ? 0 : ERR_CORRUPT;
+    const int rv = archive_copy_mark(container_of(append, struct archiver, append)->c, e, reterr);
+    return rv == 0 ? file_rename(from, to, reterr) : rv;
+}
+
+static void on_gap(struct archive_append *append, int64_t first, int64_t last)
+{
+    (void)append;
+    (void)fprintf(stderr, "the archive has a gap: the store has compacted the revisions %" PRId64 " to %" PRId64 "\n",
+                  first, last);
+}
+
+static void on_appended(struct archive_append *append)
+{
+    uv_env_stop(container_of(append, struct archiver, append)->uv);
+}
+
+static void on_client_closed(void *arg) { uv_env_stop(arg); }
+
+/* An installed master reads from its own store, so that it sends nothing over the network. */
+static int append(struct archiver *a, bool needs_base, struct err *reterr)
+{
+    char addresses[KEELSON_MASTERS_MAX][80];
+    const char *endpoints[KEELSON_MASTERS_MAX];
+    struct tls *tls = cluster_identity(a->c, "store-ca", "store-client", reterr);
+    if (tls == NULL)
+        return ERR_TLS;
+    for (unsigned i = 0; i < a->c->masters; i++) {
+        plan_store_address(&a->c->members[i], addresses[i], sizeof addresses[i]);
+        endpoints[i] = addresses[i];
     }
-    next_nonce(a);
-    if (rv == 0 && cipher_gcm_open(key_of(a), a->nonce, about(false), buf_slice(&sealed), out) != 0) {
-        rv = cipher_gcm_open(key_of(a), a->nonce, about(true), buf_slice(&sealed), out);
-        a->ended = rv == 0;
+    a->uv = uv_env_new("keeper", LOG_ERROR + 1);
+    const struct store_client_options o = {.endpoints = endpoints, .endpoint_count = a->c->masters, .tls = tls};
+    a->append = (struct archive_append){uv_env_env(a->uv),    store_client_new(uv_env_env(a->uv), &o),
+                                        &a->archive,          a->c->id,
+                                        buf_slice(&a->head),  a->append.limits,
+                                        a->append.room_bytes, needs_base,
+                                        .publish = publish,   .on_gap = on_gap,
+                                        .done = on_appended};
+    archive_append_start(&a->append);
+    uv_env_run(a->uv, NULL, NULL);
+    store_client_close(a->append.client, on_client_closed, a->uv);
+    uv_env_run(a->uv, NULL, NULL);
+    uv_env_free(a->uv);
+    tls_unref(tls);
+    return a->append.failure.code == 0 ? 0 : err_set(reterr, a->append.failure.code, "%s", a->append.failure.message);
+}
+
+static void fill_gaps(struct archiver *a)
+{
+    struct archive_span last = {0};
+    archive_index_order(&a->archive.index, a->c->id);
+    for (size_t at = 0; archive_span_next(&a->archive.index, &at, &last);) {
     }
-    buf_release(&sealed);
-    if (rv == 0)
+    const uint64_t bytes = bytes_of(&a->archive.index);
+    if (a->c->installed && last.end_ms - last.begin_ms < MIN((int64_t)FETCH_FOR_MS, a->append.limits.keep_ms / 2) &&
+        bytes < a->append.limits.bytes_max)
+        archive_fetch_missing(a->c, &a->archive, MIN(a->append.room_bytes, a->append.limits.bytes_max - bytes));
+}
+
+int64_t archive_due_s(const struct cluster *c)
+{
+    const struct archive_settings s = archive_settings_of(c);
+    return c->masters == 0 || s.keep_s == 0 ? 0 : time(NULL) + s.every_s;
+}
+
+int archive_run(const struct cluster *c, struct err *reterr)
+{
+    const struct archive_settings s = archive_settings_of(c);
+    struct archiver a = {.c = c, .append.limits = {s.keep_s * 1000, s.bytes_max}};
+    /* An installation writes the key last. If it stays missing, the backups report that. */
+    if (archive_due_s(c) == 0 || (c->installed && !state_exists(c, "backup.key")))
         return 0;
-    return err_set(reterr, ERR_CORRUPT,
-                   a->number == 1 ? "cannot decrypt %s: the key is wrong, or the file is corrupt"
-                                  : "%s is corrupt or truncated",
-                   a->path);
+    char *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    int rv = archive_directory_make(c, reterr);
+    if (rv == 0)
+        rv = archive_index_read(directory, c->id, &a.archive.index, reterr);
+    if (rv == 0) {
+        make_room(&a);
+        rv = prepare_key(&a, reterr);
+    }
+    if (rv == 0)
+        rv = prepare_head(&a, reterr);
+    if (rv == 0)
+        rv = archive_copy_prepare(c, reterr);
+    if (rv >= 0)
+        rv = append(&a, rv == 1, reterr);
+    if (rv == 0)
+        fill_gaps(&a);
+    archive_index_order(&a.archive.index, c->id);
+    archive_write_metrics(c, &a.archive);
+    archive_index_release(&a.archive.index);
+    buf_release(&a.head);
+    mem_free(directory);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "archive the changes");
 }
 
-void archive_close(struct archive *a)
+void archive_leave(const struct cluster *c, bool is_wanted)
 {
-    if (a->file != NULL)
-        (void)fclose(a->file); /* the data is already synced, or will be discarded */
-    a->file = NULL;
+    struct json_doc *d = json_doc_new();
+    struct archive_index x;
+    char *backups = mem_printf("%s/backups", c->directory), *directory = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    (void)archive_index_read(directory, NULL, &x, NULL); /* it is empty then */
+    if (x.total == 0 || (!is_wanted && json_size(backups_here(c, d)) == 0))
+        directory_remove(directory);
+    (void)rmdir(backups); /* only if it is empty */
+    archive_index_release(&x);
+    mem_free(backups);
+    mem_free(directory);
+    json_doc_free(d);
 }

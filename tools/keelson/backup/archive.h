@@ -1,40 +1,41 @@
-/* The file format of a backup, which cannot be read or modified without its key. Backup and restore call it. The
- * file is encrypted with AES-256-GCM in blocks of at most ARCHIVE_BLOCK bytes, so it can have any size.
+/* Keeps the archive of the store's changes (raftstore/archive.h) in backups/archive. Every master has its own. Two tasks
+ * of the supervisor do the work, so neither a full disk nor a command that hangs can delay the cluster:
  *
- *   "keelson backup 1"   16 bytes
- *   salt                  8 random bytes; a block's nonce is the salt and the block's number in 4 bytes
- *   for each block        4 bytes of length, big-endian, and that many bytes of ciphertext and tag
+ *   archive        the store's history ──▶ a file of changes ──▶ a base, if one is due ──▶ fill gaps ──▶ expire files
+ *   archive-copy   each finished file ──▶ the backup command
  *
- * A block's associated data marks whether it is the last one, so a truncated file is detected. The first block is
- * the JSON of handover.h, and the others are the store's snapshot. */
+ * The files' names are the only state. */
 #ifndef TOOLS_KEELSON_BACKUP_ARCHIVE_H
 #define TOOLS_KEELSON_BACKUP_ARCHIVE_H
 
 #include "common/base.h"
-#include "common/buf.h"
-#include "common/crypto/cipher.h"
-#include "common/err.h"
-#include "tools/keelson/pki/backup_key.h"
+#include "tools/keelson/settings/plan.h"
 
-#include <stdio.h>
+struct archive;
+struct archive_entry;
 
-#define ARCHIVE_BLOCK (1024 * 1024)
+/* archive.c */
+int64_t archive_due_s(const struct cluster *c);
+int archive_run(const struct cluster *c, struct err *reterr);
+/* For `keelson down`: removes the archive, unless it is wanted or the host keeps backups. */
+void archive_leave(const struct cluster *c, bool is_wanted);
 
-struct archive {
-    const char *path; /* borrowed */
-    FILE *file;
-    uint8_t key[ARCHIVE_KEY_SIZE], nonce[CIPHER_GCM_NONCE_SIZE];
-    uint32_t number;
-    bool ended; /* the last block has been read */
-};
+/* archive_copy.c. A file waits for the backup command while it has a marker in the subdirectory `unsent`. */
+int64_t archive_copy_due_s(const struct cluster *c);
+int archive_copy_run(const struct cluster *c, struct err *reterr);
+bool archive_is_copied(const struct cluster *c);
+/* Returns 1 if the command is new, so that its target needs a base. */
+int archive_copy_prepare(const struct cluster *c, struct err *reterr);
+int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, struct err *reterr);
+void archive_copy_forget(const struct cluster *c, const struct archive_entry *e);
 
-/* Close each with archive_close, also after an error. */
-int archive_create(struct archive *a, const char *path, struct err *reterr); /* set a->key first */
-int archive_put(struct archive *a, struct slice block, bool last,
-                struct err *reterr); /* the last block also syncs the file */
-int archive_open(struct archive *a, const char *path, struct err *reterr);
-/* Appends the next block. ERR_CORRUPT: the key is wrong, or the file was modified. */
-int archive_take(struct archive *a, struct buf *out, struct err *reterr);
-void archive_close(struct archive *a);
+/* archive_peers.c: adds the files of other masters that have what `a` lacks, up to so many bytes. */
+void archive_fetch_missing(const struct cluster *c, struct archive *a, uint64_t bytes_max);
+
+/* archive_status.c */
+size_t archive_describe(const struct cluster *c, const char *indent,
+                        struct buf *out); /* appends lines; returns the number of gaps */
+void archive_write_metrics(const struct cluster *c, const struct archive *a);
+void archive_print_metrics(const struct cluster *c, struct buf *out); /* as last written */
 
 #endif

@@ -29,6 +29,8 @@
 #define NEW_MASTER_S 240 /* less than the time after which a missing backup is reported */
 #define CLAIM_S 900      /* a master that has not finished by then has failed */
 
+const struct sealed_format backup_format = {"keelson backup 1", "a keelson backup", BACKUP_BLOCK_BYTES, 0600};
+
 /* --- one backup --- */
 
 static int store_save(const struct cluster *c, const char *path, struct err *reterr)
@@ -61,7 +63,7 @@ static void add_masters(const struct cluster *c, struct json_doc *d, struct json
     json_set(d, all, "masters", list);
 }
 
-static int put_handover(const struct cluster *c, struct archive *a, struct err *reterr)
+static int put_handover(const struct cluster *c, struct sealed_file *a, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
@@ -69,27 +71,27 @@ static int put_handover(const struct cluster *c, struct archive *a, struct err *
     int rv = handover_print(c, d, all, reterr);
     add_masters(c, d, all);
     json_print(all, &text);
-    if (rv == 0 && text.size > ARCHIVE_BLOCK)
-        rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", ARCHIVE_BLOCK);
+    if (rv == 0 && text.size > BACKUP_BLOCK_BYTES)
+        rv = err_set(reterr, ERR_TOO_LARGE, "the CA files are larger than %d bytes", BACKUP_BLOCK_BYTES);
     if (rv == 0)
-        rv = archive_put(a, buf_slice(&text), false, reterr);
+        rv = sealed_file_put(a, buf_slice(&text), false, reterr);
     buf_release(&text);
     json_doc_free(d);
     return rv;
 }
 
-static int put_store(struct archive *a, const char *path, struct err *reterr)
+static int put_store(struct sealed_file *a, const char *path, struct err *reterr)
 {
     FILE *f = fopen(path, "re");
     if (f == NULL)
         return err_set_errno(reterr, errno, "read %s", path);
-    char *block = mem_alloc(ARCHIVE_BLOCK);
+    char *block = mem_alloc(BACKUP_BLOCK_BYTES);
     int rv = 0;
     for (bool last = false; rv == 0 && !last;) {
-        size_t size = fread(block, 1, ARCHIVE_BLOCK, f);
-        last = size < ARCHIVE_BLOCK;
+        size_t size = fread(block, 1, BACKUP_BLOCK_BYTES, f);
+        last = size < BACKUP_BLOCK_BYTES;
         rv = ferror(f) != 0 ? err_set_errno(reterr, errno, "read %s", path)
-                            : archive_put(a, slice_of(block, size), last, reterr);
+                            : sealed_file_put(a, slice_of(block, size), last, reterr);
     }
     mem_free(block);
     (void)fclose(f); /* it was only read */
@@ -98,18 +100,18 @@ static int put_store(struct archive *a, const char *path, struct err *reterr)
 
 int backup_save(const struct cluster *c, const char *path, struct err *reterr)
 {
-    struct archive a = {.file = NULL};
+    struct sealed_file a = {.format = &backup_format};
     char *part = mem_printf("%s.part", path), *store = mem_printf("%s.store", path);
     int rv = backup_key_bytes(c, a.key, reterr);
     if (rv == 0)
-        rv = archive_create(&a, part, reterr);
+        rv = sealed_file_create(&a, part, reterr);
     if (rv == 0)
         rv = store_save(c, store, reterr);
     if (rv == 0)
         rv = put_handover(c, &a, reterr);
     if (rv == 0)
         rv = put_store(&a, store, reterr);
-    archive_close(&a);
+    sealed_file_close(&a);
     if (rv == 0)
         rv = file_rename(part, path, reterr);
     (void)unlink(store);
@@ -328,10 +330,10 @@ static int take(const struct cluster *c, struct record *r, struct err *reterr)
 }
 
 /* The file name is passed as the shell's first parameter, so that it stays one word whatever it contains. */
-static int copy(const struct cluster *c, struct record *r, struct err *reterr)
+int backup_command_run(const struct cluster *c, const char *path, struct err *reterr)
 {
     struct buf script = {0};
-    struct slice rest = slice_str(c->backup_command), file = json_string(json_get(r->data, "file"));
+    struct slice rest = slice_str(c->backup_command);
     for (const char *at; rest.size > 0; rest = slice_from(rest, (size_t)(at - rest.data) + 2)) {
         at = memmem(rest.data, rest.size, "{}", 2);
         if (at == NULL)
@@ -339,16 +341,22 @@ static int copy(const struct cluster *c, struct record *r, struct err *reterr)
         buf_printf(&script, "%.*s\"$1\"", (int)(at - rest.data), rest.data);
     }
     buf_append_slice(&script, rest);
-    char *path = mem_printf("%.*s", SLICE_ARGS(file));
     int rv = obsolete_masters_have_precedence(c) ? obsolete_masters_check_gone(c, true, reterr) : 0;
     if (rv != 0)
         (void)err_wrap(reterr, rv,
                        "the backup command waits until the original stops, or for " OBSOLETE_MASTERS_TAKE_OVER);
     else
         rv = host_run(reterr, "sh", "-c", script.data, "backup-command", path, NULL);
+    buf_release(&script);
+    return rv;
+}
+
+static int copy(const struct cluster *c, struct record *r, struct err *reterr)
+{
+    char *path = mem_slice_dup(json_string_at(r->data, "file"));
+    const int rv = backup_command_run(c, path, reterr);
     json_set_str(r->d, r->data, "failure", rv == 0 ? "" : reterr->message);
     mem_free(path);
-    buf_release(&script);
     return rv;
 }
 

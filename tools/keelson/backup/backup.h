@@ -1,5 +1,5 @@
 /* Backups of a cluster, taken by the supervisor and by `keelson snapshot`. A backup is one encrypted file
- * (archive.h) with the store's snapshot and the data that a master needs (handover.h). The masters use
+ * (common/crypto/sealed_file.h) with the store's snapshot and the data that a master needs (handover.h). The masters use
  * the ConfigMap kube-system/keelson-backups to agree on which of them takes the next one:
  *
  *   due ──(a master writes its name into "claims")──▶ taken ──(backup command)──▶ copied, or "failure" has the error
@@ -14,10 +14,18 @@
 #include "tools/keelson/cluster/api.h"
 #include "tools/keelson/cluster/members.h"
 #include "tools/keelson/settings/settings.h"
-#include "tools/keelson/backup/archive.h"
+#include "tools/keelson/pki/backup_key.h"
 
 #define BACKUPS_NAME "keelson-backups"
 #define BACKUPS_PATH "/api/v1/namespaces/kube-system/configmaps/" BACKUPS_NAME
+
+#define BACKUP_BLOCK_BYTES (1024 * 1024)
+
+/* The first block is the JSON of handover.h, and the others are the store's snapshot. */
+extern const struct sealed_format backup_format;
+
+/* Runs the backup command for a file, unless the cluster is a restore whose original may be alive. */
+int backup_command_run(const struct cluster *c, const char *path, struct err *reterr);
 
 int backup_save(const struct cluster *c, const char *path, struct err *reterr);
 /* Saves it in this host's directory of backups, as TIME`suffix`.backup. The caller releases `ret_path` in any case. */

@@ -99,6 +99,17 @@ static int check_needed_files(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+int handover_encryption(const struct cluster *c, struct buf *out, struct err *reterr)
+{
+    struct buf arguments = {0};
+    char path[600];
+    plan_encryption_arguments(c, &arguments);
+    buf_append_str(&arguments, c->apiserver_arguments);
+    encryption_file(buf_slice(&arguments), path, sizeof path);
+    buf_release(&arguments);
+    return path[0] == '\0' ? 0 : text_file_read(path, out, reterr);
+}
+
 int handover_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr)
 {
     struct json *files = json_ensure_object(d, all, "files"), *encryption;

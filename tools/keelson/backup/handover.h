@@ -18,4 +18,7 @@ int handover_take_settings(const struct json *all, struct cluster *c, struct err
 /* Appends, as a list, the files that the cluster's arguments name and that are not handed over. */
 void handover_needed_files(const struct cluster *c, struct buf *out);
 
+/* Appends the text of the API servers' encryption configuration, if they have one. */
+int handover_encryption(const struct cluster *c, struct buf *out, struct err *reterr);
+
 #endif

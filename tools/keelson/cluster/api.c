@@ -19,7 +19,7 @@
 struct api {
     struct uv_env *uv;
     struct api_options options;
-    char address[320], authorization[512];
+    char address[320], *authorization;
     struct http_call call;
     int status;
     struct err err;
@@ -37,7 +37,7 @@ struct api *api_open(const struct api_options *o)
     (void)snprintf(a->address, sizeof a->address, "%s", o->address);
     a->options.address = a->address;
     if (o->token != NULL)
-        (void)snprintf(a->authorization, sizeof a->authorization, "Bearer %s", o->token);
+        a->authorization = mem_printf("Bearer %s", o->token);
     return a;
 }
 
@@ -46,6 +46,7 @@ void api_close(struct api *a)
     if (a == NULL)
         return;
     uv_env_free(a->uv);
+    mem_free(a->authorization);
     mem_free(a);
 }
 
@@ -108,7 +109,7 @@ int api_request(struct api *a, const char *method, const char *path, const struc
         status = err_set(why, ERR_CANCELED, "interrupted");
     else if (a->status != 0)
         status = err_set(why, a->err.code, "%s: %s", a->options.address, a->err.message);
-    else if (status == 401 && a->options.token != NULL)
+    else if (status == 401 && a->options.token != NULL && !a->options.is_users_token)
         (void)err_set(
             why, ERR_UNAUTHORIZED,
             "--token: the token is unknown or has expired: run keelson token on a master to create a new one");

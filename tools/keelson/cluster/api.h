@@ -14,6 +14,7 @@ struct api_options {
     struct tls *tls;     /* borrowed; NULL: the server is verified against `ca`, or not at all */
     const char *ca;      /* PEM of the cluster's CA, for a host without a certificate; borrowed; may be NULL */
     const char *token;   /* NULL: none */
+    bool is_users_token; /* otherwise it is a join token */
     bool plain;          /* HTTP without TLS, for health checks */
     unsigned timeout_ms; /* duration of each request; 0: 10 s */
 };

@@ -278,7 +278,7 @@ struct api *cluster_admin(const struct cluster *c, struct tls **ret_tls, struct 
 {
     char address[80];
     *ret_tls = cluster_identity(c, "ca", "admin", reterr);
-    ip_host_port(slice_str(c->members[0].address), 6443, address, sizeof address);
+    plan_api_address(&c->members[0], address, sizeof address);
     return *ret_tls == NULL ? NULL : api_open(&(struct api_options){.address = address, .tls = *ret_tls});
 }
 
@@ -319,4 +319,18 @@ int images_find(struct cluster *c, struct err *reterr)
         (void)snprintf(c->images, sizeof c->images, "%s", absolute);
     free(absolute);
     return there ? 0 : err_set(reterr, ERR_NOT_FOUND, "demo images are missing in %s: run make images", path);
+}
+
+/* An API server's user reads it through a mount, past the private directory above. */
+int archive_directory_make(const struct cluster *c, struct err *reterr)
+{
+    char *backups = mem_printf("%s/backups", c->directory), *archive = mem_printf(KEELSON_ARCHIVE_DIR, c->directory);
+    const mode_t mask = umask(022);
+    int rv = directory_make(backups, 0700, reterr);
+    if (rv == 0)
+        rv = directory_make(archive, 0755, reterr);
+    (void)umask(mask);
+    mem_free(backups);
+    mem_free(archive);
+    return rv;
 }

@@ -27,6 +27,7 @@ void directory_remove(const char *path);
 /* Creates the directory if necessary, and stores its absolute path in `c`. */
 int directory_prepare(const char *directory, struct cluster *c, struct err *reterr);
 int subdirectories_make(const struct cluster *c, struct err *reterr); /* creates pki, data, pids and logs */
+int archive_directory_make(const struct cluster *c, struct err *reterr);
 /* `name` is relative to the cluster's directory. Only root can read what state_write writes, and it is synced. */
 int state_write(const struct cluster *c, const char *name, struct slice content, struct err *reterr);
 bool state_read(const struct cluster *c, const char *name, struct buf *out); /* appends; false: it cannot be read */

@@ -13,7 +13,7 @@
 
 /* Each socket has one owner, so the port of a process that has exited refuses connections. */
 static const struct socket_range ranges[] = {
-    {"raftstore", 1, 3}, {"apiserver", 0, 1}, {"controllers", 4, 1}, {"scheduler", 5, 1}};
+    {"raftstore", 1, 3}, {"apiserver", 0, 1}, {"controllers", 4, 1}, {"scheduler", 5, 1}, {"simulator", 0, 0}};
 
 const struct socket_range *socket_range_of(const char *process)
 {

@@ -10,6 +10,8 @@ struct inherited {
     int sockets[KEELSON_PORTS];
     int lock;       /* on the cluster's directory */
     int parent_pid; /* ID of the process whose exit kills them */
+    const struct process_plan
+        *beside; /* a test suite's API server, whose store the cluster uses; NULL: it has its own */
 };
 
 /* The range of `sockets` that one process inherits. */

@@ -650,6 +650,8 @@ int member_start(const struct cluster *c, const struct member *m, struct err *re
     int rv = directory_make(data, 0755, reterr);
     mem_free(data);
     if (rv == 0 && m->kind == MEMBER_MASTER && c->static_masters)
+        rv = archive_directory_make(c, reterr);
+    if (rv == 0 && m->kind == MEMBER_MASTER && c->static_masters)
         rv = static_write(c, m, reterr);
     for (size_t i = 0; i < count; i++) {
         int pid;

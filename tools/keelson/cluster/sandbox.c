@@ -189,12 +189,24 @@ static const char *copy_value(struct copier *k, struct slice flag, const char *v
     return copy == path ? value : copy;
 }
 
+/* The supervisor may write the archive's key only after the process has started. */
+static const char *copy_variable(struct copier *k, const char *variable)
+{
+    static const char name[] = "KEELSON_ARCHIVE_KEY_FILE=";
+    if (strncmp(variable, name, strlen(name)) != 0)
+        return variable;
+    (void)copy_file(k, variable + strlen(name)); /* the copy has the same name */
+    return arena_printf(&k->texts, "%s" RUN_DIRECTORY "/%s%s", name, k->sandbox->process, strrchr(variable, '/'));
+}
+
 /* Appends the variables, as for env(1), and the command line with the copies' names. Each word has its NUL. */
 static int copy_all(struct copier k, const struct process_plan *p, struct buf *out, struct err *reterr)
 {
     const mode_t mask = umask(027); /* an administrator's umask may exclude the group */
-    for (size_t i = 0; i < p->variable_count; i++)
-        buf_append(out, p->variables[i], strlen(p->variables[i]) + 1);
+    for (size_t i = 0; i < p->variable_count; i++) {
+        const char *variable = copy_variable(&k, p->variables[i]);
+        buf_append(out, variable, strlen(variable) + 1);
+    }
     buf_append(out, p->argv[0], strlen(p->argv[0]) + 1);
     for (size_t i = 1; i < p->argc; i++) {
         const char *word = p->argv[i], *equals = word[0] == '-' ? strchr(word, '=') : NULL;
@@ -311,6 +323,8 @@ static int prepare_data(const struct cluster *c, const struct member *m, const s
     int rv = directory_make(data, 0755, reterr);
     if (rv == 0 && strcmp(s->process, "raftstore") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
+    } else if (rv == 0 && strcmp(s->process, "apiserver") == 0) {
+        (void)archive_directory_make(c, NULL); /* the API server must start on a full disk, too */
     } else if (rv == 0 && strcmp(s->process, "ingress") == 0) {
         rv = give_directory(own, 0700, s->user, reterr);
         if (rv == 0)

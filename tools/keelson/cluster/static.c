@@ -56,13 +56,14 @@ static void put_probe(struct json_doc *d, struct json *container, const struct m
     json_set_int(d, probe, "timeoutSeconds", 15);
 }
 
-static void put_health_address(struct json_doc *d, struct json *container, const char *address)
+static void put_variable(struct json_doc *d, struct json *container, struct slice name, struct slice value)
 {
-    struct json *variables = json_new_array(d), *variable = json_new_object(d);
-    json_set_str(d, variable, "name", HEALTH_ADDRESS_VARIABLE);
-    json_set_str(d, variable, "value", address);
-    json_append(variables, variable);
-    json_set(d, container, "env", variables);
+    struct json *variable = json_new_object(d);
+    json_set_string(d, variable, "name", name);
+    json_set_string(d, variable, "value", value);
+    if (json_get(container, "env") == NULL)
+        json_set(d, container, "env", json_new_array(d));
+    json_append(json_get(container, "env"), variable);
 }
 
 static struct json *manifest(struct json_doc *d, const struct cluster *c, const struct member *m,
@@ -97,7 +98,15 @@ static struct json *manifest(struct json_doc *d, const struct cluster *c, const 
     json_set(d, container, "volumeMounts", mounts);
     plan_health_address(c, m, part->name, health, sizeof health);
     if (health[0] != '\0')
-        put_health_address(d, container, health);
+        put_variable(d, container, SLICE(HEALTH_ADDRESS_VARIABLE), slice_str(health));
+    for (size_t i = 0; i < p->variable_count; i++) {
+        struct slice value = slice_str(p->variables[i]);
+        const struct slice name = slice_cut(&value, '=');
+        if (slice_has_prefix(name, SLICE("KEELSON_ARCHIVE_")))
+            put_variable(d, container, name, value);
+        if (slice_is(name, "KEELSON_ARCHIVE_DIR"))
+            put_directory(d, spec, mounts, "archive", value.data, true);
+    }
     put_probe(d, container, m, part);
     json_append(containers, container);
     json_set(d, spec, "containers", containers);

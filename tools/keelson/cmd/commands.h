@@ -27,7 +27,8 @@ int keelson_kubeconfig(struct keelson_args a);
 #define KEELSON_PKI_USAGE "pki rotate-ca [--finish [--force]]"
 int keelson_pki(struct keelson_args a);
 #define KEELSON_SNAPSHOT_USAGE                                                                                         \
-    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--address IP] [--pods] [--trial] "  \
+    "snapshot save FILE | list | verify FILE [--key KEY] | restore FILE --key KEY [--at TIME] [--address IP] "         \
+    "[--pods] [--trial] "                                                                                              \
     "[--take-over]"
 int keelson_snapshot(struct keelson_args a);
 #define KEELSON_RECOVER_USAGE "recover"
@@ -51,6 +52,9 @@ int keelson_logs(struct keelson_args a);
 int keelson_image(struct keelson_args a);
 #define KEELSON_WHY_USAGE "why pod/NAME|resourceclaim/NAME [-n NAMESPACE] [--dir DIR]"
 int keelson_why(struct keelson_args a);
+#define KEELSON_UNDO_USAGE                                                                                             \
+    "undo [KIND/NAME] [-n NAMESPACE] [--user NAME] [--since TIME] [--until TIME] [--revision N] [--yes]"
+int keelson_undo(struct keelson_args a);
 #define KEELSON_CHAOS_USAGE                                                                                            \
     "chaos partition [--isolate leader] [--for 30s] | run [--faults partition,kill] [--time 5m] | heal | inventory"
 int keelson_chaos(struct keelson_args a);
@@ -60,10 +64,15 @@ int keelson_kill(struct keelson_args a);
 
 /* --- shared between commands --- */
 
-#define KEELSON_EPHEMERAL_USAGE "up --ephemeral [--kubeconfig FILE]"
+#define KEELSON_EPHEMERAL_USAGE "up --ephemeral [--kubeconfig FILE] [--nodes N] [--from BACKUP --key KEY [--at TIME]]"
+struct ephemeral_options {
+    const char *kubeconfig;            /* the path of a link to create to its kubeconfig; NULL: none */
+    const struct source_options *from; /* the backup of which it is a copy; NULL: none */
+    const struct process_plan *beside; /* a test suite's API server, whose store it uses; NULL: it has its own */
+};
 /* Runs a control plane that lives as long as this process, and returns after it has been removed. Returns 0 if a signal
- * or the parent's exit stopped it. `kubeconfig`, which may be NULL, is the path of a link to create to its kubeconfig. */
-int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr);
+ * or the parent's exit stopped it. */
+int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct err *reterr);
 struct members_state;
 void members_print(const struct members_state *s); /* the table of masters */
 

@@ -12,12 +12,14 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/decimal.h"
 #include "common/kube/version.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/inherit.h"
 
+#define NODES_VARIABLE "KEELSON_ENVTEST_NODES"
 #define GIVEN_MAX 128
 #define TEXT_MAX 4096
 
@@ -350,6 +352,23 @@ static int plan_apiserver(struct given_flags *f, struct process_plan *p, struct 
     return 0;
 }
 
+/* The child ends with this process, which goes on as the suite's API server. */
+static int start_nodes(const struct process_plan *suite, struct err *reterr)
+{
+    const struct slice text = slice_str(getenv(NODES_VARIABLE));
+    const int64_t count = text.size == 0 ? 0 : decimal_parse(text, KEELSON_SIMULATED_MAX);
+    if (count < 0)
+        return err_set(reterr, ERR_BAD_REQUEST, NODES_VARIABLE " must be a number up to %d", KEELSON_SIMULATED_MAX);
+    const pid_t pid = count == 0 ? 1 : fork();
+    if (pid != 0)
+        return pid > 0 ? 0 : err_set_errno(reterr, errno, "start the controllers");
+    struct cluster c = {.simulated = (unsigned)count};
+    if (freopen("/dev/null", "w", stdout) == NULL ||
+        ephemeral_up(&c, &(struct ephemeral_options){.beside = suite}, reterr) != 0)
+        (void)fprintf(stderr, "kube-apiserver: the controllers have stopped: %s\n", reterr->message);
+    _exit(0);
+}
+
 static const struct substitute {
     const char *name, *program;
     const struct flag_mapping *flags;
@@ -388,6 +407,8 @@ int keelson_envtest(struct keelson_args a)
         pass_on(&f, s->name, s->flags, &p);
         rv = s->plan(&f, &p, &err);
     }
+    if (rv == 0 && s->plan == plan_apiserver)
+        rv = start_nodes(&p, &err);
     if (rv == 0) {
         (void)setenv("KEELSON_APISERVER_PROCESSES", "1",
                      0); /* test suites run many at once; it fails only without memory */

@@ -32,8 +32,10 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cluster/inherit.h"
+#include "tools/keelson/cmd/ephemeral_copy.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/wait.h"
+#include "tools/keelson/settings/settings.h"
 
 #define NAME_PREFIX "keelson-ephemeral-"
 #define MEMORY_DIRECTORY "/dev/shm"
@@ -235,16 +237,40 @@ static int make_files(struct cluster *c, struct err *reterr)
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
+/* A test suite keeps the key of its CA, so the controllers get a second API server with the cluster's own CA. It takes
+ * those of the suite's flags that decide what is stored. */
+static void plan_beside(const struct cluster *c, const struct process_plan *suite, struct process_plan *p)
+{
+    static const char taken[] =
+        "--store --service-account-key-file --service-account-issuer --enable-admission-plugins "
+        "--disable-admission-plugins --admission-control-config-file --encryption-provider-config --event-ttl";
+    char address[80];
+    plan_release(p);
+    plan_api_address(&c->members[0], address, sizeof address);
+    p->argv[p->argc++] = mem_strdup(suite->argv[0]);
+    p->argv[p->argc++] = mem_printf("--listen=%s", address);
+    p->argv[p->argc++] = mem_printf("--tls-cert=%s/pki/apiserver-%s.crt", c->directory, c->members[0].name);
+    p->argv[p->argc++] = mem_printf("--tls-key=%s/pki/apiserver-%s.key", c->directory, c->members[0].name);
+    p->argv[p->argc++] = mem_printf("--client-ca=%s/pki/ca.crt", c->directory);
+    p->argv[p->argc++] = mem_strdup("--processes=1");
+    for (size_t i = 1; i < suite->argc; i++)
+        if (list_has(taken, slice_of(suite->argv[i], strcspn(suite->argv[i], "="))))
+            p->argv[p->argc++] = mem_strdup(suite->argv[i]);
+    p->argv[p->argc] = NULL;
+}
+
 /* Starts the store and the apiserver, or with `clients` the processes that need them first. */
 static int start(const struct cluster *c, bool clients, struct inherited *h, struct err *reterr)
 {
     struct process_plan plans[KEELSON_PROCESSES_MAX];
     const size_t count = plan_processes(c, &c->members[0], plans);
     int rv = 0;
+    if (h->beside != NULL)
+        plan_beside(c, h->beside, &plans[1]);
     for (size_t i = 0; i < count; i++) {
         const struct socket_range *socket_range = socket_range_of(plans[i].name);
         if (rv == 0 && (i >= 2) == clients) {
-            rv = process_start(c, &c->members[0], &plans[i], reterr);
+            rv = i == 0 && h->beside != NULL ? 0 : process_start(c, &c->members[0], &plans[i], reterr);
             close_all(h->sockets + socket_range->first, socket_range->count);
         }
         plan_release(&plans[i]);
@@ -297,11 +323,15 @@ static int watch_parent(int *ret, struct err *reterr)
     return getppid() == parent ? 0 : err_set(reterr, ERR_CANCELED, "the parent process has exited");
 }
 
-static int run(struct cluster *c, struct inherited *inherited, const char *kubeconfig, int parent, struct err *reterr)
+/* `from` is NULL unless the cluster is a copy. */
+static int run(struct cluster *c, struct inherited *inherited, struct source *from, const char *kubeconfig, int parent,
+               struct err *reterr)
 {
     unsigned base = 0;
     char endpoint[64];
     int rv = plan(c, reterr);
+    if (rv == 0 && from != NULL)
+        rv = copy_plan(from, c, reterr);
     if (rv == 0)
         rv = ports_take(inherited, &base, reterr);
     if (rv < 0)
@@ -310,12 +340,18 @@ static int run(struct cluster *c, struct inherited *inherited, const char *kubec
         c->members[i].port_base = base;
     c->inherited = inherited;
     rv = make_files(c, reterr);
+    if (rv == 0 && from != NULL)
+        rv = copy_restore(from, c, reterr);
     if (rv == 0)
         rv = start(c, false, inherited, reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
+    if (rv == 0 && from != NULL)
+        rv = copy_list_nodes(c, reterr);
     if (rv == 0)
         rv = start(c, true, inherited, reterr);
+    if (rv == 0 && c->simulated > 0)
+        rv = simulated_nodes_await(c, reterr);
     if (rv == 0)
         rv = link_make(kubeconfig, c->directory, reterr);
     if (rv == 0) {
@@ -331,9 +367,11 @@ static int run(struct cluster *c, struct inherited *inherited, const char *kubec
     return rv;
 }
 
-int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
+int ephemeral_up(struct cluster *c, const struct ephemeral_options *o, struct err *reterr)
 {
-    struct inherited inherited = {.parent_pid = (int)getpid()};
+    const char *kubeconfig = o->kubeconfig;
+    struct source source = {0};
+    struct inherited inherited = {.parent_pid = (int)getpid(), .beside = o->beside};
     char link[4096 + 600];
     int parent = -1, rv = watch_parent(&parent, reterr);
     if (kubeconfig != NULL) { /* made absolute, because it may be removed from another directory */
@@ -345,12 +383,17 @@ int ephemeral_up(struct cluster *c, const char *kubeconfig, struct err *reterr)
     sweep(choose_base());
     if (rv == 0)
         rv = link_check(kubeconfig, reterr);
+    if (rv == 0 && o->from != NULL)
+        rv = source_open(o->from, &source, reterr);
     if (rv == 0)
         rv = directory_lock(c, &inherited.lock, reterr);
-    if (rv < 0)
+    if (rv < 0) {
+        source_close(&source);
         return rv;
+    }
     const pid_t janitor = janitor_start(c, kubeconfig);
-    rv = run(c, &inherited, kubeconfig, parent, reterr);
+    rv = run(c, &inherited, o->from != NULL ? &source : NULL, kubeconfig, parent, reterr);
+    source_close(&source);
     (void)close(inherited.lock);
     if (janitor > 0)
         (void)waitpid(janitor, NULL, 0);

@@ -1,5 +1,6 @@
 /* keelson down, start, stop and kill: they delete a cluster, or start and stop its members. */
 #include "common/base.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/leave.h"
 #include "tools/keelson/membership/retirement.h"
@@ -27,7 +28,7 @@ static size_t volumes_count(const struct cluster *c)
     DIR *directory = c->installed ? opendir(path) : NULL;
     size_t count = 0;
     for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
-        count += strcmp(e->d_name, ".") != 0 && strcmp(e->d_name, "..") != 0;
+        count += e->d_name[0] != '.'; /* the data of deleted volumes is in a hidden directory */
     if (directory != NULL)
         (void)closedir(directory);
     mem_free(path);
@@ -162,6 +163,7 @@ int keelson_down(struct keelson_args a)
     if (c.units)
         sandboxes_uninstall();
     const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
+    archive_leave(&c, c.installed && break_quorum);
     files_remove(&c, volumes > 0);
     units_unlink(&c);
     char *backups = mem_printf("%s/backups", c.directory);

@@ -7,6 +7,7 @@
 #include "common/base.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/backup/handover.h"
+#include "tools/keelson/backup/source.h"
 #include "tools/keelson/membership/epoch.h"
 #include "tools/keelson/install/install.h"
 #include "tools/keelson/install/ranges.h"
@@ -35,57 +36,24 @@
 struct restoring {
     enum trial_wish wish;
     struct install_options install;
-    const char *file;
-    struct archive archive;
+    struct source_options given;
+    struct source source;
     struct cluster *c;
     char *store, *half; /* the data directory, and its temporary name during the restore */
 };
 
 /* --- the store --- */
 
-static int unpack(struct restoring *r, const char *path, struct err *reterr)
-{
-    struct buf block = {0};
-    FILE *f = fopen(path, "we");
-    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
-    while (rv == 0 && !r->archive.ended) {
-        buf_reset(&block);
-        rv = archive_take(&r->archive, &block, reterr);
-        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
-            rv = err_set_errno(reterr, errno, "write %s", path);
-    }
-    if (f != NULL && fclose(f) != 0 && rv == 0)
-        rv = err_set_errno(reterr, errno, "write %s", path);
-    buf_release(&block);
-    return rv;
-}
-
 static int restore_store(struct restoring *r, struct err *reterr)
 {
-    const struct member *m = &r->c->members[0];
-    char peer[80], client[80];
-    ip_host_port(slice_str(m->address), 2380, peer, sizeof peer);
-    ip_host_port(slice_str(m->address), 2379, client, sizeof client);
-    char *snapshot = mem_printf("%s/data/snapshot", r->c->directory), *rsctl = mem_printf("%s/rsctl", r->c->programs),
-         *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client),
-         *data = mem_printf("%s/data/%s", r->c->directory, m->name);
+    char *data = mem_printf("%s/data/%s", r->c->directory, r->c->members[0].name);
     install_clear_rsctl_env();
     directory_remove(r->half); /* left by an interrupted restore */
-    int rv = unpack(r, snapshot, reterr);
+    int rv = directory_make(data, 0755, reterr);
     if (rv == 0)
-        rv = directory_make(data, 0755, reterr);
-    if (rv == 0)
-        rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", r->half, "--member-id", m->store_id,
-                      "--cluster-id", r->c->id, "--members", members, "--clients", clients, NULL);
-    (void)unlink(snapshot);
-    if (rv == 0)
-        rv = file_rename(r->half, r->store, reterr);
-    mem_free(snapshot);
-    mem_free(rsctl);
-    mem_free(members);
-    mem_free(clients);
+        rv = source_restore(&r->source, r->c, r->half, reterr);
     mem_free(data);
-    return rv;
+    return rv == 0 ? file_rename(r->half, r->store, reterr) : rv;
 }
 
 /* --- the host --- */
@@ -94,18 +62,21 @@ static int restore_store(struct restoring *r, struct err *reterr)
 static int record_command(const struct restoring *r, struct err *reterr)
 {
     struct buf arguments = {0};
-    char key[ARCHIVE_KEY_TEXT], *file = realpath(r->file, NULL);
-    archive_key_print(r->archive.key, key);
+    char key[SEALED_KEY_TEXT];
+    sealed_key_print(r->source.file.key, key);
     buf_append_str(&arguments, "snapshot restore");
-    unfinished_append(&arguments, file != NULL ? file : r->file);
+    unfinished_append(&arguments, r->source.path);
     buf_printf(&arguments, " --key %s/backup.key", r->c->directory);
+    if (r->source.archive != NULL) {
+        buf_printf(&arguments, " --at %lld --archive", (long long)r->source.revision);
+        unfinished_append(&arguments, r->source.archive);
+    }
     if (r->wish != TRIAL_IF_ALIVE)
         unfinished_append(&arguments, r->wish == TRIAL_ALWAYS ? "--trial" : "--take-over");
     int rv = backup_key_keep(r->c, key, reterr);
     if (rv == 0)
         rv = unfinished_begin(r->c, arguments.data, reterr);
     buf_release(&arguments);
-    free(file);
     return rv;
 }
 
@@ -126,26 +97,20 @@ static int make_master(struct restoring *r, const struct json *all, struct err *
     return rv == 0 ? files_make(c, reterr) : rv;
 }
 
-/* Reads the backup's first block, the JSON of backup/handover.h. */
-static int open_backup(struct restoring *r, struct json_doc *d, struct json **ret, struct err *reterr)
-{
-    struct buf text = {0};
-    int rv = archive_open(&r->archive, r->file, reterr);
-    if (rv == 0)
-        rv = archive_take(&r->archive, &text, reterr);
-    if (rv == 0)
-        rv = json_parse(d, buf_slice(&text), ret, reterr);
-    buf_release(&text);
-    return rv;
-}
-
 /* The nonce after the first block is random for each backup. */
-static struct slice source_of(const struct restoring *r) { return slice_of(r->archive.nonce, sizeof r->archive.nonce); }
+static void print_source(const struct restoring *r, struct buf *out)
+{
+    buf_append(out, r->source.file.nonce, sizeof r->source.file.nonce);
+    if (r->source.revision != 0)
+        buf_append_int(out, r->source.revision);
+}
 
 static int check_resumption(const struct restoring *r, struct err *reterr)
 {
-    struct buf source = {0};
-    const bool differs = state_read(r->c, SOURCE_FILE, &source) && !slice_equal(buf_slice(&source), source_of(r));
+    struct buf former = {0}, source = {0};
+    print_source(r, &source);
+    const bool differs = state_read(r->c, SOURCE_FILE, &former) && !slice_equal(buf_slice(&former), buf_slice(&source));
+    buf_release(&former);
     buf_release(&source);
     if (differs)
         return err_set(reterr, ERR_EXISTS,
@@ -172,8 +137,11 @@ static int put_in_place(struct restoring *r, const struct json *all, bool is_new
     if (rv != 0 || has_store)
         return rv;
     rv = make_master(r, all, reterr);
+    struct buf source = {0};
+    print_source(r, &source);
     if (rv == 0)
-        rv = state_write(c, SOURCE_FILE, source_of(r), reterr);
+        rv = state_write(c, SOURCE_FILE, buf_slice(&source), reterr);
+    buf_release(&source);
     if (rv != 0)
         return rv;
     (void)printf("restoring the store\n");
@@ -183,9 +151,8 @@ static int put_in_place(struct restoring *r, const struct json *all, bool is_new
 static int restore(struct restoring *r, struct err *reterr)
 {
     struct cluster *c = r->c;
-    struct json_doc *d = json_doc_new();
-    struct json *all;
-    int rv = open_backup(r, d, &all, reterr);
+    int rv = source_open(&r->given, &r->source, reterr);
+    const struct json *all = r->source.handover;
     if (rv == 0)
         rv = install_begin(&r->install, c, reterr);
     if (rv == 1 && !unfinished_is(c, "snapshot") &&
@@ -198,35 +165,15 @@ static int restore(struct restoring *r, struct err *reterr)
         rv = install_start_alone(c, reterr);
     if (rv == 0)
         rv = trial_decide(c, all, r->wish, reterr);
-    json_doc_free(d);
     return rv;
 }
 
 /* --- the command --- */
 
-/* `text` is the key itself, or a file that contains it. */
-static int take_key(const char *text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+static int run_restore(struct restoring *r, struct err *reterr)
 {
-    struct buf file = {0};
-    if (archive_key_parse(slice_str(text), ret, NULL) == 0)
-        return 0;
-    /* A mistyped key must not be printed as the name of a file. */
-    const bool is_name = strpbrk(text, "/.") != NULL ||
-                         (strlen(text) < ARCHIVE_KEY_SIZE && text[strspn(text, "0123456789abcdefABCDEF")] != '\0');
-    int rv = is_name || access(text, F_OK) == 0 ? text_file_read(text, &file, reterr) : 0;
-    if (rv == 0)
-        rv = archive_key_parse(buf_slice(&file), ret, reterr);
-    buf_release(&file);
-    return rv == 0 ? 0 : err_wrap(reterr, rv, "--key");
-}
-
-static int run_restore(struct restoring *r, const char *key, struct err *reterr)
-{
-    struct archive *a = &r->archive;
-    int rv = take_key(key, a->key, reterr);
-    if (rv == 0)
-        rv = restore(r, reterr);
-    archive_close(a);
+    int rv = restore(r, reterr);
+    source_close(&r->source);
     mem_free(r->store);
     mem_free(r->half);
     if (rv == 0)
@@ -248,7 +195,7 @@ static int verify_store(struct restoring *r, struct buf *status, struct err *ret
     char *snapshot = mem_printf("%s/snapshot", directory), *rsctl = mem_printf("%s/rsctl", r->c->programs);
     install_clear_rsctl_env();
     if (rv == 0)
-        rv = unpack(r, snapshot, reterr);
+        rv = source_unpack(&r->source, snapshot, reterr);
     if (rv == 0)
         rv = host_output(status, reterr, rsctl, "snapshot", "verify", snapshot, "-w", "json", NULL);
     if (made)
@@ -271,27 +218,28 @@ static int print_needed_files(const struct json *all, struct cluster *c, struct 
     return rv;
 }
 
-static int run_verify(struct restoring *r, const char *key, struct err *reterr)
+static int run_verify(struct restoring *r, struct err *reterr)
 {
     struct json_doc *d = json_doc_new();
-    struct json *all, *status;
+    struct json *status;
     struct buf text = {0};
     char *own_key = mem_printf("%s/backup.key", r->install.directory);
-    int rv = key != NULL || access(own_key, R_OK) == 0
-                 ? take_key(key == NULL ? own_key : key, r->archive.key, reterr)
+    int rv = r->given.key != NULL || access(own_key, R_OK) == 0
+                 ? 0
                  : err_set(reterr, ERR_BAD_REQUEST, "cannot read %s: give the backup key with --key", own_key);
+    r->given.key = r->given.key != NULL ? r->given.key : own_key;
     if (rv == 0)
-        rv = open_backup(r, d, &all, reterr);
+        rv = source_open(&r->given, &r->source, reterr);
     if (rv == 0)
         rv = verify_store(r, &text, reterr);
     if (rv == 0)
         rv = json_parse(d, buf_slice(&text), &status, reterr);
     if (rv == 0)
-        (void)printf("%s is intact: %lld keys at revision %lld\n", r->file,
+        (void)printf("%s is intact: %lld keys at revision %lld\n", r->given.backup,
                      (long long)json_int_at(status, "totalKey", 0), (long long)json_int_at(status, "revision", 0));
     if (rv == 0)
-        rv = print_needed_files(all, r->c, reterr);
-    archive_close(&r->archive);
+        rv = print_needed_files(r->source.handover, r->c, reterr);
+    source_close(&r->source);
     mem_free(own_key);
     buf_release(&text);
     json_doc_free(d);
@@ -384,14 +332,15 @@ int keelson_snapshot(struct keelson_args a)
 {
     struct cluster c = {0};
     struct restoring r = {.install = {.directory = KEELSON_STATE_DIR, .master = true}, .c = &c};
-    const char *key = NULL;
     bool trial = false, take_over = false;
     const struct flag flags[] = {
         {.name = "key",
          .type = FLAG_TEXT,
-         .target = &key,
+         .target = &r.given.key,
          .help = "restore, verify: the backup key that keelson init printed, or a file that contains it; verify "
                  "defaults to this host's key"},
+        {.name = "at", .type = FLAG_TEXT, .target = &r.given.at, .help = "restore, verify: " SOURCE_AT_HELP},
+        {.name = "archive", .type = FLAG_TEXT, .target = &r.given.archive, .help = SOURCE_ARCHIVE_HELP},
         {.name = "address",
          .type = FLAG_TEXT,
          .target = &r.install.address,
@@ -420,20 +369,23 @@ int keelson_snapshot(struct keelson_args a)
         return complain(&err) + 1;
     const size_t count = result.argument_count;
     const char *verb = count > 0 ? result.arguments[0] : "";
-    r.file = count == 2 ? result.arguments[1] : NULL;
+    r.given.backup = count == 2 ? result.arguments[1] : NULL;
     flags_release(&result);
     if (trial + take_over > (strcmp(verb, "restore") == 0 ? 1 : 0))
+        return complain_usage(KEELSON_SNAPSHOT_USAGE);
+    const char *key = r.given.key;
+    if ((r.given.at != NULL || r.given.archive != NULL) && (count != 2 || strcmp(verb, "save") == 0))
         return complain_usage(KEELSON_SNAPSHOT_USAGE);
     r.wish = trial ? TRIAL_ALWAYS : take_over ? TRIAL_NEVER : TRIAL_IF_ALIVE;
     int rv;
     if (strcmp(verb, "save") == 0 && count == 2 && key == NULL)
-        rv = run_save(r.install.directory, r.file, &c, &err);
+        rv = run_save(r.install.directory, r.given.backup, &c, &err);
     else if (strcmp(verb, "list") == 0 && count == 1 && key == NULL)
         rv = run_list(r.install.directory, &c, &err);
     else if (strcmp(verb, "verify") == 0 && count == 2)
-        rv = run_verify(&r, key, &err);
+        rv = run_verify(&r, &err);
     else if (strcmp(verb, "restore") == 0 && count == 2 && key != NULL)
-        rv = run_restore(&r, key, &err);
+        rv = run_restore(&r, &err);
     else if (take_over && count == 1 && key == NULL)
         rv = run_take_over(r.install.directory, &c, &err);
     else

@@ -1,6 +1,7 @@
 /* keelson status: prints this machine's processes and the cluster's state, as text or JSON. On an installed master it
  * also judges the whole cluster (health/verdict.h). */
 #include "common/base.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/install/install.h"
@@ -304,6 +305,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                      api->facts.api.message);
     if (c->installed && api->api != NULL)
         backup_describe(c, api->facts.backups, &api->facts.masters, &idle);
+    (void)archive_describe(c, "  ", &idle); /* its gaps are in the text */
     certificates_print(c, &idle);
     if (idle.size > 0)
         (void)printf("%s", idle.data);

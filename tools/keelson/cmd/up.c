@@ -14,6 +14,7 @@
 
 #include "common/process/flags.h"
 #include "common/mem.h"
+#include "tools/keelson/backup/source.h"
 #include "tools/keelson/pki/certificates.h"
 #include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/uplink.h"
@@ -195,22 +196,36 @@ int keelson_up(struct keelson_args a)
 {
     const char *directory = NULL, *roles = "", *arguments = "", *api_arguments = "", *ingress_arguments = "",
                *kubeconfig = NULL;
+    struct source_options from = {0};
     int64_t masters = NOT_GIVEN, nodes = NOT_GIVEN;
     bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
          ipv6 = false;
     const struct flag flags[] = {
         {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3"},
-        {.name = "nodes", .type = FLAG_INT, .target = &nodes, .help = "number of nodes; default: 2"},
+        {.name = "nodes",
+         .type = FLAG_INT,
+         .target = &nodes,
+         .help = "number of nodes; default: 2; with --ephemeral they are simulated, and the default is 0"},
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster; default: .cluster"},
         {.name = "ephemeral",
          .type = FLAG_BOOL,
          .target = &ephemeral,
-         .help = "run one master without nodes in memory, for tests; the command stays in the foreground, and the "
+         .help = "run one master in memory, for tests; the command stays in the foreground, and the "
                  "cluster is deleted when it exits"},
         {.name = "kubeconfig",
          .type = FLAG_TEXT,
          .target = &kubeconfig,
          .help = "with --ephemeral: path of a link to the kubeconfig, created when the cluster is ready"},
+        {.name = "from",
+         .type = FLAG_TEXT,
+         .target = &from.backup,
+         .help = "with --ephemeral: start a copy of this backup, which contacts nothing of the original"},
+        {.name = "key",
+         .type = FLAG_TEXT,
+         .target = &from.key,
+         .help = "with --from: the backup key, or a file that contains it"},
+        {.name = "at", .type = FLAG_TEXT, .target = &from.at, .help = "with --from: " SOURCE_AT_HELP},
+        {.name = "archive", .type = FLAG_TEXT, .target = &from.archive, .help = SOURCE_ARCHIVE_HELP},
         {.name = "keep",
          .type = FLAG_BOOL,
          .target = &kept,
@@ -264,13 +279,21 @@ int keelson_up(struct keelson_args a)
     bool stray = result.argument_count > 0;
     flags_release(&result);
     if (ephemeral && (directory != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
-                      ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1) ||
-                      (nodes != NOT_GIVEN && nodes != 0))) {
+                      ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1))) {
         (void)fprintf(
-            stderr, "keelson: an ephemeral cluster has one master, no nodes and a temporary directory: omit --masters, "
-                    "--nodes, --load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
+            stderr,
+            "keelson: an ephemeral cluster has one master, no real nodes and a temporary directory: omit --masters, "
+            "--load-balancer, --static-masters, --dual-stack, --ipv6, --ingress and --dir\n");
         return 2;
     }
+    if (from.backup == NULL ? from.key != NULL || from.at != NULL || from.archive != NULL
+                            : !ephemeral || from.key == NULL)
+        return complain_usage(KEELSON_EPHEMERAL_USAGE);
+    if (ephemeral && nodes != NOT_GIVEN && (nodes < 0 || nodes > KEELSON_SIMULATED_MAX)) {
+        (void)fprintf(stderr, "keelson: an ephemeral cluster has 0 to %d --nodes\n", KEELSON_SIMULATED_MAX);
+        return 2;
+    }
+    c.simulated = ephemeral && nodes != NOT_GIVEN ? (unsigned)nodes : 0;
     if (!ephemeral && kubeconfig != NULL) {
         (void)fprintf(stderr,
                       "keelson: --kubeconfig requires --ephemeral; other clusters have admin.kubeconfig in --dir\n");
@@ -301,7 +324,12 @@ int keelson_up(struct keelson_args a)
     (void)snprintf(c.store_arguments, sizeof c.store_arguments, "%s", arguments);
     (void)snprintf(c.apiserver_arguments, sizeof c.apiserver_arguments, "%s", api_arguments);
     if (ephemeral)
-        return ephemeral_up(&c, kubeconfig, &err) < 0 ? complain(&err) : 0;
+        return ephemeral_up(
+                   &c,
+                   &(struct ephemeral_options){.kubeconfig = kubeconfig, .from = from.backup != NULL ? &from : NULL},
+                   &err) < 0
+                   ? complain(&err)
+                   : 0;
     int rv = directory_prepare(directory == NULL ? ".cluster" : directory, &c, &err);
     if (rv == 0)
         rv = cluster_lock(c.directory, &err);

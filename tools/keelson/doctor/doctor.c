@@ -24,6 +24,7 @@
 #include "common/mem.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/cluster/distribution.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/upgrade/trial.h"
@@ -433,6 +434,17 @@ static void pods(struct doctor *d)
     json_doc_free(doc);
 }
 
+/* A gap is no problem with a remedy: it stays until it expires. */
+static void archive(struct doctor *d)
+{
+    struct buf text = {0};
+    if (archive_describe(d->c, "    ", &text) > 0)
+        buf_append_str(&text, "    keelson logs keeper names the cause of a gap, and another master may not have it\n");
+    if (text.size > 0)
+        (void)printf("note: %s", text.data);
+    buf_release(&text);
+}
+
 static const struct {
     void (*run)(struct doctor *d);
     enum doctor_scope scope;
@@ -444,7 +456,7 @@ static const struct {
     {processes, DOCTOR_ALL},        {master_routes, DOCTOR_ALL}, {virtual_address, DOCTOR_ALL},
     {cluster, DOCTOR_CLUSTER},      {pod_networks, DOCTOR_ALL},  {server_certificates, DOCTOR_ALL},
     {damaged_objects, DOCTOR_ALL},  {pods, DOCTOR_ALL},          {doctor_parts, DOCTOR_ALL},
-    {doctor_release, DOCTOR_ALL},
+    {doctor_release, DOCTOR_ALL},   {archive, DOCTOR_ALL},
 };
 
 unsigned doctor_run(const struct cluster *c)

@@ -30,7 +30,7 @@ static int decrypt(const struct cluster *c, struct slice sealed, struct json_doc
                    struct err *reterr)
 {
     struct buf text = {0};
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     int rv = backup_key_bytes(c, key, reterr);
     if (rv == 0 && !rotation_decrypt(slice_of(key, sizeof key), sealed, &text))
         rv = err_set(reterr, ERR_CORRUPT,
@@ -62,7 +62,7 @@ int cluster_settings_publish(struct api *a, const struct cluster *c, struct err 
     struct json_doc *d = json_doc_new();
     struct json *all = json_new_object(d);
     struct buf text = {0}, sealed = {0};
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     shared_settings_print(c, d, all);
     json_print(all, &text);
     int rv = backup_key_bytes(c, key, reterr);

@@ -120,7 +120,7 @@ int install_print_join(struct api *a, const struct cluster *c, bool master, unsi
 int install_finish(struct cluster *c, struct err *reterr)
 {
     const bool first = !c->exists;
-    char key[ARCHIVE_KEY_TEXT];
+    char key[SEALED_KEY_TEXT];
     struct tls *tls;
     struct api *a = cluster_admin(c, &tls, reterr);
     int rv = a == NULL ? ERR_TLS : publish(a, c, reterr);

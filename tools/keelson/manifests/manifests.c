@@ -54,7 +54,7 @@ struct pass {
     struct map declared; /* ID → struct declared, in the order of the files */
     struct json *others; /* for each other master's name, its report.objects */
     struct objects objects;
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     int64_t now_s;
     bool is_full, leaves_work;
 };

@@ -6,8 +6,14 @@
 #include <stdio.h>
 #include <time.h>
 
+#include "common/hex.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
+
+bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
+{
+    return hex_is_lower(text) && hex_parse(text, ret, size);
+}
 
 static int key_read(const struct cluster *c, struct buf *out, struct err *reterr)
 {
@@ -48,25 +54,25 @@ int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr
     return rv;
 }
 
-int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT], struct err *reterr)
+int backup_key_make(const struct cluster *c, char ret[SEALED_KEY_TEXT], struct err *reterr)
 {
     struct buf old = {0};
-    uint8_t bytes[ARCHIVE_KEY_SIZE];
+    uint8_t bytes[SEALED_KEY_SIZE];
     int rv = 0;
-    if (key_read(c, &old, NULL) == 0 && archive_key_parse(buf_slice(&old), bytes, NULL) == 0)
-        (void)snprintf(ret, ARCHIVE_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may still need it */
-    else if ((rv = archive_key_make(ret, reterr)) == 0)
+    if (key_read(c, &old, NULL) == 0 && sealed_key_parse(buf_slice(&old), bytes, NULL) == 0)
+        (void)snprintf(ret, SEALED_KEY_TEXT, "%s", old.data); /* backups of an earlier cluster may still need it */
+    else if ((rv = sealed_key_make(ret, reterr)) == 0)
         rv = backup_key_keep(c, ret, reterr);
     buf_release(&old);
     return rv;
 }
 
-int backup_key_bytes(const struct cluster *c, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr)
+int backup_key_bytes(const struct cluster *c, uint8_t ret[SEALED_KEY_SIZE], struct err *reterr)
 {
     struct buf text = {0};
     int rv = key_read(c, &text, reterr);
     if (rv == 0)
-        rv = archive_key_parse(buf_slice(&text), ret, reterr);
+        rv = sealed_key_parse(buf_slice(&text), ret, reterr);
     buf_release(&text);
     return rv;
 }
@@ -82,7 +88,7 @@ int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *a
 
 int backup_key_take(const struct json *all, const struct cluster *c, struct err *reterr)
 {
-    char key[ARCHIVE_KEY_TEXT];
+    char key[SEALED_KEY_TEXT];
     (void)snprintf(key, sizeof key, "%.*s", SLICE_ARGS(json_string_at(all, "backupKey")));
     return backup_key_keep(c, key, reterr);
 }

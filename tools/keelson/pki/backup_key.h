@@ -3,26 +3,17 @@
 #define TOOLS_KEELSON_PKI_BACKUP_KEY_H
 
 #include "common/base.h"
+#include "common/crypto/sealed_file.h"
 #include "common/encoding/json.h"
 #include "tools/keelson/settings/plan.h"
 
-#define ARCHIVE_KEY_SIZE 32
-#define ARCHIVE_KEY_TEXT (2 * ARCHIVE_KEY_SIZE + 1) /* hexadecimal */
-
-/* --- archive_key.c: the text form --- */
-/* False unless `text` is exactly `size` bytes in lower-case hexadecimal. Join tokens use it too. */
+/* False unless `text` is exactly `size` bytes in lower-case hexadecimal, as in join tokens. */
 bool key_from_hex(struct slice text, uint8_t *ret, size_t size);
-int archive_key_make(char ret[ARCHIVE_KEY_TEXT], struct err *reterr);
-void archive_key_print(const uint8_t key[ARCHIVE_KEY_SIZE], char ret[ARCHIVE_KEY_TEXT]);
-/* ERR_BAD_REQUEST: the text is not a key. */
-int archive_key_parse(struct slice text, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr);
 
-/* --- backup_key.c: the file --- */
 /* The key is backup.key in the host's directory. Every master has it, and no backup contains it. */
-int backup_key_make(const struct cluster *c, char ret[ARCHIVE_KEY_TEXT],
-                    struct err *reterr); /* keeps an existing key */
+int backup_key_make(const struct cluster *c, char ret[SEALED_KEY_TEXT], struct err *reterr); /* keeps an existing key */
 int backup_key_keep(const struct cluster *c, const char *key, struct err *reterr);
-int backup_key_bytes(const struct cluster *c, uint8_t ret[ARCHIVE_KEY_SIZE], struct err *reterr);
+int backup_key_bytes(const struct cluster *c, uint8_t ret[SEALED_KEY_SIZE], struct err *reterr);
 int backup_key_print(const struct cluster *c, struct json_doc *d, struct json *all, struct err *reterr);
 int backup_key_take(const struct json *all, const struct cluster *c, struct err *reterr);
 

@@ -93,7 +93,7 @@ int rotation_seal(const struct cluster *c, struct json_doc *d, struct json *all,
 {
     struct buf text = {0}, sealed = {0};
     struct json *store = json_ensure_object(d, all, "store-ca");
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     char shared[TLS_SHA256_TEXT];
     int rv = shared_key(c, shared, reterr);
     if (rv == 0)
@@ -113,7 +113,7 @@ int rotation_open(const struct cluster *c, struct slice base64, struct json_doc 
                   struct err *reterr)
 {
     struct buf text = {0};
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     int rv = backup_key_bytes(c, key, reterr);
     if (rv == 0 && !rotation_decrypt(slice_of((const char *)key, sizeof key), base64, &text))
         rv = err_set(reterr, ERR_CORRUPT,

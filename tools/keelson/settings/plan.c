@@ -243,6 +243,11 @@ void plan_store_address(const struct member *m, char *text, size_t size)
     host_port(m->address, port_of(m, PORT_CLIENT), text, size);
 }
 
+void plan_peer_address(const struct member *m, char *text, size_t size)
+{
+    host_port(m->address, port_of(m, PORT_PEER), text, size);
+}
+
 void plan_api_address(const struct member *m, char *text, size_t size)
 {
     host_port(m->address, port_of(m, PORT_API), text, size);
@@ -490,6 +495,8 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
         arg(p, "--shutdown-delay-duration"); /* two health checks of every host's load balancer */
         arg(p, "500ms");
     }
+    if (c->is_copy) /* no webhook could be reached, and most would refuse every write */
+        arg(p, "--disable-admission-plugins=MutatingAdmissionWebhook,ValidatingAdmissionWebhook");
     struct buf generated = {0};
     plan_encryption_arguments(c, &generated);
     plan_audit_arguments(c, &generated);
@@ -498,7 +505,7 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     extra_arguments(p, m, c->apiserver_arguments);
     proxy_variables(p, c);
     /* These are no flags, because an older release would not start with them after a rollback. */
-    ASSERT(p->variable_count + 5 <= KEELSON_VARIABLES_MAX);
+    ASSERT(p->variable_count + 8 <= KEELSON_VARIABLES_MAX);
     p->variables[p->variable_count++] =
         mem_printf("KEELSON_COMPONENT_METRICS=store=127.0.0.1:%u,controllers=127.0.0.1:%u,scheduler=127.0.0.1:%u",
                    port_of(m, PORT_STORE_HTTP), port_of(m, PORT_CONTROLLERS), port_of(m, PORT_SCHEDULER));
@@ -507,6 +514,10 @@ static void plan_apiserver(const struct cluster *c, const struct member *m, stru
     p->variables[p->variable_count++] = mem_strdup("KEELSON_REQUESTHEADER_UID_HEADERS=X-Remote-Uid");
     if (!c->installed) /* all members share this machine's cores */
         p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_PROCESSES=1");
+    p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_DIR=" KEELSON_ARCHIVE_DIR, c->directory);
+    p->variables[p->variable_count++] = mem_printf("KEELSON_ARCHIVE_KEY_FILE=" KEELSON_ARCHIVE_KEY_FILE, c->directory);
+    if (c->is_copy)
+        p->variables[p->variable_count++] = mem_strdup("KEELSON_APISERVER_ISOLATED=true");
     if (c->strict_rules)
         p->variables[p->variable_count++] = mem_strdup("KEELSON_STRICT_RULES=true");
 }
@@ -716,6 +727,18 @@ static void plan_dns_relay(const struct member *m, struct process_plan *p)
     arg(p, "--port=%d", KEELSON_DNS_RELAY_PORT);
 }
 
+static void plan_simulated_nodes(const struct cluster *c, struct process_plan *p)
+{
+    arg(p, "--hollow=%u", c->simulated);
+    arg(p, "--name=" KEELSON_SIMULATED_PREFIX);
+    if (c->is_copy)
+        arg(p, "--adopt=%s/" KEELSON_ADOPTED_FILE, c->directory);
+    flag_apiservers(p, c);
+    flag_file(p, "ca", c, "ca.crt");
+    flag_identity(p, c, "admin");
+    flag_address(p, "listen-http", "127.0.0.1", 0);
+}
+
 static struct process_plan *begin(const struct cluster *c, struct process_plan *all, size_t *count, const char *name,
                                   const char *program)
 {
@@ -782,6 +805,8 @@ size_t plan_processes(const struct cluster *c, const struct member *m, struct pr
         plan_raftstore(c, m, begin(c, ret, &n, "raftstore", "raftstore"));
     } else {
         n = plan_master(c, m, ret);
+        if (c->simulated > 0 || c->is_copy)
+            plan_simulated_nodes(c, begin(c, ret, &n, "simulator", "nodeagent"));
         if (plan_routes_only(c))
             plan_master_netproxy(c, m, begin(c, ret, &n, "netproxy", "netproxy"));
     }
@@ -829,6 +854,8 @@ void plan_rsctl_env(const struct cluster *c, struct buf *out)
                "\nexport RSCTL_CACERT='%s/pki/store-ca.crt'\nexport RSCTL_CERT='%s/pki/store-client.crt'\n"
                "export RSCTL_KEY='%s/pki/store-client.key'\n",
                c->directory, c->directory, c->directory);
+    buf_printf(out, "export RSCTL_ARCHIVE='" KEELSON_ARCHIVE_DIR "'\nexport RSCTL_BACKUP_KEY='%s/backup.key'\n",
+               c->directory, c->directory);
     buf_printf(out, "case \":$PATH:\" in *':%s:'*) ;; *) export PATH=\"$PATH\":'%s' ;; esac\n", c->programs,
                c->programs);
 }

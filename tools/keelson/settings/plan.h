@@ -14,7 +14,7 @@
 #define KEELSON_MEMBERS_MAX (KEELSON_MASTERS_MAX + KEELSON_NODES_MAX + 1)
 #define KEELSON_PROCESSES_MAX 5 /* per member */
 #define KEELSON_ARGS_MAX 256
-#define KEELSON_VARIABLES_MAX 12
+#define KEELSON_VARIABLES_MAX 16
 #define KEELSON_PORTS 6 /* consecutive ports from port_base, of a master without its own address */
 
 enum member_kind { MEMBER_MASTER, MEMBER_NODE, MEMBER_BALANCE, MEMBER_WITNESS };
@@ -79,7 +79,11 @@ struct cluster {
     char mirrors[2048], insecure_registries[1024];
     char http_proxy[512], https_proxy[512], no_proxy[1024];
     char controllers_arguments[2048], scheduler_arguments[1024], nodeagent_arguments[4096], netproxy_arguments[1024];
-    bool trial; /* a restored copy beside an original that may be alive (upgrade/trial.h) */
+    char archive_keep[24], archive_every[24], archive_size[24];
+    bool archive_copy;  /* the backup command also gets the archive's files */
+    bool is_copy;       /* an ephemeral copy of another cluster, which it must not contact; not stored */
+    unsigned simulated; /* the number of simulated nodes that an ephemeral cluster adds; not stored */
+    bool trial;         /* a restored copy beside an original that may be alive (upgrade/trial.h) */
     bool strict_rules, encrypt_secrets, prune_manifests;
     bool disable_dns, disable_service_proxy, disable_network_policy, node_load_balancer;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
@@ -93,6 +97,11 @@ struct cluster {
 #define KEELSON_ENCRYPTION_FILE "%s/pki/encryption.json"
 #define KEELSON_AUDIT_POLICY_FILE "%s/data/audit-policy.json"
 #define KEELSON_REGISTRIES_FILE "%s/data/registries.conf"
+#define KEELSON_ARCHIVE_DIR "%s/backups/archive"
+#define KEELSON_ARCHIVE_KEY_FILE "%s/pki/archive.key" /* the API servers' key for it */
+#define KEELSON_ADOPTED_FILE "data/nodes"             /* the names of a copy's Nodes, which are simulated */
+#define KEELSON_SIMULATED_PREFIX "simulated"
+#define KEELSON_SIMULATED_MAX 5000
 #define KEELSON_INGRESS_LABEL "keelson.io/ingress" /* on Nodes whose hosts run an ingress controller */
 #define KEELSON_MASTER_ROLE                                                                                            \
     "node-role.kubernetes.io/control-plane" /* label and taint of masters that run as static pods */
@@ -164,6 +173,7 @@ void plan_endpoint(const struct cluster *c, char *text, size_t size); /* "host:p
 void plan_public_endpoint(const struct cluster *c, char *text,
                           size_t size);                                   /* "host:port" of the API for other hosts */
 void plan_store_address(const struct member *m, char *text, size_t size); /* client address of a master's store */
+void plan_peer_address(const struct member *m, char *text, size_t size);  /* its address for other members */
 void plan_api_address(const struct member *m, char *text, size_t size);   /* address of a master's apiserver */
 /* The plain listener of a process without a flag for it, or "". It is passed as HEALTH_ADDRESS_VARIABLE, because after a
  * rollback this release's supervisor starts older programs, which would refuse a flag. The systemd units repeat it. */

@@ -8,6 +8,7 @@
 #include "common/duration.h"
 #include "common/kube/names.h"
 #include "common/kube/node_labels.h"
+#include "common/kube/quantity.h"
 #include "common/mem.h"
 
 #define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
@@ -158,6 +159,50 @@ static bool is_backup_time(struct slice text)
 static bool is_backup_command(struct slice text)
 {
     return text.size == 0 || memmem(text.data, text.size, "{}", 2) != NULL;
+}
+
+#define ARCHIVE_KEEP_DEFAULT "7d"
+#define ARCHIVE_EVERY_DEFAULT "30s"
+#define ARCHIVE_SIZE_DEFAULT "4Gi"
+
+static const char *or_default(const char *text, const char *fallback) { return text[0] == '\0' ? fallback : text; }
+
+static int64_t bytes_of(struct slice text)
+{
+    struct quantity q;
+    return quantity_parse(text, &q, NULL) == 0 ? quantity_value(q) : -1;
+}
+
+static bool is_archive_keep(struct slice text) { return text.size == 0 || is_backup_time(text); }
+
+static bool is_archive_every(struct slice text)
+{
+    return text.size == 0 || (seconds_of(text) >= 1 && seconds_of(text) <= 120);
+}
+
+static bool is_archive_size(struct slice text) { return text.size == 0 || bytes_of(text) >= 1024 * 1024; }
+
+static void archive_keep(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->archive_keep, ARCHIVE_KEEP_DEFAULT));
+}
+
+static void archive_every(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->archive_every, ARCHIVE_EVERY_DEFAULT));
+}
+
+static void archive_size(const struct cluster *c, struct buf *out)
+{
+    buf_append_str(out, or_default(c->archive_size, ARCHIVE_SIZE_DEFAULT));
+}
+
+struct archive_settings archive_settings_of(const struct cluster *c)
+{
+    return (struct archive_settings){
+        .keep_s = seconds_of(slice_str(or_default(c->archive_keep, ARCHIVE_KEEP_DEFAULT))),
+        .every_s = seconds_of(slice_str(or_default(c->archive_every, ARCHIVE_EVERY_DEFAULT))),
+        .bytes_max = (uint64_t)bytes_of(slice_str(or_default(c->archive_size, ARCHIVE_SIZE_DEFAULT)))};
 }
 
 /* The words of YAML 1.1. */
@@ -422,6 +467,34 @@ const struct setting settings[] = {
      .rule = "must contain {} for the file name, as in 'rclone copy {} remote:'",
      .help = "command that copies each backup off the host, such as 'rclone copy {} remote:'; {} is replaced by the "
              "file"},
+    {.key = "archive.keep",
+     .stored = "archiveKeep",
+     .roles = ON_MASTER,
+     FIELD(archive_keep),
+     .is_valid = is_archive_keep,
+     .effective = archive_keep,
+     .rule = "must be a duration from 10s to one year, such as 7d, or 0s"},
+    {.key = "archive.size",
+     .stored = "archiveSize",
+     .roles = ON_MASTER,
+     FIELD(archive_size),
+     .is_valid = is_archive_size,
+     .effective = archive_size,
+     .rule = "must be a quantity of at least 1Mi, such as 4Gi"},
+    {.key = "archive.every",
+     .stored = "archiveEvery",
+     .roles = ON_MASTER,
+     FIELD(archive_every),
+     .is_valid = is_archive_every,
+     .effective = archive_every,
+     .rule = "must be a duration from 1s to 2m"},
+    {.key = "archive.copy",
+     .stored = "installed.archiveCopy",
+     .type = SETTING_BOOL,
+     .roles = ON_MASTER,
+     FIELD(archive_copy),
+     .is_valid = is_bool,
+     .rule = "must be true or false"},
     {.key = "manifests.prune",
      .stored = "installed.pruneManifests",
      .type = SETTING_BOOL,

@@ -84,6 +84,14 @@ int setting_from_json(const struct setting *s, const struct json *value, struct 
 void shared_settings_print(const struct cluster *c, struct json_doc *d, struct json *object);
 int shared_settings_take(const struct json *object, struct cluster *c, struct err *reterr); /* ERR_CORRUPT */
 
+/* The effective settings of the archive. */
+struct archive_settings {
+    int64_t keep_s; /* 0: nothing is archived */
+    int64_t every_s;
+    uint64_t bytes_max;
+};
+struct archive_settings archive_settings_of(const struct cluster *c);
+
 bool audit_is_on(const struct cluster *c);
 struct slice mirror_location(struct slice url); /* without its scheme and final slash; empty if it is no HTTP URL */
 

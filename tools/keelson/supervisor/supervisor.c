@@ -21,6 +21,7 @@
 #include "common/mem.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_fd.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/health_port.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -206,8 +207,11 @@ static void look(struct timer *t)
         tasks_exited(s->tasks, pid, status);
     s->changed |= changes_take(s->changes);
     const bool files_changed = (s->changed & CHANGE_FILES) != 0 || s->file_is_wrong;
-    if (files_changed && broken_on_purpose(&s->c))
+    if (files_changed && broken_on_purpose(&s->c)) {
+        if (!s->c.installed) /* its only task is the archive, which heals nothing */
+            tasks_check(s->tasks, &s->c, s->changed, on_task_started, s);
         return;
+    }
     if (files_changed && !reload(s)) {
         uv_env_stop(s->uv);
         return;
@@ -226,7 +230,12 @@ static void print_wait(void *arg, struct buf *out)
     buf_printf(out, "%s/cluster.json is invalid: see keelson doctor", ((struct supervisor *)arg)->c.directory);
 }
 
-static void print_metrics(void *arg, struct buf *out) { tasks_print_metrics(((struct supervisor *)arg)->tasks, out); }
+static void print_metrics(void *arg, struct buf *out)
+{
+    const struct supervisor *s = arg;
+    tasks_print_metrics(s->tasks, out);
+    archive_print_metrics(&s->c, out);
+}
 
 void supervisor_run(const struct cluster *c)
 {

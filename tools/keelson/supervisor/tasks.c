@@ -14,6 +14,7 @@
 #include "tools/keelson/supervisor/changes.h"
 #include "tools/keelson/upgrade/reconfigure.h"
 #include "tools/keelson/balancer/address.h"
+#include "tools/keelson/backup/archive.h"
 #include "tools/keelson/backup/backup.h"
 #include "tools/keelson/install/identities.h"
 #include "tools/keelson/health/report.h"
@@ -41,6 +42,7 @@ static const struct task {
     bool if_retired;                                  /* it also runs on an obsolete or removed master */
     unsigned inputs;                                  /* a set of enum change; 0: it is never skipped */
     bool (*is_due_at_start)(const struct cluster *c); /* overrides due_s when the supervisor starts; may be NULL */
+    bool is_also_local;                               /* it also runs in a cluster of keelson up */
 } table[] = {
     {"standing", retirement_due_s, retirement_run, RETIREMENT_LOOK_S, true, .inputs = CHANGE_FILES | CHANGE_STORE},
     {"certificates", renewal_due_s, renewal_run, .if_retired = true},
@@ -51,6 +53,8 @@ static const struct task {
     {"older-nodes", permissions_due_s, permissions_follow_run, OLDER_NODES_S, .inputs = CHANGE_PERMISSIONS},
     {"backup", backup_due_s, backup_run, .inputs = CHANGE_FILES | CHANGE_STORE | CHANGE_BACKUPS,
      backup_is_due_at_start},
+    {"archive", archive_due_s, archive_run, .is_also_local = true},
+    {"archive-copy", archive_copy_due_s, archive_copy_run, .inputs = 0},
     {"settings", rollout_due_s, rollout_follow, .inputs = CHANGE_FILES | CHANGE_SETTINGS},
     {"undo", rollout_undo_due_s, rollout_undo_run, .inputs = 0},
     {"trial", trial_due_s, trial_run, .inputs = 0},
@@ -133,10 +137,10 @@ void tasks_check(struct tasks *all, const struct cluster *c, unsigned changed, v
                  void *arg)
 {
     notice_jump(all);
-    for (size_t i = 0; c->installed && i < ARRAY_LEN(table); i++) {
+    for (size_t i = 0; i < ARRAY_LEN(table); i++) {
         struct progress *p = &all->of[i];
         p->is_settled &= (changed & table[i].inputs) == 0;
-        if (p->pid != 0 || !is_due(c, &table[i], p))
+        if ((!c->installed && !table[i].is_also_local) || p->pid != 0 || !is_due(c, &table[i], p))
             continue;
         const pid_t pid = fork();
         if (pid == 0)

@@ -1,7 +1,7 @@
 /* See the header. */
 #include "common/base.h"
 
-#include "tools/rsctl/rsctl_changes.h"
+#include "common/kube/changes.h"
 
 #include "common/encoding/json.h"
 
@@ -33,7 +33,10 @@ static void put_change(struct changes *c, const struct json *old, const struct j
 {
     if (!c->json) {
         struct slice path = c->path.size > 0 ? buf_slice(&c->path) : SLICE("value");
-        buf_printf(c->out, "    %.*s: ", SLICE_ARGS(path));
+        buf_append_str(c->out, "    ");
+        for (size_t i = 0; i < path.size; i++) /* a key may hold a character that a terminal would obey */
+            buf_append_char(c->out, (uint8_t)path.data[i] < ' ' || path.data[i] == 0x7f ? '?' : path.data[i]);
+        buf_append_str(c->out, ": ");
         put_value(c, old);
         buf_append_str(c->out, " → ");
         put_value(c, new);

@@ -1,50 +1,52 @@
-/* A backup opens with its key, whole and as it was written, or not at all. */
+/* An encrypted file opens with its key, whole and as it was written, or not at all. */
 #include "tests/test.h"
 
-#include "tools/keelson/backup/archive.c"  /* NOLINT(bugprone-suspicious-include) */
-#include "tools/keelson/pki/archive_key.c" /* NOLINT(bugprone-suspicious-include) */
+#include "common/crypto/sealed_file.h"
 
+#include <unistd.h>
+
+static const struct sealed_format format = {"keelson sample 1", "a sample", 16, 0600};
 static char name[64]; /* of the file; this process' own */
 
-static void write_blocks(const uint8_t key[ARCHIVE_KEY_SIZE])
+static void write_blocks(const uint8_t key[SEALED_KEY_SIZE])
 {
-    struct archive a = {.file = NULL};
+    struct sealed_file a = {.format = &format};
     struct err err;
     memcpy(a.key, key, sizeof a.key);
-    assert_ok(archive_create(&a, name, &err));
-    assert_ok(archive_put(&a, SLICE("first"), false, &err));
-    assert_ok(archive_put(&a, SLICE(""), false, &err));
-    assert_ok(archive_put(&a, SLICE("last"), true, &err));
-    archive_close(&a);
+    assert_ok(sealed_file_create(&a, name, &err));
+    assert_ok(sealed_file_put(&a, SLICE("first"), false, &err));
+    assert_ok(sealed_file_put(&a, SLICE(""), false, &err));
+    assert_ok(sealed_file_put(&a, SLICE("last"), true, &err));
+    sealed_file_close(&a);
 }
 
 /* Reads to the end: 0 and what it holds, or an error. */
-static int read_blocks(const uint8_t key[ARCHIVE_KEY_SIZE], struct buf *out)
+static int read_blocks(const uint8_t key[SEALED_KEY_SIZE], struct buf *out)
 {
-    struct archive a = {.file = NULL};
+    struct sealed_file a = {.format = &format};
     memcpy(a.key, key, sizeof a.key);
-    int rv = archive_open(&a, name, NULL);
+    int rv = sealed_file_open(&a, name, NULL);
     while (rv == 0 && !a.ended)
-        rv = archive_take(&a, out, NULL);
-    archive_close(&a);
+        rv = sealed_file_take(&a, out, NULL);
+    sealed_file_close(&a);
     return rv;
 }
 
-static void key_make(uint8_t ret[ARCHIVE_KEY_SIZE])
+static void key_make(uint8_t ret[SEALED_KEY_SIZE])
 {
-    char text[ARCHIVE_KEY_TEXT], again[ARCHIVE_KEY_TEXT];
-    assert_ok(archive_key_make(text, NULL));
-    assert_ok(archive_key_parse(slice_str(text), ret, NULL));
-    archive_key_print(ret, again);
+    char text[SEALED_KEY_TEXT], again[SEALED_KEY_TEXT];
+    assert_ok(sealed_key_make(text, NULL));
+    assert_ok(sealed_key_parse(slice_str(text), ret, NULL));
+    sealed_key_print(ret, again);
     assert_string_equal(text, again);
     text[5] = 'g';
-    assert_int_equal(archive_key_parse(slice_str(text), ret, NULL), ERR_BAD_REQUEST);
-    assert_ok(archive_key_parse(slice_str(again), ret, NULL));
+    assert_int_equal(sealed_key_parse(slice_str(text), ret, NULL), ERR_BAD_REQUEST);
+    assert_ok(sealed_key_parse(slice_str(again), ret, NULL));
 }
 
 static void blocks_come_back(void **state)
 {
-    uint8_t key[ARCHIVE_KEY_SIZE], other[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE], other[SEALED_KEY_SIZE];
     struct buf out = {0};
     (void)state;
     key_make(key);
@@ -60,7 +62,7 @@ static void blocks_come_back(void **state)
 /* Each byte that is changed, and each length it is cut to. */
 static void damage_is_found(void **state)
 {
-    uint8_t key[ARCHIVE_KEY_SIZE];
+    uint8_t key[SEALED_KEY_SIZE];
     (void)state;
     key_make(key);
     write_blocks(key);
@@ -92,7 +94,7 @@ static void damage_is_found(void **state)
 
 int main(void)
 {
-    (void)snprintf(name, sizeof name, "/tmp/keelson-archive-%d", (int)getpid());
+    (void)snprintf(name, sizeof name, "/tmp/keelson-sealed-%d", (int)getpid());
     const struct CMUnitTest tests[] = {cmocka_unit_test(blocks_come_back), cmocka_unit_test(damage_is_found)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,6 @@
 /* What changed between two values, field by field when both are JSON. */
-#ifndef TOOLS_RSCTL_CHANGES_H
-#define TOOLS_RSCTL_CHANGES_H
+#ifndef COMMON_KUBE_CHANGES_H
+#define COMMON_KUBE_CHANGES_H
 
 #include "common/base.h"
 #include "common/buf.h"

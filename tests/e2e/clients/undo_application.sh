@@ -1,0 +1,91 @@
+#!/usr/bin/env bash
+# On installed hosts, a namespace has examples/postgres.yaml with rows, an Ingress, a Helm release and a custom resource. One
+# keelson undo brings all of it back within a minute, after the namespace is deleted and after the CRD is.
+# check-all: clients
+{ tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
+programs=$(tools/deps_kube.sh folder)
+. tests/e2e/lib/lib.sh
+hosts=3
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+must() { out=$(kubectl "$@" 2>&1) || fail "kubectl $*: $out"; }
+helm() { out=$(on 1 timeout 120 "$programs/helm-$1" "${@:2}" -n shop --wait 2>&1) || fail "helm $*: $out"; } # version, arguments
+sql() { kubectl -n shop exec "$1" -- sh -c "PGPASSWORD=change-me psql -h 127.0.0.1 -U postgres -Atc \"$2\""; }
+greeting() { kubectl -n shop get greeting "$1" -o 'jsonpath={.spec.text}'; }
+serves() {
+    local pod
+    for pod in db-{0,1,2}; do [ "$(sql "$pod" 'select n from t')" = "$pod" ] || return; done
+    on 2 curl -sf -m 1 -H "Host: shop.example" "http://$network.1"
+}
+undo_and_upgrade() { # what to undo, a new text
+    local began=$SECONDS
+    succeeds 1 undo "$1" --yes
+    echo "$out"
+    until_true 60 "the rows and the Ingress are served" serves
+    [ $((SECONDS - began)) -le 60 ] || is_sanitized || fail "it took $((SECONDS - began)) s"
+    [ "$(greeting own)" = mine ] || fail "the custom resource: $(greeting own 2>&1)"
+    helm 3.17.3 upgrade three "$chart" --set "text=$2"
+    helm 4.2.0 upgrade four "$chart" --set "text=$2"
+    [ "$(greeting three) $(greeting four)" = "$2 $2" ] || fail "the upgrades: $(kubectl -n shop get greetings -o yaml)"
+}
+
+chart=$work/chart
+mkdir -p "$chart/templates"
+echo '{apiVersion: v2, name: web, version: 0.1.0}' >"$chart/Chart.yaml"
+cat >"$chart/templates/objects.yaml" <<'END'
+apiVersion: example.com/v1
+kind: Greeting
+metadata: {name: "{{ .Release.Name }}"}
+spec: {text: "{{ .Values.text }}"}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: "{{ .Release.Name }}"}
+spec: {selector: {app: "{{ .Release.Name }}"}, ports: [{port: 80, targetPort: 8080}]}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: "{{ .Release.Name }}"}
+spec:
+  selector: {matchLabels: {app: "{{ .Release.Name }}"}}
+  template:
+    metadata: {labels: {app: "{{ .Release.Name }}"}}
+    spec: {containers: [{name: web, image: "keelson/demo:1", env: [{name: TEXT, value: "{{ .Values.text }}"}]}]}
+END
+
+step "a master, two nodes and the application"
+succeeds 1 init --host h1 --pods
+use 1
+export KUBECONFIG
+new_lines 1
+succeeds 2 "${node[@]}" --host h2
+succeeds 3 "${node[@]}" --host h3
+succeeds 1 ingress on
+must create namespace shop
+must apply -f - <<'END'
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: greetings.example.com}
+spec:
+  group: example.com
+  scope: Namespaced
+  names: {plural: greetings, kind: Greeting}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
+END
+must wait --for=condition=Established crd/greetings.example.com
+must -n shop apply -f examples/postgres.yaml -f - <<<'{"apiVersion": "example.com/v1", "kind": "Greeting", "metadata": {"name": "own"}, "spec": {"text": "mine"}}'
+helm 3.17.3 install three "$chart" --set text=first
+helm 4.2.0 install four "$chart" --set text=first
+must -n shop create ingress web --class=keelson --rule='shop.example/*=four:80'
+must -n shop rollout status statefulset/db --timeout=180s
+for pod in db-{0,1,2}; do sql "$pod" "create table t(n text); insert into t values ('$pod')" >/dev/null || fail "rows in $pod"; done
+until_true 30 "it serves" serves
+
+step "the namespace is deleted"
+must delete namespace shop --timeout=120s
+until_true 60 "its volumes are gone" is_gone pv
+undo_and_upgrade namespace/shop second
+
+step "the CRD is deleted"
+must delete crd greetings.example.com
+undo_and_upgrade crd/greetings.example.com third

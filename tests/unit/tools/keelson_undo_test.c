@@ -1,0 +1,217 @@
+/* The plan of keelson undo, from the archive's changes and the live objects. */
+#include "tests/support/json_text.h"
+
+/* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
+#include "tools/keelson/settings/cluster_json.c"
+#include "tools/keelson/settings/config.c"
+#include "tools/keelson/settings/plan.c"
+#include "tools/keelson/settings/settings.c"
+#include "tools/keelson/undo/decide.c"
+#include "tools/keelson/undo/objects.c"
+#include "tools/keelson/undo/plan.c"
+/* NOLINTEND(bugprone-suspicious-include) */
+
+#define NOON_MS 1772366400000
+#define DAY_MS 86400000
+
+static struct undo_plan plan;
+static int64_t revision;
+
+/* The texts have single quotes. */
+static struct json *object(const char *text)
+{
+    char *own = mem_strdup(text);
+    for (char *c = own; (c = strchr(c, '\'')) != NULL;)
+        *c = '"';
+    struct json *v = parse(plan.doc, own);
+    mem_free(own);
+    return v;
+}
+
+/* An empty user is a controller. */
+static void happens(const char *user, const char *event, const char *key, const char *before, const char *after)
+{
+    struct json_doc *d = plan.doc;
+    struct json *item = object("{'time':'2026-03-01T12:00:00Z'}");
+    struct slice rest = slice_str(key), resource = slice_cut(&rest, '/');
+    json_set_string(d, item, "resource", slice_cut(&resource, '.'));
+    json_set_string(d, item, "group", resource);
+    json_set_string(d, item, "namespace", slice_cut(&rest, '/'));
+    json_set_string(d, item, "name", rest);
+    json_set_str(d, item, "event", event);
+    json_set_str(d, item, "user", user);
+    json_set(d, item, "revision", json_new_int(d, ++revision));
+    json_set(d, item, "automatic", json_new_bool(d, user[0] == '\0'));
+    if (before != NULL)
+        json_set(d, item, "previous", object(before));
+    if (after != NULL)
+        json_set(d, item, "object", object(after));
+    undo_plan_add(&plan, item);
+}
+
+static struct undo_object *at(const char *key) { return map_get(&plan.objects, slice_str(key)); }
+
+static void choose_user(const char *user)
+{
+    undo_plan_choose(&plan, &(struct undo_scope){"", "", "", user, .until = INT64_MAX, .until_ms = INT64_MAX});
+}
+
+static void assert_plan(int64_t now_ms, const char *wanted)
+{
+    struct undo_object **steps;
+    struct buf text = {0};
+    buf_append_str(&text, "");
+    undo_plan_decide(&plan, now_ms);
+    for (size_t i = 0, count = undo_plan_steps(&plan, &steps); i < count; i++)
+        undo_step_print(steps[i], &text);
+    assert_string_equal(text.data, wanted);
+    buf_release(&text);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    undo_plan_init(&plan);
+    revision = 10;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    undo_plan_release(&plan);
+    return 0;
+}
+
+static void only_the_fields_of_the_chosen_user_go_back(void **state)
+{
+    (void)state;
+    happens("ann", "changed", "configmaps/n/c", "{'data':{'a':'1'}}",
+            "{'data':{'a':'2'},'metadata':{'labels':{'x':'y'}}}");
+    happens("bob", "changed", "configmaps/n/c", "{'data':{'a':'2'}}", "{'data':{'a':'2','b':'1'}}");
+    choose_user("ann");
+    at("configmaps/n/c")->live = object("{'data':{'a':'2','b':'1'},'metadata':{'labels':{'x':'y','own':'z'}}}");
+    assert_plan(NOON_MS, "~ configmaps/c -n n\n    data.a: \"2\" → \"1\"\n    metadata.labels.x: \"y\" → (none)\n"
+                         "    CONFLICT: it was changed again by \"bob\" at 2026-03-01T12:00:00Z (revision 12)\n");
+}
+
+static void what_an_operator_made_returns_but_not_what_controllers_make(void **state)
+{
+#define OWNED(version, kind, uid)                                                                                      \
+    "'ownerReferences':[{'apiVersion':'" version "','kind':'" kind "','uid':'" uid "','controller':true}]"
+    (void)state;
+    happens("ann", "deleted", "dbs.example.com/n/db", "{'metadata':{'uid':'1'}}", NULL);
+    happens("", "deleted", "secrets/n/password", "{'metadata':{'uid':'2'," OWNED("example.com/v1", "Db", "1") "}}",
+            NULL);
+    happens("", "deleted", "deployments.apps/n/d", "{'metadata':{'uid':'3'," OWNED("example.com/v1", "Db", "1") "}}",
+            NULL);
+    happens("", "deleted", "replicasets.apps/n/r",
+            "{'kind':'ReplicaSet','metadata':{'uid':'4'," OWNED("apps/v1", "Deployment", "3") "}}", NULL);
+    happens("", "deleted", "pods/n/p", "{'metadata':{'uid':'5'," OWNED("apps/v1", "ReplicaSet", "4") "}}", NULL);
+    happens("bob", "deleted", "secrets/n/unrelated", "{'metadata':{'uid':'6'}}", NULL);
+    choose_user("ann");
+    assert_plan(NOON_MS, "+ secrets/password -n n\n+ deployments.apps/d -n n\n+ dbs.example.com/db -n n\n");
+}
+
+static void a_finished_job_does_not_run_again(void **state)
+{
+    (void)state;
+    happens("ann", "deleted", "jobs.batch/n/done", "{'status':{'conditions':[{'type':'Complete','status':'True'}]}}",
+            NULL);
+    happens("ann", "deleted", "jobs.batch/n/running",
+            "{'spec':{'selector':{},'template':{'metadata':{'labels':{'controller-uid':'1'}}}}}", NULL);
+    choose_user("ann");
+    assert_plan(
+        NOON_MS,
+        "  jobs.batch/done -n n\n    not restored: it had finished, and would run again\n+ jobs.batch/running -n n\n");
+    assert_true(
+        json_equal(at("jobs.batch/n/running")->target, object("{'spec':{'template':{'metadata':{'labels':{}}}}}")));
+}
+
+#define VOLUME(policy, claim)                                                                                          \
+    "{'metadata':{'uid':'2','annotations':{'pv.kubernetes.io/provisioned-by':'keelson.io/local-path','keelson.io/"     \
+    "keep-deleted':'24h'}},"                                                                                           \
+    "'spec':{'persistentVolumeReclaimPolicy':'" policy "','claimRef':{'namespace':'n','name':'" claim "','uid':'1'}}}"
+
+static void delete_claim(bool with_volume)
+{
+    happens("ann", "deleted", "persistentvolumeclaims/n/c", "{'metadata':{'uid':'1'},'spec':{'volumeName':'v'}}", NULL);
+    if (with_volume)
+        happens("", "deleted", "persistentvolumes//v", VOLUME("Delete", "c"), NULL);
+    choose_user("ann");
+}
+
+static void a_volume_returns_while_its_data_is_kept(void **state)
+{
+    (void)state;
+    delete_claim(true);
+    assert_plan(NOON_MS + DAY_MS - 1, "+ persistentvolumes/v\n+ persistentvolumeclaims/c -n n\n");
+    assert_true(json_equal(json_at(at("persistentvolumes//v")->target, "spec.claimRef"),
+                           object("{'namespace':'n','name':'c'}")));
+}
+
+static void expired_data_is_named(void **state)
+{
+    (void)state;
+    delete_claim(true);
+    assert_plan(NOON_MS + DAY_MS,
+                "  persistentvolumes/v\n    not restored: its data has been deleted\n"
+                "+ persistentvolumeclaims/c -n n\n    note: its volume is gone, so it gets a new, empty one\n");
+}
+
+static void a_slow_clock_does_not_bring_data_back(void **state)
+{
+    (void)state;
+    delete_claim(true);
+    (void)json_remove(json_at(at("persistentvolumes//v")->changes[0].previous, "metadata.annotations"),
+                      KEEP_DELETED_ANNOTATION);
+    undo_plan_decide(&plan, NOON_MS - 1);
+    assert_int_equal(at("persistentvolumes//v")->action, UNDO_NOTHING);
+}
+
+static void a_retained_volume_is_released_for_its_claim(void **state)
+{
+    (void)state;
+    delete_claim(false);
+    at("persistentvolumes//v")->live = object(VOLUME("Retain", "c"));
+    assert_null(undo_plan_awaited(&plan));
+    assert_plan(NOON_MS,
+                "~ persistentvolumes/v\n    spec.claimRef.uid: \"1\" → (none)\n+ persistentvolumeclaims/c -n n\n");
+}
+
+static void the_volume_of_another_claim_is_a_conflict(void **state)
+{
+    (void)state;
+    delete_claim(false);
+    at("persistentvolumes//v")->live = object(VOLUME("Retain", "other"));
+    assert_plan(NOON_MS, "+ persistentvolumeclaims/c -n n\n    CONFLICT: its volume v is bound to another claim\n");
+}
+
+static void a_name_cannot_control_the_terminal(void **state)
+{
+    (void)state;
+    happens("ann", "created", "roles.rbac.authorization.k8s.io/n/a\033[2J\nb", NULL, "{'metadata':{'uid':'1'}}");
+    happens("ann", "changed", "dbs.example.com/n/d", "{'a\\u001b[2J':1}", "{}");
+    choose_user("ann");
+    at("dbs.example.com/n/d")->live = object("{}");
+    at("roles.rbac.authorization.k8s.io/n/a\033[2J\nb")->live = object("{'metadata':{'uid':'1'}}");
+    assert_plan(NOON_MS,
+                "- roles.rbac.authorization.k8s.io/a?[2J?b -n n\n~ dbs.example.com/d -n n\n    a?[2J: (none) → 1\n");
+}
+
+int main(void)
+{
+#define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
+    const struct CMUnitTest tests[] = {
+        CASE(only_the_fields_of_the_chosen_user_go_back),
+        CASE(what_an_operator_made_returns_but_not_what_controllers_make),
+        CASE(a_finished_job_does_not_run_again),
+        CASE(a_volume_returns_while_its_data_is_kept),
+        CASE(expired_data_is_named),
+        CASE(a_slow_clock_does_not_bring_data_back),
+        CASE(a_retained_volume_is_released_for_its_claim),
+        CASE(the_volume_of_another_claim_is_a_conflict),
+        CASE(a_name_cannot_control_the_terminal),
+    };
+    return RUN_TESTS(tests);
+}

@@ -1,0 +1,115 @@
+/* The task that passes the archive's finished files to the backup command; see archive.h. */
+#include "common/base.h"
+#include "tools/keelson/backup/archive.h"
+
+#include <dirent.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "raftstore/archive.h"
+#include "tools/keelson/backup/backup.h"
+#include "tools/keelson/cluster/files.h"
+
+#define UNSENT KEELSON_ARCHIVE_DIR "/unsent"
+#define COMMAND_FILE UNSENT "/command" /* the command for which the markers are */
+#define FILES_IN_A_RUN 100             /* the next run has the current settings */
+
+bool archive_is_copied(const struct cluster *c)
+{
+    return c->masters > 0 && c->archive_copy && c->backup_command[0] != '\0' && !c->trial;
+}
+
+static char *marker_path(const struct cluster *c, const struct archive_entry *e)
+{
+    char name[ARCHIVE_NAME_MAX];
+    archive_entry_name(e, name);
+    return mem_printf(UNSENT "/%s", c->directory, name);
+}
+
+int archive_copy_prepare(const struct cluster *c, struct err *reterr)
+{
+    char *directory = mem_printf(UNSENT, c->directory), *path = mem_printf(COMMAND_FILE, c->directory);
+    struct buf old = {0};
+    int rv = 0;
+    if (!archive_is_copied(c)) {
+        directory_remove(directory);
+    } else if (text_file_read(path, &old, NULL) != 0 || !slice_is(buf_slice(&old), c->backup_command)) {
+        rv = directory_make(directory, 0700, reterr);
+        rv = rv == 0 ? 1 : rv;
+    }
+    buf_release(&old);
+    mem_free(directory);
+    mem_free(path);
+    return rv;
+}
+
+int archive_copy_mark(const struct cluster *c, const struct archive_entry *e, struct err *reterr)
+{
+    if (!archive_is_copied(c))
+        return 0;
+    char *marker = marker_path(c, e), *command = mem_printf(COMMAND_FILE, c->directory);
+    int rv = file_write_durably(marker, SLICE(""), 0600, reterr);
+    if (rv == 0 && e->is_base)
+        rv = file_write_durably(command, slice_str(c->backup_command), 0600, reterr);
+    mem_free(marker);
+    mem_free(command);
+    return rv;
+}
+
+void archive_copy_forget(const struct cluster *c, const struct archive_entry *e)
+{
+    char *marker = marker_path(c, e);
+    (void)unlink(marker); /* it may not exist */
+    mem_free(marker);
+}
+
+/* A marker is written before its file gets its name, and stays alone if the supervisor is killed in between. Returns the
+ * path of the oldest marked file, or NULL. The target can restore a time only when it has all files before it. */
+static char *next_file(const struct cluster *c, struct archive_entry *ret)
+{
+    struct archive_index markers;
+    char *unsent = mem_printf(UNSENT, c->directory), *found = NULL, name[ARCHIVE_NAME_MAX];
+    (void)archive_index_read(unsent, NULL, &markers, NULL); /* it is empty then */
+    for (size_t i = 0; found == NULL && i < markers.total; i++) {
+        *ret = markers.entries[i];
+        archive_entry_name(ret, name);
+        found = mem_printf(KEELSON_ARCHIVE_DIR "/%s", c->directory, name);
+        if (access(found, F_OK) == 0)
+            break;
+        if (i + 1 < markers.count)
+            archive_copy_forget(c, ret);
+        mem_free(found);
+        found = NULL;
+    }
+    archive_index_release(&markers);
+    mem_free(unsent);
+    return found;
+}
+
+int64_t archive_copy_due_s(const struct cluster *c)
+{
+    struct archive_entry unused;
+    char *unsent = mem_printf(UNSENT, c->directory);
+    DIR *listing = archive_is_copied(c) ? opendir(unsent) : NULL;
+    bool has_marker = false;
+    for (const struct dirent *f; listing != NULL && !has_marker && (f = readdir(listing)) != NULL;)
+        has_marker = archive_entry_parse(f->d_name, &unused);
+    if (listing != NULL)
+        (void)closedir(listing);
+    mem_free(unsent);
+    return has_marker ? time(NULL) + 1 : 0;
+}
+
+int archive_copy_run(const struct cluster *c, struct err *reterr)
+{
+    struct archive_entry e;
+    int rv = 0;
+    char *path;
+    for (int i = 0; rv == 0 && i < FILES_IN_A_RUN && archive_is_copied(c) && (path = next_file(c, &e)) != NULL; i++) {
+        rv = backup_command_run(c, path, reterr);
+        if (rv == 0)
+            archive_copy_forget(c, &e);
+        mem_free(path);
+    }
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "copy a file of the archive");
+}

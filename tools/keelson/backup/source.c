@@ -1,0 +1,249 @@
+/* Opens a backup, finds a moment in the archive, and restores the store from both; see source.h. */
+#include "common/base.h"
+#include "tools/keelson/backup/source.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/encoding/yaml.h"
+#include "common/process/moment.h"
+#include "raftstore/archive.h"
+#include "tools/keelson/cluster/keelson_host.h"
+
+/* --- files --- */
+
+static int make_absolute(const char *path, char **ret, struct err *reterr)
+{
+    char *absolute = realpath(path, NULL);
+    if (absolute == NULL)
+        return err_set_errno(reterr, errno, "read %s", path);
+    *ret = mem_strdup(absolute);
+    free(absolute);
+    return 0;
+}
+
+static bool is_directory(const char *path)
+{
+    struct stat st;
+    return stat(path, &st) == 0 && S_ISDIR(st.st_mode);
+}
+
+/* The names of backups sort by time. */
+static int find_backup(const char *given, char **ret, struct err *reterr)
+{
+    struct buf pattern = {0};
+    glob_t found;
+    if (!is_directory(given))
+        return make_absolute(given, ret, reterr);
+    for (const char *c = given; *c != '\0'; c++)
+        buf_printf(&pattern, "%s%c", strchr("*?[\\", *c) != NULL ? "\\" : "", *c);
+    buf_append_str(&pattern, "/*.backup");
+    int rv =
+        glob(pattern.data, 0, NULL, &found) == 0 ? 0 : err_set(reterr, ERR_NOT_FOUND, "%s has no file *.backup", given);
+    buf_release(&pattern);
+    if (rv != 0)
+        return rv;
+    rv = make_absolute(found.gl_pathv[found.gl_pathc - 1], ret, reterr);
+    (void)printf("the newest backup is %s\n", found.gl_pathv[found.gl_pathc - 1]);
+    globfree(&found);
+    return rv;
+}
+
+/* A master keeps the archive below its backups, and a backup command puts both into one directory. */
+static int find_archive(const char *given, struct source *s, struct err *reterr)
+{
+    const int size = (int)(strrchr(s->path, '/') - s->path);
+    char *below = mem_printf("%.*s/archive", size, s->path), *beside = mem_printf("%.*s/", size, s->path);
+    const int rv = make_absolute(given != NULL ? given : is_directory(below) ? below : beside, &s->archive, reterr);
+    mem_free(below);
+    mem_free(beside);
+    return rv;
+}
+
+/* --- the keys of encrypted values --- */
+
+static struct json *configuration_parse(struct json_doc *d, struct slice yaml)
+{
+    struct buf text = {0};
+    struct json *all = NULL;
+    if (yaml_to_json(yaml, &text, NULL) == 0)
+        (void)json_parse(d, buf_slice(&text), &all, NULL); /* an API server has refused it too */
+    buf_release(&text);
+    return all;
+}
+
+static bool has_provider(const struct json *providers, const struct json *provider)
+{
+    const struct slice plugin = json_string_at(provider, "kms.name");
+    for (struct json_iterator i = json_iterate(providers); json_next(&i);)
+        if (json_equal(i.value, provider) ||
+            (plugin.size > 0 && slice_equal(json_string_at(i.value, "kms.name"), plugin)))
+            return true;
+    return false;
+}
+
+/* The added providers come last, so they only decrypt. Returns true if there are any. */
+static bool add_rule(struct json_doc *d, struct json *rules, const struct json *former)
+{
+    for (struct json_iterator i = json_iterate(rules); json_next(&i);) {
+        struct json *providers = json_get(i.value, "providers");
+        const size_t before = json_size(providers);
+        if (!json_same(json_get(i.value, "resources"), json_get(former, "resources")) ||
+            json_type(providers) != JSON_ARRAY)
+            continue;
+        for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);)
+            if (!has_provider(providers, p.value))
+                json_append(providers, json_copy(d, p.value));
+        return json_size(providers) > before;
+    }
+    json_append(rules, json_copy(d, former));
+    return true;
+}
+
+static int add_former_keys(struct source *s, const struct archive *a, struct err *reterr)
+{
+    const struct archive_entry *e = a->index.entries;
+    struct json *head, *all = configuration_parse(s->doc, json_string_at(s->handover, "encryption.text"));
+    struct buf text = {0};
+    bool has_added = false;
+    while (e->last < s->revision)
+        e++;
+    const int rv = archive_file_head(&a->index, e, &a->key, s->doc, &head, reterr);
+    if (rv != 0 || json_size(json_get(head, "encryption")) == 0)
+        return rv;
+    if (json_type(json_get(all, "resources")) != JSON_ARRAY)
+        return err_set(reterr, ERR_CONFLICT,
+                       "the cluster encrypted its values at that time, but not at the time of %s: use a later backup",
+                       s->path);
+    for (struct json_iterator i = json_iterate(json_get(head, "encryption")); json_next(&i);)
+        for (struct json_iterator r =
+                 json_iterate(json_get(configuration_parse(s->doc, json_string(i.value)), "resources"));
+             json_next(&r);)
+            has_added |= add_rule(s->doc, json_get(all, "resources"), r.value);
+    json_print_pretty(all, &text);
+    if (has_added) {
+        json_set_string(s->doc, json_get(s->handover, "encryption"), "text", buf_slice(&text));
+        (void)printf("the encryption configuration gets further keys from the archive\n");
+    }
+    buf_release(&text);
+    return 0;
+}
+
+/* --- the moment --- */
+
+static void on_damage(const struct err *why) { (void)fprintf(stderr, "keelson: warning: %s\n", why->message); }
+
+static int find_revision(const struct archive *a, const char *at, int64_t *ret, struct err *reterr)
+{
+    const struct archive_entry *newest = archive_index_newest(&a->index);
+    struct moment m = {.revision = newest->last, .time_ms = newest->end_ms};
+    char understood[MOMENT_TEXT_MAX];
+    int rv = strcmp(at, "latest") == 0 ? 0 : moment_parse(at, time(NULL) * 1000 + 999, &m, reterr);
+    if (rv == 0 && m.revision == 0 && (rv = archive_revision_at(a, m.time_ms, &m.revision, reterr)) != 0)
+        (void)err_wrap(reterr, rv, "%s is %s", at, moment_time_text(m.time_ms, understood));
+    if (rv == 0 && m.time_ms != 0)
+        (void)printf("--at %s is %s: revision %" PRId64 "\n", at, moment_time_text(m.time_ms, understood), m.revision);
+    *ret = m.revision;
+    return rv;
+}
+
+/* Reads every file that the restore needs, before the host is changed. */
+static int find_moment(const struct source_options *o, struct source *s, struct err *reterr)
+{
+    struct archive a = {.key = archive_key_of(s->file.key), .on_damage = on_damage};
+    struct archive_state nothing = {0};
+    int rv = find_archive(o->archive, s, reterr);
+    if (rv == 0)
+        rv = archive_index_read(s->archive, json_string_at(s->handover, "id").data, &a.index, reterr);
+    if (rv == 0 && a.index.count == 0)
+        rv = err_set(reterr, ERR_NOT_FOUND, "%s has no archive of this cluster: name its directory with --archive",
+                     s->archive);
+    if (rv == 0)
+        rv = find_revision(&a, o->at, &s->revision, reterr);
+    if (rv == 0)
+        rv = archive_state_load(&a, &(struct kv_span){.key = SLICE(AUTHOR_KEY)}, s->revision, &nothing, reterr);
+    if (rv == 0)
+        rv = add_former_keys(s, &a, reterr);
+    archive_state_release(&nothing);
+    archive_index_release(&a.index);
+    return rv == 0 ? 0 : err_wrap(reterr, rv, "--at");
+}
+
+/* --- entry points --- */
+
+int source_open(const struct source_options *o, struct source *ret, struct err *reterr)
+{
+    struct buf text = {0};
+    *ret = (struct source){.file.format = &backup_format, .doc = json_doc_new()};
+    if (o->archive != NULL && o->at == NULL)
+        return err_set(reterr, ERR_BAD_REQUEST, "--archive has no effect without --at; --at latest uses all of it");
+    int rv = sealed_key_read(o->key, ret->file.key, reterr);
+    if (rv != 0)
+        return err_wrap(reterr, rv, "--key");
+    rv = find_backup(o->backup, &ret->path, reterr);
+    if (rv == 0)
+        rv = sealed_file_open(&ret->file, ret->path, reterr);
+    if (rv == 0)
+        rv = sealed_file_take(&ret->file, &text, reterr);
+    if (rv == 0)
+        rv = json_parse(ret->doc, buf_slice(&text), &ret->handover, reterr);
+    buf_release(&text);
+    return rv == 0 && o->at != NULL ? find_moment(o, ret, reterr) : rv;
+}
+
+void source_close(struct source *s)
+{
+    sealed_file_close(&s->file);
+    json_doc_free(s->doc);
+    mem_free(s->path);
+    mem_free(s->archive);
+    *s = (struct source){0};
+}
+
+int source_unpack(struct source *s, const char *path, struct err *reterr)
+{
+    struct buf block = {0};
+    FILE *f = fopen(path, "we");
+    int rv = f == NULL || fchmod(fileno(f), 0600) != 0 ? err_set_errno(reterr, errno, "write %s", path) : 0;
+    while (rv == 0 && !s->file.ended) {
+        buf_reset(&block);
+        rv = sealed_file_take(&s->file, &block, reterr);
+        if (rv == 0 && fwrite(block.data, 1, block.size, f) != block.size)
+            rv = err_set_errno(reterr, errno, "write %s", path);
+    }
+    if (f != NULL && fclose(f) != 0 && rv == 0)
+        rv = err_set_errno(reterr, errno, "write %s", path);
+    buf_release(&block);
+    return rv;
+}
+
+/* The key is passed in the environment, which other users cannot read. */
+int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr)
+{
+    const struct member *m = &c->members[0];
+    char peer[80], client[80], key[SEALED_KEY_TEXT], room[DECIMAL_TEXT_SIZE];
+    plan_peer_address(m, peer, sizeof peer);
+    plan_store_address(m, client, sizeof client);
+    sealed_key_print(s->file.key, key);
+    char *snapshot = mem_printf("%s/data/snapshot", c->directory), *rsctl = mem_printf("%s/rsctl", c->programs),
+         *members = mem_printf("%s=%s", m->store_id, peer), *clients = mem_printf("%s=%s", m->store_id, client);
+    int rv = source_unpack(s, snapshot, reterr);
+    (void)setenv("RSCTL_BACKUP_KEY", key, 1); /* it fails only without memory */
+    if (rv == 0)
+        rv = host_run(reterr, rsctl, "snapshot", "restore", snapshot, "--data-dir", directory, "--member-id",
+                      m->store_id, "--cluster-id", c->id, "--members", members, "--clients", clients,
+                      s->archive != NULL ? "--archive" : NULL, s->archive, "--at", decimal_text(s->revision, room).data,
+                      NULL);
+    (void)unsetenv("RSCTL_BACKUP_KEY");
+    (void)unlink(snapshot);
+    mem_free(snapshot);
+    mem_free(rsctl);
+    mem_free(members);
+    mem_free(clients);
+    return rv;
+}

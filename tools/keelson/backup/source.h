@@ -1,0 +1,35 @@
+/* A backup, and optionally a moment of the archive, from which a cluster is restored or copied. */
+#ifndef TOOLS_KEELSON_BACKUP_SOURCE_H
+#define TOOLS_KEELSON_BACKUP_SOURCE_H
+
+#include "common/base.h"
+#include "tools/keelson/backup/backup.h"
+
+#define SOURCE_AT_HELP                                                                                                 \
+    "use the archive to go to this time, such as 10m, 14:05 or 2026-03-01T14:05:00Z, to this revision, or to its end " \
+    "with latest"
+#define SOURCE_ARCHIVE_HELP "with --at: directory of the archive; default: the backup's own, or archive in that"
+
+struct source_options {
+    const char *backup;       /* a file, or a directory, whose newest backup is taken */
+    const char *key;          /* the backup key, or a file that contains it */
+    const char *at, *archive; /* may be NULL */
+};
+
+struct source {
+    char *path, *archive;    /* absolute; `archive` is NULL without a moment */
+    int64_t revision;        /* likewise 0 */
+    struct sealed_file file; /* after its first block */
+    struct json_doc *doc;
+    struct json *handover; /* with the encryption keys that the moment needs */
+};
+
+/* Prints which moment it has understood. Close the source in any case. */
+int source_open(const struct source_options *o, struct source *ret, struct err *reterr);
+void source_close(struct source *s);
+/* Writes the backup's decrypted snapshot. It can be called once, also through source_restore. */
+int source_unpack(struct source *s, const char *path, struct err *reterr);
+/* Creates the data directory of the first member of `c`. rsctl's variables must not be set. */
+int source_restore(struct source *s, const struct cluster *c, const char *directory, struct err *reterr);
+
+#endif

@@ -1,0 +1,94 @@
+/* Makes an ephemeral cluster a copy of a backup, and gives it simulated nodes. ephemeral.c calls this.
+ *
+ * The copy has CAs and a token key of its own, so no credential is valid in both clusters. Its API server is isolated:
+ * it connects to nothing but its store. The other processes connect only to that API server. */
+#include "common/base.h"
+#include "tools/keelson/cmd/ephemeral_copy.h"
+
+#include "common/crypto/tls.h"
+#include "common/kube/path.h"
+#include "common/mem.h"
+#include "tools/keelson/backup/handover.h"
+#include "tools/keelson/cluster/files.h"
+#include "tools/keelson/install/install.h"
+
+#define NODE_READY_MS 120000
+
+int copy_plan(const struct source *s, struct cluster *c, struct err *reterr)
+{
+    static const char *const taken[] = {"clusterCIDR", "serviceCIDR", "clusterDomain", "dualStack", "strictRules"};
+    struct cluster *original = NEW(struct cluster);
+    const int rv = handover_take_settings(s->handover, original, reterr);
+    for (size_t i = 0; i < ARRAY_LEN(taken); i++) {
+        const struct setting *setting = setting_find(taken[i]);
+        memcpy(setting_field(setting, c), setting_field(setting, original), setting->size);
+    }
+    mem_free(original);
+    c->ipv6 = json_bool_at(s->handover, "ipv6", false);
+    c->has_encryption_key = json_string_at(s->handover, "encryption.text").size > 0;
+    c->is_copy = true;
+    return rv;
+}
+
+int copy_restore(struct source *s, const struct cluster *c, struct err *reterr)
+{
+    char *keys = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory),
+         *store = mem_printf("%s/data/%s/store", c->directory, c->members[0].name);
+    int rv = c->has_encryption_key ? file_write(keys, json_string_at(s->handover, "encryption.text"), 0600, reterr) : 0;
+    install_clear_rsctl_env();
+    if (rv == 0)
+        rv = source_restore(s, c, store, reterr);
+    if (rv == 0)
+        (void)printf(
+            "this copy simulates its nodes, skips admission webhooks, and connects to nothing outside itself\n");
+    mem_free(keys);
+    mem_free(store);
+    return rv;
+}
+
+int copy_list_nodes(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    struct buf names = {0}, next = {0};
+    int rv = a == NULL ? ERR_TLS : 0;
+    for (bool more = true; rv == 0 && more;) {
+        struct json_doc *d = json_doc_new();
+        struct json *page = NULL;
+        char *path = kube_path("/api/v1/nodes?limit=500&continue=%.*s", SLICE_ARGS(buf_slice(&next)));
+        rv = api_result(api_request(a, "GET", path, NULL, d, &page, reterr), reterr);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
+            buf_printf(&names, "%.*s\n", SLICE_ARGS(json_string_at(i.value, "metadata.name")));
+        buf_reset(&next);
+        buf_append_slice(&next, json_string_at(page, "metadata.continue"));
+        more = next.size > 0;
+        mem_free(path);
+        json_doc_free(d);
+    }
+    if (rv == 0)
+        rv = state_write(c, KEELSON_ADOPTED_FILE, buf_slice(&names), reterr);
+    buf_release(&names);
+    buf_release(&next);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
+/* They register in the order of their numbers. */
+int simulated_nodes_await(const struct cluster *c, struct err *reterr)
+{
+    char room[DECIMAL_TEXT_SIZE];
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    struct json_doc *d = json_doc_new();
+    struct json *node;
+    char *name = mem_printf(KEELSON_SIMULATED_PREFIX "-%s", decimal_text(c->simulated - 1, room).data),
+         *path = kube_path("/api/v1/nodes/%s", name);
+    const int rv = a == NULL ? ERR_TLS : api_await(a, path, node_is_ready, NODE_READY_MS, d, &node, reterr);
+    mem_free(name);
+    mem_free(path);
+    json_doc_free(d);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}

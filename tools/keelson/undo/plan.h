@@ -1,0 +1,79 @@
+/* Decides what an undo writes, from the archive's changes and the objects as they are now. Pure.
+ *
+ *   undo_plan_add ──▶ undo_plan_choose ──▶ the caller gets each wanted object ──▶ undo_plan_decide
+ *
+ * The chosen changes are those in the scope, and the deletions that followed from them: of a namespace's objects, a CRD's
+ * objects, an owner's dependents and a claim's volume. Each object is then taken back through its chosen changes, newest
+ * first. An undo that is run again finds its own writes, and plans only the rest. */
+#ifndef TOOLS_KEELSON_UNDO_PLAN_H
+#define TOOLS_KEELSON_UNDO_PLAN_H
+
+#include "common/base.h"
+#include "common/encoding/json.h"
+#include "common/map.h"
+
+#define UNDO_CHANGES_MAX 200000
+
+/* An empty text selects any. */
+struct undo_scope {
+    const char *resource, *namespace, *name, *user;
+    bool has_contents;          /* it is a namespace with all objects in it */
+    int64_t after, until;       /* revisions */
+    int64_t since_ms, until_ms; /* times */
+};
+
+/* An item of /keelson.io/v1/archive/changes. */
+struct undo_change {
+    enum undo_event { EVENT_CREATED, EVENT_CHANGED, EVENT_DELETED, EVENT_GONE, EVENT_OTHER } event;
+    int64_t revision, time_ms;
+    const char *user;
+    bool is_automatic, is_undo, is_unreadable, is_chosen;
+    const struct json *object, *previous; /* each may be NULL */
+};
+
+enum undo_action { UNDO_NOTHING, UNDO_CREATE, UNDO_UPDATE, UNDO_DELETE, UNDO_REPAIR };
+
+struct undo_object {
+    const char *resource, *namespace, *name;
+    struct undo_change *changes;
+    size_t count, capacity;
+
+    bool is_wanted;            /* the caller sets the next two */
+    const struct json *live;   /* NULL: it does not exist */
+    const char *unavailable;   /* why `live` is unknown; NULL: it is known */
+    struct undo_object *claim; /* for a volume: the deleted claim that it served */
+
+    enum undo_action action;
+    struct json *target;         /* without a UID */
+    const struct json *original; /* the stored version that it comes from, with the UID and the managed fields */
+    const char *conflict;        /* the action needs --force */
+    const char *note;
+};
+
+struct undo_plan {
+    struct json_doc *doc;
+    struct arena memory;
+    struct map objects; /* "RESOURCE/NAMESPACE/NAME" → struct undo_object */
+    size_t change_count, chosen_count;
+};
+
+void undo_plan_init(struct undo_plan *p);
+void undo_plan_release(struct undo_plan *p);
+
+/* Items come in order of revisions. Those that no undo needs are dropped, and the others are copied. */
+void undo_plan_add(struct undo_plan *p, const struct json *item);
+/* The revision of the object's last change that is not an undo, or of the namespace's last deletion. 0: none. */
+int64_t undo_plan_last_change(const struct undo_plan *p, const struct undo_scope *s);
+/* It may be repeated after more items were added. */
+void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s);
+/* An object whose deletion has to end before it can be restored, or NULL. */
+struct undo_object *undo_plan_awaited(const struct undo_plan *p);
+void undo_plan_decide(struct undo_plan *p, int64_t now_ms);
+
+/* The objects that have an action or a note, in the order in which they are written. It lives as long as the plan. */
+size_t undo_plan_steps(struct undo_plan *p, struct undo_object ***ret);
+const char *undo_object_version(const struct undo_object *o); /* its apiVersion */
+void undo_object_print_name(const struct undo_object *o, struct buf *out);
+void undo_step_print(const struct undo_object *o, struct buf *out); /* as a diff */
+
+#endif
