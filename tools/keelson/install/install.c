@@ -415,6 +415,20 @@ int install_await_masters(struct api *a, struct err *reterr)
     return rv == 0 ? 0 : err_wrap(reterr, rv, "wait for the endpoints of the Service kubernetes");
 }
 
+/* The restored Endpoints of a single master name one master too, until this API server has first written them. */
+static int await_only_master(struct api *a, const struct cluster *c, struct json_doc *d, struct err *reterr)
+{
+    struct json *endpoints;
+    for (const uint64_t end_ms = monotonic_ms() + MASTERS_MS; monotonic_ms() < end_ms; sleep_ms(LOOK_MS)) {
+        const int rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &endpoints, reterr);
+        const struct json *addresses =
+            rv == 0 ? json_get(json_element(json_get(endpoints, "subsets"), 0), "addresses") : NULL;
+        if (rv != 0 || slice_is(json_string_at(json_element(addresses, 0), "ip"), c->members[0].address))
+            return rv;
+    }
+    return err_set(reterr, ERR_TIMEOUT, "the endpoints of the Service kubernetes still name another master");
+}
+
 static int forget_masters(const struct cluster *c, struct err *reterr)
 {
     struct tls *tls = NULL;
@@ -433,7 +447,7 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     if (rv == 0)
         rv = reserved_remove(a, NULL, reterr);
     if (rv == 0)
-        rv = api_await(a, MASTERS_PATH, names_one_master, MASTERS_MS, d, &response, reterr);
+        rv = await_only_master(a, c, d, reterr);
     json_doc_free(d);
     api_close(a);
     tls_unref(tls);
