@@ -38,7 +38,7 @@ done
 
 step "the encryption key is replaced, and the old one is removed"
 rotate() { # jq filter for the list of keys
-    local i reloads
+    local i reloads revision
     for i in 1 2 3; do
         reloads=$(grep -c 'encryption configuration' "$work/$i/logs/master.apiserver.log")
         jq "(.resources[0].providers[] | select(.aesgcm).aesgcm.keys) |= ($1)" "$work/$i/pki/encryption.json" >"$work/keys" &&
@@ -46,6 +46,8 @@ rotate() { # jq filter for the list of keys
         until_true 20 "h$i has reloaded its keys" bash -c '[ "$(grep -c "encryption configuration" "$0")" -gt "$1" ]' \
             "$work/$i/logs/master.apiserver.log" "$reloads" >/dev/null
     done
+    revision=$(mark "rotated-${EPOCHREALTIME/./}") || fail "$revision"
+    for i in 1 2 3; do until_true 40 "a file of h$i has these keys" reaches "$work/$i/backups/archive" "$revision" >/dev/null; done
 }
 rotate ". + [{name: \"second\", secret: \"$(head -c 32 /dev/urandom | base64)\"}]"
 rotate reverse

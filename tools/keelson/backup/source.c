@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/encoding/yaml.h"
+#include "common/kube/fields.h"
 #include "common/process/moment.h"
 #include "raftstore/archive.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -87,6 +88,27 @@ static bool has_provider(const struct json *providers, const struct json *provid
     return false;
 }
 
+/* A configuration may name a key only once for each type of provider. False: the provider has no key left. */
+static bool drop_known_keys(const struct json *providers, struct json *provider)
+{
+    struct json_iterator type = json_iterate(provider);
+    struct json *keys = json_next(&type) ? json_get(type.value, "keys") : NULL;
+    for (struct json_iterator k = json_iterate(keys); json_next(&k);) {
+        const struct slice name = json_string_at(k.value, "name");
+        const struct json *known = NULL;
+        for (struct json_iterator i = json_iterate(providers); known == NULL && json_next(&i);)
+            known = json_find(json_get(json_get_slice(i.value, type.key), "keys"), "name", name);
+        if (known != NULL && !json_equal(known, k.value))
+            (void)fprintf(
+                stderr,
+                "keelson: warning: the encryption key \"%.*s\" had another secret, whose values stay unreadable\n",
+                SLICE_ARGS(name));
+        if (known != NULL)
+            json_iterator_remove(&k);
+    }
+    return keys == NULL || json_size(keys) > 0;
+}
+
 /* The added providers come last, so they only decrypt. Returns true if there are any. */
 static bool add_rule(struct json_doc *d, struct json *rules, const struct json *former)
 {
@@ -96,9 +118,11 @@ static bool add_rule(struct json_doc *d, struct json *rules, const struct json *
         if (!json_same(json_get(i.value, "resources"), json_get(former, "resources")) ||
             json_type(providers) != JSON_ARRAY)
             continue;
-        for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);)
-            if (!has_provider(providers, p.value))
-                json_append(providers, json_copy(d, p.value));
+        for (struct json_iterator p = json_iterate(json_get(former, "providers")); json_next(&p);) {
+            struct json *provider = json_copy(d, p.value);
+            if (!has_provider(providers, provider) && drop_known_keys(providers, provider))
+                json_append(providers, provider);
+        }
         return json_size(providers) > before;
     }
     json_append(rules, json_copy(d, former));
