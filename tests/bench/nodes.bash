@@ -10,8 +10,9 @@ allow_balancers() { # directory with the certificates, API server
             "subjects": [{"kind": "Group", "name": "keelson:balance"}]}' || fail "the load balancers' role was not created"
 }
 simulate() { # directory with the CA, API servers, whose requests, number of nodes, more flags
-    local first=0 each=5000 port
-    [ "$3" != b5602b47 ] || each=1000 # a process may open 20 000 files
+    # A process may open 20 000 files. After a master's loss, it has the old connections beside the new ones.
+    local first=0 each=2500 port
+    [ "$3" != b5602b47 ] || each=1000
     [ "$3" = kubernetes ] || allow_balancers "$1" "${2%%,*}"
     mkdir -p "$work/certificates"
     for (( ; first < $4; first += each)); do
@@ -33,7 +34,9 @@ node_series() { # name: its value in each process
     local i
     for i in "${!simulators[@]}"; do curl -s --retry 5 "127.0.0.1:$((10949 + i))/metrics"; done | awk -v name="nodes_$1" '$1 == name {print $2}'
 }
-node_total() { node_series "$1_total" | awk '{sum += $1} END {printf "%.0f\n", sum}'; }
+node_total() { # name; fails unless every process has responded
+    node_series "$1_total" | awk -v wanted="${#simulators[@]}" '{sum += $1} END {printf "%.0f\n", sum; exit NR != wanted}'
+}
 all_proxies_watch() { [ "$(node_series proxies_waiting | grep -cx 0)" = "${#simulators[@]}" ]; }
 all_nodes_have() { [ "$(node_series oldest_slice_version | sort -n | head -n 1)" -ge "$1" ]; } # revision of an EndpointSlice
 end_simulators() {
