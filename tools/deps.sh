@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what is needed, from Debian; only the JavaScript client, linter and type checker come from npm, and Helm and CoreDNS from conda-forge.
+# Installs what is needed, from Debian; only the JavaScript client, linter and type checker and the Lua formatter come from npm, and Helm and CoreDNS from conda-forge.
 # Idempotent; with everything present it needs neither network nor root.
 #   deps.sh          the build, the product, and its tests, whose clients' libraries lie beside the system (deps_clients.sh)
 #   deps.sh run      the build and the product: `make up`
@@ -26,7 +26,7 @@ libre2-dev libarchive-dev libsystemd-dev libjemalloc-dev libmicrohttpd-dev libso
 run="crun skopeo umoci containernetworking-plugins haproxy iproute2 iptables kmod nftables busybox-static \
 util-linux procps curl ca-certificates jq openssl tar gzip zstd tzdata dnsmasq-base"
 carried="crun skopeo containernetworking-plugins iproute2 iptables nftables busybox-static procps curl zstd" # in the archive and the images
-tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 git e2fsprogs xz-utils zsh \
+tests="ccache libgnutls28-dev etcd-client etcd-server python3-etcd3 chromium chromium-driver libcmocka-dev clang clang-format-19 clang-tidy libclang-rt-dev shellcheck shfmt black pyflakes3 lua-check git e2fsprogs xz-utils zsh \
 debootstrap man-db wireguard-tools wireguard-go dbus-daemon systemd python3 docker-registry \
 libcurl4-openssl-dev" # the last: for the released version, which tests/e2e/operations/mixed_versions.sh builds
 
@@ -35,7 +35,7 @@ case "${VERSION_ID:-}" in
 13) libraries="$libraries libmsgpack-c-dev" ;;
 *) die "Debian 12 or 13 is required, but this is ${PRETTY_NAME:-unknown}" ;;
 esac
-peer="iperf3"
+peer="iperf3 wrk"
 want="$build $libraries $run"
 [ -z "$cross" ] || want="$want crossbuild-essential-$cross qemu-user"
 [ "$what" = run ] || want="$want $tests"
@@ -66,7 +66,7 @@ clients() {
     # shellcheck disable=SC2086 # one word for each package
     [ -z "$cross" ] || "$here/deps_sysroot.sh" "$cross" $libraries libcmocka-dev libgnutls28-dev $carried || return
     [ "$what" != run ] || return 0
-    "$here/deps_clients.sh" && "$here/deps_kube.sh" "$([ "$what" = long ] && echo long || echo all)" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
+    "$here/deps_clients.sh" && "$here/deps_kube.sh" "${what/tests/all}" && "$here/deps_etcd.sh" && "$here/deps_prometheus.sh" &&
         { [ "$what" != bench ] || "$here/deps_etcd_clients.sh"; } &&
         { [ "$what" != long ] || { "$here/deps_etcd_clients.sh" && "$here/deps_python_client.sh" && "$here/deps_hosts.sh" && "$here/deps_glibc.sh"; }; } &&
         (cd "$here/.." && . tests/clients/build.sh && clients_go >/dev/null) &&

@@ -8,6 +8,7 @@ new=$(git ls-files -co --exclude-standard -- "$@" | grep -vxFf <(cat tools/older
 format() { { grep -E "$1" <<<"$new" || true; } | xargs -r "${@:2}"; } # pattern of names, command…
 format '\.(c|cc|h)$' clang-format-19 -i
 format '\.m?js$' "$cache/node/node_modules/.bin/biome" format --write
+format '\.lua$' node tools/format_lua.mjs "$cache/node" --write
 format '\.py$' black --quiet --line-length 120
 format '\.go$' "$cache/go/goroot/bin/gofmt" -w
 {
