@@ -114,7 +114,7 @@ sim: ## SEED=n: one simulated cluster history; prints its trace hash
 up: deps-run ## MASTERS=3 NODES=2 INGRESS=1 STATIC=1: start a cluster under .cluster and wait until it is Ready
 	@$(MAKE) --no-print-directory $(if $(filter -j%,$(MAKEFLAGS)),,-j$(shell nproc)) demo-images
 	@$(if $(STATIC),tools/images_master.sh $(B)/bin build/images)
-	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
+	@build/bin/keelson up $(if $(STATIC),--static-masters) --masters $(or $(MASTERS),3) --nodes $(or $(NODES),2) $(if $(INGRESS),--ingress --gateway-api --load-balancer) $(if $(CLUSTER_DIR),--dir $(CLUSTER_DIR))
 
 down: ## delete that cluster
 	@build/bin/keelson down --dir $(or $(CLUSTER_DIR),.cluster)
@@ -197,8 +197,10 @@ $(B)/%.o: %.cc Makefile
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  CXX $<";) $(CCACHE) $(CXX_OF_CC) $(CXXFLAGS) -MMD -MP -c -o $@ $<
 
-# The page's files become part of it.
+# These files become part of the objects.
 $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
+$(B)/netproxy/ingress/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
+$(B)/tools/keelson/install/ingress_objects.o: examples/gateway-definitions.yaml
 
 define library
 $(B)/lib$(1).a: $(call objects,$(call sources,$(1)))

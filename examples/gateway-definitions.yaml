@@ -1,6 +1,5 @@
-# GatewayClass, Gateway and HTTPRoute for a cluster that cannot load the definitions of the Gateway API's makers
-# (kubernetes-sigs/gateway-api, standard-install.yaml). These check next to nothing; what a route asks for and does not get
-# stands in its status either way.
+# Short CRDs of the Gateway API, for a cluster that cannot load those of its makers (kubernetes-sigs/gateway-api,
+# standard-install.yaml). These check next to nothing; what a route asks for and does not get stands in its status either way.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
@@ -74,3 +73,74 @@ spec:
         properties:
           spec: {type: object, x-kubernetes-preserve-unknown-fields: true}
           status: {type: object, x-kubernetes-preserve-unknown-fields: true}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: grpcroutes.gateway.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: "unapproved, a short form of the official definition"}
+spec:
+  group: gateway.networking.k8s.io
+  scope: Namespaced
+  names: {kind: GRPCRoute, plural: grpcroutes, singular: grpcroute, categories: [gateway-api]}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    additionalPrinterColumns:
+    - {name: Hostnames, type: string, jsonPath: .spec.hostnames}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: tlsroutes.gateway.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: "unapproved, a short form of the official definition"}
+spec:
+  group: gateway.networking.k8s.io
+  scope: Namespaced
+  names: {kind: TLSRoute, plural: tlsroutes, singular: tlsroute, categories: [gateway-api]}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    additionalPrinterColumns:
+    - {name: Hostnames, type: string, jsonPath: .spec.hostnames}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: referencegrants.gateway.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: "unapproved, a short form of the official definition"}
+spec:
+  group: gateway.networking.k8s.io
+  scope: Namespaced
+  names: {kind: ReferenceGrant, plural: referencegrants, singular: referencegrant, categories: [gateway-api]}
+  versions:
+  - name: v1beta1
+    served: true
+    storage: true
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+  - name: v1
+    served: true
+    storage: false
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  name: backendtlspolicies.gateway.networking.k8s.io
+  annotations: {api-approved.kubernetes.io: "unapproved, a short form of the official definition"}
+spec:
+  group: gateway.networking.k8s.io
+  scope: Namespaced
+  names: {kind: BackendTLSPolicy, plural: backendtlspolicies, singular: backendtlspolicy, categories: [gateway-api]}
+  versions:
+  - name: v1
+    served: true
+    storage: true
+    subresources: {status: {}}
+    schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}

@@ -139,17 +139,22 @@ static const struct rule netproxy[] = {
     {0},
 };
 
-/* ingress: the objects that Ingresses refer to, and the status that it writes. */
+/* ingress: the objects that Ingresses refer to, the status that it writes, and the Services of Gateways. */
 static const struct rule ingress[] = {
     {"networking.k8s.io", "ingresses", "list watch", NULL, NULL},
     {"networking.k8s.io", "ingressclasses", "create list watch", NULL, NULL},
     {"networking.k8s.io", "ingresses/status", "patch", NULL, NULL},
     {"gateway.networking.k8s.io", "gatewayclasses", "create list watch", NULL, NULL},
-    {"gateway.networking.k8s.io", "gateways httproutes", "list watch", NULL, NULL},
-    {"gateway.networking.k8s.io", "gatewayclasses/status gateways/status httproutes/status", "patch", NULL, NULL},
+    {"gateway.networking.k8s.io", "gateways httproutes grpcroutes tlsroutes referencegrants backendtlspolicies",
+     "list watch", NULL, NULL},
+    {"gateway.networking.k8s.io",
+     "gatewayclasses/status gateways/status httproutes/status grpcroutes/status tlsroutes/status "
+     "backendtlspolicies/status",
+     "patch", NULL, NULL},
     {"apiextensions.k8s.io", "customresourcedefinitions", "list watch", NULL, NULL},
-    {"core", "services secrets nodes namespaces", "list watch", NULL, NULL},
-    {"discovery.k8s.io", "endpointslices", "list watch", NULL, NULL},
+    {"core", "secrets configmaps nodes namespaces", "list watch", NULL, NULL},
+    {"core", "services", "create list patch watch", NULL, NULL},
+    {"discovery.k8s.io", "endpointslices", "create list patch watch", NULL, NULL},
     {"core", "events", "create", NULL, NULL},
     {0},
 };

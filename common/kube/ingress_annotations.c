@@ -3,6 +3,8 @@
 
 #include "common/kube/ingress_annotations.h"
 
+#include "common/kube/ingress_nginx.h"
+
 #include <ctype.h>
 
 #define KEY_BYTES_MAX 320 /* a qualified name is shorter */
@@ -67,7 +69,7 @@ static bool is_open(const struct row *r, struct slice value)
     return open;
 }
 
-enum ingress_annotation ingress_annotation_classify(struct slice key, struct slice value)
+static enum ingress_annotation classify(struct slice key, struct slice value)
 {
     char lower[KEY_BYTES_MAX];
     struct slice name = {lower, MIN(key.size, sizeof lower)};
@@ -83,11 +85,24 @@ enum ingress_annotation ingress_annotation_classify(struct slice key, struct sli
     return INGRESS_ANNOTATION_UNRELATED;
 }
 
+struct ingress_verdict ingress_annotation_judge(const struct json *ingress, struct slice key, struct slice value)
+{
+    struct ingress_verdict verdict;
+    if (slice_has_prefix(key, SLICE(NGINX_PREFIX)) &&
+        nginx_judge(ingress, slice_from(key, strlen(NGINX_PREFIX)), value, &verdict))
+        return verdict;
+    const enum ingress_annotation class = classify(key, value);
+    if (class == INGRESS_ANNOTATION_IGNORED && nginx_ignores(key))
+        return (struct ingress_verdict){INGRESS_ANNOTATION_NEEDLESS, "ingress-nginx ignores it too"};
+    const bool is_snippet = slice_has_suffix(key, SLICE("snippet"));
+    return (struct ingress_verdict){class, is_snippet ? "snippets are never interpreted" : "it is not supported"};
+}
+
 enum ingress_annotation ingress_annotations_strictest(const struct json *ingress)
 {
     enum ingress_annotation strictest = INGRESS_ANNOTATION_UNRELATED;
     for (struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations")); json_next(&i);) {
-        const enum ingress_annotation class = ingress_annotation_classify(i.key, json_string(i.value));
+        const enum ingress_annotation class = ingress_annotation_judge(ingress, i.key, json_string(i.value)).class;
         strictest = MAX(strictest, class);
     }
     return strictest;

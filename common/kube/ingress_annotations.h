@@ -1,5 +1,5 @@
-/* Classifies the annotations that other controllers define for Ingresses. keelson implements none of them. Pure. The
- * ingress controller and the API server's warnings call this. */
+/* Judges the annotations that other controllers define for Ingresses. keelson implements those of ingress_nginx.h.
+ * Pure. The ingress controller, the API server's warnings and `keelson ingress check` call this. */
 #ifndef COMMON_KUBE_INGRESS_ANNOTATIONS_H
 #define COMMON_KUBE_INGRESS_ANNOTATIONS_H
 
@@ -8,12 +8,19 @@
 
 enum ingress_annotation {
     INGRESS_ANNOTATION_UNRELATED, /* not meant for an ingress controller */
+    INGRESS_ANNOTATION_HONORED,
+    INGRESS_ANNOTATION_NEEDLESS, /* it only tunes nginx, or ingress-nginx ignores it too */
     INGRESS_ANNOTATION_IGNORED,
-    INGRESS_ANNOTATION_GUARDS_PATHS, /* it may restrict access to the Ingress's paths */
+    INGRESS_ANNOTATION_GUARDS_PATHS, /* not honored, and it may restrict access to the Ingress's paths */
     INGRESS_ANNOTATION_GUARDS_HOSTS, /* and to those of other Ingresses with the same hosts */
 };
 
-enum ingress_annotation ingress_annotation_classify(struct slice key, struct slice value);
+struct ingress_verdict {
+    enum ingress_annotation class;
+    const char *reason; /* a clause that says why it is not honored, or NULL */
+};
+
+struct ingress_verdict ingress_annotation_judge(const struct json *ingress, struct slice key, struct slice value);
 enum ingress_annotation ingress_annotations_strictest(const struct json *ingress);
 
 #endif

@@ -1,6 +1,7 @@
 /* Builds HAProxy's backends from Services; see backends.h. */
 #include "common/base.h"
 
+#include "common/crypto/tls.h"
 #include "common/duration.h"
 #include "common/ip.h"
 #include "netproxy/ingress/backends.h"
@@ -8,7 +9,8 @@
 #include <stdlib.h>
 
 #define TIMEOUT_S_MAX 86400
-#define SERVERS_MAX 4096 /* servers per backend */
+#define TUNNEL_MS 3600000 /* the default in config.c */
+#define SERVERS_MAX 4096  /* servers per backend */
 
 /* --- the Service --- */
 
@@ -44,7 +46,7 @@ static enum backend_protocol protocol_of(const struct json *port)
     return BACKEND_HTTP;
 }
 
-static void read_annotations(struct arena *arena, const struct json *service, struct backend *b)
+static void read_annotations(struct arena *arena, const struct json *service, struct service_port *b)
 {
     const struct json *annotations = json_at(service, "metadata.annotations");
     const struct slice protocol = json_string(json_get(annotations, "keelson.io/proxy-protocol"));
@@ -116,7 +118,7 @@ static struct found find_family(struct arena *arena, const struct view *view, st
 
 /* A dual-stack pod is one server, not two. */
 static void find_servers(struct arena *arena, const struct view *view, struct slice key, struct slice port_name,
-                         struct backend *b)
+                         struct service_port *b)
 {
     struct found f = find_family(arena, view, key, port_name, false);
     if (f.count == 0)
@@ -129,8 +131,8 @@ static void find_servers(struct arena *arena, const struct view *view, struct sl
             b->servers[b->server_count++] = f.servers[i];
 }
 
-const char *backends_find(struct backends *b, const struct view *view, struct slice namespace, struct slice service,
-                          const struct json *port, const char **ret_why)
+const struct service_port *backends_find(struct backends *b, const struct view *view, struct slice namespace,
+                                         struct slice service, const struct json *port, const char **ret_why)
 {
     const struct slice key = slice_str(arena_printf(b->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(service)));
     const struct json *object = view->service(view->arg, key);
@@ -146,32 +148,126 @@ const char *backends_find(struct backends *b, const struct view *view, struct sl
         *ret_why =
             arena_printf(b->arena, "Service %s has no TCP port %d", key.data, (int)json_int_at(port, "number", 0));
     if (found == NULL || slice_is(json_string_at(object, "spec.type"), "ExternalName"))
-        return BACKEND_UNAVAILABLE;
+        return NULL;
     const char *name = arena_printf(b->arena, "%.*s_%.*s_%d", SLICE_ARGS(namespace), SLICE_ARGS(service),
                                     (int)json_int_at(found, "port", 0));
-    struct backend *one = map_get(&b->by_name, slice_str(name));
-    if (one != NULL) {
-        *ret_why = one->wrong;
-        return one->name;
+    struct service_port *one = map_get(&b->ports, slice_str(name));
+    if (one == NULL) {
+        struct found cluster = {0};
+        one = arena_alloc(b->arena, sizeof *one);
+        *one = (struct service_port){.name = name,
+                                     .port_name = json_string_at(found, "name"),
+                                     .protocol = protocol_of(found),
+                                     .sticky = slice_is(json_string_at(object, "spec.sessionAffinity"), "ClientIP")};
+        read_annotations(b->arena, object, one);
+        find_servers(b->arena, view, key, one->port_name, one);
+        add_server(b->arena, &cluster, json_string_at(object, "spec.clusterIP"), json_int_at(found, "port", 0));
+        one->cluster_server = cluster.count > 0 ? cluster.servers[0] : NULL;
+        map_put(&b->ports, slice_str(name), one);
     }
-    one = arena_alloc(b->arena, sizeof *one);
-    *one = (struct backend){.name = name,
-                            .protocol = protocol_of(found),
-                            .sticky = slice_is(json_string_at(object, "spec.sessionAffinity"), "ClientIP")};
-    read_annotations(b->arena, object, one);
     *ret_why = one->wrong;
-    find_servers(b->arena, view, key, json_string_at(found, "name"), one);
+    return one;
+}
+
+/* --- backends --- */
+
+static void put_server_options(const struct service_port *port, const struct backend_variant *v, struct buf *out)
+{
+    const enum backend_protocol protocol = v->protocol != BACKEND_OF_SERVICE ? v->protocol : port->protocol;
+    const size_t before = out->size;
+    buf_append_str(out, "    default-server");
+    const size_t empty = out->size;
+    if (protocol == BACKEND_HTTPS || protocol == BACKEND_HTTP2_TLS) {
+        if (v->ca_file == NULL) /* pods' certificates are not signed by a known CA */
+            buf_append_str(out, " ssl verify none");
+        else
+            buf_printf(out, " ssl verify required ca-file %s", v->ca_file);
+        if (v->server_name == NULL)
+            buf_append_str(out, " sni var(txn.host)");
+        else
+            buf_printf(out, " sni str(%s)", v->server_name);
+        if (v->certificate_file != NULL)
+            buf_printf(out, " crt %s", v->certificate_file);
+    }
+    buf_append_str(out, protocol == BACKEND_HTTP2_TLS ? " alpn h2 proto h2"
+                        : protocol == BACKEND_HTTP2   ? " proto h2"
+                                                      : "");
+    buf_append_str(out, port->proxy_protocol == 1 ? " send-proxy" : port->proxy_protocol == 2 ? " send-proxy-v2" : "");
+    if (out->size == empty)
+        out->size = before;
+    else
+        buf_append_char(out, '\n');
+}
+
+static const char *section_of(struct arena *arena, const struct service_port *port, const struct backend_variant *v)
+{
+    const unsigned response_ms = v->response_ms > 0 ? v->response_ms : port->timeout_s * 1000;
+    struct buf out = {0};
+    buf_append_str(&out, v->is_hashed   ? "    balance hash var(txn.hash)\n    hash-type consistent\n"
+                         : port->sticky ? "    balance source\n    hash-type consistent\n"
+                                        : "    balance roundrobin\n");
+    if (v->has_cookie) /* its values depend only on the pods' addresses, so all nodes agree */
+        buf_printf(&out, "    cookie " BACKEND_COOKIE " insert indirect dynamic\n    dynamic-cookie-key %s\n",
+                   port->name);
+    put_server_options(port, v, &out);
+    if (v->connect_ms > 0)
+        buf_printf(&out, "    timeout connect %ums\n", v->connect_ms);
+    if (response_ms > 0)
+        buf_printf(&out, "    timeout server %ums\n", response_ms);
+    if (v->response_ms > TUNNEL_MS)
+        buf_printf(&out, "    timeout tunnel %ums\n", v->response_ms);
+    if (v->tries > 0)
+        buf_printf(&out, "    retries %u\n", v->tries - 1);
+    if (v->retry_on != NULL)
+        buf_printf(&out, "    retry-on %s\n", v->retry_on);
+    const char *section = arena_strdup(arena, buf_slice(&out));
+    buf_release(&out);
+    return section;
+}
+
+static bool can_afford(struct backends *b, const struct json *user, size_t servers)
+{
+    const struct slice namespace = json_string_at(user, "metadata.namespace");
+    size_t *spent = map_get(&b->spent, namespace);
+    if (spent == NULL) {
+        spent = arena_alloc(b->arena, sizeof *spent);
+        map_put(&b->spent, namespace, spent);
+    }
+    return (*spent += servers + 4) <= BACKEND_VARIANT_SERVERS_MAX;
+}
+
+const char *backends_use(struct backends *b, const struct service_port *port, const struct backend_variant *variant,
+                         const struct json *user, const char **ret_why)
+{
+    static const struct backend_variant plain;
+    const struct backend_variant *v = variant != NULL ? variant : &plain;
+    const bool to_cluster = v->uses_cluster_ip && port->cluster_server != NULL;
+    const struct backend wanted = {.name = port->name,
+                                   .section = section_of(b->arena, port, v),
+                                   .is_tcp = v->protocol == BACKEND_TCP,
+                                   .servers = to_cluster ? &port->cluster_server : port->servers,
+                                   .server_count = to_cluster ? 1 : port->server_count};
+    const bool is_plain =
+        !to_cluster && !wanted.is_tcp && strcmp(wanted.section, section_of(b->arena, port, &plain)) == 0;
+    char hash[TLS_SHA256_TEXT] = "";
+    if (!is_plain)
+        tls_sha256_text(slice_str(arena_printf(b->arena, "%d%d%s", to_cluster, wanted.is_tcp, wanted.section)), hash);
+    const char *name = is_plain ? port->name : arena_printf(b->arena, "%s_%.20s", port->name, hash);
+    if (map_get(&b->by_name, slice_str(name)) != NULL)
+        return name;
+    if (!is_plain && !can_afford(b, user, wanted.server_count)) {
+        *ret_why = "this namespace has too many combinations of Services, timeouts and protocols";
+        return NULL;
+    }
+    struct backend *one = arena_dup(b->arena, &wanted, sizeof wanted);
+    one->name = name;
     map_put(&b->by_name, slice_str(name), one);
     return name;
 }
 
-void backends_add(struct backends *b, const char *like, const char *name, const char *lines)
+void backends_release(struct backends *b)
 {
-    const struct backend *model = like == NULL ? NULL : map_get(&b->by_name, slice_str(like));
-    struct backend *one = arena_alloc(b->arena, sizeof *one);
-    if (model != NULL)
-        *one = *model;
-    one->name = name;
-    one->lines = lines;
-    map_put(&b->by_name, slice_str(name), one);
+    map_release(&b->ports);
+    map_release(&b->by_name);
+    map_release(&b->spent);
 }

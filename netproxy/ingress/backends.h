@@ -1,5 +1,5 @@
 /* Converts Service ports to HAProxy backends. Requests go directly to the pods and bypass the cluster IP. Pure.
- * model.c and gateway.c call this. */
+ * The model and the routes call this. */
 #ifndef NETPROXY_INGRESS_BACKENDS_H
 #define NETPROXY_INGRESS_BACKENDS_H
 
@@ -7,47 +7,67 @@
 #include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
+#include "netproxy/ingress/view.h"
 
-/* Looks up referenced objects by "namespace/name". The results are borrowed and live as long as the input. */
-struct view {
-    const struct json *(*service)(void *arg, struct slice key); /* NULL: not found */
-    /* Iterates over a Service's EndpointSlices. Start with `*at` 0. Returns NULL at the end. */
-    const struct json *(*slice_next)(void *arg, struct slice service_key, size_t *at);
-    /* Returns 0 if the Secret is a usable certificate, or an error with the reason. */
-    int (*certificate)(void *arg, struct slice key, struct err *reterr);
-    void *arg;
+#define BACKEND_VARIANT_SERVERS_MAX 65536 /* for one namespace, with four for each backend */
+#define BACKEND_TIMEOUT_MS_MAX (24u * 86400 * 1000)
+#define BACKEND_COOKIE "keelson.server"
+
+enum backend_protocol {
+    BACKEND_OF_SERVICE,
+    BACKEND_HTTP,
+    BACKEND_HTTPS,
+    BACKEND_HTTP2,
+    BACKEND_HTTP2_TLS,
+    BACKEND_TCP,
 };
 
-enum backend_protocol { BACKEND_HTTP, BACKEND_HTTPS, BACKEND_HTTP2 };
-
-struct backend {
-    const char *name; /* "NAMESPACE_SERVICE_PORT": no object name contains '_' */
+/* A TCP port of a Service. */
+struct service_port {
+    const char *name;       /* "NAMESPACE_SERVICE_PORT": no object name contains '_' */
+    struct slice port_name; /* in the Service */
     enum backend_protocol protocol;
     unsigned proxy_protocol; /* PROXY protocol version towards the pods; 0: none */
     bool sticky;             /* session affinity */
     unsigned timeout_s;      /* response timeout; 0: the default */
     const char *wrong;       /* the message about an invalid annotation, or NULL */
-    const char *lines;       /* extra lines of its section, or NULL */
     const char **servers;    /* "10.244.1.2:8080" of ready pods; sorted and unique */
+    size_t server_count;
+    const char *cluster_server; /* the same for its cluster IP, or NULL */
+};
+
+/* How a rule wants to reach the pods. Zeroes and NULL leave it to the Service. */
+struct backend_variant {
+    enum backend_protocol protocol;
+    unsigned connect_ms, response_ms, tries;
+    const char *retry_on; /* in HAProxy's words */
+    bool has_cookie, is_hashed, uses_cluster_ip;
+    const char *ca_file, *certificate_file, *server_name; /* for TLS; a CA needs a name */
+};
+
+struct backend {
+    const char *name;
+    const char *section; /* its lines in the configuration, without the servers */
+    bool is_tcp;
+    const char *const *servers;
     size_t server_count;
 };
 
-#define BACKEND_UNAVAILABLE "unavailable" /* for an Ingress without a usable Service: 503 */
-#define BACKEND_INVALID "invalid"         /* the same for an HTTPRoute: 500 */
-#define BACKEND_FORBIDDEN "forbidden"     /* for an Ingress whose access restrictions cannot be enforced: 403 */
-
 struct backends {
     struct arena *arena;
+    struct map ports;   /* name → struct service_port * */
     struct map by_name; /* → struct backend *, in the order of first use */
+    struct map spent;   /* namespace → size_t *, the servers of its variants */
 };
 
-/* Returns the name of the backend for `port`, which is {"number": 80} or {"name": "http"}. If there is none, it
- * returns BACKEND_UNAVAILABLE and sets `*ret_why` to the reason, in the arena. For an existing backend, `*ret_why`
- * may name an ignored annotation. */
-const char *backends_find(struct backends *b, const struct view *view, struct slice namespace, struct slice service,
-                          const struct json *port, const char **ret_why);
-/* Adds a separate backend with `lines` in its section. It copies the backend `like`, or has no servers if that is
- * NULL. `name` and `lines` must be in the arena. */
-void backends_add(struct backends *b, const char *like, const char *name, const char *lines);
+/* `port` is {"number": 80} or {"name": "http"}. NULL: there is none, and `*ret_why` has the reason, in the arena.
+ * Otherwise `*ret_why` may name an ignored annotation. */
+const struct service_port *backends_find(struct backends *b, const struct view *view, struct slice namespace,
+                                         struct slice service, const struct json *port, const char **ret_why);
+/* Returns the backend's name. `variant` may be NULL. `user` is the object that is charged for it. NULL: its namespace
+ * has too many variants, and `*ret_why` says so. */
+const char *backends_use(struct backends *b, const struct service_port *port, const struct backend_variant *variant,
+                         const struct json *user, const char **ret_why);
+void backends_release(struct backends *b);
 
 #endif

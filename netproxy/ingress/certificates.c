@@ -51,7 +51,7 @@ int certificates_check(const struct certificates *c, struct slice key, struct er
 {
     const struct certificate *one = map_get(&c->by_secret, key);
     if (one == NULL)
-        return err_set(reterr, ERR_NOT_FOUND, "not found, or not of type kubernetes.io/tls");
+        return err_set(reterr, ERR_NOT_FOUND, "not found");
     if (one->why.code != 0 && reterr != NULL)
         *reterr = one->why;
     return one->why.code;

@@ -1,27 +1,47 @@
-/* Prints HAProxy's configuration; see config.h. */
+/* Prints HAProxy's configuration; see config.h. Which backend gets a request is left to the router (router/).
+ *
+ *   client ──▶ [frontend tls ──▶ a TCP backend, or] frontend requests ──▶ backend
+ *                                     router's own requests ──▶ frontend subrequests ──▶ backend */
 #include "common/base.h"
 
-#include "common/ip.h"
 #include "common/crypto/tls.h"
+#include "common/ip.h"
 #include "netproxy/ingress/config.h"
+#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/router_script.h"
+#include "netproxy/ingress/rule_parts.h"
+#include "netproxy/ingress/sites.h"
 
 #include <stdio.h>
 
 #define LINE_HOSTS_MAX 128 /* HAProxy limits a line of a certificate list to 2048 words and 64 KiB */
 #define HEADERS_MAX 1000
 #define HEADER_OVERHEAD 8  /* the bytes that HAProxy's buffer needs for a header besides its text */
-#define REWRITE_BYTES 4096 /* room for the headers that HAProxy and HTTPRoutes add */
+#define REWRITE_BYTES 4096 /* room for the headers that HAProxy and the rules add */
 
-const char *const config_map_names[CONFIG_MAPS] = {[CONFIG_EXACT] = "exact.map",
-                                                   [CONFIG_PREFIXES] = "prefixes.map",
-                                                   [CONFIG_DEFAULTS] = "defaults.map",
-                                                   [CONFIG_SECURE] = "secure.map",
-                                                   [CONFIG_CERTIFICATES] = "certificates.list",
-                                                   [CONFIG_OWNERS] = "owners.map",
-                                                   [CONFIG_SUFFIX_OWNERS] = "suffix-owners.map"};
+/* Any local process can see and reach an abstract socket, so only the second half of the secret proves anything. */
+#define SOCKET "abns@keelson-%.32s-"
+#define PROOF(o) ((o)->secret + 32)
+#define OWN_NETWORKS "127.0.0.0/8 0.0.0.0/8 169.254.0.0/16 ::1 :: fe80::/10"
+
+static void put_environment(const struct config_options *o, struct buf *out)
+{
+    char network[IP_NETWORK_TEXT_MAX];
+    buf_printf(out,
+               "    setenv KEELSON_STATE %s\n"
+               "    setenv KEELSON_HTTPS_PORT %u\n"
+               "    setenv KEELSON_SUBREQUESTS " SOCKET "subrequests\n"
+               "    setenv KEELSON_SECRET %s\n"
+               "    setenv KEELSON_PROXIES ,",
+               o->directory, o->https_port, o->secret, PROOF(o));
+    for (struct slice rest = slice_str(o->proxies); rest.size > 0;)
+        if (rule_network(slice_cut(&rest, ' '), network))
+            buf_printf(out, "%s,", network);
+    buf_printf(out, "\n    lua-load-per-thread %s/" ROUTER_SCRIPT_FILE "\n", o->directory);
+}
 
 /* After a reload, requests in flight, such as WebSockets, are closed after an hour at the latest. */
-static void put_global(const struct config_options *o, struct buf *out)
+static void put_global(const struct model *m, const struct config_options *o, struct buf *out)
 {
     buf_printf(out,
                "global\n"
@@ -29,11 +49,15 @@ static void put_global(const struct config_options *o, struct buf *out)
                "    hard-stop-after 1h\n"
                "    ssl-default-bind-options ssl-min-ver TLSv1.2\n"
                "    crt-base %s\n"
+               "    default-path origin %s\n" /* for CA files: ca-base would also prefix @system-ca */
                "    tune.bufsize %u\n"
                "    tune.maxrewrite %d\n"
                "    tune.http.maxhdr %d\n",
-               o->directory, o->directory, o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD + REWRITE_BYTES,
-               REWRITE_BYTES, HEADERS_MAX);
+               o->directory, o->directory, o->directory,
+               o->header_bytes + HEADERS_MAX * HEADER_OVERHEAD + REWRITE_BYTES, REWRITE_BYTES, HEADERS_MAX);
+    put_environment(o, out);
+    if (m->clients.size > 0) /* a session that one host's CA has verified could be resumed for another host */
+        buf_append_str(out, "    tune.ssl.cachesize 0\n    ssl-default-bind-options no-tls-tickets\n");
     if (o->user != NULL)
         buf_printf(out, "    user %s\n", o->user);
     /* HAProxy opens a log socket after it has changed its root directory. */
@@ -82,247 +106,288 @@ static void put_headers(const struct config_options *o, struct buf *out)
                         "unless { req.hdr(x-forwarded-proto) -m found }\n"
                         "    http-request set-header x-forwarded-host %[req.hdr(host)] "
                         "unless { req.hdr(x-forwarded-host) -m found }\n"
-                        "    http-request set-header x-forwarded-port %[dst_port] "
+                        "    http-request set-header x-forwarded-port %[var(txn.port)] "
                         "unless { req.hdr(x-forwarded-port) -m found }\n");
 }
 
-/* Rules for the exact host come first, then those for "*.example.com", then those without a host. Within each, exact
- * paths come before the longest prefix. Other requests go to a default backend, chosen in the same order. */
-static void put_lookups(const struct config_options *o, struct buf *out)
+/* --- frontends --- */
+
+/* A socket's name is DOOR-PORT, with the port that the client has used, or 0 if that is the socket's own. */
+struct door {
+    char name[32], list[48], address[64];
+    bool has_http, has_https, has_passthrough;
+};
+
+static void list_name(unsigned door, char ret[48])
 {
-    static const struct {
-        const char *key;
-        enum config_map map;
-    } lookups[] = {
-        {"var(txn.host),concat(,txn.path)", CONFIG_EXACT},
-        {"var(txn.host),concat(,txn.prefix)", CONFIG_PREFIXES},
-        {"var(txn.domain),concat(,txn.path)", CONFIG_EXACT},
-        {"var(txn.domain),concat(,txn.prefix)", CONFIG_PREFIXES},
-        {"var(txn.path)", CONFIG_EXACT},
-        {"var(txn.prefix)", CONFIG_PREFIXES},
-        {"var(txn.host)", CONFIG_DEFAULTS},
-        {"var(txn.domain)", CONFIG_DEFAULTS},
-        {"str(*)", CONFIG_DEFAULTS},
-    };
-    for (size_t i = 0; i < ARRAY_LEN(lookups); i++)
-        buf_printf(out, "    http-request set-var(txn.backend) %s,%s(%s/%s) unless found\n", lookups[i].key,
-                   lookups[i].map == CONFIG_PREFIXES ? "map_beg" : "map_str", o->directory,
-                   config_map_names[lookups[i].map]);
+    (void)snprintf(ret, 48, door == 0 ? "certificates.list" : "certificates-%u.list", door);
 }
 
-static void put_owner(const struct config_options *o, struct buf *out)
+/* The shared ports come first. */
+static struct door door_at(const struct model *m, const struct gateways *g, const struct config_options *o, size_t at)
 {
-    const char *const exact = config_map_names[CONFIG_OWNERS];
-    buf_printf(out,
-               "    acl owned var(txn.owner) -m found\n"
-               "    http-request set-var(txn.owner) var(txn.host),map_str(%s/%s)\n"
-               "    http-request set-var(txn.owner) var(txn.domain),map_str(%s/%s) unless owned\n"
-               "    http-request set-var(txn.owner) var(txn.host),map_end(%s/%s) unless owned\n"
-               "    http-request set-var(txn.owner) str(*),map_str(%s/%s," OWNER_NONE ") unless owned\n",
-               o->directory, exact, o->directory, exact, o->directory, config_map_names[CONFIG_SUFFIX_OWNERS],
-               o->directory, exact);
-}
-
-static bool forbids_any(const struct model *m)
-{
-    for (size_t i = 0; i < m->route_count; i++)
-        if (strcmp(m->routes[i].backend, BACKEND_FORBIDDEN) == 0)
-            return true;
-    return false;
-}
-
-/* A wider rule may have the same backend, which takes "//admin" or "/%61dmin" for "/admin". So the lookups first run
- * with the normalized path, and again in lower case. They leave only `txn.forbidden`. */
-static void put_forbidden_lookups(const struct config_options *o, struct buf *out)
-{
-    buf_append_str(out, "    http-request set-var(txn.path) str(" INGRESS_AMBIGUOUS_PATH ")\n"
-                        "    http-request set-var(txn.path) path,url_dec,regsub(//+,/,g) unless { "
-                        "path,url_dec,concat(/) -m sub /./ /../ }\n");
-    for (int lower = 0; lower < 2; lower++) {
-        if (lower)
-            buf_append_str(out, "    http-request set-var(txn.path) var(txn.path),lower\n");
-        buf_append_str(out, "    http-request set-var(txn.prefix) var(txn.path),concat(/)\n");
-        put_lookups(o, out);
-        buf_append_str(out,
-                       "    http-request set-var(txn.forbidden) bool(1) if { var(txn.backend) -m str " BACKEND_FORBIDDEN
-                       " }\n"
-                       "    http-request unset-var(txn.backend)\n");
+    struct door d = {.name = SHARED_DOOR "-0", .has_http = at == 0, .has_https = at == 1};
+    const struct gateway_door *own = at < 2 ? NULL : &g->doors[at - 2];
+    d.has_passthrough = at == 1 && gateways_pass_through(g, m);
+    if (own != NULL) {
+        d = (struct door){
+            .has_http = own->has_http, .has_https = own->has_https, .has_passthrough = own->has_passthrough};
+        (void)snprintf(d.name, sizeof d.name, "%u-%u", own->port, own->listener_port);
     }
-    buf_append_str(out, "    http-request set-var(txn.path) path\n"
-                        "    http-request set-var(txn.prefix) path,concat(/)\n");
+    list_name(own == NULL ? 0 : own->port, d.list);
+    ip_host_port(slice_str(o->address),
+                 own != NULL ? own->port
+                 : at == 0   ? o->http_port
+                             : o->https_port,
+                 d.address, sizeof d.address);
+    return d;
 }
 
-static void put_forbid(const char *condition, struct buf *out)
+static void put_proxy_protocol(const struct config_options *o, struct buf *out)
 {
-    buf_printf(
-        out, "    http-request set-var(txn.backend) str(" BACKEND_FORBIDDEN ") if { var(txn.forbidden) -m found } %s\n",
-        condition);
+    if (o->proxy_protocol[0] != '\0')
+        buf_printf(out, "    tcp-request connection expect-proxy layer4 if { src %s }\n", o->proxy_protocol);
 }
 
-static void put_redirect(const struct config_options *o, struct buf *out)
+/* The router judges a client's certificate, so that a bad one gets a response. */
+static void put_binds(const struct model *m, const struct gateways *g, const struct config_options *o, struct buf *out)
 {
-    const char *const map = config_map_names[CONFIG_SECURE];
-    char port[16] = "";
-    if (o->https_port != 443)
-        (void)snprintf(port, sizeof port, ":%u", o->https_port);
-    buf_printf(out,
-               "    acl secure var(txn.host),map_str(%s/%s) -m found\n"
-               "    acl secure var(txn.domain),map_str(%s/%s) -m found\n"
-               "    http-request redirect prefix https://%%[var(txn.host)]%s code 308 if secure !found "
-               "{ req.hdr(x-forwarded-proto) http } !{ path_beg /.well-known/acme-challenge/ }\n",
-               o->directory, map, o->directory, map, port);
-}
-
-/* The first match wins. One of its backends is chosen at random, by weight. */
-static void put_matches(const struct gateways *g, bool fallbacks, struct buf *out)
-{
-    for (size_t i = 0; i < g->match_count; i++) {
-        const struct gateway_match *m = &g->matches[i];
-        unsigned total = 0, below = 0;
-        if (m->fallback != fallbacks)
-            continue;
-        buf_append_str(out, m->tests);
-        for (size_t k = 0; k < m->choice_count; k++)
-            total += m->choices[k].weight;
-        if (m->choice_count > 1)
-            buf_printf(out,
-                       "    http-request set-var(txn.dice) "
-                       "rand(%u) if !found%s\n",
-                       total, m->condition);
-        for (size_t k = 0; k < m->choice_count; k++) {
-            below += m->choices[k].weight;
-            buf_printf(out, "    http-request set-var(txn.backend) str(%s) if !found%s", m->choices[k].backend,
-                       m->condition);
-            if (k + 1 < m->choice_count)
-                buf_printf(out, " { var(txn.dice) -m int lt %u }", below);
+    bool has_inner = false;
+    for (size_t at = 0; at < g->door_count + 2; at++) {
+        const struct door d = door_at(m, g, o, at);
+        has_inner |= d.has_https && d.has_passthrough;
+        if (d.has_https && d.has_passthrough)
+            buf_printf(out, "    bind " SOCKET "%s name %s-inner accept-proxy", o->secret, d.name, d.name);
+        else if (!d.has_passthrough)
+            buf_printf(out, "    bind %s name %s", d.address, d.name);
+        if (d.has_https)
+            buf_printf(out, " ssl crt-list %s/%s alpn h2,http/1.1%s", o->directory, d.list,
+                       at == 1 && m->clients.size > 0 ? " crt-ignore-err all ca-ignore-err all" : "");
+        if (d.has_http || d.has_https)
             buf_append_char(out, '\n');
-        }
     }
+    put_proxy_protocol(o, out);
+    if (has_inner)
+        buf_printf(out, "    tcp-request session reject if { so_name -m end inner } !{ fc_pp_unique_id -m str %s }\n",
+                   PROOF(o));
 }
 
-static void put_routing(const struct model *m, const struct gateways *g, const struct config_options *o,
-                        struct buf *out)
-{
-    const bool forbids = forbids_any(m);
-    if (forbids)
-        put_forbidden_lookups(o, out);
-    if (g->match_count > 0) {
-        put_owner(o, out);
-        if (forbids)
-            put_forbid("{ var(txn.owner) -m end " OWNER_GUARDED " }", out);
-        buf_append_slice(out, buf_slice(&g->listener_tests));
-        put_matches(g, false, out);
-    }
-    if (forbids)
-        put_forbid("!found", out);
-    put_redirect(o, out);
-    put_lookups(o, out);
-    put_matches(g, true, out);
-}
+static const char limits[] = "    acl limited var(txn.limited) -m found\n"
+                             "    http-request track-sc0 var(txn.key_open) table limits if limited\n"
+                             "    http-request return status 503 if limited { sc_conn_cur(0),sub(txn.open_max) gt 0 }\n"
+                             "    http-request track-sc1 var(txn.key_second) table limits if limited\n"
+                             "    http-request sc-set-gpt0(1) var(txn.empty_second) if limited { sc_tracked(1) }\n"
+                             "    http-request track-sc2 var(txn.key_minute) table limits if limited\n"
+                             "    http-request sc-set-gpt0(2) var(txn.empty_minute) if limited { sc_tracked(2) }\n"
+                             "    http-request lua.admit if limited\n";
+
+static const char responses[] =
+    "    http-response lua.respond if { var(txn.responds) -m bool }\n"
+    "    http-after-response replace-header set-cookie ^" BACKEND_COOKIE "=([^;]*).* "
+    "%[var(txn.cookie_name)]=\\1%[var(txn.cookie_rest)] if { var(txn.cookie_name) -m found }\n"
+    "    http-after-response set-header strict-transport-security \"max-age=31536000; includeSubDomains\" "
+    "if { var(txn.hsts) -m found }\n";
 
 static void put_frontend(const struct model *m, const struct gateways *g, const struct config_options *o,
                          struct buf *out)
 {
-    char http[64], https[64];
-    ip_host_port(slice_str(o->address), o->http_port, http, sizeof http);
-    ip_host_port(slice_str(o->address), o->https_port, https, sizeof https);
-    buf_printf(out,
-               "frontend requests\n"
-               "    bind %s\n"
-               "    bind %s ssl crt-list %s/%s alpn h2,http/1.1\n",
-               http, https, o->directory, config_map_names[CONFIG_CERTIFICATES]);
-    if (o->proxy_protocol[0] != '\0')
-        buf_printf(out, "    tcp-request connection expect-proxy layer4 if { src %s }\n", o->proxy_protocol);
+    buf_append_str(out, "frontend requests\n");
+    put_binds(m, g, o, out);
     buf_append_str(out, "    http-request set-var(txn.host) req.hdr(host),field(1,:),rtrim(.),lower\n"
-                        /* The keys of maps join the host and the path. */
                         "    http-request deny deny_status 400 if { var(txn.host) -m sub / }\n"
-                        "    http-request set-var(txn.domain) var(txn.host),regsub(^[^.]*,)\n"
-                        "    http-request set-var(txn.path) path\n"
-                        "    http-request set-var(txn.prefix) path,concat(/)\n"
+                        "    http-request set-var(txn.port) so_name,field(2,-)\n"
+                        "    http-request set-var(txn.port) dst_port if { var(txn.port) -m str 0 }\n"
                         "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n");
     put_headers(o, out);
-    buf_append_str(out, "    acl found var(txn.backend) -m found\n");
-    put_routing(m, g, o, out);
-    buf_append_str(out, "    http-request return status 404 content-type text/plain string \"no rule has this host and "
-                        "path\\n\" unless found\n"
+    buf_append_str(out, "    http-request lua.route\n");
+    buf_append_str(out, limits);
+    if (o->access_log[0] != '\0')
+        buf_append_str(out, "    http-request set-log-level silent if { var(txn.silent) -m found }\n");
+    buf_append_str(out, "    http-request return status 500 unless { var(txn.backend) -m found }\n"
+                        "    http-request wait-for-body time 60s if { var(txn.mirrors) -m found }\n"
+                        "    http-request lua.mirror if { var(txn.mirrors) -m found }\n"
                         "    use_backend %[var(txn.backend)]\n");
+    buf_append_str(out, responses);
 }
 
-static void put_backend(const struct backend *b, const struct slots *slots, struct buf *out)
+static void put_subrequests(const struct config_options *o, struct buf *out)
 {
-    static const char *const protocols[] = {
-        [BACKEND_HTTP] = "",
-        [BACKEND_HTTPS] = " ssl verify none sni var(txn.host)", /* pods' certificates are not signed by a known CA */
-        [BACKEND_HTTP2] = " proto h2"};
-    buf_printf(out, "backend %s\n", b->name);
-    buf_append_str(out, b->sticky ? "    balance source\n    hash-type consistent\n" : "    balance roundrobin\n");
-    if (b->protocol != BACKEND_HTTP || b->proxy_protocol != 0)
-        buf_printf(out, "    default-server%s%s\n", protocols[b->protocol],
-                   b->proxy_protocol == 1   ? " send-proxy"
-                   : b->proxy_protocol == 2 ? " send-proxy-v2"
-                                            : "");
-    if (b->timeout_s > 0)
-        buf_printf(out, "    timeout server %us\n", b->timeout_s);
-    if (b->lines != NULL)
-        buf_append_str(out, b->lines);
-    if (slots != NULL)
+    buf_printf(out,
+               "frontend subrequests\n"
+               "    bind " SOCKET "subrequests\n"
+               "    no log\n"
+               "    http-request deny unless { req.fhdr(x-keelson-to),field(1,|) -m str %s }\n"
+               "    http-request set-var(txn.backend) req.fhdr(x-keelson-to),field(2,|)\n"
+               "    http-request set-var(txn.to_host) req.fhdr(x-keelson-to),field(3,|)\n"
+               "    http-request set-var(txn.to_port) req.fhdr(x-keelson-to),field(4,|)\n"
+               "    http-request del-header x-keelson-to\n"
+               "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
+               "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n"
+               "    use_backend %%[var(txn.backend)]\n",
+               o->secret, PROOF(o));
+}
+
+/* --- backends --- */
+
+/* The address is checked after the name is resolved, so no name can lead to this node's own services. */
+static void put_outside(struct buf *out)
+{
+    static const char *const backends[][2] = {{"outside", ""},
+                                              {"outside-tls", " ssl verify none sni var(txn.to_host)"}};
+    buf_append_str(out, "resolvers system\n    parse-resolv-conf\n");
+    for (size_t i = 0; i < ARRAY_LEN(backends); i++)
+        buf_printf(
+            out,
+            "backend %s\n"
+            "    http-request set-var(txn.to_ip) var(txn.to_host),ipmask(32,128)\n"
+            "    http-request do-resolve(txn.to_ip,system,ipv4) var(txn.to_host) unless { var(txn.to_ip) -m found }\n"
+            "    http-request return status 502 unless { var(txn.to_ip) -m found }\n"
+            "    http-request return status 502 if { var(txn.to_ip) -m ip " OWN_NETWORKS " }\n"
+            "    http-request set-dst var(txn.to_ip)\n"
+            "    http-request set-dst-port var(txn.to_port)\n"
+            "    server any 0.0.0.0:0%s\n",
+            backends[i][0], backends[i][1]);
+}
+
+static void put_backends(const struct model *m, const struct slots *slots, bool tcp, struct buf *out)
+{
+    struct map_entry *e;
+    for (size_t at = 0; slots != NULL && (e = map_next(&m->backends.by_name, &at)) != NULL;) {
+        const struct backend *b = e->value;
+        if (b->is_tcp != tcp)
+            continue;
+        buf_printf(out, "backend %s\n%s", b->name, b->section);
         slots_print(slots, slice_str(b->name), out);
+    }
+}
+
+static void put_passwords(const struct model *m, struct buf *out)
+{
+    struct map_entry *e;
+    buf_append_str(out, "userlist passwords\n");
+    for (size_t at = 0; (e = map_next(&m->passwords, &at)) != NULL;)
+        buf_printf(out, "    user %s password %s\n", e->key, (const char *)e->value);
+}
+
+/* --- TLS passthrough --- */
+
+static void put_passthrough(const struct model *m, const struct gateways *g, const struct config_options *o,
+                            struct buf *out)
+{
+    struct buf binds = {0};
+    buf_append_str(out, "defaults\n"
+                        "    mode tcp\n"
+                        "    timeout connect 2s\n"
+                        "    timeout client 1h\n"
+                        "    timeout server 1h\n"
+                        "    retries 3\n"
+                        "    option redispatch 1\n"
+                        "backend closed\n");
+    for (size_t at = 0; at < g->door_count + 2; at++) {
+        const struct door d = door_at(m, g, o, at);
+        if (d.has_passthrough)
+            buf_printf(&binds, "    bind %s name %s\n", d.address, d.name);
+        if (d.has_passthrough && d.has_https)
+            buf_printf(out,
+                       "backend inner-%s\n    server inner " SOCKET "%s send-proxy-v2 proxy-v2-options unique-id\n",
+                       d.name, o->secret, d.name);
+    }
+    if (binds.size > 0) {
+        buf_printf(out, "frontend tls\n%s    unique-id-format %s\n", binds.data, PROOF(o));
+        put_proxy_protocol(o, out);
+        buf_append_str(out, "    tcp-request inspect-delay 10s\n"
+                            "    tcp-request content lua.pass if { req.ssl_hello_type 1 }\n"
+                            "    use_backend %[var(txn.backend)] if { var(txn.backend) -m found }\n"
+                            "    use_backend inner-%[so_name]\n");
+    }
+    buf_release(&binds);
 }
 
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
                  const struct slots *slots, struct buf *out)
 {
-    struct map_entry *e;
-    put_global(o, out);
+    put_global(m, o, out);
+    put_passwords(m, out);
     put_defaults(o, out);
     if (o->metrics[0] != '\0')
         buf_printf(out, "frontend metrics\n    bind %s\n    http-request use-service prometheus-exporter\n",
                    o->metrics);
     put_frontend(m, g, o, out);
-    buf_append_str(out, "backend " BACKEND_UNAVAILABLE "\n"
-                        "backend " BACKEND_FORBIDDEN "\n"
-                        "    http-request return status 403 content-type text/plain string \"the access restrictions "
-                        "of this Ingress are not supported\\n\"\n"
-                        "backend " BACKEND_INVALID "\n"
-                        "    http-request return status 500 content-type text/plain string \"the HTTPRoute leads to no "
-                        "Service\\n\"\n");
-    for (size_t at = 0; (e = map_next(&m->backends.by_name, &at)) != NULL;)
-        put_backend(e->value, slots, out);
+    put_subrequests(o, out);
+    buf_append_str(out, "backend unavailable\n"
+                        "backend limits\n"
+                        "    stick-table type string len 80 size 100k expire 1h store gpt0,conn_cur\n");
+    if (m->reaches_outside)
+        put_outside(out);
+    put_backends(m, slots, false, out);
+    if (slots != NULL)
+        slots_print_spares(slots, out);
+    put_passthrough(m, g, o, out);
+    put_backends(m, slots, true, out);
 }
 
-static void put_certificates(const struct model *m, struct buf *out)
+/* --- other files --- */
+
+static const struct client_check *client_of(const struct model *m, const struct certificate_use *use, const char *host)
 {
-    buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE "\n"); /* the first one serves clients that match no other */
-    for (size_t i = 0; i < m->certificate_count; i++) {
-        config_certificate_name(slice_str(m->certificates[i].secret), out);
-        for (size_t j = 0; j < m->certificates[i].host_count; j++) {
-            if (j > 0 && j % LINE_HOSTS_MAX == 0) {
-                buf_append_char(out, '\n');
-                config_certificate_name(slice_str(m->certificates[i].secret), out);
-            }
-            buf_printf(out, " %s", m->certificates[i].hosts[j]);
+    return use->door != 0 || m->clients.size == 0 ? NULL : map_get(&m->clients, slice_str(host + (host[0] == '*')));
+}
+
+static void put_use(const struct model *m, const struct certificate_use *use, struct map *covered, struct buf *out)
+{
+    size_t in_line = 0;
+    for (size_t i = 0; i < use->host_count; i++) {
+        const char *host = use->hosts[i];
+        const struct client_check *client = client_of(m, use, host);
+        if (client != NULL || in_line % LINE_HOSTS_MAX == 0) {
+            buf_append_char(out, '\n');
+            config_certificate_name(slice_str(use->secret), out);
         }
-        buf_append_char(out, '\n');
+        if (client != NULL) {
+            buf_printf(out, " [%s]", client->options);
+            map_put(covered, slice_str(host + (host[0] == '*')), out);
+        }
+        buf_printf(out, " %s", host);
+        in_line = client != NULL ? 0 : in_line + 1;
     }
 }
 
-void config_map(const struct model *m, enum config_map which, struct buf *out)
+/* The first line serves the clients that match no other. A host without a certificate may still ask for the client's. */
+static void put_certificates(const struct model *m, unsigned door, struct buf *out)
 {
-    static const enum route_sort sorts[] = {
-        [CONFIG_EXACT] = ROUTE_EXACT, [CONFIG_PREFIXES] = ROUTE_PREFIX, [CONFIG_DEFAULTS] = ROUTE_DEFAULT};
-    buf_append_str(out, "");
-    if (which == CONFIG_CERTIFICATES)
-        put_certificates(m, out);
-    if (which == CONFIG_OWNERS || which == CONFIG_SUFFIX_OWNERS)
-        host_owners_print(&m->owners, which == CONFIG_SUFFIX_OWNERS, out);
-    for (size_t i = 0; which == CONFIG_SECURE && i < m->secure_count; i++)
-        buf_printf(out, "%s yes\n", m->secure[i]);
-    for (size_t i = 0; which <= CONFIG_DEFAULTS && i < m->route_count; i++) {
-        const struct route *r = &m->routes[i];
-        if (r->sort == sorts[which])
-            buf_printf(out, "%s%s %s\n", r->host[0] == '\0' && r->sort == ROUTE_DEFAULT ? "*" : r->host, r->path,
-                       r->backend);
+    const struct certificate_use *const end = m->certificates + m->certificate_count, *usual = m->certificates;
+    struct map covered = {0};
+    struct map_entry *e;
+    while (usual < end && !(usual->is_default && usual->door == door))
+        usual++;
+    if (usual < end)
+        config_certificate_name(slice_str(usual->secret), out);
+    else
+        buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE);
+    for (const struct certificate_use *use = m->certificates; use < end; use++)
+        if (use->door == door)
+            put_use(m, use, &covered, out);
+    for (size_t at = 0; door == 0 && (e = map_next(&m->clients, &at)) != NULL;)
+        if (map_get(&covered, map_key(e)) == NULL)
+            buf_printf(out, "\n" CONFIG_DEFAULT_CERTIFICATE " [%s] %s%s",
+                       ((const struct client_check *)e->value)->options, e->key[0] == '.' ? "*" : "", e->key);
+    buf_append_char(out, '\n');
+    map_release(&covered);
+}
+
+void config_files(const struct model *m, const struct gateways *g, struct map *ret)
+{
+    struct map_entry *e;
+    char name[48];
+    router_script_print(files_add(ret, SLICE(ROUTER_SCRIPT_FILE)));
+    for (size_t i = 0; i <= g->door_count; i++) {
+        const unsigned door = i == 0 ? 0 : g->doors[i - 1].port;
+        list_name(door, name);
+        if (door == 0 || g->doors[i - 1].has_https)
+            put_certificates(m, door, files_add(ret, slice_str(name)));
     }
+    for (size_t at = 0; (e = map_next(&m->files, &at)) != NULL;)
+        buf_append_str(files_add(ret, map_key(e)), e->value);
 }
 
 void config_certificate_name(struct slice secret, struct buf *out)

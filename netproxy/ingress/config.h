@@ -19,28 +19,18 @@ struct config_options {
     const char *proxy_protocol; /* same format: clients that use the PROXY protocol */
     const char *access_log;     /* "/dev/log" or "10.0.0.5:514"; "": none */
     const char *metrics;        /* address of HAProxy's metrics; "": none */
+    const char *secret;         /* 64 random digits, by which HAProxy's internal sockets know their own connections */
 };
 
 #define CONFIG_MAIN "haproxy.cfg"
 #define CONFIG_SOCKET "admin.sock"
 #define CONFIG_DEFAULT_CERTIFICATE "default.pem"
 
-enum config_map {
-    CONFIG_EXACT,
-    CONFIG_PREFIXES,
-    CONFIG_DEFAULTS,
-    CONFIG_SECURE,
-    CONFIG_CERTIFICATES,
-    CONFIG_OWNERS,
-    CONFIG_SUFFIX_OWNERS,
-    CONFIG_MAPS
-};
-extern const char *const config_map_names[CONFIG_MAPS];
-
-/* Appends the main file; without `slots` its backends have no servers. */
+/* Appends the main file. Without `slots` it lacks the backends of Services, which can change without a reload. */
 void config_main(const struct model *m, const struct gateways *g, const struct config_options *o,
                  const struct slots *slots, struct buf *out);
-void config_map(const struct model *m, enum config_map which, struct buf *out);
+/* Adds name → struct buf * for the other files, except the route table and the certificates of Secrets. */
+void config_files(const struct model *m, const struct gateways *g, struct map *ret);
 /* "namespace/name" of a Secret → the file with its certificate and key. The name is a hash, because the
  * Secret's own may be too long for a file. */
 void config_certificate_name(struct slice secret, struct buf *out);

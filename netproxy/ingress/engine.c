@@ -57,8 +57,9 @@ struct engine {
     struct timer patience, again;
     int before; /* the process that hands over its sockets, or 0 */
     unsigned tries;
-    struct buf response, lines, updated_main;
-    size_t line; /* offset of the command line being sent */
+    struct buf response, lines;
+    struct map updated; /* like `files` */
+    size_t line;        /* offset of the command line being sent */
     bool (*accepted)(struct slice response);
     struct deferred finish, end;
     struct closing close;
@@ -71,7 +72,7 @@ static void end(struct deferred *d)
     loop_timer_stop(&e->env->loop, &e->patience);
     files_release(&e->files);
     last_good_close(e->good, e->close.closed, e->close.arg);
-    buf_release(&e->updated_main);
+    files_release(&e->updated);
     buf_release(&e->response);
     buf_release(&e->lines);
     mem_free(e->program);
@@ -112,7 +113,7 @@ static void finish(struct deferred *d)
     if (!e->restores && e->task == TASK_LOAD && why.code == 0)
         last_good_set(e->good, &e->files);
     if (!e->restores && e->task == TASK_UPDATE && why.code == 0)
-        last_good_set_file(e->good, e->o.main_file, buf_slice(&e->updated_main));
+        last_good_change(e->good, &e->updated);
     if (!e->restores && !e->watching && last_good_exists(e->good)) {
         e->result = why;
         restore(e);
@@ -323,8 +324,8 @@ static void heard(struct engine *e, bool whole)
         return;
     }
     if (!whole || wrong || !e->accepted(response))
-        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an endpoint update: %.*s",
-                      (int)MIN(response.size, (size_t)300), response.size == 0 ? "" : response.data);
+        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an update: %.*s", (int)MIN(response.size, (size_t)300),
+                      response.size == 0 ? "" : response.data);
     rest = slice_from(buf_slice(&e->lines), e->line);
     (void)slice_cut(&rest, '\n');
     e->line = e->lines.size - rest.size;
@@ -389,7 +390,8 @@ static void remove_stranger(void *arg, const char *name)
     const struct strangers *s = arg;
     const struct slice file = slice_str(name);
     if (map_get(s->wanted, file) == NULL && !slice_has_prefix(file, SLICE(LAST_GOOD_PREFIX)) &&
-        (slice_has_suffix(file, SLICE(".pem")) || slice_has_suffix(file, SLICE(".next"))))
+        (slice_has_suffix(file, SLICE(".pem")) || slice_has_suffix(file, SLICE(".list")) ||
+         slice_has_suffix(file, SLICE(".map")) || slice_has_suffix(file, SLICE(".next"))))
         submit(s->engine, DISK_REMOVE, file, (struct slice){NULL, 0});
 }
 
@@ -445,16 +447,16 @@ bool engine_has(const struct engine *e, const char *name, struct slice text)
     return has != NULL && slice_equal(buf_slice(has), text);
 }
 
-void engine_update(struct engine *e, struct slice lines, struct slice main_text,
-                   bool (*accepted)(struct slice response))
+void engine_update(struct engine *e, struct slice lines, struct map *files, bool (*accepted)(struct slice response))
 {
     ASSERT(!engine_busy(e));
     e->task = TASK_UPDATE;
     e->state = ENGINE_UPDATING;
     e->tries = 0;
     e->accepted = accepted;
-    buf_reset(&e->updated_main);
-    buf_append_slice(&e->updated_main, main_text);
+    files_release(&e->updated);
+    e->updated = *files;
+    *files = (struct map){.entries = NULL};
     buf_reset(&e->lines);
     buf_append_slice(&e->lines, lines);
     e->line = 0;

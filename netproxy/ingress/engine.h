@@ -39,10 +39,9 @@ void engine_load(struct engine *e, struct map *files);
 void engine_check(struct engine *e, struct map *files);
 /* Whether the running process was started with exactly this text of a file. */
 bool engine_has(const struct engine *e, const char *name, struct slice text);
-/* Sends command lines to the running process. `accepted` checks each response. `main_text` is a main file with the
- * same effect, for a restart. The engine must not be busy. */
-void engine_update(struct engine *e, struct slice lines, struct slice main_text,
-                   bool (*accepted)(struct slice response));
+/* Sends command lines to the running process. `accepted` checks each response. `files` replace those of their
+ * names with the same effect, for a restart; it takes the map. The engine must not be busy. */
+void engine_update(struct engine *e, struct slice lines, struct map *files, bool (*accepted)(struct slice response));
 /* HAProxy keeps running, and the next engine adopts it. */
 void engine_close(struct engine *e, void (*closed)(void *arg), void *arg);
 

@@ -1,36 +1,52 @@
-/* Converts the Gateways and HTTPRoutes of gateway.networking.k8s.io/v1 into request matches and statuses. They share
- * one HAProxy with Ingresses, and take precedence over them on the hosts that they may serve (host_owners.h). Pure. ingress.c calls this. */
+/* Converts the objects of gateway.networking.k8s.io into the router's matches and into statuses. Gateways share the
+ * nodes' addresses with Ingresses, and take precedence over them on the hosts that they may serve (host_owners.h). A
+ * Gateway of a dedicated class gets a Service of its own instead, and a door for each of its ports. Pure. ingress.c
+ * calls this. */
 #ifndef NETPROXY_INGRESS_GATEWAY_H
 #define NETPROXY_INGRESS_GATEWAY_H
 
 #include "common/base.h"
 #include "common/encoding/json.h"
 #include "common/mem.h"
-#include "netproxy/ingress/backends.h"
 #include "netproxy/ingress/certificates.h"
 #include "netproxy/ingress/model.h"
-#include "netproxy/ingress/route_text.h"
 
-/* Limits of HAProxy's configuration. A namespace may have as much as is still free. */
+#define GATEWAY_GROUP "gateway.networking.k8s.io"
+#define GATEWAY_DEDICATED_ANNOTATION "keelson.io/dedicated" /* "true" on a GatewayClass */
+
+/* Limits of the route table. A namespace may have as much as is still free. */
 #define GATEWAY_ROUTE_BYTES_MAX ((size_t)4 << 20)
 #define GATEWAY_TOTAL_BYTES_MAX ((size_t)32 << 20)
 
-struct gateway_choice {
-    const char *backend;
-    unsigned weight;
+enum gateway_kind {
+    GATEWAY_CLASSES,
+    GATEWAY_GATEWAYS,
+    GATEWAY_HTTP_ROUTES,
+    GATEWAY_GRPC_ROUTES,
+    GATEWAY_TLS_ROUTES,
+    GATEWAY_GRANTS,
+    GATEWAY_TLS_POLICIES,
+    GATEWAY_KINDS
 };
+
+extern const struct gateway_names {
+    const char *kind, *resource;
+} gateway_names[GATEWAY_KINDS];
 
 /* One match of a rule for one host. */
 struct gateway_match {
-    const char *tests;     /* the lines that define its ACLs */
-    const char *condition; /* their names */
-    struct gateway_choice *choices;
-    size_t choice_count;
+    unsigned door;
+    struct slice host; /* a name, "*.suffix" or empty */
+    bool is_passthrough;
     bool fallback; /* it gets only the requests that no other route and no Ingress matches */
-    /* The sort keys. The first matching entry gets the request. */
-    bool any_host, wildcard;
-    size_t host_bytes, sequence;
-    struct route_match match;
+    struct json *rule;
+    size_t sequence;
+};
+
+/* A port of the nodes that stands for one port of a dedicated Gateway. */
+struct gateway_door {
+    unsigned port, listener_port;
+    bool has_http, has_https, has_passthrough;
 };
 
 /* The desired status of an object. Its conditions have no timestamps. */
@@ -40,10 +56,21 @@ struct gateway_status {
     struct json *status;
 };
 
+/* A Service or an EndpointSlice of a dedicated Gateway that is missing, or else needs this merge patch. */
+struct gateway_write {
+    bool is_service, exists;
+    const struct json *object;
+};
+
+struct gateway_objects {
+    const struct json *const *all; /* in any order */
+    size_t count;
+};
+
 struct gateway_input {
-    const struct json *const *classes, *const *gateways, *const *routes; /* all of the cluster, in any order */
-    size_t class_count, gateway_count, route_count;
+    struct gateway_objects of[GATEWAY_KINDS];
     const struct json *addresses; /* in the format of an Ingress's status */
+    const struct json *nodes;     /* those that run the controller: [{"nodeName": "a", "addresses": ["192.0.2.1"]}] */
     int64_t http_port, https_port;
     struct view view;
     const struct map *excluded;              /* as in struct model_input */
@@ -53,14 +80,15 @@ struct gateway_input {
 
 struct gateways {
     struct gateway_match *matches; /* in order of precedence */
+    struct gateway_door *doors;
     struct gateway_status *statuses;
-    size_t match_count, status_count;
-    struct buf listener_tests; /* the ACLs that matches share */
+    struct gateway_write *writes;
+    size_t match_count, door_count, status_count, write_count;
 };
 
-/* Adds backends and certificates to the model. Strings are in the model's arena, and statuses in `d`. Release
- * `*ret`. */
-void gateways_make(const struct gateway_input *in, struct model *m, struct json_doc *d, struct gateways *ret);
+/* Adds backends and certificates to the model, which also owns the strings and documents. Release `*ret`. */
+void gateways_make(const struct gateway_input *in, struct model *m, struct gateways *ret);
+bool gateways_pass_through(const struct gateways *g, const struct model *m); /* on the shared port for HTTPS */
 void gateways_release(struct gateways *g);
 
 /* Sets the timestamps of the conditions in `status`. Those that are unchanged from `old` keep theirs. False: `old`

@@ -4,36 +4,22 @@
 #include "common/kube/object.h"
 #include "netproxy/ingress/gateway_parts.h"
 
-#define GROUP "gateway.networking.k8s.io"
 #define LISTENERS_MAX 64 /* as in the Gateway API; each has a bit in `narrower` */
+#define ADDRESSES_MAX 16 /* in the status, as in the Gateway API */
 #define SELECTOR_TERMS_MAX 64
 #define CERTIFICATE_BYTES 4096 /* charged for each use of a Secret */
 
-/* --- statuses --- */
-
-void gateway_condition(struct gateway_work *w, struct json *status, const struct json *object, const char *type,
-                       bool holds, const char *reason, const char *message)
-{
-    struct json *list = json_get(status, "conditions"), *one = json_new_object(w->d);
-    if (list == NULL) {
-        list = json_new_array(w->d);
-        json_set(w->d, status, "conditions", list);
-    }
-    json_set_str(w->d, one, "type", type);
-    json_set_str(w->d, one, "status", holds ? "True" : "False");
-    json_set_str(w->d, one, "reason", reason);
-    json_set_str(w->d, one, "message", message);
-    json_set_int(w->d, one, "observedGeneration", json_int_at(object, "metadata.generation", 0));
-    json_append(list, one);
-}
-
-struct json *gateway_status_for(struct gateway_work *w, const char *resource, const struct json *object)
-{
-    struct gateways *g = w->out;
-    g->statuses = model_grown(g->statuses, g->status_count, sizeof *g->statuses);
-    g->statuses[g->status_count] = (struct gateway_status){resource, object, json_new_object(w->d)};
-    return g->statuses[g->status_count++].status;
-}
+/* The names of the conformance suite, sorted. Only a dedicated class has them all. */
+#define FEATURES                                                                                                       \
+    "BackendTLSPolicy GRPCRoute GRPCRouteNamedRouteRule Gateway GatewayHTTPListenerIsolation "                         \
+    "GatewayInfrastructurePropagation GatewayPort8080 HTTPRoute HTTPRoute303RedirectStatusCode "                       \
+    "HTTPRoute307RedirectStatusCode HTTPRoute308RedirectStatusCode HTTPRouteBackendProtocolH2C "                       \
+    "HTTPRouteBackendProtocolWebSocket HTTPRouteBackendRequestHeaderModification HTTPRouteBackendTimeout "             \
+    "HTTPRouteCORS HTTPRouteDestinationPortMatching HTTPRouteHostRewrite HTTPRouteMethodMatching "                     \
+    "HTTPRouteNamedRouteRule HTTPRouteParentRefPort HTTPRoutePathRedirect HTTPRoutePathRewrite "                       \
+    "HTTPRoutePortRedirect HTTPRouteQueryParamMatching HTTPRouteRequestMirror HTTPRouteRequestMultipleMirrors "        \
+    "HTTPRouteRequestPercentageMirror HTTPRouteRequestTimeout HTTPRouteResponseHeaderModification "                    \
+    "HTTPRouteSchemeRedirect ReferenceGrant TLSRoute"
 
 /* --- Gateways --- */
 
@@ -42,13 +28,21 @@ static bool is_our_class(const struct json *class)
     return slice_is(json_string_at(class, "spec.controllerName"), INGRESS_CONTROLLER);
 }
 
-static bool is_our_gateway(const struct gateway_work *w, const struct json *gateway)
+static bool is_dedicated(const struct json *class)
 {
-    for (size_t i = 0; i < w->in->class_count; i++)
-        if (is_our_class(w->in->classes[i]) && slice_equal(json_string_at(w->in->classes[i], "metadata.name"),
-                                                           json_string_at(gateway, "spec.gatewayClassName")))
-            return true;
-    return false;
+    return slice_is(json_string(json_get(json_at(class, "metadata.annotations"), GATEWAY_DEDICATED_ANNOTATION)),
+                    "true");
+}
+
+/* NULL: it is not one of this controller. */
+static const struct json *class_of(const struct gateway_work *w, const struct json *gateway)
+{
+    const struct gateway_objects *classes = &w->in->of[GATEWAY_CLASSES];
+    for (size_t i = 0; i < classes->count; i++)
+        if (is_our_class(classes->all[i]) && slice_equal(json_string_at(classes->all[i], "metadata.name"),
+                                                         json_string_at(gateway, "spec.gatewayClassName")))
+            return classes->all[i];
+    return NULL;
 }
 
 struct slice gateway_namespace_of(const struct json *reference, const struct json *object)
@@ -67,7 +61,7 @@ const char *gateway_charge(struct gateway_work *w, const struct json *object, si
         map_put(&w->shares, namespace, share);
     }
     return fair_grow(share, bytes) ? NULL
-                                   : "the Gateways and HTTPRoutes of this namespace exceed its share of the "
+                                   : "the Gateways and routes of this namespace exceed its share of the "
                                      "configuration: remove or simplify some";
 }
 
@@ -90,7 +84,11 @@ static const char *use_certificate(struct gateway_work *w, const struct listener
     const char *excess = gateway_charge(w, l->gateway, CERTIFICATE_BYTES + names.size + list_bytes);
     if (excess != NULL)
         return excess;
-    struct certificate_use use = {.secret = secret, .hosts = arena_alloc(&m->arena, list_bytes), .object = l->gateway};
+    struct certificate_use use = {.secret = secret,
+                                  .hosts = arena_alloc(&m->arena, list_bytes),
+                                  .object = l->gateway,
+                                  .door = l->door,
+                                  .is_default = l->door != 0 && l->hostname.size == 0};
     while (names.size > 0) {
         const struct slice name = slice_cut(&names, '\n');
         if (model_is_host(name))
@@ -101,7 +99,8 @@ static const char *use_certificate(struct gateway_work *w, const struct listener
     return NULL;
 }
 
-static const char *take_certificates(struct gateway_work *w, const struct listener *l, const char **ret_reason)
+static const char *take_certificates(struct gateway_work *w, const struct listener *l, bool has_port,
+                                     const char **ret_reason)
 {
     struct model *m = w->model;
     const struct json *references = json_at(l->spec, "tls.certificateRefs");
@@ -117,13 +116,13 @@ static const char *take_certificates(struct gateway_work *w, const struct listen
             arena_printf(&m->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(json_string_at(i.value, "name")));
         if (group.size > 0 || (kind.size > 0 && !slice_is(kind, "Secret")))
             return "tls.certificateRefs: only Secrets are supported";
-        if (!slice_equal(namespace, json_string_at(l->gateway, "metadata.namespace"))) {
+        if (!grants_allow(w, GATEWAY_GATEWAYS, l->gateway, "Secret", i.value)) {
             *ret_reason = "RefNotPermitted";
-            return "Secrets in other namespaces are not supported: ReferenceGrants have no effect";
+            return "no ReferenceGrant allows a Secret of another namespace";
         }
         if (w->in->view.certificate(w->in->view.arg, slice_str(secret), &why) != 0)
             return arena_printf(&m->arena, "Secret %s: %s", secret, why.message);
-        const char *excess = use_certificate(w, l, secret);
+        const char *excess = has_port ? use_certificate(w, l, secret) : NULL;
         if (excess != NULL)
             return excess;
     }
@@ -142,24 +141,29 @@ static const char *read_selector(const struct gateway_work *w, struct listener *
 }
 
 /* Returns why a listener is invalid, or NULL. */
-static const char *validate_listener(const struct gateway_work *w, struct listener *l, const char **ret_reason)
+static const char *validate_listener(const struct gateway_work *w, struct listener *l, bool has_own_ports)
 {
-    const struct slice protocol = json_string_at(l->spec, "protocol"), mode = json_string_at(l->spec, "tls.mode");
+    const struct slice mode = json_string_at(l->spec, "tls.mode");
     const struct slice from = json_string_at(l->spec, "allowedRoutes.namespaces.from");
     const int64_t port = json_int_at(l->spec, "port", 0);
-    l->secure = slice_is(protocol, "HTTPS");
-    *ret_reason = "UnsupportedProtocol";
-    if (!l->secure && !slice_is(protocol, "HTTP"))
-        return "only the protocols HTTP and HTTPS are supported";
-    *ret_reason = "PortUnavailable";
-    if (port != (l->secure ? w->in->https_port : w->in->http_port))
-        return arena_printf(&w->model->arena, "the port must be %d for HTTP and %d for HTTPS", (int)w->in->http_port,
-                            (int)w->in->https_port);
-    *ret_reason = "UnsupportedValue";
+    l->reason = "UnsupportedProtocol";
+    if (l->protocol == LISTENER_OTHER)
+        return "only the protocols HTTP, HTTPS and TLS are supported";
+    l->reason = "PortUnavailable";
+    if (port < 1 || port > UINT16_MAX)
+        return "the port must be between 1 and 65535";
+    if (!has_own_ports && port != (l->protocol == LISTENER_HTTP ? w->in->http_port : w->in->https_port))
+        return arena_printf(
+            &w->model->arena,
+            "the port must be %d for HTTP and %d for HTTPS and TLS, unless the class is keelson-dedicated",
+            (int)w->in->http_port, (int)w->in->https_port);
+    l->reason = "UnsupportedValue";
     if (json_get(l->spec, "hostname") != NULL && !model_is_host(json_string_at(l->spec, "hostname")))
         return "hostname: not a valid host name";
-    if (l->secure && mode.size > 0 && !slice_is(mode, "Terminate"))
-        return "tls.mode: only Terminate is supported";
+    if (l->protocol == LISTENER_HTTPS && mode.size > 0 && !slice_is(mode, "Terminate"))
+        return "tls.mode: only Terminate is supported for HTTPS";
+    if (l->protocol == LISTENER_TLS && !slice_is(mode, "Passthrough"))
+        return "tls.mode: only Passthrough is supported for TLS";
     if (slice_is(from, "Selector"))
         return read_selector(w, l);
     if (from.size > 0 && !slice_is(from, "Same") && !slice_is(from, "All"))
@@ -167,96 +171,124 @@ static const char *validate_listener(const struct gateway_work *w, struct listen
     return NULL;
 }
 
-static bool takes_routes(const struct json *listener)
+/* Sets `kinds` and the status's list. False: the listener also names a kind that its protocol does not have. */
+static bool read_kinds(struct gateway_work *w, struct listener *l)
 {
-    const struct json *kinds = json_at(listener, "allowedRoutes.kinds");
-    struct json_iterator i = json_iterate(kinds);
-    while (json_next(&i))
-        if (slice_is(json_string_at(i.value, "kind"), "HTTPRoute"))
-            return true;
-    return json_size(kinds) == 0;
+    const struct json *named = json_at(l->spec, "allowedRoutes.kinds");
+    const bool passes = slice_is(json_string_at(l->spec, "tls.mode"), "Passthrough");
+    const unsigned possible = l->protocol == LISTENER_TLS     ? (unsigned)passes << GATEWAY_TLS_ROUTES
+                              : l->protocol == LISTENER_OTHER ? 0
+                                                              : 1u << GATEWAY_HTTP_ROUTES | 1u << GATEWAY_GRPC_ROUTES;
+    size_t known = 0;
+    l->kinds = json_size(named) == 0 ? possible : 0;
+    (void)rule_list(w->d, l->status, "supportedKinds");
+    for (unsigned kind = 0; kind < GATEWAY_KINDS; kind++) {
+        for (struct json_iterator i = json_iterate(named); (possible >> kind & 1) != 0 && json_next(&i);)
+            if (slice_is(json_string_at(i.value, "kind"), gateway_names[kind].kind) &&
+                (json_get(i.value, "group") == NULL || slice_is(json_string_at(i.value, "group"), GATEWAY_GROUP))) {
+                l->kinds |= 1u << kind;
+                known++;
+            }
+        if ((l->kinds >> kind & 1) == 0)
+            continue;
+        struct json *entry = rule_element(w->d, l->status, "supportedKinds");
+        json_set_str(w->d, entry, "group", GATEWAY_GROUP);
+        json_set_str(w->d, entry, "kind", gateway_names[kind].kind);
+    }
+    return known == json_size(named);
 }
 
-/* Sets `narrower`, and returns whether another listener is indistinguishable. A sibling counts even if it is not
- * served: its requests must not reach the routes of a wider listener. */
-static bool compare_siblings(struct listener *l, size_t count)
+/* Sets `narrower`, and returns why the listener conflicts with another. A sibling counts even if it is not served: its
+ * requests must not reach the routes of a wider listener. */
+static const char *compare_siblings(struct listener *l, size_t count, bool has_own_ports)
 {
-    bool conflict = false;
+    const char *conflict = NULL;
     for (size_t i = 0; i < count; i++) {
         const struct listener *other = &l->siblings[i];
-        if (other == l || !gateway_host_includes(l->hostname, other->hostname) ||
-            json_int_at(l->spec, "port", 0) != json_int_at(other->spec, "port", 0) ||
-            !slice_equal(json_string_at(l->spec, "protocol"), json_string_at(other->spec, "protocol")))
+        const bool is_alike = (other->protocol == LISTENER_HTTP) == (l->protocol == LISTENER_HTTP);
+        if (other == l || other->protocol == LISTENER_OTHER ||
+            json_int_at(l->spec, "port", 0) != json_int_at(other->spec, "port", 0))
             continue;
-        if (slice_equal(l->hostname, other->hostname))
-            conflict = true;
-        else if (model_is_host(other->hostname))
+        if (!is_alike && has_own_ports) {
+            l->reason = "ProtocolConflict";
+            return "another listener has the same port, and only one of them has TLS";
+        }
+        if (is_alike && slice_equal(l->hostname, other->hostname)) {
+            l->reason = "HostnameConflict";
+            conflict = "another listener has the same port, protocol and hostname";
+        } else if (is_alike && gateway_host_includes(l->hostname, other->hostname) && model_is_host(other->hostname)) {
             l->narrower |= UINT64_C(1) << i;
+        }
     }
     return conflict;
 }
 
 static const char *isolate(struct gateway_work *w, struct listener *l)
 {
-    const char *name = arena_printf(&w->model->arena, "l%zu.%td", w->listeners.size, l - l->siblings);
-    struct buf tests = {0};
-    for (uint64_t rest = l->narrower; rest != 0; rest &= rest - 1) {
-        const struct slice host = l->siblings[__builtin_ctzll(rest)].hostname;
-        const bool wildcard = host.data[0] == '*';
-        buf_printf(&tests, "    acl %s var(txn.host) -m %s -- %.*s\n", name, wildcard ? "end" : "str",
-                   SLICE_ARGS(slice_from(host, wildcard)));
-    }
-    const char *excess = gateway_charge(w, l->gateway, GATEWAY_LINE_BYTES + l->hostname.size + tests.size);
-    if (excess == NULL)
-        buf_append_slice(&w->out->listener_tests, buf_slice(&tests));
-    l->isolation = l->narrower == 0 ? "" : arena_printf(&w->model->arena, " !%s", name);
-    buf_release(&tests);
+    struct json *hosts = json_new_array(w->d);
+    for (uint64_t rest = l->narrower; rest != 0; rest &= rest - 1)
+        json_append(hosts, json_new_string(w->d, l->siblings[__builtin_ctzll(rest)].hostname));
+    const char *excess =
+        gateway_charge(w, l->gateway, GATEWAY_ENTRY_BYTES + l->hostname.size + route_map_size_of(hosts));
+    if (excess == NULL && l->narrower != 0)
+        l->ceded = route_map_share(&w->model->table, w->d, hosts);
     return excess;
 }
 
-static void add_listener(struct gateway_work *w, struct listener *l, size_t sibling_count)
+static void accept_listener(struct gateway_work *w, const struct listeners *of, struct listener *l)
 {
-    const struct json *gateway = l->gateway, *spec = l->spec;
-    const char *reason, *certificate_reason = "ResolvedRefs";
-    const char *why = validate_listener(w, l, &reason);
-    const bool conflict = why == NULL && compare_siblings(l, sibling_count);
-    if (conflict) {
-        why = "another listener has the same port, protocol and hostname";
-        reason = "HostnameConflict";
-    }
-    if (why == NULL)
-        why = isolate(w, l);
-    const char *certificate = why == NULL && l->secure ? take_certificates(w, l, &certificate_reason) : NULL;
-    l->refusal = why;
-    l->takes_routes = takes_routes(spec);
-    struct json *kinds = json_new_array(w->d);
-    if (l->takes_routes) {
-        struct json *kind = json_new_object(w->d);
-        json_set_str(w->d, kind, "group", GROUP);
-        json_set_str(w->d, kind, "kind", "HTTPRoute");
-        json_append(kinds, kind);
-    } else if (certificate == NULL) {
-        certificate = "allowedRoutes.kinds: only HTTPRoute is supported";
-        certificate_reason = "InvalidRouteKinds";
-    }
-    l->good = why == NULL && certificate == NULL;
-    json_set_string(w->d, l->status, "name", json_string_at(spec, "name"));
-    json_set(w->d, l->status, "supportedKinds", kinds);
-    gateway_condition(w, l->status, gateway, "Accepted", why == NULL, why == NULL ? "Accepted" : reason,
-                      why == NULL ? "" : why);
-    gateway_condition(w, l->status, gateway, "ResolvedRefs", certificate == NULL,
-                      certificate == NULL ? "ResolvedRefs" : certificate_reason,
-                      certificate == NULL ? "" : certificate);
-    gateway_condition(w, l->status, gateway, "Programmed", l->good, l->good ? "Programmed" : "Invalid", "");
-    if (conflict)
-        gateway_condition(w, l->status, gateway, "Conflicted", true, reason, why);
+    l->refusal = validate_listener(w, l, of->is_dedicated);
+    if (l->refusal == NULL)
+        l->is_conflicted = (l->refusal = compare_siblings(l, of->count, of->is_dedicated)) != NULL;
+    if (l->refusal == NULL)
+        l->refusal = isolate(w, l);
 }
 
-static void add_addresses(struct gateway_work *w, struct json *status)
+/* The listeners of a door are adjacent only by chance, but its Gateway's doors are the last ones. */
+static void open_door(struct gateway_work *w, const struct listener *l)
+{
+    struct gateways *g = w->out;
+    size_t at = g->door_count - MIN(g->door_count, (size_t)LISTENERS_MAX);
+    while (at < g->door_count && g->doors[at].port != l->door)
+        at++;
+    if (at == g->door_count) {
+        g->doors = model_grown(g->doors, g->door_count, sizeof *g->doors);
+        g->doors[g->door_count++] =
+            (struct gateway_door){.port = l->door, .listener_port = (unsigned)json_int_at(l->spec, "port", 0)};
+    }
+    g->doors[at].has_http |= l->protocol == LISTENER_HTTP;
+    g->doors[at].has_https |= l->protocol == LISTENER_HTTPS;
+    g->doors[at].has_passthrough |= l->protocol == LISTENER_TLS;
+}
+
+static void program_listener(struct gateway_work *w, const struct listeners *of, struct listener *l)
+{
+    const char *unresolved = NULL, *reason = NULL;
+    const bool has_port = !of->is_dedicated || l->door != 0;
+    json_set_string(w->d, l->status, "name", json_string_at(l->spec, "name"));
+    const bool knows_all_kinds = read_kinds(w, l);
+    if (l->refusal == NULL && l->protocol == LISTENER_HTTPS)
+        unresolved = take_certificates(w, l, has_port, &reason);
+    const bool is_valid = l->refusal == NULL && unresolved == NULL && l->kinds != 0;
+    if (unresolved == NULL && !knows_all_kinds) {
+        unresolved = "allowedRoutes.kinds: HTTP and HTTPS have HTTPRoute and GRPCRoute, and TLS has TLSRoute";
+        reason = "InvalidRouteKinds";
+    }
+    l->good = is_valid && has_port;
+    if (l->good && l->door != 0)
+        open_door(w, l);
+    gateway_condition(w, l->status, l->gateway, "Accepted", l->refusal == NULL, l->reason, l->refusal);
+    gateway_condition(w, l->status, l->gateway, "ResolvedRefs", unresolved == NULL, reason, unresolved);
+    gateway_condition(w, l->status, l->gateway, "Programmed", l->good, is_valid ? "Pending" : "Invalid", NULL);
+    if (l->is_conflicted)
+        gateway_condition(w, l->status, l->gateway, "Conflicted", true, l->reason, l->refusal);
+}
+
+static void add_addresses(struct gateway_work *w, const struct json *addresses, struct json *status)
 {
     struct json *list = json_new_array(w->d);
-    struct json_iterator i = json_iterate(w->in->addresses);
-    while (json_next(&i)) {
+    struct json_iterator i = json_iterate(addresses);
+    while (json_next(&i) && i.position <= ADDRESSES_MAX) {
         struct json *one = json_new_object(w->d);
         const struct slice ip = json_string_at(i.value, "ip");
         json_set_str(w->d, one, "type", ip.size > 0 ? "IPAddress" : "Hostname");
@@ -264,6 +296,14 @@ static void add_addresses(struct gateway_work *w, struct json *status)
         json_append(list, one);
     }
     json_set(w->d, status, "addresses", list);
+}
+
+static enum listener_protocol protocol_of(struct slice name)
+{
+    return slice_is(name, "HTTP")    ? LISTENER_HTTP
+           : slice_is(name, "HTTPS") ? LISTENER_HTTPS
+           : slice_is(name, "TLS")   ? LISTENER_TLS
+                                     : LISTENER_OTHER;
 }
 
 static struct listeners *listeners_new(struct gateway_work *w, const struct json *gateway)
@@ -276,7 +316,10 @@ static struct listeners *listeners_new(struct gateway_work *w, const struct json
                                                  .spec = i.value,
                                                  .status = json_new_object(w->d),
                                                  .hostname = json_string_at(i.value, "hostname"),
+                                                 .protocol = protocol_of(json_string_at(i.value, "protocol")),
                                                  .siblings = of->all};
+    of->gateway = gateway;
+    of->is_dedicated = is_dedicated(class_of(w, gateway));
     map_put(&w->listeners,
             slice_str(arena_printf(arena, "%.*s/%.*s", SLICE_ARGS(json_string_at(gateway, "metadata.namespace")),
                                    SLICE_ARGS(json_string_at(gateway, "metadata.name")))),
@@ -284,49 +327,68 @@ static struct listeners *listeners_new(struct gateway_work *w, const struct json
     return of;
 }
 
+/* Returns why the whole Gateway is refused, or NULL. */
+static const char *validate_gateway(struct gateway_work *w, const struct json *gateway, const char **ret_reason)
+{
+    const char *excluded = model_excludes(w->model, w->in->excluded, gateway);
+    struct err why;
+    *ret_reason = "Invalid";
+    if (json_size(json_at(gateway, "spec.listeners")) > LISTENERS_MAX)
+        return arena_printf(&w->model->arena, "listeners: at most %d are supported", LISTENERS_MAX);
+    if (excluded != NULL)
+        return excluded;
+    *ret_reason = "InvalidParameters";
+    if (json_at(gateway, "spec.infrastructure.parametersRef") != NULL)
+        return "spec.infrastructure.parametersRef is not supported";
+    if (route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure", "spec", &why) != 0)
+        return arena_strdup(&w->model->arena, slice_str(why.message));
+    return NULL;
+}
+
 void listeners_add(struct gateway_work *w, const struct json *gateway)
 {
-    if (!is_our_gateway(w, gateway))
+    if (class_of(w, gateway) == NULL)
         return;
-    struct json *status = gateway_status_for(w, "gateways", gateway), *list = json_new_array(w->d);
-    struct err why;
+    struct json *status = gateway_status_for(w, GATEWAY_GATEWAYS, gateway),
+                *list = rule_list(w->d, status, "listeners");
+    const char *reason, *refusal = validate_gateway(w, gateway, &reason);
+    struct listeners *of = refusal == NULL ? listeners_new(w, gateway) : NULL;
+    const size_t count = of == NULL ? 0 : of->count;
+    const bool needs_own = is_dedicated(class_of(w, gateway));
     size_t good = 0, accepted = 0;
-    const char *excluded = model_excludes(w->model, w->in->excluded, gateway);
-    if (json_size(json_at(gateway, "spec.listeners")) > LISTENERS_MAX)
-        excluded = arena_printf(&w->model->arena, "listeners: at most %d are supported", LISTENERS_MAX);
-    const bool whole = excluded == NULL &&
-                       route_check_members(json_get(gateway, "spec"), "gatewayClassName listeners infrastructure",
-                                           "spec", &why) == 0 &&
-                       json_at(gateway, "spec.infrastructure.parametersRef") == NULL;
-    struct listeners *of = whole ? listeners_new(w, gateway) : NULL;
-    for (size_t i = 0; whole && i < of->count; i++) {
-        add_listener(w, &of->all[i], of->count);
-        json_append(list, of->all[i].status);
-        good += of->all[i].good;
+    for (size_t i = 0; i < count; i++) {
+        accept_listener(w, of, &of->all[i]);
         accepted += of->all[i].refusal == NULL;
     }
-    json_set(w->d, status, "listeners", list);
-    add_addresses(w, status);
-    if (excluded != NULL)
-        gateway_condition(w, status, gateway, "Accepted", false, "Invalid", excluded);
-    else if (!whole)
-        gateway_condition(w, status, gateway, "Accepted", false, "InvalidParameters",
-                          json_at(gateway, "spec.infrastructure.parametersRef") != NULL
-                              ? "spec.infrastructure.parametersRef is not supported"
-                              : arena_strdup(&w->model->arena, slice_str(why.message)));
+    const struct json *addresses = !needs_own ? w->in->addresses : of == NULL ? NULL : gateway_dedicate(w, of);
+    for (size_t i = 0; i < count; i++) {
+        program_listener(w, of, &of->all[i]);
+        json_append(list, of->all[i].status);
+        good += of->all[i].good;
+    }
+    add_addresses(w, addresses, status);
+    if (refusal != NULL)
+        gateway_condition(w, status, gateway, "Accepted", false, reason, refusal);
     else
-        gateway_condition(w, status, gateway, "Accepted", accepted > 0 || of->count == 0,
-                          good == of->count ? "Accepted" : "ListenersNotValid",
-                          good == of->count ? "" : "see the conditions of the Gateway's listeners");
-    gateway_condition(w, status, gateway, "Programmed", good > 0, good > 0 ? "Programmed" : "Invalid", "");
+        gateway_condition(w, status, gateway, "Accepted", accepted > 0 || count == 0, "ListenersNotValid",
+                          accepted == count ? NULL : "see the conditions of the Gateway's listeners");
+    if (needs_own && accepted > 0 && json_size(addresses) == 0)
+        gateway_condition(w, status, gateway, "Programmed", false, "AddressNotAssigned",
+                          "the Gateway's Service of type LoadBalancer has no address yet");
+    else
+        gateway_condition(w, status, gateway, "Programmed", good > 0, "Invalid", NULL);
 }
 
 void listeners_add_class(struct gateway_work *w, const struct json *class)
 {
+    if (!is_our_class(class))
+        return;
+    struct json *status = gateway_status_for(w, GATEWAY_CLASSES, class);
     const bool plain = json_at(class, "spec.parametersRef") == NULL;
-    if (is_our_class(class))
-        gateway_condition(w, gateway_status_for(w, "gatewayclasses", class), class, "Accepted", plain,
-                          plain ? "Accepted" : "InvalidParameters", plain ? "" : "spec.parametersRef is not supported");
+    gateway_condition(w, status, class, "Accepted", plain, "InvalidParameters",
+                      plain ? NULL : "spec.parametersRef is not supported");
+    for (struct slice rest = SLICE(FEATURES); is_dedicated(class) && rest.size > 0;)
+        rule_text(w->d, rule_element(w->d, status, "supportedFeatures"), "name", slice_cut(&rest, ' '));
 }
 
 /* --- for routes --- */
@@ -342,13 +404,22 @@ struct listeners *listeners_find(const struct gateway_work *w, struct slice name
     return of;
 }
 
+struct listeners *listeners_of(const struct gateway_work *w, const struct json *parent, const struct json *route)
+{
+    const struct slice kind = json_string_at(parent, "kind");
+    if ((kind.size > 0 && !slice_is(kind, "Gateway")) ||
+        (json_get(parent, "group") != NULL && !slice_is(json_string_at(parent, "group"), GATEWAY_GROUP)))
+        return NULL;
+    return listeners_find(w, gateway_namespace_of(parent, route), json_string_at(parent, "name"));
+}
+
 static struct slice label_of(void *object, struct slice key) { return object_label(object, key); }
 
-bool listener_allows(const struct gateway_work *w, const struct listener *l, const struct json *route)
+bool listener_allows(const struct gateway_work *w, const struct listener *l, const struct attached *a)
 {
     const struct slice from = json_string_at(l->spec, "allowedRoutes.namespaces.from"),
-                       name = json_string_at(route, "metadata.namespace");
-    if (!l->takes_routes)
+                       name = json_string_at(a->route, "metadata.namespace");
+    if ((l->kinds >> a->kind & 1) == 0)
         return false;
     if (!slice_is(from, "Selector"))
         return slice_is(from, "All") || slice_equal(json_string_at(l->gateway, "metadata.namespace"), name);
@@ -374,6 +445,4 @@ void listeners_finish(struct gateway_work *w)
             selector_release(&l->namespaces);
         }
     }
-    map_release(&w->listeners);
-    MAP_RELEASE_WITH(&w->shares, fair_leave);
 }

@@ -4,7 +4,6 @@
 #include "netproxy/ingress/host_owners.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #define PATTERN_BYTES 256
 
@@ -58,39 +57,18 @@ const struct host_owner *host_owners_claim(struct host_owners *o, struct slice p
 const char *host_owner_name(const struct host_owner *owner, struct arena *arena)
 {
     static const char *const kinds[] = {
-        [OWNER_INGRESS] = "Ingress", [OWNER_LISTENER] = "Gateway", [OWNER_ROUTE] = "HTTPRoute"};
+        [OWNER_INGRESS] = "Ingress", [OWNER_LISTENER] = "Gateway", [OWNER_ROUTE] = "route"};
     return arena_printf(arena, "%s %.*s/%.*s", kinds[owner->kind], SLICE_ARGS(namespace_of(owner->object)),
                         SLICE_ARGS(json_string_at(owner->object, "metadata.name")));
 }
 
-static int longest_first(const void *x, const void *y)
+const char *host_owner_text(struct slice pattern, const struct host_owner *owner, struct arena *arena)
 {
-    const struct slice *a = x, *b = y;
-    return a->size != b->size ? (a->size < b->size) - (a->size > b->size) : slice_compare(*a, *b);
-}
-
-static void print_owner(struct slice key, const struct host_owner *owner, struct buf *out)
-{
-    if (key.size == 0) /* routes without a host name share the unclaimed hosts */
-        buf_append_str(out, "* " OWNER_NONE);
-    else
-        buf_printf(out, "%.*s " OWNER_NAMESPACE, SLICE_ARGS(key), SLICE_ARGS(namespace_of(owner->object)));
-    if (key.size > 0 && owner->gateway != NULL)
-        buf_printf(out, OWNER_GATEWAYS, SLICE_ARGS(namespace_of(owner->gateway)));
-    buf_append_str(out, owner->guarded ? OWNER_GUARDED "\n" : "\n");
-}
-
-/* map_end takes the first line that matches. */
-void host_owners_print(const struct host_owners *o, bool suffixes, struct buf *out)
-{
-    struct slice *patterns = mem_alloc((o->by_pattern.size + 1) * sizeof *patterns);
-    struct map_entry *e;
-    size_t count = 0;
-    for (size_t at = 0; (e = map_next(&o->by_pattern, &at)) != NULL;)
-        if (slice_has_prefix(map_key(e), SLICE("*")) == suffixes)
-            patterns[count++] = map_key(e);
-    qsort(patterns, count, sizeof *patterns, longest_first);
-    for (size_t i = 0; i < count; i++)
-        print_owner(slice_from(patterns[i], suffixes), map_get(&o->by_pattern, patterns[i]), out);
-    mem_free(patterns);
+    const char *guard = owner->guarded ? OWNER_GUARDED : "";
+    if (pattern.size == 0) /* routes without a host name share the unclaimed hosts */
+        return arena_printf(arena, OWNER_NONE "%s", guard);
+    if (owner->gateway == NULL)
+        return arena_printf(arena, OWNER_NAMESPACE "%s", SLICE_ARGS(namespace_of(owner->object)), guard);
+    return arena_printf(arena, OWNER_NAMESPACE OWNER_GATEWAYS "%s", SLICE_ARGS(namespace_of(owner->object)),
+                        SLICE_ARGS(namespace_of(owner->gateway)), guard);
 }

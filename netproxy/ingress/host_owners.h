@@ -1,5 +1,5 @@
-/* Records which namespace has claimed a host first, so that an HTTPRoute takes no requests from the Ingresses or
- * Gateways of other namespaces. Pure. gateway.c makes the claims, oldest object first, and config.c prints them.
+/* Records which namespace has claimed a host first, so that a route takes no requests from the Ingresses or
+ * Gateways of other namespaces. Pure. gateway.c makes the claims, oldest object first, and sites.c prints them.
  *
  * A pattern is a host name, ".example.com" for one more label, "*.example.com" for one or more, or "" for the hosts
  * that no other pattern matches. A request belongs to the owner of its most specific pattern. */
@@ -7,16 +7,15 @@
 #define NETPROXY_INGRESS_HOST_OWNERS_H
 
 #include "common/base.h"
-#include "common/buf.h"
 #include "common/encoding/json.h"
 #include "common/map.h"
 #include "common/mem.h"
 
-/* Parts of an owner's text in HAProxy's maps. */
+/* Parts of an owner's text in the route table. */
 #define OWNER_NONE "*"
 #define OWNER_NAMESPACE "/%.*s/"
 #define OWNER_GATEWAYS "@%.*s@" /* all routes of this namespace's Gateways share the host */
-#define OWNER_GUARDED "!"       /* its forbidden paths are also closed to routes */
+#define OWNER_GUARDED "!"       /* its guarded paths are also closed to routes */
 
 enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE };
 
@@ -35,7 +34,6 @@ struct host_owners {
 /* Returns NULL if the claimant may serve the pattern, or else the owner that has precedence. */
 const struct host_owner *host_owners_claim(struct host_owners *o, struct slice pattern, struct host_owner claimant);
 const char *host_owner_name(const struct host_owner *owner, struct arena *arena); /* "Ingress shop/web" */
-/* Appends a map for map_str, which has the key "*" for the pattern "", or with `suffixes` one for map_end. */
-void host_owners_print(const struct host_owners *o, bool suffixes, struct buf *out);
+const char *host_owner_text(struct slice pattern, const struct host_owner *owner, struct arena *arena);
 
 #endif

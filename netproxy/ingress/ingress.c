@@ -1,8 +1,8 @@
 /* The driver of the ingress controller: informers → model → files or commands → engine. Passes run one at a time,
  * at most every INGRESS_SETTLE_MS.
  *
- *   changed ──▶ settle ──▶ pass ──▶ engine: load, if hosts, paths or certificates changed, or slots ran out
- *                                           update, if only pods were added or removed
+ *   changed ──▶ settle ──▶ pass ──▶ engine: load, if backends, ports or certificates changed, or slots ran out
+ *                                           update, if only rules or pods changed
  *
  * A pass reads all Ingresses, and the Services and EndpointSlices that they refer to. Changes of other objects start
  * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
@@ -20,12 +20,15 @@
 #include "netproxy/ingress/last_good.h"
 #include "netproxy/ingress/nodes.h"
 #include "netproxy/ingress/quarantine.h"
+#include "netproxy/ingress/references.h"
 #include "netproxy/ingress/reports.h"
+#include "netproxy/ingress/sites.h"
 #include "netproxy/ingress/status_writer.h"
 
 #include <stdio.h>
 
 #define RESUME_RETRY_MS 5000
+#define COMMAND_BYTES_MAX (1 << 20) /* beyond it, a load is faster */
 #define SERVICE_LABEL SLICE("kubernetes.io/service-name")
 
 enum watched {
@@ -49,6 +52,7 @@ struct ingress {
     struct kube_client *client;
     struct config_options config; /* it owns the strings */
     char *node_name, *default_secret;
+    char secret[TLS_SHA256_TEXT];
     struct informer *caches[WATCHED_COUNT];
     unsigned unsynced, open; /* open: informers, engine, status writer */
     struct timer settle;
@@ -58,10 +62,13 @@ struct ingress {
     struct buf own_certificate; /* for hosts without a certificate */
     struct map referenced;      /* Services and Secrets that the last pass looked up */
     struct buf addresses;       /* JSON: the addresses for the status of Ingresses */
+    struct buf endpoints;       /* JSON: the nodes, for the Services of Gateways */
     bool addresses_given;
     size_t rank;      /* the number of nodes before this one */
-    struct buf frame; /* the loaded main file without servers; empty: the next pass loads */
+    struct buf frame; /* the loaded main file without backends; empty: the next pass loads */
     struct slots slots;
+    struct route_map table; /* as HAProxy has it */
+    struct references *references;
     struct engine *engine;
     struct quarantine quarantine;
     struct status_writer *writer;
@@ -113,7 +120,20 @@ static int view_certificate(void *arg, struct slice key, struct err *reterr)
 {
     const struct pass *p = arg;
     map_put(&p->owner->referenced, key, p->owner);
-    return certificates_check(p->input.certificates, key, reterr);
+    const int rv = certificates_check(p->input.certificates, key, reterr);
+    struct reference other_type;
+    if (rv == ERR_NOT_FOUND || references_watch_secret(p->owner->references, key))
+        (void)references_get(p->owner->references, REFERENCE_SECRET, key, p->doc, &other_type,
+                             NULL); /* for the next pass */
+    return rv;
+}
+
+static int view_reference(void *arg, enum reference_kind kind, struct slice key, struct reference *ret,
+                          struct err *reterr)
+{
+    const struct pass *p = arg;
+    map_put(&p->owner->referenced, key, p->owner);
+    return references_get(p->owner->references, kind, key, p->doc, ret, reterr);
 }
 
 /* Returns "namespace/name" of the slice's Service; empty: it has none. */
@@ -156,60 +176,58 @@ static const struct json **trees_of(const struct map *objects, struct json_doc *
     return list;
 }
 
-static const struct json *addresses_of(const struct ingress *n, struct json_doc *d)
+static const struct json *tree_of(const struct buf *text, struct json_doc *d)
 {
     struct json *ret = NULL;
-    const int rv = json_parse(d, buf_slice(&n->addresses), &ret, NULL);
+    const int rv = json_parse(d, buf_slice(text), &ret, NULL);
     ASSERT(rv == 0); /* we printed it ourselves */
     return ret;
 }
 
+static const enum quarantine_kind quarantine_kinds[GATEWAY_KINDS] = {
+    [GATEWAY_CLASSES] = QUARANTINE_GATEWAY_CLASSES,   [GATEWAY_GATEWAYS] = QUARANTINE_GATEWAYS,
+    [GATEWAY_HTTP_ROUTES] = QUARANTINE_HTTP_ROUTES,   [GATEWAY_GRPC_ROUTES] = QUARANTINE_GRPC_ROUTES,
+    [GATEWAY_TLS_ROUTES] = QUARANTINE_TLS_ROUTES,     [GATEWAY_GRANTS] = QUARANTINE_GRANTS,
+    [GATEWAY_TLS_POLICIES] = QUARANTINE_TLS_POLICIES,
+};
+
 static void add_gateways(const struct ingress *n, struct pass *p, const struct view *view)
 {
-    const struct json **lists[GATEWAY_KINDS];
-    size_t counts[GATEWAY_KINDS];
-    const struct map *const objects[GATEWAY_KINDS] = {[GATEWAY_CLASSES] = p->input.objects[QUARANTINE_GATEWAY_CLASSES],
-                                                      [GATEWAY_GATEWAYS] = p->input.objects[QUARANTINE_GATEWAYS],
-                                                      [GATEWAY_ROUTES] = p->input.objects[QUARANTINE_ROUTES]};
-    for (int i = 0; i < GATEWAY_KINDS; i++)
-        lists[i] = trees_of(objects[i], p->doc, &counts[i]);
-    const struct gateway_input in = {.classes = lists[GATEWAY_CLASSES],
-                                     .gateways = lists[GATEWAY_GATEWAYS],
-                                     .routes = lists[GATEWAY_ROUTES],
-                                     .class_count = counts[GATEWAY_CLASSES],
-                                     .gateway_count = counts[GATEWAY_GATEWAYS],
-                                     .route_count = counts[GATEWAY_ROUTES],
-                                     .addresses = addresses_of(n, p->doc),
-                                     .http_port = n->config.http_port,
-                                     .https_port = n->config.https_port,
-                                     .view = *view,
-                                     .namespaces = p->input.objects[QUARANTINE_NAMESPACES],
-                                     .certificates = p->input.certificates,
-                                     .excluded = &p->excluded};
-    gateways_make(&in, &p->model, p->doc, &p->gateways);
-    for (size_t i = 0; i < GATEWAY_KINDS; i++)
-        mem_free((void *)lists[i]);
+    struct gateway_input in = {.addresses = tree_of(&n->addresses, p->doc),
+                               .nodes = tree_of(&n->endpoints, p->doc),
+                               .http_port = n->config.http_port,
+                               .https_port = n->config.https_port,
+                               .view = *view,
+                               .namespaces = p->input.objects[QUARANTINE_NAMESPACES],
+                               .certificates = p->input.certificates,
+                               .excluded = &p->excluded};
+    for (size_t k = 0; k < GATEWAY_KINDS; k++)
+        in.of[k].all = trees_of(p->input.objects[quarantine_kinds[k]], p->doc, &in.of[k].count);
+    gateways_make(&in, &p->model, &p->gateways);
+    for (size_t k = 0; k < GATEWAY_KINDS; k++)
+        mem_free((void *)(uintptr_t)in.of[k].all);
 }
 
 static struct quarantine_input live_input(const struct ingress *n)
 {
     static const struct map none;
-    const bool gateways = gateway_caches_there(n->gateway_caches);
-    return (struct quarantine_input){
+    struct quarantine_input in = {
         .objects = {[QUARANTINE_INGRESSES] = informer_objects(n->caches[WATCHED_INGRESSES]),
-                    [QUARANTINE_GATEWAYS] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_GATEWAYS) : &none,
-                    [QUARANTINE_ROUTES] = gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_ROUTES) : &none,
                     [QUARANTINE_INGRESS_CLASSES] = informer_objects(n->caches[WATCHED_CLASSES]),
-                    [QUARANTINE_GATEWAY_CLASSES] =
-                        gateways ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : &none,
-                    [QUARANTINE_NAMESPACES] = gateways ? gateway_caches_namespaces(n->gateway_caches) : &none,
+                    [QUARANTINE_NAMESPACES] = gateway_caches_namespaces(n->gateway_caches),
                     [QUARANTINE_SERVICES] = informer_objects(n->caches[WATCHED_SERVICES])},
         .certificates = &n->certificates};
+    for (unsigned k = 0; k < GATEWAY_KINDS; k++)
+        in.objects[quarantine_kinds[k]] = gateway_caches_of(n->gateway_caches, k);
+    for (size_t k = 0; k < QUARANTINE_KINDS; k++)
+        in.objects[k] = in.objects[k] == NULL ? &none : in.objects[k];
+    return in;
 }
 
 static void pass_begin(struct ingress *n, struct pass *p)
 {
-    struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p}, .excluded = &p->excluded};
+    struct model_input in = {.view = {view_service, view_slice_next, view_certificate, p, view_reference},
+                             .excluded = &p->excluded};
     const struct quarantine_input live = live_input(n);
     *p = (struct pass){.owner = n, .doc = json_doc_new_in(&n->pool), .input = quarantine_input(&n->quarantine, &live)};
     quarantine_exclude(&n->quarantine, &p->input, clock_monotonic_ms(&n->env->clock), &p->excluded);
@@ -219,6 +237,7 @@ static void pass_begin(struct ingress *n, struct pass *p)
     in.classes = trees_of(p->input.objects[QUARANTINE_INGRESS_CLASSES], p->doc, &in.class_count);
     model_make(&in, &p->model);
     add_gateways(n, p, &in.view);
+    sites_make(&p->model, &p->gateways);
     mem_free((void *)in.ingresses);
     mem_free((void *)in.classes);
     n->routes = p->model.route_count + p->gateways.match_count;
@@ -251,56 +270,36 @@ static void report(struct ingress *n, const struct pass *p)
         .model = &p->model,
         .gateways = &p->gateways,
         .classes = informer_objects(n->caches[WATCHED_CLASSES]),
-        .gateway_classes =
-            gateway_caches_there(n->gateway_caches) ? gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES) : NULL,
+        .gateway_classes = gateway_caches_of(n->gateway_caches, GATEWAY_CLASSES),
     };
-    reports_write(&f, p->doc);
+    reports_write(&f, p->model.doc);
 }
 
 /* --- loading and updating HAProxy --- */
 
-static void put_file(struct map *files, const char *name, struct buf text)
-{
-    struct buf *file = NEW(struct buf);
-    *file = text;
-    file = map_put(files, slice_str(name), file); /* a Secret may be named twice */
-    if (file != NULL)
-        buf_release(file);
-    mem_free(file);
-}
-
-static void put_certificate(const struct pass *p, struct map *files, const char *name, struct slice secret)
-{
-    struct buf text = {0};
-    buf_append_slice(&text, certificates_pem(p->input.certificates, secret));
-    put_file(files, name, text);
-}
-
-/* Builds all files except the main one. */
+/* Builds all files that can change only with a load, except the main one. */
 static void make_files(const struct pass *p, struct map *ret)
 {
     const struct ingress *n = p->owner;
     const struct model *m = &p->model;
-    const struct slice usual = slice_str(n->default_secret);
-    for (int i = 0; i < CONFIG_MAPS; i++) {
-        struct buf text = {0};
-        config_map(m, (enum config_map)i, &text);
-        put_file(ret, config_map_names[i], text);
-    }
+    const struct slice usual = certificates_pem(p->input.certificates, slice_str(n->default_secret));
+    struct buf name = {0};
+    config_files(m, &p->gateways, ret);
     for (size_t i = 0; i < m->certificate_count; i++) {
-        struct buf name = {0};
         const struct slice secret = slice_str(m->certificates[i].secret);
+        buf_reset(&name);
         config_certificate_name(secret, &name);
-        put_certificate(p, ret, name.data, secret);
-        buf_release(&name);
+        buf_append_slice(files_add(ret, buf_slice(&name)), certificates_pem(p->input.certificates, secret));
     }
-    if (certificates_pem(p->input.certificates, usual).size > 0) {
-        put_certificate(p, ret, CONFIG_DEFAULT_CERTIFICATE, usual);
-    } else {
-        struct buf text = {0};
-        buf_append_slice(&text, buf_slice(&n->own_certificate));
-        put_file(ret, CONFIG_DEFAULT_CERTIFICATE, text);
-    }
+    buf_append_slice(files_add(ret, SLICE(CONFIG_DEFAULT_CERTIFICATE)),
+                     usual.size > 0 ? usual : buf_slice(&n->own_certificate));
+    buf_release(&name);
+}
+
+static void add_changing_files(const struct pass *p, const struct slots *slots, struct map *ret)
+{
+    config_main(&p->model, &p->gateways, &p->owner->config, slots, files_add(ret, SLICE(CONFIG_MAIN)));
+    route_map_print(&p->model.table, files_add(ret, SLICE(ROUTE_MAP_FILE)));
 }
 
 static bool runs_with(const struct ingress *n, const struct map *files)
@@ -312,14 +311,20 @@ static bool runs_with(const struct ingress *n, const struct map *files)
     return true;
 }
 
-static void load(struct ingress *n, const struct model *m, const struct gateways *g, struct map *files)
+static void take_table(struct ingress *n, struct pass *p)
 {
-    struct buf text = {0};
+    route_map_release(&n->table);
+    n->table = p->model.table;
+    p->model.table = (struct route_map){.entries = {.entries = NULL}};
+}
+
+static void load(struct ingress *n, struct pass *p, struct map *files)
+{
     n->loads++;
     n->loaded_ms = clock_monotonic_ms(&n->env->clock);
-    slots_lay(&n->slots, &m->backends);
-    config_main(m, g, &n->config, &n->slots, &text);
-    put_file(files, CONFIG_MAIN, text);
+    slots_lay(&n->slots, &p->model.backends);
+    add_changing_files(p, &n->slots, files);
+    take_table(n, p);
     engine_load(n->engine, files);
 }
 
@@ -327,44 +332,51 @@ static void check(struct ingress *n, const struct pass *p)
 {
     struct map files = {.entries = NULL};
     struct slots slots = {.rows = {.entries = NULL}};
-    struct buf text = {0};
     make_files(p, &files);
     slots_lay(&slots, &p->model.backends);
-    config_main(&p->model, &p->gateways, &n->config, &slots, &text);
-    put_file(&files, CONFIG_MAIN, text);
+    add_changing_files(p, &slots, &files);
     engine_check(n->engine, &files);
     slots_release(&slots);
 }
 
-/* Reloads are rate-limited, because each leaves an old process running for a while. */
-static void apply(struct ingress *n, const struct pass *p)
+/* False: the change needs a load. Servers change before the rules that lead to them. */
+static bool update(struct ingress *n, struct pass *p)
 {
-    const struct model *m = &p->model;
-    const struct gateways *g = &p->gateways;
+    struct buf commands = {0};
+    bool is_possible = slots_change(&n->slots, &p->model.backends, n->config.directory, &commands);
+    if (is_possible)
+        route_map_changes(&n->table, &p->model.table, n->config.directory, &commands);
+    is_possible &= commands.size <= COMMAND_BYTES_MAX;
+    if (is_possible && commands.size > 0) {
+        struct map files = {.entries = NULL};
+        n->reports++;
+        add_changing_files(p, &n->slots, &files);
+        take_table(n, p);
+        engine_update(n->engine, buf_slice(&commands), &files, slots_accepted);
+    }
+    buf_release(&commands);
+    return is_possible;
+}
+
+/* Reloads are rate-limited, because each leaves an old process running for a while. */
+static void apply(struct ingress *n, struct pass *p)
+{
     const uint64_t since_ms = clock_monotonic_ms(&n->env->clock) - n->loaded_ms;
     struct map files = {.entries = NULL};
-    struct buf frame = {0}, commands = {0};
-    config_main(m, g, &n->config, NULL, &frame);
+    struct buf frame = {0};
+    config_main(&p->model, &p->gateways, &n->config, NULL, &frame);
     make_files(p, &files);
-    if (slice_equal(buf_slice(&frame), buf_slice(&n->frame)) && runs_with(n, &files) &&
-        slots_change(&n->slots, &m->backends, &commands)) {
-        if (commands.size > 0) {
-            n->reports++;
-            buf_reset(&frame);
-            config_main(m, g, &n->config, &n->slots, &frame);
-            engine_update(n->engine, buf_slice(&commands), buf_slice(&frame), slots_accepted);
-        }
-    } else if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
+    if (!slice_equal(buf_slice(&frame), buf_slice(&n->frame)) || !runs_with(n, &files) || !update(n, p)) {
         buf_reset(&n->frame); /* HAProxy has not received the new slots */
-        settle_in(n, (unsigned)(INGRESS_LOAD_REST_MS - since_ms));
-    } else {
-        load(n, m, g, &files);
-        buf_reset(&n->frame);
-        buf_append_slice(&n->frame, buf_slice(&frame));
+        if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS) {
+            settle_in(n, (unsigned)(INGRESS_LOAD_REST_MS - since_ms));
+        } else {
+            load(n, p, &files);
+            buf_append_slice(&n->frame, buf_slice(&frame));
+        }
     }
     files_release(&files);
     buf_release(&frame);
-    buf_release(&commands);
 }
 
 static void settle(struct timer *t)
@@ -375,14 +387,21 @@ static void settle(struct timer *t)
         n->again = true;
         return;
     }
+    if (!gateway_caches_settled(n->gateway_caches))
+        return;
     pass_begin(n, &p);
-    if (n->quarantine.state == QUARANTINE_IDLE)
+    const bool is_idle = n->quarantine.state == QUARANTINE_IDLE;
+    /* A Secret that has only not been listed yet must not close its Ingress. */
+    const bool is_complete = !is_idle || !references_are_pending(n->references);
+    if (is_idle && is_complete)
         report(n, &p);
     if (n->quarantine.state == QUARANTINE_CHECKING)
         check(n, &p);
-    else
+    else if (is_complete)
         apply(n, &p);
     pass_end(&p);
+    if (is_idle)
+        references_sweep(n->references);
 }
 
 /* True if the next pass checks another configuration, or loads the one that has passed. */
@@ -487,7 +506,7 @@ static void changed(void *arg, struct object *old, struct object *new)
     settle_in(arg, INGRESS_SETTLE_MS);
 }
 
-static void gateways_changed(void *arg) { settle_in(arg, INGRESS_SETTLE_MS); }
+static void others_changed(void *arg) { settle_in(arg, INGRESS_SETTLE_MS); }
 
 static void service_changed(void *arg, struct object *old, struct object *new)
 {
@@ -533,6 +552,8 @@ static void learn_addresses(struct ingress *n)
 {
     struct buf addresses = {0};
     nodes_addresses(informer_objects(n->caches[WATCHED_NODES]), n->node_name, &addresses, &n->rank);
+    buf_reset(&n->endpoints);
+    nodes_endpoints(informer_objects(n->caches[WATCHED_NODES]), &n->endpoints);
     if (!n->addresses_given) {
         buf_reset(&n->addresses);
         buf_append_slice(&n->addresses, buf_slice(&addresses));
@@ -583,21 +604,38 @@ static void watch_api(struct ingress *n, const char *node_selector)
         o.arg = n;
         n->caches[i] = informer_new(n->client, &o);
     }
-    n->gateway_caches = gateway_caches_new(n->env, n->client, gateways_changed, n);
-    n->open += WATCHED_COUNT + 1;
+    n->gateway_caches = gateway_caches_new(n->env, n->client, others_changed, n);
+    n->references = references_new(n->client, &n->certificates, others_changed, n);
+    n->open += WATCHED_COUNT + 2;
 }
 
 /* --- the component --- */
 
+static int read_own_certificate(const char *certificate, const char *key, struct buf *out, struct err *reterr)
+{
+    struct buf texts[2] = {{0}};
+    int rv = tls_read_pem(certificate, &texts[0], reterr);
+    if (rv == 0)
+        rv = tls_read_pem(key, &texts[1], reterr);
+    if (rv == 0)
+        rv = tls_check_own(buf_slice(&texts[0]), buf_slice(&texts[1]), out, reterr);
+    buf_release(&texts[0]);
+    buf_release(&texts[1]);
+    return rv;
+}
+
+/* The secret follows from the key, which a restart keeps. So a process that is being replaced still reaches its
+ * successor's internal sockets. */
 static int own_certificate(struct ingress *n, struct err *reterr)
 {
     char *certificate = mem_printf("%s/own.crt", n->config.directory),
          *key = mem_printf("%s/own.key", n->config.directory);
-    int rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key, reterr);
-    if (rv == 0)
-        rv = tls_read_pem(certificate, &n->own_certificate, reterr);
-    if (rv == 0)
-        rv = tls_read_pem(key, &n->own_certificate, reterr);
+    int rv = read_own_certificate(certificate, key, &n->own_certificate, reterr);
+    if (rv != 0 && (rv = pki_make_ca("keelson ingress", clock_wall_ms(&n->env->clock) / 1000, 3650, certificate, key,
+                                     reterr)) == 0)
+        rv = read_own_certificate(certificate, key, &n->own_certificate, reterr);
+    tls_sha256_text(buf_slice(&n->own_certificate), n->secret);
+    n->config.secret = n->secret;
     mem_free(certificate);
     mem_free(key);
     return rv;
@@ -638,6 +676,8 @@ static void free_all(struct ingress *n)
     certificates_release(&n->certificates);
     quarantine_release(&n->quarantine);
     slots_release(&n->slots);
+    route_map_release(&n->table);
+    buf_release(&n->endpoints);
     map_release(&n->referenced);
     mem_pool_release(&n->pool);
     buf_release(&n->own_certificate);
@@ -729,6 +769,7 @@ void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
     engine_close(n->engine, part_closed, n);
     status_writer_close(n->writer, part_closed, n);
     gateway_caches_close(n->gateway_caches, part_closed, n);
+    references_close(n->references, part_closed, n);
     for (size_t i = 0; i < WATCHED_COUNT; i++)
         informer_close(n->caches[i], part_closed, n);
 }

@@ -37,7 +37,7 @@ void files_release(struct map *files)
     *files = (struct map){.entries = NULL};
 }
 
-static void files_put(struct map *files, struct slice name, struct slice text)
+struct buf *files_add(struct map *files, struct slice name)
 {
     struct buf *file = map_get(files, name);
     if (file == NULL) {
@@ -45,7 +45,12 @@ static void files_put(struct map *files, struct slice name, struct slice text)
         map_put(files, name, file);
     }
     buf_reset(file);
-    buf_append_slice(file, text);
+    return file;
+}
+
+static void files_put(struct map *files, struct slice name, struct slice text)
+{
+    buf_append_slice(files_add(files, name), text);
 }
 
 static void files_copy(const struct map *files, struct map *ret)
@@ -192,9 +197,11 @@ void last_good_set(struct last_good *g, const struct map *files)
     store_soon(g);
 }
 
-void last_good_set_file(struct last_good *g, const char *name, struct slice text)
+void last_good_change(struct last_good *g, const struct map *files)
 {
-    files_put(&g->files, slice_str(name), text);
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(files, &at)) != NULL;)
+        files_put(&g->files, map_key(e), buf_slice(e->value));
     store_soon(g);
 }
 

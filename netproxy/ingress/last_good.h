@@ -23,10 +23,11 @@ bool last_good_exists(const struct last_good *g);
 /* Maps of files are name → struct buf *. All three functions copy. */
 void last_good_get(const struct last_good *g, struct map *ret);
 void last_good_set(struct last_good *g, const struct map *files);
-void last_good_set_file(struct last_good *g, const char *name, struct slice text);
+void last_good_change(struct last_good *g, const struct map *files); /* keeps the other files */
 /* Stores a pending change first. `closed` is never called inside this call. */
 void last_good_close(struct last_good *g, void (*closed)(void *arg), void *arg);
 
-void files_release(struct map *files); /* leaves it empty */
+struct buf *files_add(struct map *files, struct slice name); /* returns its text, which is empty */
+void files_release(struct map *files);                       /* leaves it empty */
 
 #endif

@@ -9,27 +9,39 @@
 #include "common/mem.h"
 #include "netproxy/ingress/backends.h"
 #include "netproxy/ingress/host_owners.h"
+#include "netproxy/ingress/route_map.h"
 
 #define INGRESS_CONTROLLER "keelson.io/ingress" /* spec.controller of our IngressClasses */
-
-/* HAProxy reads a map in pieces of 16 KiB, and would parse the rest of a longer line as another entry. */
 #define INGRESS_PATH_BYTES_MAX 8192
-
-/* Stands for the paths that cannot be normalized. It is forbidden on each host that has a forbidden path. */
-#define INGRESS_AMBIGUOUS_PATH "/.."
+#define INGRESS_PATTERNS_MAX 1000 /* regular expressions of one namespace for one host */
 
 enum route_sort {
-    ROUTE_EXACT,   /* the path is equal */
-    ROUTE_PREFIX,  /* the path begins with these elements; stored with a final "/" */
-    ROUTE_DEFAULT, /* no rule matches; it has no path */
+    ROUTE_EXACT,       /* the path is equal */
+    ROUTE_PREFIX,      /* the path with a final "/" begins with this text */
+    ROUTE_PATTERN,     /* the path is a regular expression */
+    ROUTE_DEFAULT,     /* no rule matches; it has no path */
+    ROUTE_PASSTHROUGH, /* the TLS connections for the host; it has no path */
 };
 
 struct route {
     enum route_sort sort;
     const char *host; /* "": any; ".example.com": one label before it; otherwise exact */
     const char *path;
-    const char *backend; /* its name */
+    size_t rank;      /* the length of the path in the Ingress */
+    bool needs_slash; /* a request without the prefix's final "/" is redirected */
+    bool is_nginx;    /* its class is that of ingress-nginx */
+    bool is_guarded;  /* not every client may pass */
+    bool is_closed;   /* none may, because its guard cannot be enforced */
     const struct json *ingress;
+    struct json *action; /* for the router */
+    const struct client_check *client;
+};
+
+/* The client certificates that a host asks for. */
+struct client_check {
+    const char *options; /* for HAProxy's list of certificates */
+    const char *ca;      /* identifies them */
+    struct json *rule;   /* for the router */
 };
 
 /* A certificate and the hosts that it serves, which may include wildcards. */
@@ -38,10 +50,12 @@ struct certificate_use {
     const char **hosts;
     size_t host_count;
     const struct json *object; /* the Ingress or Gateway */
+    unsigned door;             /* the port of a Gateway with its own address; 0: the shared ports */
+    bool is_default;           /* it is the default at that door */
 };
 
 struct problem {
-    const struct json *object; /* an Ingress, an IngressClass, a Gateway or an HTTPRoute */
+    const struct json *object; /* an Ingress, an IngressClass, a Gateway or a route */
     const char *reason, *message;
 };
 
@@ -54,6 +68,8 @@ struct model_input {
 
 struct model {
     struct arena arena;
+    struct json_doc *doc;   /* holds the actions */
+    struct route_map table; /* sites_make completes it */
     struct backends backends;
     struct host_owners owners; /* gateways_make fills it */
     struct route *routes;      /* unique by sort, host and path */
@@ -62,6 +78,10 @@ struct model {
     const struct json **served; /* the Ingresses of this controller */
     struct problem *problems;
     size_t route_count, certificate_count, secure_count, served_count, problem_count;
+    struct map clients;   /* host, as in routes → const struct client_check * */
+    struct map files;     /* name → const char *: CAs, and certificates for backends */
+    struct map passwords; /* user name in HAProxy's list → const char *, a hash of crypt(3) */
+    bool reaches_outside; /* a rule has a name or an address that is not a Service's */
 };
 
 /* `*ret` borrows from the input's objects. Release it. */
@@ -71,6 +91,7 @@ void model_release(struct model *m);
 /* Removes each certificate's hosts for which an older object of another namespace has one. */
 void model_settle_certificates(struct model *m);
 void model_problem(struct model *m, const struct json *object, const char *reason, const char *message);
+const char *model_file(struct model *m, struct slice pem);       /* returns its name */
 bool model_is_older(const struct json *a, const struct json *b); /* by at least a second */
 /* If the object is among `excluded`, adds a problem and returns its message. Otherwise NULL. */
 const char *model_excludes(struct model *m, const struct map *excluded, const struct json *object);

@@ -45,21 +45,27 @@ static int by_name(const void *a, const void *b)
     return strcmp((*(struct object *const *)a)->key, (*(struct object *const *)b)->key);
 }
 
-void nodes_addresses(const struct map *nodes, const char *name, struct buf *out, size_t *ret_rank)
+/* The list ends with NULL. Free it. */
+static struct object **usable_nodes(const struct map *nodes)
 {
     struct object **list = mem_alloc((nodes->size + 1) * sizeof *list);
     struct map_entry *e;
-    size_t count = 0, ready = 0;
-    for (size_t at = 0; (e = map_next(nodes, &at)) != NULL; count++) {
-        list[count] = e->value;
-        ready += list[count]->ready == OBJECT_READY;
-    }
+    size_t count = 0;
+    for (int takes_all = 0; count == 0 && takes_all < 2; takes_all++)
+        for (size_t at = 0; (e = map_next(nodes, &at)) != NULL;)
+            if (takes_all || ((struct object *)e->value)->ready == OBJECT_READY)
+                list[count++] = e->value;
     qsort(list, count, sizeof(struct object *), by_name);
+    list[count] = NULL;
+    return list;
+}
+
+void nodes_addresses(const struct map *nodes, const char *name, struct buf *out, size_t *ret_rank)
+{
+    struct object **list = usable_nodes(nodes);
     *ret_rank = 0;
     buf_append_char(out, '[');
-    for (size_t i = 0, printed = 0; i < count; i++) {
-        if (ready > 0 && list[i]->ready != OBJECT_READY)
-            continue;
+    for (size_t i = 0, printed = 0; list[i] != NULL; i++) {
         struct json_doc *d = json_doc_new();
         const struct slice address = address_of(object_tree(list[i], d));
         *ret_rank += strcmp(list[i]->key, name) < 0;
@@ -68,5 +74,25 @@ void nodes_addresses(const struct map *nodes, const char *name, struct buf *out,
         json_doc_free(d);
     }
     buf_append_char(out, ']');
+    mem_free(list);
+}
+
+void nodes_endpoints(const struct map *nodes, struct buf *out)
+{
+    struct object **list = usable_nodes(nodes);
+    struct json_doc *d = json_doc_new();
+    struct json *all = json_new_array(d);
+    for (size_t i = 0; list[i] != NULL; i++) {
+        struct json *one = json_new_object(d), *addresses = json_new_array(d);
+        for (struct json_iterator k = json_iterate(json_at(object_tree(list[i], d), "status.addresses"));
+             json_next(&k);)
+            if (slice_is(json_string_at(k.value, "type"), "InternalIP") && json_get(k.value, "address") != NULL)
+                json_append(addresses, json_copy(d, json_get(k.value, "address")));
+        json_set_str(d, one, "nodeName", list[i]->key);
+        json_set(d, one, "addresses", addresses);
+        json_append(all, one);
+    }
+    json_print(all, out);
+    json_doc_free(d);
     mem_free(list);
 }

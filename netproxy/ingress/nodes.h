@@ -14,5 +14,7 @@ bool nodes_same(const struct object *old, const struct object *new); /* equal fo
  * none is Ready it uses all, because an unreachable address is better than a missing one. `*ret_rank` is the number
  * of these nodes before `name`. */
 void nodes_addresses(const struct map *nodes, const char *name, struct buf *out, size_t *ret_rank);
+/* The same nodes, as gateway_input has them. */
+void nodes_endpoints(const struct map *nodes, struct buf *out);
 
 #endif

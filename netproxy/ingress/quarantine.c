@@ -32,17 +32,20 @@ static void append_secret(const struct object *o, struct slice name, const struc
     mem_free(key);
 }
 
-/* Covers the spec and the Secrets that it names. It ignores the status, which this controller writes. */
+/* Covers the spec, the annotations and the certificates that it names. It ignores the status, which this controller writes. */
 static uint64_t fingerprint(const struct object *o, const struct certificates *c)
 {
     struct json_doc *d = json_doc_new();
-    const struct json *spec = json_get(object_tree(o, d), "spec");
+    const struct json *tree = object_tree(o, d), *spec = json_get(tree, "spec"),
+                      *annotations = json_at(tree, "metadata.annotations");
     struct json_iterator tls = json_iterate(json_get(spec, "tls")),
                          listener = json_iterate(json_get(spec, "listeners"));
     struct buf text = {0};
     buf_append_str(&text, o->uid);
     if (spec != NULL)
         json_print(spec, &text);
+    if (annotations != NULL)
+        json_print(annotations, &text);
     while (json_next(&tls))
         append_secret(o, json_string_at(tls.value, "secretName"), c, &text);
     while (json_next(&listener))
@@ -105,7 +108,7 @@ void quarantine_begin(struct quarantine *q, const struct quarantine_input *live)
         for (size_t at = 0; (e = map_next(live->objects[k], &at)) != NULL;) {
             struct object *o = object_ref(e->value);
             map_put(&q->objects[k], map_key(e), o);
-            if (k <= QUARANTINE_ROUTES && map_get(&q->refused, slice_str(o->uid)) == NULL)
+            if (k <= QUARANTINE_TLS_ROUTES && map_get(&q->refused, slice_str(o->uid)) == NULL)
                 q->suspects[q->count++] = (struct suspect){(enum quarantine_kind)k, o};
         }
     qsort(q->suspects, q->count, sizeof *q->suspects, by_kind_and_age);

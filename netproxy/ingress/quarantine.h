@@ -1,4 +1,4 @@
-/* Finds the Ingresses, Gateways and HTTPRoutes that make HAProxy refuse a configuration, so that the others can be
+/* Finds the Ingresses, Gateways and routes that make HAProxy refuse a configuration, so that the others can be
  * served without them. Pure: the caller runs `haproxy -c` on each configuration and reports the result.
  *
  *   idle ──begin──▶ checking ──checked, until all remaining objects pass──▶ found ──end──▶ idle
@@ -17,10 +17,14 @@
 enum quarantine_kind {
     QUARANTINE_INGRESSES,
     QUARANTINE_GATEWAYS,
-    QUARANTINE_ROUTES,
+    QUARANTINE_HTTP_ROUTES,
+    QUARANTINE_GRPC_ROUTES,
+    QUARANTINE_TLS_ROUTES,
     /* These are never omitted. They are in the snapshot because they decide what the others add. */
     QUARANTINE_INGRESS_CLASSES,
     QUARANTINE_GATEWAY_CLASSES,
+    QUARANTINE_GRANTS,
+    QUARANTINE_TLS_POLICIES,
     QUARANTINE_SERVICES,
     QUARANTINE_NAMESPACES,
     QUARANTINE_KINDS

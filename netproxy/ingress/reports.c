@@ -9,7 +9,8 @@
 #include "common/mem.h"
 #include "netproxy/ingress/reports.h"
 
-#define GATEWAYS "/apis/gateway.networking.k8s.io/v1/"
+#define GATEWAY_CLASS_PATH "/apis/" GATEWAY_GROUP "/v1/gatewayclasses"
+#define DEDICATED_CLASS "keelson-dedicated"
 
 static void write_event(const struct findings *f, struct json_doc *d, const struct problem *p)
 {
@@ -60,17 +61,43 @@ static bool any_is_ours(const struct map *classes)
     return false;
 }
 
-static void write_gateway_class(const struct findings *f)
+static void write_gateway_class(const struct findings *f, const char *name, const char *annotations)
 {
-    if (f->gateway_classes != NULL && !any_is_ours(f->gateway_classes))
-        status_writer_add(
-            f->writer,
-            &(struct note){
-                .id = "gateway class",
-                .path = GATEWAYS "gatewayclasses",
-                .body = SLICE("{\"apiVersion\":\"gateway.networking.k8s.io/v1\",\"kind\":\"GatewayClass\","
-                              "\"metadata\":{\"name\":\"keelson\"},\"spec\":{\"controllerName\":\"" INGRESS_CONTROLLER
-                              "\"}}")});
+    char *body = mem_printf("{\"apiVersion\":\"" GATEWAY_GROUP
+                            "/v1\",\"kind\":\"GatewayClass\",\"metadata\":{\"name\":\"%s\"%s},"
+                            "\"spec\":{\"controllerName\":\"" INGRESS_CONTROLLER "\"}}",
+                            name, annotations);
+    status_writer_add(f->writer, &(struct note){.id = name, .path = GATEWAY_CLASS_PATH, .body = slice_str(body)});
+    mem_free(body);
+}
+
+/* The dedicated class waits for the other, whose absence it would otherwise hide. */
+static void write_gateway_classes(const struct findings *f)
+{
+    if (!any_is_ours(f->gateway_classes))
+        write_gateway_class(f, "keelson", "");
+    else if (map_get(f->gateway_classes, SLICE("keelson")) != NULL &&
+             map_get(f->gateway_classes, SLICE(DEDICATED_CLASS)) == NULL)
+        write_gateway_class(f, DEDICATED_CLASS, ",\"annotations\":{\"" GATEWAY_DEDICATED_ANNOTATION "\":\"true\"}");
+}
+
+static void write_object(const struct findings *f, const struct gateway_write *w)
+{
+    struct buf body = {0};
+    const struct slice name = w->exists ? json_string_at(w->object, "metadata.name") : SLICE("");
+    const struct slice namespace = json_string_at(w->object, "metadata.namespace");
+    char *collection =
+        w->is_service ? kube_path("/api/v1/namespaces/%.*s/services", SLICE_ARGS(namespace))
+                      : kube_path("/apis/discovery.k8s.io/v1/namespaces/%.*s/endpointslices", SLICE_ARGS(namespace));
+    char *path =
+        mem_printf("%s%s%.*s", collection, w->exists ? "/" : "", SLICE_ARGS(name)); /* the name is a DNS label */
+    json_print(w->object, &body);
+    char *id = mem_printf("%s %s", path, body.data);
+    status_writer_add(f->writer, &(struct note){.id = id, .path = path, .body = buf_slice(&body), .patch = w->exists});
+    mem_free(id);
+    mem_free(path);
+    mem_free(collection);
+    buf_release(&body);
 }
 
 /* Creates our IngressClass if there is none, because no Ingress could use this controller. It is the default if no
@@ -98,9 +125,13 @@ static void write_status(const struct findings *f, struct json_doc *d, const str
     json_print(s->status, &id); /* still without timestamps */
     if (gateway_status_differs(d, s->status, json_get(s->object, "status"), now)) {
         const struct slice name = json_string_at(s->object, "metadata.name");
-        char *path = namespace.size > 0 ? kube_path(GATEWAYS "namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(namespace),
-                                                    s->resource, SLICE_ARGS(name))
-                                        : kube_path(GATEWAYS "%s/%.*s/status", s->resource, SLICE_ARGS(name));
+        struct slice version = json_string_at(s->object, "apiVersion");
+        (void)slice_cut(&version, '/');
+        char *path = namespace.size > 0
+                         ? kube_path("/apis/" GATEWAY_GROUP "/%.*s/namespaces/%.*s/%s/%.*s/status", SLICE_ARGS(version),
+                                     SLICE_ARGS(namespace), s->resource, SLICE_ARGS(name))
+                         : kube_path("/apis/" GATEWAY_GROUP "/%.*s/%s/%.*s/status", SLICE_ARGS(version), s->resource,
+                                     SLICE_ARGS(name));
         buf_append_str(&body, "{\"status\":");
         json_print(s->status, &body);
         buf_append_char(&body, '}');
@@ -119,7 +150,10 @@ void reports_write(const struct findings *f, struct json_doc *d)
     ASSERT(rv == 0); /* we printed it ourselves */
     status_writer_begin(f->writer, f->rank);
     write_class(f);
-    write_gateway_class(f);
+    if (f->gateway_classes != NULL)
+        write_gateway_classes(f);
+    for (size_t i = 0; i < f->gateways->write_count; i++)
+        write_object(f, &f->gateways->writes[i]);
     for (size_t i = 0; i < f->gateways->status_count; i++)
         write_status(f, d, &f->gateways->statuses[i]);
     for (size_t i = 0; i < f->model->served_count; i++)

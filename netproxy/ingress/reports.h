@@ -1,5 +1,5 @@
 /* Converts the results of a pass into writes for the status writer: the addresses of Ingresses, Events about their
- * problems, the conditions of Gateways and HTTPRoutes, and missing classes. ingress.c calls this. */
+ * problems, the conditions of Gateways and routes, the Services of dedicated Gateways, and missing classes. ingress.c calls this. */
 #ifndef NETPROXY_INGRESS_REPORTS_H
 #define NETPROXY_INGRESS_REPORTS_H
 

@@ -162,6 +162,13 @@ part_conformance() {
     step waits 120 "on containerd" env E2E_RUNTIME=containerd tests/checks/commands suite conformance
 }
 
+part_ingress() {
+    skips KEELSON_GATEWAY_SUITE "the suite is not in the repository"
+    skips KEELSON_INGRESSES "other projects' Ingresses are not in the repository"
+    tested waits 60 "the conformance suite of the Gateway API" tests/checks/commands given KEELSON_GATEWAY_SUITE tests/ingress/conformance
+    tested waits 15 "public Ingresses" tests/checks/commands given KEELSON_INGRESSES tests/ingress/public
+}
+
 part_suite() {
     local share
     covers_everything

@@ -53,14 +53,54 @@ items:
     - matches: [{path: {type: PathPrefix, value: /old}}]
       filters: [{type: RequestRedirect, requestRedirect: {scheme: https, hostname: b.example, port: 8443, path: {type: ReplaceFullPath, replaceFullPath: /x}}}]
 - {kind: HTTPRoute, metadata: {name: regex, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{matches: [{path: {type: RegularExpression, value: "/[a"}}]}]}}
-- {kind: HTTPRoute, metadata: {name: mirror, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{filters: [{type: RequestMirror}]}]}}
-- {kind: HTTPRoute, metadata: {name: timeouts, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{timeouts: {request: 1s}}]}}
+- {kind: HTTPRoute, metadata: {name: mirror, namespace: shop}, spec: {parentRefs: [{name: main, sectionName: http}], hostnames: [m.example], rules: [{filters: [{type: RequestMirror, requestMirror: {percent: 5, backendRef: {name: cart, port: 8080}}}], timeouts: {request: 2s, backendRequest: 500ms}, backendRefs: [{name: web, port: 80}]}]}}
+- {kind: HTTPRoute, metadata: {name: retry, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{retry: {attempts: 1}}]}}
 - {kind: HTTPRoute, metadata: {name: lines, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{matches: [{path: {value: "/a\nglobal"}}]}]}}
 - {kind: HTTPRoute, metadata: {name: name, namespace: shop}, spec: {parentRefs: [{name: main}], rules: [{matches: [{headers: [{name: "a) -m found", value: x}]}]}]}}
 - {kind: HTTPRoute, metadata: {name: host, namespace: shop}, spec: {parentRefs: [{name: main, sectionName: https}], hostnames: [b.example], rules: []}}
 - {kind: HTTPRoute, metadata: {name: outside, namespace: blog}, spec: {parentRefs: [{name: main, namespace: shop}], rules: []}}
 - {kind: HTTPRoute, metadata: {name: section, namespace: shop}, spec: {parentRefs: [{name: main, sectionName: none}], rules: []}}
 - {kind: HTTPRoute, metadata: {name: nobodys, namespace: shop}, spec: {parentRefs: [{name: foreign}], rules: [{backendRefs: [{name: nobody, port: 80}]}]}}
+
+- {kind: GatewayClass, metadata: {name: own, annotations: {keelson.io/dedicated: "true"}}, spec: {controllerName: keelson.io/ingress}}
+- kind: Gateway # its Service lacks the port 81 so far
+  metadata: {name: own, namespace: blog, uid: u}
+  spec:
+    gatewayClassName: own
+    listeners:
+    - {name: https, port: 8443, protocol: HTTPS, tls: {certificateRefs: [{name: good, namespace: shop}]}}
+    - {name: through, port: 8443, protocol: TLS, hostname: db.example, tls: {mode: Passthrough}}
+    - {name: denied, port: 8443, protocol: HTTPS, hostname: b.example, tls: {certificateRefs: [{name: other, namespace: shop}]}}
+    - {name: new, port: 81, protocol: HTTP}
+    - {name: plain, port: 82, protocol: HTTP}
+    - {name: mixed, port: 82, protocol: TLS, tls: {mode: Passthrough}}
+- kind: Service
+  metadata: {name: gateway-own-0bfe935e, namespace: blog}
+  spec: {ports: [{port: 8443, nodePort: 30005}]}
+  status: {loadBalancer: {ingress: [{ip: 192.0.2.7}]}}
+- kind: ReferenceGrant
+  metadata: {name: blog, namespace: shop}
+  spec:
+    from: [{group: gateway.networking.k8s.io, kind: Gateway, namespace: blog}, {group: gateway.networking.k8s.io, kind: GRPCRoute, namespace: blog}]
+    to: [{group: "", kind: Secret, name: good}, {group: "", kind: Service}]
+- kind: GRPCRoute
+  metadata: {name: calls, namespace: blog}
+  spec:
+    parentRefs: [{name: own, sectionName: https}]
+    rules:
+    - {matches: [{method: {service: a.B, method: C}}, {method: {service: a.B}}, {method: {method: D}}], backendRefs: [{name: safe, namespace: shop, port: 1}]}
+    - {backendRefs: [{name: safe, namespace: shop, port: 2}]}
+- {kind: TLSRoute, metadata: {name: no-grant, namespace: blog}, spec: {parentRefs: [{name: own}], rules: [{backendRefs: [{name: web, namespace: shop, port: 80}]}]}}
+- kind: BackendTLSPolicy
+  metadata: {name: all, namespace: shop}
+  spec: {targetRefs: [{kind: Service, name: safe}], validation: {hostname: safe.example, caCertificateRefs: [{kind: ConfigMap, name: ca}]}}
+- kind: BackendTLSPolicy
+  metadata: {name: port, namespace: shop}
+  spec: {targetRefs: [{kind: Service, name: safe, sectionName: b}], validation: {hostname: safe.example, caCertificateRefs: [{kind: ConfigMap, name: gone}]}}
+- kind: BackendTLSPolicy
+  metadata: {name: younger, namespace: shop}
+  spec: {targetRefs: [{kind: Service, name: safe}], validation: {hostname: other.example, wellKnownCACertificates: System}}
+- {kind: Service, metadata: {name: safe, namespace: shop}, spec: {ports: [{name: a, port: 1}, {name: b, port: 2}]}}
 
 - {kind: Service, metadata: {name: web, namespace: shop}, spec: {ports: [{port: 80}]}}
 - {kind: Service, metadata: {name: cart, namespace: shop}, spec: {ports: [{port: 8080}]}}

@@ -22,14 +22,12 @@ static void fill_one_place(uint8_t choice, struct slice text, struct buf *out)
 
 static void check(const struct json *objects)
 {
-    struct ingress_text text, without_objects;
+    struct ingress_text text;
     ingress_text_make(objects, "/state", &text);
-    ingress_text_make(NULL, "/state", &without_objects);
-    const struct slice fault = ingress_text_fault(&text, &without_objects);
+    const struct slice fault = ingress_text_fault(&text, "/state");
     if (fault.data != NULL)
         PANIC("unexpected line: %.*s", SLICE_ARGS(fault));
     ingress_text_release(&text);
-    ingress_text_release(&without_objects);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -54,7 +52,7 @@ void fuzz_seeds(void (*add)(void *arg, const char *name, struct slice input), vo
 {
     struct buf input = {0};
     char name[32];
-    for (uint8_t choice = 0; choice < 80; choice += 2) {
+    for (uint8_t choice = 0; choice < 120; choice += 2) {
         buf_reset(&input);
         buf_printf(&input, "%c%s", choice, "a b\n'#");
         (void)snprintf(name, sizeof name, "text-%u", choice);

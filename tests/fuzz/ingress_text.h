@@ -5,14 +5,17 @@
 #define TESTS_FUZZ_INGRESS_TEXT_H
 
 #include "common/base.h"
+#include "common/kube/ingress_nginx.h"
 #include "netproxy/ingress/config.h"
+#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/sites.h"
 
-#define HAPROXY_WORDS_MAX 64
 #define HAPROXY_MAP_LINE_MAX 16000
 #define HAPROXY_LIST_LINE_MAX 65000
 
 struct ingress_text {
-    struct buf main, maps[CONFIG_MAPS];
+    struct buf main, table;
+    struct map files;
     size_t route_count, match_count;
 };
 
@@ -38,6 +41,15 @@ static int objects_certificate(void *arg, struct slice key, struct err *reterr)
     return slice_has_suffix(key, SLICE("/tls")) ? 0 : err_set(reterr, ERR_NOT_FOUND, "no such Secret");
 }
 
+/* A Secret or ConfigMap has the data of the Service of its name. Its PEM is not valid, so templates omit `ca`. */
+static int objects_reference(void *arg, UNUSED enum reference_kind kind, struct slice key, struct reference *ret,
+                             struct err *reterr)
+{
+    *ret = (struct reference){.data = json_get(objects_service(arg, key), "data")};
+    ret->authorities = slice_has_suffix(key, SLICE("/ca")) ? key : ret->authorities;
+    return ret->data != NULL || ret->authorities.size > 0 ? 0 : err_set(reterr, ERR_NOT_FOUND, "not found");
+}
+
 /* The API server validates the metadata of every kind, and nothing else here is taken for granted. */
 static bool has_valid_name(const struct json *object)
 {
@@ -57,7 +69,8 @@ static void objects_put(struct map *m, const struct json *object)
 /* An EndpointSlice belongs to the Service of its name. All classes are ours. */
 static void ingress_text_make(const struct json *list, const char *directory, struct ingress_text *ret)
 {
-    static const char *const kinds[] = {"Ingress", "Gateway", "HTTPRoute"};
+    static const char *const kinds[] = {"Ingress",  "Gateway",        "HTTPRoute",       "GRPCRoute",
+                                        "TLSRoute", "ReferenceGrant", "BackendTLSPolicy"};
     const struct config_options options = {.directory = directory,
                                            .address = "127.0.0.1",
                                            .http_port = 80,
@@ -66,7 +79,8 @@ static void ingress_text_make(const struct json *list, const char *directory, st
                                            .proxies = "",
                                            .proxy_protocol = "",
                                            .access_log = "",
-                                           .metrics = ""};
+                                           .metrics = "",
+                                           .secret = "0123456789abcdef0123456789abcdef0"};
     struct json_doc *d = json_doc_new();
     struct ingress_objects objects = {0};
     struct slots slots = {0};
@@ -91,15 +105,18 @@ static void ingress_text_make(const struct json *list, const char *directory, st
                               &class, NULL);
     ASSERT(rv == 0);
     const struct json *classes[] = {class};
-    const struct view view = {objects_service, objects_slice, objects_certificate, &objects};
+    const struct view view = {objects_service, objects_slice, objects_certificate, &objects, objects_reference};
     model_make(&(struct model_input){of[0], classes, counts[0], 1, view, NULL}, &m);
-    gateways_make(&(struct gateway_input){classes, of[1], of[2], 1, counts[1], counts[2], NULL, 80, 443, .view = view},
-                  &m, d, &g);
+    struct gateway_input in = {{{classes, 1}}, .http_port = 80, .https_port = 443, .view = view};
+    for (size_t k = 1; k < GATEWAY_KINDS; k++)
+        in.of[k] = (struct gateway_objects){of[k], counts[k]};
+    gateways_make(&in, &m, &g);
+    sites_make(&m, &g);
     *ret = (struct ingress_text){.route_count = m.route_count, .match_count = g.match_count};
     slots_lay(&slots, &m.backends);
     config_main(&m, &g, &options, &slots, &ret->main);
-    for (int i = 0; i < CONFIG_MAPS; i++)
-        config_map(&m, (enum config_map)i, &ret->maps[i]);
+    config_files(&m, &g, &ret->files);
+    route_map_print(&m.table, &ret->table);
     slots_release(&slots);
     gateways_release(&g);
     model_release(&m);
@@ -113,71 +130,40 @@ static void ingress_text_make(const struct json *list, const char *directory, st
 static void ingress_text_release(struct ingress_text *t)
 {
     buf_release(&t->main);
-    for (int i = 0; i < CONFIG_MAPS; i++)
-        buf_release(&t->maps[i]);
+    buf_release(&t->table);
+    files_release(&t->files);
 }
 
 /* --- text out --- */
 
 #define NAME_BYTES "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_."
-#define NEW_URL "%[var(txn.port)]%[var(txn.new)]%[var(txn.query)] code $"
 
-/* Lines that depend on objects. '$' is a name or a number, '&' an address, '~' one quoted word, '*' a condition,
- * '^' a file, '`' an asterisk. */
+/* Lines that depend on objects. '$' is a name or a number, '&' an address, '*' words, '^' a file or a hash. */
 static const char *const main_lines[] = {
     "backend $",
     "    balance $",
+    "    balance hash var(txn.hash)",
     "    hash-type consistent",
-    "    default-server $",
-    "    default-server proto h2",
-    "    default-server proto h2 $",
-    "    default-server ssl verify none sni var(txn.host)",
-    "    default-server ssl verify none sni var(txn.host) $",
-    "    timeout server $",
+    "    cookie keelson.server insert indirect dynamic",
+    "    dynamic-cookie-key $",
+    "    default-server *",
+    "    timeout $ $",
+    "    retries $",
+    "    retry-on *",
     "    server $ &",
     "    server $ 0.0.0.0:1 disabled",
-    "    acl $ var(txn.host) -m $ -- $",
-    "    acl $ $ -m str -- ~",
-    "    acl $ var(txn.prefix) -m beg -- ~",
-    "    acl $ req.fhdr($) -m str -- ~",
-    "    acl $ url_param($),url_dec -m str -- ~",
-    "    acl owned var(txn.owner) -m found",
-    "    acl $ var(txn.owner) -m sub ` /$/ @$@",
-    "    http-request set-var(txn.owner) var(txn.host),map_str(^)",
-    "    http-request set-var(txn.owner) var($),$(^) unless owned",
-    "    http-request set-var(txn.owner) str(`),map_str(^,`) unless owned",
-    "    http-request set-var(txn.path) str(/..)",
-    ("    http-request set-var(txn.path) path,url_dec,regsub(//+,/,g) unless { path,url_dec,concat(/) -m sub /./ /../ "
-     "}"),
-    "    http-request set-var(txn.path) var(txn.path),lower",
-    "    http-request set-var(txn.path) path",
-    "    http-request set-var(txn.prefix) var(txn.path),concat(/)",
-    "    http-request set-var(txn.prefix) path,concat(/)",
-    "    http-request set-var(txn.backend) var($),concat(,$),$(^) unless found",
-    "    http-request set-var(txn.backend) var($),$(^) unless found",
-    "    http-request set-var(txn.backend) str(`),map_str(^) unless found",
-    "    http-request set-var(txn.forbidden) bool(1) if { var(txn.backend) -m str forbidden }",
-    "    http-request set-var(txn.backend) str(forbidden) if { var(txn.forbidden) -m found } *",
-    "    http-request unset-var(txn.backend)",
-    "    http-request set-var(txn.dice) $($) if !found *",
-    "    http-request set-var(txn.backend) str($) if !found *",
-    "    http-$ set-header $ ~",
-    "    http-$ add-header $ ~",
-    "    http-$ del-header $",
-    "    http-request set-header host $",
-    "    http-request set-var-fmt(txn.new) ~",
-    "    http-request set-var-fmt(txn.new) ~%[path,bytes($)]",
-    "    http-request set-var(txn.new) str(/) if !{ var(txn.new) -m len 1: }",
-    "    http-request set-var(txn.new) path",
-    "    http-request set-path %[var(txn.new)]",
-    "    http-request set-var(txn.port) str(:$)",
-    "    http-request set-var-fmt(txn.port) :%[dst_port] if !{ dst_port 80 443 }",
-    "    http-request set-var-fmt(txn.query) ?%[query] if { query -m found }",
-    ("    http-request redirect location $://$" NEW_URL),
-    ("    http-request redirect location $://%[var(txn.host)]" NEW_URL),
-    ("    http-request redirect location %[req.hdr(x-forwarded-proto)]://$" NEW_URL),
-    ("    http-request redirect location %[req.hdr(x-forwarded-proto)]://%[var(txn.host)]" NEW_URL),
+    "    user $ password ^",
 };
+
+/* The sections that only some objects need have no text of theirs. This list has all of them. */
+static const char optional_sections[] =
+    "[{\"kind\":\"Ingress\",\"metadata\":{\"namespace\":\"n\",\"name\":\"a\",\"annotations\":{\"" NGINX_PREFIX
+    "ssl-passthrough\":\"true\"}},\"spec\":{\"ingressClassName\":\"c\",\"rules\":[{\"host\":\"a\",\"http\":{\"paths\":["
+    "{}]}}]}},"
+    "{\"kind\":\"Ingress\",\"metadata\":{\"namespace\":\"n\",\"name\":\"b\",\"annotations\":{\"" NGINX_PREFIX
+    "auth-url\":\"http://a\",\"" NGINX_PREFIX
+    "auth-tls-secret\":\"ca\"}},\"spec\":{\"ingressClassName\":\"c\",\"rules\":["
+    "{\"host\":\"b\",\"http\":{\"paths\":[{}]}}]}}]";
 
 static size_t run_of(struct slice text, const char *bytes)
 {
@@ -187,30 +173,13 @@ static size_t run_of(struct slice text, const char *bytes)
     return n;
 }
 
-/* Nothing is special between single quotes, and a quote itself is written as '\''. Returns 0 if it does not end. */
-static size_t quoted_size(struct slice text)
-{
-    size_t n = 0;
-    while (n < text.size && text.data[n] == '\'') {
-        n += 1 + slice_find(slice_from(text, n + 1), '\'');
-        if (n++ == text.size)
-            return 0;
-        if (!slice_has_prefix(slice_from(text, n), SLICE("\\'")))
-            return n;
-        n += 2;
-    }
-    return 0;
-}
-
 static bool line_matches(struct slice line, const char *pattern)
 {
     for (; *pattern != '\0'; pattern++) {
         const size_t n = *pattern == '$'   ? run_of(line, NAME_BYTES)
                          : *pattern == '&' ? run_of(line, "0123456789abcdefABCDEF.:[]")
-                         : *pattern == '*' ? run_of(line, NAME_BYTES " !{}()")
-                         : *pattern == '^' ? run_of(line, NAME_BYTES "/")
-                         : *pattern == '`' ? slice_has_prefix(line, SLICE("*"))
-                         : *pattern == '~' ? quoted_size(line)
+                         : *pattern == '*' ? run_of(line, NAME_BYTES " ()@")
+                         : *pattern == '^' ? run_of(line, NAME_BYTES "/$=")
                                            : line.size > 0 && line.data[0] == *pattern;
         if (n == 0)
             return false;
@@ -235,51 +204,93 @@ static bool is_printable_line(struct slice line)
     return true;
 }
 
-/* `fixed`: the rest of the configuration without objects. Its lines come in their order, each once. */
-static bool is_main_line(struct slice line, struct slice *fixed)
+static bool are_server_options(struct slice line)
 {
-    struct slice after = *fixed;
-    if (fixed->size > 0 && slice_equal(line, slice_cut(&after, '\n'))) {
-        *fixed = after;
-        return true;
+    for (struct slice word; (word = slice_cut(&line, ' ')).size > 0 || line.size > 0;) {
+        char *padded = mem_printf(" %.*s ", SLICE_ARGS(word));
+        const bool is_known = strstr("  default-server ssl verify none required ca-file @system-ca sni var(txn.host) "
+                                     "crt alpn h2 proto send-proxy send-proxy-v2 ",
+                                     padded) != NULL;
+        mem_free(padded);
+        if (!is_known && !line_matches(word, "str($)") && !(word.size == 68 && slice_has_suffix(word, SLICE(".pem"))))
+            return false;
     }
+    return true;
+}
+
+/* The lines without any text of objects. */
+static void fixed_lines(const char *directory, struct map *ret)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *list = NULL;
+    const int rv = json_parse(d, SLICE(optional_sections), &list, NULL);
+    ASSERT(rv == 0);
+    for (unsigned chosen = 0; chosen < 4; chosen++) {
+        struct json *some = json_new_array(d);
+        struct ingress_text t;
+        for (size_t i = 0; i < 2; i++)
+            if ((chosen >> i & 1) != 0)
+                json_append(some, json_alias(d, json_element(list, i)));
+        ingress_text_make(some, directory, &t);
+        for (struct slice rest = buf_slice(&t.main); rest.size > 0;)
+            map_put(ret, slice_cut(&rest, '\n'), ret);
+        ingress_text_release(&t);
+    }
+    json_doc_free(d);
+}
+
+static bool is_main_line(struct slice line, const struct map *fixed)
+{
+    if (line.size > 0 && map_get(fixed, line) != NULL)
+        return true;
     for (size_t i = 0; i < ARRAY_LEN(main_lines); i++)
         if (line_matches(line, main_lines[i]))
-            return strchr(main_lines[i], '*') == NULL || count_words(line) < HAPROXY_WORDS_MAX;
+            return !slice_has_prefix(line, SLICE("    default-server")) || are_server_options(line);
     return false;
 }
 
-static bool is_map_line(struct slice line, enum config_map which)
+static bool is_list_line(struct slice line)
 {
-    if (which == CONFIG_CERTIFICATES)
-        return line.size < HAPROXY_LIST_LINE_MAX && run_of(line, NAME_BYTES " *") == line.size &&
-               count_words(line) < 2048 && slice_has_suffix(slice_of(line.data, slice_find(line, ' ')), SLICE(".pem"));
-    const size_t size = line.size;
+    return line.size < HAPROXY_LIST_LINE_MAX && run_of(line, NAME_BYTES " *[]") == line.size &&
+           count_words(line) < 2048 && slice_has_suffix(slice_of(line.data, slice_find(line, ' ')), SLICE(".pem"));
+}
+
+/* Outside its strings, a value has only names in lower case, numbers and the two functions. A string may continue in
+ * the next piece. */
+static bool is_table_line(struct slice line, bool *in_string)
+{
     const struct slice key = slice_cut(&line, ' ');
-    const bool is_owner = which == CONFIG_OWNERS || which == CONFIG_SUFFIX_OWNERS;
-    return size < HAPROXY_MAP_LINE_MAX && key.size > 0 && key.data[0] != '#' && line.size > 0 &&
-           run_of(line, is_owner ? NAME_BYTES "*/@!" : NAME_BYTES) == line.size;
+    if (key.size == 0 || run_of(key, NAME_BYTES "=:*") != key.size || line.size == 0 ||
+        line.size > HAPROXY_MAP_LINE_MAX || (*in_string && key.data[0] != '='))
+        return false;
+    for (size_t i = 0; i < line.size; i++)
+        if (line.data[i] == '"')
+            *in_string = !*in_string;
+        else if (run_of(slice_of(line.data + i, 1),
+                        *in_string ? NAME_BYTES "/:*@!|+~%" : "abcdefghijklmnopqrstuvwxyz_0123456789-{}=,SR()") == 0)
+            return false;
+    return true;
 }
 
 /* The first line that is not what the controller means to write. NULL data if there is none. */
-static struct slice ingress_text_fault(const struct ingress_text *t, const struct ingress_text *without_objects)
+static struct slice ingress_text_fault(const struct ingress_text *t, const char *directory)
 {
-    struct slice fixed = buf_slice(&without_objects->main);
-    size_t routes = 0;
-    for (struct slice rest = buf_slice(&t->main); rest.size > 0;) {
-        const struct slice line = slice_cut(&rest, '\n');
-        if (!is_printable_line(line) || !is_main_line(line, &fixed))
-            return line;
-    }
-    for (int i = 0; i < CONFIG_MAPS; i++)
-        for (struct slice rest = buf_slice(&t->maps[i]); rest.size > 0; routes += i <= CONFIG_DEFAULTS) {
-            const struct slice line = slice_cut(&rest, '\n');
-            if (!is_printable_line(line) || !is_map_line(line, (enum config_map)i))
-                return line;
-        }
-    return fixed.size > 0             ? fixed
-           : routes != t->route_count ? SLICE("the maps do not have one line for each route")
-                                      : (struct slice){NULL, 0};
+    const struct buf *list = map_get(&t->files, SLICE("certificates.list"));
+    struct slice fault = {NULL, 0}, line;
+    struct map fixed = {0};
+    bool in_string = false;
+    fixed_lines(directory, &fixed);
+    for (struct slice rest = buf_slice(&t->main); fault.data == NULL && rest.size > 0;)
+        if (!is_printable_line(line = slice_cut(&rest, '\n')) || !is_main_line(line, &fixed))
+            fault = line;
+    for (struct slice rest = buf_slice(list); fault.data == NULL && rest.size > 0;)
+        if (!is_list_line(line = slice_cut(&rest, '\n')))
+            fault = line;
+    for (struct slice rest = buf_slice(&t->table); fault.data == NULL && rest.size > 0;)
+        if (!is_table_line(line = slice_cut(&rest, '\n'), &in_string))
+            fault = line;
+    map_release(&fixed);
+    return fault;
 }
 
 /* --- objects with places for text --- */
@@ -360,6 +371,28 @@ static const char *const ingress_templates[] = {
                 "'requestRedirect':{'scheme':'https~','hostname':'to.example~','port':8443,'path':{'type':'"
                 "ReplaceFullPath',"
                 "'replaceFullPath':'/d~'}}}]}]}}"),
+    (META("Ingress", "i@") ",'annotations':{"
+                           "'" NGINX_PREFIX "rewrite-target':'/$1~','" NGINX_PREFIX
+                           "upstream-vhost':'a~','" NGINX_PREFIX "server-alias':'a@.example~','" NGINX_PREFIX
+                           "affinity':'cookie','" NGINX_PREFIX "session-cookie-name':'a~','" NGINX_PREFIX
+                           "session-cookie-path':'/~','" NGINX_PREFIX "proxy-next-upstream':'error~','" NGINX_PREFIX
+                           "proxy-read-timeout':'1~'"
+                           "}},'spec':{'ingressClassName':'c','rules':[{'host':'h@.example','http':{'paths':[{'path':'/"
+                           "a~','pathType':'Prefix','backend':" TO("web") "}]}}]}}"),
+    (META("Ingress", "i@") ",'annotations':{"
+                           "'" NGINX_PREFIX "auth-url':'http://a/~','" NGINX_PREFIX "auth-signin':'/a~','" NGINX_PREFIX
+                           "auth-response-headers':'a~','" NGINX_PREFIX
+                           "whitelist-source-range':'10.0.0.1~','" NGINX_PREFIX "enable-cors':'true','" NGINX_PREFIX
+                           "cors-allow-origin':'a~','" NGINX_PREFIX "backend-protocol':'HTTPS','" NGINX_PREFIX
+                           "proxy-ssl-name':'a~'"
+                           "}},'spec':{'ingressClassName':'c','rules':[{'host':'h@.example','http':{'paths':[{'path':'/"
+                           "a~','pathType':'Prefix','backend':" TO("web") "}]}}]}}"),
+    (META("GRPCRoute", "r@") "},'spec':{'parentRefs':[{'name':'main'}],'hostnames':['r@.example'],'rules':[{'matches':["
+                             "{'method':{'service':'a~','method':'b~'}}],'backendRefs':[{'name':'s@','port':80}]}]}}"
+                             "," META("Service", "s@") "},'spec':{'ports':[{'port':80}]}}," META(
+                                 "BackendTLSPolicy",
+                                 "p@") "},'spec':{'targetRefs':[{'kind':'Service','name':'s@'}],'validation':{'"
+                                       "hostname':'a~','wellKnownCACertificates':'System'}}}"),
 };
 
 #undef META

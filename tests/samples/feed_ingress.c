@@ -4,6 +4,8 @@
 #include "tests/samples/samples.h"
 
 #include "netproxy/ingress/config.h"
+#include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/sites.h"
 
 /* Samples are in one namespace. */
 static bool names(struct slice key, struct slice name)
@@ -31,6 +33,12 @@ static const struct json *next_slice(void *cluster, struct slice key, size_t *at
 
 static int accept_certificate(UNUSED void *cluster, UNUSED struct slice key, UNUSED struct err *reterr) { return 0; }
 
+static int no_reference(UNUSED void *cluster, UNUSED enum reference_kind kind, UNUSED struct slice key,
+                        UNUSED struct reference *ret, struct err *reterr)
+{
+    return err_set(reterr, ERR_NOT_FOUND, "not found");
+}
+
 static const struct json **array_of(const struct json *list, struct arena *arena, size_t *ret_count)
 {
     const struct json **all = arena_alloc(arena, (json_size(list) + 1) * sizeof(struct json *));
@@ -46,10 +54,9 @@ static void make_gateways(const struct json *cluster, const struct view *view, s
 {
     static const char now[] = "2025-11-21T00:00:00Z";
     struct gateway_input in = {.http_port = 80, .https_port = 443, .view = *view};
-    in.classes = array_of(json_get(cluster, "gatewayclasses"), &m->arena, &in.class_count);
-    in.gateways = array_of(json_get(cluster, "gateways"), &m->arena, &in.gateway_count);
-    in.routes = array_of(json_get(cluster, "httproutes"), &m->arena, &in.route_count);
-    gateways_make(&in, m, d, ret);
+    for (size_t k = 0; k < GATEWAY_KINDS; k++)
+        in.of[k].all = array_of(json_get(cluster, gateway_names[k].resource), &m->arena, &in.of[k].count);
+    gateways_make(&in, m, ret);
     for (struct gateway_status *s = ret->statuses; s < ret->statuses + ret->status_count; s++) {
         struct json *again = json_copy(d, s->status);
         (void)gateway_status_differs(d, s->status, json_get(s->object, "status"), now);
@@ -67,10 +74,12 @@ void sample_feed_ingress(const struct json *cluster)
                                                   .proxies = "",
                                                   .proxy_protocol = "",
                                                   .access_log = "",
-                                                  .metrics = ""};
+                                                  .metrics = "",
+                                                  .secret = "0123456789abcdef0123456789abcdef0"};
     struct model_input in = {.view = {.service = find_service,
                                       .slice_next = next_slice,
                                       .certificate = accept_certificate,
+                                      .reference = no_reference,
                                       .arg = (void *)(uintptr_t)cluster}};
     struct arena arena = {0};
     struct json_doc *d = json_doc_new();
@@ -78,15 +87,18 @@ void sample_feed_ingress(const struct json *cluster)
     struct gateways gateways;
     struct slots slots = {0};
     struct buf out = {0};
+    struct map files = {0};
     in.ingresses = array_of(json_get(cluster, "ingresses"), &arena, &in.ingress_count);
     in.classes = array_of(json_get(cluster, "ingressclasses"), &arena, &in.class_count);
     model_make(&in, &m);
     make_gateways(cluster, &in.view, &m, d, &gateways);
     slots_lay(&slots, &m.backends);
-    (void)slots_change(&slots, &m.backends, &out); /* nothing has changed */
+    (void)slots_change(&slots, &m.backends, "/state", &out); /* nothing has changed */
     config_main(&m, &gateways, &options, &slots, &out);
-    for (enum config_map which = 0; which < CONFIG_MAPS; which++)
-        config_map(&m, which, &out);
+    sites_make(&m, &gateways);
+    route_map_print(&m.table, &out);
+    config_files(&m, &gateways, &files);
+    files_release(&files);
     buf_release(&out);
     slots_release(&slots);
     gateways_release(&gateways);

@@ -30,7 +30,10 @@ const struct keelson_verb keelson_verbs[] = {
      "evict all pods from a node, respecting disruption budgets, or make it schedulable again",
      "keelson node drain host-d"},
     {"ingress", keelson_ingress, KEELSON_INGRESS_USAGE,
-     "start or stop serving Ingresses on ports 80 and 443 of this host", "keelson ingress on"},
+     "start or stop serving Ingresses on ports 80 and 443 of this host; check lists what works, differs and is "
+     "refused in the Ingresses of a file, a directory, - for standard input, or any cluster, with exit code 3 unless "
+     "all work",
+     "keelson ingress on"},
     {"upgrade", keelson_upgrade, KEELSON_UPGRADE_USAGE,
      "restart this host's processes with the installed release, one master at a time; a cluster of keelson up switches "
      "to this release, or to the one in --to",
@@ -54,7 +57,7 @@ const struct keelson_verb keelson_verbs[] = {
     {.about = "Run a cluster on this machine"},
     {"up", keelson_up,
      "up [--masters 3] [--nodes 2] [--dir .cluster] [--keep=false] [--load-balancer] [--dual-stack] "
-     "[--ingress] "
+     "[--ingress] [--nginx] [--gateway-api] "
      "| " KEELSON_EPHEMERAL_USAGE,
      "start a local cluster and wait until it is Ready; --ephemeral starts a control plane for tests, which is deleted "
      "when the command exits; with --from it is an isolated copy of a backup",

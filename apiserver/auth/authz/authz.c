@@ -57,12 +57,18 @@ static const struct rule rules[] = {
     {.user = "keelson-ingress",
      .api_groups = ",discovery.k8s.io,apiextensions.k8s.io," INGRESS_GROUPS,
      .resources = "ingresses,ingressclasses,services,endpointslices,secrets,nodes,customresourcedefinitions,"
-                  "gatewayclasses,gateways,httproutes,namespaces",
+                  "gatewayclasses,gateways,httproutes,grpcroutes,tlsroutes,referencegrants,backendtlspolicies,"
+                  "namespaces,configmaps",
      .verbs = "list,watch"},
     {.user = "keelson-ingress",
      .api_groups = INGRESS_GROUPS,
-     .resources = "ingresses/status,gatewayclasses/status,gateways/status,httproutes/status",
+     .resources = "ingresses/status,gatewayclasses/status,gateways/status,httproutes/status,grpcroutes/status,"
+                  "tlsroutes/status,backendtlspolicies/status",
      .verbs = "patch"},
+    {.user = "keelson-ingress",
+     .api_groups = ",discovery.k8s.io",
+     .resources = "services,endpointslices",
+     .verbs = "create,patch"},
     {.user = "keelson-ingress",
      .api_groups = "," INGRESS_GROUPS,
      .resources = "ingressclasses,gatewayclasses,events",

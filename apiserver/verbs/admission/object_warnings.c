@@ -153,12 +153,18 @@ static void note_ingress(const struct json *o, struct strict *notes)
 {
     say(notes, json_at(o, "spec.ingressClassName") == NULL && has_annotation(o, "kubernetes.io/ingress.class"),
         "annotation \"kubernetes.io/ingress.class\" is deprecated, please use 'spec.ingressClassName' instead");
-    for (struct json_iterator i = json_iterate(json_at(o, "metadata.annotations")); json_next(&i);)
-        if (ingress_annotation_classify(i.key, json_string(i.value)) >= INGRESS_ANNOTATION_GUARDS_PATHS)
-            strict_note(
-                notes, mem_printf("metadata.annotations[%.*s]: may restrict access, which keelson's ingress controller "
-                                  "cannot enforce: if the Ingress has its class, it is not served",
-                                  SLICE_ARGS(i.key)));
+    for (struct json_iterator i = json_iterate(json_at(o, "metadata.annotations")); json_next(&i);) {
+        const struct ingress_verdict verdict = ingress_annotation_judge(o, i.key, json_string(i.value));
+        if (verdict.class >= INGRESS_ANNOTATION_GUARDS_PATHS)
+            strict_note(notes,
+                        mem_printf("metadata.annotations[%.*s]: may restrict access, and %s: if the Ingress has a "
+                                   "class of keelson's ingress controller, it is not served",
+                                   SLICE_ARGS(i.key), verdict.reason));
+        else if (verdict.class > INGRESS_ANNOTATION_HONORED)
+            strict_note(notes,
+                        mem_printf("metadata.annotations[%.*s]: has no effect in keelson's ingress controller: %s",
+                                   SLICE_ARGS(i.key), verdict.reason));
+    }
 }
 
 static void note_slice(const struct json *o, struct strict *notes)

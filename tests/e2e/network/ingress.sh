@@ -5,7 +5,7 @@
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 tools/images.sh build/images >/dev/null || fail "tools/images.sh"
 step "up"
-out=$(keelson up --masters 1 --ingress 2>&1) || fail "keelson up: $out"
+out=$(keelson up --masters 1 --ingress --nginx --gateway-api --load-balancer 2>&1) || fail "keelson up: $out"
 network=$(grep -oE '172\.30\.[0-9]+' "$KUBECONFIG" | head -n 1)
 ip=$network.101 # of node-1; clients are on this machine, outside the cluster
 certificate() { # name of its owner
@@ -109,7 +109,6 @@ for name in new kept; do
 done
 
 step "an HTTPRoute on the same ports"
-kubectl apply -f examples/gateway-definitions.yaml >/dev/null || fail "definitions"
 kubectl wait --for=condition=Established crd/{gatewayclasses,gateways,httproutes}.gateway.networking.k8s.io --timeout=10s >/dev/null || fail "definitions"
 kubectl create -f - >/dev/null <<'JSON' || fail "create a Gateway"
 {"apiVersion": "v1", "kind": "List", "items": [
@@ -124,7 +123,7 @@ kubectl create -f - >/dev/null <<'JSON' || fail "create a Gateway"
   {"matches": [{"path": {"type": "PathPrefix", "value": "/old"}}], "filters": [{"type": "RequestRedirect", "requestRedirect": {
     "statusCode": 301, "path": {"type": "ReplacePrefixMatch", "replacePrefixMatch": "/new"}}}]}]}},
 {"apiVersion": "gateway.networking.k8s.io/v1", "kind": "HTTPRoute", "metadata": {"name": "copies"}, "spec": {"parentRefs": [{"name": "main"}],
-  "rules": [{"filters": [{"type": "RequestMirror"}]}]}}]}
+  "rules": [{"filters": [{"type": "ExtensionRef"}]}]}}]}
 JSON
 until_true 10 "it answers" is r.example/x one
 [ "$(curl -s -H "Host: r.example" -H "X-To: it's 'two'" "http://$ip/")" = two ] || fail "a match by header"
@@ -132,7 +131,32 @@ expect "a rewritten path, and a header" "HTTP_X_SHARE=100%" "$(curl -s -H "Host:
 expect "a redirect" "^location: http://r.example/new/x\?y=1" "$(curl -si -H "Host: r.example" "http://$ip/old/x?y=1")"
 told() { [ "$(kubectl get httproute "$1" -o 'jsonpath={.status.parents[0].conditions[0].status}: {.status.parents[0].conditions[0].message}')" = "$2" ]; }
 until_true 5 "it is accepted" told names "True: "
-until_true 5 "one that asks for more is not" told copies "False: filters.type: 'RequestMirror' is not supported"
+until_true 5 "one that asks for more is not" told copies "False: filters.type: 'ExtensionRef' is not supported"
+
+step "dedicated Gateways have their own addresses and any port"
+dedicated() { # name, Service
+    cat <<YAML
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: Gateway, metadata: {name: $1, namespace: edge}, spec: {gatewayClassName: keelson-dedicated,
+  listeners: [{name: usual, port: 80, protocol: HTTP}, {name: other, port: 8080, protocol: HTTP}]}}
+---
+{apiVersion: gateway.networking.k8s.io/v1, kind: HTTPRoute, metadata: {name: $1, namespace: edge}, spec: {parentRefs: [{name: $1}],
+  rules: [{backendRefs: [{name: $2, namespace: default, port: 80}]}]}}
+YAML
+}
+kubectl create namespace edge >/dev/null && { dedicated public one && dedicated internal two; } | kubectl create -f - >/dev/null || fail "create Gateways"
+kubectl wait -n edge --for=condition=Programmed gateway --all --timeout=20s >/dev/null || fail "the Gateways are not programmed"
+read -r internal public < <(kubectl get gateway -n edge -o 'jsonpath={.items[*].status.addresses[0].value}')
+until_output 10 "a Service of another namespace" 'leads to no Service' curl -s -m 2 "http://$public/"
+kubectl create -f - >/dev/null <<<'---
+{apiVersion: gateway.networking.k8s.io/v1beta1, kind: ReferenceGrant, metadata: {name: edge},
+  spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: edge}], to: [{group: "", kind: Service}]}}' || fail "the grant"
+until_output 10 "with a grant" '^one$' curl -s -m 2 "http://$public/"
+until_output 10 "the other Gateway" '^two$' curl -s -m 2 "http://$internal:8080/"
+expect "the client and its port" "HTTP_X_FORWARDED_FOR=$network.254 .*HTTP_X_FORWARDED_PORT=8080 " "$(curl -s "http://$internal:8080/cgi-bin/env" | sort | tr '\n' ' ')"
+expect "the nodes' own address" '^no rule has' "$(ask unknown.example/)"
+kubectl delete gateway -n edge internal >/dev/null || fail "delete a Gateway"
+until_true 10 "its Service is deleted" eval '[ "$(kubectl get services -n edge -o name | wc -l)" = 1 ]'
 
 step "what is wrong is told, and nobody else is hurt by it"
 # A controller waits three seconds before it reports a problem, and the one that was killed starts to count again.

@@ -42,7 +42,7 @@ out=$({
     object v1 Namespace /shop '' && object v1 Namespace /tenant ''
     secret shop rsa:2048 && secret tenant ec -pkeyopt ec_paramgen_curve:prime256v1 # HAProxy prefers the second type
     ingress shop/all shop.test /
-    ingress shop/admin shop.test /admin "$nginx/whitelist-source-range: 192.0.2.0/24"
+    ingress shop/admin shop.test /admin "haproxy.org/allow-list: 192.0.2.0/24"
     ingress shop/public shop.test /admin/public "$nginx/whitelist-source-range: '0.0.0.0/0,::/0'"
     ingress shop/regex shop.test '/api(/|$)(.*)' "konghq.com/plugins: login" ImplementationSpecific
     ingress shop/mtls mtls.test /a "$nginx/auth-tls-secret: shop/ca"
@@ -97,7 +97,7 @@ gets wide 'x.iso.test/?q=a'
 expect "the header of a redirect" '^x-added: added' "$(curl -si -m 10 "http://$ip/")"
 
 step "statuses and Events"
-until_output 20 "the Ingress" 'Refused +ingress/admin .*whitelist-source-range' kubectl get events -n shop
+until_output 20 "the Ingress" 'Refused +ingress/admin .*allow-list' kubectl get events -n shop
 until_output 20 "the route" 'Taken +httproute/named .*shop.test .*Ingress shop/' kubectl get events -n tenant
 until_output 20 "the listeners" '^True True$' kubectl get gateway -n shop main -o 'jsonpath={.status.listeners[*].conditions[?(@.type=="Conflicted")].status}'
 until_output 20 "their route" '^False$' kubectl get httproute -n shop twice -o 'jsonpath={.status.parents[0].conditions[0].status}'

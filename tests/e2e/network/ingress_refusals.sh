@@ -2,9 +2,10 @@
 # One bad Ingress, HTTPRoute or Secret does not affect the others, and HAProxy restarts from its last good files, also after a
 # restart of the controller. The real HAProxy runs behind a wrapper that refuses any configuration with the word "poison". No nodes.
 . tests/e2e/lib/lib.sh
+. tests/e2e/lib/ingress.bash
 step "up"
 out=$(keelson up --masters 1 --nodes 0 2>&1) || fail "keelson up: $out"
-state=$work/state pki=$CLUSTER_DIR/pki http=${INGRESS_PORT:-23080}
+pki=$CLUSTER_DIR/pki http=${INGRESS_PORT:-23080}
 landlock=$(python3 -c 'import ctypes; print(str(ctypes.CDLL(None).syscall(444, 0, 0, 1) > 0).lower())') # landlock_create_ruleset
 cat >"$work/haproxy" <<SH
 #!/bin/sh
@@ -14,18 +15,6 @@ if [ -e $work/frozen ] && grep -qs newer $state/*.map; then echo "[ALERT] frozen
 exec /usr/sbin/haproxy "\$@"
 SH
 chmod +x "$work/haproxy"
-haproxy_ask() { python3 -c 'import socket, sys
-s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n")
-print(s.makefile().read())' "$state/admin.sock" "$1" 2>/dev/null; }
-haproxy_pid() { haproxy_ask "show info" | sed -n 's/^Pid: //p' | grep .; }
-stop() { # HAProxy outlives the controller
-    local status=$? pid
-    [ -z "${controller:-}" ] || { kill "$controller" && wait "$controller"; } 2>/dev/null
-    pid=$(haproxy_pid) && kill "$pid"
-    (exit "$status")
-    cleanup
-}
-trap stop EXIT
 kubectl apply -f examples/gateway-definitions.yaml >/dev/null || fail "CRDs"
 kubectl wait --for=condition=Established crd/{gatewayclasses,gateways,httproutes}.gateway.networking.k8s.io --timeout=60s >/dev/null || fail "CRDs"
 
@@ -61,13 +50,11 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
         \"spec\":{\"gatewayClassName\":\"keelson\",\"listeners\":[{\"name\":\"http\",\"port\":$http,\"protocol\":\"HTTP\"}]}}"
     route route /
 } | kubectl create -f - >/dev/null || fail "create"
-api=$(grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1)
+api=$(api_url)
 no_api=https://127.0.0.1:$((http + 2)) # the controller's own health port, which has no TLS
 start_controller() {                   # URL of the API
-    "$bin/ingress" --node-name test --state "$state" --haproxy "$work/haproxy" --haproxy-user "" --haproxy-confine="$landlock" --address 127.0.0.1 \
-        --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))" --apiservers "$1" \
-        --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" >"$work/ingress.log" 2>&1 &
-    controller=$!
+    start_ingress "$1" --haproxy "$work/haproxy" --haproxy-confine="$landlock" --address 127.0.0.1 \
+        --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))"
 }
 start_controller "$api"
 
@@ -91,8 +78,8 @@ ingress bad / | kubectl replace -f - >/dev/null || fail "replace"
 until_true 60 "it responds" responds 503 bad.example/
 
 step "HAProxy restarts from its last good files while it cannot start with the new ones"
-touch "$work/frozen"
-ingress newer / | kubectl create -f - >/dev/null || fail "create"
+touch "$work/frozen" # a certificate needs a reload
+ingress newer / '{"secretName":"other-key"}' | kubectl create -f - >/dev/null || fail "create"
 until_output 60 "the load fails" 'cannot update HAProxy.*frozen' cat "$work/ingress.log"
 pid=$(haproxy_pid) && kill -9 "$pid" || fail "HAProxy does not run"
 restarted() { local now && now=$(haproxy_pid) && [ "$now" != "$pid" ] && responds 503 first.example/; }

@@ -99,6 +99,23 @@ from_outside() { on 1 curl -sf -m 1 -H "Host: web.example" "http://$network.4"; 
 until_true 20 "it answers" from_outside
 its_address() { [ "$(kubectl get ingress web -o 'jsonpath={.status.loadBalancer.ingress[*].ip}')" = "$network.4" ]; }
 until_true 10 "the address of the Ingress" its_address
+echo 'ingress: {nginx: true, gatewayAPI: true}' >"$work/settings.yaml" && out=$(host 1 config apply "$work/settings.yaml" 2>&1) || fail "config apply: $out"
+kubectl create ingress old --class=nginx --rule="old.example/*=web:80" --annotation nginx.ingress.kubernetes.io/app-root=/start >/dev/null || fail "create"
+until_output 20 "the class nginx" '^http://old.example/start$' on 1 curl -s -m 1 -o /dev/null -w '%{redirect_url}' -H "Host: old.example" "http://$network.4"
+kubectl create -f - >/dev/null <<'END' || fail "create a Gateway"
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: own}
+spec: {gatewayClassName: keelson-dedicated, listeners: [{name: http, port: 8088, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: web}
+spec: {parentRefs: [{name: own}], rules: [{backendRefs: [{name: web, port: 80}]}]}
+END
+through_gateway() { on 1 curl -sf -m 1 "http://$(kubectl get gateway own -o 'jsonpath={.status.addresses[0].value}'):8088"; }
+until_true 30 "a dedicated Gateway" through_gateway
+kubectl delete gateway/own httproute/web ingress/old >/dev/null || fail "delete"
 expect "off" "kubectl delete clusterrolebinding" "$(host 4 ingress off 2>&1)"
 until_true 10 "it answers no more" eval '! from_outside'
 

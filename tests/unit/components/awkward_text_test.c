@@ -268,22 +268,22 @@ static void check_haproxy(const char *directory, struct slice text, bool replace
 {
     struct json_doc *d = json_doc_new();
     struct buf objects = {0};
-    struct ingress_text made, without_objects;
+    struct ingress_text made;
+    struct map_entry *e;
     ingress_objects_with(text, replaces, &objects);
     ingress_text_make(parsed(d, buf_slice(&objects)), directory, &made);
-    ingress_text_make(NULL, directory, &without_objects);
-    const struct slice fault = ingress_text_fault(&made, &without_objects);
+    const struct slice fault = ingress_text_fault(&made, directory);
     if (fault.data != NULL)
         fail_msg("unexpected line: %.*s", SLICE_ARGS(fault));
     assert_true(made.route_count > 10 && made.match_count > 2);
     write_file(directory, CONFIG_MAIN, buf_slice(&made.main));
-    for (int i = 0; i < CONFIG_MAPS; i++)
-        write_file(directory, config_map_names[i], buf_slice(&made.maps[i]));
+    write_file(directory, ROUTE_MAP_FILE, buf_slice(&made.table));
+    for (size_t at = 0; (e = map_next(&made.files, &at)) != NULL;)
+        write_file(directory, e->key, buf_slice(e->value));
     char *command = mem_printf("/usr/sbin/haproxy -c -f %s/" CONFIG_MAIN " >/dev/null", directory);
     run_command(command, SLICE(""));
     mem_free(command);
     ingress_text_release(&made);
-    ingress_text_release(&without_objects);
     buf_release(&objects);
     json_doc_free(d);
 }

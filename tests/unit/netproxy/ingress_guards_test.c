@@ -2,10 +2,8 @@
 #include "tests/test.h"
 
 #include "common/encoding/yaml.h"
-#include "common/kube/ingress_annotations.h"
-#include "netproxy/ingress/config.h"
-
-#define NGINX "nginx.ingress.kubernetes.io/"
+#include "common/kube/ingress_nginx.h"
+#include "netproxy/ingress/sites.h"
 
 /* `list` has words of the form KEY or KEY=VALUE. */
 static void assert_class(const char *prefix, const char *list, enum ingress_annotation expected)
@@ -14,7 +12,7 @@ static void assert_class(const char *prefix, const char *list, enum ingress_anno
         struct slice value = slice_cut(&rest, ' ');
         const struct slice name = slice_cut(&value, '=');
         char *key = mem_printf("%s%.*s", prefix, SLICE_ARGS(name));
-        if (ingress_annotation_classify(slice_str(key), value.size > 0 ? value : SLICE("x")) != expected)
+        if (ingress_annotation_judge(NULL, slice_str(key), value.size > 0 ? value : SLICE("x")).class != expected)
             fail_msg("%s is not of class %d", key, expected);
         mem_free(key);
     }
@@ -22,12 +20,15 @@ static void assert_class(const char *prefix, const char *list, enum ingress_anno
 
 static void annotations(void **state UNUSED)
 {
-    assert_class(NGINX, "auth-tls-secret auth-tls-verify-client=on server-snippet", INGRESS_ANNOTATION_GUARDS_HOSTS);
-    assert_class(NGINX,
-                 "whitelist-source-range allowlist-source-range=::/0 denylist-source-range=0.0.0.0/0 auth-type "
-                 "auth-secret auth-url "
-                 "auth-signin enable-modsecurity=true enable-owasp-core-rules configuration-snippet stream-snippet",
-                 INGRESS_ANNOTATION_GUARDS_PATHS);
+    assert_class(NGINX_PREFIX, "auth-tls-secret=a/b/c auth-tls-verify-client=on server-snippet",
+                 INGRESS_ANNOTATION_GUARDS_HOSTS);
+    assert_class(
+        NGINX_PREFIX,
+        "whitelist-source-range allowlist-source-range=10.0.0.0/33 denylist-source-range=1.1.1.1,x auth-type=digest "
+        "auth-type=basic "
+        "auth-secret auth-url=ftp://a auth-url=http://a/$pid rewrite-target=/$document_root enable-global-auth=true "
+        "auth-signin enable-modsecurity=true enable-owasp-core-rules configuration-snippet stream-snippet",
+        INGRESS_ANNOTATION_GUARDS_PATHS);
     assert_class("",
                  "haproxy.org/allow-list haproxy.org/deny-list haproxy-ingress.github.io/config-backend "
                  "nginx.org/basic-auth-secret "
@@ -38,10 +39,20 @@ static void annotations(void **state UNUSED)
                  "haproxy.router.openshift.io/ip_whitelist zalando.org/skipper-filter custom.example/auth-url",
                  INGRESS_ANNOTATION_GUARDS_PATHS);
     assert_class(
-        NGINX,
-        "rewrite-target proxy-body-size cors-allow-methods limit-whitelist limit-rps backend-protocol affinity "
-        "whitelist-source-range=0.0.0.0/0,::/0 enable-modsecurity=false enable-global-auth=false",
-        INGRESS_ANNOTATION_IGNORED);
+        NGINX_PREFIX,
+        "rewrite-target=/$2${host} proxy-body-size=8M whitelist-source-range=10.0.0.1/8,::1, auth-url=https://$host/a "
+        "use-regex=True auth-tls-verify-client=off proxy-buffering=off",
+        INGRESS_ANNOTATION_HONORED);
+    assert_class(
+        NGINX_PREFIX,
+        "proxy-buffering=on proxy-buffer-size=64k client-body-buffer-size=1m proxy-read-timeout=60s proxy-buffers",
+        INGRESS_ANNOTATION_NEEDLESS);
+    assert_class("ingress.kubernetes.io/", "ssl-redirect", INGRESS_ANNOTATION_NEEDLESS);
+    assert_class("ingress.kubernetes.io/", "auth-type whitelist-source-range", INGRESS_ANNOTATION_GUARDS_PATHS);
+    assert_class(NGINX_PREFIX,
+                 "proxy-body-size=8mb limit-whitelist limit-rps backend-protocol=FCGI affinity "
+                 "custom-http-errors=404 enable-modsecurity=false enable-global-auth=false",
+                 INGRESS_ANNOTATION_IGNORED);
     assert_class("", "haproxy.org/timeout-server konghq.com/strip-path alb.ingress.kubernetes.io/ssl-policy",
                  INGRESS_ANNOTATION_IGNORED);
     assert_class(
@@ -49,6 +60,18 @@ static void annotations(void **state UNUSED)
         "kubernetes.io/ingress.class kubectl.kubernetes.io/last-applied-configuration cert-manager.io/private-key-size "
         "helm.sh/resource-policy example.com/author keelson.io/ssl-redirect",
         INGRESS_ANNOTATION_UNRELATED);
+}
+
+static void patterns_stay_in_their_group(UNUSED void **state)
+{
+    for (struct slice rest = SLICE("/a(/|$)(.*) /(?!x)(?<n>[)]) /[]a][[:alpha:])]\\) /(?i)a{1,2}"); rest.size > 0;)
+        assert_true(nginx_is_regex(slice_cut(&rest, ' ')));
+    for (struct slice rest = SLICE("/a)(b /(a /[a /a\\ /\\Q) /(*ACCEPT) /(?#)) /(?x)a /(?R) /(?|a) /[[:a:] /\\c( *a");
+         rest.size > 0;) {
+        const struct slice pattern = slice_cut(&rest, ' ');
+        if (nginx_is_regex(pattern))
+            fail_msg("%.*s is accepted", SLICE_ARGS(pattern));
+    }
 }
 
 static const struct json *take_yaml(struct json_doc *d, struct buf *yaml)
@@ -74,10 +97,10 @@ static const struct json *route(struct json_doc *d, const char *namespace, unsig
                "[{matches: [{headers: [",
                namespace, number);
     for (unsigned i = 0; i < s.match_headers; i++)
-        buf_printf(&text, "{name: h%u, value: '%4096d'},", i, 0);
+        buf_printf(&text, "{name: h%u, value: '%04096d'},", i, 0);
     buf_append_str(&text, "]}], filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [");
     for (unsigned i = 0; i < s.filter_headers; i++)
-        buf_printf(&text, "{name: h%u, value: '%4096d'},", i, 0);
+        buf_printf(&text, "{name: h%u, value: '%04096d'},", i, 0);
     buf_append_str(&text, "]}}], backendRefs: [");
     for (unsigned i = 0; i < 16; i++)
         buf_append_str(&text, "{name: web, port: 80},");
@@ -91,8 +114,6 @@ static const struct json *no_slice(void *arg UNUSED, struct slice key UNUSED, si
 /* Returns how many of one namespace's routes are accepted. A later route of another namespace always is. */
 static size_t accepted(struct shape s, size_t bytes_max)
 {
-    static const struct config_options options = {
-        .directory = "/", .address = "::", .proxies = "", .proxy_protocol = "", .access_log = "", .metrics = ""};
     struct json_doc *d = json_doc_new();
     const struct json *routes[32];
     struct buf text = {0};
@@ -109,14 +130,15 @@ static size_t accepted(struct shape s, size_t bytes_max)
     for (unsigned i = 0; i < s.routes; i++)
         routes[i] = route(d, "greedy", i, s);
     routes[s.routes] = route(d, "modest", 0, (struct shape){0});
-    const struct gateway_input in = {
-        &class, &gateway,     routes,          1,
-        1,      s.routes + 1, .http_port = 80, .view = {any_service, no_slice, NULL, json_element(all, 0)}};
+    const struct gateway_input in = {{{&class, 1}, {&gateway, 1}, {routes, s.routes + 1}},
+                                     .http_port = 80,
+                                     .view = {any_service, no_slice, NULL, json_element(all, 0)}};
     model_make(&(struct model_input){0}, &m);
-    gateways_make(&in, &m, d, &g);
-    config_main(&m, &g, &options, NULL, &text);
+    gateways_make(&in, &m, &g);
+    sites_make(&m, &g);
+    route_map_print(&m.table, &text);
     assert_in_range(text.size, 1, bytes_max);
-    assert_non_null(strstr(text.data, "str(modest_web_80)"));
+    assert_non_null(strstr(text.data, "modest_web_80"));
     const size_t count = g.match_count / s.listeners - 1;
     gateways_release(&g);
     model_release(&m);
@@ -129,14 +151,14 @@ static void routes_and_namespaces_have_budgets(void **state UNUSED)
 {
     assert_int_equal(accepted((struct shape){1, 2, 16, 16}, GATEWAY_ROUTE_BYTES_MAX), 1);
     assert_int_equal(accepted((struct shape){1, 64, 16, 0}, 256 << 10), 0);
-    assert_int_equal(accepted((struct shape){1, 1, 0, 64}, 16 << 10), 0);
+    assert_int_equal(accepted((struct shape){1, 64, 0, 64}, 1 << 20), 1); /* filters are stored once */
     assert_in_range(accepted((struct shape){30, 32, 16, 0}, GATEWAY_TOTAL_BYTES_MAX / 2 + GATEWAY_ROUTE_BYTES_MAX), 6,
                     8);
 }
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(annotations),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(annotations), cmocka_unit_test(patterns_stay_in_their_group),
                                        cmocka_unit_test(routes_and_namespaces_have_budgets)};
     return RUN_TESTS(tests);
 }

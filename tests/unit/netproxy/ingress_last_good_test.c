@@ -65,6 +65,14 @@ static void assert_file(const struct fixture *f, const char *name, const char *t
     files_release(&files);
 }
 
+static void change(struct fixture *f, const char *name, struct slice text)
+{
+    struct map files = {0};
+    buf_append_slice(files_add(&files, slice_str(name)), text);
+    last_good_change(f->good, &files);
+    files_release(&files);
+}
+
 static int setup(void **state)
 {
     struct fixture *f = NEW(struct fixture);
@@ -75,8 +83,8 @@ static int setup(void **state)
     f->ops = (struct disk_ops){.submit = submit, .read = read_file, .size = size_of};
     restart(f, NULL);
     assert_false(last_good_exists(f->good));
-    last_good_set_file(f->good, "empty.map", SLICE(""));
-    last_good_set_file(f->good, "main", SLICE("first\n"));
+    change(f, "empty.map", SLICE(""));
+    change(f, "main", SLICE("first\n"));
     restart(f, NULL);
     *state = f;
     return 0;
@@ -101,7 +109,7 @@ static int teardown(void **state)
 static void a_change_of_one_file_keeps_the_others(void **state)
 {
     struct fixture *f = *state;
-    last_good_set_file(f->good, "main", SLICE("second\n"));
+    change(f, "main", SLICE("second\n"));
     restart(f, NULL);
     assert_file(f, "main", "second\n");
     assert_file(f, "empty.map", "");
@@ -111,7 +119,7 @@ static void a_full_disk_keeps_the_previous_files(void **state)
 {
     struct fixture *f = *state;
     f->full = true;
-    last_good_set_file(f->good, "main", SLICE("second\n"));
+    change(f, "main", SLICE("second\n"));
     restart(f, NULL);
     assert_file(f, "main", "first\n");
 }

@@ -9,8 +9,11 @@
 #include "common/encoding/yaml.h"
 #include "netproxy/ingress/certificates.h"
 #include "netproxy/ingress/config.h"
+#include "netproxy/ingress/last_good.h"
 #include "netproxy/ingress/nodes.h"
 #include "netproxy/ingress/quarantine.h"
+#include "netproxy/ingress/router_script.h"
+#include "netproxy/ingress/sites.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -58,6 +61,13 @@ static int certificate(void *arg, struct slice key, struct err *reterr)
     return slice_has_suffix(key, SLICE("/broken")) ? err_set(reterr, ERR_TLS, "the Secret has no tls.key") : 0;
 }
 
+static int reference(UNUSED void *arg, UNUSED enum reference_kind kind, struct slice key, struct reference *ret,
+                     struct err *reterr)
+{
+    *ret = (struct reference){.authorities = key};
+    return slice_has_suffix(key, SLICE("/gone")) ? err_set(reterr, ERR_NOT_FOUND, "not found") : 0;
+}
+
 static size_t of_kind(const struct objects *o, const char *kind, const struct json **ret)
 {
     size_t n = 0;
@@ -92,16 +102,28 @@ static const struct config_options options = {.directory = "/state",
                                               .proxies = "10.0.0.0/8",
                                               .proxy_protocol = "10.9.0.1",
                                               .access_log = "/dev/log",
-                                              .metrics = "127.0.0.1:9101"};
+                                              .metrics = "127.0.0.1:9101",
+                                              .secret =
+                                                  "0123456789abcdef0123456789abcdeffedcba9876543210fedcba9876543210"};
 
 static void print_all(const struct model *m, const struct gateways *g, struct buf *out)
 {
     struct slots slots = {.rows = {.entries = NULL}};
     slots_lay(&slots, &m->backends);
     config_main(m, g, &options, &slots, out);
-    for (int i = 0; i < CONFIG_MAPS; i++) {
-        buf_printf(out, "--- %s\n", config_map_names[i]);
-        config_map(m, (enum config_map)i, out);
+    struct map files = {0};
+    struct map_entry *e;
+    config_files(m, g, &files);
+    for (size_t at = 0; (e = map_next(&files, &at)) != NULL;)
+        if (strcmp(e->key, ROUTER_SCRIPT_FILE) != 0)
+            buf_printf(out, "--- %s\n%s\n", e->key, ((struct buf *)e->value)->data);
+    files_release(&files);
+    buf_append_str(out, "--- " ROUTE_MAP_FILE "\n");
+    route_map_print(&m->table, out);
+    buf_append_str(out, "--- writes\n");
+    for (size_t i = 0; i < g->write_count; i++) {
+        json_print(g->writes[i].object, out);
+        buf_append_char(out, '\n');
     }
     buf_append_str(out, "--- problems\n");
     for (size_t i = 0; i < m->problem_count; i++)
@@ -155,30 +177,27 @@ static void compare(const struct buf *made, const char *path)
 static void make_both(const char *from, const char *to)
 {
     struct objects o;
-    const struct json *lists[5][16], *addresses;
+    const struct json *lists[2 + GATEWAY_KINDS][24], *addresses, *nodes;
     struct model m;
     struct gateways g;
     struct buf text = {0};
     read_objects(from, &o);
-    const struct view view = {service, slice_next, certificate, &o};
+    const struct view view = {service, slice_next, certificate, &o, reference};
     const struct model_input in = {.ingresses = lists[0],
                                    .ingress_count = of_kind(&o, "Ingress", lists[0]),
                                    .classes = lists[1],
                                    .class_count = of_kind(&o, "IngressClass", lists[1]),
                                    .view = view};
     assert_ok(json_parse(o.doc, SLICE("[{\"ip\":\"192.0.2.1\"}]"), (struct json **)&addresses, NULL));
-    const struct gateway_input gateways = {.classes = lists[2],
-                                           .class_count = of_kind(&o, "GatewayClass", lists[2]),
-                                           .gateways = lists[3],
-                                           .gateway_count = of_kind(&o, "Gateway", lists[3]),
-                                           .routes = lists[4],
-                                           .route_count = of_kind(&o, "HTTPRoute", lists[4]),
-                                           .addresses = addresses,
-                                           .http_port = 80,
-                                           .https_port = 443,
-                                           .view = view};
+    assert_ok(json_parse(o.doc, SLICE("[{\"nodeName\":\"a\",\"addresses\":[\"fd00::1\",\"10.0.0.1\"]}]"),
+                         (struct json **)&nodes, NULL));
+    struct gateway_input gateways = {
+        .addresses = addresses, .nodes = nodes, .http_port = 80, .https_port = 443, .view = view};
+    for (size_t k = 0; k < GATEWAY_KINDS; k++)
+        gateways.of[k] = (struct gateway_objects){lists[2 + k], of_kind(&o, gateway_names[k].kind, lists[2 + k])};
     model_make(&in, &m);
-    gateways_make(&gateways, &m, o.doc, &g);
+    gateways_make(&gateways, &m, &g);
+    sites_make(&m, &g);
     print_all(&m, &g, &text);
     for (size_t i = 0; i < g.status_count; i++) {
         char *way = mem_printf("%s %.*s", g.statuses[i].resource,
@@ -238,9 +257,9 @@ static void gateway_lists_have_limits(void **state)
         assert_ok(yaml_to_json(buf_slice(&text), &json, NULL));
         assert_ok(json_parse(d, buf_slice(&json), &all, NULL));
         const struct json *o[] = {json_element(all, 0), json_element(all, 1), json_element(all, 2)};
-        const struct gateway_input in = {o, o + 1, o + 2, 1, 1, 1, .http_port = 80};
+        const struct gateway_input in = {{{o, 1}, {o + 1, 1}, {o + 2, 1}}, .http_port = 80};
         model_make(&(struct model_input){.ingresses = o, .classes = o}, &m);
-        gateways_make(&in, &m, d, &g);
+        gateways_make(&in, &m, &g);
         for (size_t k = 0; k < g.status_count; k++)
             print_conditions(g.statuses[k].status, g.statuses[k].resource, &conditions);
         if (strstr(conditions.data, rows[i].expected) == NULL)
@@ -314,7 +333,7 @@ struct pods {
 static void set_pods(struct pods *p, const char **servers, size_t count)
 {
     p->backends.arena = &p->arena;
-    p->web = (struct backend){.name = "ns_web_80", .servers = servers, .server_count = count};
+    p->web = (struct backend){.name = "ns_web_80", .section = "", .servers = servers, .server_count = count};
     map_put(&p->backends.by_name, SLICE("ns_web_80"), &p->web);
 }
 
@@ -327,12 +346,12 @@ static void pods_are_commands_while_there_is_room(void **state)
     const char *two[] = {"10.0.0.1:80", "10.0.0.2:80"}, *others[] = {"10.0.0.2:80", "10.0.0.3:80"};
     const char *many[] = {"10.0.0.3:80", "10.0.0.4:80", "10.0.0.5:80", "10.0.0.6:80", "10.0.0.7:80"};
     set_pods(&p, two, 2);
-    assert_false(slots_change(&s, &p.backends, &commands)); /* a backend that nobody has laid out */
+    assert_false(slots_change(&s, &p.backends, "/s", &commands)); /* a backend that nobody has laid out */
     slots_lay(&s, &p.backends);
-    assert_true(slots_change(&s, &p.backends, &commands));
+    assert_true(slots_change(&s, &p.backends, "/s", &commands));
     assert_int_equal(commands.size, 0);
     set_pods(&p, others, 2);
-    assert_true(slots_change(&s, &p.backends, &commands));
+    assert_true(slots_change(&s, &p.backends, "/s", &commands));
     assert_string_equal(commands.data,
                         "set server ns_web_80/3 addr 10.0.0.3 port 80;set server ns_web_80/3 state ready;"
                         "set server ns_web_80/1 state maint");
@@ -341,16 +360,16 @@ static void pods_are_commands_while_there_is_room(void **state)
                         "    server 1 0.0.0.0:1 disabled\n    server 2 10.0.0.2:80\n    server 3 10.0.0.3:80\n"
                         "    server 4 0.0.0.0:1 disabled\n");
     set_pods(&p, many, 5);
-    assert_false(slots_change(&s, &p.backends, &commands));
+    assert_false(slots_change(&s, &p.backends, "/s", &commands));
     slots_lay(&s, &p.backends);
     buf_reset(&commands);
     set_pods(&p, NULL, 0);
-    assert_true(slots_change(&s, &p.backends, &commands));
+    assert_true(slots_change(&s, &p.backends, "/s", &commands));
     assert_non_null(strstr(commands.data, "ns_web_80/5 state maint"));
     const char *six[] = {"[fd00::2]:80"};
     buf_reset(&commands);
     set_pods(&p, six, 1);
-    assert_true(slots_change(&s, &p.backends, &commands));
+    assert_true(slots_change(&s, &p.backends, "/s", &commands));
     assert_string_equal(commands.data,
                         "set server ns_web_80/1 addr fd00::2 port 80;set server ns_web_80/1 state ready");
     slots_release(&s);
@@ -358,6 +377,34 @@ static void pods_are_commands_while_there_is_room(void **state)
     arena_clear(&p.arena);
     buf_release(&commands);
     buf_release(&text);
+}
+
+static void new_backends_take_spares(UNUSED void **state)
+{
+    const char *pod = "10.0.0.1:80";
+    struct backend all[7] = {{.name = "ns_old_80", .section = "    a\n"}};
+    struct backends b = {0};
+    struct slots s = {0};
+    struct buf commands = {0};
+    char names[ARRAY_LEN(all)][16];
+    map_put(&b.by_name, slice_str(all[0].name), &all[0]);
+    slots_lay(&s, &b);
+    for (size_t i = 1; i < ARRAY_LEN(all); i++) {
+        (void)snprintf(names[i], sizeof names[i], "ns_new_%zu", i);
+        all[i] = (struct backend){
+            .name = names[i], .section = i == 6 ? "    b\n" : "    a\n", .servers = &pod, .server_count = 1};
+        map_put(&b.by_name, slice_str(names[i]), &all[i]);
+        assert_int_equal(slots_change(&s, &b, "/s", &commands),
+                         i <= 4); /* the fifth finds none, the sixth none that fits */
+        if (i == 1)
+            assert_string_equal(commands.data, "add map /s/routes.map ns_new_1 spare-1;set server spare-1/1 addr "
+                                               "10.0.0.1 port 80;set server spare-1/1 state ready");
+        if (i == 5)
+            slots_lay(&s, &b);
+    }
+    slots_release(&s);
+    map_release(&b.by_name);
+    buf_release(&commands);
 }
 
 static void commands_stand_in_lines_that_can_be_read(void **state)
@@ -374,7 +421,7 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
     set_pods(&p, before, 400);
     slots_lay(&s, &p.backends);
     set_pods(&p, after, 100); /* as many as there is room for */
-    assert_true(slots_change(&s, &p.backends, &commands));
+    assert_true(slots_change(&s, &p.backends, "/s", &commands));
     size_t lines = 0, words = 0;
     for (struct slice rest = buf_slice(&commands); rest.size > 0; lines++) {
         struct slice line = slice_cut(&rest, '\n');
@@ -391,6 +438,47 @@ static void commands_stand_in_lines_that_can_be_read(void **state)
     slots_release(&s);
     map_release(&p.backends.by_name);
     buf_release(&commands);
+}
+
+static void put_site(struct route_map *t, const char *key, size_t bytes)
+{
+    struct json_doc *d = json_doc_new();
+    char *text = mem_printf("%0*d", (int)bytes, 0);
+    route_map_put(t, slice_str(key), json_new_str(d, text));
+    mem_free(text);
+    json_doc_free(d);
+}
+
+/* The router must never find a site whose pieces are missing, unless the version has changed. */
+static void rules_change_by_commands(UNUSED void **state)
+{
+    struct route_map old = {0}, new = {0};
+    struct buf commands = {0}, order = {0};
+    put_site(&old, "same", 9000);
+    put_site(&old, "changed", 1000);
+    put_site(&old, "removed", 1);
+    put_site(&new, "same", 9000);
+    put_site(&new, "changed", 8000);
+    put_site(&new, "added", 1);
+    route_map_finish(&old);
+    route_map_finish(&new);
+    route_map_changes(&old, &old, "/s", &commands);
+    assert_int_equal(commands.size, 0);
+    route_map_changes(&old, &new, "/s", &commands);
+    for (struct slice lines = buf_slice(&commands); lines.size > 0;) {
+        struct slice line = slice_cut(&lines, '\n');
+        assert_in_range(line.size, 1, SLOTS_LINE_MAX);
+        while (line.size > 0) {
+            const struct slice command = slice_cut(&line, ';');
+            const char *key = command.data + strlen("add map /s/routes.map ");
+            buf_printf(&order, "%.3s %.*s, ", command.data, key[0] == '=' ? 1 : (int)strcspn(key, " "), key);
+        }
+    }
+    assert_string_equal(order.data, "add =, add =, set changed, add added, del removed, set version, del =, ");
+    route_map_release(&old);
+    route_map_release(&new);
+    buf_release(&commands);
+    buf_release(&order);
 }
 
 static void answers(void **state)
@@ -495,7 +583,9 @@ static void exactly_the_refused_objects_are_omitted(void **state)
     struct map objects = {0}, none = {0};
     struct map_entry *e;
     const struct certificates certificates = {.by_secret = {.entries = NULL}};
-    const struct quarantine_input live = {{&objects, &none, &none, &none, &none, &none, &none}, &certificates};
+    struct quarantine_input live = {{&objects}, &certificates};
+    for (size_t k = 1; k < QUARANTINE_KINDS; k++)
+        live.objects[k] = &none;
     for (unsigned bad = 0; bad < 1u << SUSPECTS; bad++) {
         struct quarantine q = {0};
         for (unsigned i = 0; i < SUSPECTS; i++)
@@ -575,7 +665,9 @@ int main(void)
         cmocka_unit_test(gateway_lists_have_limits),
         cmocka_unit_test(times_of_conditions),
         cmocka_unit_test(pods_are_commands_while_there_is_room),
+        cmocka_unit_test(new_backends_take_spares),
         cmocka_unit_test(commands_stand_in_lines_that_can_be_read),
+        cmocka_unit_test(rules_change_by_commands),
         cmocka_unit_test(answers),
         cmocka_unit_test(broken_certificates_are_told),
         cmocka_unit_test(exactly_the_refused_objects_are_omitted),

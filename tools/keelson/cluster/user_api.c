@@ -2,6 +2,10 @@
 #include "common/base.h"
 #include "tools/keelson/cluster/user_api.h"
 
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "tools/keelson/cluster/cli.h"
 #include "common/crypto/tls.h"
 #include "common/encoding/base64.h"
 #include "common/kube/config_file.h"
@@ -96,6 +100,24 @@ static int connect_context(struct user_api *u, const char *kubeconfig, const str
                                                 .timeout_ms = REQUEST_MS});
     mem_free(address);
     return rv;
+}
+
+char *user_api_find_kubeconfig(const char *given, const char *directory)
+{
+    const char *home = getenv("HOME");
+    if (given != NULL)
+        return mem_strdup(given);
+    for (struct slice rest = slice_str(directory == NULL ? getenv("KUBECONFIG") : NULL); rest.size > 0;) {
+        char *path = mem_slice_dup(slice_cut(&rest, ':'));
+        if (rest.size == 0 || access(path, F_OK) == 0)
+            return path;
+        mem_free(path);
+    }
+    char *own = mem_printf("%s/admin.kubeconfig", directory != NULL ? directory : cluster_directory());
+    if (directory != NULL || home == NULL || access(own, R_OK) == 0)
+        return own;
+    mem_free(own);
+    return mem_printf("%s/.kube/config", home);
 }
 
 int user_api_open(const char *kubeconfig, const char *token, struct user_api *ret, struct err *reterr)

@@ -12,6 +12,8 @@ struct user_api {
     const char *server, *namespace; /* the current context's */
 };
 
+/* kubectl's order, with this host's cluster before the home directory. Both may be NULL. The caller frees it. */
+char *user_api_find_kubeconfig(const char *given, const char *directory);
 /* `token` replaces the user's credentials, and may be NULL. Close `ret` in any case. */
 int user_api_open(const char *kubeconfig, const char *token, struct user_api *ret, struct err *reterr);
 void user_api_close(struct user_api *u);

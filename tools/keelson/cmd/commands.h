@@ -18,7 +18,7 @@ int keelson_token(struct keelson_args a);
 int keelson_master(struct keelson_args a);
 #define KEELSON_NODE_USAGE "node drain NAME | resume NAME"
 int keelson_node(struct keelson_args a);
-#define KEELSON_INGRESS_USAGE "ingress on | off"
+#define KEELSON_INGRESS_USAGE "ingress on | off | check [FILE]"
 int keelson_ingress(struct keelson_args a);
 #define KEELSON_UPGRADE_USAGE "upgrade [--to DIR]"
 int keelson_upgrade(struct keelson_args a);

@@ -3,6 +3,7 @@
  * off`, HAProxy exits once its requests in flight are complete. */
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
+#include "tools/keelson/cmd/ingress_check.h"
 #include "tools/keelson/cluster/api.h"
 #include "tools/keelson/install/identities.h"
 
@@ -140,19 +141,16 @@ static int turn_off(struct cluster *c, const struct member *m, struct api *a, st
     return rv;
 }
 
-int keelson_ingress(struct keelson_args a)
+static int turn(const char *what, const char *directory)
 {
     struct cluster c = {0};
-    const char *what = NULL;
     char address[80];
     struct err err;
-    int rv = cluster_args(a, KEELSON_INGRESS_USAGE, &c, &what);
-    if (rv >= 0)
-        return rv;
+    if (cluster_load(directory, &c, &err) < 0)
+        return complain(&err);
+    cluster_warn(&c);
     const bool on = strcmp(what, "on") == 0;
     const struct member *m = plan_find(&c, "node");
-    if (!on && strcmp(what, "off") != 0)
-        return complain_usage(KEELSON_INGRESS_USAGE);
     if (!c.installed || m == NULL) {
         (void)fprintf(
             stderr,
@@ -166,8 +164,40 @@ int keelson_ingress(struct keelson_args a)
         return complain(&err);
     plan_endpoint(&c, address, sizeof address);
     struct api *api = api_open(&(struct api_options){.address = address, .tls = tls});
-    rv = on ? turn_on(&c, m, api, &err) : turn_off(&c, m, api, &err);
+    const int rv = on ? turn_on(&c, m, api, &err) : turn_off(&c, m, api, &err);
     api_close(api);
     tls_unref(tls);
     return rv == 0 ? 0 : complain(&err);
+}
+
+int keelson_ingress(struct keelson_args a)
+{
+    struct ingress_check_options o = {0};
+    const struct flag flags[] = {
+        {.name = "dir", .type = FLAG_TEXT, .target = &o.directory, .help = "directory of the cluster"},
+        {.name = "kubeconfig",
+         .type = FLAG_TEXT,
+         .target = &o.kubeconfig,
+         .help = "check: the kubeconfig of any cluster; default: KUBECONFIG, the administrator's of this host, or "
+                 "~/.kube/config"},
+        {.name = "token",
+         .type = FLAG_TEXT,
+         .target = &o.token,
+         .environment = "KEELSON_TOKEN",
+         .help = "check: bearer token to use instead of the kubeconfig's credentials"},
+        {0},
+    };
+    struct flags_result given;
+    struct err err;
+    if (take_flags(a, flags, &given, &err) < 0)
+        return complain(&err) + 1;
+    const size_t count = given.argument_count;
+    const char *what = count > 0 ? given.arguments[0] : "";
+    o.path = count == 2 ? given.arguments[1] : NULL;
+    flags_release(&given);
+    if (strcmp(what, "check") == 0 && (count == 1 || (count == 2 && o.kubeconfig == NULL && o.directory == NULL)))
+        return ingress_check(&o);
+    if (count != 1 || o.kubeconfig != NULL || (strcmp(what, "on") != 0 && strcmp(what, "off") != 0))
+        return complain_usage(KEELSON_INGRESS_USAGE);
+    return turn(what, o.directory != NULL ? o.directory : cluster_directory());
 }

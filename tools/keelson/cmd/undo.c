@@ -6,7 +6,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -165,32 +164,13 @@ static int carry_out(struct undo_session *s, const struct undo_options *o, const
 
 /* --- the command --- */
 
-/* kubectl's order, with this host's cluster before the home directory. The caller frees it. */
-static char *find_kubeconfig(const struct undo_options *o)
-{
-    const char *home = getenv("HOME");
-    if (o->kubeconfig != NULL)
-        return mem_strdup(o->kubeconfig);
-    for (struct slice rest = slice_str(o->directory == NULL ? getenv("KUBECONFIG") : NULL); rest.size > 0;) {
-        char *path = mem_slice_dup(slice_cut(&rest, ':'));
-        if (rest.size == 0 || access(path, F_OK) == 0)
-            return path;
-        mem_free(path);
-    }
-    char *own = mem_printf("%s/admin.kubeconfig", o->directory != NULL ? o->directory : cluster_directory());
-    if (o->directory != NULL || home == NULL || access(own, R_OK) == 0)
-        return own;
-    mem_free(own);
-    return mem_printf("%s/.kube/config", home);
-}
-
 static int undo(const struct undo_options *o)
 {
     struct undo_session s = {.overwrites = o->force};
     struct undo_scope scope;
     struct user_api u;
     struct err err;
-    char *kubeconfig = find_kubeconfig(o);
+    char *kubeconfig = user_api_find_kubeconfig(o->kubeconfig, o->directory);
     undo_plan_init(&s.plan);
     int rv = user_api_open(kubeconfig, slice_str(o->token).size > 0 ? o->token : NULL, &u, &err);
     s.api = u.api;

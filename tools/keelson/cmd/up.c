@@ -20,6 +20,8 @@
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "common/crypto/tls.h"
+#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 #include "tools/keelson/cmd/commands.h"
 
@@ -141,6 +143,16 @@ static bool anything_runs(const struct cluster *c)
     return false;
 }
 
+static int add_ingress_objects(const struct cluster *c, struct err *reterr)
+{
+    struct tls *tls = NULL;
+    struct api *a = cluster_admin(c, &tls, reterr);
+    const int rv = a == NULL ? ERR_TLS : ingress_objects_publish(a, c, false, reterr);
+    api_close(a);
+    tls_unref(tls);
+    return rv;
+}
+
 static int start_all(const struct cluster *c, struct err *reterr)
 {
     (void)printf("starting %u masters and %u nodes\n", c->masters, c->nodes);
@@ -149,6 +161,8 @@ static int start_all(const struct cluster *c, struct err *reterr)
         rv = member_start(c, &c->members[i], reterr);
     if (rv == 0)
         rv = wait_ready(c, reterr);
+    if (rv == 0 && (c->ingress_nginx || c->gateway_api))
+        rv = add_ingress_objects(c, reterr);
     return rv == 0 && c->static_masters ? static_label(c, reterr) : rv;
 }
 
@@ -199,7 +213,7 @@ int keelson_up(struct keelson_args a)
     struct source_options from = {0};
     int64_t masters = NOT_GIVEN, nodes = NOT_GIVEN;
     bool kept = true, balances = false, ingress = false, ephemeral = false, static_masters = false, dual_stack = false,
-         ipv6 = false;
+         ipv6 = false, nginx = false, gateway_api = false;
     const struct flag flags[] = {
         {.name = "masters", .type = FLAG_INT, .target = &masters, .help = "number of masters: 1, 3 or 5; default: 3"},
         {.name = "nodes",
@@ -250,6 +264,14 @@ int keelson_up(struct keelson_args a)
          .type = FLAG_BOOL,
          .target = &ingress,
          .help = "new cluster: serve Ingresses on ports 80 and 443 of every node"},
+        {.name = "nginx",
+         .type = FLAG_BOOL,
+         .target = &nginx,
+         .help = "new cluster: also serve the IngressClass nginx; implies --ingress"},
+        {.name = "gateway-api",
+         .type = FLAG_BOOL,
+         .target = &gateway_api,
+         .help = "new cluster: install short CRDs of the Gateway API; implies --ingress"},
         {.name = "ingress-arguments",
          .type = FLAG_TEXT,
          .target = &ingress_arguments,
@@ -278,6 +300,7 @@ int keelson_up(struct keelson_args a)
         return complain(&err) + 1;
     bool stray = result.argument_count > 0;
     flags_release(&result);
+    ingress |= nginx || gateway_api;
     if (ephemeral && (directory != NULL || balances || static_masters || dual_stack || ipv6 || ingress ||
                       ingress_arguments[0] != '\0' || (masters != NOT_GIVEN && masters != 1))) {
         (void)fprintf(
@@ -318,6 +341,8 @@ int keelson_up(struct keelson_args a)
     c.static_masters = static_masters;
     c.dual_stack = dual_stack;
     c.ipv6 = ipv6;
+    c.ingress_nginx = nginx;
+    c.gateway_api = gateway_api;
     c.ingress = ingress || ingress_arguments[0] != '\0';
     (void)snprintf(c.ingress_arguments, sizeof c.ingress_arguments, "%s", ingress_arguments);
     (void)snprintf(c.store_roles, sizeof c.store_roles, "%s", roles);

@@ -5,11 +5,13 @@
 #include "common/ip.h"
 #include "common/kube/network_parts.h"
 #include "tools/keelson/install/cluster_settings.h"
+#include "tools/keelson/install/ingress_objects.h"
 #include "tools/keelson/install/wait.h"
 
 #define MAPS "/api/v1/namespaces/kube-system/configmaps"
 #define SERVICES "/api/v1/namespaces/kube-system/services"
-#define ATTEMPTS_MAX 5 /* while other masters write the ConfigMap too */
+#define NGINX_KEY "ingress.nginx" /* only its own writer reads it */
+#define ATTEMPTS_MAX 5            /* while other masters write the ConfigMap too */
 
 /* --- the Service kube-dns --- */
 
@@ -54,6 +56,8 @@ static struct json *data_of(const struct cluster *c, struct json_doc *d)
     json_set_str(d, data, NETWORK_PARTS_NO_SERVICE_PROXY, c->disable_service_proxy ? "true" : "false");
     json_set_str(d, data, NETWORK_PARTS_NO_NETWORK_POLICY, c->disable_network_policy ? "true" : "false");
     json_set_str(d, data, NETWORK_PARTS_NODE_BALANCER, c->node_load_balancer ? "true" : "false");
+    if (c->ingress_nginx)
+        json_set_str(d, data, NGINX_KEY, "true");
     json_set_string(d, data, "generation", decimal_text(c->generation, room));
     return data;
 }
@@ -92,6 +96,8 @@ static int attempt(struct api *a, struct cluster *c, struct json_doc *d, struct 
         rv = keep(a, c, was_disabled, d, reterr);
     else if (!was_disabled)
         rv = hand_over(a, d, reterr);
+    if (rv == 0)
+        rv = ingress_objects_publish(a, c, json_get(json_get(stored, "data"), NGINX_KEY) != NULL, reterr);
     return rv == 0 ? write_map(a, c, status == 200 ? stored : NULL, d, reterr) : rv;
 }
 

@@ -86,6 +86,7 @@ struct cluster {
     bool trial;         /* a restored copy beside an original that may be alive (upgrade/trial.h) */
     bool strict_rules, encrypt_secrets, prune_manifests;
     bool disable_dns, disable_service_proxy, disable_network_policy, node_load_balancer;
+    bool ingress_nginx, gateway_api;
     bool has_encryption_key; /* the apiserver can decrypt; this is set before `encrypt_secrets` and stays after it */
     unsigned generation;     /* version of the published settings that this master has (install/cluster_settings.h) */
     const struct inherited *inherited; /* set only for an ephemeral cluster (cluster/inherit.h) */

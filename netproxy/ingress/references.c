@@ -1,0 +1,215 @@
+/* One informer for each referenced object; see references.h. */
+#include "common/base.h"
+
+#include "netproxy/ingress/references.h"
+
+#include "common/closing.h"
+#include "common/crypto/authorities.h"
+#include "common/encoding/base64.h"
+#include "common/fair_share.h"
+#include "common/kube/client/informer.h"
+#include "common/kube/path.h"
+#include "netproxy/ingress/model.h"
+
+#define PATIENCE_MS 2000
+
+struct watch {
+    struct references *all;
+    enum reference_kind kind;
+    char *key, *path, *selector;
+    struct informer *informer;
+    struct fair_claim claim;
+    struct buf authorities, revocations;
+    bool is_wanted, is_pending, has_certificate;
+};
+
+struct references {
+    struct kube_client *client;
+    struct certificates *certificates;
+    struct map watches[REFERENCE_CONFIG_MAP + 1]; /* key → struct watch * */
+    struct fair_pool pool;
+    size_t pending, open;
+    struct timer patience;
+    struct deferred end;
+    void (*changed)(void *arg);
+    void *arg;
+    struct closing close;
+};
+
+static struct loop *loop_of(const struct references *r) { return &kube_client_env(r->client)->loop; }
+
+static void read_pem(const struct watch *w, const struct json *object, bool revocations, struct buf *out)
+{
+    const struct slice text = json_string(json_get(json_get(object, "data"), revocations ? "ca.crl" : "ca.crt"));
+    struct buf decoded = {0};
+    buf_reset(out);
+    if (w->kind == REFERENCE_CONFIG_MAP || base64_decode(text, &decoded) == 0)
+        authorities_read(w->kind == REFERENCE_CONFIG_MAP ? text : buf_slice(&decoded), revocations, out);
+    buf_release(&decoded);
+}
+
+/* Another informer provides the Secrets of type kubernetes.io/tls. */
+static void set_certificate(struct watch *w, const struct json *secret)
+{
+    const bool is_tls = slice_is(json_string_at(secret, "type"), "kubernetes.io/tls");
+    if (!is_tls && (secret != NULL || w->has_certificate))
+        certificates_put(w->all->certificates, slice_str(w->key), secret);
+    w->has_certificate = secret != NULL && !is_tls;
+}
+
+static void object_changed(void *arg, UNUSED struct object *old, struct object *new)
+{
+    struct watch *w = arg;
+    struct json_doc *d = json_doc_new();
+    const struct json *object = new == NULL ? NULL : object_tree(new, d);
+    read_pem(w, object, false, &w->authorities);
+    read_pem(w, object, true, &w->revocations);
+    if (w->kind == REFERENCE_SECRET)
+        set_certificate(w, object);
+    json_doc_free(d);
+    w->all->changed(w->all->arg);
+}
+
+static void end_wait(struct watch *w)
+{
+    w->all->pending -= w->is_pending;
+    w->is_pending = false;
+}
+
+static void synced(void *arg)
+{
+    struct watch *w = arg;
+    end_wait(w);
+    w->all->changed(w->all->arg);
+}
+
+static void waited(struct timer *t)
+{
+    struct references *r = container_of(t, struct references, patience);
+    struct map_entry *e;
+    if (r->pending == 0)
+        return;
+    for (size_t k = 0; k < ARRAY_LEN(r->watches); k++)
+        for (size_t at = 0; (e = map_next(&r->watches[k], &at)) != NULL;)
+            end_wait(e->value);
+    r->changed(r->arg);
+}
+
+static struct watch *watch_new(struct references *r, enum reference_kind kind, struct slice namespace,
+                               struct slice name)
+{
+    struct watch *w = NEW(struct watch);
+    *w = (struct watch){.all = r, .kind = kind, .is_pending = true};
+    if (!fair_take(&r->pool, namespace, FAIR_HALF, &w->claim)) {
+        mem_free(w);
+        return NULL;
+    }
+    w->key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    w->path = kube_path("/api/v1/namespaces/%.*s/%s", SLICE_ARGS(namespace),
+                        kind == REFERENCE_SECRET ? "secrets" : "configmaps");
+    w->selector = mem_printf("metadata.name=%.*s", SLICE_ARGS(name));
+    w->informer = informer_new(r->client, &(struct informer_options){.path = w->path,
+                                                                     .field_selector = w->selector,
+                                                                     .optional = true,
+                                                                     .changed = object_changed,
+                                                                     .synced = synced,
+                                                                     .arg = w});
+    map_put(&r->watches[kind], slice_str(w->key), w);
+    r->open++;
+    if (r->pending++ == 0)
+        loop_timer_start(loop_of(r), &r->patience, PATIENCE_MS);
+    return w;
+}
+
+int references_get(struct references *r, enum reference_kind kind, struct slice key, struct json_doc *d,
+                   struct reference *ret, struct err *reterr)
+{
+    struct watch *w = map_get(&r->watches[kind], key);
+    struct slice name = key;
+    const struct slice namespace = slice_cut(&name, '/');
+    *ret = (struct reference){.data = NULL};
+    if (!model_is_host(name) || name.data[0] == '*')
+        return err_set(reterr, ERR_NOT_FOUND, "not found");
+    if (w == NULL && (w = watch_new(r, kind, namespace, name)) == NULL)
+        return err_set(reterr, ERR_TOO_LARGE, "this namespace refers to too many Secrets and ConfigMaps");
+    w->is_wanted = true;
+    const struct object *object = informer_get(w->informer, key);
+    if (object == NULL)
+        return err_set(reterr, ERR_NOT_FOUND, "not found");
+    *ret = (struct reference){.data = json_get(object_tree(object, d), "data"),
+                              .authorities = buf_slice(&w->authorities),
+                              .revocations = buf_slice(&w->revocations)};
+    if (kind == REFERENCE_SECRET)
+        ret->own = certificates_pem(r->certificates, key);
+    return 0;
+}
+
+bool references_watch_secret(const struct references *r, struct slice key)
+{
+    return map_get(&r->watches[REFERENCE_SECRET], key) != NULL;
+}
+
+bool references_are_pending(const struct references *r) { return r->pending > 0; }
+
+static void end(struct deferred *d)
+{
+    struct references *r = container_of(d, struct references, end);
+    for (size_t k = 0; k < ARRAY_LEN(r->watches); k++)
+        map_release(&r->watches[k]);
+    closing_free(r->close, r);
+}
+
+static void watch_closed(void *arg)
+{
+    struct watch *w = arg;
+    struct references *r = w->all;
+    buf_release(&w->authorities);
+    buf_release(&w->revocations);
+    mem_free(w->key);
+    mem_free(w->path);
+    mem_free(w->selector);
+    mem_free(w);
+    if (--r->open == 0 && r->close.begun)
+        loop_defer(loop_of(r), &r->end);
+}
+
+void references_sweep(struct references *r)
+{
+    struct map_entry *e;
+    for (size_t k = 0; k < ARRAY_LEN(r->watches); k++)
+        for (size_t at = 0; (e = map_next(&r->watches[k], &at)) != NULL;) {
+            struct watch *w = e->value;
+            if (w->is_wanted && !r->close.begun) {
+                w->is_wanted = false;
+                continue;
+            }
+            (void)map_remove(&r->watches[k], map_key(e));
+            set_certificate(w, NULL);
+            end_wait(w);
+            fair_leave(&w->claim);
+            informer_close(w->informer, watch_closed, w);
+        }
+}
+
+struct references *references_new(struct kube_client *client, struct certificates *certificates,
+                                  void (*changed)(void *arg), void *arg)
+{
+    struct references *r = NEW(struct references);
+    *r = (struct references){.client = client,
+                             .certificates = certificates,
+                             .pool.capacity = REFERENCES_MAX,
+                             .changed = changed,
+                             .arg = arg};
+    timer_init(&r->patience, waited);
+    deferred_init(&r->end, end);
+    return r;
+}
+
+void references_close(struct references *r, void (*closed)(void *arg), void *arg)
+{
+    closing_begin(&r->close, closed, arg);
+    loop_timer_stop(loop_of(r), &r->patience);
+    if (r->open == 0)
+        loop_defer(loop_of(r), &r->end);
+    references_sweep(r);
+}

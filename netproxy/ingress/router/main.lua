@@ -1,0 +1,176 @@
+-- The actions that HAProxy's configuration calls. A request passes through them in nginx's order:
+--
+--   route: rule, client certificate, body size, early steps, redirect to HTTPS, rates
+--   admit: sources and authentication, steps, backend           (part of route, unless the rule has limits)
+--   mirror, respond                                             (only if a step asks for them)
+local access = require("access")
+local filters = require("filters")
+local matching = require("matching")
+local request = require("request")
+local sites = require("sites")
+local targets = require("targets")
+
+local HTTPS_PORT = tonumber(os.getenv("KEELSON_HTTPS_PORT"))
+local NO_RULE = { action = { targets = { { status = 404, text = "no rule has this host and path" } } } }
+local NO_POLICY = {}
+
+--- The statuses with which nginx adds a header.
+local is_good = {}
+for _, status in ipairs({ 200, 201, 204, 206, 301, 302, 303, 304, 307, 308 }) do
+    is_good[status] = true
+end
+
+local function reply(r, response)
+    local made = r.txn:reply({ status = response.status, body = response.text and response.text .. "\n" or nil })
+    if response.text then
+        made:add_header("content-type", "text/plain")
+    end
+    for _, header in ipairs(response.headers or {}) do
+        made:add_header(header[1], header[2])
+    end
+    for _, edit in ipairs(r.edits or {}) do
+        local verb, name, value = table.unpack(edit)
+        if verb == "set" or verb == "remove" then
+            made:del_header(name)
+        end
+        if verb == "set" or verb == "add" or (verb == "add_if_good" and is_good[response.status]) then
+            made:add_header(name, value)
+        end
+    end
+    r.txn:done(made)
+end
+
+local function run(step, r)
+    local is_finished, thrown = pcall(step, r)
+    if not is_finished and type(thrown) == "table" then
+        reply(r, thrown)
+    elseif not is_finished then
+        error(thrown, 0)
+    elseif r.edits or r.mirrors or r.policy.limits then
+        r.txn:set_priv(r)
+        r.txn:set_var("txn.responds", r.edits ~= nil or r.mirrors ~= nil)
+    end
+end
+
+--- Each action gets a new object for the transaction.
+local function resume(txn)
+    local r = txn:get_priv()
+    r.txn = txn
+    return r
+end
+
+local function add_nginx_headers(r)
+    local http = r.txn.http
+    http:req_set_header("x-request-id", r.id)
+    http:req_set_header("x-real-ip", r.client)
+    http:req_set_header("x-forwarded-scheme", r.scheme)
+    http:req_set_header("x-scheme", r.scheme)
+    http:req_del_header("proxy")
+end
+
+local function admit(r)
+    local policy = r.policy
+    if policy.access then
+        access.authorize(r, policy.access)
+    end
+    if policy.is_nginx then
+        add_nginx_headers(r)
+    end
+    local target = targets.choose(r, r.action)
+    filters.run(r, policy.steps)
+    filters.run(r, target.steps)
+    targets.use(r, target)
+end
+
+local function redirect_to_https(r, policy)
+    local is_wanted = policy.https or (policy.https == nil and r.chain.is_secure)
+    if is_wanted and r.scheme == "http" and not r.path:find("^/%.well%-known/acme%-challenge/") then
+        filters.redirect(r, { status = 308, scheme = "https", port = HTTPS_PORT, trims_slash = policy.trims_slash })
+    end
+end
+
+local function route(r)
+    r.chain = sites.chain(r.txn.f:so_name(), r.host)
+    local rule, is_route = matching.request(r)
+    rule = rule or NO_RULE
+    local action = rule.action
+    local policy = action.policy or NO_POLICY
+    r.rule, r.action, r.policy = rule, action, policy
+    if policy.is_nginx and r.is_tls then
+        r.txn:set_var("txn.hsts", true)
+    end
+    if policy.is_silent then
+        r.txn:set_var("txn.silent", true)
+    end
+    if rule.client then
+        redirect_to_https(r, policy)
+        access.check_certificate(r, rule.client)
+    end
+    if rule.needs_slash and #r.path < #rule.prefix then
+        filters.redirect(r, { status = 301, path = rule.prefix })
+    end
+    if policy.body_max and (r.txn.f:req_hdr_val("content-length") or 0) > policy.body_max then
+        request.stop(413, "the request's body is too large")
+    end
+    filters.run(r, policy.early_steps)
+    if not is_route and not rule.is_closed then
+        redirect_to_https(r, policy)
+    end
+    if policy.limits then
+        access.limit(r, policy.limits)
+        r.txn:set_var("txn.limited", true)
+    else
+        admit(r)
+    end
+end
+
+core.register_action("route", { "http-req" }, function(txn)
+    run(route, request.new(txn, txn:get_var("txn.host") or "", true))
+end)
+
+core.register_action("admit", { "http-req" }, function(txn)
+    run(admit, resume(txn))
+end)
+
+core.register_action("mirror", { "http-req" }, function(txn)
+    filters.send_mirrors(resume(txn))
+end)
+
+local function edit_response(r, verb, name, value)
+    local http = r.txn.http
+    local old = verb == "replace" and http:res_get_headers()[name]
+    if verb == "set" or verb == "remove" or old then
+        http:res_del_header(name)
+    end
+    for i = 0, old and #old or -1 do
+        http:res_add_header(name, (value(old[i])))
+    end
+    if verb == "set" or verb == "add" or (verb == "add_if_good" and is_good[r.txn.f:status()]) then
+        http:res_add_header(name, value)
+    end
+end
+
+--- The responses of mirrors are not awaited.
+core.register_action("respond", { "http-res" }, function(txn)
+    local r = resume(txn)
+    for _, socket in ipairs(r.sockets or {}) do
+        socket:close()
+    end
+    for _, edit in ipairs(r.edits or {}) do
+        edit_response(r, table.unpack(edit))
+    end
+end)
+
+--- Passes a TLS connection through by its server name. Without a rule, HAProxy ends the TLS itself if it can.
+core.register_action("pass", { "tcp-req" }, function(txn)
+    local r = request.new(txn, (txn.f:req_ssl_sni() or ""):lower(), false)
+    r.path, r.chain = "", sites.chain("tls" .. txn.f:so_name(), r.host)
+    local rule = matching.route(r, "routes") or matching.route(r, "fallbacks")
+    if rule then
+        txn:set_var("txn.backend", "closed") -- also after an error
+        local policy, target = rule.action.policy or NO_POLICY, targets.choose(r, rule.action)
+        if target.backend and (not policy.access or access.allows_source(r, policy.access)) then
+            txn:set_var("txn.backend", target.backend)
+        end
+    end
+end)

@@ -1,0 +1,104 @@
+/* Builds the sites that router/sites.lua reads; see sites.h. */
+#include "common/base.h"
+
+#include "netproxy/ingress/sites.h"
+
+#include "netproxy/ingress/rule_parts.h"
+
+struct sites {
+    struct model *m;
+    struct map by_key; /* → struct json * */
+    struct buf key;
+};
+
+static struct json *site_of(struct sites *s, unsigned door, bool is_passthrough, struct slice pattern)
+{
+    buf_reset(&s->key);
+    buf_append_str(&s->key, is_passthrough ? "tls" : "");
+    if (door == 0)
+        buf_append_str(&s->key, SHARED_DOOR);
+    else
+        buf_append_int(&s->key, door);
+    buf_append_char(&s->key, ':');
+    buf_append_slice(&s->key, pattern.size == 0 ? SLICE("*") : pattern);
+    struct json *site = map_get(&s->by_key, buf_slice(&s->key));
+    if (site == NULL) {
+        site = json_new_object(s->m->doc);
+        map_put(&s->by_key, buf_slice(&s->key), site);
+    }
+    return site;
+}
+
+static struct json *rule_of(struct model *m, const struct route *r)
+{
+    struct json_doc *d = m->doc;
+    struct json *rule = json_new_object(d);
+    if (r->sort == ROUTE_PATTERN)
+        json_set(d, rule, "pattern", rule_pattern(d, slice_str(r->path), "start", true, r->ingress));
+    else if (r->sort != ROUTE_DEFAULT)
+        json_set_str(d, rule, r->sort == ROUTE_EXACT ? "exact" : "prefix",
+                     r->sort == ROUTE_PASSTHROUGH ? "/" : r->path);
+    rule_number(d, rule, "rank", (int64_t)r->rank);
+    rule_flag(d, rule, "needs_slash", r->needs_slash);
+    rule_flag(d, rule, "is_closed", r->is_closed);
+    if (r->client != NULL)
+        json_set(d, rule, "client", json_alias(d, r->client->rule));
+    json_set(d, rule, "action", json_alias(d, r->action));
+    return rule;
+}
+
+/* A site of the class nginx matches normalized paths, so only its closed rules need the router's second look. */
+static void add_route(struct sites *s, const struct route *r)
+{
+    struct json_doc *d = s->m->doc;
+    struct json *site = site_of(s, 0, r->sort == ROUTE_PASSTHROUGH, slice_str(r->host)), *rule = rule_of(s->m, r);
+    if (r->sort == ROUTE_PASSTHROUGH) {
+        const char *own =
+            arena_printf(&s->m->arena, OWNER_NAMESPACE, SLICE_ARGS(json_string_at(r->ingress, "metadata.namespace")));
+        json_append(rule_list(d, rule, "owners"), json_new_str(d, own));
+        json_append(rule_list(d, rule, "owners"), json_new_str(d, OWNER_NONE));
+        json_append(rule_list(d, site, "routes"), rule);
+        return;
+    }
+    rule_flag(d, site, "is_nginx", r->is_nginx && json_size(site) == 0);
+    const bool is_guarded = r->is_closed || (r->is_guarded && json_get(site, "is_nginx") == NULL);
+    rule_flag(d, rule, "is_guarded", is_guarded);
+    rule_flag(d, site, "has_guards", is_guarded);
+    if (r->sort == ROUTE_DEFAULT)
+        json_set(d, site, "default", rule);
+    else
+        json_append(rule_list(d, site, "rules"), rule);
+}
+
+static void add_owners(struct sites *s, bool is_passthrough)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&s->m->owners.by_pattern, &at)) != NULL;)
+        json_set_str(s->m->doc, site_of(s, 0, is_passthrough, map_key(e)), "owner",
+                     host_owner_text(map_key(e), e->value, &s->m->arena));
+}
+
+void sites_make(struct model *m, const struct gateways *g)
+{
+    struct sites s = {.m = m};
+    struct map_entry *e;
+    for (size_t i = 0; i < m->route_count; i++)
+        add_route(&s, &m->routes[i]);
+    for (size_t i = 0; i < m->secure_count; i++)
+        rule_flag(m->doc, site_of(&s, 0, false, slice_str(m->secure[i])), "is_secure", true);
+    for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;)
+        json_set_str(m->doc, site_of(&s, 0, false, map_key(e)), "client_ca",
+                     ((const struct client_check *)e->value)->ca);
+    for (const struct gateway_match *one = g->matches; one < g->matches + g->match_count; one++)
+        json_append(rule_list(m->doc, site_of(&s, one->door, one->is_passthrough, one->host),
+                              one->fallback ? "fallbacks" : "routes"),
+                    one->rule);
+    add_owners(&s, false);
+    if (gateways_pass_through(g, m))
+        add_owners(&s, true);
+    for (size_t at = 0; (e = map_next(&s.by_key, &at)) != NULL;)
+        route_map_put(&m->table, map_key(e), e->value);
+    route_map_finish(&m->table);
+    map_release(&s.by_key);
+    buf_release(&s.key);
+}

@@ -1,0 +1,40 @@
+#!/usr/bin/env bash
+# Ingresses with the annotations of ingress-nginx, on the real HAProxy; the cases are in tests/ingress/annotations.py. Pods, the DNS server
+# and the servers at loopback and link-local addresses are the test's own. With NGINX_PROGRAM=PATH, that program serves the cases that it can. Needs root.
+own_mounts=1
+. tests/e2e/lib/lib.sh
+[ "$(id -u)" = 0 ] || fail "this test needs root (a network namespace)"
+. tests/e2e/lib/ingress.bash
+ip addr add 169.254.7.7/32 dev lo || fail "a link-local address"
+resolve_names --address=/outside.test/192.0.2.10 --address=/near.outside.test/127.0.0.1
+if [ -n "${NGINX_PROGRAM:-}" ]; then
+    trap 'status=$?; [ ! -s "$work/nginx.pid" ] || kill "$(<"$work/nginx.pid")"; (exit "$status"); cleanup' EXIT
+    ip addr add 192.0.2.10/24 dev lo && cp tests/ingress/nginx.conf "$work" && ingress_python annotations.py
+    exit
+fi
+
+step "requests"
+ingress_without_nodes --address :: --proxies 127.0.0.9
+ingress_python annotations.py || fail "the cases"
+
+step "Events"
+events() { kubectl get events -A -o 'jsonpath={range .items[*]}{.involvedObject.name}: {.message}{"\n"}{end}'; }
+until_output 20 "an unknown annotation" '^unknown: the annotation .*ssl-ciphers has no effect' events
+until_output 20 "a snippet" '^snippet: not served: .*snippets are never interpreted' events
+until_output 20 "a canary of another namespace" '^thief: the canary for paths.test/ is not served' events
+
+step "keelson ingress check"
+out=$("$bin/keelson" ingress check --kubeconfig "$KUBECONFIG")
+[ $? = 3 ] || fail "the exit code: $out"
+for line in 'default/rewrite: works' '  works: rewrite-target, x-forwarded-prefix' 'default/unknown: differs' '  needless: proxy-buffers-number: .*' \
+    '  differs: ssl-ciphers: .*' 'default/digest: refused' '  refused: configuration-snippet: .*' 'Ingresses that work: [0-9]+; that differ: 1; that are refused: 3'; do
+    expect "the cluster" "^$line\$" "$out"
+done
+mkdir -p "$work/manifests/shop" && kubectl get ingress rewrite -o yaml >"$work/manifests/shop/a.yaml" && echo 'replicas: 2' >"$work/manifests/values.yaml"
+out=$("$bin/keelson" ingress check "$work/manifests") || fail "a directory: $out"
+expect "a directory" 'shop/a.yaml: default/rewrite: works$' "$out"
+expect "standard input" '^standard input: default/digest: refused$' "$(kubectl get ingress -o json | "$bin/keelson" ingress check -)"
+printf 'kind: Ingress\nmetadata: {{ .Values }\n' >"$work/manifests/template.yaml"
+out=$("$bin/keelson" ingress check "$work/manifests") && fail "a template counts as read: $out"
+expect "a template" 'template.yaml: not read: ' "$out"
+refuse_output "the controller's log" ERROR cat "$work/ingress.log"

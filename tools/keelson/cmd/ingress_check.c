@@ -1,0 +1,177 @@
+/* Reads Ingresses, and prints the verdicts on their annotations and paths; see ingress_check.h. */
+#include "common/base.h"
+#include "tools/keelson/cmd/ingress_check.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "common/kube/ingress_nginx.h"
+#include "common/kube/path.h"
+#include "common/text_file.h"
+#include "tools/keelson/cluster/cli.h"
+#include "tools/keelson/cluster/user_api.h"
+#include "tools/keelson/manifests/directory.h"
+#include "tools/keelson/manifests/documents.h"
+
+#define EXIT_PROBLEMS 3
+
+enum outcome { WORKS, DIFFERS, REFUSED, OUTCOMES };
+
+struct tally {
+    size_t of[OUTCOMES], unreadable;
+};
+
+/* --- one Ingress --- */
+
+static enum outcome judge_annotations(const struct json *ingress, struct buf *works, struct buf *lines)
+{
+    enum outcome worst = WORKS;
+    for (struct json_iterator i = json_iterate(json_at(ingress, "metadata.annotations")); json_next(&i);) {
+        const bool is_text = json_type(i.value) == JSON_STRING || json_type(i.value) == JSON_NULL;
+        const struct ingress_verdict v =
+            ingress_annotation_judge(ingress, i.key, is_text ? json_string(i.value) : SLICE("?"));
+        const struct slice name =
+            slice_from(i.key, slice_has_prefix(i.key, SLICE(NGINX_PREFIX)) ? strlen(NGINX_PREFIX) : 0);
+        if (v.class == INGRESS_ANNOTATION_UNRELATED || !nginx_is_text(name))
+            continue;
+        const enum outcome one = !is_text || v.class >= INGRESS_ANNOTATION_GUARDS_PATHS ? REFUSED
+                                 : v.class == INGRESS_ANNOTATION_IGNORED                ? DIFFERS
+                                                                                        : WORKS;
+        if (is_text && v.class == INGRESS_ANNOTATION_HONORED)
+            buf_printf(works, "%s%.*s", works->size == 0 ? "  works: " : ", ", SLICE_ARGS(name));
+        else
+            buf_printf(lines, "  %s: %.*s: %s\n",
+                       one == REFUSED   ? "refused"
+                       : one == DIFFERS ? "differs"
+                                        : "needless",
+                       SLICE_ARGS(name), is_text ? v.reason : "the API takes only quoted values");
+        worst = MAX(worst, one);
+    }
+    return worst;
+}
+
+static enum outcome judge_paths(const struct json *ingress, struct buf *lines)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *values = nginx_values(d, ingress);
+    const size_t before = lines->size;
+    for (struct json_iterator rule = json_iterate(json_at(ingress, "spec.rules")); json_next(&rule);)
+        for (struct json_iterator i = json_iterate(json_at(rule.value, "http.paths")); json_next(&i);) {
+            const struct slice path = json_string_at(i.value, "path");
+            const char *why = json_at(i.value, "backend.resource") != NULL ? "its backend is not a Service"
+                              : path.size > 0 && nginx_path_is_regex(values, path) && !nginx_is_regex(path)
+                                  ? "it is not a supported regular expression"
+                                  : NULL;
+            if (why != NULL)
+                buf_printf(lines, "  differs: the path %.*s: %s\n", SLICE_ARGS(nginx_is_text(path) ? path : SLICE("")),
+                           why);
+        }
+    json_doc_free(d);
+    return lines->size > before ? DIFFERS : WORKS;
+}
+
+/* `file` may be NULL. */
+static void judge(const struct json *ingress, const char *file, struct tally *t)
+{
+    static const char *const words[] = {"works", "differs", "refused"};
+    const struct slice namespace = json_string_at(ingress, "metadata.namespace");
+    struct buf works = {0}, lines = {0};
+    const enum outcome annotations = judge_annotations(ingress, &works, &lines), paths = judge_paths(ingress, &lines);
+    enum outcome outcome = MAX(annotations, paths);
+    if (file != NULL && !slice_is(json_string_at(ingress, "apiVersion"), "networking.k8s.io/v1")) {
+        buf_append_str(&lines, "  refused: apiVersion: only networking.k8s.io/v1 is served\n");
+        outcome = REFUSED;
+    }
+    buf_append_str(&works, works.size > 0 ? "\n" : "");
+    buf_append_slice(&works, buf_slice(&lines));
+    (void)printf("%s%s%.*s%s%.*s: %s\n%s", file == NULL ? "" : file, file == NULL ? "" : ": ", SLICE_ARGS(namespace),
+                 namespace.size > 0 ? "/" : "", SLICE_ARGS(json_string_at(ingress, "metadata.name")), words[outcome],
+                 works.data);
+    t->of[outcome]++;
+    buf_release(&works);
+    buf_release(&lines);
+}
+
+/* --- sources --- */
+
+static void report_unreadable(const char *file, const char *why, struct tally *t)
+{
+    (void)printf("%s: not read: %s\n", file, why);
+    t->unreadable++;
+}
+
+/* A directory also holds values, kustomizations and templates, which matter only if they may have an Ingress. */
+static void check_file(const char *file, bool is_named, struct tally *t)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *objects = NULL;
+    struct buf text = {0};
+    struct err why;
+    const int error = strcmp(file, "-") == 0 ? fd_read_all(STDIN_FILENO, (size_t)DIRECTORY_BYTES_MAX, &text) : 0;
+    const int rv = error != 0               ? err_set_errno(&why, error, "read")
+                   : strcmp(file, "-") == 0 ? 0
+                                            : directory_read(file, &text, &why);
+    if (rv != 0 || (documents_parse(d, buf_slice(&text), &objects, &why) != 0 &&
+                    (is_named || memmem(text.data, text.size, "Ingress", strlen("Ingress")) != NULL)))
+        report_unreadable(file, why.message, t);
+    for (struct json_iterator i = json_iterate(objects); json_next(&i);)
+        if (slice_is(json_string_at(i.value, "kind"), "Ingress"))
+            judge(i.value, strcmp(file, "-") == 0 ? "standard input" : file, t);
+    buf_release(&text);
+    json_doc_free(d);
+}
+
+static void check_path(const char *path, struct tally *t)
+{
+    struct stat s;
+    if (strcmp(path, "-") == 0 || stat(path, &s) != 0 || !S_ISDIR(s.st_mode)) {
+        check_file(path, true, t);
+        return;
+    }
+    struct json_doc *d = json_doc_new();
+    for (struct json_iterator i = json_iterate(directory_list(d, path)); json_next(&i);)
+        if (json_get(i.value, "error") != NULL)
+            report_unreadable(json_string_at(i.value, "path").data, json_string_at(i.value, "error").data, t);
+        else
+            check_file(json_string_at(i.value, "path").data, false, t);
+    json_doc_free(d);
+}
+
+static int check_cluster(const struct ingress_check_options *o, struct tally *t, struct err *reterr)
+{
+    struct user_api u;
+    struct buf token = {0};
+    char *kubeconfig = user_api_find_kubeconfig(o->kubeconfig, o->directory);
+    int rv = user_api_open(kubeconfig, slice_str(o->token).size > 0 ? o->token : NULL, &u, reterr);
+    for (bool is_first = true; rv == 0 && (is_first || token.size > 0); is_first = false) {
+        struct json_doc *d = json_doc_new();
+        struct json *page = NULL;
+        char *path =
+            kube_path("/apis/networking.k8s.io/v1/ingresses?limit=200&continue=%s", is_first ? "" : token.data);
+        rv = api_result(api_request(u.api, "GET", path, NULL, d, &page, reterr), reterr);
+        for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
+            judge(i.value, NULL, t);
+        buf_reset(&token);
+        buf_append_slice(&token, json_string_at(page, "metadata.continue"));
+        mem_free(path);
+        json_doc_free(d);
+    }
+    user_api_close(&u);
+    buf_release(&token);
+    mem_free(kubeconfig);
+    return rv;
+}
+
+int ingress_check(const struct ingress_check_options *o)
+{
+    struct tally t = {0};
+    struct err err;
+    if (o->path != NULL)
+        check_path(o->path, &t);
+    else if (check_cluster(o, &t, &err) != 0)
+        return complain(&err);
+    (void)printf("Ingresses that work: %zu; that differ: %zu; that are refused: %zu\n", t.of[WORKS], t.of[DIFFERS],
+                 t.of[REFUSED]);
+    return t.unreadable > 0 ? 1 : t.of[DIFFERS] + t.of[REFUSED] > 0 ? EXIT_PROBLEMS : 0;
+}
