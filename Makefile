@@ -22,7 +22,7 @@ export CCACHE_NOHASHDIR = 1
 T ?=
 SEED ?= 1
 PREFIX ?= /usr/local
-VERSION ?= 0.$(or $(shell git rev-list --count HEAD 2>/dev/null),0)
+VERSION ?= $(file <VERSION)
 
 B := build/$(or $(KEELSON_CROSS),$(CONFIG))
 WARN := -Wall -Wextra -Wconversion -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wvla
@@ -79,7 +79,7 @@ JEPSEN := $(patsubst jepsen/%_main.c,$(B)/bin/jepsen-%,$(JEPSEN_MAINS))
 UNIT_SOURCES := $(call find,tests/unit,*_test.c)
 UNITS := $(addprefix $(B)/unit/,$(basename $(notdir $(UNIT_SOURCES))))
 
-.PHONY: help deps deps-run deps-arm64 all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist jepsen jepsen-full fuzz fuzz-build
+.PHONY: help deps deps-run deps-arm64 all build envtest test unit sim up down bench bench-api bench-scale bench-scheduler bench-store lint fmt check-all coverage clean images demo-images install deb dist release jepsen jepsen-full fuzz fuzz-build
 .DEFAULT_GOAL := all
 .SECONDARY:
 .DELETE_ON_ERROR:
@@ -154,13 +154,16 @@ bench-store: all ## raftstore beside etcd in one run; SECTIONS="speed watch size
 install: all demo-images ## PREFIX=/usr/local DESTDIR=: programs, images, systemd units, manual pages
 	@tools/install.sh $(B)/bin build/images $(PREFIX) $(DESTDIR)
 
-deb: all ## VERSION=0.N ARCH=arm64: a package for Debian 12 and 13, in build
+deb: all ## ARCH=arm64: a package for Debian 12 and 13, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/deb.sh $(B)/bin $(B)/packaged-images $(VERSION) build
 
-dist: all ## VERSION=0.N ARCH=arm64: an archive for any Linux with systemd and glibc, in build
+dist: all ## ARCH=arm64: an archive for any Linux with systemd and glibc, in build
 	@tools/images.sh $(B)/packaged-images >/dev/null
 	@tools/dist.sh $(B)/bin $(B)/packaged-images $(VERSION) build
+
+release: ## packages and archives for both architectures, once all of check-all has passed
+	@tools/release.sh
 
 jepsen: all ## a selection of campaigns with checked histories, 20 minutes; SEED=n
 	@SEED=$(SEED) tests/isolated jepsen/campaign selection
@@ -197,6 +200,15 @@ $(B)/%.o: %.cc Makefile
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  CXX $<";) $(CCACHE) $(CXX_OF_CC) $(CXXFLAGS) -MMD -MP -c -o $@ $<
 
+$(B)/common/process/version.o: VERSION
+$(B)/common/process/version.o: CFLAGS += -DKEELSON_VERSION='"$(file <VERSION)"'
+# The file's name changes with the commit, and its object's name does not.
+COMMIT := $(shell tools/commit.sh)
+$(B)/commit-$(COMMIT).c:
+	@mkdir -p $(@D) && rm -f $(B)/commit-*.c && echo 'const char keelson_commit[] = "$(COMMIT)";' >$@
+$(B)/commit.o: $(B)/commit-$(COMMIT).c
+	@$(CC) $(CFLAGS) -c -o $@ $<
+
 # These files become part of the objects.
 $(B)/apiserver/ui/ui.o: $(wildcard apiserver/ui/*.html apiserver/ui/*.css apiserver/ui/*.js apiserver/ui/*.svg)
 $(B)/netproxy/ingress/router_script.o: $(wildcard netproxy/ingress/router/*.lua)
@@ -220,7 +232,7 @@ $(B)/bin/keelson: $(call objects,$(call find,tools/keelson,*.c)) $(B)/libraftsto
 $(B)/bin/bench: $(call objects,$(wildcard tools/bench/*.c)) $(B)/libraftstore.a $(B)/libcommon.a
 # Requests come and go between objects that stay, which costs libc's allocator a seventh of a write. Sanitizers bring their own.
 $(B)/bin/apiserver: private LDLIBS += $(if $(filter release,$(CONFIG)),-ljemalloc)
-$(BINARIES) $(TOOLS):
+$(BINARIES) $(TOOLS): $(B)/commit.o
 	@mkdir -p $(@D)
 	$(if $(V),,@echo "  LD $@";) $(LINK)
 

@@ -19,6 +19,7 @@
 #include "common/uv/uv_seed.h"
 #include "common/uv/uv_siblings.h"
 #include "common/zone.h"
+#include "common/process/version.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -239,6 +240,7 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
 {
     int code;
     p->uv = uv_env_new("apiserver", o->level);
+    version_log(uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     uv_env_add_workers(p->uv, (size_t)o->workers);
     zone_local(SLICE(""), 0, &(struct tm){0}); /* its first call changes the environment, which no worker may do */
@@ -331,6 +333,8 @@ static int start(struct process *p, const struct command_line *o, struct err *wh
 int main(int argc, char **argv)
 {
     uv_seed_tables();
+    if (version_is_asked("apiserver", argc, argv))
+        return 0;
     struct process p = {.uv = NULL};
     struct command_line o;
     struct err why;

@@ -14,6 +14,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
+#include "common/process/version.h"
 #include "nodeagent/hollow/hollow.h"
 #include "nodeagent/host/host.h"
 #include "nodeagent/host/host_expose.h"
@@ -90,6 +91,7 @@ static int open_all(struct process *p, struct options *o, struct err *reterr)
         goto out;
     host_expose_sweep(o->root); /* before the loop runs, because it may unmount */
     p->uv = uv_env_new("nodeagent", o->level);
+    version_log(uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     uv_env_add_proc(p->uv);
     if (o->ignored != NULL)
@@ -120,6 +122,8 @@ out:
 int main(int argc, char **argv)
 {
     uv_seed_tables();
+    if (version_is_asked("nodeagent", argc, argv))
+        return 0;
     struct process p = {0};
     struct options o;
     struct err err;

@@ -9,6 +9,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
 #include "common/uv/uv_seed.h"
+#include "common/process/version.h"
 #include "raftstore/api/formats.h"
 #include "raftstore/raftstore.h"
 
@@ -149,6 +150,7 @@ static int run(struct program *p)
         raftstore_parse_members(&p->options, p->members, p->clients, p->join, &err) != 0)
         return complain(&err);
     p->uv = uv_env_new("raftstore", level);
+    version_log(uv_env_env(p->uv)->log);
     int code = start(p, &err) == 0 ? 0 : complain(&err);
     if (code == 0)
         uv_notify_start(p->uv, is_ready, p);
@@ -168,6 +170,8 @@ static int run(struct program *p)
 int main(int argc, char **argv)
 {
     uv_seed_tables();
+    if (version_is_asked("raftstore", argc, argv))
+        return 0;
     struct program p = {.level = "info", .options = {.failed = failed}};
     const struct flag flags[] = {
         {"member-id", FLAG_TEXT, &p.member_id, "ID of this member: 16 hexadecimal digits, never used before; generated if omitted with --join", 0, NULL},

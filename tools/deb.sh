@@ -9,7 +9,7 @@ set -euo pipefail
 }
 here=$(cd "$(dirname "$0")" && pwd)
 . "$here/target.bash"
-bin=$1 images=$2 version=$3 folder=$4
+bin=$1 images=$2 version=${3/-/\~} folder=$4 # for dpkg, 1.0.0~rc.1 precedes 1.0.0
 for program in dpkg-deb dpkg-shlibdeps; do
     command -v "$program" >/dev/null || {
         echo "deb: $program is missing: install dpkg-dev" >&2
@@ -28,7 +28,7 @@ find "$root/usr/share/man" -type f -exec gzip -9n {} +
 install -D -m 644 "$here/../LICENSE" "$doc/copyright"
 
 exclude=()
-mapfile -t programs < <(find "$lib" -maxdepth 1 -type f)
+mapfile -t programs < <(find "$lib" -maxdepth 1 -type f | sort)
 while read -r library; do
     install -m 644 "$sysroot$library" "$lib/"
     package=$(target_packages "$sysroot$library")
@@ -49,7 +49,7 @@ Package: keelson
 Version: $version
 Architecture: $architecture
 Maintainer: keelson's maintainers <keelson@localhost>
-Installed-Size: $(du -sk --exclude=DEBIAN "$root" | cut -f1)
+Installed-Size: $(find "$root/usr" -type f -printf '%s\n' | awk '{ kib += int(($1 + 1023) / 1024) } END { print kib }')
 Depends: $libraries, $runs
 Recommends: libsodium23 | libsodium26, openssh-client, e2fsprogs
 Suggests: kubernetes-client, haproxy, wireguard-tools

@@ -33,15 +33,19 @@ begin() { # tag: a writable copy of the image in $work/b
     umoci unpack --image "$layout:$1" "$work/b" 2>/dev/null
     root=$work/b/rootfs
 }
+# With SOURCE_DATE_EPOCH, the same files give the same images.
+created=$(date -u -d "@${SOURCE_DATE_EPOCH:-$EPOCHSECONDS}" +%FT%TZ)
 finish() { # tag
-    umoci repack --image "$layout:$1" "$work/b" 2>/dev/null
+    find "$root" -exec touch -h -d "$created" {} +
+    umoci repack --image "$layout:$1" --history.created "$created" "$work/b" 2>/dev/null
 }
+configure() { umoci config --created "$created" --history.created "$created" "$@"; }
 
 umoci new --image "$layout:pause"
 begin pause
 "${toolchain}gcc" -Os -static -s -o "$root/pause" "$here/../nodeagent/pause/main.c"
 finish pause
-umoci config --image "$layout:pause" --architecture "$architecture" --config.entrypoint /pause --config.workingdir /
+configure --image "$layout:pause" --architecture "$architecture" --config.entrypoint /pause --config.workingdir /
 
 umoci new --image "$layout:base"
 begin base
@@ -62,10 +66,10 @@ done
 "${toolchain}gcc" -O2 -D_GNU_SOURCE -static -s -o "$root/bin/demo" "$here/demo/demo.c"
 cp "$root/bin/demo" "$work/demo"
 finish base
-umoci config --image "$layout:base" --architecture "$architecture" --config.env PATH=/bin:/usr/bin --config.workingdir / --config.cmd /bin/demo \
+configure --image "$layout:base" --architecture "$architecture" --config.env PATH=/bin:/usr/bin --config.workingdir / --config.cmd /bin/demo \
     --config.exposedports 8080/tcp
 for version in 1 2; do
-    umoci config --image "$layout:base" --tag "demo$version" --config.env "DEMO_VERSION=$version"
+    configure --image "$layout:base" --tag "demo$version" --config.env "DEMO_VERSION=$version"
 done
 umoci rm --image "$layout:base" >/dev/null
 umoci gc --layout "$layout" >/dev/null 2>&1

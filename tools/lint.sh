@@ -91,7 +91,7 @@ tidy() { # pattern of names, compiler flags…
     output=$(of "$1" | xargs -r -P "$(nproc)" -n 8 sh -c 'clang-tidy --quiet "$@" -- $0 -I. 2>&1' "${*:2}") || grep -v ' generated\.$' <<<"$output" | complain "clang-tidy failed"
     sed -E "s|^($PWD/)?(\./)?||" <<<"$output" | grep ': warning: ' | sort -u | awk -F: 'NR == FNR { newer[$0]; next } $1 in newer' <(echo "$newer") - | complain "clang-tidy"
 }
-tidy '\.c$' -std=gnu17 -D_GNU_SOURCE
+tidy '\.c$' -std=gnu17 -D_GNU_SOURCE -DKEELSON_VERSION=__FILE__
 tidy '\.cc$' -std=c++17
 scripts=$({ of '\.bash$'; of '^(tests|tools|jepsen)/' | xargs -r grep -lE '^#!.*\b(ba)?sh$'; } | sort -u)
 run_tool shellcheck shellcheck -s bash -S warning -e SC2034,SC2154 -f gcc <<<"$scripts"

@@ -46,7 +46,7 @@ static const char *const repeated[] = {
     "apiserver_storage_objects",
     "apiserver_served_minor_version",
     "apiserver_strict_rules",
-    "kubernetes_build_info",
+    "_build_info",
     "aggregator_unavailable_apiservice",
     "aggregator_unavailable_apiservice_total",
     "_limit_seats",

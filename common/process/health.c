@@ -5,6 +5,7 @@
 #include "common/uv/http_thread.h"
 #include "common/env/loop.h"
 #include "common/mem.h"
+#include "common/process/version.h"
 
 #include <sys/resource.h>
 
@@ -24,6 +25,7 @@ void health_process_metrics(struct buf *out)
                        (double)(used.ru_utime.tv_usec + used.ru_stime.tv_usec) / 1e6);
     buf_printf(out, "# TYPE process_resident_memory_bytes gauge\nprocess_resident_memory_bytes %lld\n",
                (long long)mem_resident());
+    buf_printf(out, "# TYPE keelson_build_info gauge\nkeelson_build_info{version=\"%s\",commit=\"%s\"} 1\n", keelson_version, keelson_commit);
 }
 
 void health_loop_metrics(const char *component, const struct loop *loop, struct buf *out)

@@ -7,6 +7,7 @@
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "common/uv/uv_seed.h"
+#include "common/process/version.h"
 #include "tools/keelson/cluster/bundled_environment.h"
 #include "tools/keelson/cmd/commands.h"
 
@@ -152,6 +153,8 @@ static bool asks_for_help(const char *word) { return strcmp(word, "--help") == 0
 int main(int argc, char **argv)
 {
     uv_seed_tables();
+    if (version_is_asked("keelson", argc, argv))
+        return 0;
     bundled_environment_enter();
     bool help = argc > 1 && (asks_for_help(argv[1]) || strcmp(argv[1], "help") == 0);
     const char *name = help && argc > 2 ? argv[2] : argv[1];

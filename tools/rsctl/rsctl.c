@@ -5,6 +5,7 @@
 
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
+#include "common/process/version.h"
 #include "tools/rsctl/rsctl_past.h"
 
 #include <errno.h>
@@ -17,9 +18,9 @@ static int run_version(struct rsctl *r)
     if (r->argument_count > 0)
         return rsctl_usage("version takes no arguments, got \"%s\"", r->arguments[0]);
     if (r->format == RSCTL_JSON)
-        buf_printf(&r->out, "{\"rsctlVersion\":\"%s\",\"apiVersion\":\"%s\"}\n", RSCTL_VERSION, RSCTL_API_VERSION);
+        buf_printf(&r->out, "{\"rsctlVersion\":\"%s\",\"apiVersion\":\"%s\"}\n", keelson_version, RSCTL_API_VERSION);
     else
-        buf_printf(&r->out, "rsctl version: %s\nAPI version: %s\n", RSCTL_VERSION, RSCTL_API_VERSION);
+        buf_printf(&r->out, "rsctl version: %s\nAPI version: %s\n", keelson_version, RSCTL_API_VERSION);
     return RSCTL_OK;
 }
 
@@ -456,6 +457,8 @@ static int run_bare(const struct flag *all, int argc, char **argv, bool asked)
 
 int main(int argc, char **argv)
 {
+    if (version_is_asked("rsctl", argc, argv))
+        return 0;
     struct rsctl r = {.flags = {.endpoints = default_endpoints, .timeout_ms = RSCTL_TIMEOUT_MS, .consistency = "l",
                                .bump_revision = 1000000000, .mark_compacted = true, .ttl = 10, .load = "s",
                                .check_prefix = "/rsctl-check-perf/", .duration_ms = 60000, .interval_ms = 1000,

@@ -7,6 +7,7 @@
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
+#include "common/process/version.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -162,6 +163,7 @@ static int start(struct running *r, struct err *reterr)
     if (log_level_parse(p->log_level, &level) != 0)
         return err_set(reterr, ERR_BAD_REQUEST, "--log-level must be debug, info, warn or error, not '%s'", p->log_level);
     p->uv = uv_env_new(r->spec->component, level);
+    version_log(uv_env_env(p->uv)->log);
     uv_env_add_http(p->uv);
     p->env = uv_env_env(p->uv);
     make_identity(r);
@@ -227,6 +229,8 @@ int kube_process_main(const struct kube_process_spec *spec, void *component, int
 {
     struct running r = {.spec = spec, .component = component};
     struct err err;
+    if (version_is_asked(spec->component, argc, argv))
+        return 0;
     int rv = parse(&r, argc, argv);
     if (rv != 0)
         return rv - 1;

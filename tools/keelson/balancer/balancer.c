@@ -25,6 +25,7 @@
 #include "common/process/tls_watch.h"
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_notify.h"
+#include "common/process/version.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/health_port.h"
 #include "tools/keelson/balancer/balancer.h"
@@ -732,6 +733,7 @@ int balancer_run(const struct balancer_options *o, struct err *reterr)
     if (rv < 0)
         goto out;
     b->uv = uv_env_new("balance", LOG_INFO);
+    version_log(uv_env_env(b->uv)->log);
     uv_env_add_http(b->uv);
     b->env = uv_env_env(b->uv);
     timer_init(&b->drain, drained);

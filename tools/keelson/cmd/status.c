@@ -20,6 +20,7 @@
 #include "tools/keelson/cluster/leaders.h"
 #include "tools/keelson/cmd/commands.h"
 #include "common/mem.h"
+#include "common/process/version.h"
 #include "tools/keelson/cluster/unfinished.h"
 #include "tools/keelson/upgrade/trial.h"
 #include "tools/keelson/doctor/unreconciled_objects.h"
@@ -195,6 +196,8 @@ static void print_json(const struct cluster *c, const struct row *rows, size_t c
     json_set_str(d, all, "host", c->host);
     json_set_str(d, all, "folder", c->directory);
     json_set_str(d, all, "endpoint", endpoint);
+    json_set_str(d, all, "version", keelson_version);
+    json_set_str(d, all, "commit", keelson_commit);
     if (c->trial)
         json_set_bool(d, all, "trial", true);
     struct listing processes = list_in(d, all, "processes");
@@ -323,6 +326,7 @@ static void print_text(const struct cluster *c, const struct row *rows, size_t c
                      c->units || process_state(c, &c->members[c->member_count - 1], "keeper", NULL) == PROCESS_RUNNING
                          ? "it restarts automatically after a delay, or "
                          : "");
+    (void)printf("this is keelson %s (commit %s)\n", keelson_version, keelson_commit);
     trial_print(c);
     if (api->problems != NULL)
         print_verdict(api->problems);

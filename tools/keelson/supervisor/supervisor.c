@@ -22,6 +22,7 @@
 #include "common/uv/uv_env.h"
 #include "common/uv/uv_fd.h"
 #include "tools/keelson/backup/archive.h"
+#include "common/process/version.h"
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/health_port.h"
 #include "tools/keelson/cluster/keelson_host.h"
@@ -241,7 +242,8 @@ void supervisor_run(const struct cluster *c)
 {
     struct supervisor *s = NEW(struct supervisor);
     s->c = *c;
-    s->uv = uv_env_new("keeper", LOG_WARN);
+    s->uv = uv_env_new("keeper", LOG_INFO);
+    version_log(uv_env_env(s->uv)->log);
     uv_env_add_http(s->uv);
     s->env = uv_env_env(s->uv);
     s->tasks = tasks_new(&s->c);

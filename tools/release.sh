@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# Builds the packages and archives of the checked-out commit into build/keelson-VERSION, with their checksums and the list of what they bundle.
+# It builds a copy of the commit, and takes all times from the commit. So the same Debian packages give the same bytes.
+#   tools/release.sh             for amd64 and arm64; refuses local changes, and a stale part of make check-all
+#   tools/release.sh --unchecked ARCHITECTURE…     into build/keelson-VERSION-unchecked, to reproduce a release
+set -euo pipefail
+cd "$(dirname "$0")/.."
+die() { echo "release: $*" >&2 && exit 1; }
+version=$(git show HEAD:VERSION) architectures=(amd64 arm64)
+out=$PWD/build/keelson-$version
+if [ "${1:-}" = --unchecked ] && [ $# -gt 1 ]; then
+    out+=-unchecked architectures=("${@:2}")
+else
+    [ $# = 0 ] || die "usage: tools/release.sh [--unchecked ARCHITECTURE…]"
+    [ -z "$(git status --porcelain)" ] || die "the files differ from the commit: see git status"
+    status=$(tests/check-all status)
+    [[ $(tail -n 1 <<<"$status") == "0 of "* ]] || die "run make check-all PART=changed first:"$'\n'"$status"
+fi
+
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+umask 022
+SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
+export SOURCE_DATE_EPOCH LC_ALL=C.UTF-8 TZ=UTC
+mkdir "$work/source" "$work/out"
+git -c tar.umask=022 archive HEAD | tar -x -C "$work/source"
+for architecture in "${architectures[@]}"; do
+    tools/deps.sh "$([ "$architecture" = "$(dpkg --print-architecture)" ] && echo run || echo "$architecture")"
+    MAKEFLAGS='' make -C "$work/source" -j"$(nproc)" --no-print-directory ARCH="$architecture" EXTRA_CFLAGS="-fdebug-prefix-map=$work/source=." deb dist
+    name=keelson-$version-linux-$architecture
+    mv "$work/source/build/$name.tar.gz" "$work/source/build"/keelson_*_"$architecture.deb" "$work/out"
+    mkdir -p "$work/unpacked" && tar -C "$work/unpacked" -xzf "$work/out/$name.tar.gz" "$name/share/doc/keelson"
+    (cd "$work/unpacked/$name/share/doc/keelson" && find CARRIED carried -type f | LC_ALL=C sort | xargs tail -n +1) >"$work/out/BUNDLED-$architecture.txt"
+done
+(cd "$work/out" && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .)
+mkdir -p build && rm -rf "$out" && mv "$work/out" "$out"
+echo "release: $out"
+cat "$out/SHA256SUMS"
