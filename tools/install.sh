@@ -3,6 +3,7 @@
 #   PREFIX/lib/keelson                        all programs, and images/
 #   PREFIX/lib/keelson/envtest                for KUBEBUILDER_ASSETS (tools/envtest)
 #   PREFIX/lib/keelson/jepsen                 the scripts and fault libraries of keelson chaos
+#   PREFIX/lib/keelson/tools                  the script of keelson upgrade --all
 #   PREFIX/bin/{keelson,rsctl}                links to two of them
 #   PREFIX/lib/systemd/system                 units (tools/systemd)
 #   PREFIX/lib/sysusers.d                     their users
@@ -43,6 +44,7 @@ install "$here/envtest/etcd" "$lib/envtest/kube-apiserver"
 (cd "$here/.." && cp --remove-destination --parents jepsen/{run,chaos,existing.bash,README.md,nemesis/*,load/*.yaml} "$lib/")
 install ${STRIP:+-s --strip-program="${toolchain}strip"} -D -t "$lib/jepsen/faults" "$bin"/../faults/{disk.so,clock.so,powercut,packets}
 chmod -R a+rX,go-w "$lib/jepsen"
+install -D -t "$lib/tools" "$here/upgrade_hosts"
 
 # The index comes last, because running node agents read it.
 cp -R "$images/blobs" "$images/oci-layout" "$lib/images/"

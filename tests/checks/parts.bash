@@ -136,6 +136,7 @@ part_network() { tested waits 15 "the same DNS responses as CoreDNS" tests/diffe
 part_operations() {
     e2e 45 released_history RELEASE=15142c97
     e2e 45 released_history RELEASE=b5602b47
+    e2e 45 upgrade_all RELEASE=15142c97
 }
 
 part_operators() {

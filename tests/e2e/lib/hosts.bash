@@ -61,6 +61,15 @@ private_mounts() { # hosts
         until_true 5 "host $i has mounts of its own" grep -x sleep "/proc/$!/comm"
     done
 }
+# After private_mounts: what the host installs stays in overlays of its own.
+private_system() { # host
+    local directory layer
+    for directory in /usr /etc /var/lib /var/cache /var/log; do
+        layer=$work/layers/$1$directory
+        mkdir -p "$layer"/{upper,work} && on "$1" mount -t overlay overlay -o "lowerdir=$directory,upperdir=$layer/upper,workdir=$layer/work" "$directory" ||
+            fail "an overlay on $directory"
+    done
+}
 # Moves host 3 to the subnet $far, behind host 4: a router that drops packets with pod addresses (table `strict`).
 second_subnet() {
     far=${network/172.29/172.28}

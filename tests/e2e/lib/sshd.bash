@@ -28,7 +28,7 @@ StrictModes no
 UsePAM no
 SetEnv PATH=$work/ssh/path/$1:/usr/sbin:/usr/bin:/sbin:/bin
 END
-    nsenter --net="/run/netns/$name-$1" "$sshd" -D -e -f "$at.conf" 2>"$work/sshd-$1.log" &
+    nsenter --net="/run/netns/$name-$1" ${mounts[$1]:+--mount="/proc/${mounts[$1]}/ns/mnt"} "$sshd" -D -e -f "$at.conf" 2>"$work/sshd-$1.log" &
     helpers+=("$!")
     until_true 10 "sshd listens on host $1" sshd_listens "$1" >/dev/null
 }

@@ -7,13 +7,11 @@
 #include <fcntl.h>
 #include <glob.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
-#include "common/crypto/tls.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
-#include "tools/keelson/cluster/inventory.h"
+#include "tools/keelson/cluster/remote.h"
 #include "tools/keelson/install/install.h"
 
 /* Not the directory `nemesis`, which would stop the supervisor. */
@@ -57,11 +55,6 @@ static const struct {
     {"--inventory", PARTITION | RUN | HEAL},
 };
 
-static bool has_access_flags(const struct chaos *x)
-{
-    return x->access.user != NULL || x->access.options != NULL || x->access.directory != NULL;
-}
-
 static int check_flags(const struct chaos *x, struct keelson_args a, const struct cluster *c, struct err *reterr)
 {
     for (int i = 1; i < a.argc; i++)
@@ -76,42 +69,10 @@ static int check_flags(const struct chaos *x, struct keelson_args a, const struc
         return err_set(reterr, ERR_BAD_REQUEST, "--time must be whole seconds, from 10s to 6h");
     if (x->rate != FLAG_INT_NONE && (x->rate < 1 || x->rate > 10000))
         return err_set(reterr, ERR_BAD_REQUEST, "--rate must be 1 to 10000");
-    if (has_access_flags(x) && (!c->installed || x->inventory != NULL))
+    if (remote_has_flags(&x->access) && (!c->installed || x->inventory != NULL))
         return err_set(reterr, ERR_BAD_REQUEST, "--ssh-user, --ssh-options and --remote-dir have no effect %s",
                        c->installed ? "with --inventory" : "on a cluster of keelson up");
-    if (x->access.directory != NULL && x->access.directory[0] != '/')
-        return err_set(reterr, ERR_BAD_REQUEST, "--remote-dir %s: must be an absolute path", x->access.directory);
-    if (c->installed && c->masters == 0)
-        return err_set(reterr, ERR_BAD_REQUEST, "this host is not a master: run this command on a master");
-    return 0;
-}
-
-static int inventory_collect(const struct chaos *x, const struct cluster *c, struct buf *out, struct err *reterr)
-{
-    struct members_state masters;
-    struct json *nodes = NULL;
-    struct tls *tls = NULL;
-    if (!c->installed) {
-        inventory_of_local(c, out);
-        return 0;
-    }
-    int rv = members_fetch(c, &masters, reterr);
-    if (rv != 0)
-        return rv;
-    struct json_doc *d = json_doc_new();
-    struct api *a = cluster_admin(c, &tls, reterr);
-    rv = a == NULL ? ERR_TLS : api_result(api_request(a, "GET", "/api/v1/nodes", NULL, d, &nodes, reterr), reterr);
-    if (rv != 0 && x->action == HEAL) { /* the fault may be the cause */
-        (void)fprintf(stderr,
-                      "keelson: cannot list the nodes, so only masters are healed; run this again afterwards\n");
-        rv = 0;
-    }
-    if (rv == 0)
-        rv = inventory_of_hosts(c, &masters, json_get(nodes, "items"), &x->access, out, reterr);
-    json_doc_free(d);
-    api_close(a);
-    tls_unref(tls);
-    return rv;
+    return remote_check(c, &x->access, reterr);
 }
 
 /* A POSIX lock stays with the script that this process becomes, and not with the timers that the script starts. */
@@ -143,24 +104,16 @@ static int inventory_save(struct chaos *x, const struct cluster *c, const char *
 {
     const bool may_reuse = x->action == HEAL && x->inventory == NULL && access(path, F_OK) == 0;
     struct buf text = {0};
-    if (may_reuse && !has_access_flags(x) && has_unhealed_faults(x, c))
+    if (may_reuse && !remote_has_flags(&x->access) && has_unhealed_faults(x, c))
         return 0;
-    int rv =
-        x->inventory != NULL ? text_file_read(x->inventory, &text, reterr) : inventory_collect(x, c, &text, reterr);
+    int rv = x->inventory != NULL ? text_file_read(x->inventory, &text, reterr)
+                                  : remote_inventory(c, &x->access, x->action == HEAL, &text, reterr);
     if (rv == 0)
         rv = file_write(path, buf_slice(&text), 0600, reterr);
     else
         rv = may_reuse ? 0 : err_wrap(reterr, rv, "list the cluster's hosts");
     buf_release(&text);
     return rv;
-}
-
-/* The scripts are next to installed programs, and three levels above those of a build. */
-static const char *script_find(struct chaos *x, const char *programs, const char *name)
-{
-    const char *installed = arena_printf(&x->arena, "%s/jepsen/%s", programs, name),
-               *built = arena_printf(&x->arena, "%s/../../../jepsen/%s", programs, name);
-    return access(installed, X_OK) != 0 && access(built, X_OK) == 0 ? built : installed;
 }
 
 static size_t run_arguments(struct chaos *x, const char *inventory, const char **ret)
@@ -195,15 +148,12 @@ static size_t run_arguments(struct chaos *x, const char *inventory, const char *
 static int become_script(struct chaos *x, const struct cluster *c, struct err *reterr)
 {
     const char *inventory = arena_printf(&x->arena, STATE "/inventory", c->directory), *argv[ARGUMENTS_MAX] = {0};
-    struct cluster own = {0}; /* the cluster may run another release than this command */
-    int rv = programs_find(&own, reterr);
-    if (rv == 0)
-        rv = lock(x, c, reterr);
+    int rv = lock(x, c, reterr);
     if (rv == 0)
         rv = inventory_save(x, c, inventory, reterr);
     if (rv != 0)
         return rv;
-    argv[0] = script_find(x, own.programs, x->action == RUN ? "run" : "chaos");
+    argv[0] = x->action == RUN ? "jepsen/run" : "jepsen/chaos";
     if (x->action == RUN) {
         (void)run_arguments(x, inventory, argv + 1);
     } else {
@@ -215,15 +165,13 @@ static int become_script(struct chaos *x, const struct cluster *c, struct err *r
         argv[4] = arena_printf(&x->arena, "%u", (x->for_ms == FLAG_MS_NONE ? PARTITION_MS : x->for_ms) / 1000);
         argv[5] = x->yes ? "yes" : NULL;
     }
-    if (setenv("KEELSON_BIN", own.programs, 1) == 0)
-        (void)execv(argv[0], (char *const *)argv);
-    return err_set_errno(reterr, errno, "start %s", argv[0]);
+    return remote_become(argv, reterr);
 }
 
 static int inventory_print(const struct chaos *x, const struct cluster *c, struct err *reterr)
 {
     struct buf text = {0};
-    const int rv = inventory_collect(x, c, &text, reterr);
+    const int rv = remote_inventory(c, &x->access, x->action == HEAL, &text, reterr);
     if (rv == 0)
         (void)fputs(text.data, stdout);
     buf_release(&text);
@@ -258,12 +206,7 @@ int keelson_chaos(struct keelson_args a)
         {"allow-damage", FLAG_BOOL, &x.allow_damage, "run: permit the fault damage, which corrupts a follower's files",
          0, NULL},
         {"yes", FLAG_BOOL, &x.yes, "do not ask for confirmation", 0, NULL},
-        {"ssh-user", FLAG_TEXT, &x.access.user,
-         "user on the other hosts; by default root, and any other needs sudo without a password", 0, NULL},
-        {"ssh-options", FLAG_TEXT, &x.access.options,
-         "arguments of ssh, separated by spaces, such as \"-i KEY -p 2222\"", 0, NULL},
-        {"remote-dir", FLAG_TEXT, &x.access.directory,
-         "keelson's directory on the other hosts, with {host} for a host's name; by default as on this one", 0, NULL},
+        REMOTE_FLAGS(x.access),
         {"inventory", FLAG_TEXT, &x.inventory, "file to use instead of the output of keelson chaos inventory", 0, NULL},
         {"dir", FLAG_TEXT, &x.directory, "directory of the cluster", 0, NULL},
         {0}};

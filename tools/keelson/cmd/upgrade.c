@@ -1,36 +1,113 @@
-/* keelson upgrade: restarts this machine's processes with the installed programs. */
+/* keelson upgrade: restarts this machine's processes with the installed programs, or has a script do so on all hosts. */
 #include "common/base.h"
 #include "tools/keelson/cmd/commands.h"
 
 #include <stdio.h>
 
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/cluster/remote.h"
 #include "tools/keelson/upgrade/upgrade.h"
+
+#define BATCH_DEFAULT 5
+#define BATCH_MAX 100
+#define TIMEOUT_MS_DEFAULT 180000
+
+struct all_hosts {
+    bool is_wanted, rolls_back, yes;
+    struct buf packages, skipped;
+    int64_t batch;
+    unsigned timeout_ms;
+    struct inventory_access access;
+};
+
+static int check_flags(const struct all_hosts *o, const struct cluster *c, struct err *reterr)
+{
+    if (!o->is_wanted &&
+        (o->rolls_back || o->yes || o->packages.size > 0 || o->skipped.size > 0 || o->batch != BATCH_DEFAULT ||
+         o->timeout_ms != TIMEOUT_MS_DEFAULT || remote_has_flags(&o->access)))
+        return err_set(reterr, ERR_BAD_REQUEST, "all flags but --to and --dir need --all: see keelson help upgrade");
+    if (!o->is_wanted)
+        return 0;
+    if (!c->installed)
+        return err_set(reterr, ERR_BAD_REQUEST,
+                       "--all is only for installed hosts: without it, a cluster of keelson up is upgraded as a whole");
+    if (o->batch < 1 || o->batch > BATCH_MAX)
+        return err_set(reterr, ERR_BAD_REQUEST, "--batch must be 1 to %d", BATCH_MAX);
+    if (o->timeout_ms < 1000)
+        return err_set(reterr, ERR_BAD_REQUEST, "--timeout must be at least 1s");
+    return remote_check(c, &o->access, reterr);
+}
+
+/* Returns only if that fails. */
+static int become_script(const struct all_hosts *o, const struct cluster *c, struct err *reterr)
+{
+    struct arena arena = {0};
+    struct buf inventory = {0};
+    const char *state = arena_printf(&arena, "%s/pids/upgrade", c->directory);
+    const char *argv[] = {"tools/upgrade_hosts",
+                          c->directory,
+                          o->access.directory == NULL ? "" : o->access.directory,
+                          o->packages.size == 0 ? "" : o->packages.data,
+                          o->skipped.size == 0 ? "" : o->skipped.data,
+                          arena_printf(&arena, "%d", (int)o->batch),
+                          arena_printf(&arena, "%u", o->timeout_ms / 1000),
+                          o->rolls_back ? "yes" : "",
+                          o->yes ? "yes" : "",
+                          NULL};
+    int rv = remote_inventory(c, &o->access, false, &inventory, reterr);
+    rv = rv == 0 ? directory_make(state, 0700, reterr) : err_wrap(reterr, rv, "list the cluster's hosts");
+    if (rv == 0)
+        rv = file_write(arena_printf(&arena, "%s/inventory", state), buf_slice(&inventory), 0600, reterr);
+    if (rv == 0)
+        rv = remote_become(argv, reterr);
+    buf_release(&inventory);
+    arena_clear(&arena);
+    return rv;
+}
+
+static int run(const struct all_hosts *all, struct cluster *c, const char *to)
+{
+    struct err err;
+    if (c->installed && to != NULL) {
+        (void)fprintf(stderr, "keelson: --to is only for clusters of keelson up: to roll back this host, install the "
+                              "older package and run its keelson upgrade\n");
+        return 2;
+    }
+    if (check_flags(all, c, &err) != 0)
+        return complain(&err) + 1;
+    int rv = all->is_wanted ? become_script(all, c, &err) : c->installed ? cluster_lock(c->directory, &err) : 0;
+    if (rv == 0)
+        rv = c->installed ? upgrade_host(c, &err) : upgrade_local(c, to, &err);
+    return rv == 0 ? 0 : complain(&err);
+}
 
 int keelson_upgrade(struct keelson_args a)
 {
     const char *directory = cluster_directory(), *to = NULL;
+    struct all_hosts all = {.batch = BATCH_DEFAULT, .timeout_ms = TIMEOUT_MS_DEFAULT};
     const struct flag flags[] = {
         {.name = "to",
          .type = FLAG_TEXT,
          .target = &to,
          .help =
              "for a cluster of keelson up: directory with the programs of another release, for example to roll back"},
+        {"all", FLAG_BOOL, &all.is_wanted, "on a master: upgrade all hosts of the cluster over ssh", 0, NULL},
+        {"package", FLAG_LIST, &all.packages, "package or archive to install first; repeat it for other architectures",
+         0, NULL},
+        {"roll-back", FLAG_BOOL, &all.rolls_back, "go to an older release, the nodes first", 0, NULL},
+        {"batch", FLAG_INT, &all.batch, "number of nodes that are upgraded together", 0, NULL},
+        {"skip", FLAG_LIST, &all.skipped, "nodes to leave out, separated by commas", 0, NULL},
+        {"timeout", FLAG_MS, &all.timeout_ms, "time for a restarted host to become healthy", 0, NULL},
+        {"yes", FLAG_BOOL, &all.yes, "do not ask for confirmation", 0, NULL},
+        REMOTE_FLAGS(all.access),
         {.name = "dir", .type = FLAG_TEXT, .target = &directory, .help = "directory of the cluster"},
         {0},
     };
     struct cluster c = {0};
-    struct err err;
-    int rv = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &directory, &c, NULL);
-    if (rv >= 0)
-        return rv;
-    if (c.installed && to != NULL) {
-        (void)fprintf(stderr, "keelson: --to is only for clusters of keelson up: to roll back this host, install the "
-                              "older package and run its keelson upgrade\n");
-        return 2;
-    }
-    rv = c.installed ? cluster_lock(c.directory, &err) : 0;
-    if (rv == 0)
-        rv = c.installed ? upgrade_host(&c, &err) : upgrade_local(&c, to, &err);
-    return rv == 0 ? 0 : complain(&err);
+    int code = cluster_open(a, flags, KEELSON_UPGRADE_USAGE, &directory, &c, NULL);
+    if (code < 0)
+        code = run(&all, &c, to);
+    buf_release(&all.packages);
+    buf_release(&all.skipped);
+    return code;
 }
