@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Runs the commands of the README and the users' pages word for word, or checks that another test runs them
-# (tests/cases/documented_commands). A command without a row fails, and so does a row without a command. Needs root.
+# (tests/cases/documented_commands). A command without a row fails, and so does a row without a command.
+# e2e/tutorial runs the tutorial. Needs root.
 # release build: it types the manual's commands, which name that build
 { tools/images.sh build/images && tools/images_postgres.sh build/images; } >/dev/null || exit 1 # downloads, so before lib.sh
 . tests/e2e/lib/lib.sh
 [ "$(id -u)" = 0 ] || fail "this test needs root (network namespaces, containers)"
 
 step "every documented command has a row"
+mapfile -t pages < <(printf '%s\n' README.md docs/*.md docs/reference/other-settings.md | grep -vx docs/tutorial.md)
 # The lines of sh blocks, and the commands within sentences.
 awk -v blocks="$work/blocks" -v inline="$work/inline" '
     /^```/ { fence = fence == "" ? $0 : ""; next }
@@ -14,7 +16,7 @@ awk -v blocks="$work/blocks" -v inline="$work/inline" '
     fence != "" { next }
     { while (match($0, /`[^`]+`/)) {
         command = substr($0, RSTART + 1, RLENGTH - 2); $0 = substr($0, RSTART + RLENGTH)
-        if (command ~ /^(keelson|rsctl|kubectl|etcdctl|make) /) print command >inline } }' README.md docs/*.md
+        if (command ~ /^(keelson|rsctl|kubectl|etcdctl|make) /) print command >inline } }' "${pages[@]}"
 grep -v '^#' tests/cases/documented_commands | grep . >"$work/rows"
 sed 's/ => .*//' "$work/rows" >"$work/known"
 missing=$(
