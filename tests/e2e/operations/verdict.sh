@@ -62,13 +62,13 @@ edit 1 '.installed.backupSeconds = 3600' balance
 read -r keeper _ <"$work/1/pids/balance.keeper"
 has_no_task() { ! grep -qv Z < <(ps -o stat= --ppid "$keeper"); }
 kill -STOP "$keeper" && until_true 30 "the supervisor is paused" has_no_task
-rm -r "$work/1/backups"
+rm "$work/1/backups"/*.backup
 out=$(host 1 status)
 kill -CONT "$keeper"
 expect "status" "backups: a new one is due.* the file is gone" "$out"
 until_true 120 "another one is taken" has_backups 1 1
 
 step "a restart of the supervisor retries a backup"
-touch -d yesterday "$work/1/backup.key" && rm -r "$work/1/backups" || fail "age the master"
+touch -d yesterday "$work/1/backup.key" && rm "$work/1/backups"/*.backup || fail "age the master"
 edit 1 . balance
 until_true 45 "before the supervisor's interval has passed" has_backups 1 1
