@@ -108,6 +108,8 @@ out=$(installed 1 snapshot verify "${backups[0]}" 2>&1) || fail "the backup: $ou
 
 step "a node does not become healthy"
 ip link set "$name.5" up && on 5 ip route replace default via "$network.254"
+# The agent of 0.2 corrects its Node's status only every five minutes, or when it starts, as after a reboot.
+out=$(installed 5 stop node 2>&1 && installed 5 start node 2>&1) || fail "restart echo: $out"
 until_output 90 "echo is back" '^echo +Ready' kubectl get nodes
 before_apt 4 "nft 'add table ip cut; add chain ip cut out { type filter hook output priority 0; }; add rule ip cut out ip daddr $network.0/24 tcp dport 6443 reject'"
 upgrade_all 1 new --batch 1 --timeout 25s
