@@ -355,18 +355,19 @@ static void put_use(const struct model *m, const struct certificate_use *use, st
 /* The first line serves the clients that match no other. A host without a certificate may still ask for the client's. */
 static void put_certificates(const struct model *m, unsigned door, struct buf *out)
 {
-    const struct certificate_use *const end = m->certificates + m->certificate_count, *usual = m->certificates;
+    const struct certificate_use *usual = NULL;
     struct map covered = {0};
     struct map_entry *e;
-    while (usual < end && !(usual->is_default && usual->door == door))
-        usual++;
-    if (usual < end)
+    for (size_t i = 0; usual == NULL && i < m->certificate_count; i++)
+        if (m->certificates[i].is_default && m->certificates[i].door == door)
+            usual = &m->certificates[i];
+    if (usual != NULL)
         config_certificate_name(slice_str(usual->secret), out);
     else
         buf_append_str(out, CONFIG_DEFAULT_CERTIFICATE);
-    for (const struct certificate_use *use = m->certificates; use < end; use++)
-        if (use->door == door)
-            put_use(m, use, &covered, out);
+    for (size_t i = 0; i < m->certificate_count; i++)
+        if (m->certificates[i].door == door)
+            put_use(m, &m->certificates[i], &covered, out);
     for (size_t at = 0; door == 0 && (e = map_next(&m->clients, &at)) != NULL;)
         if (map_get(&covered, map_key(e)) == NULL)
             buf_printf(out, "\n" CONFIG_DEFAULT_CERTIFICATE " [%s] %s%s",

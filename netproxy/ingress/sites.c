@@ -89,10 +89,12 @@ void sites_make(struct model *m, const struct gateways *g)
     for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;)
         json_set_str(m->doc, site_of(&s, 0, false, map_key(e)), "client_ca",
                      ((const struct client_check *)e->value)->ca);
-    for (const struct gateway_match *one = g->matches; one < g->matches + g->match_count; one++)
+    for (size_t i = 0; i < g->match_count; i++) {
+        const struct gateway_match *one = &g->matches[i];
         json_append(rule_list(m->doc, site_of(&s, one->door, one->is_passthrough, one->host),
                               one->fallback ? "fallbacks" : "routes"),
                     one->rule);
+    }
     add_owners(&s, false);
     if (gateways_pass_through(g, m))
         add_owners(&s, true);
