@@ -329,10 +329,10 @@ $(B)/device-driver: $(B)/tests/devices/driver.o $(B)/libcommon.a
 # What the fault scripts put under a store (jepsen/README.md). Optimised, without sanitizers: they run inside release programs.
 $(B)/faults/%.so: jepsen/faults/%.c common/base.h
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g -fPIC -shared -o $@ $<
+	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -fPIC -shared -o $@ $<
 $(B)/faults/%: jepsen/faults/%.c common/base.h
 	@mkdir -p $(@D)
-	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g -o $@ $<
+	$(if $(V),,@echo "  LD $@";) $(CC) -std=gnu17 -D_GNU_SOURCE -I. $(WARN) -O2 -g $(filter -fdebug-%,$(EXTRA_CFLAGS)) -o $@ $<
 
 # Under CONFIG=fuzz (clang) a fuzzer, else a program that replays seeds and what was found.
 FUZZERS := $(patsubst tests/fuzz/%.c,$(B)/fuzz/%,$(filter-out %/main.c,$(wildcard tests/fuzz/*.c)))
