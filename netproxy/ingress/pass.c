@@ -82,8 +82,7 @@ static void index_slices(struct pass *p)
             s = NEW(struct sliced);
             map_put(&p->slices, key, s);
         }
-        if ((s->count & (s->count - 1)) == 0) /* full: the capacity is a power of two */
-            s->slices = mem_realloc(s->slices, MAX(s->count * 2, (size_t)1) * sizeof(struct object *));
+        s->slices = model_grown(s->slices, s->count, sizeof(struct object *));
         s->slices[s->count++] = e->value;
     }
     buf_release(&text);
