@@ -202,11 +202,12 @@ $(B)/%.o: %.cc Makefile
 
 $(B)/common/process/version.o: VERSION
 $(B)/common/process/version.o: CFLAGS += -DKEELSON_VERSION='"$(file <VERSION)"'
-# The file's name changes with the commit, and its object's name does not.
+# The file's name changes with the commit, and its object's name does not. Under .SECONDARY, its absence alone causes no build.
 COMMIT := $(shell tools/commit.sh)
 $(B)/commit-$(COMMIT).c:
 	@mkdir -p $(@D) && rm -f $(B)/commit-*.c && echo 'const char keelson_commit[] = "$(COMMIT)";' >$@
-$(B)/commit.o: $(B)/commit-$(COMMIT).c
+.PHONY: new-commit
+$(B)/commit.o: $(B)/commit-$(COMMIT).c $(if $(wildcard $(B)/commit-$(COMMIT).c),,new-commit)
 	@$(CC) $(CFLAGS) -c -o $@ $<
 
 # These files become part of the objects.

@@ -37,7 +37,8 @@ done <"$work/rows"
 step "the other commands, as a new user types them"
 unset -f rsctl keelson # rsctl.env puts the real ones into the PATH
 checkout=$work/checkout
-mkdir "$checkout" && ln -s "$PWD"/* "$checkout" && cd "$checkout" || fail "a checkout"
+# Without .git, make would link the programs again with an unknown commit, while other tests run them.
+mkdir "$checkout" && ln -s "$PWD"/* "$PWD/.git" "$checkout" && cd "$checkout" || fail "a checkout"
 CLUSTER_DIR=$checkout/.cluster
 end() { # on any exit
     local status=$?

@@ -11,6 +11,10 @@ for program in keelson rsctl raftstore apiserver controllers scheduler nodeagent
 done
 expect "rsctl version" "^rsctl version: $version$" "$("$bin/rsctl" version)"
 
+step "an incremental build takes a new commit"
+for name in first second; do MAKEFLAGS="" make -s "B=$work/build" "COMMIT=$name" "$work/build/commit.o" || fail "make"; done
+grep -qa second "$work/build/commit.o" || fail "the object has the earlier commit"
+
 step "a cluster"
 out=$("$bin/keelson" up --masters 1 --nodes 1 --ingress --dir "$CLUSTER_DIR" 2>&1) || fail "keelson up: $out"
 for log in master-1.{raftstore,apiserver,controllers,scheduler} node-1.{nodeagent,netproxy,ingress} balance.{balance,keeper}; do
