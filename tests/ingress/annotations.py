@@ -7,14 +7,17 @@ NGINX_TOO also pass against nginx 1.22 with nginx.conf, which has the directives
 import base64
 import collections
 import concurrent.futures
+import contextlib
 import itertools
 import os
+import queue
 import re
 import ssl
 import subprocess
 import sys
 import time
 
+import grpc
 from fixture import POD, PREFIX, WORK, apply, certificate, client_context, get, read, received, run, secret, serve
 from fixture import service, thing, until
 
@@ -108,6 +111,7 @@ def objects():
         *service("three", 8003),
         *service("login", 8004),
         *service("secure", 8443),
+        *service("calls", 8005),
         *service("pair", 8001, [POD, "192.0.2.11"]),
         *service("empty", 8001, []),
         *service("own", 8003, namespace="tenant"),
@@ -164,6 +168,7 @@ def objects():
         ingress("through", "/=secure", ssl_passthrough="true", denylist_source_range="127.0.0.2"),
         ingress("timeout", proxy_read_timeout=1, proxy_body_size="2k"),
         ingress("unlimited", proxy_body_size=0),
+        ingress("grpc", "/=calls", backend_protocol="GRPC", proxy_body_size="2k"),
         ingress("spare", "/=empty", default_backend="two"),
         ingress("outside", "/far=far /near=near"),
         ingress(
@@ -380,6 +385,44 @@ def unsized_bodies():
     )
     differing = {name for name in {*plain, *counted} if plain.get(name) != counted.get(name)}
     that(differing == {"content-length", "transfer-encoding", "x-request-id"}, f"{plain} differs from {counted}")
+
+
+def grpc_streams():
+    """A stream has no length, so its messages pass the counter of bodies."""
+    sizes = []
+
+    def echo(messages, context):
+        for message in messages:
+            sizes.append(len(message))
+            yield message
+        if message == b"stop":  # not earlier: HAProxy 2.6 cancels a call that ends while its client is sending
+            context.abort(grpc.StatusCode.ALREADY_EXISTS, "stopped")
+
+    def call(*messages):
+        """Sends each message only after the response to the previous one."""
+        outgoing, responses = queue.Queue(), []
+        stream = channel.stream_stream("/test.Echo/Echo")(iter(outgoing.get, None), timeout=60)
+        with contextlib.suppress(grpc.RpcError):
+            for message in messages:
+                outgoing.put(message)
+                responses.append(next(stream))
+        outgoing.put(None)
+        return responses, stream.code(), stream.details()
+
+    handler = grpc.method_handlers_generic_handler("test.Echo", {"Echo": grpc.stream_stream_rpc_method_handler(echo)})
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(4), [handler])
+    server.add_insecure_port(f"{POD}:8005")
+    server.start()
+    options = [("grpc.default_authority", "grpc.test"), ("grpc.enable_http_proxy", 0)]
+    with grpc.insecure_channel("127.0.0.1:80", options) as channel:
+        got = call(b"a", b"b")
+        that(got[:2] == ([b"a", b"b"], grpc.StatusCode.OK), f"a stream: {got}")
+        got = call(b"a", b"stop")
+        that(got == ([b"a", b"stop"], grpc.StatusCode.ALREADY_EXISTS, "stopped"), f"a status in trailers: {got}")
+        got = call(b"a", b"x" * 2048)
+        that(got[0] == [b"a"] and got[1] != grpc.StatusCode.OK, f"a stream above the limit: {got}")
+        that(2048 not in sizes, "a pod has received a message above the limit")
+    server.stop(0)
 
 
 def response_headers():
@@ -625,7 +668,18 @@ NGINX_TOO = [
     response_headers,
     client_certificates,
 ]
-OTHERS = [redirections, backends, unsized_bodies, sessions, canaries, cors, guards, costly_patterns, changes]
+OTHERS = [
+    redirections,
+    backends,
+    unsized_bodies,
+    grpc_streams,
+    sessions,
+    canaries,
+    cors,
+    guards,
+    costly_patterns,
+    changes,
+]
 
 
 def main():

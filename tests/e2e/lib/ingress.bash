@@ -39,5 +39,5 @@ resolve_names() { # arguments of dnsmasq; for a test with `own_mounts`
     helpers+=("$!")
 }
 ingress_python() { # file in tests/ingress, arguments
-    CLUSTER_DIR=$CLUSTER_DIR WORK=$work KUBECTL=$kubectl_program KEELSON=$bin/keelson PYTHONDONTWRITEBYTECODE=1 python3 "tests/ingress/$1" "${@:2}"
+    CLUSTER_DIR=$CLUSTER_DIR WORK=$work KUBECTL=$kubectl_program KEELSON=$bin/keelson PYTHONDONTWRITEBYTECODE=1 /usr/bin/python3 "tests/ingress/$1" "${@:2}"
 }
