@@ -17,17 +17,52 @@ block() { # title, command…
 
 # The flags of every command are listed once, under "Overview".
 own_help() { # program, command
+    [ "$2" != shell ] || { "$bin/$1" help "$2" | sed '/^Flags:$/{s/$/ those of all other commands/;q}' && return; }
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
         sed -e '${/^Flags:$/d}' | sed -e '${/^$/d}'
+}
+
+# Each command has its own section, so the overview only names them.
+overview() { # program
+    "$bin/$1" --help | awk '/^      [a-z]/ { next }
+        /^  [a-z]/ { names = names " " ($1 == "keelson" ? $2 : $1); next }
+        names != "" { print " " names; names = "" }
+        { print }
+        END { if (names != "") print " " names }'
+}
+
+# A flag's most frequent line, if it is repeated, moves to a last section. The other sections then only name that flag.
+share_flags() {
+    awk 'function flag(line) { return match(line, /^  (-., |    )--[a-z0-9-]+/) ? substr(line, 7, RLENGTH - 6) : "" }
+        { lines[NR] = $0; name = flag($0) }
+        name != "" && ++count[$0] > 1 && count[$0] > count[shared[name]] { shared[name] = $0 }
+        END {
+            for (i = 1; i <= NR; i++) {
+                name = flag(lines[i])
+                if (name != "" && shared[name] == lines[i]) {
+                    names = names " " name
+                    if (!listed[name]++) section = section lines[i] "\n"
+                } else if (lines[i] == "Flags:") {
+                    title = lines[i] "\n"
+                } else {
+                    if (lines[i] == "```" && names != "") print "Shared flags:" names
+                    if (lines[i] == "```") names = title = ""
+                    print title lines[i]
+                    title = ""
+                }
+            }
+            printf "\n## Shared flags\n\n```text\n%s```\n", section
+        }'
 }
 
 commands_page() { # program
     local command
     heading "$1"
-    block Overview "$bin/$1" --help
+    echo "[Shared flags](#shared-flags) are described at its end."
+    block Overview overview "$1"
     for command in $("$bin/$1" --help | sed -nE 's/^  (keelson )?([a-z][a-z-]*)( .*)?$/\2/p'); do
         block "$1 $command" own_help "$1" "$command"
-    done
+    done | share_flags
 }
 
 flags_page() {
