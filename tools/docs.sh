@@ -17,7 +17,10 @@ block() { # title, command…
 
 # The flags of every command are listed once, under "Overview".
 own_help() { # program, command
-    [ "$2" != shell ] || { "$bin/$1" help "$2" | sed '/^Flags:$/{s/$/ those of all other commands/;q}' && return; }
+    if [ "$2" = shell ]; then
+        "$bin/$1" help "$2" | sed '/^Flags:$/,$c Flags: those of all other commands'
+        return
+    fi
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
         sed -e '${/^Flags:$/d}' | sed -e '${/^$/d}'
 }
