@@ -246,7 +246,7 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
 
 /* A filter slows every request of its backend, so only bodies of unknown length pass here. The frontend behind it adds
  * X-Forwarded-For, and the rule's backend has the timeouts. Over HTTP/2, HAProxy may end an aborted body as if it were
- * complete. So only gRPC uses that, whose messages have their own lengths. */
+ * complete. So only gRPC backends use that, whose messages have their own lengths. */
 static void put_counted(const struct config_options *o, struct buf *out)
 {
     buf_printf(
@@ -260,7 +260,7 @@ static void put_counted(const struct config_options *o, struct buf *out)
         "%s|%%[var(txn.backend)]|%%[var(txn.to_host)]|%%[var(txn.to_port)]|%%[var(txn.hash),base64]\n"
         "    http-error status 400 content-type text/plain string \"the request's body is too large or invalid\"\n"
         "    http-after-response set-status 413 if { var(txn.too_large) -m found }\n"
-        "    use-server grpc if { req.hdr(content-type) -m beg application/grpc }\n"
+        "    use-server grpc if { var(txn.is_grpc) -m found }\n"
         "    server inner " SOCKET "counted send-proxy-v2\n"
         "    server grpc " SOCKET "counted send-proxy-v2 proto h2 weight 0\n",
         BACKEND_TIMEOUT_MS_MAX, PROOF(o), o->secret, o->secret);

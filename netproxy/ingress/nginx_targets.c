@@ -96,6 +96,7 @@ static struct json *pod_target(struct work *w, const struct annotated *a, const 
     if (backend == NULL)
         return NULL;
     json_set_str(d, target, "backend", backend);
+    rule_flag(d, target, "is_grpc", v.protocol == BACKEND_HTTP2 || v.protocol == BACKEND_HTTP2_TLS);
     if (v.has_cookie)
         add_cookie(w, a, port, path, target);
     if (v.is_hashed)

@@ -13,7 +13,6 @@ import os
 import queue
 import re
 import ssl
-import subprocess
 import sys
 import time
 
@@ -369,22 +368,41 @@ def limits():
     that(all(seen["uri"] != "/?chunks" for seen in received), "a pod has received all chunks of a large body")
 
 
+# curl drops a response if the stream's reset follows it while curl is sending. Node.js reports it.
+HTTP2_UPLOAD = """
+const headers = { ':method': process.argv[1], ':authority': 'paths.test' };
+const stream = require('http2').connect('http://127.0.0.1').request(headers, { endStream: false });
+stream.on('response', response => process.stdout.write(`${response[':status']}`, () => process.exit()));
+process.stdin.pipe(stream);
+"""
+
+
 def unsized_bodies():
-    for version, method, size in itertools.product(
-        ["1.1", "2-prior-knowledge"], ["POST", "GET"], [2**20, 2**20 + 1]
-    ):
-        command = f"curl -s --http{version} -X {method} -T - -H Host:paths.test -w \\n%{{http_code}} 127.0.0.1/"
-        before = len(received)
-        done = subprocess.run(command.split(), input="x" * size, capture_output=True, text=True, timeout=60)
-        status, bodies = done.stdout.rpartition("\n")[2], [seen["body"] for seen in received[before:]]
-        if done.returncode == 92:  # curl drops the 413 if the reset that follows it arrives while it is sending
-            status = "413"
-        that((status, bodies) == (("200", [size]) if size == 2**20 else ("413", [])), f"{command}: {status} {bodies}")
+    for method, size in itertools.product(["POST", "GET"], [2**20, 2**20 + 1]):
+        curl = f"curl -s -X {method} -T - -H Host:paths.test -H Expect: -o /dev/null -w %{{http_code}} 127.0.0.1/"
+        for command in curl.split(), ["node", "-e", HTTP2_UPLOAD, method]:
+            before = len(received)
+            got = run(*command, text="x" * size), [seen["body"] for seen in received[before:]]
+            wanted = ("200", [size]) if size == 2**20 else ("413", [])
+            that(got == wanted, f"{command[0]}, {method} of {size} bytes: {got}")
     plain, counted = (
         get("paths.test/", method="POST", body=body, source="127.0.0.2").seen for body in [b"x", iter([b"x"])]
     )
     differing = {name for name in {*plain, *counted} if plain.get(name) != counted.get(name)}
     that(differing == {"content-length", "transfer-encoding", "x-request-id"}, f"{plain} differs from {counted}")
+
+
+def cut_bodies():
+    """A client must not be able to select the path of gRPC. On it, some bodies that are cut after a pause look complete."""
+
+    def chunks():
+        yield b"x" * (2**20 - 100)
+        time.sleep(0.05)
+        yield b"x" * 101
+
+    for _ in range(60):
+        check(get("paths.test/?cut", {"Content-Type": "application/grpc"}, method="POST", body=chunks()), 413)
+    that(all(seen["uri"] != "/?cut" for seen in received), "a pod has taken a cut body for a complete one")
 
 
 def grpc_streams():
@@ -672,6 +690,7 @@ OTHERS = [
     redirections,
     backends,
     unsized_bodies,
+    cut_bodies,
     grpc_streams,
     sessions,
     canaries,

@@ -76,6 +76,9 @@ function M.use(r, target)
     elseif target.hash then
         r.txn:set_var("txn.hash", request.expand(r, target.hash))
     end
+    if target.is_grpc then
+        r.txn:set_var("txn.is_grpc", true)
+    end
     if target.host then
         r.txn:set_var("txn.to_host", target.host)
         r.txn:set_var("txn.to_port", target.port)
