@@ -22,7 +22,7 @@ own_help() { # program, command
         return
     fi
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
-        sed -e '${/^Flags:$/d}' | sed -e '${/^$/d}'
+        sed -e '${/^Flags:$/d}' -e "s/  $2: /  /" -e 's/ \[flags\]$//' | sed -e '${/^$/d}'
 }
 
 # Each command has its own section, so the overview only names them.
@@ -72,7 +72,9 @@ flags_page() {
     local program
     heading "Flags of the components"
     echo "[Configuration](../configuration.md) says where to set them. A name in brackets is an environment variable."
-    for program in raftstore apiserver controllers scheduler nodeagent netproxy ingress; do block "$program" "$bin/$program" --help; done
+    for program in raftstore apiserver controllers scheduler nodeagent netproxy ingress; do
+        block "$program" "$bin/$program" --help
+    done | grep -v -- '--help  ' | share_flags
 }
 
 # In such a file, a comment after an empty line is a heading, and the indented lines below some patterns are their reason.
