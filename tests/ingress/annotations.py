@@ -433,8 +433,9 @@ def grpc_streams():
     server.start()
     options = [("grpc.default_authority", "grpc.test"), ("grpc.enable_http_proxy", 0)]
     with grpc.insecure_channel("127.0.0.1:80", options) as channel:
-        got = call(b"a", b"b")
-        that(got[:2] == ([b"a", b"b"], grpc.StatusCode.OK), f"a stream: {got}")
+        messages = [letter * 500 for letter in [b"a", b"b", b"c"]]  # with their echoes, they would exceed the limit
+        got = call(*messages)
+        that(got[:2] == (messages, grpc.StatusCode.OK), f"a stream: {len(got[0])} messages, {got[1:]}")
         got = call(b"a", b"stop")
         that(got == ([b"a", b"stop"], grpc.StatusCode.ALREADY_EXISTS, "stopped"), f"a status in trailers: {got}")
         got = call(b"a", b"x" * 2048)

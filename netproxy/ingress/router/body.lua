@@ -21,15 +21,17 @@ function Counter.new()
     return setmetatable({}, Counter)
 end
 
+--- The response passes the filter too. Otherwise HAProxy 3.0 holds back its later parts while the request is open.
 function Counter:http_headers(txn, message)
-    if not message:is_resp() then
-        self.left = txn:get_var("txn.body_max")
-        filter.register_data_filter(self, message.channel)
-    end
+    self.left = self.left or txn:get_var("txn.body_max")
+    filter.register_data_filter(self, message.channel)
 end
 
 --- Only an error stops the data. HAProxy responds to it with 400, which the configuration turns into 413.
 function Counter:http_payload(txn, message)
+    if message:is_resp() then
+        return
+    end
     self.left = self.left - #(message:body() or "")
     if self.left < 0 then
         txn:set_var("txn.too_large", true)
