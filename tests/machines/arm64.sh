@@ -18,7 +18,7 @@ unit() { # name
     [ "$listed" != '*' ] || { echo "skip   $1" && return; }
     [ -z "$listed" ] || cases=$(grep -rhoP --include="$1.c" 'cmocka_unit_test\w*\(\K\w+' tests/unit | grep -vxF "$listed")
     while read -r one; do
-        TEST_FILTER=$one timeout -k 5 900 tests/isolated "$emulator" "build/arm64/unit/$1" >"$work/$1" 2>&1 </dev/null &&
+        TEST_FILTER=$one timeout --foreground -k 5 900 tests/isolated "$emulator" "build/arm64/unit/$1" >"$work/$1" 2>&1 </dev/null &&
             grep -q '^\[ RUN ' "$work/$1" || { tail -n 30 "$work/$1" && echo "FAILED $1" && return 1; }
     done <<<"$cases"
     echo "ok     $1${listed:+, without ${listed//$'\n'/, }}"
