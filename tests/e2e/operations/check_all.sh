@@ -4,12 +4,12 @@
 # check-all: tooling
 . tests/e2e/lib/lib.sh
 flags=$(make -n -B V=1 CONFIG=cov build/cov/common/buf.o | grep -oP -- '-O1.*(?= -MMD)') || fail "the compiler's flags"
-mkdir -p "$work"/repository/{tests/{checks,e2e/any,unit},tools,raftstore/{used,unused}}
+mkdir -p "$work"/repository/{tests/{checks,e2e/any,support,unit},tools,raftstore/{used,unused}}
 cp --parents tests/check-all tests/checks/{steps.bash,*.py} "$work/repository" && cd "$work/repository" || exit
 unset STEP TEST_CONFIG TEST_LOGS E2E_KEEP
 echo /build >.gitignore
 touch tests/checks/results.txt tests/e2e/any/{library.bash,other.sh}
-for script in deps deps_kube; do install /dev/stdin "tools/$script.sh" <<<'#!/bin/sh'; done
+for script in tools/deps tools/deps_kube tests/support/kube_apiserver; do install /dev/stdin "$script.sh" <<<'#!/bin/sh'; done
 printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
 echo 'int unused(void) { return 1; }' >raftstore/unused/unused.c
 cat >raftstore/used/main.c <<'C'
