@@ -22,7 +22,7 @@ own_help() { # program, command
         return
     fi
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
-        sed -e '${/^Flags:$/d}' -e "s/  $2: /  /" -e 's/ \[flags\]$//' | sed -e '${/^$/d}'
+        sed -e '${/^Flags:$/d}' | sed -e '${/^$/d}'
 }
 
 # Each command has its own section, so the overview only names them.
