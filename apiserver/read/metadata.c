@@ -6,9 +6,9 @@
  *    └───────its cache was reset, or its CRD changed──────────────────┘
  *
  * For each resource the stream sends BEGIN, an ADDED for each existing object, WHOLE, and then the changes. GONE means
- * that its CRD was deleted. A resource that cannot resume at the client's revision starts again while the others
- * continue, so the client never has to list everything. Objects are read in their storage version, so no webhook is
- * called. */
+ * that its CRD was deleted or serves no version. A resource that cannot resume at the client's revision starts again
+ * while the others continue, so the client never has to list everything. Objects are read in their storage version, so
+ * no webhook is called. */
 #include "common/base.h"
 
 #include "apiserver/auth/authz/authz.h"

@@ -90,11 +90,11 @@ static void take(struct metadata_stream *m, struct slice resource, struct slice 
         if (f->informer == NULL) {
             (void)map_remove(&m->resources, resource); /* `f` */
             streamed_free(f);
-        } else { /* its objects are gone with it */
+        } else if (!informer_synced(f->informer)) { /* nothing may wait for it */
             informer_feed_begin(f->informer);
             informer_feed_whole(f->informer);
         }
-        return;
+        return; /* a cache keeps its objects until discovery removes it, because they may still be stored */
     }
     if (slice_is(type, "BEGIN")) {
         buf_release(&f->kept);

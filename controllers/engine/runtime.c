@@ -26,6 +26,7 @@
 #include "controllers/engine/discovery.h"
 #include "controllers/engine/poll.h"
 #include "controllers/engine/recent.h"
+#include "controllers/framework/removed_kinds.h"
 #include "controllers/framework/resource.h"
 #include "controllers/engine/runtime.h"
 #include "controllers/framework/shared.h"
@@ -34,7 +35,6 @@
 #include "controllers/node/node.h"
 #include "controllers/storage/storage.h"
 
-#define DEFINITIONS "customresourcedefinitions.apiextensions.k8s.io"
 #define API_SERVICES "apiservices.apiregistration.k8s.io"
 #define JOBS_MAX 128      /* plans of one controller under way at once; one namespace gets half */
 #define RESYNC_MS 600000  /* between two looks at every object */
@@ -139,6 +139,7 @@ struct extra {
     struct discovered *discovered;
     struct informer *informer;
     struct watched watched;
+    bool is_custom; /* its CRD was seen; otherwise an aggregated server has it */
 };
 
 struct controller_runtime {
@@ -157,6 +158,7 @@ struct controller_runtime {
     size_t replacing; /* caches that hold a part of a new list */
     size_t filling; /* discovered ones whose caches are not filled yet */
     struct dependents dependents; /* among what was discovered */
+    struct removed_kinds removed;
     struct executor *executor;
     struct view view;
     struct timeline timeline;
@@ -195,14 +197,17 @@ static struct informer *informer_at(const struct controller_runtime *r, size_t i
     return index < resource_cache_count() ? r->informers[index] : extra_at(r, index)->informer;
 }
 
+static struct extra *extra_named(const struct controller_runtime *r, const char *resource)
+{
+    const struct discovered *found = r->leads ? map_get(&r->view.resources->by_name, slice_str(resource)) : NULL;
+    return found == NULL ? NULL : found->data;
+}
+
 /* NULL: it has not begun, or the resource went meanwhile. */
 static struct informer *discovered_informer(const struct controller_runtime *r, const char *resource)
 {
-    const struct resource *found = resources_find(r->view.resources, resource);
-    if (found == NULL)
-        return NULL;
-    const struct extra *e = container_of((struct resource *)(uintptr_t)found, struct discovered, resource)->data;
-    return e->informer;
+    const struct extra *e = extra_named(r, resource);
+    return e == NULL ? NULL : e->informer;
 }
 
 static struct cache *view_cache(const struct view *v, const char *resource)
@@ -292,7 +297,11 @@ static void changed(void *arg, struct object *old, struct object *new)
     }
     if (!r->leads)
         return;
-    if (strcmp(w->resource->name, DEFINITIONS) == 0 || strcmp(w->resource->name, API_SERVICES) == 0)
+    const bool is_definition = strcmp(w->resource->name, DEFINITIONS_RESOURCE) == 0;
+    struct extra *defined = is_definition && new != NULL ? extra_named(r, new->key) : NULL;
+    if (defined != NULL)
+        defined->is_custom = true; /* discovery was ahead of this cache */
+    if (is_definition || strcmp(w->resource->name, API_SERVICES) == 0)
         resource_discovery_refresh(r->discovery);
     for (size_t n = 0; n < w->count; n++) {
         const struct interest *i = &w->interests[n];
@@ -431,6 +440,7 @@ static void resync(struct timer *t)
         if (r->runners[i].started)
             begin_look(&r->runners[i]);
     timeline_sweep(&r->timeline);
+    removed_kinds_expire(&r->removed, (steady_clock_ms(&r->timeline.clock, &r->env->clock) - RESYNC_MS) * 1000);
     loop_timer_start(&r->env->loop, &r->resync, RESYNC_MS);
 }
 
@@ -705,14 +715,19 @@ static void look_for_extras(struct timer *t)
                 begin_look(runner);
 }
 
+static void look_for_extras_soon(struct controller_runtime *r)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    loop_timer_start(&r->env->loop, &r->extras_look, MAX(r->extras_look_ms, now_ms) - now_ms);
+}
+
 static void extra_synced(void *arg)
 {
     const struct watched *w = arg;
     struct controller_runtime *r = w->runtime;
-    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
     if (r->close.begun || --r->filling > 0)
         return;
-    loop_timer_start(&r->env->loop, &r->extras_look, MAX(r->extras_look_ms, now_ms) - now_ms);
+    look_for_extras_soon(r);
     executor_caches_moved(r->executor);
 }
 
@@ -739,21 +754,16 @@ static void resource_added(void *arg, struct discovered *l)
         loop_timer_start(&r->env->loop, &r->begin, EXTRA_BEGIN_MS);
 }
 
-/* What aggregated servers have is in no stream. */
-static bool is_custom(const struct controller_runtime *r, const struct extra *e)
-{
-    return informer_get(r->informers[resource_index(DEFINITIONS)], slice_str(e->watched.resource->name)) != NULL;
-}
-
 static void start_extra(struct controller_runtime *r, struct extra *e)
 {
     struct arena arena = {0};
+    e->is_custom = informer_get(r->informers[resource_index(DEFINITIONS_RESOURCE)], slice_str(e->watched.resource->name)) != NULL;
     struct informer_options o = {
         .path = resource_path(&arena, e->watched.resource, (struct slice){0}, (struct slice){0}, NULL),
         .newest = true,
         .optional = true,
         .indexed = true,
-        .fed = is_custom(r, e),
+        .fed = e->is_custom, /* the stream has nothing of aggregated servers */
         .metadata_only = true,
         .changed = extra_changed,
         .synced = extra_synced,
@@ -768,7 +778,7 @@ static void start_extra(struct controller_runtime *r, struct extra *e)
 static void begin_extra(struct controller_runtime *r)
 {
     const struct discovered_rows *rows = resource_discovery_rows(r->discovery);
-    bool connects = !informer_synced(r->informers[resource_index(DEFINITIONS)]); /* not known yet: later */
+    bool connects = !informer_synced(r->informers[resource_index(DEFINITIONS_RESOURCE)]); /* not known yet: later */
     size_t i = 0;
     for (; i < rows->count && !connects; i++) {
         struct extra *e = rows->list[i]->data;
@@ -801,13 +811,22 @@ static void resource_removed(void *arg, struct discovered *l)
     struct controller_runtime *r = arg;
     struct extra *e = l->data;
     r->filling -= e->informer != NULL && informer_synced(e->informer) ? 0 : 1;
+    removed_kinds_forget(&r->removed, &l->resource);
     if (e->informer == NULL) {
         extra_free(e);
         return;
     }
     struct map_entry *held;
-    for (size_t at = 0; !r->close.begun && (held = map_next(informer_objects(e->informer), &at)) != NULL;)
-        dependents_remove(&r->dependents, &l->resource, held->value);
+    bool may_stay = !e->is_custom || !informer_synced(e->informer);
+    for (size_t at = 0; !r->close.begun && (held = map_next(informer_objects(e->informer), &at)) != NULL;) {
+        const struct object *o = held->value;
+        may_stay |= o->finalizers; /* it outlasts a CRD whose own finalizer was removed by hand */
+        dependents_remove(&r->dependents, &l->resource, o);
+    }
+    if (!r->close.begun && !may_stay) {
+        removed_kinds_add(&r->removed, &l->resource, steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000);
+        look_for_extras_soon(r);
+    }
     metadata_stream_remove(r->metadata_stream, l->resource.name);
     informer_close(e->informer, extra_closed, e);
 }
@@ -874,6 +893,7 @@ static void runtime_free(struct deferred *d)
     executor_free(r->executor);
     timeline_release(&r->timeline);
     dependents_release(&r->dependents);
+    removed_kinds_release(&r->removed);
     recent_release(&r->recent);
     if (r->leads)
         resource_discovery_free(r->discovery);
@@ -911,6 +931,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     r->timeline.clock = o->clock;
     r->jumps = o->clock.jumps;
     r->view.timeline = &r->timeline;
+    r->view.removed = &r->removed;
     r->executor = executor_new(env, o->client, r->informers, &r->timeline.clock);
     timer_init(&r->tick, tick);
     loop_timer_start(&env->loop, &r->tick, 0);

@@ -31,6 +31,7 @@ struct resource {
     const struct resource_seen *seen; /* NULL: only the deletion of a namespace knows it */
 };
 
+#define DEFINITIONS_RESOURCE "customresourcedefinitions.apiextensions.k8s.io"
 #define AUTOSCALER_SCALES "scales.autoscaling" /* the scale subresources of custom resources */
 #define AUTOSCALER_READINGS "readings.autoscaling" /* responses of the custom and external metrics APIs (engine/poll.h) */
 #define ACCOUNT_TOKENS "secrets of accounts" /* the Secrets that are for tokens, with more of them than metadata */

@@ -8,6 +8,7 @@
 
 struct address_pool;
 struct pod_networks;
+struct removed_kinds;
 struct resource;
 struct resources;
 struct signer;
@@ -31,6 +32,7 @@ struct view {
     const struct pod_networks *pod_networks; /* for nodes' pod CIDRs; NULL: they are not allocated */
     int64_t finished_pods;                   /* terminated pods to keep; 0: 12 500, as in Kubernetes */
     const struct resources *resources;       /* NULL: only the built-in table */
+    const struct removed_kinds *removed;     /* NULL: none */
     void *impl;
 };
 

@@ -5,6 +5,7 @@
 #include "common/base.h"
 
 #include "common/kube/fields.h"
+#include "controllers/framework/removed_kinds.h"
 #include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
@@ -25,6 +26,7 @@ enum standing {
     OWNER_UNKNOWN, /* of a kind that is not known here: it may be there */
     OWNER_BEYOND,  /* in a namespace, of a cluster-scoped object: nobody knows which one is meant */
     OWNER_MISSING, /* our cache shows none */
+    OWNER_REMOVED, /* its kind was known here, and may be gone with its CRD */
     OWNER_WAITS,   /* is going once its dependents are gone */
     OWNER_STAYS,
 };
@@ -44,6 +46,8 @@ static enum standing standing_of(const struct view *v, const struct object *depe
 {
     const struct resource *r = *ret_resource = resources_of_kind(v->resources, owner->api_version, owner->kind);
     *ret = NULL;
+    if (r == NULL && removed_kinds_definition(v->removed, dependent, owner) != NULL)
+        return OWNER_REMOVED;
     if (r == NULL || (r->seen != NULL && r->seen->late && !view_is_filled(v, r->name)))
         return OWNER_UNKNOWN;
     if (r->namespaced && dependent->namespace.size == 0)
@@ -97,7 +101,7 @@ static void garbage_keys(const struct view *v, const char *resource, struct obje
         const struct resource *r;
         struct object *owner;
         enum standing s = standing_of(v, o, &o->owners[i], &r, &owner);
-        look = look || (!o->deleting && (s == OWNER_BEYOND || s == OWNER_MISSING || s == OWNER_WAITS));
+        look = look || (!o->deleting && s != OWNER_UNKNOWN && s != OWNER_STAYS);
         if (owner != NULL && owner->deleting)
             add_key(r->name, owner, add, arg); /* it may wait for this one */
     }
@@ -273,6 +277,11 @@ static bool read_owners(const struct view *v, struct plan *plan, const char *res
             ret->missing[ret->missing_count++] = (struct plan_owner){
                 resource_path(&plan->arena, r, r->namespaced ? o->namespace : (struct slice){0}, owner->name, NULL),
                 arena_strdup(&plan->arena, owner->uid),
+            };
+        } else if (s == OWNER_REMOVED) {
+            const struct slice definition = slice_str(removed_kinds_definition(v->removed, o, owner));
+            ret->missing[ret->missing_count++] = (struct plan_owner){
+                .path = resource_path(&plan->arena, resource_find(DEFINITIONS_RESOURCE), (struct slice){0}, definition, NULL),
             };
         }
     }

@@ -7,6 +7,7 @@
 #include "controllers/engine/runtime.h"
 
 #define KINDS 5
+#define OWNERS 300
 #define STREAM "/keelson.io/v1/metadata"
 #define DEFINITIONS "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 #define WIDGETS(n) "/apis/g" #n ".example.com/v1/widgets"
@@ -77,25 +78,33 @@ static void define(struct fixture *f, int n, const char *others)
     expect(f, "POST " DEFINITIONS, text, 201, "");
 }
 
+static void create_dependent(struct fixture *f, const char *name, const char *group, const char *owner,
+                             struct slice uid)
+{
+    char *text = mem_printf("{'metadata':{'name':'%s','ownerReferences':[{'apiVersion':'%s/"
+                            "v1','kind':'Widget','name':'%s','uid':'%.*s'}]}}",
+                            name, group, owner, SLICE_ARGS(uid));
+    expect(f, "POST " MAPS, text, 201, "");
+    mem_free(text);
+}
+
 /* A widget, and a ConfigMap that it owns. */
-static void own(struct fixture *f, const char *path, const char *group)
+static void own_named(struct fixture *f, const char *path, const char *group, const char *owner, const char *dependent)
 {
     char text[512], line[96];
     struct json_doc *d = json_doc_new();
     struct json *v;
-    (void)snprintf(text, sizeof text, "{'apiVersion':'%s/v1','kind':'Widget','metadata':{'name':'w'}}",
-                   group);                              /* fits */
+    (void)snprintf(text, sizeof text, "{'apiVersion':'%s/v1','kind':'Widget','metadata':{'name':'%s'}}", group,
+                   owner);                              /* fits */
     (void)snprintf(line, sizeof line, "POST %s", path); /* fits */
     char *body = quoted(text);
     assert_int_equal(ask(f, line, body, d, &v), 201);
     mem_free(body);
-    (void)snprintf(
-        text, sizeof text,
-        "{'metadata':{'name':'%s','ownerReferences':[{'apiVersion':'%s/v1','kind':'Widget','name':'w','uid':'%.*s'}]}}",
-        group, group, SLICE_ARGS(json_string_at(v, "metadata.uid"))); /* fits */
-    expect(f, "POST " MAPS, text, 201, "");
+    create_dependent(f, dependent, group, owner, json_string_at(v, "metadata.uid"));
     json_doc_free(d);
 }
+
+static void own(struct fixture *f, const char *path, const char *group) { own_named(f, path, group, "w", group); }
 
 static void assert_owner_takes_it(struct fixture *f, const char *path, const char *group)
 {
@@ -213,10 +222,86 @@ static void an_older_apiserver_has_a_watch_for_each(void **state)
     assert_owner_takes_it(f, WIDGETS(2), "g2.example.com");
 }
 
+static size_t count_maps(struct fixture *f)
+{
+    struct json_doc *d = json_doc_new();
+    struct json *v;
+    assert_int_equal(ask(f, "GET " MAPS, "", d, &v), 200);
+    const size_t count = json_size(json_get(v, "items"));
+    json_doc_free(d);
+    return count;
+}
+
+/* The CRD is gone long before the collector has looked up every owner. Here and below, the expected results are those
+ * of kube-controller-manager 1.34.3. */
+static void assert_definition_takes_dependents(struct fixture *f)
+{
+    const size_t before = count_maps(f);
+    char name[16];
+    define(f, 0, "");
+    direct_run_ms(&f->d, 3000);
+    for (int i = 0; i < OWNERS; i++) {
+        (void)snprintf(name, sizeof name, "w%d", i); /* fits */
+        own_named(f, WIDGETS(0), "g0.example.com", name, name);
+    }
+    direct_run_ms(&f->d, 3000);
+    assert_int_equal(count_maps(f), before + OWNERS);
+    world.http.delay_ms = 200;
+    expect(f, "DELETE " DEFINITIONS "/widgets.g0.example.com", "", 200, "");
+    direct_run_ms(&f->d, 20000);
+    assert_int_equal(count_maps(f), before);
+    create_dependent(f, "later", "g0.example.com", "w0", SLICE("00000000-0000-0000-0000-000000000000"));
+    direct_run_ms(&f->d, 3000);
+    expect(f, "GET " MAPS "/later", "", 200, "");
+}
+
+static void a_deleted_definition_takes_all_dependents(void **state)
+{
+    (void)begin(*state);
+    assert_definition_takes_dependents(*state);
+}
+
+static void the_same_with_an_older_apiserver(void **state)
+{
+    begin(*state)->old = true;
+    assert_definition_takes_dependents(*state);
+}
+
+static void dependents_stay_while_their_owners_are_stored(void **state)
+{
+    struct fixture *f = *state;
+    (void)begin(f);
+    define(f, 0, "");
+    define(f, 1, "");
+    direct_run_ms(&f->d, 3000);
+    own(f, WIDGETS(0), "g0.example.com");
+    own(f, WIDGETS(1), "g1.example.com");
+    expect(f, "PATCH " WIDGETS(1) "/w", "{'metadata':{'finalizers':['example.com/hold']}}", 200, "");
+    direct_run_ms(&f->d, 3000);
+    expect(f, "PATCH " DEFINITIONS "/widgets.g0.example.com",
+           "{'spec':{'versions':[{'name':'v1','served':false,'storage':true,'schema':{'openAPIV3Schema':{'type':'"
+           "object'}}}]}}",
+           200, "");
+    expect(f, "DELETE " DEFINITIONS "/widgets.g1.example.com", "", 200, "");
+    direct_run_ms(&f->d, 3000);
+    expect(f, "PATCH " DEFINITIONS "/widgets.g1.example.com", "{'metadata':{'finalizers':null}}", 200, "");
+    direct_run_ms(&f->d, 10000);
+    expect(f, "GET " WIDGETS(0) "/w", "", 404, "404 page not found");
+    expect(f, "GET " DEFINITIONS "/widgets.g1.example.com", "", 404, "");
+    expect(f, "GET " MAPS "/g0.example.com", "", 200, "");
+    expect(f, "GET " MAPS "/g1.example.com", "", 200, "");
+}
+
 #define CASE(f) cmocka_unit_test_setup_teardown(f, setup, end)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {CASE(one_stream_feeds_all), CASE(an_older_apiserver_has_a_watch_for_each)};
+    const struct CMUnitTest tests[] = {
+        CASE(one_stream_feeds_all),
+        CASE(an_older_apiserver_has_a_watch_for_each),
+        CASE(a_deleted_definition_takes_all_dependents),
+        CASE(the_same_with_an_older_apiserver),
+        CASE(dependents_stay_while_their_owners_are_stored),
+    };
     return RUN_TESTS(tests);
 }
