@@ -8,6 +8,7 @@ mkdir "$work/programs" && cp "$bin"/* "$work/programs" && bin=$work/programs || 
 
 step "the first master"
 out=$(host 1 init --host Alpha 2>&1) || fail "init: $out"
+refuse "a line twice" . "$(grep ^waiting <<<"$out" | uniq -d)"
 expect "init" "ready: https://$network.1:6443" "$out"
 take_lines "$out"
 export KUBECONFIG=$work/1/admin.kubeconfig

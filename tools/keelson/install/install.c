@@ -556,15 +556,44 @@ static int await_master(const struct cluster *c, struct err *reterr)
     return rv;
 }
 
+static int start_members(const struct cluster *c, struct err *reterr)
+{
+    int rv = 0;
+    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
+        if (c->members[i].kind != MEMBER_NODE ||
+            c->pod_cidr[0] != '\0') /* the first master's node needs the API to get its pod CIDR */
+            rv = member_start(c, &c->members[i], reterr);
+    return rv;
+}
+
+static int await_node(const struct cluster *c, struct err *reterr)
+{
+    char place[600];
+    char *path = kube_path("/api/v1/nodes/%s", c->host);
+    (void)printf("waiting for the node to %s\n",
+                 strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
+    (void)fflush(stdout);
+    const int rv =
+        await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_has_started, READY_MS, reterr);
+    mem_free(path);
+    return rv == 0
+               ? 0
+               : err_wrap(reterr, rv, "this node did not become Ready (see %s)", log_location(c, place, sizeof place));
+}
+
+int install_start_node(const struct cluster *c, struct err *reterr)
+{
+    const int rv = start_members(c, reterr);
+    return rv == 0 ? await_node(c, reterr) : rv;
+}
+
 int install_start(struct cluster *c, struct err *reterr)
 {
     char place[600];
     int rv = retirement_allows_start(c, &c->members[0], false, reterr);
     c->own_identities = cluster_has_identities(c);
-    for (size_t i = 0; rv == 0 && i < c->member_count; i++)
-        if (c->members[i].kind != MEMBER_NODE ||
-            c->pod_cidr[0] != '\0') /* the first master's node needs the API to get its pod CIDR */
-            rv = member_start(c, &c->members[i], reterr);
+    if (rv == 0)
+        rv = start_members(c, reterr);
     if (rv == 0 && c->masters > 0) {
         (void)printf("waiting for this master to be ready\n");
         (void)fflush(stdout);
@@ -578,16 +607,5 @@ int install_start(struct cluster *c, struct err *reterr)
         (void)fflush(stdout);
         rv = await_vote(c, reterr);
     }
-    if (rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0') {
-        char *path = kube_path("/api/v1/nodes/%s", c->host);
-        (void)printf("waiting for the node to %s\n",
-                     strcmp(c->pod_network, "none") == 0 ? "start; it is Ready once it has a pod network" : "be Ready");
-        (void)fflush(stdout);
-        rv = await(c, "ca", c->masters > 0 ? "admin" : "node", "127.0.0.1:6443", path, node_has_started, READY_MS,
-                   reterr);
-        if (rv != 0)
-            rv = err_wrap(reterr, rv, "this node did not become Ready (see %s)", log_location(c, place, sizeof place));
-        mem_free(path);
-    }
-    return rv;
+    return rv == 0 && c->nodes > 0 && c->pod_cidr[0] != '\0' ? await_node(c, reterr) : rv;
 }

@@ -45,6 +45,8 @@ int install_claim_pods(struct api *a, struct cluster *c, struct err *reterr);
 
 /* Starts all processes of the host. Waits until its master is ready, its node is Ready, or its witness votes. */
 int install_start(struct cluster *c, struct err *reterr);
+/* The same for only the node, once the first master has got its pod CIDR. */
+int install_start_node(const struct cluster *c, struct err *reterr);
 
 /* Returns ERR_INVALID with the reason that the process has printed before it exited. */
 int install_report_exit(const struct cluster *c, const struct member *m, const char *name, struct err *reterr);

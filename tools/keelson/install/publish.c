@@ -131,7 +131,7 @@ int install_finish(struct cluster *c, struct err *reterr)
         if (rv == 0)
             rv = cluster_save(c, reterr);
         if (rv == 0)
-            rv = install_start(c, reterr);
+            rv = install_start_node(c, reterr);
     }
     if (rv == 0)
         rv = backup_key_make(c, key, reterr);
