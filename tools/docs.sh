@@ -15,14 +15,15 @@ block() { # title, command…
     echo '```'
 }
 
-# The flags of every command are listed once, under "Overview".
+# The flags of every command are listed once, under "Overview". Text that only repeats the section's heading is dropped.
 own_help() { # program, command
     if [ "$2" = shell ]; then
         "$bin/$1" help "$2" | sed '/^Flags:$/,$c Flags: those of all other commands'
         return
     fi
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
-        sed -e '${/^Flags:$/d}' | sed -e '${/^$/d}'
+        sed -E -e '${/^Flags:$/d}' -e "/^  (-., |    )--/s/  $2: /  /" -e 's/ \[flags\]$//' -e '/^Writes \(-w\): simple json$/d' |
+        sed -zE "s/\n[Ee]xamples?:\n  $1 $2\n(\n|$)/\n/; s/\n+$/\n/"
 }
 
 # Each command has its own section, so the overview only names them.
@@ -62,6 +63,7 @@ commands_page() { # program
     local command
     heading "$1"
     echo "[Shared flags](#shared-flags) are described at its end."
+    [ "$1" != rsctl ] || echo 'The formats of `-w` are `simple` and `json`, unless a command lists its own.'
     block Overview overview "$1"
     for command in $("$bin/$1" --help | sed -nE 's/^  (keelson )?([a-z][a-z-]*)( .*)?$/\2/p'); do
         block "$1 $command" own_help "$1" "$command"
@@ -78,11 +80,13 @@ flags_page() {
 }
 
 # In such a file, a comment after an empty line is a heading, and the indented lines below some patterns are their reason.
+# The page only links to the sections about Events and wording, and to those about the age of the counterpart that the test runs.
 accepted() { # name of the file
-    awk 'function flush() { if (reason != "" && !seen[reason]++) print "- " reason; reason = "" }
+    awk -v linked='^# (Events|Error messages|Messages and names|Both refuse|Changes after|Kubernetes 1|containerd 1|CoreDNS 1)' '
+        function flush() { if (reason != "" && !omitted && !seen[reason]++) print "- " reason; reason = "" }
         /^ / { sub(/^ +/, ""); reason = reason (reason == "" ? "" : " ") $0; next }
         { flush() }
-        /^# / && blank { printf "%s### %s\n\n", (headings++ ? "\n" : ""), substr($0, 3) }
+        /^# / && blank && !(omitted = $0 ~ linked) { printf "%s### %s\n\n", (headings++ ? "\n" : ""), substr($0, 3) }
         { blank = $0 == "" }
         END { flush() }' "tests/differential/$1.txt"
 }
