@@ -15,14 +15,14 @@ block() { # title, command…
     echo '```'
 }
 
-# The flags of every command are listed once, under "Overview". Text that only repeats the section's heading is dropped.
+# The flags of every command are listed once, under "Overview". Boilerplate and examples without arguments are dropped.
 own_help() { # program, command
     if [ "$2" = shell ]; then
         "$bin/$1" help "$2" | sed '/^Flags:$/,$c Flags: those of all other commands'
         return
     fi
     "$bin/$1" help "$2" | grep -vxF -f <("$bin/$1" --help | sed -n '/^Flags:$/,$p' | tail -n +2 | grep .) | grep -v -- '--help  ' |
-        sed -E -e '${/^Flags:$/d}' -e "/^  (-., |    )--/s/  $2: /  /" -e 's/ \[flags\]$//' -e '/^Writes \(-w\): simple json$/d' |
+        sed -E -e '${/^Flags:$/d}' -e 's/ \[flags\]$//' -e '/^Writes \(-w\): simple json$/d' |
         sed -zE "s/\n[Ee]xamples?:\n  $1 $2\n(\n|$)/\n/; s/\n+$/\n/"
 }
 
