@@ -379,7 +379,7 @@ static struct pod_action advance(const struct pod *p, size_t i, const struct pod
         return stop(p, i, o, (uint64_t)(c->kill_grace_ms < 0 ? p->grace_ms : c->kill_grace_ms), now_ms);
     if (!pod_container_is_sized(&p->containers[i], c) && !p->containers[i].ephemeral)
         return now_ms < o->resize_retry_at_ms ? wait_for(left(o->resize_retry_at_ms, now_ms)) : act(POD_RESIZE_CONTAINER, i);
-    if (c->state == POD_CONTAINER_RUNNING || (c->state == POD_CONTAINER_ENDED && !pod_may_restart(p, i, c)))
+    if (c->state == POD_CONTAINER_RUNNING || (c->state == POD_CONTAINER_ENDED && (o->restarting_all || !pod_may_restart(p, i, c))))
         return wait_for(POD_NEVER);
     uint64_t at_ms = MAX(c->start_backoff.retry_at_ms, c->image_ready ? 0 : c->image_backoff.retry_at_ms);
     if (now_ms < at_ms)
@@ -433,6 +433,21 @@ static struct pod_action run_own(const struct pod *p, const struct pod_observed 
     return wait_for(wait_ms);
 }
 
+/* A kubelet starts a pod's containers in one pass, and sees an exit only after that pass. So what a quick exit restarts
+ * does not depend on how fast the node is. */
+static bool is_starting_containers(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
+{
+    bool begun = false;
+    if (o->sandbox != POD_SANDBOX_READY || !pod_init_done(p, o))
+        return false;
+    for (size_t i = p->init_count; i < p->own_count; i++) {
+        if (begun && o->containers[i].state == POD_CONTAINER_NEW && advance(p, i, o, now_ms).kind != POD_WAIT)
+            return true;
+        begun |= o->containers[i].state != POD_CONTAINER_NEW;
+    }
+    return false;
+}
+
 /* As under a kubelet, there is no grace period and no preStop hook. The sandbox and the volumes stay. */
 static struct pod_action restart_all(const struct pod *p, const struct pod_observed *o, uint64_t now_ms)
 {
@@ -473,7 +488,7 @@ struct pod_action pod_sync(const struct pod *p, bool gone, const struct pod_obse
         return release(o, now_ms);
     if (p->unsupported != NULL || pod_is_over(p, o))
         return wait_for(POD_NEVER);
-    if (o->restarting_all)
+    if (o->restarting_all && !is_starting_containers(p, o, now_ms))
         return restart_all(p, o, now_ms);
     struct pod_action a = run(p, o, now_ms);
     if (a.kind == POD_WAIT && o->sandbox == POD_SANDBOX_READY && o->limits == POD_LIMITS_OPEN && pod_is_sized(p, o))

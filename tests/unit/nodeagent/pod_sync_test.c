@@ -538,6 +538,48 @@ static void all_containers_restart_in_place(void **state)
     close_pod(f);
 }
 
+static struct fixture *after_a_quick_exit(void)
+{
+    struct fixture *f = open_pod("", "{\"containers\":[{\"name\":\"a\"" OWN_POLICY("Never", RULE("RestartAllContainers", "In", "42")) "},"
+                                     "{\"name\":\"b\"},{\"name\":\"c\"}]}");
+    f->observed.sandbox = POD_SANDBOX_READY;
+    run_through(f, 0);
+    ended(f, 0, 42);
+    pod_observe_rules(f->pod, &f->observed);
+    return f;
+}
+
+/* Kubernetes' test "should restart all containers on regular container exit" expects a restart of the later containers. */
+static void all_containers_start_before_they_restart(void **state)
+{
+    (void)state;
+    struct fixture *f = after_a_quick_exit();
+    run_through(f, 1);
+    f->observed.containers[1].post_starting = true;
+    expect(f, POD_WAIT, 0);
+    f->observed.containers[1].post_starting = false;
+    run_through(f, 2);
+    expect(f, POD_SIGNAL_CONTAINER, 1);
+    ended(f, 1, 137);
+    expect(f, POD_SIGNAL_CONTAINER, 2);
+    ended(f, 2, 137);
+    expect(f, POD_RESET_ALL, 0);
+    close_pod(f);
+}
+
+static void a_missing_image_does_not_hold_up_the_restart_of_all(void **state)
+{
+    (void)state;
+    struct fixture *f = after_a_quick_exit();
+    expect(f, POD_GET_IMAGE, 1);
+    pod_backoff_failed(&f->observed.containers[1].image_backoff, f->now_ms, false);
+    run_through(f, 2);
+    expect(f, POD_SIGNAL_CONTAINER, 2);
+    ended(f, 2, 137);
+    expect(f, POD_RESET_ALL, 0);
+    close_pod(f);
+}
+
 static void only_the_signal_of_a_sidecar_waits(void **state)
 {
     (void)state;
@@ -576,6 +618,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_container_has_its_own_policy_and_rules),
         cmocka_unit_test(all_containers_restart_in_place),
+        cmocka_unit_test(all_containers_start_before_they_restart),
+        cmocka_unit_test(a_missing_image_does_not_hold_up_the_restart_of_all),
         cmocka_unit_test(volumes_of_drivers_are_released),
         cmocka_unit_test(an_evicted_pod_says_so_once),
         cmocka_unit_test(init_then_all),
