@@ -63,6 +63,20 @@ static void foreign_finalizers_name_their_manager(void **state)
     expect(f, "GET " BLOCKERS NS "/configmaps/a", "", 404, "configmaps \\'a\\' not found");
 }
 
+static void built_in_finalizers_need_no_action(void **state)
+{
+    struct fixture *f = *state;
+    expect(f, "POST " NS "/configmaps",
+           "{'metadata':{'name':'a','finalizers':['kubernetes.io/vac-protection',"
+           "'networking.k8s.io/service-cidr-finalizer']}}",
+           201, "");
+    deletes(f, NS "/configmaps/a", "", "");
+    expect(f, "GET " BLOCKERS NS "/configmaps/a?pretty=false", "", 200,
+           "'needsAction':false,'finalizer':'kubernetes.io/vac-protection'");
+    expect(f, "GET " BLOCKERS NS "/configmaps/a?pretty=false", "", 200,
+           "'needsAction':false,'finalizer':'networking.k8s.io/service-cidr-finalizer'");
+}
+
 /* An operator that deletes what it holds itself knows that; another one does not. */
 static void programs_know_their_own_finalizers(void **state)
 {
@@ -471,6 +485,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(foreign_finalizers_name_their_manager),
+        CASE(built_in_finalizers_need_no_action),
         CASE(programs_know_their_own_finalizers),
         CASE(own_finalizers_are_told_when_they_last),
         CASE(dependents_are_counted),
