@@ -80,13 +80,13 @@ flags_page() {
 }
 
 # In such a file, a comment after an empty line is a heading, and the indented lines below some patterns are their reason.
-# The page only links to the sections about Events and wording, and to those about the age of the counterpart that the test runs.
+# The page only links to the sections whose heading ends with "(not in the manual)".
 accepted() { # name of the file
-    awk -v linked='^# (Events|Error messages|Messages and names|Both refuse|Changes after|Kubernetes 1|containerd 1|CoreDNS 1)' '
+    awk '
         function flush() { if (reason != "" && !omitted && !seen[reason]++) print "- " reason; reason = "" }
         /^ / { sub(/^ +/, ""); reason = reason (reason == "" ? "" : " ") $0; next }
         { flush() }
-        /^# / && blank && !(omitted = $0 ~ linked) { printf "%s### %s\n\n", (headings++ ? "\n" : ""), substr($0, 3) }
+        /^# / && blank && !(omitted = $0 ~ /\(not in the manual\)$/) { printf "%s### %s\n\n", (headings++ ? "\n" : ""), substr($0, 3) }
         { blank = $0 == "" }
         END { flush() }' "tests/differential/$1.txt"
 }
