@@ -77,16 +77,18 @@ healthy_master() {
 problems_of() { # host
     host "$1" doctor 2>&1 | awk '!/^    / { skip = /^(nothing is wrong|note: |the clock of this machine|the disk takes|the limit of open files|swap is on)/ } !skip'
 }
-# A node that has left or lost its disk has destroyed the key of its certificate. The operator makes sure of that on the disks.
-forget_certificate() { # the name of its request
+# The operator searches the disks for the key of a former node. A join that was killed may have left it.
+retire_certificate() { # the name of its request
     local h key file
     h=$(healthy_master)
     [ -n "$h" ] || return
     key=$(at=$h KUBECONFIG=$work/$h/admin.kubeconfig kubectl --request-timeout=10s get csr "$1" -o 'jsonpath={.status.certificate}') || return
     key=$(base64 -d <<<"$key" | openssl x509 -noout -pubkey) || return
     while read -r file; do
-        [ "$(openssl pkey -pubout -in "$file")" != "$key" ] || echo "$file is still the key of the request $1" >>"$work/unclear"
-    done < <(find "$work"/[0-9]/pki -name '*.key' 2>/dev/null)
+        [ "$(openssl pkey -pubout -in "$file")" = "$key" ] || continue
+        rm -f "$work/backup" # its CAs will no longer be the nodes'
+        run_step "h$h" "keelson pki rotate-ca" </dev/null || return
+    done < <(find "$work"/[0-9]/pki -name 'kubelet-*.key' 2>/dev/null)
     run_step "h$h" "kubectl delete csr $1"
 }
 # Follows the remedy of the first problem that has a step for this situation. Fails if any host has a problem.
@@ -100,7 +102,7 @@ follow_doctor() {
                 [ -z "$acted" ] || break 2
                 problem=$line
             elif [[ $line == '    unless that key is destroyed, '*'then delete the request' && $problem =~ the\ request\ ([^ ]+) ]]; then
-                ! forget_certificate "${BASH_REMATCH[1]}" || acted=1
+                ! retire_certificate "${BASH_REMATCH[1]}" || acted=1
             elif [[ $line =~ ^\ {4}free\ disk\ space\ on\ h([0-9]) ]]; then
                 echo "    h${BASH_REMATCH[1]}: free disk space" && resize_disk "${BASH_REMATCH[1]}" "$DISK" && acted=1
             elif [[ $line =~ $step ]]; then
