@@ -37,11 +37,11 @@ power_on() { # host; starts what systemd would
 }
 resize_disk() { mount -o "remount,size=$2" "$work/$1" || fail "resize the disk of h$1"; } # host, size
 
-holds() { # the condition of a step
+holds() { # the condition of a step, its problem
     case $1 in
     '' | 'to retry now' | 'once all users have new kubeconfigs') true ;;
     'once it is up') false ;; # every host that is up is asked anyway
-    'if h'?' is permanently lost') ! is_up "${1:4:1}" ;;
+    'if h'?' is permanently lost') ! is_up "${1:4:1}" || { [[ $2 == "the node h${1:4:1} "* ]] && is_master "${1:4:1}"; } ;; # masters run no pods here
     'if a quorum cannot return') [ -n "$quorum_is_lost" ] ;;
     'if the masters have been replaced or moved') [ -n "$masters_replaced" ] ;;
     *) echo "the operator does not understand the condition \"$1\"" >>"$work/unclear" && false ;;
@@ -93,7 +93,7 @@ retire_certificate() { # the name of its request
 }
 # Follows the remedy of the first problem that has a step for this situation. Fails if any host has a problem.
 follow_doctor() {
-    local h line problem acted='' all='' problems step='^    (([^:]+), )?on (h[0-9]|a master): (.*)$'
+    local h line problem='' acted='' all='' problems step='^    (([^:]+), )?on (h[0-9]|a master): (.*)$'
     for h in $(those is_up); do
         problems=$(problems_of "$h")
         all+=${problems:+"h$h: $problems"$'\n'}
@@ -107,7 +107,7 @@ follow_doctor() {
                 echo "    h${BASH_REMATCH[1]}: free disk space" && resize_disk "${BASH_REMATCH[1]}" "$DISK" && acted=1
             elif [[ $line =~ $step ]]; then
                 set -- "${BASH_REMATCH[2]}" "${BASH_REMATCH[3]}" "${BASH_REMATCH[4]}"
-                ! holds "$1" || ! run_step "$2" "$3" || acted=1
+                ! holds "$1" "$problem" || ! run_step "$2" "$3" || acted=1
             fi
         done <<<"$problems"
         [ -z "$acted" ] || break
