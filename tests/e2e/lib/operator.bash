@@ -41,7 +41,8 @@ holds() { # the condition of a step, its problem
     case $1 in
     '' | 'to retry now' | 'once all users have new kubeconfigs') true ;;
     'once it is up') false ;; # every host that is up is asked anyway
-    'if h'?' is permanently lost') ! is_up "${1:4:1}" || { [[ $2 == "the node h${1:4:1} "* ]] && is_master "${1:4:1}"; } ;; # masters run no pods here
+    # Masters run no pods here, so a Node with the name of one is from its time as a node.
+    'if h'?' is permanently lost') ! is_up "${1:4:1}" || { [[ $2 == "the node h${1:4:1} "* ]] && is_master "${1:4:1}"; } ;;
     'if a quorum cannot return') [ -n "$quorum_is_lost" ] ;;
     'if the masters have been replaced or moved') [ -n "$masters_replaced" ] ;;
     *) echo "the operator does not understand the condition \"$1\"" >>"$work/unclear" && false ;;
