@@ -35,7 +35,7 @@ printf 'oid_section = oids\n[oids]\nkubernetesUid = 1.3.6.1.4.1.57683.2\n[req]\n
 review_as() { # subject
     openssl req -x509 -config "$work/openssl.cnf" -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/user.key" -subj "$1" \
         -CA "$ca" -CAkey "$CLUSTER_DIR/pki/ca.key" -out "$work/user.crt" 2>&1 || fail "openssl"
-    curl -s --cacert "$ca" --cert "$work/user.crt" --key "$work/user.key" -H 'Content-Type: application/json' -d '{}' \
+    curl -sS --cacert "$ca" --cert "$work/user.crt" --key "$work/user.key" -H 'Content-Type: application/json' -d '{}' \
         "$SERVER/apis/authentication.k8s.io/v1/selfsubjectreviews" | jq -c '.status.userInfo? // .message'
 }
 expect "one UID" '"username":"ann","uid":"7"' "$(review_as /CN=ann/kubernetesUid=7)"
