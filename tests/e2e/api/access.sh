@@ -89,7 +89,8 @@ stringData: {token-id: abcdef, token-secret: 0123456789abcdef, usage-bootstrap-a
   expiration: "$(date -u -d '+1 hour' +%FT%TZ)"}
 YAML
 expect "a bootstrap token" '^system:bootstrap:abcdef \["system:bootstrappers","system:authenticated"\]$' "$(who abcdef.0123456789abcdef)"
-front() { curl -sS --cacert "$work/ca.crt" "$@" -H 'X-Remote-User: mia' -H 'Content-Type: application/json' -d '{}' "$server/apis/authentication.k8s.io/v1/selfsubjectreviews"; }
+# Over HTTP/2, curl 7.88 loses a response that arrives before it has sent the body, as the refusal of an anonymous client may.
+front() { curl -sS --http1.1 --cacert "$work/ca.crt" "$@" -H 'X-Remote-User: mia' -H 'Content-Type: application/json' -d '{}' "$server/apis/authentication.k8s.io/v1/selfsubjectreviews"; }
 expect "whom a proxy names" '"username": ?"mia"' "$(front --cert "$work/front.crt" --key "$work/front.key")"
 expect "whom anybody names" 'User \\"system:anonymous\\" cannot create' "$(front)"
 

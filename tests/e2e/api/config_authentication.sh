@@ -75,6 +75,15 @@ ROWS
 step "anonymous requests"
 expect "a listed path" '^ok$' "$(https "$api/livez")"
 expect "another path" 'Unauthorized' "$(https "$api/version")"
+post_without_body() { # prints the status, the reason, and the code with which the server resets the HTTP/2 stream
+    NODE_EXTRA_CA_CERTS=$work/server.crt timeout 20 node -e '
+        const session = require("http2").connect(process.argv[1]);
+        const stream = session.request({ ":method": "POST", ":path": "/api/v1/namespaces", "content-length": 2 });
+        let status, body = "";
+        stream.on("response", (headers) => (status = headers[":status"])).on("data", (data) => (body += data));
+        stream.on("close", () => (console.log(status, JSON.parse(body).reason, stream.rstCode), session.close()));' "$api"
+}
+expect "a refusal does not wait for the body" '^401 Unauthorized 0$' "$(post_without_body)"
 
 step "reloads"
 write 'claims.email +'

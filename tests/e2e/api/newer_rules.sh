@@ -32,10 +32,11 @@ expect "the warning" '^Warning: 299 - "pods/exec needs the verb create \(accepte
 
 step "the UID in a client certificate"
 printf 'oid_section = oids\n[oids]\nkubernetesUid = 1.3.6.1.4.1.57683.2\n[req]\ndistinguished_name = none\n[none]\n' >"$work/openssl.cnf"
+# Over HTTP/2, curl 7.88 loses a response that arrives before it has sent the body, as the refusal of an anonymous client may.
 review_as() { # subject
     openssl req -x509 -config "$work/openssl.cnf" -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout "$work/user.key" -subj "$1" \
         -CA "$ca" -CAkey "$CLUSTER_DIR/pki/ca.key" -out "$work/user.crt" 2>&1 || fail "openssl"
-    curl -sS --cacert "$ca" --cert "$work/user.crt" --key "$work/user.key" -H 'Content-Type: application/json' -d '{}' \
+    curl -sS --http1.1 --cacert "$ca" --cert "$work/user.crt" --key "$work/user.key" -H 'Content-Type: application/json' -d '{}' \
         "$SERVER/apis/authentication.k8s.io/v1/selfsubjectreviews" | jq -c '.status.userInfo? // .message'
 }
 expect "one UID" '"username":"ann","uid":"7"' "$(review_as /CN=ann/kubernetesUid=7)"
