@@ -7,6 +7,7 @@ results.py failed PART COMMIT
 
 A part covers the directories in which it has run a function, and the files that its commands name, directly or
 through other scripts. In results.txt, "a/" is everything below a, and "a/*" is only the files in a.
+Every part covers the tools, tests and examples that no part names, because a build or a computed path may lead to them.
 """
 
 import collections
@@ -21,6 +22,8 @@ import coverage
 RESULTS = pathlib.Path("tests/checks/results.txt")
 HEADING = "# Written by tests/check-all: part, commit of its last pass, passed, skipped, seconds of all steps, what it covers.\n"
 PARTS = "tests/checks/parts.bash"
+RUNNER = "tests/check-all"
+FAILED = "failed"  # replaces the commit: the line stays, so that its files remain named
 Result = collections.namedtuple("Result", "commit passed skipped seconds covers")
 
 
@@ -40,8 +43,12 @@ def write_results(results):
     RESULTS.write_text(HEADING + "".join(rows))
 
 
-def names_in(text):
-    text = re.sub(r"(?m)(^|\s)(#|//) .*|/\* (?s:.*?) \*/", "", text)
+def names_in(text, path=""):
+    # In a script, these characters are patterns of file names.
+    block_comment = r"|/\* (?s:.*?) \*/" if path.endswith((".c", ".h", ".js", ".go")) else ""
+    text = re.sub(r"(?m)(^|\s)(#|//) .*" + block_comment, "", text)
+    if path.endswith(".sh") and re.search(r"\bmake test\b", text):
+        yield "tests/run"
     yield from re.findall(r"(?:tests|tools|jepsen|examples|\.github)/[\w./-]*\w", text)
     yield from (f"tests/{program}" for program in re.findall(r"\bbuild/\w+/(\w+)", text))
     yield from (f"{unit}.c" for unit in re.findall(r"/unit(/\w+_test)\b", text))
@@ -50,7 +57,7 @@ def names_in(text):
 def named_files(commands, tracked):
     """The files outside the product that the commands lead to. A tool's directory counts as a whole."""
     tracked = [path for path in tracked if not re.match(coverage.PRODUCT, path) and not path.endswith(".md")]
-    files, seen, names = set(), {"tests/check-all"}, set(names_in(commands))
+    files, seen, names = set(), {RUNNER}, set(names_in(commands))
     while names:
         name = names.pop()
         seen.add(name)
@@ -59,7 +66,7 @@ def named_files(commands, tracked):
         found = {path for path in tracked if path.endswith(name) or path.startswith(name + "/")} - files
         files |= found
         for path in found:
-            names |= set(names_in(pathlib.Path(path).read_text(errors="ignore"))) - seen
+            names |= set(names_in(pathlib.Path(path).read_text(errors="ignore"), path)) - seen
     return files
 
 
@@ -102,16 +109,27 @@ def steps_changed(part, commit):
     return steps_of(part, now) != steps_of(part, git("show", f"{commit}:{PARTS}") or [])
 
 
-def staleness(part, result):
+def unnamed(paths, results):
+    """The tools, tests and examples among the paths that no recorded part covers."""
+    named = {RUNNER, PARTS}.union(*(result.covers.split() for result in results.values()))
+    candidates = (path for path in paths if path.startswith(("tools/", "tests/", "examples/")))
+    return {path for path in candidates if named.isdisjoint(patterns_matching(path))}
+
+
+def staleness(part, results):
     """Returns why the part is stale, or None."""
+    result = results.get(part)
     if result is None:
         return "no pass is recorded"
+    if result.commit == FAILED:
+        return "it has failed on the code of its last pass"
     changed = git("diff", "--name-only", "--no-renames", result.commit, "--")
     if changed is None:
         return f"this clone does not have the commit {result.commit}"
     changed += git("ls-files", "--others", "--exclude-standard")
     covers = set(result.covers.split()) | {"Makefile"}  # it has the compiler's flags
     covers |= {PARTS} if steps_changed(part, result.commit) else set()
+    covers |= unnamed(changed, results)
     relevant = [
         path
         for path in changed
@@ -132,12 +150,11 @@ def main(verb, *arguments):
         write_results({**results, part: Result(*values, " ".join(patterns_of(files, tracked)))})
     elif verb == "failed":
         part, commit = arguments
-        if commit and staleness(part, results.get(part)) is None:  # the same code has passed and failed
-            del results[part]
-            write_results(results)
+        if commit and staleness(part, results) is None:  # the same code has passed and failed
+            write_results({**results, part: results[part]._replace(commit=FAILED)})
     else:
         parts = sys.stdin.read().split()
-        stale = {part: why for part in parts if (why := staleness(part, results.get(part)))}
+        stale = {part: why for part in parts if (why := staleness(part, results))}
         for part, why in stale.items():
             print(part if verb == "stale" else f"{part:14} {why}")
         if verb == "status":

@@ -8,7 +8,8 @@ mkdir -p "$work"/repository/{tests/{checks,e2e/any,support,unit},tools,raftstore
 cp --parents tests/check-all tests/checks/{steps.bash,*.py} "$work/repository" && cd "$work/repository" || exit
 unset STEP TEST_CONFIG TEST_LOGS E2E_KEEP
 echo /build >.gitignore
-touch tests/checks/results.txt tests/e2e/any/{library.bash,other.sh}
+touch tests/checks/results.txt tests/e2e/any/{library.bash,other.sh} tools/{between_patterns,unnamed}
+echo 'make test' >tests/bare.sh && echo 'bash tests/e2e/any/other.sh' >tests/run
 for script in tools/deps tools/deps_kube tests/support/kube_apiserver; do install /dev/stdin "$script.sh" <<<'#!/bin/sh'; done
 printf '.PHONY: build\ndemo-images:\nbuild: build/cov/bin/program\nbuild/cov/bin/program:\n\tmkdir -p $(@D) && clang %s -o $@ raftstore/*/*.c\n' "$flags" >Makefile
 echo 'int unused(void) { return 1; }' >raftstore/unused/unused.c
@@ -29,6 +30,7 @@ int main(int count, char **words)
 C
 cat >tests/e2e/any/good.sh <<'SCRIPT'
 . tests/e2e/any/library.bash # not tests/e2e/any/other.sh
+: build/* tools/between_patterns */none
 ! "$KEELSON_BIN/program" kill && [ -z "${BREAK:-}" ]
 SCRIPT
 cat >tests/checks/parts.bash <<'PARTS'
@@ -37,7 +39,7 @@ declare -A merged_into=([former]=good)
 part_good() { e2e 1 good; }
 part_listed() {
     skips absent reason
-    step busy 1 absent sh -c 'exit 77'
+    step busy 1 absent sh -c 'exit 77' tests/bare.sh
     step alone 1 many echo "5 passed, 0 failed"
 }
 part_bad() {
@@ -76,8 +78,11 @@ after raftstore/used/new.h "" "bad good listed"
 after raftstore/unused/unused.c "" "bad listed" # that part has no coverage
 after raftstore/used/README.md "" bad
 after tests/e2e/any/library.bash "" "bad good"
-after tests/e2e/any/other.sh "" bad
-after tests/e2e/any/new.sh "# check-all: good" "bad good"
+after tests/e2e/any/other.sh "" "bad listed" # through make test
+after tests/e2e/any/other.sh "# check-all: good" "bad good listed"
+after tools/between_patterns "" "bad good"
+after tools/unnamed "" "bad good listed"
+after tools/new "" "bad good listed"
 after tests/checks/results.txt "good HEAD 1 0 1 tests/checks/" bad
 after Makefile "" "bad good listed"
 after tests/checks/parts.bash "part_good() { e2e 2 good; }" "bad good"
