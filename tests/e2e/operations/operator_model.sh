@@ -170,11 +170,24 @@ do_reboot() { # one host, or all
     for h in $all; do power_on "$h"; done
 }
 sees_full_disk() { grep "the disk of the master h$1 is nearly full" <<<"$(host "$1" status)"; }
+leave_free() { resize_disk "$1" "$(($(df --output=used -m "$work/$1" | tail -n 1) + $2))m"; } # host, MiB
 do_full() {
     pick_among is_master
-    resize_disk "$picked" "$(($(df --output=used -k "$work/$picked" | tail -n 1) + 32768))k"
+    leave_free "$picked" 160 # below the store's floor, but with room to finish one log segment of 64 MiB and allocate the next
     until_true 30 "status names the full disk" sees_full_disk "$picked"
     [ "$(count is_master)" -lt 3 ] || until_true 30 "writes continue" has_more_writes "$(wc -l <"$work/acknowledged")"
+}
+stops_under_writes() { # host
+    head -c 700000 /dev/urandom | base64 -w 0 | jq -R '{metadata: {generateName: "large-"}, stringData: {text: .}}' |
+        as_admin "$at" /api/v1/namespaces/default/secrets -o /dev/null -H 'Content-Type: application/json' -d @-
+    grep 'this member is stopping: .*No space left on device' "$work/$1/logs/master.raftstore.log"
+}
+# Only for a fixed plan with three masters: the other two accept the writes that fill the log segment.
+do_overflow() {
+    pick_among is_master
+    leave_free "$picked" 32
+    until_true 60 "the store has no room for its next log segment" stops_under_writes "$picked"
+    expect "doctor" "only [0-9]+ MiB are free" "$(problems_of "$picked")"
 }
 do_rotate() {
     rm -f "$work/backup" # its CAs are no longer the nodes'
