@@ -143,7 +143,7 @@ part_operators() {
     local seed
     for seed in {1..3}; do e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
     e2e 45 operator_model SEED=9 "ACTIONS=join down down join" # a former node joins as a master
-    e2e 45 operator_model "ACTIONS=full overflow"
+    e2e 45 operator_model ACTIONS=overflow
     # Further seeds run the same code in other orders, so they do without the cost of the sanitizers.
     for seed in {4..30}; do config=release e2e 45 operator_model "SEED=$seed" ACTIONS=15; done
 }

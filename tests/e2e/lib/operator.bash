@@ -95,6 +95,7 @@ retire_certificate() { # the name of its request
 # Follows the remedy of the first problem that has a step for this situation. Fails if any host has a problem.
 follow_doctor() {
     local h line problem='' acted='' all='' problems step='^    (([^:]+), )?on (h[0-9]|a master): (.*)$'
+    local full_disk='^the supervisor of h([0-9]) .*(is nearly full|No space left on device)'
     for h in $(those is_up); do
         problems=$(problems_of "$h")
         all+=${problems:+"h$h: $problems"$'\n'}
@@ -104,7 +105,7 @@ follow_doctor() {
                 problem=$line
             elif [[ $line == '    unless that key is destroyed, '*'then delete the request' && $problem =~ the\ request\ ([^ ]+) ]]; then
                 ! retire_certificate "${BASH_REMATCH[1]}" || acted=1
-            elif [[ $line =~ ^\ {4}free\ disk\ space\ on\ h([0-9]) ]]; then
+            elif [[ $line =~ ^\ {4}free\ disk\ space\ on\ h([0-9]) || ($line == '    remove the cause;'* && $problem =~ $full_disk) ]]; then
                 echo "    h${BASH_REMATCH[1]}: free disk space" && resize_disk "${BASH_REMATCH[1]}" "$DISK" && acted=1
             elif [[ $line =~ $step ]]; then
                 set -- "${BASH_REMATCH[2]}" "${BASH_REMATCH[3]}" "${BASH_REMATCH[4]}"

@@ -184,7 +184,8 @@ stops_under_writes() { # host
 }
 # Only for a fixed plan with three masters: the other two accept the writes that fill the log segment.
 do_overflow() {
-    pick_among is_master
+    do_full
+    until_output 120 "its archive fails" "the supervisor of h$picked fails" problems_of "$at"
     leave_free "$picked" 32
     until_true 60 "the store has no room for its next log segment" stops_under_writes "$picked"
     expect "doctor" "only [0-9]+ MiB are free" "$(problems_of "$picked")"
