@@ -37,9 +37,16 @@ power_on() { # host; starts what systemd would
 }
 resize_disk() { mount -o "remount,size=$2" "$work/$1" || fail "resize the disk of h$1"; } # host, size
 
+# A new supervisor publishes its report after some seconds. Another restart before that would keep the old problem on display.
+may_retry() { # problem
+    local stamp
+    stamp=$work/retried-$(cksum <<<"$1")
+    [ -z "$(find "$stamp" -newermt '30 seconds ago' 2>/dev/null)" ] && touch "$stamp"
+}
 holds() { # the condition of a step, its problem
     case $1 in
-    '' | 'to retry now' | 'once all users have new kubeconfigs') true ;;
+    '' | 'once all users have new kubeconfigs') true ;;
+    'to retry now') may_retry "$2" ;;
     'once it is up') false ;; # every host that is up is asked anyway
     # Masters run no pods here, so a Node with the name of one is from its time as a node.
     'if h'?' is permanently lost') ! is_up "${1:4:1}" || { [[ $2 == "the node h${1:4:1} "* ]] && is_master "${1:4:1}"; } ;;
