@@ -164,7 +164,7 @@ static void delete_surplus(struct daemons *s, const struct object *pod)
     if (pod->deleting || !has_capacity(s))
         return;
     s->moved = true;
-    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
+    plan_delete_member(s->plan, "pods", pod, "", s->set);
     char *message = arena_printf(&s->plan->arena, "Deleted pod: %.*s", SLICE_ARGS(pod->name));
     plan_told(s->plan, &(struct plan_told){s->set, COMPONENT, "SuccessfulDelete", message, false, "FailedDelete",
                                            "Error deleting: "});

@@ -266,6 +266,6 @@ void rollout_clean_up(struct rollout *r)
         const struct replica_set *s = old[i];
         bool observed = json_int_at(s->tree, "status.observedGeneration", 0) >= json_int_at(s->tree, "metadata.generation", 0);
         if (s->replicas == 0 && s->wanted == 0 && observed)
-            plan_delete(r->plan, "replicasets.apps", s->object->namespace, s->object->name, s->object->uid);
+            plan_delete_member(r->plan, "replicasets.apps", s->object, "spec.replicas status.replicas", r->deployment);
     }
 }

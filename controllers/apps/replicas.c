@@ -70,7 +70,7 @@ static void delete_pods(const struct replicas_kind *k, struct plan *plan, const 
 {
     for (size_t i = 0; i < MIN(n, (size_t)REPLICAS_BURST); i++) {
         const struct object *o = pods->pods[i];
-        plan_delete(plan, "pods", o->namespace, o->name, o->uid);
+        plan_delete_member(plan, "pods", o, "", set);
         char *message = arena_printf(&plan->arena, "Deleted pod: %.*s", SLICE_ARGS(o->name));
         plan_told(plan, &(struct plan_told){set, k->component, "SuccessfulDelete", message, false, "FailedDelete", "Error deleting: "});
     }

@@ -189,7 +189,7 @@ void revisions_clean_up(const struct revisions *r, struct plan *p, const struct 
         const struct object *o = r->list[i].object;
         if (&r->list[i] == r->update || used(arg, &r->list[i]))
             continue;
-        plan_delete(p, "controllerrevisions.apps", o->namespace, o->name, o->uid);
+        plan_delete_member(p, "controllerrevisions.apps", o, "revision", set);
         idle--;
     }
 }

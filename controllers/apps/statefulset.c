@@ -171,7 +171,7 @@ static void delete(struct stateful *s, const struct object *pod)
     struct slice set = json_string_at(s->set, "metadata.name");
     if (pod->deleting || !has_capacity(s))
         return;
-    plan_delete(s->plan, "pods", pod->namespace, pod->name, pod->uid);
+    plan_delete_member(s->plan, "pods", pod, "", s->set);
     char *message = arena_printf(&s->plan->arena, "delete Pod %.*s in StatefulSet %.*s successful",
                                  SLICE_ARGS(pod->name), SLICE_ARGS(set));
     plan_told(s->plan,

@@ -234,6 +234,9 @@ bool statefulset_retain(const struct view *v, struct plan *p, const struct json 
             continue;
         plan_patch_metadata(p, "persistentvolumeclaims", claim, "ownerReferences",
                             json_size(others.list) > 0 ? others.list : NULL);
+        plan_premise_of(
+            v, p, set,
+            "metadata.deletionTimestamp spec.persistentVolumeClaimRetentionPolicy spec.replicas spec.ordinals");
         settled = false;
     }
     return settled;

@@ -60,8 +60,7 @@ static void cleaner_reconcile(const struct view *v, struct slice key, struct pla
         plan->again_ms = until == INT64_MAX ? 0 : (uint64_t)(until - v->wall_us) / 1000 + 1;
         return;
     }
-    plan_delete(plan, CSRS, o->namespace, o->name, o->uid);
-    plan_exact(plan, o);
+    plan_delete(plan, CSRS, o, "status");
 }
 
 const struct controller controller_csr_cleaner = {

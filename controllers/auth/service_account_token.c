@@ -52,7 +52,7 @@ static void remove_orphan(struct plan *plan, const struct object *o, struct slic
     struct plan_owner *owner = arena_alloc(&plan->arena, sizeof *owner);
     *owner = (struct plan_owner){.path = resource_path(&plan->arena, r, o->namespace, account, NULL),
                                  .uid = uid.size == 0 ? NULL : arena_strdup(&plan->arena, uid)};
-    plan_delete(plan, ACCOUNT_TOKENS, o->namespace, o->name, o->uid);
+    plan_delete(plan, ACCOUNT_TOKENS, o, "metadata.annotations");
     plan_if_gone(plan, owner, 1);
 }
 

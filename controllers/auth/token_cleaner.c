@@ -31,8 +31,7 @@ static void cleaner_reconcile(const struct view *v, struct slice key, struct pla
         plan->again_ms = until == INT64_MAX ? 0 : (uint64_t)(until - v->wall_us) / 1000 + 1;
         return;
     }
-    plan_delete(plan, BOOTSTRAP_TOKENS, o->namespace, o->name, o->uid);
-    plan_exact(plan, o); /* it may have been extended */
+    plan_delete(plan, BOOTSTRAP_TOKENS, o, "data.expiration");
 }
 
 const struct controller controller_token_cleaner = {

@@ -136,8 +136,7 @@ static void report_missing(struct cron_jobs *c, const struct object *o)
 {
     for (struct json_iterator i = json_iterate(json_at(c->tree, "status.active")); json_next(&i);) {
         const struct slice name = json_string_at(i.value, "name");
-        const char *key = arena_printf(&c->plan->arena, "%.*s/%.*s", SLICE_ARGS(o->namespace), SLICE_ARGS(name));
-        if (view_get(c->view, "jobs.batch", slice_str(key)) == NULL)
+        if (view_named(c->view, "jobs.batch", o->namespace, name) == NULL)
             report_once(c, "Normal", "MissingJob", "Active job went missing: ", name);
     }
 }
@@ -155,7 +154,8 @@ static void forget_old(struct cron_jobs *c, const char *type, int64_t limit)
         const struct object *o = c->finished[i].object;
         if (!slice_is(json_string_at(end_of(c->finished[i].tree), "type"), type) || limit-- > 0 || o->deleting)
             continue;
-        plan_delete(c->plan, "jobs.batch", o->namespace, o->name, o->uid);
+        plan_delete(c->plan, "jobs.batch", o, "");
+        plan_premise_of(c->view, c->plan, c->tree, "spec.successfulJobsHistoryLimit spec.failedJobsHistoryLimit");
         char *message = arena_printf(&c->plan->arena, "Deleted job %.*s", SLICE_ARGS(o->name));
         plan_told(c->plan, &(struct plan_told){c->tree, COMPONENT, "SuccessfulDelete", message, false, NULL, NULL});
     }
@@ -282,8 +282,11 @@ static void replace_active(struct cron_jobs *c)
     struct json_iterator i = json_iterate(c->active);
     while (json_next(&i)) {
         struct slice name = json_string_at(i.value, "name");
-        char *uid = arena_strdup(&c->plan->arena, json_string_at(i.value, "uid"));
-        plan_delete(c->plan, "jobs.batch", json_string_at(i.value, "namespace"), name, uid);
+        const struct object *job = view_named(c->view, "jobs.batch", json_string_at(i.value, "namespace"), name);
+        if (job == NULL || !slice_is(json_string_at(i.value, "uid"), job->uid))
+            continue; /* the entry in the status was edited */
+        plan_delete(c->plan, "jobs.batch", job, "");
+        plan_premise_of(c->view, c->plan, c->tree, "spec.concurrencyPolicy spec.suspend spec.schedule");
         char *message = arena_printf(&c->plan->arena, "Deleted job %.*s", SLICE_ARGS(name));
         plan_told(c->plan, &(struct plan_told){c->tree, COMPONENT, "SuccessfulDelete", message, false, NULL, NULL});
     }

@@ -102,7 +102,7 @@ static bool has_capacity(struct job *j) { return plan_has_capacity(j->plan, 3 * 
 
 static void delete(struct job *j, const struct object *o)
 {
-    plan_delete(j->plan, "pods", o->namespace, o->name, o->uid);
+    plan_delete_member(j->plan, "pods", o, "", j->tree);
     char *message = arena_printf(&j->plan->arena, "Deleted pod: %.*s", SLICE_ARGS(o->name));
     plan_told(j->plan, &(struct plan_told){j->tree, JOB_COMPONENT, "SuccessfulDelete", message, false, NULL, NULL});
 }

@@ -25,7 +25,7 @@ static void ttl_reconcile(const struct view *v, struct slice key, struct plan *p
     if (left_us > 0)
         plan->again_ms = (uint64_t)left_us / 1000 + 1;
     else
-        plan_delete_with(plan, "jobs.batch", o->namespace, o->name, o->uid, "Foreground");
+        plan_delete_with(plan, "jobs.batch", o, "spec.ttlSecondsAfterFinished", "Foreground");
 }
 
 const struct controller controller_ttl_after_finished = {

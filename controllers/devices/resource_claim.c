@@ -111,7 +111,7 @@ static void tend_unreserved(struct tending *t)
         json_remove_all(finalizers, NULL, SLICE(RESOURCE_CLAIM_FINALIZER));
         plan_update(t->plan, RESOURCE_CLAIMS, t->claim->namespace, t->claim->name, NULL, t->tree);
     } else if (pod != NULL && is_done(pod) && !t->claim->deleting) {
-        plan_delete(t->plan, RESOURCE_CLAIMS, t->claim->namespace, t->claim->name, t->claim->uid);
+        plan_delete(t->plan, RESOURCE_CLAIMS, t->claim, "status.reservedFor");
     }
 }
 

@@ -145,7 +145,7 @@ static void eviction_reconcile(const struct view *v, struct slice key, struct pl
     }
     pod_plan_disruption(v, plan, pod, json_new_object(plan->doc), "DeletionByDeviceTaintManager",
                         "Device Taint manager: deleting due to NoExecute taint");
-    plan_delete(plan, "pods", pod->namespace, pod->name, pod->uid);
+    plan_delete(plan, "pods", pod, "");
     plan_waits(plan);
     plan_event(plan, plan_about(plan, "pods", pod), "device-taint-eviction-controller", "Normal",
                "DeviceTaintManagerEviction", "Marking for deletion", v->wall_us);

@@ -6,6 +6,7 @@
 #include "common/encoding/json_scan.h"
 #include "common/kube/names.h"
 #include "common/kube/path.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/client/share.h"
 #include "common/kube/client/workqueue.h"
 #include "common/list.h"
@@ -23,7 +24,8 @@
 #define CROWD_PLANS 32  /* waiting in one namespace */
 #define CREATES_MAX 16  /* attempts of one create, within 12 seconds */
 #define CREATE_REST_MAX_MS 2000u
-#define GONE_MAX 4096 /* owners known to be gone */
+#define CONFLICTS_MAX 3 /* of one action whose grounds hold */
+#define GONE_MAX 4096   /* owners known to be gone */
 #define REVIEWS "/apis/authorization.k8s.io/v1/subjectaccessreviews"
 #define SETTLE_MS 10000 /* how long a plan waits for the caches to show its writes */
 
@@ -182,7 +184,7 @@ static void expect_effect(struct execution *x, const struct plan_action *a, stru
     struct slice v[ARRAY_LEN(paths)], name = {0};
     if (a->kind == PLAN_DELETE) {
         e.key = a->key;
-        e.uid = a->uid;
+        e.uid = a->grounds.judged->uid;
     } else {
         if (json_pick(body, paths, ARRAY_LEN(paths), v, NULL) != 0 || v[0].size < 2)
             return;
@@ -203,7 +205,7 @@ static void advance(struct execution *x);
 static bool is_gone(const struct plan_action *a, int status)
 {
     switch (a->kind) {
-    case PLAN_DELETE: return status == ERR_NOT_FOUND || (status == ERR_CONFLICT && !a->exact);
+    case PLAN_DELETE:
     case PLAN_DELETE_COLLECTION:
     case PLAN_FINALIZE: return status == ERR_NOT_FOUND;
     default: return false;
@@ -342,10 +344,66 @@ static bool create_again(struct action_call *c, int status)
     return true;
 }
 
+/* --- conflicts --- */
+
+/* The cache is stale, which is no cause for an event. The key is reconciled again. */
+static void end_as_stale(struct action_call *c)
+{
+    c->execution->failed = true;
+    advance(call_end(c));
+}
+
+static void read_grounds(struct action_call *c, const struct grounds *g, const char *path,
+                         void (*done)(struct kube_call *call, int status, struct slice body, const struct err *why))
+{
+    c->call = (struct kube_call){.done = done, .data = c, .accept = grounds_are_metadata(g) ? KUBE_METADATA : NULL};
+    kube_get(c->execution->executor->client, &c->call, path);
+}
+
+/* An object may change faster than a request travels. So the last attempt names only the UID, as Kubernetes' garbage
+ * collector does after its first conflict. */
+static void send_for_version(struct action_call *c, struct slice version)
+{
+    const struct plan_action *a = action_of(c);
+    struct json_doc *d = c->execution->plan->doc;
+    struct json *conditions = json_get(a->body, a->kind == PLAN_DELETE ? "preconditions" : "metadata");
+
+    json_set_str(d, conditions, "uid", a->grounds.judged->uid);
+    if (c->sent < CONFLICTS_MAX)
+        json_set_string(d, conditions, "resourceVersion", version);
+    else
+        (void)json_remove(conditions, "resourceVersion");
+    send(c);
+}
+
+static void conflict_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct action_call *c = call->data;
+    if (status != 0) {
+        action_end(c, status, body, why);
+        return;
+    }
+
+    struct buf version = {0};
+    const enum grounds_verdict verdict = grounds_check(&action_of(c)->grounds, body, &version);
+    if (verdict == GROUNDS_HOLD && !c->execution->executor->stopped)
+        send_for_version(c, buf_slice(&version));
+    else if (verdict == GROUNDS_REPLACED && action_of(c)->kind == PLAN_DELETE)
+        action_end(c, 0, body, NULL);
+    else
+        end_as_stale(c);
+    buf_release(&version);
+}
+
 static void action_done(struct kube_call *call, int status, struct slice body, const struct err *why)
 {
-    if (!create_again(call->data, status))
-        action_end(call->data, status, body, why);
+    struct action_call *c = call->data;
+    const struct plan_action *a = action_of(c);
+    const bool may_repeat = a->grounds.judged != NULL && c->sent <= CONFLICTS_MAX && !c->execution->executor->stopped;
+    if (status == ERR_CONFLICT && may_repeat)
+        read_grounds(c, &a->grounds, a->path, conflict_seen);
+    else if (!create_again(c, status))
+        action_end(c, status, body, why);
 }
 
 static void send(struct action_call *c)
@@ -404,8 +462,9 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
     struct action_call *c = call->data;
     const struct plan_owner *owner = &action_of(c)->owners[c->looked];
     struct object *o = NULL;
-    if (status != 0 && status != ERR_NOT_FOUND) {
-        action_end(c, status, body, why);
+    if (status != 0 && !kube_proves_absence(status, body)) {
+        fail(c->execution, action_of(c), status, why);
+        advance(call_end(c));
         return;
     }
     /* Only another UID proves a deletion. An object that was edited in the store may have none. */
@@ -419,6 +478,24 @@ static void owner_seen(struct kube_call *call, int status, struct slice body, co
     (void)known_gone(c->execution->executor, owner, true);
     c->looked++;
     look_further(c);
+}
+
+/* Without the premise, the actions that are marked `always` are dropped too. */
+static void premise_seen(struct kube_call *call, int status, struct slice body, const struct err *why)
+{
+    struct action_call *c = call->data;
+    struct execution *x = c->execution;
+    x->is_confirmed = status == 0 && grounds_check(&x->plan->premise, body, NULL) == GROUNDS_HOLD;
+    if (x->is_confirmed) {
+        advance(x);
+        look_further(c);
+        return;
+    }
+
+    if (status != 0 && status != ERR_NOT_FOUND)
+        fail(x, action_of(c), status, why);
+    x->next = x->plan->count;
+    end_as_stale(c);
 }
 
 /* The action is skipped if the server shows an object in the collection. */
@@ -481,6 +558,10 @@ static void look_further(struct action_call *c)
         action_end(c, ERR_CANCELED, (struct slice){0}, &why);
         return;
     }
+    if (!c->execution->is_confirmed) {
+        read_grounds(c, &c->execution->plan->premise, c->execution->plan->premise_path, premise_seen);
+        return;
+    }
     if (a->reviews != NULL) {
         ask(c);
         return;
@@ -512,7 +593,7 @@ static const struct plan_action *next_action(struct execution *x)
     if (x->executor->stopped || x->next == x->plan->count)
         return NULL;
     const struct plan_action *a = &x->plan->actions[x->next];
-    return a->waits && x->in_flight > 0 ? NULL : a;
+    return (a->waits || !x->is_confirmed) && x->in_flight > 0 ? NULL : a;
 }
 
 static void begin_action(struct execution *x)
@@ -632,6 +713,7 @@ bool executor_is_crowded(const struct executor *e, struct slice key)
 void executor_run(struct executor *e, struct execution *x)
 {
     x->executor = e;
+    x->is_confirmed = x->plan->premise.judged == NULL;
     x->plan->is_terse = executor_is_crowded(e, slice_str(x->key));
     timer_init(&x->settle, waited_too_long);
     list_init(&x->calls);

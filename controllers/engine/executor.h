@@ -23,6 +23,7 @@ struct execution {
     struct executor *executor;
     size_t next, in_flight;
     bool failed;
+    bool is_confirmed;     /* the plan's premise holds, or it has none */
     unsigned begun;        /* actions in its current turn */
     struct tenant *tenant; /* in whose turns it is; NULL: in none */
     struct expectation *expectations;

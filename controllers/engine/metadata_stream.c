@@ -38,8 +38,9 @@ struct metadata_stream {
     struct env *env;
     struct map resources;
     struct kube_stream stream;
-    bool open, alone; /* open: `closed` is due. alone: the server has no stream */
-    uint64_t since;   /* the version up to which all was received; 0: start from the beginning */
+    bool open, alone;  /* open: `closed` is due. alone: the server has no stream */
+    bool has_bookmark; /* the open stream has sent one */
+    uint64_t since;    /* the version up to which all was received; 0: start from the beginning */
     unsigned retry_ms;
     struct timer retry, part;
     struct deferred end;
@@ -114,6 +115,7 @@ static void seen(struct metadata_stream *m, uint64_t version)
 {
     struct map_entry *e;
     m->since = version;
+    m->has_bookmark = true;
     for (size_t i = 0; (e = map_next(&m->resources, &i)) != NULL;) {
         const struct streamed *f = e->value;
         if (f->informer != NULL && f->has == STREAMED_WHOLE)
@@ -186,6 +188,7 @@ static void ask(struct timer *t)
     struct metadata_stream *m = container_of(t, struct metadata_stream, retry);
     char *path = m->since == 0 ? mem_strdup(PATH) : mem_printf(PATH "&resourceVersion=%" PRIu64, m->since);
     m->open = true;
+    m->has_bookmark = false;
     m->stream = (struct kube_stream){.on_event = on_event, .closed = on_closed, .data = m};
     kube_watch(m->client, &m->stream, path);
     mem_free(path);
@@ -251,6 +254,12 @@ void metadata_stream_remove(struct metadata_stream *m, const char *resource)
     } else {
         f->has = STREAMED_GAPS;
     }
+}
+
+void metadata_stream_catch_up(struct metadata_stream *m, uint64_t version)
+{
+    if (m->open && m->has_bookmark && m->since < version)
+        kube_watch_stop(m->client, &m->stream);
 }
 
 void metadata_stream_close(struct metadata_stream *m, void (*closed)(void *arg), void *arg)

@@ -15,6 +15,8 @@ metadata_stream_new(struct kube_client *c); /* connects only after the first inf
  * started by itself. */
 void metadata_stream_add(struct metadata_stream *m, const char *resource, struct informer *i);
 void metadata_stream_remove(struct metadata_stream *m, const char *resource);
+/* Reconnects if the last bookmark is older than `version`: a new stream sends one as soon as it has caught up. */
+void metadata_stream_catch_up(struct metadata_stream *m, uint64_t version);
 void metadata_stream_close(struct metadata_stream *m, void (*closed)(void *arg), void *arg); /* frees it */
 
 #endif

@@ -35,6 +35,8 @@
 #include "controllers/node/node.h"
 #include "controllers/storage/storage.h"
 
+#include <stdlib.h>
+
 #define API_SERVICES "apiservices.apiregistration.k8s.io"
 #define JOBS_MAX 128      /* plans of one controller under way at once; one namespace gets half */
 #define RESYNC_MS 600000  /* between two looks at every object */
@@ -44,7 +46,8 @@
 #define REST_UNFELT_MS 100
 #define GATHER_MS 250 /* see controller_watch.gathers: about as long as a plan waits in a crowd */
 #define TIMER_SLACK_MS 2000 /* timers that follow times in objects are set up to a second late */
-#define DISCOVERING_MS_MAX 30000 /* a resource that never loads must not block all deletions */
+#define DISCOVERING_MS_MAX 30000 /* a resource that never loads must not block all foreground deletions */
+#define HURRY_ALL_MS 250 /* between two restarts of all watches that lag */
 #define POLLING_MAX_MS 10000 /* a key that is reconciled so often needs no watch, such as a node that waits for its zone */
 #define RESOURCES_MAX 128
 #define SCALES_MAX 1024 /* read in one round */
@@ -159,6 +162,8 @@ struct controller_runtime {
     size_t filling; /* discovered ones whose caches are not filled yet */
     struct dependents dependents; /* among what was discovered */
     struct removed_kinds removed;
+    struct map orphaning; /* UID → the first cached version that is deleted with the policy Orphan */
+    uint64_t hurry_all_ms; /* not before */
     struct executor *executor;
     struct view view;
     struct timeline timeline;
@@ -239,7 +244,44 @@ static void view_owning(const struct view *v, struct slice owner_uid, view_resou
     dependents_each(&r->dependents, owner_uid, each, arg);
 }
 
+static bool has_reached(const struct controller_runtime *r, size_t index, uint64_t version)
+{
+    const struct informer *cache = informer_at(r, index);
+    const struct resource *resource = watched_at(r, index)->resource;
+    if (resource->seen == NULL || !resource_is_stored(resource))
+        return true;
+    if (cache == NULL || !informer_synced(cache))
+        return cache != NULL && informer_is_absent(cache);
+    const bool has_own_versions = index >= resource_cache_count() && !informer_is_fed(cache); /* an aggregated server */
+    return has_own_versions || informer_version(cache) >= version;
+}
+
+static const char *view_lags_behind(const struct view *v, const struct object *owner, uint64_t *ret_version)
+{
+    const struct controller_runtime *r = v->impl;
+    *ret_version = (uintptr_t)map_get(&r->orphaning, slice_str(owner->uid));
+    for (size_t i = 0; i < watched_count(r); i++)
+        if (!has_reached(r, i, *ret_version))
+            return watched_at(r, i)->resource->name;
+    return v->resources_state == RESOURCES_CURRENT ? NULL : DEFINITIONS_RESOURCE;
+}
+
 /* --- changes → keys --- */
+
+static bool is_orphaning(const struct object *o) { return o != NULL && o->deleting && o->orphan; }
+
+/* The caches could never reach the latest version of an owner that changes constantly, so the first one counts. */
+static void note_orphaning(const struct watched *w, const struct object *old, const struct object *new)
+{
+    struct controller_runtime *r = w->runtime;
+    const bool is_in_store = w->index < resource_count() || (w->index == SIZE_MAX && container_of(w, struct extra, watched)->is_custom);
+    if (!is_in_store || (is_orphaning(old) && is_orphaning(new) && strcmp(old->uid, new->uid) == 0))
+        return;
+    if (is_orphaning(old))
+        (void)map_remove(&r->orphaning, slice_str(old->uid));
+    if (is_orphaning(new))
+        (void)map_put(&r->orphaning, slice_str(new->uid), (void *)(uintptr_t)strtoull(new->resource_version, NULL, 10));
+}
 
 static void add_to_queue(void *arg, struct slice key) { workqueue_add(arg, key); }
 
@@ -287,6 +329,7 @@ static void changed(void *arg, struct object *old, struct object *new)
     struct controller_runtime *r = w->runtime;
     if (r->close.begun)
         return;
+    note_orphaning(w, old, new);
     bool moved = old != NULL && (new == NULL || strcmp(old->uid, new->uid) != 0 || has_moved(old, new));
     if (r->postpones && w->index < resource_cache_count() && informer_synced(r->informers[w->index])) {
         const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
@@ -563,10 +606,21 @@ static void caught_up(void *arg) { ((struct watched *)arg)->catches_up = false; 
 static void hurry_cache(struct controller_runtime *r, const char *resource, uint64_t version)
 {
     struct watched *w = &r->watched[resource_index(resource)];
-    if (w->catches_up || view_version(&r->view, resource) == 0)
+    if (w->catches_up || w->state != CACHE_USABLE || view_version(&r->view, resource) == 0)
         return;
     w->catches_up = true;
     informer_catch_up(r->informers[w->index], version, caught_up);
+}
+
+static void hurry_all_caches(struct controller_runtime *r, uint64_t version)
+{
+    const uint64_t now_ms = clock_monotonic_ms(&r->env->clock);
+    if (now_ms < r->hurry_all_ms)
+        return;
+    r->hurry_all_ms = now_ms + HURRY_ALL_MS;
+    for (size_t i = 0; i < resource_cache_count(); i++)
+        hurry_cache(r, resource_at(i)->name, version);
+    metadata_stream_catch_up(r->metadata_stream, version);
 }
 
 static void work(void *arg, struct slice key)
@@ -585,7 +639,9 @@ static void work(void *arg, struct slice key)
     r->view.failures = slice_str(failures == NULL ? "" : failures);
     uint64_t began_ns = clock_monotonic_ns(&r->env->clock);
     runner->controller->reconcile(&r->view, key, plan);
-    if (plan->lagging != NULL)
+    if (plan->lagging != NULL && strcmp(plan->lagging, "*") == 0)
+        hurry_all_caches(r, plan->lagging_version);
+    else if (plan->lagging != NULL)
         hurry_cache(r, plan->lagging, plan->lagging_version);
     uint64_t took_ns = clock_monotonic_ns(&r->env->clock) - began_ns;
     if (took_ns >= COSTLY_NS)
@@ -822,6 +878,7 @@ static void resource_removed(void *arg, struct discovered *l)
         const struct object *o = held->value;
         may_stay |= o->finalizers; /* it outlasts a CRD whose own finalizer was removed by hand */
         dependents_remove(&r->dependents, &l->resource, o);
+        note_orphaning(&e->watched, o, NULL);
     }
     if (!r->close.begun && !may_stay) {
         removed_kinds_add(&r->removed, &l->resource, steady_clock_ms(&r->timeline.clock, &r->env->clock) * 1000);
@@ -894,6 +951,7 @@ static void runtime_free(struct deferred *d)
     timeline_release(&r->timeline);
     dependents_release(&r->dependents);
     removed_kinds_release(&r->removed);
+    map_release(&r->orphaning);
     recent_release(&r->recent);
     if (r->leads)
         resource_discovery_free(r->discovery);
@@ -927,7 +985,7 @@ struct controller_runtime *controller_runtime_new(struct env *env, const struct 
     struct controller_runtime *r = NEW(struct controller_runtime);
     r->env = env;
     r->client = o->client;
-    r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
+    r->view = (struct view){.cache = view_cache, .version = view_version, .owning = view_owning, .lags_behind = view_lags_behind, .root_ca = o->root_ca, .signer = o->signer, .pool = o->pool, .pod_networks = o->pod_networks, .finished_pods = o->finished_pods, .impl = r};
     r->timeline.clock = o->clock;
     r->jumps = o->clock.jumps;
     r->view.timeline = &r->timeline;

@@ -67,6 +67,8 @@ static size_t claim(const struct view *v, struct claiming c)
     view_owned(v, c.resource, c.uid, owned_one, &c);
     if (!c.going)
         view_matching(v, c.resource, json_string_at(c.owner, "metadata.namespace"), c.selector, orphan_one, &c);
+    if (c.planned > 0) /* the garbage collector would delete what a deleted owner adopts */
+        plan_premise_of(v, c.plan, c.owner, "metadata.deletionTimestamp");
     return c.planned;
 }
 

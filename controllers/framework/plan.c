@@ -2,6 +2,7 @@
 
 #include "common/encoding/json_budget.h"
 #include "common/encoding/json_scan.h"
+#include "common/kube/client/deletion.h"
 #include "common/kube/event.h"
 #include "common/kube/object.h"
 #include "common/map.h"
@@ -22,6 +23,9 @@ void plan_free(struct plan *p)
 {
     if (p == NULL)
         return;
+    for (size_t i = 0; i < p->count; i++)
+        object_unref(p->actions[i].grounds.judged);
+    object_unref(p->premise.judged);
     json_doc_free(p->doc);
     arena_clear(&p->arena);
     buf_release(&p->failures);
@@ -98,9 +102,37 @@ void plan_exact(struct plan *p, const struct object *o)
     if (p->overflowed || p->count == 0)
         return;
     struct plan_action *a = &p->actions[p->count - 1];
-    const char *where = a->kind == PLAN_DELETE ? "preconditions" : "metadata";
-    json_set_str(p->doc, json_ensure_object(p->doc, a->body, where), "resourceVersion", o->resource_version);
-    a->exact = true;
+    ASSERT(a->kind == PLAN_PATCH || a->kind == PLAN_PATCH_STATUS);
+    json_set_str(p->doc, json_ensure_object(p->doc, a->body, "metadata"), "resourceVersion", o->resource_version);
+}
+
+static struct grounds grounds_of(const struct plan *p, const char *resource, const struct object *o, const char *fields)
+{
+    return (struct grounds){
+        .judged = object_ref((struct object *)o), /* only its count of references changes */
+        .fields = fields,
+        .reduce = resources_find(p->resources, resource)->seen->reduce,
+    };
+}
+
+void plan_while_same(struct plan *p, const struct object *o, const char *fields)
+{
+    if (p->overflowed || p->count == 0)
+        return;
+    struct plan_action *a = &p->actions[p->count - 1];
+    plan_exact(p, o);
+    a->grounds = grounds_of(p, a->resource, o, fields);
+}
+
+void plan_premise(struct plan *p, const char *resource, const struct object *o, const char *fields)
+{
+    if (p->premise.judged == NULL) {
+        p->premise = grounds_of(p, resource, o, fields);
+        p->premise_path = resource_path(&p->arena, resources_find(p->resources, resource), o->namespace, o->name, NULL);
+    }
+    ASSERT(p->premise.judged == o);
+    if (strstr(p->premise.fields, fields) == NULL)
+        p->premise.fields = arena_printf(&p->arena, "%s %s", p->premise.fields, fields);
 }
 
 #define COMBINED "(combined from similar events): "
@@ -231,37 +263,36 @@ struct json *plan_about(struct plan *p, const char *resource, const struct objec
     return about;
 }
 
-static struct json *delete_options(struct plan *p, const char *uid, const char *propagation)
+void plan_delete_with(struct plan *p, const char *resource, const struct object *o, const char *fields, const char *propagation)
 {
-    struct json *options = json_new_object(p->doc);
-    json_set_str(p->doc, options, "kind", "DeleteOptions");
-    json_set_str(p->doc, options, "apiVersion", "v1");
-    json_set_str(p->doc, options, "propagationPolicy", propagation);
-    if (uid != NULL)
-        json_set_str(p->doc, json_ensure_object(p->doc, options, "preconditions"), "uid", uid);
-    return options;
-}
-
-void plan_delete_with(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid,
-                      const char *propagation)
-{
-    struct plan_action *a = add(p, PLAN_DELETE, resource, namespace, name, NULL);
+    const struct kube_deletion deletion = {.uid = o->uid, .version = o->resource_version, .propagation = propagation};
+    struct plan_action *a = add(p, PLAN_DELETE, resource, o->namespace, o->name, NULL);
     if (a == NULL)
         return;
-    a->uid = arena_strdup(&p->arena, slice_str(uid));
-    a->body = delete_options(p, uid, propagation);
+    a->grounds = grounds_of(p, resource, o, fields);
+    a->body = kube_deletion_options(p->doc, &deletion);
 }
 
-void plan_delete(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid)
+void plan_delete(struct plan *p, const char *resource, const struct object *o, const char *fields)
 {
-    plan_delete_with(p, resource, namespace, name, uid, "Background");
+    plan_delete_with(p, resource, o, fields, "Background");
+}
+
+void plan_delete_member(struct plan *p, const char *resource, const struct object *o, const char *fields,
+                        const struct json *workload)
+{
+    plan_delete(p, resource, o, fields);
+    if (!p->overflowed)
+        p->actions[p->count - 1].grounds.selector = json_at(workload, "spec.selector");
 }
 
 void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace)
 {
+    const struct kube_deletion deletion = {.exception = "all content goes with its namespace", .propagation = "Background"};
+    ASSERT(p->premise.judged != NULL && p->premise.judged->deleting && slice_equal(p->premise.judged->name, namespace));
     struct plan_action *a = add(p, PLAN_DELETE_COLLECTION, resource, namespace, (struct slice){0}, NULL);
     if (a != NULL)
-        a->body = delete_options(p, NULL, "Background");
+        a->body = kube_deletion_options(p->doc, &deletion);
 }
 
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty)

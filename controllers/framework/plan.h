@@ -7,8 +7,8 @@
 #include "common/encoding/json.h"
 #include "common/mem.h"
 #include "common/work_budget.h"
+#include "controllers/framework/grounds.h"
 
-struct object;
 struct pki_signing;
 struct resources;
 
@@ -23,7 +23,7 @@ enum plan_kind {
     PLAN_UPDATE,          /* PUT `body`, whose resourceVersion guards it */
     PLAN_PATCH,           /* merge patch */
     PLAN_PATCH_STATUS,    /* strategic merge patch of the status subresource */
-    PLAN_DELETE,          /* with a uid precondition; background propagation unless told */
+    PLAN_DELETE,          /* of the version that was judged; background propagation unless told */
     PLAN_DELETE_COLLECTION, /* all objects of a resource in a namespace; fine when the cluster does not serve it */
     PLAN_FINALIZE,        /* PUT `body` to the finalize subresource, once a look at the server shows `empty` so */
     PLAN_EVENT,           /* POST of an event: best effort, never a reason to fail */
@@ -51,7 +51,7 @@ struct plan_action {
     const char *resource;   /* "pods", "replicasets.apps": whose cache must show the effect */
     const char *path;       /* the request's path */
     const char *key;        /* "namespace/name" of the object, NULL for creates */
-    const char *uid;        /* precondition of deletes */
+    struct grounds grounds; /* after a conflict, the action is sent again while they hold */
     const struct plan_owner *owners; /* who must be gone; in the plan's arena */
     size_t owner_count;
     const struct plan_review *reviews; /* asked one after the other until one allows it; else nothing is done */
@@ -63,7 +63,6 @@ struct plan_action {
     bool generates_name;          /* of creates: the body has a generateName and no name */
     bool waits;                   /* not begun before all earlier ones have ended */
     bool always;                  /* carried out even after another action failed */
-    bool exact;                   /* of deletes: of no other version, which has to be judged anew */
 };
 
 /* How often one reason was told. */
@@ -85,7 +84,9 @@ struct plan {
     bool overflowed;      /* an action was dropped, so the last one is not the one that was planned last */
     struct work_budget budget;
     uint64_t again_ms;    /* reconcile once more after so long; 0: no */
-    const char *lagging;  /* a built-in resource whose cache must catch up with `lagging_version`; NULL: none */
+    struct grounds premise; /* see plan_premise */
+    const char *premise_path;
+    const char *lagging;  /* a built-in resource whose cache must catch up with `lagging_version`; "*": all; NULL: none */
     uint64_t lagging_version;
     struct buf failures;  /* of those carried out: why, one a line, as far as PLAN_FAILURES_BYTES_MAX reach */
 };
@@ -106,8 +107,13 @@ void plan_tell(struct plan *p, const struct plan_told *told, struct slice name, 
 struct slice plan_error_text(struct slice error);
 /* The deletion planned last gives no grace. */
 void plan_without_grace(struct plan *p);
-/* The deletion or patch planned last, one of `o`, fails when `o` is no longer the version that was judged. */
+/* The patch planned last, one of `o`, fails when `o` is no longer the version that was judged. */
 void plan_exact(struct plan *p, const struct object *o);
+/* The same, but the patch also applies to a later version with the same `fields` (grounds.h). */
+void plan_while_same(struct plan *p, const struct object *o, const char *fields);
+/* The whole plan fails unless the server shows the same `fields` of `o`. It is for a plan that can destroy other objects because
+ * of `o`. A plan has one such object, and the fields of all calls count. */
+void plan_premise(struct plan *p, const char *resource, const struct object *o, const char *fields);
 void plan_update(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *subresource,
                  struct json *body);
 void plan_patch(struct plan *p, const char *resource, struct slice namespace, struct slice name, struct json *body);
@@ -120,9 +126,13 @@ void plan_patch_metadata(struct plan *p, const char *resource, const struct obje
 void plan_disown(struct plan *p, const char *resource, const struct object *o, struct slice owner_uid);
 /* Merges into the status, lists by their keys. */
 void plan_patch_status(struct plan *p, const char *resource, const struct object *o, struct json *status);
-void plan_delete(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid);
-void plan_delete_with(struct plan *p, const char *resource, struct slice namespace, struct slice name, const char *uid,
-                      const char *propagation);
+/* Deletes the version `o`, or a later one with the same owners and the same `fields` (grounds.h). */
+void plan_delete(struct plan *p, const char *resource, const struct object *o, const char *fields);
+void plan_delete_with(struct plan *p, const char *resource, const struct object *o, const char *fields, const char *propagation);
+/* The same of an object that `workload` selects: the labels of its selector must be the same too. */
+void plan_delete_member(struct plan *p, const char *resource, const struct object *o, const char *fields,
+                        const struct json *workload);
+/* The plan's premise must be the terminating namespace. */
 void plan_delete_collection(struct plan *p, const char *resource, struct slice namespace);
 /* Takes the namespace controller's hold off: `body` is the namespace without it. */
 void plan_finalize(struct plan *p, struct slice name, struct json *body, const char *const *empty);

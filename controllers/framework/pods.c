@@ -111,5 +111,5 @@ void pod_plan_disruption(const struct view *v, struct plan *p, const struct obje
     if (reason != NULL)
         condition_observe(p->doc, condition_set(p->doc, status, POD_DISRUPTION, "True", reason, message, v->wall_us), pod);
     plan_patch_status(p, "pods", pod, status);
-    plan_exact(p, pod);
+    plan_while_same(p, pod, "spec.nodeName spec.tolerations status.phase");
 }

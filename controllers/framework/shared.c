@@ -2,6 +2,7 @@
 
 #include "common/kube/fields.h"
 #include "common/saturate.h"
+#include "controllers/framework/resource.h"
 #include "controllers/framework/shared.h"
 
 #include <stdlib.h>
@@ -40,6 +41,15 @@ void controller_add_key(void *adder, struct object *o)
 {
     const struct controller_adder *a = adder;
     a->add(a->arg, slice_str(o->key));
+}
+
+void plan_premise_of(const struct view *v, struct plan *p, const struct json *workload, const char *fields)
+{
+    const struct resource *r = resource_of_kind(json_string_at(workload, "apiVersion"), json_string_at(workload, "kind"));
+    const struct slice namespace = json_string_at(workload, "metadata.namespace"), name = json_string_at(workload, "metadata.name");
+    const struct object *o = r == NULL ? NULL : view_named(v, r->name, namespace, name);
+    if (o != NULL) /* a manual edit in the store can remove the kind */
+        plan_premise(p, r->name, o, fields);
 }
 
 struct json *controller_reference(struct json_doc *d, const struct json *owner)

@@ -13,6 +13,8 @@ void controller_owner_key(struct object *o, const char *kind, controller_add_fn 
 
 /* A list of one owner reference: `owner` is the controller, and blocks its foreground deletion. */
 struct json *controller_reference(struct json_doc *d, const struct json *owner);
+/* plan_premise for a caller that has the tree of a cached workload. */
+void plan_premise_of(const struct view *v, struct plan *p, const struct json *workload, const char *fields);
 
 /* Sets a count that is absent when it is 0, as Kubernetes prints it. */
 void set_count(struct json_doc *d, struct json *status, const char *name, int64_t count);

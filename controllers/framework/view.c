@@ -9,6 +9,16 @@ struct object *view_get(const struct view *v, const char *resource, struct slice
     return c == NULL ? NULL : cache_get(c, key);
 }
 
+struct object *view_named(const struct view *v, const char *resource, struct slice namespace, struct slice name)
+{
+    if (namespace.size == 0)
+        return view_get(v, resource, name);
+    char *key = mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    struct object *o = view_get(v, resource, slice_str(key));
+    mem_free(key);
+    return o;
+}
+
 void view_each(const struct view *v, const char *resource, cache_each_fn *each, void *arg)
 {
     const struct cache *c = v->cache(v, resource);

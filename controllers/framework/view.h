@@ -21,6 +21,9 @@ struct view {
     uint64_t (*version)(const struct view *v, const char *resource);
     /* Calls `each` with the discovered resources that have objects of this owner. */
     void (*owning)(const struct view *v, struct slice owner_uid, view_resource_fn *each, void *arg);
+    /* For an owner that is deleted with the policy Orphan: a resource whose cache may lack a dependent from before the
+     * deletion, or NULL. `ret_version` gets the deletion's version. The function is NULL if the caches are current. */
+    const char *(*lags_behind)(const struct view *v, const struct object *owner, uint64_t *ret_version);
     enum { RESOURCES_CURRENT, RESOURCES_OUTDATED, RESOURCES_UNKNOWN } resources_state; /* outdated: discovery is due */
     bool discovering; /* `owning` is incomplete, because discovered resources are still loading */
     int64_t wall_us;  /* by the timeline's clock */
@@ -44,6 +47,7 @@ static inline bool view_is_filled(const struct view *v, const char *resource)
 
 /* As in cache.h. A resource that is not cached appears empty. Objects are borrowed for the reconcile. */
 struct object *view_get(const struct view *v, const char *resource, struct slice key);
+struct object *view_named(const struct view *v, const char *resource, struct slice namespace, struct slice name);
 void view_each(const struct view *v, const char *resource, cache_each_fn *each, void *arg);
 void view_owned(const struct view *v, const char *resource, struct slice owner_uid, cache_each_fn *each, void *arg);
 void view_in(const struct view *v, const char *resource, struct slice namespace, cache_each_fn *each, void *arg);

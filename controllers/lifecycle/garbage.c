@@ -11,6 +11,9 @@
 
 #define COMPONENT "garbage-collector-controller"
 #define DISCOVERING_RETRY_MS 500
+#define CATCH_UP_MS 50
+#define DELAYED_MS 30000
+#define DELAYED_RETRY_MS 5000
 
 /* Keys are "resource|namespace/name": one controller for every resource. */
 static void add_key(const char *resource, const struct object *o, controller_add_fn *add, void *arg)
@@ -34,10 +37,7 @@ enum standing {
 static struct object *owner_in(const struct view *v, const struct resource *r, struct slice namespace,
                                const struct object_owner *owner)
 {
-    char *key = r->namespaced ? mem_printf("%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(owner->name))
-                              : mem_slice_dup(owner->name);
-    struct object *o = view_get(v, r->name, slice_str(key));
-    mem_free(key);
+    struct object *o = view_named(v, r->name, r->namespaced ? namespace : (struct slice){0}, owner->name);
     return o != NULL && slice_is(owner->uid, o->uid) ? o : NULL;
 }
 
@@ -191,16 +191,35 @@ static void remove_finalizer(struct plan *plan, const char *resource, const stru
     plan_patch_metadata(plan, resource, o, "finalizers", json_size(list) > 0 ? list : NULL);
 }
 
+/* A dependent that no cache shows yet would be deleted after its owner, not orphaned. So this wait has no limit. */
+static bool knows_dependents(const struct ending *e)
+{
+    const struct view *v = e->view;
+    struct plan *plan = e->plan;
+    const char *resource = v->lags_behind == NULL ? NULL : v->lags_behind(v, e->owner, &plan->lagging_version);
+    if (resource == NULL)
+        return true;
+
+    const int64_t waited_ms = (v->wall_us - view_seen_us(v, e->owner)) / 1000;
+    plan->lagging = "*";
+    plan->again_ms = (uint64_t)MIN(MAX(waited_ms / 4, (int64_t)CATCH_UP_MS), (int64_t)DELAYED_RETRY_MS);
+    if (waited_ms >= DELAYED_MS)
+        plan_event_once(plan, plan_about(plan, e->kind->name, e->owner), COMPONENT, "Warning", "OrphaningDelayed",
+                        arena_printf(&plan->arena, "cannot read %s, which may have dependents; if it has none, remove the finalizer orphan", resource),
+                        v->wall_us);
+    return false;
+}
+
 static void end_owner(struct ending *e)
 {
-    if (e->view->discovering && (e->owner->orphan || e->owner->foreground)) {
-        e->plan->again_ms = DISCOVERING_RETRY_MS; /* a dependent that is not loaded yet would be deleted, not orphaned */
-    } else if (e->owner->orphan) {
+    if (e->owner->orphan) {
         each_resource(e->view, e->owner, disown_in, e);
-        if (e->left == 0)
-            remove_finalizer(e->plan, e->kind->name, e->owner, "orphan");
-        else
+        if (e->left > 0)
             e->plan->cut = true; /* once the caches show them free, look again */
+        else if (knows_dependents(e))
+            remove_finalizer(e->plan, e->kind->name, e->owner, "orphan");
+    } else if (e->owner->foreground && e->view->discovering) {
+        e->plan->again_ms = DISCOVERING_RETRY_MS;
     } else if (e->owner->foreground && !any_dependent(e->view, e->owner, holds, e)) {
         remove_finalizer(e->plan, e->kind->name, e->owner, "foregroundDeletion");
     }
@@ -322,7 +341,7 @@ static void delete_dependent(const struct view *v, struct plan *plan, const char
     }
     if (circle)
         unblock(plan, resource, o);
-    plan_delete_with(plan, resource, o->namespace, o->name, o->uid, how);
+    plan_delete_with(plan, resource, o, "metadata.finalizers", how);
     plan_waits(plan);
     plan_if_gone(plan, owners->missing, owners->missing_count);
 }

@@ -249,6 +249,7 @@ static void namespace_reconcile(const struct view *v, struct slice key, struct p
     const struct json *namespace = object_tree(o, plan->doc);
     if (!json_has(json_at(namespace, "spec.finalizers"), HOLD))
         return;
+    plan_premise(plan, "namespaces", o, "metadata.deletionTimestamp"); /* its name may have a new namespace by now */
     const char **empty = arena_alloc(&plan->arena, (resources_count(v->resources) + 1) * sizeof(const char *));
     const char **pods = arena_alloc(&plan->arena, 2 * sizeof(const char *));
     size_t n = 0;

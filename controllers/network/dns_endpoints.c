@@ -141,7 +141,7 @@ static void delete_selected(void *plan, struct object *slice)
 {
     const struct slice manager = object_label(slice, SLICE("endpointslice.kubernetes.io/managed-by"));
     if (!slice->deleting && slice_is(manager, "endpointslice-controller.k8s.io"))
-        plan_delete(plan, SLICES, slice->namespace, slice->name, slice->uid);
+        plan_delete(plan, SLICES, slice, "metadata.labels");
 }
 
 static void dns_reconcile(const struct view *v, struct slice key, struct plan *plan)
@@ -158,8 +158,7 @@ static void dns_reconcile(const struct view *v, struct slice key, struct plan *p
     if (is_built_in && is_ours) {
         write_endpoints(v, plan, o, service, old);
     } else if (old != NULL && (is_built_in ? is_stale : is_ours)) {
-        plan_delete(plan, "endpoints", old->namespace, old->name, old->uid);
-        plan_exact(plan, old);
+        plan_delete(plan, "endpoints", old, "metadata.labels");
     }
 }
 

@@ -184,7 +184,7 @@ static void delete_manual(const struct view *v, struct slice key, struct plan *p
         return;
     struct plan_owner *service = arena_alloc(&plan->arena, sizeof *service);
     *service = (struct plan_owner){.path = resource_path(&plan->arena, resource_find("services"), o->namespace, o->name, NULL)};
-    plan_delete(plan, "endpoints", o->namespace, o->name, o->uid);
+    plan_delete(plan, "endpoints", o, "");
     plan_if_gone(plan, service, 1);
 }
 

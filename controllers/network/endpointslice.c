@@ -409,7 +409,7 @@ static void write_part(struct slicing *s, const struct part *part)
     struct json_doc *d = s->plan->doc;
     const struct object *o = part->object;
     if (part->count == 0 && !needs_empty(s, part->family)) {
-        plan_delete(s->plan, SLICES, o->namespace, o->name, o->uid);
+        plan_delete(s->plan, SLICES, o, "metadata.labels");
         return;
     }
     s->of[part->family].kept++;

@@ -187,7 +187,7 @@ static void write(struct mirroring *m, const struct mirrored *s)
     if (o == NULL) {
         create(m, s);
     } else if (s->endpoints == NULL) {
-        plan_delete(m->plan, SLICES, o->namespace, o->name, o->uid);
+        plan_delete(m->plan, SLICES, o, "metadata.labels");
     } else {
         struct json *body = s->tree;
         const struct json *annotations = json_at(body, "metadata.annotations");

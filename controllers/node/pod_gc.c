@@ -81,7 +81,7 @@ static void collect(const struct view *v, struct plan *plan, const struct object
         pod_plan_disruption(v, plan, pod, status, node != NULL ? "DeletionByPodGC" : NULL, "PodGC: node no longer exists");
         plan_if_gone(plan, node, node != NULL);
     }
-    plan_delete(plan, "pods", pod->namespace, pod->name, pod->uid);
+    plan_delete(plan, "pods", pod, "spec.nodeName");
     plan_without_grace(plan);
     plan_waits(plan);
     plan_if_gone(plan, node, node != NULL);
@@ -93,6 +93,8 @@ static void pod_gc_reconcile(const struct view *v, struct slice key, struct plan
     if (o == NULL || (!has_lost_its_node(v, o) && !is_freed(v, o)) || is_collected(o))
         return;
     if (!has_lost_its_node(v, o)) {
+        if (o->node.size > 0)
+            plan_premise(plan, "nodes", view_get(v, "nodes", o->node), "spec.taints");
         collect(v, plan, o, NULL);
         return;
     }

@@ -48,11 +48,12 @@ static int64_t deadline(const struct view *v, const struct object *node, const s
     return MAX(tainted_us(v, node, taint), view_since_us(v, pod, pod->created_us)) + saturate_us(seconds);
 }
 
-static void evict(const struct view *v, struct plan *plan, struct object *o)
+static void evict(const struct view *v, struct plan *plan, struct object *o, const struct object *node)
 {
+    plan_premise(plan, "nodes", node, "spec.taints");
     char *message = arena_printf(&plan->arena, "Marking for deletion Pod %s", o->key);
     pod_plan_disruption(v, plan, o, json_new_object(plan->doc), "DeletionByTaintManager", "Taint manager: deleting due to NoExecute taint");
-    plan_delete(plan, "pods", o->namespace, o->name, o->uid);
+    plan_delete(plan, "pods", o, "spec.tolerations");
     plan_waits(plan);
     plan_event(plan, plan_about(plan, "pods", o), "taint-eviction-controller", "Normal", "TaintManagerEviction", message, v->wall_us);
 }
@@ -78,7 +79,7 @@ static void taint_eviction_reconcile(const struct view *v, struct slice key, str
             when = MIN(when, deadline(v, node, o, &tolerations, i.value));
     tolerations_release(&tolerations);
     if (when <= v->wall_us)
-        evict(v, plan, o);
+        evict(v, plan, o, node);
     else if (when < INT64_MAX)
         plan->again_ms = (uint64_t)(when - v->wall_us) / 1000 + 1;
 }

@@ -56,7 +56,7 @@ static void terminated_reconcile(const struct view *v, struct slice key, struct 
         size_t n = MIN(f.count - kept, (size_t)BURST);
         qsort(f.pods, f.count, sizeof f.pods[0], older);
         for (size_t i = 0; i < n; i++)
-            plan_delete(plan, "pods", f.pods[i]->namespace, f.pods[i]->name, f.pods[i]->uid);
+            plan_delete(plan, "pods", f.pods[i], "");
         plan->cut = f.count - kept > n;
     }
     mem_free(f.pods);

@@ -423,7 +423,7 @@ static void detach(const struct look *l, const struct object *attachment, struct
         if (names[i].size > 0 && view_get(l->v, resources[i], names[i]) == NULL)
             missing[count++].path =
                 resource_path(&l->plan->arena, resource_find(resources[i]), (struct slice){0}, names[i], NULL);
-    plan_delete(l->plan, ATTACHMENTS, (struct slice){0}, attachment->name, attachment->uid);
+    plan_delete(l->plan, ATTACHMENTS, attachment, "");
     plan_if_gone(l->plan, missing, count);
 }
 

@@ -70,8 +70,7 @@ static void reclaim(struct half *h, bool claim_gone)
     } else if (slice_is(policy, "Delete") && provisioner.size == 0 && json_at(h->volume, "spec.csi") == NULL) {
         fail(h, "VolumeFailedDelete", "no deletable volume plugin matched");
     } else if (slice_is(policy, "Delete") && slice_is(provisioner, LOCAL_PATH_PROVISIONER) && !h->object->deleting) {
-        plan_delete(h->plan, VOLUMES, h->object->namespace, h->object->name, h->object->uid);
-        plan_exact(h->plan, h->object); /* its policy may just have become Retain */
+        plan_delete(h->plan, VOLUMES, h->object, "spec status.phase");
         if (claim_gone)
             if_claim_is_gone(h);
     }

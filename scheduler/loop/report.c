@@ -1,6 +1,7 @@
 /* Writes events and pod conditions; see report.h. */
 #include "common/base.h"
 
+#include "common/kube/client/deletion.h"
 #include "common/kube/client/workqueue_metrics.h"
 #include "common/kube/condition.h"
 #include "common/kube/decision.h"
@@ -36,12 +37,10 @@ static void reported(struct kube_call *call, int status, struct slice body, cons
 static void delete_victim(struct report *report)
 {
     char *path = report->deletes;
-    char *options = mem_printf("{\"apiVersion\":\"v1\",\"kind\":\"DeleteOptions\",\"preconditions\":{\"uid\":\"%s\"}}",
-                               report->uid);
+    const struct kube_deletion deletion = {.uid = report->uid, .exception = "a pod keeps its priority and its node"};
     report->deletes = NULL;
     report->call = (struct kube_call){.done = reported};
-    kube_delete(report->reporter->client, &report->call, path, slice_str(options));
-    mem_free(options);
+    kube_deletion_send(report->reporter->client, &report->call, path, &deletion);
     mem_free(path);
 }
 
@@ -187,9 +186,10 @@ void report_preempted(struct reporter *r, const struct placed_pod *placed, const
         kube_path("/api/v1/namespaces/%.*s/pods/%.*s", SLICE_ARGS(victim->namespace), SLICE_ARGS(victim->name));
     report->uid = mem_strdup(victim->uid);
     report_event(r, victim, "Normal", "Preempted", text, NULL);
-    send_patch(r, &report->call, victim,
-               condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
-                               "default-scheduler: preempting to accommodate a higher priority pod"));
+    struct json *patch = condition_patch(r, d, victim, "DisruptionTarget", "True", "PreemptionByScheduler",
+                                         "default-scheduler: preempting to accommodate a higher priority pod");
+    json_set_str(d, json_ensure_object(d, patch, "metadata"), "uid", victim->uid); /* a new pod may have its name */
+    send_patch(r, &report->call, victim, patch);
     mem_free(text);
     object_unref(victim);
     json_doc_free(d);

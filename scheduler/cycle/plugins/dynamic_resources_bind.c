@@ -10,6 +10,7 @@
 
 #include "scheduler/cycle/plugins/dynamic_resources.h"
 
+#include "common/kube/client/deletion.h"
 #include "common/kube/fields.h"
 #include "common/kube/node_selector.h"
 #include "common/kube/path.h"
@@ -223,9 +224,8 @@ static void roll_back(struct step *t)
         update(t, tree, false);
     } else if ((t->claim->allocation == NULL || !release(t, tree)) && t->claim->extended && t->claim->owned &&
                !t->object->deleting) {
-        struct json *options = json_new_object(t->doc);
-        json_set_str(t->doc, json_ensure_object(t->doc, options, "preconditions"), "uid", t->object->uid);
-        api_writes_add_as(t->writes, WRITE_DELETE, path_of(t, false), options);
+        const struct kube_deletion deletion = {.uid = t->object->uid, .version = t->object->resource_version};
+        api_writes_add_as(t->writes, WRITE_DELETE, path_of(t, false), kube_deletion_options(t->doc, &deletion));
     }
 }
 

@@ -10,18 +10,20 @@ struct direct_http {
     struct direct *d;
     struct apiserver *api;
     unsigned refuses, swallows, cuts;
-    unsigned delay_ms; /* at most, before a request arrives */
-    char standby[16];  /* the group of clients that must only read; empty: none */
-    bool standby_lags; /* a stream of theirs that gets data now stays silent for good, as if its server had died */
+    unsigned delay_ms;   /* at most, before a request arrives */
+    unsigned latency_ms; /* added to that */
+    const char *lagging; /* ends of paths, separated by spaces, whose streams are held back; NULL: none */
+    char standby[16];    /* the group of clients that must only read; empty: none */
+    bool standby_lags;   /* a stream of theirs that gets data now stays silent for good, as if its server had died */
 };
 
 struct direct_exchange {
     struct http_exchange x;
     struct http_call *call;
     struct direct_http *http;
-    struct buf path, query;
+    struct buf path, query, held;
     struct net_peer peer;
-    struct timer arrival;
+    struct timer arrival, flush;
     struct deferred begin, end;
     int status; /* how the call ends */
     bool begun, over, canceled, cut, silent;
@@ -56,6 +58,8 @@ static void direct_http_end(struct deferred *turn)
         return; /* the core answers first */
     loop_undefer(&e->http->d->env.loop, &e->begin);
     loop_timer_stop(&e->http->d->env.loop, &e->arrival);
+    loop_timer_stop(&e->http->d->env.loop, &e->flush);
+    buf_release(&e->held);
     buf_release(&e->path);
     buf_release(&e->query);
     mem_free(e);
@@ -95,12 +99,34 @@ static void direct_http_begin(struct http_exchange *x, int status, const struct 
     container_of(x, struct direct_exchange, x)->call->http_status = status;
 }
 
+static bool direct_http_lags(const struct direct_exchange *e)
+{
+    if (e->http->lagging == NULL || e->call->on_data == NULL)
+        return false;
+    for (struct slice rest = slice_str(e->http->lagging); rest.size > 0;)
+        if (slice_has_suffix(buf_slice(&e->path), slice_cut(&rest, ' ')))
+            return true;
+    return false;
+}
+
+static void direct_http_flush(struct timer *t)
+{
+    struct direct_exchange *e = container_of(t, struct direct_exchange, flush);
+    if (direct_http_lags(e)) {
+        loop_timer_start(&e->http->d->env.loop, t, 10);
+    } else if (e->held.size > 0) {
+        direct_http_data(e, buf_slice(&e->held));
+        buf_reset(&e->held);
+    }
+}
+
 static void direct_http_write(struct http_exchange *x, struct bytes *chunk)
 {
     struct direct_exchange *e = container_of(x, struct direct_exchange, x);
     e->silent |= e->http->standby_lags && e->call->on_data != NULL && direct_http_is_standby(e);
     if (!e->silent)
-        direct_http_data(e, bytes_slice(chunk));
+        buf_append_slice(&e->held, bytes_slice(chunk));
+    direct_http_flush(&e->flush);
     if (!e->canceled && direct_http_fault(e->http, e->http->cuts)) {
         e->canceled = e->cut = true;
         loop_defer(&e->http->d->env.loop, &e->end);
@@ -161,9 +187,10 @@ static void direct_http_start(void *impl, struct http_call *call)
     deferred_init(&e->begin, direct_http_hand);
     deferred_init(&e->end, direct_http_end);
     timer_init(&e->arrival, direct_http_arrive);
-    if (e->http->delay_ms > 0)
+    timer_init(&e->flush, direct_http_flush);
+    if (e->http->delay_ms + e->http->latency_ms > 0)
         loop_timer_start(&e->http->d->env.loop, &e->arrival,
-                         random_below(&e->http->d->env.random, e->http->delay_ms + 1));
+                         e->http->latency_ms + random_below(&e->http->d->env.random, e->http->delay_ms + 1));
     else
         direct_http_arrive(&e->arrival);
 }

@@ -60,7 +60,10 @@ static void events_leave_room_for_writes(void **state)
     (void)state;
     for (int i = 0; i < 2 * PLAN_ACTIONS_MAX; i++)
         plan_event(p, json_new_object(p->doc), "test", "Normal", "MissingJob", "gone", 0);
-    plan_delete(p, "pods", SLICE("ns"), SLICE("a"), "uid");
+    struct object *pod;
+    assert_ok(object_new(SLICE("{\"metadata\":{\"namespace\":\"ns\",\"name\":\"a\",\"uid\":\"uid\"}}"), &pod, NULL));
+    plan_delete(p, "pods", pod, "");
+    object_unref(pod);
     assert_int_equal(fake_plan_count(p, PLAN_DELETE), 1);
     assert_false(p->cut);
     plan_free(p);

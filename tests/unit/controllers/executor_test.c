@@ -31,6 +31,16 @@ struct fixture {
     unsigned ended, failed, open;
 };
 
+static void delete_pod(struct plan *p, const char *name)
+{
+    char *text = mem_printf("{\"metadata\":{\"namespace\":\"ns\",\"name\":\"%s\",\"uid\":\"u\"}}", name);
+    struct object *o;
+    assert_ok(object_new(slice_str(text), &o, NULL));
+    plan_delete(p, "pods", o, "");
+    object_unref(o);
+    mem_free(text);
+}
+
 static void respond(struct http_exchange *x)
 {
     bool gone = slice_has_suffix(x->request.path, SLICE("/gone")),
@@ -41,7 +51,11 @@ static void respond(struct http_exchange *x)
                                                                      : SLICE("{\"status\":{\"allowed\":false}}"),
                      NULL);
     else if (gone && slice_is(x->request.method, "GET"))
-        http_respond(x, 404, NULL, 0, SLICE("{\"kind\":\"Status\",\"reason\":\"NotFound\",\"code\":404}"), NULL);
+        http_respond(
+            x, 404, NULL, 0,
+            SLICE("{\"kind\":\"Status\",\"reason\":\"NotFound\",\"details\":{\"name\":\"gone\"},\"code\":404}"), NULL);
+    else if (slice_has_suffix(x->request.path, SLICE("/unserved")))
+        http_respond(x, 404, NULL, 0, SLICE("{\"kind\":\"Status\",\"reason\":\"NotFound\",\"details\":{}}"), NULL);
     else if (slice_has_suffix(x->request.path, SLICE("/refused")))
         http_respond(x, 422, NULL, 0,
                      SLICE("{\"kind\":\"Status\",\"reason\":\"Invalid\",\"message\":\"no\",\"code\":422}"), NULL);
@@ -217,7 +231,7 @@ static void small_plans_are_not_interleaved(void **state)
     for (size_t i = 0; i < ARRAY_LEN(x); i++) {
         x[i] = new_execution(f, "ns/set");
         for (int n = 0; n < 3; n++)
-            plan_delete(x[i].plan, "pods", SLICE("ns"), slice_str(i == 0 ? "first" : "other"), "u");
+            delete_pod(x[i].plan, i == 0 ? "first" : "other");
         executor_run(f->executor, &x[i]);
     }
     assert_true(executor_is_crowded(f->executor, SLICE("ns/service")));
@@ -237,9 +251,9 @@ static void what_waits_comes_last(void **state)
 {
     struct fixture *f = *state;
     struct execution x = new_execution(f, "x");
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("a"), "u");
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("b"), "u");
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("last"), "u");
+    delete_pod(x.plan, "a");
+    delete_pod(x.plan, "b");
+    delete_pod(x.plan, "last");
     plan_waits(x.plan);
     f->gather = 2;
     executor_run(f->executor, &x);
@@ -255,9 +269,9 @@ static void nothing_goes_whose_owner_lives(void **state)
     const struct plan_owner lives[] = {{"/api/gone", "u"}, {"/api/lives", "u"}},
                             another[] = {{"/api/gone", "u"}, {"/api/lives", "older"}};
     struct execution x = new_execution(f, "x"), y = new_execution(f, "y");
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("stays"), "u");
+    delete_pod(x.plan, "stays");
     plan_if_gone(x.plan, lives, 2);
-    plan_delete(y.plan, "pods", SLICE("ns"), SLICE("goes"), "u");
+    delete_pod(y.plan, "goes");
     plan_if_gone(y.plan, another, 2);
     executor_run(f->executor, &x);
     executor_run(f->executor, &y);
@@ -269,6 +283,20 @@ static void nothing_goes_whose_owner_lives(void **state)
     plan_free(y.plan);
 }
 
+static void a_path_that_is_not_served_proves_nothing(void **state)
+{
+    struct fixture *f = *state;
+    const struct plan_owner owner = {"/api/unserved", "u"};
+    struct execution x = new_execution(f, "x");
+    delete_pod(x.plan, "stays");
+    plan_if_gone(x.plan, &owner, 1);
+    executor_run(f->executor, &x);
+    uv_env_run(f->uv, NULL, NULL);
+    assert_int_equal(f->failed, 1);
+    assert_int_equal(count(f, "DELETE stays"), 0);
+    plan_free(x.plan);
+}
+
 /* A uid that is gone never comes back; a name may. */
 static void owners_that_are_gone_are_looked_for_once(void **state)
 {
@@ -276,7 +304,7 @@ static void owners_that_are_gone_are_looked_for_once(void **state)
     const struct plan_owner by_uid = {"/api/gone", "u"}, by_name = {"/api/gone", NULL};
     for (int i = 0; i < 3; i++) {
         struct execution x = new_execution(f, "x");
-        plan_delete(x.plan, "pods", SLICE("ns"), SLICE("goes"), "u");
+        delete_pod(x.plan, "goes");
         plan_if_gone(x.plan, i < 2 ? &by_uid : &by_name, 1);
         executor_run(f->executor, &x);
         uv_env_run(f->uv, NULL, NULL);
@@ -327,7 +355,7 @@ static void without_a_certificate_nothing_is_sent(void **state)
         .ca_certificate_file = "/nowhere", .ca_key_file = "/nowhere", .request = SLICE("none")};
     plan_patch(x.plan, "pods", SLICE("ns"), SLICE("signed"), json_new_object(x.plan->doc));
     plan_signed(x.plan, &signing);
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("next"), "u");
+    delete_pod(x.plan, "next");
     plan_waits(x.plan);
     executor_run(f->executor, &x);
     if (!executor_is_idle(f->executor))
@@ -343,7 +371,7 @@ static void a_failure_ends_the_plan(void **state)
     struct fixture *f = *state;
     struct execution x = new_execution(f, "x");
     plan_patch(x.plan, "pods", SLICE("ns"), SLICE("refused"), json_new_object(x.plan->doc));
-    plan_delete(x.plan, "pods", SLICE("ns"), SLICE("never"), "u");
+    delete_pod(x.plan, "never");
     plan_waits(x.plan);
     executor_run(f->executor, &x);
     uv_env_run(f->uv, NULL, NULL);
@@ -431,17 +459,12 @@ static void stuck_calls_hold_up_only_their_own(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        CASE(many_requests_are_beside_each_other),
-        CASE(small_plans_are_not_interleaved),
-        CASE(a_crowded_namespace_gets_fewer_events),
-        CASE(what_waits_comes_last),
-        CASE(nothing_goes_whose_owner_lives),
-        CASE(owners_that_are_gone_are_looked_for_once),
-        CASE(what_is_reviewed_needs_a_yes),
-        CASE(without_a_certificate_nothing_is_sent),
-        CASE(a_failure_ends_the_plan),
-        CASE(a_failure_ends_a_plan_that_has_a_turn),
-        CASE(a_stop_ends_all),
+        CASE(many_requests_are_beside_each_other),      CASE(small_plans_are_not_interleaved),
+        CASE(a_crowded_namespace_gets_fewer_events),    CASE(what_waits_comes_last),
+        CASE(nothing_goes_whose_owner_lives),           CASE(a_path_that_is_not_served_proves_nothing),
+        CASE(owners_that_are_gone_are_looked_for_once), CASE(what_is_reviewed_needs_a_yes),
+        CASE(without_a_certificate_nothing_is_sent),    CASE(a_failure_ends_the_plan),
+        CASE(a_failure_ends_a_plan_that_has_a_turn),    CASE(a_stop_ends_all),
         CASE(stuck_calls_hold_up_only_their_own),
     };
     return RUN_TESTS(tests);

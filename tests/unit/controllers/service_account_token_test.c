@@ -92,7 +92,7 @@ static void a_secret_goes_with_its_account(void **state)
         struct plan *p = fake_view_reconcile(v, &controller_service_account_token, "ns/s");
         assert_int_equal(p->count, 1);
         assert_int_equal(p->actions[0].kind, PLAN_DELETE);
-        assert_string_equal(p->actions[0].uid, "secret");
+        assert_slice_equal(json_string_at(p->actions[0].body, "preconditions.uid"), "secret");
         assert_int_equal(p->actions[0].owner_count, 1);
         assert_string_equal(p->actions[0].owners[0].path, "/api/v1/namespaces/ns/serviceaccounts/x");
         if (cases[i].uid == NULL)
