@@ -24,6 +24,7 @@
 #include "apiserver/write/write.h"
 #include "common/duration.h"
 #include "common/encoding/gzip.h"
+#include "common/kube/host_names.h"
 #include "common/mem.h"
 
 #include <stdio.h>
@@ -271,13 +272,37 @@ static bool timeout_is_invalid(const struct api_request *r)
     return invalid && r->route.verb != ROUTE_WATCH && !flow_lasts(&r->route);
 }
 
+/* Paths that show no object's content. */
+static bool describes_server(struct slice path)
+{
+    static const char *const roots[] = {"", "api", "apis", "openapi", "version", "healthz", "livez", "readyz", "metrics",
+                                        "debug", "ui", ".well-known", "openid"};
+    (void)slice_cut(&path, '/'); /* the leading one */
+    const struct slice root = slice_cut(&path, '/');
+    for (size_t i = 0; i < ARRAY_LEN(roots); i++)
+        if (slice_is(root, roots[i]))
+            return true;
+    return false;
+}
+
+/* Nodes and ingress controllers must be able to start while the store has no quorum. */
+static bool is_host(const struct user *u)
+{
+    return slice_has_prefix(u->name, SLICE("system:node:")) || slice_has_prefix(u->name, SLICE(HOST_INGRESS ":")) ||
+           slice_is(u->name, "keelson-ingress");
+}
+
 /* As in Kubernetes, these are served from memory while the store is unreachable, so old rights may allow them. */
 static bool accepts_old_state(const struct api_request *r)
 {
     const struct route *o = &r->route;
     struct buf version = {0};
-    if (!o->is_resource || o->kind == &kind_componentstatus)
+    if (!o->is_resource)
+        return describes_server(r->x->request.path);
+    if (o->kind == &kind_componentstatus)
         return true;
+    if (o->kind == &kind_secret && !is_host(&r->user))
+        return false;
     const bool any = (o->verb == ROUTE_GET || o->verb == ROUTE_LIST) && o->kind != NULL && o->subresource.size == 0 &&
                      o->about == ABOUT_NOTHING && r->x->request.query.size > 0 &&
                      request_query(r, "resourceVersion", &version) && strcmp(version.data, "0") == 0;

@@ -4,6 +4,7 @@
  * - A request has at most one event, also if it is restarted. `r->audit` is NULL if the policy does not log it.
  * - The policy is consulted once, for the authenticated user, so impersonation cannot lower the level.
  * - Each stage is logged at most once, and all have the same auditID. audit_over logs the last, and frees the event.
+ * - A Secret's value is logged only by a rule that asks for the bodies of the resource `secrets`.
  * - Auditing never fails or delays a request: an event that the log cannot take is dropped and counted. */
 #include "common/base.h"
 
@@ -14,6 +15,7 @@
 #include "apiserver/request/request.h"
 #include "common/closing.h"
 #include "common/env/clock.h"
+#include "common/kube/archive_api.h"
 #include "common/mem.h"
 #include "common/siblings.h"
 #include "common/text_file.h"
@@ -39,6 +41,7 @@ struct audit_event {
     struct json *event;
     char id[UUID_TEXT_SIZE];
     bool started, refused; /* refused: authentication failed */
+    bool is_of_secrets;    /* the request names that resource */
 };
 
 int audit_directory(const struct audit_flags *f, char ret[AUDIT_DIRECTORY_MAX], bool *ret_wanted, struct err *reterr)
@@ -259,11 +262,22 @@ static void without_managers(struct json *object)
         without_managers(i.value);
 }
 
+/* A Secret may be sent to a wrong path, for which the policy has another level. */
+static bool has_secret(const struct json *object)
+{
+    for (struct json_iterator i = json_iterate(json_get(object, "items")); json_next(&i);)
+        if (has_secret(i.value))
+            return true;
+    return slice_is(json_string_at(object, "kind"), "Secret") && slice_is(json_string_at(object, "apiVersion"), "v1");
+}
+
 /* Adds an object as JSON. An unreadable or oversized object is omitted. */
 static void set_object(struct audit_event *e, const char *name, struct slice json)
 {
     struct json *tree = NULL;
     if (json.size == 0 || json.size > AUDIT_OBJECT_BYTES_MAX || json_parse(e->doc, json, &tree, NULL) != 0)
+        return;
+    if (!e->is_of_secrets && has_secret(tree))
         return;
     if (e->choice.omits_managed)
         without_managers(tree);
@@ -298,6 +312,7 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
     struct buf uri = {0};
     r->audit = e;
     e->choice = *choice;
+    e->is_of_secrets = r->route.group.size == 0 && slice_is(r->route.resource, "secrets");
     e->doc = json_doc_new();
     e->event = json_new_object(e->doc);
     random_uuid(&r->api->env->random, e->id);
@@ -323,11 +338,9 @@ static void event_make(struct api_request *r, const struct audit_choice *choice)
     buf_release(&uri);
 }
 
-void audit_received(struct api_request *r)
+/* The archive's changes include Secrets, so a policy that logs lists of Secrets logs that path too. */
+static struct audit_choice choose(const struct api_request *r, const struct user *user)
 {
-    if (r->api->audit == NULL || r->audit != NULL) /* a restarted request is already logged */
-        return;
-    bool refused = r->failure.code != 0;
     struct attributes a = {.is_resource = r->route.is_resource,
                            .verb = slice_str(route_verb_name(&r->route)),
                            .group = r->route.group,
@@ -336,7 +349,27 @@ void audit_received(struct api_request *r)
                            .namespace = r->route.namespace,
                            .name = r->route.name,
                            .path = r->x->request.path};
-    struct audit_choice choice = audit_policy_choose(r->api->audit->policy, refused ? NULL : &r->user, &a);
+    const struct audit_choice choice = audit_policy_choose(r->api->audit->policy, user, &a);
+    if (choice.level != AUDIT_NONE || !slice_is(a.path, ARCHIVE_CHANGES_PATH))
+        return choice;
+
+    a = (struct attributes){.is_resource = true, .verb = SLICE("list"), .resource = SLICE("secrets")};
+    return audit_policy_choose(r->api->audit->policy, user, &a);
+}
+
+/* As in Kubernetes, only API objects are logged. Other paths, a pod's log and a proxy can carry any content. */
+static bool logs_bodies(const struct api_request *r, enum audit_level least)
+{
+    return r->audit->choice.level >= least && r->route.is_resource && !slice_is(r->route.subresource, "proxy") &&
+           !slice_is(r->route.subresource, "log");
+}
+
+void audit_received(struct api_request *r)
+{
+    if (r->api->audit == NULL || r->audit != NULL) /* a restarted request is already logged */
+        return;
+    bool refused = r->failure.code != 0;
+    const struct audit_choice choice = choose(r, refused ? NULL : &r->user);
     if (choice.level == AUDIT_NONE)
         return;
     if (refused)
@@ -346,7 +379,7 @@ void audit_received(struct api_request *r)
     if (refused)
         return;
     log_stage(r, AUDIT_RECEIVED);
-    if (choice.level >= AUDIT_REQUEST)
+    if (logs_bodies(r, AUDIT_REQUEST))
         set_request(r);
 }
 
@@ -360,6 +393,14 @@ void audit_acts_as(struct api_request *r)
                      r->impersonation);
 }
 
+/* Decoders, validation and admission quote the values that they refuse. The authorizer does not see them. */
+static bool may_quote_secret(const struct audit_event *e, int status)
+{
+    const struct json *decision = json_get(json_get(e->event, "annotations"), "authorization.k8s.io/decision");
+    return e->is_of_secrets && e->choice.level < AUDIT_REQUEST && slice_is(json_string(decision), "allow") &&
+           status != 404 && status != 409;
+}
+
 /* Records the Status of a failure, and only the code of other responses. */
 static void set_status(struct audit_event *e, int status, struct slice body)
 {
@@ -371,6 +412,10 @@ static void set_status(struct audit_event *e, int status, struct slice body)
             if (json_get(response, logged[i]) != NULL)
                 json_set(e->doc, out, logged[i], json_copy(e->doc, json_get(response, logged[i])));
         }
+    }
+    if (may_quote_secret(e, status)) {
+        (void)json_remove(out, "message");
+        (void)json_remove(out, "details");
     }
     json_set_int(e->doc, out, "code", status);
     json_set(e->doc, e->event, "responseStatus", out);
@@ -432,7 +477,7 @@ void audit_answered(struct api_request *r, int status, struct slice body)
         return;
     set_status(e, status, body);
     set_name(r, body);
-    if (e->choice.level == AUDIT_RESPONSE)
+    if (logs_bodies(r, AUDIT_RESPONSE))
         set_object(e, "responseObject", body);
 }
 

@@ -389,8 +389,12 @@ static void on_timeout(struct timer *t)
     request_end_stream(s->request, true);
 }
 
-static void begin(struct api_request *r)
+static void begin(struct api_request *r, int status)
 {
+    if (status != 0) {
+        request_fail_wait(r, status);
+        return;
+    }
     struct metadata_stream *s = r->metadata;
     const struct watch_cache *definitions = r->api->caches[kinds_index(&kind_customresourcedefinition)];
     struct loop *loop = &r->api->env->loop;
@@ -456,5 +460,5 @@ void metadata_begin(struct api_request *r)
     if (parameters(r, s) != 0)
         request_fail(r);
     else if (!request_refuse_if_lost(r))
-        begin(r); /* core.c has confirmed the CRDs */
+        request_wait_fresh(r, api_cache_of(r->api, &kind_customresourcedefinition), begin);
 }

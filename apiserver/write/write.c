@@ -761,6 +761,8 @@ void write_decide_again(struct api_request *r)
 static void decide_on(struct api_request *r, struct slice old, int64_t revision, bool as_read)
 {
     struct write *w = r->write;
+    if (w->collection && collection_skips(r, old, revision, as_read))
+        return;
     w->exists = old.data != NULL;
     w->old_bytes = old.size;
     w->unread_is_stored = !as_read;

@@ -46,6 +46,39 @@ void collection_next(struct api_request *r)
     buf_release(&out);
 }
 
+static bool is_same_object(const struct cached *a, const struct cached *b)
+{
+    struct json_doc *d = json_doc_new();
+    const bool same = slice_equal(json_string_at(cached_parse(a, d), "metadata.uid"), json_string_at(cached_parse(b, d), "metadata.uid"));
+    json_doc_free(d);
+    return same;
+}
+
+bool collection_skips(struct api_request *r, struct slice current, int64_t revision, bool as_read)
+{
+    struct write *w = r->write;
+    struct cached **listed = &w->targets[w->target_next - 1], *o = NULL;
+    if (current.data == NULL || revision <= (*listed)->revision)
+        return false;
+
+    const int code = (as_read ? cached_new_converted : cached_new)(r->route.kind, cached_key(*listed), current, revision, true, &o, NULL);
+    const bool has_left = code == 0 && !(is_same_object(*listed, o) && selection_matches(&w->selection, r->route.kind, o));
+    cached_unref(o);
+    if (!has_left)
+        return false;
+
+    if (w->from_cache) { /* the store decides, which also keeps many skips from recursing */
+        write_load_from_store(r);
+        return true;
+    }
+    cached_unref(*listed);
+    memmove(listed, listed + 1, (w->target_count - w->target_next) * sizeof(struct cached *));
+    w->target_count--;
+    w->target_next--;
+    collection_next(r);
+    return true;
+}
+
 /* With a limit a deletecollection ends after one page of its list, and its answer says how to go on. Of a page that is
  * asked for by its token, what is there now counts: what has gone since need not be deleted. */
 static void collection_page(struct write *w, struct watch_cache *c)
@@ -68,6 +101,10 @@ static void collection_listed(struct api_request *r, int status)
     struct watch_cache *c = request_cache(r);
     if (status != 0) {
         request_fail_wait(r, status);
+        return;
+    }
+    if (slice_is(r->user.name, SELF_USER) && !r->entry->ending) { /* the cleaner's cache showed an earlier CRD of this name */
+        request_fail_with(r, ERR_CONFLICT, "the CRD of %s is not terminating", r->route.kind->plural);
         return;
     }
     w->list_revision = watch_cache_revision(c);

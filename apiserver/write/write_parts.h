@@ -292,6 +292,9 @@ void classes_find(struct api_request *r, struct verb_facts *v);
 /* write_collection.c: the first lists the objects of a deletecollection. The second deletes the next one, or responds. */
 void collection_begin(struct api_request *r);
 void collection_next(struct api_request *r);
+/* True if the target was replaced after the list, or no longer matches the selectors. This
+ * function has then continued the request. */
+bool collection_skips(struct api_request *r, struct slice current, int64_t revision, bool as_read);
 
 /* write_unstored.c. Begins the write of an object of kind `k` that is not stored, and parses the body. Sets the failure. */
 int unstored_parse(struct api_request *r, const struct kind *k);

@@ -88,6 +88,7 @@ static const struct expectation first_state[] = {
 static const struct expectation second_state[] = {
     POST(V1 "namespaces", "{'metadata':{'name':'new'," BASELINE "}}"),
     POST(IN("new") "serviceaccounts", OBJECT("default")),
+    POST(RBAC "namespaces/a/rolebindings", BINDING("reader", "ClusterRole", "cluster-admin")),
     PATCH(V1 "namespaces/labelled", "{'metadata':{" BASELINE "}}"),
     {"DELETE " V1 "namespaces/ending", "", 200, ""},
     {"DELETE " MAPS "/gone", "", 200, ""},
@@ -142,6 +143,8 @@ static const struct probe {
     {NULL, "POST " IN("a") "pods/evicted/eviction", OBJECT("evicted"), {201, 429}},
     {NULL, "POST " IN("a") "serviceaccounts/robot/token", "{}", {404, 201}},
     {"token", "POST /apis/authentication.k8s.io/v1/selfsubjectreviews", "{}", {401, 201}},
+    {"token", "GET /keelson.io/v1/archive/changes?objects=true", "", {401, 404}}, /* this server has no archive */
+    {"reader", "GET " IN("a") "secrets/mounted?resourceVersion=0", "", {403, 200}},
     {"system:node:n", "GET " IN("a") "secrets/mounted", "", {403, 200}},
     {"role", "POST " MAPS, OBJECT("role"), {403, 201}},
     {"sum", "POST " MAPS, OBJECT("sum"), {403, 201}},
