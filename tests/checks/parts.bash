@@ -136,7 +136,9 @@ part_network() { tested waits 15 "the same DNS responses as CoreDNS" tests/diffe
 part_operations() {
     e2e 45 released_history RELEASE=15142c97
     e2e 45 released_history RELEASE=b5602b47
+    e2e 45 released_history RELEASE=7aa37fe2
     e2e 45 upgrade_all RELEASE=15142c97
+    e2e 45 upgrade_all RELEASE=7aa37fe2
 }
 
 part_operators() {
