@@ -284,6 +284,31 @@ int txn_decode(struct unpack *u, struct arena *arena, struct kv_txn *ret, struct
 
 /* --- answers --- */
 
+/* As msgpack encodes them. */
+static size_t int_bytes(int64_t v)
+{
+    if (v >= -32 && v <= INT8_MAX)
+        return 1;
+    if (v >= INT8_MIN && v <= UINT8_MAX)
+        return 2;
+    if (v >= INT16_MIN && v <= UINT16_MAX)
+        return 3;
+    return v >= INT32_MIN && v <= UINT32_MAX ? 5 : 9;
+}
+
+static size_t string_bytes(size_t size)
+{
+    if (size <= UINT8_MAX)
+        return 2 + size;
+    return (size <= UINT16_MAX ? 3 : 5) + size;
+}
+
+size_t kv_encoded_bytes(const struct kv *kv)
+{
+    return string_bytes(kv->key.size) + string_bytes(kv->value.size) + int_bytes(kv->create_revision) +
+           int_bytes(kv->mod_revision) + int_bytes(kv->version) + int_bytes(kv->lease);
+}
+
 void kv_encode(struct buf *out, const struct kv *kv)
 {
     pack_bytes(out, kv->key);

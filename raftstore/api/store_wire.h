@@ -117,6 +117,7 @@ void txn_encode(struct buf *out, const struct kv_txn *txn);
 /* ERR_INVALID: malformed; ERR_TOO_LARGE: more operations than any check allows. */
 int txn_decode(struct unpack *u, struct arena *arena, struct kv_txn *ret, struct err *reterr);
 
+size_t kv_encoded_bytes(const struct kv *kv); /* of kv_encode; uses only the sizes of the key and the value */
 void kv_encode(struct buf *out, const struct kv *kv);
 void kv_decode(struct unpack *u, struct kv *ret);
 void event_encode(struct buf *out, const struct kv_event *event, bool with_prev);

@@ -3,6 +3,7 @@
 #include "raftstore/api/store_limits.h"
 #include "raftstore/etcd/messages.h"
 #include "raftstore/etcd/methods.h"
+#include "raftstore/state/mvcc.h"
 
 static struct etcd_call *of_caller(struct caller *c) { return container_of(c, struct etcd_call, caller); }
 
@@ -118,11 +119,14 @@ void etcd_kv_txn(struct etcd_call *c, struct slice message)
     struct kv_txn txn;
     struct err why;
     const int status = etcd_read_txn(message, &f->arena, &txn, &why);
+    const bool is_read = status == 0 && mvcc_is_read_only(&txn);
     buf_reset(&f->body);
     if (status == 0)
         txn_encode(&f->body, &txn);
     arena_clear(&f->arena);
-    if (status == 0)
+    if (is_read)
+        serve_read_txn(&c->caller, 0, buf_slice(&f->body));
+    else if (status == 0)
         etcd_write(c, COMMAND_TXN);
     else if (status == ERR_CORRUPT)
         etcd_malformed(c);

@@ -173,6 +173,15 @@ int caller_reads(struct caller *c, const struct kv_span *span, struct err *reter
     return status != 0 ? status : auth_allow(auth_of(c), user, AUTH_READ, span, reterr);
 }
 
+int caller_reads_txn(struct caller *c, const struct kv_txn *txn, struct err *reterr)
+{
+    struct slice user;
+    if (!auth_of(c)->enabled)
+        return 0;
+    int status = name_of(c, &user, reterr);
+    return status != 0 ? status : auth_allow_txn(auth_of(c), apply_leases(c->server->options.apply), user, txn, reterr);
+}
+
 int caller_reads_lease(struct caller *c, int64_t lease, struct err *reterr)
 {
     struct slice user;

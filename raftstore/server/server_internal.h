@@ -29,6 +29,7 @@ struct read {
     void *data;
     bool waiting;               /* waiting: the round is the driver's */
     struct kv_range range;      /* borrowed from arena */
+    const struct kv_txn *txn;   /* a read-only transaction in place of the range, in arena; NULL: none */
     struct arena arena;
     struct mvcc_hold hold;      /* while answering in parts */
     bool holding, measuring;
@@ -175,6 +176,7 @@ void server_finish_close(struct server *s); /* calls closed once nothing is left
 
 /* server_auth.c: 0 where users are not judged. */
 int caller_reads(struct caller *c, const struct kv_span *span, struct err *reterr);
+int caller_reads_txn(struct caller *c, const struct kv_txn *txn, struct err *reterr);
 int caller_reads_lease(struct caller *c, int64_t lease, struct err *reterr); /* all keys that hang on it; 0: that it is a user */
 int caller_is_root(struct caller *c, struct err *reterr);
 /* Puts the caller's name to what he writes; `body` is its memory. */

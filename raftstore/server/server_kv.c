@@ -182,8 +182,31 @@ static int is_long(struct mvcc *m, struct kv_range range, struct arena *arena, b
     return 0;
 }
 
+static void answer_txn(struct read *r)
+{
+    const struct kv_header h = server_header(r->server);
+    struct buf out = {0};
+    struct mvcc_result result = {.out = &out, .bytes_max = STORE_ANSWER_BYTES_MAX};
+    struct err err;
+    result_begin(&out, h.revision, RESULT_TXN);
+
+    int status = caller_reads_txn(r->caller, r->txn, &err);
+    if (status == 0)
+        status = mvcc_read(server_store(r->server), r->txn, &result, &err);
+    if (status == 0 && out.size + result.omitted_bytes > STORE_ANSWER_BYTES_MAX)
+        status = err_set(&err, ERR_TOO_LARGE, "the transaction's response is too large to send: the limit is %u bytes; read the keys with separate gets",
+                         STORE_ANSWER_BYTES_MAX);
+
+    if (status == 0)
+        r->caller->front->written(r->caller, r->id, &h, buf_slice(&out));
+    else
+        caller_error(r->caller, r->id, status, err.message);
+    buf_release(&out);
+    read_free(r);
+}
+
 /* A long answer holds its revision. */
-static void read_answer(struct read *r)
+static void answer_range(struct read *r)
 {
     struct server *s = r->server;
     struct mvcc *m = server_store(s);
@@ -216,12 +239,22 @@ static void read_answer(struct read *r)
     arena_clear(&s->arena);
 }
 
+static void read_answer(struct read *r)
+{
+    if (r->txn != NULL)
+        answer_txn(r);
+    else
+        answer_range(r);
+}
+
 /* Many may be proved at once. Late in a turn those of ranges, which can be long, wait for the next ones. So do those of gRPC
  * whose connection has no room: each call is a caller of its own there, and thousands share one. */
 static void read_answer_soon(struct read *r)
 {
     const struct caller_front *front = r->caller->front;
-    if ((r->range.span.end.size != 0 && env_turn_is_late(r->server->env)) || (front->format == CALLER_GRPC && front->full(r->caller)))
+    const bool may_be_long = r->txn != NULL || r->range.span.end.size != 0;
+    const bool needs_space = r->txn != NULL || front->format == CALLER_GRPC;
+    if ((may_be_long && env_turn_is_late(r->server->env)) || (needs_space && front->full(r->caller)))
         read_page_on(r);
     else
         read_answer(r);
@@ -380,6 +413,27 @@ void serve_range(struct caller *c, uint64_t id, const struct kv_range *range)
 #endif
     if (may_answer_now(r))
         read_answer_soon(r);
+    else
+        read_start(r);
+}
+
+void serve_read_txn(struct caller *c, uint64_t id, struct slice body)
+{
+    if (!caller_served(c, id) || !caller_admits(c, id, ROLES_ANY))
+        return;
+
+    struct read *r = read_new(c, id, NULL);
+    struct kv_txn *txn = arena_alloc(&r->arena, sizeof *txn);
+    struct unpack u = unpack_of(arena_slice(&r->arena, body));
+    struct err err;
+    const int status = txn_decode(&u, &r->arena, txn, &err);
+    r->txn = txn;
+
+    const struct roles *roles = c->server->options.roles;
+    if (status != 0)
+        read_fail(r, status, err.message);
+    else if (roles != NULL && c->peer != NULL && !roles_allow_txn(roles, c->peer, txn))
+        read_refuse(r, STORE_PERMISSION_DENIED, "this certificate may not read all of these keys");
     else
         read_start(r);
 }

@@ -245,11 +245,25 @@ static void take_write(struct caller *c, uint64_t id, const struct store_command
     write_send(s, w);
 }
 
+static bool is_read(const struct store_command *command)
+{
+    struct arena arena = {0};
+    struct unpack u = unpack_of(command->body);
+    struct kv_txn txn;
+    const bool reads = command->kind == COMMAND_TXN && txn_decode(&u, &arena, &txn, NULL) == 0 && unpack_done(&u) && mvcc_is_read_only(&txn);
+    arena_clear(&arena);
+    return reads;
+}
+
 void serve_write(struct caller *c, uint64_t id, const struct store_command *command)
 {
     struct store_command signed_command = *command;
     struct buf body = {0};
     struct err err;
+    if (is_read(command)) { /* its sequence stays unused, like that of a refused write */
+        serve_read_txn(c, id, command->body);
+        return;
+    }
     if (!caller_served(c, id) || !caller_admits(c, id, ROLES_ANY))
         return;
     if (!may_write(c, command)) {

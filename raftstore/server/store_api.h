@@ -122,6 +122,8 @@ void caller_require_leader(struct caller *c);
 /* --- requests --- */
 
 void serve_range(struct caller *c, uint64_t id, const struct kv_range *range);
+/* An encoded transaction that is well-formed and read-only. It needs no session and no log entry. `written` responds. */
+void serve_read_txn(struct caller *c, uint64_t id, struct slice body);
 /* Under its exactly-once identity; asked again under the same one, it takes the place of the first. */
 void serve_write(struct caller *c, uint64_t id, const struct store_command *command);
 void serve_status(struct caller *c, uint64_t id);

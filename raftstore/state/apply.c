@@ -190,10 +190,24 @@ struct outcome {
     size_t event_count;
 };
 
+/* The head has the revision, which is known only after the transaction. */
+static void prepend_txn_head(struct buf *result, int64_t revision)
+{
+    char head[32];
+    const size_t body_size = result->size;
+    result_begin(result, revision, RESULT_TXN);
+    const size_t head_size = result->size - body_size;
+    ASSERT(head_size <= sizeof head);
+
+    memcpy(head, result->data + body_size, head_size);
+    memmove(result->data + head_size, result->data, body_size);
+    memcpy(result->data, head, head_size);
+}
+
 static int execute_txn(struct apply *a, const struct store_command *c, struct slice user, struct outcome *ret, struct err *reterr)
 {
     struct kv_txn txn;
-    struct kv_txn_result result;
+    struct mvcc_result result = {.out = &a->result, .bytes_max = STORE_ANSWER_BYTES_MAX};
     int status = decode_txn(c, &a->arena, &txn, reterr);
     if (status == 0)
         status = auth_allow_txn(&a->auth, &a->leases, user, &txn, reterr);
@@ -202,12 +216,12 @@ static int execute_txn(struct apply *a, const struct store_command *c, struct sl
     if (status != 0)
         return status;
     ret->changed = ret->event_count > 0;
-    result_begin(&a->result, mvcc_revision(a->mvcc), RESULT_TXN);
-    txn_result_encode(&a->result, &result);
-    if (a->result.size <= STORE_ANSWER_BYTES_MAX)
+    prepend_txn_head(&a->result, mvcc_revision(a->mvcc));
+    const size_t size = a->result.size + result.omitted_bytes; /* exact, because the error's text is replicated state */
+    if (size <= STORE_ANSWER_BYTES_MAX)
         return 0;
     return err_set(reterr, ERR_TOO_LARGE, "the transaction %s, but its answer of %zu bytes is too large to send",
-                   ret->changed ? "was carried out" : "changed nothing", a->result.size);
+                   ret->changed ? "was carried out" : "changed nothing", size);
 }
 
 static int execute_compact(struct apply *a, const struct store_command *c, struct outcome *ret, struct err *reterr)

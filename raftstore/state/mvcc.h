@@ -31,9 +31,21 @@ int mvcc_check(const struct kv_txn *txn, struct err *reterr);
 /* Who knows which leases there are. A put under any other is refused, in the branches that are taken only. NULL: all are. */
 void mvcc_set_leases(struct mvcc *m, bool (*lease_known)(void *arg, int64_t lease), void *arg);
 
+/* A transaction's result, in the encoding of txn_result_encode. It is limited while it is built, because a small request can ask
+ * for the whole store a thousand times. */
+struct mvcc_result {
+    struct buf *out;      /* appended to; unusable if anything was omitted */
+    size_t bytes_max;     /* key-values that would take `out` beyond it are only counted */
+    size_t omitted_bytes;
+};
+
+bool mvcc_is_read_only(const struct kv_txn *txn); /* no branch, nested or not, has a put or a deletion */
+/* Executes a read-only transaction. It stops after the first operation that exceeds the result's limit. */
+int mvcc_read(struct mvcc *m, const struct kv_txn *txn, struct mvcc_result *result, struct err *reterr);
+
 /* Applies one transaction; *ret_events are its changes, borrowed until the next one. On an error nothing has changed.
  * The key of an event, as that of a range, is its version's own: it stays for as long as that version is the current one. */
-int mvcc_apply(struct mvcc *m, const struct kv_txn *txn, struct arena *arena, struct kv_txn_result *ret,
+int mvcc_apply(struct mvcc *m, const struct kv_txn *txn, struct arena *arena, struct mvcc_result *result,
                const struct kv_event **ret_events, size_t *ret_event_count, struct err *reterr);
 
 /* Deletes those of the keys that are there, in one revision, however many they are: a lease's end. Events as mvcc_apply's. */

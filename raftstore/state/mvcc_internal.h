@@ -90,8 +90,10 @@ void history_free(struct history *h);
 bool span_is_range(const struct kv_span *span);
 bool span_holds(const struct kv_span *span, struct slice key);
 bool span_open_end(const struct kv_span *span);
-void range_read(const struct mvcc *m, const struct kv_range *range, int64_t revision, struct arena *arena,
-                struct kv_range_result *ret); /* revision INT64_MAX: the newest */
+/* The key-values of a range without their values: range_version has each one's. Revision INT64_MAX: the newest. */
+void range_find(const struct mvcc *m, const struct kv_range *range, int64_t revision, struct arena *arena,
+                struct kv_range_result *ret);
+const struct version *range_version(const struct kv *found);
 int range_check(const struct kv_range *range, struct err *reterr);
 int range_revision(const struct mvcc *m, int64_t revision, struct err *reterr);
 

@@ -100,6 +100,17 @@ static void vector_push(struct kv_vector *v, struct arena *arena, struct kv kv)
 
 static int compare_numbers(int64_t a, int64_t b) { return (a > b) - (a < b); }
 
+const struct version *range_version(const struct kv *found) { return (const void *)found->value.data; }
+
+/* Decompresses two values at a time, so that a sort does not hold a copy of all of them. */
+static int compare_values(const struct version *a, const struct version *b)
+{
+    struct arena arena = {0};
+    const int order = slice_compare(version_value(a, &arena), version_value(b, &arena));
+    arena_clear(&arena);
+    return order;
+}
+
 static int compare_kv(const void *left, const void *right, void *target)
 {
     const struct kv *a = left, *b = right;
@@ -109,7 +120,7 @@ static int compare_kv(const void *left, const void *right, void *target)
     case KV_SORT_VERSION: order = compare_numbers(a->version, b->version); break;
     case KV_SORT_CREATE: order = compare_numbers(a->create_revision, b->create_revision); break;
     case KV_SORT_MOD: order = compare_numbers(a->mod_revision, b->mod_revision); break;
-    case KV_SORT_VALUE: order = slice_compare(a->value, b->value); break;
+    case KV_SORT_VALUE: order = compare_values(range_version(a), range_version(b)); break;
     }
     return order != 0 ? order : slice_compare(a->key, b->key);
 }
@@ -137,10 +148,10 @@ static struct kv found_kv(const struct version *v)
     return kv;
 }
 
-static void read_values(struct kv *kvs, size_t n, struct arena *arena)
+static void read_values(const struct kv_range *range, struct kv_range_result *found, struct arena *arena)
 {
-    for (size_t i = 0; i < n; i++)
-        kvs[i].value = version_value((const void *)kvs[i].value.data, arena);
+    for (size_t i = 0; i < found->kv_count; i++)
+        found->kvs[i].value = range->keys_only ? (struct slice){0} : version_value(range_version(&found->kvs[i]), arena);
 }
 
 /* Collects up to `fetch` keys that pass. */
@@ -167,20 +178,13 @@ static void read_root(const struct mvcc *m, const struct kv_range *range, int64_
     uint64_t fetch = range->count_only ? 0 : all ? UINT64_MAX : limit + 1;
     uint64_t count = !counted ? 0 : revision == INT64_MAX ? live_count(m->tree.root, &range->span) : past_count(m, &range->span, revision);
     collect(m, range, revision, fetch, arena, &found);
-    const bool by_value = range->sort == KV_SORT_VALUE;
-    if (by_value)
-        read_values(found.kvs, found.count, arena);
     sort_kvs(range, found.kvs, found.count);
     *ret = (struct kv_range_result){.kvs = found.kvs, .count = (int64_t)count};
     ret->more = found.count > limit;
     ret->kv_count = (size_t)MIN((uint64_t)found.count, limit);
-    if (!by_value && !range->keys_only)
-        read_values(ret->kvs, ret->kv_count, arena);
-    for (size_t i = 0; range->keys_only && i < ret->kv_count; i++)
-        ret->kvs[i].value = (struct slice){0};
 }
 
-void range_read(const struct mvcc *m, const struct kv_range *range, int64_t revision, struct arena *arena, struct kv_range_result *ret)
+void range_find(const struct mvcc *m, const struct kv_range *range, int64_t revision, struct arena *arena, struct kv_range_result *ret)
 {
     read_root(m, range, revision, true, arena, ret);
 }
@@ -193,7 +197,8 @@ int mvcc_range(struct mvcc *m, const struct kv_range *range, struct arena *arena
     if (status != 0)
         return status;
     bool newest = range->revision <= 0 || range->revision == m->revision;
-    range_read(m, range, newest ? INT64_MAX : range->revision, arena, ret);
+    range_find(m, range, newest ? INT64_MAX : range->revision, arena, ret);
+    read_values(range, ret, arena);
     return 0;
 }
 
@@ -201,7 +206,9 @@ int mvcc_range_held(struct mvcc *m, const struct mvcc_hold *hold, const struct k
                     struct kv_range_result *ret, struct err *reterr)
 {
     int status = range_check(range, reterr);
-    if (status == 0)
-        read_root(m, range, hold->revision, false, arena, ret);
-    return status;
+    if (status != 0)
+        return status;
+    read_root(m, range, hold->revision, false, arena, ret);
+    read_values(range, ret, arena);
+    return 0;
 }

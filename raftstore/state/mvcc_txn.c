@@ -3,6 +3,7 @@
 #include "common/base.h"
 
 #include "raftstore/api/store_errors.h"
+#include "raftstore/api/store_wire.h"
 #include "raftstore/state/mvcc_internal.h"
 
 #include <stdlib.h>
@@ -165,11 +166,26 @@ int mvcc_check(const struct kv_txn *txn, struct err *reterr)
     return status;
 }
 
+static bool ops_are_read_only(const struct kv_op *ops, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (ops[i].kind != KV_OP_RANGE && (ops[i].kind != KV_OP_TXN || !mvcc_is_read_only(&ops[i].txn)))
+            return false;
+    return true;
+}
+
+bool mvcc_is_read_only(const struct kv_txn *txn)
+{
+    return ops_are_read_only(txn->success, txn->success_count) && ops_are_read_only(txn->failure, txn->failure_count);
+}
+
 /* --- execution --- */
 
 struct run {
     struct mvcc *m;
     struct arena *arena;
+    struct mvcc_result *result;
+    bool stops_at_limit;
     bool path[KV_TXN_OPS_TOTAL_MAX + 1]; /* branches taken, in the order of execution */
     size_t path_length, path_at;
     int64_t revision; /* of what is written */
@@ -279,7 +295,24 @@ static void change(struct run *run, const struct kv *now, struct version *before
     m->events[m->event_count++] = event;
 }
 
-static void run_put(struct run *run, const struct kv_put *put, struct kv_op_result *ret)
+static void result_add(struct mvcc_result *result, const struct version *v, bool with_value)
+{
+    struct kv kv = version_head(v);
+    kv.value.size = with_value ? v->value_size : 0;
+    const size_t bytes = kv_encoded_bytes(&kv);
+    if (result->omitted_bytes > 0 || result->out->size + bytes > result->bytes_max) {
+        result->omitted_bytes += bytes;
+        return;
+    }
+
+    struct arena arena = {0};
+    if (with_value)
+        kv.value = version_value(v, &arena);
+    kv_encode(result->out, &kv);
+    arena_clear(&arena);
+}
+
+static void run_put(struct run *run, const struct kv_put *put)
 {
     struct version *before = tree_get(run->m->tree.root, put->key);
     bool exists = before != NULL && version_live(before);
@@ -291,9 +324,9 @@ static void run_put(struct run *run, const struct kv_put *put, struct kv_op_resu
         .create_revision = exists ? version_create(before) : run->revision,
         .version = exists ? version_number(before) + 1 : 1,
     };
-    ret->put.has_prev = put->prev_kv && exists;
-    if (ret->put.has_prev)
-        ret->put.prev = version_kv(before, run->arena);
+    pack_bool(run->result->out, put->prev_kv && exists);
+    if (put->prev_kv && exists)
+        result_add(run->result, before, true);
     change(run, &now, before);
 }
 
@@ -313,53 +346,79 @@ static struct version **collect_doomed(struct run *run, const struct kv_span *sp
     return doomed;
 }
 
-static void run_delete(struct run *run, const struct kv_delete *d, struct kv_op_result *ret)
+static void delete_version(struct run *run, struct version *v)
+{
+    change(run, &(struct kv){.key = version_key(v), .mod_revision = run->revision}, v);
+}
+
+static void run_delete(struct run *run, const struct kv_delete *d)
 {
     size_t count;
     struct version **doomed = collect_doomed(run, &d->span, &count);
-    ret->delete.deleted = (int64_t)count;
-    if (d->prev_kv && count > 0) {
-        ret->delete.prevs = arena_alloc(run->arena, count * sizeof ret->delete.prevs[0]);
-        ret->delete.prev_count = count;
-    }
+    pack_uint(run->result->out, count);
+    pack_uint(run->result->out, d->prev_kv ? count : 0);
     for (size_t i = 0; i < count; i++) {
         if (d->prev_kv)
-            ret->delete.prevs[i] = version_kv(doomed[i], run->arena);
-        struct kv gone = {.key = version_key(doomed[i]), .mod_revision = run->revision};
-        change(run, &gone, doomed[i]);
+            result_add(run->result, doomed[i], true);
+        delete_version(run, doomed[i]);
     }
     mem_free(doomed);
 }
 
-static void run_txn(struct run *run, const struct kv_txn *txn, struct kv_txn_result *ret);
+static void run_txn(struct run *run, const struct kv_txn *txn);
 
 /* Within a transaction that has written already, "the newest" is what it wrote. */
-static void run_range(struct run *run, const struct kv_range *range, struct kv_op_result *ret)
+static void run_range(struct run *run, const struct kv_range *range)
 {
-    bool newest = range->revision <= 0;
-    range_read(run->m, range, newest ? INT64_MAX : range->revision, run->arena, &ret->range);
+    struct arena arena = {0};
+    struct kv_range_result found;
+    range_find(run->m, range, range->revision <= 0 ? INT64_MAX : range->revision, &arena, &found);
+
+    pack_uint(run->result->out, found.kv_count);
+    for (size_t i = 0; i < found.kv_count; i++)
+        result_add(run->result, range_version(&found.kvs[i]), !range->keys_only);
+    pack_int(run->result->out, found.count);
+    pack_bool(run->result->out, found.more);
+    arena_clear(&arena);
 }
 
-static void run_op(struct run *run, const struct kv_op *op, struct kv_op_result *ret)
+static void run_op(struct run *run, const struct kv_op *op)
 {
-    ret->kind = op->kind;
+    pack_uint(run->result->out, (uint64_t)op->kind);
     switch (op->kind) {
-    case KV_OP_RANGE: run_range(run, &op->range, ret); break;
-    case KV_OP_PUT: run_put(run, &op->put, ret); break;
-    case KV_OP_DELETE: run_delete(run, &op->delete, ret); break;
-    case KV_OP_TXN: run_txn(run, &op->txn, &ret->txn); break;
+    case KV_OP_RANGE: run_range(run, &op->range); break;
+    case KV_OP_PUT: run_put(run, &op->put); break;
+    case KV_OP_DELETE: run_delete(run, &op->delete); break;
+    case KV_OP_TXN: run_txn(run, &op->txn); break;
     }
 }
 
-static void run_txn(struct run *run, const struct kv_txn *txn, struct kv_txn_result *ret)
+static void run_txn(struct run *run, const struct kv_txn *txn)
 {
     ASSERT(run->path_at < run->path_length);
-    ret->succeeded = run->path[run->path_at++];
-    const struct kv_op *ops = ret->succeeded ? txn->success : txn->failure;
-    ret->result_count = ret->succeeded ? txn->success_count : txn->failure_count;
-    ret->results = arena_alloc(run->arena, ret->result_count * sizeof ret->results[0]);
-    for (size_t i = 0; i < ret->result_count; i++)
-        run_op(run, &ops[i], &ret->results[i]);
+    const bool succeeded = run->path[run->path_at++];
+    const struct kv_op *ops = succeeded ? txn->success : txn->failure;
+    const size_t count = succeeded ? txn->success_count : txn->failure_count;
+    pack_bool(run->result->out, succeeded);
+    pack_uint(run->result->out, count);
+    for (size_t i = 0; i < count && !(run->stops_at_limit && run->result->omitted_bytes > 0); i++)
+        run_op(run, &ops[i]);
+}
+
+static int run_checked(struct run *run, const struct kv_txn *txn, struct err *reterr)
+{
+    int status = mvcc_check(txn, reterr);
+    if (status == 0)
+        status = resolve_path(run, txn, reterr);
+    if (status == 0)
+        run_txn(run, txn);
+    return status;
+}
+
+int mvcc_read(struct mvcc *m, const struct kv_txn *txn, struct mvcc_result *result, struct err *reterr)
+{
+    ASSERT(mvcc_is_read_only(txn));
+    return run_checked(&(struct run){.m = m, .result = result, .stops_at_limit = true}, txn, reterr);
 }
 
 void mvcc_set_leases(struct mvcc *m, bool (*lease_known)(void *arg, int64_t lease), void *arg)
@@ -368,21 +427,14 @@ void mvcc_set_leases(struct mvcc *m, bool (*lease_known)(void *arg, int64_t leas
     m->lease_arg = arg;
 }
 
-int mvcc_apply(struct mvcc *m, const struct kv_txn *txn, struct arena *arena, struct kv_txn_result *ret,
+int mvcc_apply(struct mvcc *m, const struct kv_txn *txn, struct arena *arena, struct mvcc_result *result,
                const struct kv_event **ret_events, size_t *ret_event_count, struct err *reterr)
 {
-    struct run run;
-    run.m = m;
-    run.arena = arena;
-    run.path_length = run.path_at = 0;
-    run.revision = m->revision + 1;
+    struct run run = {.m = m, .arena = arena, .result = result, .revision = m->revision + 1};
     m->event_count = 0;
-    int status = mvcc_check(txn, reterr);
-    if (status == 0)
-        status = resolve_path(&run, txn, reterr);
+    int status = run_checked(&run, txn, reterr);
     if (status != 0)
         return status;
-    run_txn(&run, txn, ret);
     if (m->event_count > 0)
         m->revision = run.revision;
     *ret_events = m->events;
@@ -396,9 +448,9 @@ void mvcc_delete_keys(struct mvcc *m, const struct slice *keys, size_t n, struct
     struct run run = {.m = m, .arena = arena, .revision = m->revision + 1};
     m->event_count = 0;
     for (size_t i = 0; i < n; i++) {
-        struct kv_op op = {.kind = KV_OP_DELETE, .delete = {.span = {.key = keys[i]}}};
-        struct kv_op_result result;
-        run_op(&run, &op, &result);
+        struct version *v = tree_get(m->tree.root, keys[i]);
+        if (v != NULL && version_live(v))
+            delete_version(&run, v);
     }
     if (m->event_count > 0)
         m->revision = run.revision;

@@ -1,4 +1,5 @@
 #include "tests/test.h"
+#include "tests/support/mvcc_decoded.h"
 
 #include "common/encoding/json.h"
 #include "raftstore/server/http_keys.h"
@@ -10,7 +11,7 @@ static void put(struct mvcc *m, struct slice key, struct slice value)
     struct arena arena = {0};
     const struct kv_event *events;
     size_t n;
-    assert_ok(mvcc_apply(m, &(struct kv_txn){.success = &op, .success_count = 1}, &arena, &result, &events, &n, NULL));
+    assert_ok(mvcc_decoded(m, &(struct kv_txn){.success = &op, .success_count = 1}, &arena, &result, &events, &n, NULL));
     arena_clear(&arena);
 }
 

@@ -1,5 +1,6 @@
 /* The store against a model that keeps everything it was ever told in one ordered array, and against stated edges. */
 #include "tests/test.h"
+#include "tests/support/mvcc_decoded.h"
 
 #include "common/env/random.h"
 #include "raftstore/state/mvcc.h"
@@ -199,7 +200,7 @@ static void check_txn(struct model *model, struct mvcc *m)
     outer = (struct kv_op){.kind = KV_OP_TXN, .txn = txn};
     struct kv_txn nested = {.success = &outer, .success_count = 1};
     bool nest = below(model, 3) == 0;
-    assert_ok(mvcc_apply(m, nest ? &nested : &txn, &arena, &got, &events, &event_count, NULL));
+    assert_ok(mvcc_decoded(m, nest ? &nested : &txn, &arena, &got, &events, &event_count, NULL));
     const struct kv_txn_result *inner = nest ? &got.results[0].txn : &got;
     assert_int_equal(inner->succeeded, success);
     assert_int_equal(inner->result_count, n);
@@ -325,7 +326,7 @@ static void put_one(struct mvcc *m, struct slice key, struct slice value)
     struct kv_txn_result result;
     const struct kv_event *events;
     size_t n;
-    assert_ok(mvcc_apply(m, &txn, &arena, &result, &events, &n, NULL));
+    assert_ok(mvcc_decoded(m, &txn, &arena, &result, &events, &n, NULL));
     arena_clear(&arena);
 }
 
@@ -337,7 +338,7 @@ static void delete_span(struct mvcc *m, struct kv_span span)
     struct kv_txn_result result;
     const struct kv_event *events;
     size_t n;
-    assert_ok(mvcc_apply(m, &txn, &arena, &result, &events, &n, NULL));
+    assert_ok(mvcc_decoded(m, &txn, &arena, &result, &events, &n, NULL));
     arena_clear(&arena);
 }
 
@@ -438,19 +439,19 @@ static void all_or_nothing(void **state UNUSED)
     struct err err;
     ops[1].put.ignore_value = true;
     struct kv_txn txn = {.success = ops, .success_count = 2};
-    assert_int_equal(mvcc_apply(m, &txn, &arena, &result, &events, &n, &err), ERR_NOT_FOUND);
+    assert_int_equal(mvcc_decoded(m, &txn, &arena, &result, &events, &n, &err), ERR_NOT_FOUND);
     ops[1] = (struct kv_op){.kind = KV_OP_RANGE, .range = {.span = {.key = SLICE("a")}, .revision = 99}};
-    assert_int_equal(mvcc_apply(m, &txn, &arena, &result, &events, &n, &err), ERR_FUTURE_REVISION);
+    assert_int_equal(mvcc_decoded(m, &txn, &arena, &result, &events, &n, &err), ERR_FUTURE_REVISION);
     assert_int_equal(mvcc_revision(m), 1);
     assert_int_equal(count_all(m), 0);
     ops[0].put.value = SLICE("1");
     ops[0].put.lease = 5;
     ops[1].range.revision = 0;
-    assert_ok(mvcc_apply(m, &txn, &arena, &result, &events, &n, NULL));
+    assert_ok(mvcc_decoded(m, &txn, &arena, &result, &events, &n, NULL));
     assert_int_equal(result.results[1].range.kv_count, 1); /* the range sees the put before it */
     assert_int_equal(mvcc_revision(m), 2);
     ops[0].put = (struct kv_put){.key = SLICE("a"), .ignore_value = true, .prev_kv = true};
-    assert_ok(mvcc_apply(m, &txn, &arena, &result, &events, &n, NULL));
+    assert_ok(mvcc_decoded(m, &txn, &arena, &result, &events, &n, NULL));
     assert_true(result.results[0].put.has_prev && result.results[0].put.prev.lease == 5);
     assert_slice_equal(result.results[1].range.kvs[0].value, "1");
     assert_int_equal(result.results[1].range.kvs[0].lease, 0);

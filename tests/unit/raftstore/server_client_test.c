@@ -1,6 +1,7 @@
 /* Servers and clients in one process over real loopback sockets. Consensus is a list: what the leader proposes is
  * applied to every running member in the next turn. */
 #include "tests/test.h"
+#include "tests/support/mvcc_decoded.h"
 
 #include "common/http/http2/http2.h"
 #include "common/mem.h"
@@ -876,7 +877,7 @@ static void damage(struct node *node)
     struct arena arena = {0};
     const struct kv_event *events;
     size_t n;
-    assert_ok(mvcc_apply(apply_mvcc(node->apply), &(struct kv_txn){.success = &op, .success_count = 1}, &arena, &result,
+    assert_ok(mvcc_decoded(apply_mvcc(node->apply), &(struct kv_txn){.success = &op, .success_count = 1}, &arena, &result,
                          &events, &n, NULL));
     arena_clear(&arena);
 }
