@@ -211,6 +211,13 @@ static void on_changed(void *arg)
         server_changed(r->server);
 }
 
+static void on_state_damaged(void *arg, const struct err *why)
+{
+    struct raftstore *r = arg;
+    if (r->server != NULL)
+        server_quarantine(r->server, why->message);
+}
+
 static void on_failed(void *arg, const struct err *why)
 {
     struct raftstore *r = arg;
@@ -320,9 +327,16 @@ static unsigned formats(void *impl, uint64_t member)
     return member == 0 ? driver_formats(r->driver) : peer_reads(impl, member);
 }
 static unsigned formats_logged(void *impl) { return driver_formats_logged(((struct raftstore *)impl)->driver); }
+static void distrust(void *impl) { driver_distrust(((struct raftstore *)impl)->driver); }
 static void propose(void *impl, struct proposal *p) { driver_propose(((struct raftstore *)impl)->driver, p); }
 static void read_round(void *impl, struct read_index *r) { driver_read_index(((struct raftstore *)impl)->driver, r); }
 static void get_status(void *impl, struct driver_status *ret) { driver_status(((struct raftstore *)impl)->driver, ret); }
+
+static bool http_quarantined(void *arg)
+{
+    const struct raftstore *r = arg;
+    return r->server != NULL && server_quarantined(r->server);
+}
 
 static struct mvcc *http_store(void *arg) { return apply_mvcc(((struct raftstore *)arg)->apply); }
 static void http_round(void *arg, struct read_index *round) { driver_read_index(((struct raftstore *)arg)->driver, round); }
@@ -373,6 +387,7 @@ static int start_driver(struct raftstore *r, bool founder, struct err *reterr)
                                .snapshot_log_bytes = r->options.snapshot_log_bytes,
                                .trailing_bytes = r->options.snapshot_log_bytes / 4, .witness = r->options.witness, .failed = on_failed,
                                .changed = on_changed, .configured = on_configured, .removed = on_removed, .passed = on_passed, .arg = r,
+                               .state_damaged = on_state_damaged,
                                .sync_seconds = metrics_histogram(r->metrics, "etcd_disk_wal_fsync_duration_seconds",
                                                                  "Time until a batch of the log is synced to disk.")};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
@@ -400,7 +415,8 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                .consensus = {.propose = propose, .read_index = read_round, .status = get_status,
                                              .configuration = get_configuration, .propose_configuration = propose_configuration,
                                              .in_sync = in_sync, .outpaced = outpaced, .can_lose = can_lose, .live = live, .settled = settled, .transfer = transfer,
-                                             .transferring = transferring, .was_removed = was_removed, .pass = pass, .formats = formats, .formats_logged = formats_logged, .impl = r}};
+                                             .transferring = transferring, .was_removed = was_removed, .pass = pass, .formats = formats, .formats_logged = formats_logged,
+                                             .distrust = distrust, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
     o.guests = etcd_front_guests(r->etcd);
@@ -504,7 +520,7 @@ int raftstore_new(struct env *env, const struct raftstore_options *o, struct raf
     struct raftstore *r = *ret = NEW(struct raftstore);
     r->env = env;
     r->metrics = metrics_new();
-    r->keys = (struct http_keys_options){http_store, http_round, r};
+    r->keys = (struct http_keys_options){http_store, http_round, r, http_quarantined};
     r->options = *o;
     r->options.tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     r->options.peer_tls = o->peer_tls != NULL ? tls_ref(o->peer_tls) : o->tls == NULL ? NULL : tls_ref(o->tls);
@@ -682,8 +698,6 @@ static void serve_keys(struct raftstore *r, bool up, bool catching_up, struct ht
         status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is a witness and holds no keys: use another member"), 0);
     else if (catching_up)
         status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE(SERVER_CATCHING_UP_TEXT), 0);
-    else if (server_quarantined(r->server))
-        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is quarantined: use another member"), 0);
     else if (r->options.http_tls && x->request.peer == NULL)
         status = http_keys_error(&out, 401, 110, "The request requires user authentication", SLICE("a client certificate is required"), 0);
     else if (!r->options.http_tls && !r->options.http_plain_keys)

@@ -1350,6 +1350,7 @@ enum role consensus_role(const struct consensus *c) { return c->role; }
 uint64_t consensus_term(const struct consensus *c) { return c->term; }
 uint64_t consensus_vote(const struct consensus *c) { return c->vote; }
 uint64_t consensus_commit_index(const struct consensus *c) { return c->commit; }
+uint64_t consensus_stored_index(const struct consensus *c) { return c->raft.last_stored; }
 uint64_t consensus_last_index(const struct consensus *c) { return trail_last(&c->raft.trail); }
 
 uint64_t consensus_match(const struct consensus *c, uint64_t member)

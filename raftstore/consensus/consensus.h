@@ -120,6 +120,7 @@ uint64_t consensus_term(const struct consensus *c);
 uint64_t consensus_vote(const struct consensus *c); /* in this term; 0: none */
 uint64_t consensus_commit_index(const struct consensus *c);
 uint64_t consensus_last_index(const struct consensus *c);
+uint64_t consensus_stored_index(const struct consensus *c); /* the durable index: as far as consensus_persisted has counted */
 /* Leader only: the last entry that a member is known to share with us; 0 when unknown. */
 uint64_t consensus_match(const struct consensus *c, uint64_t member);
 /* True once an entry of the leader's own term is committed (R4): before it no reads and no membership change. */

@@ -42,6 +42,7 @@ struct driver_options {
     unsigned formats;                /* that this member reads (raftstore/api/formats.h); 0: FORMATS_READ. Tests have later ones */
     bool witness;                    /* driver_witness.c; `machine` is a witness_machine then */
     void (*failed)(void *arg, const struct err *why); /* the log failed: stop the process, acknowledge nothing more */
+    void (*state_damaged)(void *arg, const struct err *why); /* a snapshot found damage in memory. May be NULL */
     void (*changed)(void *arg);      /* role, leader or term changed */
     void (*configured)(void *arg);   /* the committed or the newest configuration changed. May be NULL */
     void (*removed)(void *arg);      /* this member's removal is committed; called once. May be NULL */
@@ -55,6 +56,9 @@ struct driver_options {
 int driver_new(struct env *env, const struct driver_options *o, struct machine machine, struct transport transport,
                struct driver **ret, struct err *reterr);
 void driver_close(struct driver *d, void (*closed)(void *arg), void *arg);
+
+/* The state in memory is damaged. From now on no snapshot is taken or sent, so the files stay as a restart needs them. */
+void driver_distrust(struct driver *d);
 
 /* A message that arrived from a peer whose identity the transport has verified. Garbage is refused: ERR_CORRUPT, ERR_FORMAT. */
 int driver_receive(struct driver *d, uint64_t from, struct slice message, struct err *reterr);

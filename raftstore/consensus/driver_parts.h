@@ -51,7 +51,7 @@ struct snapshot_send {
 
 /* A snapshot coming in.
  *
- *           offer            all bytes written          verified, core agrees     renamed, log reset, restored
+ *           offer            all bytes written          loaded, core agrees       renamed, log reset, swapped in
  *   IDLE ─────────▶ STAGING ───────────────────▶ VERIFY ────────────────────▶ INSTALL ──────────────────▶ IDLE
  *                      └──────── damaged, refused, another snapshot ◀──┘ */
 enum incoming_state { INCOMING_IDLE, INCOMING_STAGING, INCOMING_VERIFY, INCOMING_INSTALL };
@@ -149,6 +149,8 @@ struct driver {
 
     struct snapfile_info snapshot; /* newest one; index 0: none */
     struct snapfile_writer *writer;
+    enum { SNAPSHOT_GOOD, SNAPSHOT_CHECKING, SNAPSHOT_DAMAGED } snapshot_file; /* a damaged one is written again */
+    bool distrusted;               /* driver_distrust */
     uint64_t writer_began_ms;
     uint64_t bytes_since_snapshot, snapshot_retry_bytes;
     struct list sends;

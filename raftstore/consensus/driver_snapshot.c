@@ -1,5 +1,8 @@
 /* Snapshots: when they are taken, how they travel, how they are taken over. See the diagram at struct incoming.
  *
+ * A snapshot replaces nothing until it is verified. Our own is compared with the state's hashes and read back. A received one is
+ * loaded beside the current state.
+ *
  * A received file is renamed to its final name, synced, before the log is reset: a crash between the two leaves a snapshot
  * that the log does not continue, and opening the log then voids it (wal.h). */
 #include "common/base.h"
@@ -117,7 +120,8 @@ static void take_over(struct driver *d, const struct snapfile_info *info)
     uint64_t old_index = d->snapshot.index, old_term = d->snapshot.term;
     d->snapshot = *info;
     d->snapshot_retry_bytes = 0;
-    if (old_index > 0)
+    d->snapshot_file = SNAPSHOT_GOOD;
+    if (old_index > 0 && old_index != info->index)
         remove_snapshot(d, old_index, old_term);
 }
 
@@ -143,6 +147,28 @@ uint64_t driver_snapshot_threshold(const struct driver *d)
     return bytes + d->snapshot_retry_bytes;
 }
 
+void driver_distrust(struct driver *d)
+{
+    d->distrusted = true;
+    if (d->writer != NULL)
+        snapfile_cancel(d->writer);
+    driver_snapshot_follow(d);
+}
+
+static void not_taken(struct driver *d, int status, uint64_t index, const struct err *why)
+{
+    d->snapshot_retry_bytes += driver_snapshot_threshold(d) / 4; /* again when the log has grown by a quarter */
+    d->snapshot_file = SNAPSHOT_GOOD;                            /* or when another transfer has failed */
+    if (status != ERR_CANCELED)
+        log_warn(d->env->log, "snapshot failed", "index=%llu why=\"%s\"", (unsigned long long)index, why->message);
+    if (status != ERR_CORRUPT)
+        return;
+
+    driver_distrust(d);
+    if (d->options.state_damaged != NULL)
+        d->options.state_damaged(d->options.arg, why);
+}
+
 static void taken(void *arg, int status, const struct snapfile_info *info, const struct err *why)
 {
     struct driver *d = arg;
@@ -153,12 +179,14 @@ static void taken(void *arg, int status, const struct snapfile_info *info, const
         return;
     }
     if (status != 0) {
-        d->snapshot_retry_bytes += driver_snapshot_threshold(d) / 4; /* again when the log has grown by a quarter */
-        if (status != ERR_CANCELED)
-            log_warn(d->env->log, "snapshot failed", "index=%llu why=\"%s\"", (unsigned long long)info->index, why->message);
+        not_taken(d, status, info->index, why);
         return;
     }
-    if (info->index <= d->snapshot.index || d->incoming.state == INCOMING_INSTALL) {
+    if (info->index == d->snapshot.index) { /* in place of a damaged file */
+        take_over(d, info);
+        return;
+    }
+    if (info->index < d->snapshot.index || d->incoming.state == INCOMING_INSTALL) {
         remove_snapshot(d, info->index, info->term); /* overtaken by an installed one */
         return;
     }
@@ -217,12 +245,23 @@ static void free_replaced(struct driver *d)
     disk_submit(&d->env->disk, &f->job);
 }
 
+/* R8. The log's own durable index runs ahead of it while an append spans several batches. */
+static uint64_t durable_index(const struct driver *d)
+{
+#ifdef PLANT_BATCH_INDEX
+    return wal_durable_index(d->wal);
+#endif
+    return consensus_stored_index(d->consensus);
+}
+
 /* One of `index`, which is applied. */
 static void consider(struct driver *d, uint64_t index, uint64_t term)
 {
-    if (d->writer != NULL || d->close.begun || d->failed || d->incoming.state == INCOMING_INSTALL ||
-        index <= d->snapshot.index || d->bytes_since_snapshot < driver_snapshot_threshold(d) ||
-        index > wal_durable_index(d->wal)) /* R8 */
+    const bool is_due = index > d->snapshot.index && d->bytes_since_snapshot >= driver_snapshot_threshold(d);
+    if (!is_due && d->snapshot_file != SNAPSHOT_DAMAGED)
+        return;
+    if (d->writer != NULL || d->close.begun || d->failed || d->distrusted || d->incoming.state == INCOMING_INSTALL ||
+        index > durable_index(d))
         return;
     struct snapfile_info info = {.index = index, .term = term};
     memcpy(info.cluster_id, d->options.cluster_id, sizeof info.cluster_id);
@@ -250,6 +289,52 @@ void driver_snapshot_mark(struct driver *d, uint64_t index)
     uint64_t since = d->applied - d->snapshot.index;
     if (index > d->snapshot.index && index - d->snapshot.index >= since / 4)
         consider(d, index, wal_term_of(d->wal, index));
+}
+
+/* Checking our own file, after a transfer of it has failed */
+
+static int check_work(struct disk_job *job)
+{
+    const struct file_job *f = container_of(job, struct file_job, job);
+    return snapfile_check(f->driver->env, f->name, &job->err);
+}
+
+static void checked(struct disk_job *job, int status, const struct err *why)
+{
+    struct file_job *f = container_of(job, struct file_job, job);
+    struct driver *d = f->driver;
+    mem_free(f);
+    d->jobs--;
+    if (d->close.begun || d->failed || d->snapshot_file != SNAPSHOT_CHECKING) {
+        driver_settle(d);
+        return;
+    }
+
+    d->snapshot_file = status == 0 ? SNAPSHOT_GOOD : SNAPSHOT_DAMAGED;
+    if (status == 0)
+        return;
+    log_error(d->env->log, "this member's snapshot file is damaged: writing a new one; check the disk", "why=\"%s\"", why->message);
+    driver_snapshot_follow(d);
+    driver_snapshot_consider(d);
+}
+
+/* Ends `s` if a newer file exists, which the core then asks for. */
+static void suspect_file(struct driver *d, struct snapshot_send *s)
+{
+    if (s->info.index != d->snapshot.index) {
+        driver_snapshot_send_end(d, s);
+        return;
+    }
+    if (d->snapshot_file != SNAPSHOT_GOOD)
+        return;
+
+    struct file_job *f = NEW(struct file_job);
+    f->driver = d;
+    memcpy(f->name, s->name, sizeof f->name);
+    f->job = (struct disk_job){.kind = DISK_WORK, .name = f->name, .bulk = true, .prepare = check_work, .done = checked};
+    d->snapshot_file = SNAPSHOT_CHECKING;
+    d->jobs++;
+    disk_submit(&d->env->disk, &f->job);
 }
 
 /* Sending */
@@ -333,6 +418,7 @@ static void piece_read(struct disk_job *job, int status, const struct err *why)
         return;
     } else if (status != 0) { /* the pulse tries again, until it gives up */
         log_warn(d->env->log, "cannot read a snapshot file", "file=%s why=\"%s\"", s->name, why->message);
+        suspect_file(d, s);
     } else if (job->offset != s->sent) { /* the follower has begun anew meanwhile */
         send_more(d, s);
     } else if (send_piece(d, s, slice_of(s->piece, (size_t)job->size))) { /* else no room: the pulse or the next answer goes on */
@@ -383,7 +469,7 @@ void driver_snapshot_send(struct driver *d, const struct message *m)
         driver_witness_lacks(d, m->to);
         return;
     }
-    if (!readable(d, m->to))
+    if (d->distrusted || d->snapshot_file == SNAPSHOT_DAMAGED || !readable(d, m->to))
         return;
     if (s != NULL)
         return; /* the core repeats itself; the transfer goes on */
@@ -415,7 +501,12 @@ void driver_snapshot_ack(struct driver *d, uint64_t from, const struct peer_mess
         s->sent = MAX(s->sent, s->acked);
         s->progress_ms = driver_now_ms(d);
     } else if (m->ack.next < s->acked) { /* it began anew */
+        const bool was_discarded = m->ack.next == 0 && s->sent == s->info.file_bytes;
         s->acked = s->sent = m->ack.next;
+        if (was_discarded) {
+            suspect_file(d, s); /* the pulse continues the transfer */
+            return;
+        }
     }
     send_more(d, s);
 }
@@ -463,24 +554,27 @@ static void incoming_drop(struct driver *d)
     struct incoming *in = &d->incoming;
     snapfile_close(in->reader);
     in->reader = NULL;
+    if (in->restore != NULL)
+        (void)d->machine.ops->restore_end(d->machine.impl, in->restore, false, NULL); /* discarding cannot fail */
+    in->restore = NULL;
+    free_replaced(d);
     in->state = INCOMING_IDLE;
     in->file_id = 0;
     in->epoch++;
 }
 
-/* The next WORK_BYTES or so of what has come in, on the bulk thread; then `done`. */
-static void work_submit(struct driver *d, int (*prepare)(struct disk_job *job),
-                        void (*done)(struct disk_job *job, int status, const struct err *why))
+static int verify_work(struct disk_job *job);
+static void verify_done(struct disk_job *job, int status, const struct err *why);
+
+/* Loads the next WORK_BYTES or so of what has come in, on the bulk thread. */
+static void work_submit(struct driver *d)
 {
     struct incoming *in = &d->incoming;
-    in->work = (struct disk_job){.kind = DISK_WORK, .name = in->name, .bulk = true, .prepare = prepare, .done = done};
+    in->work = (struct disk_job){.kind = DISK_WORK, .name = in->name, .bulk = true, .prepare = verify_work, .done = verify_done};
     in->work_over = false;
     d->jobs++;
     disk_submit(&d->env->disk, &in->work);
 }
-
-static int verify_work(struct disk_job *job);
-static void verify_done(struct disk_job *job, int status, const struct err *why);
 
 static void piece_written(struct disk_job *job, int status, const struct err *why)
 {
@@ -508,7 +602,8 @@ static void piece_written(struct disk_job *job, int status, const struct err *wh
     ack(d, in->from, in->index, in->file_id, in->written == in->file_bytes ? in->written - 1 : in->written, false);
     if (in->written == in->file_bytes) {
         TRANSITION(in->state, FROM(INCOMING_STAGING), INCOMING_VERIFY);
-        work_submit(d, verify_work, verify_done);
+        in->restore = d->machine.ops->restore_begin(d->machine.impl);
+        work_submit(d);
     }
 }
 
@@ -579,8 +674,6 @@ static void verified(struct driver *d)
     struct message m = {.kind = MESSAGE_INSTALL_SNAPSHOT, .from = in->from, .to = d->options.member_id};
     struct consensus_update u;
     bool as_offered = info->index == in->index && info->term == in->index_term && info->file_id == in->file_id;
-    snapfile_close(in->reader);
-    in->reader = NULL;
     if (!as_offered || in->index <= d->applied) {
         incoming_drop(d);
         return;
@@ -596,22 +689,20 @@ static void verified(struct driver *d)
     driver_carry_out(d, &u);
 }
 
-static int open_incoming(struct driver *d, const char *name, struct err *reterr)
-{
-    struct incoming *in = &d->incoming;
-    return in->reader != NULL ? 0 : snapfile_open(d->env, name, d->options.cluster_id, &in->reader, reterr);
-}
-
 static int verify_work(struct disk_job *job)
 {
     struct driver *d = container_of(job, struct driver, incoming.work);
+    struct incoming *in = &d->incoming;
     struct slice piece;
-    int rv = open_incoming(d, SNAPFILE_INCOMING, &job->err);
-    for (size_t bytes = 0; rv == 0 && bytes < WORK_BYTES && !d->incoming.work_over; bytes += piece.size) {
+    int rv = in->reader != NULL ? 0 : snapfile_open(d->env, SNAPFILE_INCOMING, d->options.cluster_id, &in->reader, &job->err);
+    for (size_t bytes = 0; rv == 0 && bytes < WORK_BYTES && !in->work_over; bytes += piece.size) {
         piece = (struct slice){0};
-        rv = snapfile_next(d->incoming.reader, &piece, &job->err);
-        d->incoming.work_over = rv == 0;
-        rv = MIN(rv, 0);
+        rv = snapfile_next(in->reader, &piece, &job->err);
+        in->work_over = rv == 0;
+        if (rv == 1)
+            rv = d->machine.ops->restore_piece(in->restore, piece, &job->err);
+        else if (rv == 0)
+            rv = snapfile_seal(in->reader, d->machine.ops, in->restore, &job->err);
     }
     return rv;
 }
@@ -629,7 +720,7 @@ static void verify_done(struct disk_job *job, int status, const struct err *why)
     } else if (in->work_over) {
         verified(d);
     } else {
-        work_submit(d, verify_work, verify_done);
+        work_submit(d);
     }
 }
 
@@ -656,65 +747,19 @@ static void installed(struct driver *d)
     read_index_applied(d);
 }
 
-static int restore_work(struct disk_job *job)
-{
-    struct driver *d = container_of(job, struct driver, incoming.work);
-    struct incoming *in = &d->incoming;
-    const struct machine_ops *ops = d->machine.ops;
-    struct slice piece;
-    int rv = open_incoming(d, in->name, &job->err);
-    for (size_t bytes = 0; rv == 0 && bytes < WORK_BYTES && !in->work_over; bytes += piece.size) {
-        piece = (struct slice){0};
-        rv = snapfile_next(in->reader, &piece, &job->err);
-        in->work_over = rv == 0;
-        if (rv == 1)
-            rv = ops->restore_piece(in->restore, piece, &job->err);
-        else if (rv == 0 && ops->restore_seal != NULL)
-            rv = ops->restore_seal(in->restore, &job->err);
-    }
-    return rv;
-}
-
-static int restore_end(struct driver *d, struct err *reterr)
-{
-    void *restore = d->incoming.restore;
-    d->incoming.restore = NULL;
-    int rv = d->machine.ops->restore_end(d->machine.impl, restore, true, reterr);
-    return rv != 0 ? rv : snapfile_check_state(d->incoming.reader, d->machine, reterr);
-}
-
-static void restore_done(struct disk_job *job, int status, const struct err *why)
-{
-    struct driver *d = container_of(job, struct driver, incoming.work);
-    struct err e = {0};
-    d->jobs--;
-    if (d->close.begun || d->failed) {
-        driver_settle(d);
-        return;
-    }
-    if (status == 0 && !d->incoming.work_over) {
-        work_submit(d, restore_work, restore_done);
-        return;
-    }
-    if (status != 0)
-        e = *why;
-    else
-        status = restore_end(d, &e);
-    if (status != 0) {
-        install_failed(d, &e);
-        return;
-    }
-    free_replaced(d);
-    installed(d);
-}
-
 static void log_reset(struct wal_append *a)
 {
     struct driver *d = container_of(a, struct driver, incoming.reset);
     if (d->close.begun || d->failed)
         return;
-    d->incoming.restore = d->machine.ops->restore_begin(d->machine.impl);
-    work_submit(d, restore_work, restore_done);
+
+    struct err e;
+    void *restore = d->incoming.restore;
+    d->incoming.restore = NULL;
+    if (d->machine.ops->restore_end(d->machine.impl, restore, true, &e) != 0)
+        install_failed(d, &e);
+    else
+        installed(d);
 }
 
 static void incoming_renamed(struct disk_job *job, int status, const struct err *why)

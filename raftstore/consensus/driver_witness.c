@@ -25,7 +25,7 @@
  * 0. */
 static uint64_t covered(struct driver *d, uint64_t *ret_lacking)
 {
-    const uint64_t own = MIN(wal_durable_index(d->wal), d->applied);
+    const uint64_t own = MIN(consensus_stored_index(d->consensus), d->applied);
     uint64_t newest, committed, all = own, present = own;
     const struct configuration *c = consensus_newest(d->consensus, &newest);
     (void)consensus_configuration(d->consensus, &committed);

@@ -54,6 +54,8 @@ struct etcdfile_maker {
 
 /* Pins the state as of now. `info`: index, term and configuration. */
 void etcdfile_begin(struct etcdfile_maker *m, struct apply *a, const struct snapfile_info *info);
+/* Compares the pinned state with its hashes, which etcd's file cannot carry. Once, on any thread. ERR_CORRUPT. */
+int etcdfile_verify(struct etcdfile_maker *m, struct err *reterr);
 /* Appends the next part, about 256 KiB or one version, and sets m->last with the checksum. May run on any thread,
  * one call at a time. The first call visits every key, and needs 8 bytes of memory for each that is older than the
  * history. */

@@ -111,6 +111,16 @@ void etcdfile_begin(struct etcdfile_maker *m, struct apply *a, const struct snap
     copy_auth(m, apply_auth(a));
 }
 
+int etcdfile_verify(struct etcdfile_maker *m, struct err *reterr)
+{
+    struct buf piece = {0};
+    int status = 0;
+    for (bool last = false; status == 0 && !last; buf_reset(&piece))
+        status = apply_machine(m->apply).ops->read(m->pin, &piece, &last, reterr);
+    buf_release(&piece);
+    return status;
+}
+
 void etcdfile_end(struct etcdfile_maker *m)
 {
     const struct machine machine = apply_machine(m->apply);

@@ -137,14 +137,37 @@ static void renamed(struct disk_job *job, int status, const struct err *why)
 
 static void write_next(struct snapfile_writer *w);
 
+/* True: the writer is gone. */
+static bool writer_stops(struct snapfile_writer *w, int status, const struct err *why)
+{
+    const struct err canceled = {ERR_CANCELED, "snapshot canceled"};
+    if (status == 0 && !w->canceled)
+        return false;
+    writer_finish(w, status != 0 ? status : ERR_CANCELED, status != 0 ? why : &canceled);
+    return true;
+}
+
+static int read_back(struct disk_job *job)
+{
+    const struct snapfile_writer *w = container_of(job, struct snapfile_writer, job);
+    struct err why;
+    if (snapfile_check(w->env, SNAPFILE_PART, &why) == 0)
+        return 0;
+    return err_set(&job->err, ERR_IO, "the disk did not return what was written: %s", why.message);
+}
+
+static void read_back_done(struct disk_job *job, int status, const struct err *why)
+{
+    struct snapfile_writer *w = container_of(job, struct snapfile_writer, job);
+    if (!writer_stops(w, status, why))
+        writer_submit(w, (struct disk_job){.kind = DISK_RENAME, .name = SNAPFILE_PART, .to = w->name, .done = renamed});
+}
+
 static void blocks_written(struct disk_job *job, int status, const struct err *why)
 {
     struct snapfile_writer *w = container_of(job, struct snapfile_writer, job);
-    if (status != 0 || w->canceled) {
-        struct err canceled = {ERR_CANCELED, "snapshot canceled"};
-        writer_finish(w, status != 0 ? status : ERR_CANCELED, status != 0 ? why : &canceled);
+    if (writer_stops(w, status, why))
         return;
-    }
     w->offset += job->bytes.size;
     w->written = job->bytes.size;
     w->unsynced = job->sync ? 0 : w->unsynced + job->bytes.size;
@@ -154,7 +177,7 @@ static void blocks_written(struct disk_job *job, int status, const struct err *w
     }
     w->maker.info.file_bytes = w->offset;
     snapfile_name(w->maker.info.index, w->maker.info.term, w->name);
-    writer_submit(w, (struct disk_job){.kind = DISK_RENAME, .name = SNAPFILE_PART, .to = w->name, .done = renamed});
+    writer_submit(w, (struct disk_job){.kind = DISK_WORK, .name = SNAPFILE_PART, .prepare = read_back, .done = read_back_done});
 }
 
 /* The first bytes of `piece` compressed into m->packed, which has room; 0: that does not make them less. */
@@ -363,11 +386,26 @@ int snapfile_next(struct snapfile_reader *r, struct slice *ret_piece, struct err
     return rv == 0 ? 0 : err_wrap(reterr, rv, "snapshot %s", r->name);
 }
 
-int snapfile_check_state(const struct snapfile_reader *r, struct machine machine, struct err *reterr)
+int snapfile_check(struct env *env, const char *name, struct err *reterr)
 {
-    if (machine.ops->hash(machine.impl) == r->info.hash)
-        return 0;
-    return err_set(reterr, ERR_CORRUPT, "snapshot %s: the restored state does not match the saved hash; the member must rejoin with an empty data directory", r->name);
+    struct snapfile_reader *r = NULL;
+    struct slice piece;
+    int rv = snapfile_open(env, name, NULL, &r, reterr);
+    if (r == NULL)
+        return rv;
+    do
+        rv = snapfile_next(r, &piece, reterr);
+    while (rv == 1);
+    snapfile_close(r);
+    return rv;
+}
+
+int snapfile_seal(const struct snapfile_reader *r, const struct machine_ops *ops, void *restore, struct err *reterr)
+{
+    int rv = ops->restore_seal == NULL ? 0 : ops->restore_seal(restore, reterr);
+    if (rv != 0 || ops->restore_hash(restore) == r->info.hash)
+        return rv;
+    return err_set(reterr, ERR_CORRUPT, "snapshot %s: the restored state does not match the saved hash", r->name);
 }
 
 /* The next pieces of a file, read, checked and decompressed while those before them are worked on. */
@@ -418,8 +456,10 @@ int snapfile_restore(struct snapfile_reader *r, struct machine machine, struct e
         buf_release(&both[0].pieces[i]);
         buf_release(&both[1].pieces[i]);
     }
+    if (rv == 0)
+        rv = snapfile_seal(r, machine.ops, restore, reterr);
     int ended = machine.ops->restore_end(machine.impl, restore, rv == 0, reterr);
-    return rv != 0 ? rv : ended != 0 ? ended : snapfile_check_state(r, machine, reterr);
+    return rv != 0 ? rv : ended;
 }
 
 const struct snapfile_info *snapfile_info(const struct snapfile_reader *r) { return &r->info; }

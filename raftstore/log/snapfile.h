@@ -1,7 +1,7 @@
 /* Snapshot files: the pieces of a machine's state, LZ4 with a checksum each, between a header that says of which cluster,
  * entry and configuration, and a footer that proves the whole. Layout in docs/internals/formats.md.
  *
- * A file gets its final name only when it is whole and synced. Pieces are read from the pin, compressed and written on the
+ * A file gets its final name only when it is whole, synced and read back. Pieces are read from the pin, compressed and written on the
  * disk's bulk thread, a few at a time in whole blocks, so that neither the loop nor the log waits. */
 #ifndef RAFTSTORE_SNAPFILE_H
 #define RAFTSTORE_SNAPFILE_H
@@ -49,7 +49,7 @@ int snapfile_make(struct snapfile_maker *m, struct buf *out, struct err *reterr)
 void snapfile_maker_end(struct snapfile_maker *m); /* unpins */
 
 /* Writes the machine's state as of now to SNAPFILE_PART and renames it. One at a time. `done` is never called inside the
- * call; on an error nothing is left under a final name. */
+ * call; on an error nothing is left under a final name. ERR_CORRUPT: the state in memory is damaged. */
 struct snapfile_writer;
 struct snapfile_writer *snapfile_write(struct env *env, struct machine machine, const struct snapfile_info *info,
                                        void (*done)(void *arg, int status, const struct snapfile_info *info,
@@ -64,10 +64,12 @@ int snapfile_open(struct env *env, const char *name, const uint8_t cluster_id[16
 /* 1: the next piece, borrowed until the next call; 0: that was all, and the footer proved the whole. */
 int snapfile_next(struct snapfile_reader *r, struct slice *ret_piece, struct err *reterr);
 /* Reads all of it into a machine, which is untouched on an error. ERR_CORRUPT also when the state has another hash than the
- * one it was written with; then the machine must not be used. */
+ * one it was written with. */
 int snapfile_restore(struct snapfile_reader *r, struct machine machine, struct err *reterr);
-/* After the footer: the machine's state is what it was when the snapshot was made, or nobody may go on with it. ERR_CORRUPT. */
-int snapfile_check_state(const struct snapfile_reader *r, struct machine machine, struct err *reterr);
+/* After the footer: seals `restore`, and compares its hash with the file's. On any thread. ERR_CORRUPT. */
+int snapfile_seal(const struct snapfile_reader *r, const struct machine_ops *ops, void *restore, struct err *reterr);
+/* Reads a whole file and verifies its checksums. Too long for the loop. */
+int snapfile_check(struct env *env, const char *name, struct err *reterr);
 const struct snapfile_info *snapfile_info(const struct snapfile_reader *r);
 void snapfile_close(struct snapfile_reader *r);
 

@@ -304,7 +304,7 @@ static bool is_full(const struct caller *caller)
 static void refuse(struct caller *caller, int status, const char *message)
 {
     struct connection *c = of_caller(caller);
-    if (caller->closing)
+    if (caller->closing || c->guest != NULL) /* each call of a guest is a caller, and is refused in its own protocol */
         return;
     size_t mark = conn_frame(c, STORE_REFUSED);
     pack_int(&c->out, status);

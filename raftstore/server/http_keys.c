@@ -201,7 +201,11 @@ static void respond(const struct http_keys_options *o, struct http_exchange *x, 
 static void answer(const struct http_keys_options *o, struct http_exchange *x, bool recursive)
 {
     struct buf out = {0};
-    int status = http_keys_render(o->store(o->arg), slice_from(x->request.path, sizeof HTTP_KEYS_PATH - 1), recursive, &out);
+    int status;
+    if (o->quarantined != NULL && o->quarantined(o->arg)) /* here, because it can begin during the round */
+        status = http_keys_error(&out, 503, 300, "Raft Internal Error", SLICE("this member is quarantined: use another member"), 0);
+    else
+        status = http_keys_render(o->store(o->arg), slice_from(x->request.path, sizeof HTTP_KEYS_PATH - 1), recursive, &out);
     respond(o, x, status, &out);
     buf_release(&out);
 }

@@ -20,6 +20,7 @@ struct http_keys_options {
     struct mvcc *(*store)(void *arg);                     /* the newest; borrowed for the call */
     void (*read_index)(void *arg, struct read_index *r);  /* driver_read_index */
     void *arg;
+    bool (*quarantined)(void *arg);                       /* NULL: never */
 };
 
 bool http_keys_path(struct slice path); /* is it ours? */

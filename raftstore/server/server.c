@@ -105,7 +105,7 @@ static bool may_any(const struct caller *c, unsigned rights)
     return rights == 0;
 }
 
-bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
+bool caller_admits_status(struct caller *c, uint64_t id, unsigned rights)
 {
     bool room = c->call_count < CONNECTION_CALLS_MAX, allowed = may_any(c, rights);
     if (!room)
@@ -116,12 +116,27 @@ bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
 }
 
 /* The client goes to another of its endpoints, with all that it has under way; a status it may ask for. */
-static void send_away(struct caller *c, uint64_t id, const char *why)
+static void send_away(struct caller *c, uint64_t id, int status, const char *why)
 {
     if (c->front->refuse != NULL && !c->closing)
-        c->front->refuse(c, ERR_UNAVAILABLE, why);
+        c->front->refuse(c, status, why);
     else if (!c->closing) /* part of a front itself */
-        caller_error(c, id, ERR_UNAVAILABLE, why);
+        caller_error(c, id, status, why);
+}
+
+/* Requests that other members forward need only the log. */
+static bool passes_quarantine(struct caller *c, uint64_t id)
+{
+    struct err why;
+    if (c->member_id != 0 || server_trusted(c->server, &why) == 0)
+        return true;
+    send_away(c, id, why.code, why.message);
+    return false;
+}
+
+bool caller_admits(struct caller *c, uint64_t id, unsigned rights)
+{
+    return passes_quarantine(c, id) && caller_admits_status(c, id, rights);
 }
 
 bool caller_served(struct caller *c, uint64_t id)
@@ -131,8 +146,8 @@ bool caller_served(struct caller *c, uint64_t id)
     return true;
 #endif
     if (!c->server->options.witness)
-        return true;
-    send_away(c, id, why);
+        return passes_quarantine(c, id);
+    send_away(c, id, ERR_UNAVAILABLE, why);
     return false;
 }
 
@@ -142,7 +157,7 @@ bool caller_served_locally(struct caller *c, uint64_t id)
         return false;
     if (!server_status(c->server).catching_up)
         return true;
-    send_away(c, id, SERVER_CATCHING_UP_TEXT);
+    send_away(c, id, ERR_UNAVAILABLE, SERVER_CATCHING_UP_TEXT);
     return false;
 }
 
@@ -204,10 +219,12 @@ static void run_tick(struct timer *t)
     scrub_tick(s);
     writes_tick(s);
     members_tick(s);
-    leases_tick(s);
     snapshot_streams_tick(s);
-    tokens_tick(s);
-    compact_tick(s);
+    if (!s->quarantined) { /* these derive commands for all members from this member's state */
+        leases_tick(s);
+        tokens_tick(s);
+        compact_tick(s);
+    }
     reads_tick(s);
     watches_tick(s);
     callers_tick(s);

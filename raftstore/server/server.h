@@ -37,6 +37,7 @@ struct server_consensus {
     /* Of member 0: driver_formats; else what it said when it connected, 0: nothing. NULL: nobody says anything. */
     unsigned (*formats)(void *impl, uint64_t member);
     unsigned (*formats_logged)(void *impl); /* driver_formats_logged; NULL: the first ones */
+    void (*distrust)(void *impl);           /* driver_distrust; may be NULL */
     void *impl;
 };
 
@@ -89,6 +90,7 @@ struct server_metrics {
 /* The newest formats of what clients are sent from the log (results, events): that all members read and, as far as this one knows, all
  * their clients. The leader knows of all. */
 unsigned server_formats(const struct server *s);
+void server_quarantine(struct server *s, const char *why); /* until the process restarts */
 bool server_quarantined(const struct server *s); /* its state was found to differ from the others': it answers nobody */
 void server_metrics(const struct server *s, struct server_metrics *ret);
 

@@ -166,9 +166,11 @@ const struct configuration *server_configuration(struct server *s, bool newest);
 struct kv_header server_header(struct server *s);
 /* With etcd's text before `detail`. */
 void caller_refuse(struct caller *c, uint64_t id, enum store_error cause, const char *detail);
-/* Whether a request may begin: too many under way, or none of `rights` anywhere, and it has been answered. */
+/* Whether a request may begin: the member is quarantined, too many under way, or none of `rights` anywhere, and it has been answered. */
 bool caller_admits(struct caller *c, uint64_t id, unsigned rights);
-/* False: this member keeps no state, and the client has been told to ask another one. */
+/* The same without the quarantine, for the status by which an operator sees it. */
+bool caller_admits_status(struct caller *c, uint64_t id, unsigned rights);
+/* False: this member keeps no state or is quarantined, and the client has been told to ask another one. */
 bool caller_served(struct caller *c, uint64_t id);
 /* The same for a request that reads the state without asking the leader: a member that is catching up refuses it too. */
 bool caller_served_locally(struct caller *c, uint64_t id);
@@ -234,7 +236,6 @@ void reports_restored(struct server *s);
 void reports_tick(struct server *s);
 /* Leader: voters whose disk is low; *ret_silent: others that are not there to take anything. */
 size_t reports_low(struct server *s, size_t *ret_silent, size_t *ret_voters);
-void server_quarantine(struct server *s, const char *why);
 void scrub_tick(struct server *s);
 
 /* server_member.c */

@@ -464,7 +464,7 @@ void serve_status(struct caller *c, uint64_t id)
 {
     struct server *s = c->server;
     struct mvcc *m = server_store(s);
-    if (!caller_admits(c, id, ROLES_ANY))
+    if (!caller_admits_status(c, id, ROLES_ANY))
         return;
     struct member_status status = {.consensus = server_status(s), .state_bytes = mvcc_bytes(m), .compact_revision = mvcc_compact_revision(m)};
     const struct member *self = configuration_member(server_configuration(s, false), status.consensus.member_id);

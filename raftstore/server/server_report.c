@@ -81,6 +81,8 @@ void server_quarantine(struct server *s, const char *why)
     s->quarantined = true;
     log_error(s->env->log, "this member's state cannot be trusted: it is quarantined and serves no clients until it is restarted",
               "member=%016llx why=\"%s\"", (unsigned long long)s->options.member_id, why);
+    if (s->options.consensus.distrust != NULL)
+        s->options.consensus.distrust(s->options.consensus.impl);
     hand_over(s);
     int status = server_trusted(s, &refusal);
     LIST_FOR_EACH(node, &s->callers)
@@ -194,6 +196,8 @@ void reports_tick(struct server *s)
     if (now - s->reported_ms < REPORT_MS)
         return;
     s->reported_ms = now;
+    if (s->quarantined && configuration_data_voters(server_configuration(s, false)) > 1)
+        hand_over(s); /* a transfer can fail, and this member can be elected again */
     if (server_leads(s))
         return;
     s->report_count = 0; /* what it knew as a leader is old */

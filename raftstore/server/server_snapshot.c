@@ -79,8 +79,10 @@ static int make_part(struct disk_job *job)
     buf_reset(&t->part);
     if (!t->for_etcd)
         return snapfile_make(&t->maker, &t->part, &job->err);
-    etcdfile_make(&t->etcd, &t->part);
-    return 0;
+    const int status = t->next == 0 ? etcdfile_verify(&t->etcd, &job->err) : 0;
+    if (status == 0)
+        etcdfile_make(&t->etcd, &t->part);
+    return status;
 }
 
 static void part_made(struct disk_job *job, int status, const struct err *why)
@@ -89,6 +91,8 @@ static void part_made(struct disk_job *job, int status, const struct err *why)
     struct server *s = t->server;
     struct kv_header h = server_header(s);
     const bool last = t->for_etcd ? t->etcd.last : t->maker.last;
+    if (status == ERR_CORRUPT && !s->close.begun)
+        server_quarantine(s, why->message);
     t->working = false;
     t->next++;
     t->made += t->part.size;

@@ -74,9 +74,9 @@ struct auth *apply_auth(struct apply *a) { return &a->auth; }
 uint64_t apply_cluster_time_ms(const struct apply *a) { return a->cluster_time_ms; }
 
 /* A state without users has the hash that it always had: older members, which know none, compare it. */
-static uint64_t with_auth(const struct apply *a, uint64_t hash, uint64_t (*of)(const struct auth *a))
+static uint64_t with_auth(const struct auth *auth, uint64_t hash, uint64_t (*of)(const struct auth *a))
 {
-    return a->auth.known ? sum_mix(hash, of(&a->auth)) : hash;
+    return auth->known ? sum_mix(hash, of(auth)) : hash;
 }
 
 uint64_t apply_checkpoint(const struct apply *a)
@@ -84,14 +84,28 @@ uint64_t apply_checkpoint(const struct apply *a)
     const uint64_t words[] = {mvcc_hash(a->mvcc), (uint64_t)mvcc_compact_revision(a->mvcc), a->cluster_time_ms, a->sessions.opened,
                               a->sessions.by_id.size, a->sessions.sum.sum, a->leases.by_id.size, a->leases.key_count,
                               a->leases.sum.sum, a->index};
-    return with_auth(a, hash_bytes(slice_of(words, sizeof words)), auth_checkpoint);
+    return with_auth(&a->auth, hash_bytes(slice_of(words, sizeof words)), auth_checkpoint);
+}
+
+/* The parts of a state: the machine's, or one that is being restored. */
+struct state_parts {
+    const struct mvcc *mvcc;
+    const struct sessions *sessions;
+    const struct leases *leases;
+    const struct auth *auth;
+    uint64_t index, cluster_time_ms;
+};
+
+static uint64_t hash_parts(struct state_parts p)
+{
+    const uint64_t words[] = {mvcc_hash(p.mvcc), (uint64_t)mvcc_compact_revision(p.mvcc), p.cluster_time_ms,
+                              sessions_hash(p.sessions), leases_hash(p.leases), p.index};
+    return with_auth(p.auth, hash_bytes(slice_of(words, sizeof words)), auth_hash);
 }
 
 uint64_t apply_hash(const struct apply *a)
 {
-    const uint64_t words[] = {mvcc_hash(a->mvcc), (uint64_t)mvcc_compact_revision(a->mvcc), a->cluster_time_ms,
-                              sessions_hash(&a->sessions), leases_hash(&a->leases), a->index};
-    return with_auth(a, hash_bytes(slice_of(words, sizeof words)), auth_hash);
+    return hash_parts((struct state_parts){a->mvcc, &a->sessions, &a->leases, &a->auth, a->index, a->cluster_time_ms});
 }
 
 #define SCRUB_PART_COST 64 /* of a session or lease, as bytes */
@@ -491,7 +505,15 @@ struct apply_pin {
     struct buf head;  /* sessions and leases; may be more than a piece */
     size_t head_read; /* bytes of it */
     size_t piece_bytes;
+    uint64_t head_sum;
+    bool leases_intact;
 };
+
+/* Without the leases, whose sum needs the keys. */
+static uint64_t head_sum(const struct sessions *sessions, const struct auth *auth)
+{
+    return with_auth(auth, sum_mix(sessions->sum.sum, sessions_hash(sessions)), auth_checkpoint);
+}
 
 static void *apply_pin(void *machine)
 {
@@ -500,6 +522,8 @@ static void *apply_pin(void *machine)
     p->store = a->mvcc;
     p->piece_bytes = a->options.piece_bytes;
     p->mvcc = mvcc_pin(a->mvcc);
+    p->head_sum = head_sum(&a->sessions, &a->auth);
+    p->leases_intact = leases_intact(&a->leases);
     struct buf *head = &p->head, size = {0};
     buf_append_char(head, a->auth.known ? FORMAT_STATE_AUTH : FORMAT_STATE);
     buf_append_be64(head, 0);
@@ -519,10 +543,14 @@ static void *apply_pin(void *machine)
     return p;
 }
 
+static bool head_is_intact(const struct apply_pin *p);
+
 static int apply_read(void *pin, struct buf *out, bool *ret_last, struct err *reterr)
 {
     struct apply_pin *p = pin;
-    (void)reterr; /* memory cannot fail to be read */
+    if (p->head_read == 0 && !head_is_intact(p))
+        return err_set(reterr, ERR_CORRUPT, "the sessions, leases or users in memory do not match their hashes");
+
     size_t left = p->head.size - p->head_read, n = MIN(left, p->piece_bytes);
     if (left > 0) {
         buf_append(out, p->head.data + p->head_read, n);
@@ -531,6 +559,8 @@ static int apply_read(void *pin, struct buf *out, bool *ret_last, struct err *re
         return 0;
     }
     mvcc_pin_read(p->mvcc, p->piece_bytes, out, ret_last);
+    if (*ret_last && !mvcc_pin_intact(p->mvcc))
+        return err_set(reterr, ERR_CORRUPT, "the keys in memory do not match their hash");
     return 0;
 }
 
@@ -611,6 +641,20 @@ static int restore_head(struct apply_restore *r, struct slice piece, struct err 
     return 0;
 }
 
+static bool head_is_intact(const struct apply_pin *p)
+{
+    struct apply_restore *r = restore_new(NULL);
+    const bool intact = p->leases_intact && restore_head(r, buf_slice(&p->head), NULL) == 0 && head_sum(&r->sessions, &r->auth) == p->head_sum;
+    restore_free(r);
+    return intact;
+}
+
+static uint64_t apply_restore_hash(void *restore)
+{
+    const struct apply_restore *r = restore;
+    return hash_parts((struct state_parts){r->mvcc, &r->sessions, &r->leases, &r->auth, r->index, r->cluster_time_ms});
+}
+
 static int apply_restore_piece(void *restore, struct slice piece, struct err *reterr)
 {
     struct apply_restore *r = restore;
@@ -685,7 +729,7 @@ static int apply_restore_end(void *machine, void *restore, bool commit, struct e
     struct apply_restore *r = restore;
     int status = commit ? apply_restore_seal(r, reterr) : 0;
     if (!commit || status != 0) {
-        restore_free(r);
+        replaced_push(a, r);
         return status;
     }
     swap_state(a, r);
@@ -722,6 +766,7 @@ static const struct machine_ops apply_ops = {
     .restore_begin = apply_restore_begin,
     .restore_piece = apply_restore_piece,
     .restore_seal = apply_restore_seal,
+    .restore_hash = apply_restore_hash,
     .restore_end = apply_restore_end,
     .replaced = apply_replaced,
     .free_replaced = apply_free_replaced,

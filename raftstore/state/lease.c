@@ -220,6 +220,16 @@ static uint64_t part_hash(const struct sum_part *p, size_t *cost)
     return hash_of(lease, keys_sum);
 }
 
+bool leases_intact(const struct leases *l)
+{
+    for (const struct sum_part *p = l->sum.first; p != NULL; p = p->next) {
+        const struct lease *lease = container_of(p, struct lease, part);
+        if (hash_of(lease, lease->keys_sum) != p->hash)
+            return false;
+    }
+    return true;
+}
+
 int leases_scrub(struct leases *l, size_t max, bool *ret_whole, struct err *reterr)
 {
     return sum_check(&l->sum, max, part_hash, ret_whole) ? 0 : err_set(reterr, ERR_CORRUPT, "a lease in memory is corrupt");

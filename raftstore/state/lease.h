@@ -54,6 +54,7 @@ void lease_encode(struct buf *out, const struct lease *lease, uint64_t now_ms, b
 
 void leases_encode(const struct leases *l, struct buf *out); /* without attachments */
 bool leases_decode(struct leases *l, struct unpack *u);      /* false: malformed */
+bool leases_intact(const struct leases *l); /* what leases_encode writes matches each lease's hash */
 uint64_t leases_hash(const struct leases *l);                /* the same whatever the order they came in */
 
 /* Compares up to `max` more leases with the sum. ERR_CORRUPT; *ret_whole: all were compared, the next call begins again. Of a

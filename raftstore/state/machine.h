@@ -12,7 +12,8 @@ struct machine_ops {
     void (*apply)(void *machine, uint64_t index, uint64_t term, struct slice data);
 
     /* Snapshots. `pin` is O(1) on the loop thread; `read` may run on the snapshot thread while apply goes on, appends the
-     * next piece (about 1 MiB at most) to `out` and says when it was the last; `unpin` is on the loop thread again. */
+     * next piece (about 1 MiB at most) to `out` and says when it was the last; `unpin` is on the loop thread again.
+     * `read` returns ERR_CORRUPT, with the last piece at the latest, if the state in memory is damaged. */
     void *(*pin)(void *machine);
     int (*read)(void *pin, struct buf *out, bool *ret_last, struct err *reterr);
     void (*unpin)(void *machine, void *pin);
@@ -22,9 +23,10 @@ struct machine_ops {
     void *(*restore_begin)(void *machine);
     int (*restore_piece)(void *restore, struct slice piece, struct err *reterr); /* ERR_CORRUPT, ERR_FORMAT */
     int (*restore_seal)(void *restore, struct err *reterr);                      /* ERR_CORRUPT; NULL: nothing to do */
+    uint64_t (*restore_hash)(void *restore);                                     /* after the seal: what `hash` will return */
     int (*restore_end)(void *machine, void *restore, bool commit, struct err *reterr);
 
-    /* The state that was replaced, once: NULL when there is none. May be long to free, which any thread may do. Both NULL where
+    /* The state that was replaced or discarded, once: NULL when there is none. May be long to free, which any thread may do. Both NULL where
      * restore_end frees it. */
     void *(*replaced)(void *machine);
     void (*free_replaced)(void *replaced);

@@ -80,6 +80,7 @@ int mvcc_events(struct mvcc *m, const struct kv_span *span, int64_t from, int64_
 struct mvcc_pin;
 struct mvcc_pin *mvcc_pin(struct mvcc *m);
 void mvcc_pin_read(struct mvcc_pin *pin, size_t bytes_max, struct buf *out, bool *ret_last);
+bool mvcc_pin_intact(const struct mvcc_pin *pin); /* after the last piece: what was read matches the state's hash */
 void mvcc_unpin(struct mvcc *m, struct mvcc_pin *pin); 
 bool mvcc_pinned(const struct mvcc *m);
 /* Builds a store from the pieces of a pin, in order. ERR_CORRUPT; then the store is to be freed. */

@@ -10,6 +10,7 @@
 
 #include "raftstore/state/mvcc_internal.h"
 
+#define VERSION_NUMBER_END ((int64_t)1 << 39)
 #define HEADER_BYTES (1 + 6 * 8)
 #define RECORD_BYTES (1 + 2 * 4 + 4 * 8)
 
@@ -23,6 +24,9 @@ struct mvcc_pin {
     int64_t revision, compact_revision;
     uint64_t live_sum, event_chain;
     bool header_read, base_read;
+    uint64_t read_sum;     /* of the current versions that were read */
+    int64_t read_revision; /* of the last version of the history that was read */
+    bool disordered;
 };
 
 struct mvcc_pin *mvcc_pin(struct mvcc *m)
@@ -56,7 +60,7 @@ static const struct version *base_version(const struct mvcc_pin *p, const struct
     return version_at(newest, p->compact_revision - 1);
 }
 
-static void put_record(struct buf *out, char kind, const struct version *v)
+static void put_record(struct mvcc_pin *p, struct buf *out, char kind, const struct version *v, bool is_newest)
 {
     struct arena arena = {0};
     const struct kv of = version_kv(v, &arena), *kv = &of;
@@ -69,6 +73,9 @@ static void put_record(struct buf *out, char kind, const struct version *v)
     buf_append_be64(out, (uint64_t)kv->lease);
     buf_append_slice(out, kv->key);
     buf_append_slice(out, kv->value);
+    if (is_newest && version_live(v))
+        p->read_sum += hash_kv(kv);
+    p->disordered |= kv->mod_revision < 1 || kv->version < 0 || kv->version >= VERSION_NUMBER_END || version_live(v) != (kv->version != 0);
     arena_clear(&arena);
 }
 
@@ -100,10 +107,19 @@ static void read_base(struct mvcc_pin *p, size_t end, struct buf *out)
     while (out->size < end && (newest = tree_at(&p->cursor)) != NULL) {
         const struct version *v = base_version(p, newest);
         if (v != NULL)
-            put_record(out, 'V', v);
+            put_record(p, out, 'V', v, v == newest);
         tree_next(&p->cursor);
     }
     p->base_read = tree_at(&p->cursor) == NULL;
+}
+
+/* No hash covers replaced versions. This checks what restoring relies on: their keys and revisions. */
+static bool is_in_order(const struct mvcc_pin *p, const struct version *v)
+{
+    const struct version *older = version_older(v);
+    if (v->mod_revision < MAX(p->read_revision, p->compact_revision) || v->mod_revision > p->revision)
+        return false;
+    return older == NULL || (older->mod_revision < v->mod_revision && slice_equal(version_key(older), version_key(v)));
 }
 
 static void read_history(struct mvcc_pin *p, size_t end, struct buf *out)
@@ -113,7 +129,10 @@ static void read_history(struct mvcc_pin *p, size_t end, struct buf *out)
             p->chunk = p->chunk->next;
             p->chunk_at = 0;
         }
-        put_record(out, 'E', p->chunk->items[p->chunk_at++]);
+        const struct version *v = p->chunk->items[p->chunk_at++];
+        put_record(p, out, 'E', v, tree_get(p->root, version_key(v)) == v);
+        p->disordered |= !is_in_order(p, v);
+        p->read_revision = v->mod_revision;
         p->history_left--;
     }
 }
@@ -129,6 +148,8 @@ void mvcc_pin_read(struct mvcc_pin *p, size_t bytes_max, struct buf *out, bool *
         read_history(p, end, out);
     *ret_last = p->base_read && p->history_left == 0;
 }
+
+bool mvcc_pin_intact(const struct mvcc_pin *p) { return !p->disordered && p->read_sum == p->live_sum; }
 
 /* --- restoring --- */
 
@@ -189,7 +210,7 @@ static int restore_record(struct mvcc *m, char kind, const struct kv *kv, struct
     int64_t last = m->history.end == m->history.first ? 0 : history_at(&m->history, m->history.end - 1)->mod_revision;
     if ((!base && kind != 'E') || *left == 0 || (!base && r->base_left != 0))
         return corrupt(reterr, "a record has an unknown kind or is misplaced");
-    if (kv->version < 0 || kv->version >= (int64_t)1 << 39 || (base && (kv->version == 0 || older != NULL)) ||
+    if (kv->version < 0 || kv->version >= VERSION_NUMBER_END || (base && (kv->version == 0 || older != NULL)) ||
         (base ? kv->mod_revision >= m->compact_revision || kv->mod_revision < 1
               : kv->mod_revision < MAX(last, m->compact_revision) || kv->mod_revision > r->revision) ||
         (older != NULL && older->mod_revision >= kv->mod_revision))

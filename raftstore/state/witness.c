@@ -50,6 +50,7 @@ struct machine witness_machine(struct witness *w, const struct machine_ops *of)
         .unpin = unpin,
         .restore_begin = restore_begin,
         .restore_piece = restore_piece,
+        .restore_hash = hash,
         .restore_end = restore_end,
         .entry_formats = of == NULL ? NULL : of->entry_formats,
         .hash = hash,

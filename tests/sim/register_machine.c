@@ -116,6 +116,7 @@ static const struct machine_ops ops = {
     .unpin = unpin,
     .restore_begin = restore_begin,
     .restore_piece = restore_piece,
+    .restore_hash = hash,
     .restore_end = restore_end,
     .entry_formats = entry_formats,
     .state_formats = state_formats,

@@ -52,6 +52,12 @@ static void on_changed(void *arg)
         server_changed(node->server);
 }
 
+static void on_state_damaged(void *arg, const struct err *why)
+{
+    struct sim_node *node = arg;
+    sim_violation(node->sim, "member %zu refuses its own snapshot: %s", node->index, why->message);
+}
+
 static void on_passed(void *arg, uint64_t from, struct slice bytes)
 {
     struct sim_node *node = arg;
@@ -63,6 +69,7 @@ static struct machine store_machine(struct sim_node *n)
 {
     n->apply = store_apply_new(n->sim, (struct apply_options){
         .on_events = on_events, .on_result = on_result, .on_entry = on_entry, .on_restored = on_restored, .arg = n});
+    n->options.state_damaged = on_state_damaged;
     struct machine m = apply_machine(n->apply);
     return n->options.witness ? witness_machine(&n->witness, m.ops) : m;
 }
