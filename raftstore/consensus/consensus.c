@@ -1340,6 +1340,14 @@ void consensus_hurry(struct consensus *c, uint64_t now_ms, unsigned delay_ms)
         c->raft.election_timer_start = wanted - timeout;
 }
 
+void consensus_heard(struct consensus *c, uint64_t now_ms, uint64_t member)
+{
+    struct raft_progress *p = progress_of(c, member);
+    c->now_ms = MAX(c->now_ms, now_ms);
+    if (p != NULL)
+        p->last_recv = c->now_ms;
+}
+
 void consensus_set_inflight(struct consensus *c, unsigned entries)
 {
     ASSERT(entries > 0);

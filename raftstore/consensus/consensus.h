@@ -111,6 +111,8 @@ uint64_t consensus_named_index(const struct consensus *c);
 /* The leader's connection broke: stand for (pre-)election after `delay_ms` unless it is heard of before. Only ever shortens
  * the wait; harmless for a leader or candidate. */
 void consensus_hurry(struct consensus *c, uint64_t now_ms, unsigned delay_ms);
+/* Leader: `member` is reachable and in our term, so it counts for the majority without which a leader steps down. */
+void consensus_heard(struct consensus *c, uint64_t now_ms, uint64_t member);
 /* Entries that may be under way to one follower (R11); the driver derives it from a byte budget. */
 void consensus_set_inflight(struct consensus *c, unsigned entries);
 

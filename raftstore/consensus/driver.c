@@ -87,6 +87,8 @@ static void write_done(struct wal_append *a)
     struct driver *d = w->driver;
     if (d->barrier == w)
         d->barrier = NULL;
+    if (w->barrier)
+        driver_patience_voted(d, a->term, driver_now_ms(d) - w->began_ms);
     for (size_t i = 0; i < w->held_count && !d->failed; i++)
         send_message(d, &w->held[i]);
     bool report = w->has_entries && a->last >= a->index && !d->failed;
@@ -112,6 +114,7 @@ static void write_log(struct driver *d, struct consensus_update *u)
     struct driver_write *w = NEW(struct driver_write);
     w->driver = d;
     w->barrier = u->hard_state;
+    w->began_ms = driver_now_ms(d);
     w->has_entries = u->entry_count > 0;
     w->append = (struct wal_append){
         .hard_state = u->hard_state,
@@ -166,6 +169,8 @@ static void check_leadership(struct driver *d)
     uint64_t leader = consensus_leader(d->consensus), term = consensus_term(d->consensus);
     if (role == d->last_role && leader == d->last_leader && term == d->last_term)
         return;
+    if (leader != 0)
+        d->patience = (struct patience){0};
     if (leader != d->last_leader)
         read_index_fail(d, ERR_NOT_LEADER);
     if (role == ROLE_LEADER)
@@ -252,6 +257,10 @@ static void tick_due(struct timer *t)
     struct consensus_update u;
     if (d->failed || d->close.begun)
         return;
+    if (driver_patience_lasts(d)) {
+        loop_timer_start(&d->env->loop, &d->tick, DRIVER_PULSE_MS);
+        return;
+    }
     int rv = consensus_tick(d->consensus, driver_now_ms(d), &u);
     carry_out_checked(d, rv, &u, "tick");
 }
@@ -659,6 +668,7 @@ int driver_new(struct env *env, const struct driver_options *o, struct machine m
         .member_id = o->member_id,
         .segment_bytes = o->segment_bytes,
         .cache_bytes = o->cache_bytes,
+        .batch_bytes = o->batch_bytes,
         .failed = wal_failed,
         .arg = d,
         .sync_seconds = o->sync_seconds,

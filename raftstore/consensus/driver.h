@@ -35,6 +35,7 @@ struct driver_options {
     uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: by the size of the state */
     uint64_t trailing_bytes;         /* kept behind a snapshot for slow followers; 0: 16 MiB */
     uint64_t segment_bytes;          /* of the log; 0: 64 MiB */
+    size_t batch_bytes;              /* as of wal_options */
     uint64_t cache_bytes;            /* of entries kept in memory; 0: 8 MiB */
     uint64_t inflight_bytes;         /* of entries under way to one follower; 0: 8 MiB */
     uint64_t append_bytes;           /* of entries sent to one follower in a turn, about; 0: 1 MiB */

@@ -89,6 +89,8 @@ void driver_append(struct driver *d, const struct message *m)
     struct peer_message pm = {.kind = PEER_CONSENSUS, .consensus = *m};
     struct contact *c = driver_contact(d, m->to);
     uint64_t last = m->append.prev_index + m->entry_count;
+    if (c != NULL)
+        driver_patience_ping(d, c);
     if (c != NULL && c->rest_index < c->rest_last && m->append.prev_index > c->rest_index) {
         c->rest_last = MAX(c->rest_last, last);
         loop_defer(&d->env->loop, &d->append_turn);

@@ -31,6 +31,7 @@ struct driver_write {
     struct list link; /* of driver.writes: the log does not call back after its close */
     struct driver *driver;
     bool barrier, has_entries;
+    uint64_t began_ms;
     struct message *held;
     size_t held_count, held_capacity;
 };
@@ -76,6 +77,7 @@ struct contact {
     uint64_t told_commit;    /* the commit index that it was sent */
     uint64_t answered_round; /* of reads */
     uint64_t heard_ms;
+    uint64_t appended_ms, pinged_ms; /* driver_patience.c: when it was last sent an append, and a ping */
     uint64_t round_index, round_began_ms; /* of replication */
     uint64_t rest_index, rest_last; /* driver_append.c: sent up to rest_index, to be sent up to rest_last; equal: nothing left */
     bool too_old;            /* it does not read what the log holds, and that was said */
@@ -90,6 +92,12 @@ struct contact {
 /* The write of a leader that driver_pace.c is timing. */
 struct timed_write {
     uint64_t index, term, began_ms; /* index 0: none */
+};
+
+/* The elections since this member last knew a leader. */
+struct patience {
+    uint64_t terms, term; /* their number, and the last one's term */
+    uint64_t until_ms;    /* it starts no other before */
 };
 
 struct driver_transfer {
@@ -124,6 +132,7 @@ struct driver {
     struct contact contacts[2 * CONSENSUS_MEMBERS_MAX]; /* committed and newest configuration */
     struct driver_transfer transfer;
     struct timed_write timed;
+    struct patience patience;
     struct {
         uint64_t told_ms;            /* a leader, its witness */
         uint64_t lacking;            /* as of driver_status */
@@ -192,6 +201,11 @@ void driver_follow_configuration(struct driver *d);
 bool driver_reads(struct driver *d, uint64_t to, unsigned formats);
 bool driver_promotable(struct driver *d, uint64_t member);
 bool driver_keep(struct driver *d); /* leader: what it does by itself; true while the pulse must go on for it */
+
+/* driver_patience.c */
+void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms); /* a term or vote has become durable */
+bool driver_patience_lasts(struct driver *d);                                  /* the election timer must not fire yet */
+void driver_patience_ping(struct driver *d, struct contact *c);                /* the leader sends it an append */
 
 /* driver_removal.c */
 void driver_removal_follow(struct driver *d); /* a configuration has changed */

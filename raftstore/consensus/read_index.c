@@ -253,6 +253,7 @@ static void pong(struct driver *d, uint64_t from, const struct peer_message *m)
     }
     if (m->ping.term != term)
         return;
+    consensus_heard(d->consensus, driver_now_ms(d), from);
     c->answered_round = MAX(c->answered_round, m->ping.round);
     complete_rounds(d);
 }

@@ -419,11 +419,16 @@ static void rotate(struct wal *w)
     submit(w, &w->job);
 }
 
+static size_t batch_target(const struct wal *w)
+{
+    return w->options.batch_bytes != 0 ? w->options.batch_bytes : WAL_BATCH_TARGET_BYTES;
+}
+
 /* How much of `a` fits: entries from a->next on until the batch has its size. */
 static size_t append_bytes(const struct wal *w, const struct wal_append *a, size_t bytes, uint64_t *ret_next)
 {
     uint64_t i = a->next;
-    for (; i <= a->last && bytes < WAL_BATCH_TARGET_BYTES; i++)
+    for (; i <= a->last && bytes < batch_target(w); i++)
         bytes += WAL_ENTRY_HEADER_BYTES + wal_slot_at(w, i)->size;
     *ret_next = i;
     return bytes;
@@ -436,7 +441,7 @@ static size_t batch_bytes(const struct wal *w)
     LIST_FOR_EACH(node, &w->queue) {
         struct wal_append *a = container_of(node, struct wal_append, link);
         uint64_t next;
-        if (a->reset || bytes >= WAL_BATCH_TARGET_BYTES)
+        if (a->reset || bytes >= batch_target(w))
             break;
         bytes = append_bytes(w, a, bytes + (a->hard_state ? WAL_HARD_STATE_BYTES : 0), &next);
     }
@@ -449,7 +454,7 @@ static void batch_fill(struct wal *w)
     LIST_FOR_EACH(node, &w->queue) {
         struct wal_append *a = container_of(node, struct wal_append, link);
         uint64_t next;
-        if (a->reset || w->batch.bytes.size >= WAL_BATCH_TARGET_BYTES)
+        if (a->reset || w->batch.bytes.size >= batch_target(w))
             return;
         if (a->hard_state) {
             wal_batch_hard_state(&w->batch, a->term, a->vote);

@@ -19,6 +19,7 @@ struct wal_options {
     uint64_t member_id;
     uint64_t segment_bytes; /* 0 means 64 MiB */
     uint64_t remove_bytes;  /* of released segments in each second, and one segment at least; 0: 64 MiB */
+    size_t batch_bytes;     /* a batch ends with the entry that reaches it; 0: 1 MiB, which is also the most */
     uint64_t cache_bytes;   /* of entries kept in memory; 0 means 8 MiB */
     void (*failed)(void *arg, const struct err *why);
     void *arg;

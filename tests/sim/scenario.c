@@ -16,6 +16,8 @@
  * lease_under_writes   a lease while others write without a pause
  * watch_leader         a watch that requires a leader, through an election, a partition and an outage (scenario_watch.c)
  * rights               what a user may is taken away and given back, while members die (users.c)
+ * slow_disks           elections and steady writes on disks that stay slow, and a quick failover afterwards (slow_disks.c)
+ * long_appends         R8: snapshots while appends that span many batches are partly written
  * quick_snapshots      a snapshot as soon as the one before it is there, for members that come back to one after another
  * unsettled_change     R4: a new leader changes the membership while an older leader's change is about (Ongaro, July 2015) */
 #include "common/base.h"
@@ -80,7 +82,7 @@ static void written(struct proposal *p, int status, uint64_t index)
     mem_free(container_of(p, struct written, proposal));
 }
 
-static void write_many(struct sim *s, struct sim_node *n, size_t count)
+void scenario_write(struct sim *s, struct sim_node *n, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         struct written *w = NEW(struct written);
@@ -102,7 +104,7 @@ static void compacted_follower(struct sim *s)
         return;
     struct sim_node *old = n, *next = &s->nodes[(n->index + 1) % 3], *follower = &s->nodes[(n->index + 2) % 3];
     follower->options.snapshot_log_bytes = follower->driver->options.snapshot_log_bytes = 1500;
-    write_many(s, n, 10);
+    scenario_write(s, n, 10);
     sim_run_until(s, s->now_us + 500 * MS);
     /* The next leader never hears the follower, so it knows nothing of what that one has; the old leader votes for it. */
     s->net.blocked[follower->index][next->index] = true;
@@ -120,7 +122,7 @@ static void compacted_follower(struct sim *s)
         return;
     }
     for (int i = 0; i < 40 && s->violation[0] == '\0'; i++) {
-        write_many(s, next, 5);
+        scenario_write(s, next, 5);
         sim_run_until(s, s->now_us + 100 * MS);
     }
     memset(s->net.blocked, 0, sizeof s->net.blocked);
@@ -134,7 +136,7 @@ static void deposed_leader(struct sim *s)
     if (old == NULL)
         return;
     isolate(s, old->index, true);
-    write_many(s, old, BACKLOG);
+    scenario_write(s, old, BACKLOG);
     sim_run_until(s, s->now_us + 100 * MS);
     struct sim_node *n = NULL;
     for (int i = 0; i < 500 && ((n = sim_leader(s)) == old || n == NULL); i++)
@@ -144,7 +146,7 @@ static void deposed_leader(struct sim *s)
         sim_violation(s, "nobody follows the leader that was cut off");
         return;
     }
-    write_many(s, n, BACKLOG + 100);
+    scenario_write(s, n, BACKLOG + 100);
     sim_run_until(s, s->now_us + 1000 * MS);
     /* Who is elected with the long log believes the old leader to have all of it. */
     sim_node_crash(n);
@@ -237,6 +239,23 @@ static void quick_snapshots(struct sim *s)
     scenario_converge(s, 5000);
 }
 
+static void long_appends(struct sim *s)
+{
+    for (size_t i = 0; i < s->members; i++) {
+        s->nodes[i].options.batch_bytes = 200;
+        s->nodes[i].options.append_bytes = 100; /* followers acknowledge parts of the leader's append */
+    }
+    scenario_start(s, 1, 1ull << 30);
+    for (int i = 0; i < 5; i++) {
+        struct sim_node *n = scenario_elect(s);
+        if (n == NULL)
+            return;
+        scenario_write(s, n, 49);
+        sim_run_until(s, s->now_us + 200 * MS);
+    }
+    scenario_converge(s, 5000);
+}
+
 /* --- unsettled_change --- */
 
 static void configured(struct proposal *p, int status, uint64_t index)
@@ -324,7 +343,7 @@ static void unsettled_change(struct sim *s)
         (void)member_remove(&c, old->id, NULL);
         propose(next, &c);
         sim_run_until(s, s->now_us + 100 * MS);
-        write_many(s, next, 5);
+        scenario_write(s, next, 5);
     }
     sim_run_until(s, s->now_us + 100 * MS);
     memset(s->net.blocked, 0, sizeof s->net.blocked);
@@ -347,6 +366,8 @@ bool scenario_run(struct sim *s, const char *name)
         {"paused_leader", paused_leader},
         {"quick_snapshots", quick_snapshots},
         {"unsettled_change", unsettled_change},
+        {"slow_disks", scenario_slow_disks},
+        {"long_appends", long_appends},
         {"power_loss", scenario_power_loss},
         {"lost_record", scenario_lost_record},
         {"mixed_formats", scenario_mixed_formats},

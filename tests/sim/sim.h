@@ -367,7 +367,9 @@ void swarm_run(struct sim *s);
 void swarm_crash(struct sim_node *n); /* and starts it again after a while */
 void scenario_start(struct sim *s, uint64_t snapshot_log_bytes, uint64_t trailing_bytes);
 struct sim_node *scenario_elect(struct sim *s); /* NULL: nobody, which is a violation */
+void scenario_write(struct sim *s, struct sim_node *n, size_t count);
 void scenario_converge(struct sim *s, uint64_t within_ms);
+void scenario_slow_disks(struct sim *s); /* slow_disks.c */
 void scenario_power_loss(struct sim *s);
 void scenario_lease_handover(struct sim *s);
 void scenario_lease_outage(struct sim *s);

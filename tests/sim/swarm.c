@@ -103,6 +103,7 @@ static void configure(struct sim *s, struct swarm *w)
         o->snapshot_log_bytes = sim_chance(s, 300) ? 1 << 30 : 2000 + sim_below(s, 40000);
         o->trailing_bytes = 1 + sim_below(s, 20000);
         o->append_bytes = o->inflight_bytes = inflight[sim_below(s, ARRAY_LEN(inflight))];
+        o->batch_bytes = s->options.seed / 3 % 3 == 0 ? 200 : 0; /* appends then span batches */
         o->piece_bytes = 100 + sim_below(s, 2000);
     }
     if (!s->options.fixed && sim_chance(s, 700))

@@ -1,0 +1,52 @@
+/* Keeps slow disks from looking like dead members. driver.c and driver_append.c call it.
+ *
+ * An election takes two syncs in sequence: the candidate's vote, and then the voter's. So a member that knows no leader
+ * starts no election while its own vote is being written, and then waits for a multiple of that time. Other disks may
+ * be slower than its own, so each failed election lengthens the wait. None of this delays the first election after a
+ * leader is lost. */
+#include "common/base.h"
+
+#include "raftstore/consensus/driver_parts.h"
+
+#define SYNC_FACTOR 2     /* a vote can wait behind another write */
+#define QUICK_TERMS 2     /* a single split vote is no sign of slow disks */
+#define DOUBLINGS_MAX 5
+#define WAIT_MAX_MS 10000 /* before it is randomized, to twice as much at most */
+
+void driver_patience_voted(struct driver *d, uint64_t term, uint64_t took_ms)
+{
+    struct patience *p = &d->patience;
+    if (consensus_leader(d->consensus) != 0)
+        return;
+    p->terms += term != p->term;
+    p->term = term;
+
+    uint64_t wait_ms = SYNC_FACTOR * took_ms;
+    if (p->terms > QUICK_TERMS)
+        wait_ms += (uint64_t)d->options.election_timeout_ms << MIN(p->terms - QUICK_TERMS, (uint64_t)DOUBLINGS_MAX);
+    wait_ms = MIN(wait_ms, (uint64_t)WAIT_MAX_MS);
+    p->until_ms = driver_now_ms(d) + wait_ms + random_below(&d->env->random, wait_ms + 1);
+}
+
+bool driver_patience_lasts(struct driver *d)
+{
+#ifdef PLANT_NO_PATIENCE
+    return false;
+#endif
+    return consensus_leader(d->consensus) == 0 && (d->barrier != NULL || driver_now_ms(d) < d->patience.until_ms);
+}
+
+/* A follower responds to entries only after its sync, and a leader that hears no majority steps down. The response to a
+ * ping waits for no disk. */
+void driver_patience_ping(struct driver *d, struct contact *c)
+{
+    const uint64_t now_ms = driver_now_ms(d);
+    const bool is_awaited = c->appended_ms > c->heard_ms;
+    c->appended_ms = now_ms;
+    if (!is_awaited || now_ms - MAX(c->heard_ms, c->pinged_ms) < d->options.heartbeat_ms / 2)
+        return;
+
+    const struct peer_message ping = {.kind = PEER_PING, .ping = {.term = consensus_term(d->consensus)}};
+    c->pinged_ms = now_ms;
+    driver_send(d, c->member, &ping, false);
+}
