@@ -260,7 +260,7 @@ int rsctl_download(struct rsctl *r, const char *path, uint64_t *ret_bytes)
     rsctl_progress_end(&c.progress);
     if (status == 0)
         status = check_path(part, &c.why);
-    if (status == 0 && rename(part, path) != 0)
+    if (status == 0 && rsctl_rename(part, path) != 0)
         status = err_set_errno(&c.why, errno, "cannot rename %s to %s", part, path);
     if (status != 0)
         (void)unlink(part); /* it may not exist */

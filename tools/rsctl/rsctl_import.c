@@ -18,6 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#define DOWNLOAD_NAME ".rsctl-import" /* it is overwritten and removed, so no user's file may have this name */
 #define EVENTS_BYTES_MAX (64 * 1024 * 1024) /* per message: etcd fragments those larger than a request */
 #define LOOK_MS 250                         /* interval of checking standard input and the watch */
 #define REPORT_MS 1000
@@ -353,7 +354,7 @@ static int write_one(struct import *m, size_t i, struct raftstore_backup *b)
                    : rsctl_complain(ERR_IO, "cannot remove the files of an interrupted import");
     if (code == RSCTL_OK)
         code = rsctl_write_folder(b, part, &m->options, 0, false);
-    if (code == RSCTL_OK && rename(part, directory) != 0) {
+    if (code == RSCTL_OK && rsctl_rename(part, directory) != 0) {
         err_set_errno(&m->why, errno, "cannot rename %s to %s", part, directory);
         code = rsctl_complain(ERR_IO, m->why.message);
     }
@@ -449,12 +450,12 @@ static int load(struct import *m)
 {
     struct err err;
     uint64_t bytes;
-    char *path = mem_printf("%s/etcd.snapshot", m->r->flags.data_dir);
+    char *path = mem_printf("%s/" DOWNLOAD_NAME, m->r->flags.data_dir);
     int code = rsctl_download(m->r, path, &bytes);
     if (code == RSCTL_OK && uv_env_add_files(m->r->uv, m->r->flags.data_dir, &err) != 0)
         code = rsctl_complain(err.code, err.message);
     if (code == RSCTL_OK)
-        code = rsctl_read_etcdfile(&m->taking, m->r->env, "etcd.snapshot", &m->imported);
+        code = rsctl_read_etcdfile(&m->taking, m->r->env, DOWNLOAD_NAME, &m->imported);
     (void)unlink(path); /* it may not be there */
     mem_free(path);
     return code;

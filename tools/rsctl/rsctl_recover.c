@@ -161,6 +161,11 @@ static void snapshot_written(void *arg, int status, const struct err *why)
 
 int rsctl_remove_folder(const char *folder)
 {
+    struct stat st;
+    if (lstat(folder, &st) == 0 && !S_ISDIR(st.st_mode)) { /* we made no link, and the files behind one are not ours */
+        errno = ENOTDIR;
+        return -1;
+    }
     DIR *d = opendir(folder);
     if (d == NULL)
         return errno == ENOENT ? 0 : -1;
@@ -190,19 +195,27 @@ static int write_folder(struct recovery *y)
     return status == 0 ? RSCTL_OK : rsctl_complain(status, y->why.message);
 }
 
-static int move(struct recovery *y, const char *from, const char *to)
+int rsctl_rename(const char *from, const char *to)
 {
     char *parent = mem_strdup(to);
     char *slash = strrchr(parent, '/');
     const char *folder = slash == NULL ? "." : slash == parent ? "/" : (*slash = '\0', parent);
     int fd = open(folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int rv = fd < 0 || rename(from, to) != 0 || fsync(fd) != 0 ? -1 : 0;
-    if (rv != 0)
-        err_set(&y->why, ERR_IO, "cannot rename %s to %s: %s; rename it manually, or run the command again", from, to, strerror(errno));
+    const int cause = errno;
     if (fd >= 0)
         close(fd);
     mem_free(parent);
-    return rv == 0 ? RSCTL_OK : rsctl_complain(ERR_IO, y->why.message);
+    errno = cause;
+    return rv;
+}
+
+static int move(struct recovery *y, const char *from, const char *to)
+{
+    if (rsctl_rename(from, to) == 0)
+        return RSCTL_OK;
+    err_set(&y->why, ERR_IO, "cannot rename %s to %s: %s; rename it manually, or run the command again", from, to, strerror(errno));
+    return rsctl_complain(ERR_IO, y->why.message);
 }
 
 static void tell_how(struct recovery *y, const uint8_t cluster_id[STORE_ID_BYTES], int64_t revision)
