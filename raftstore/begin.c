@@ -22,7 +22,9 @@ static int identify(struct disk *disk, const struct begin_options *o, struct ide
         *ret = (struct identity){.member_id = o->member_id, .named_id = o->member_id};
         memcpy(ret->cluster_id, o->cluster_id, sizeof o->cluster_id);
     }
-    return identity_stored_files(disk, ret_files, reterr);
+    int status = identity_stored_files(disk, ret_files, reterr);
+    ret->damaged = (uint8_t)MAX(ret->damaged, ret_files->damaged); /* after a lost identity file, their names must not be used again */
+    return status;
 }
 
 /* A folder without an identity is a founding member's. What it holds is of no use to the other kind: a witness's snapshots have no
@@ -80,14 +82,19 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
     return status;
 }
 
+void begin_set_aside(struct identity *identity, struct random *random)
+{
+    identity_renew(identity, random);
+    identity->damaged++;
+    identity->setting_aside = true;
+}
+
 /* What this member has acknowledged may be among what is lost, so it may neither vote nor count again under its id. */
 int begin_damaged(struct identity *identity, struct random *random, const struct err *why, struct err *reterr)
 {
     if (identity->damaged >= DAMAGED_MAX)
         return err_set(reterr, why->code, "%s; the data directory already holds %d damaged logs that were set aside: check the disk, and then empty the directory, so that the member rejoins", why->message, DAMAGED_MAX);
-    identity_renew(identity, random);
-    identity->damaged++;
-    identity->setting_aside = true;
+    begin_set_aside(identity, random);
     return 0;
 }
 

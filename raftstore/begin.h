@@ -32,6 +32,7 @@ int begin_look(struct disk *disk, const struct begin_options *o, struct random *
 /* The log or the snapshot cannot be trusted: *identity becomes that of a new member which sets them aside and replaces this one.
  * The code of `why` when the folder has had that too often. */
 int begin_damaged(struct identity *identity, struct random *random, const struct err *why, struct err *reterr);
+void begin_set_aside(struct identity *identity, struct random *random); /* the same without a limit, for intact files */
 /* Whom to ask to be added, into ret->endpoints: who is named to join, the last members seen, the founding ones; not itself. */
 void begin_endpoints(struct disk *disk, const struct begin_options *o, const struct identity *identity, struct rejoin_options *ret);
 

@@ -12,13 +12,16 @@
 #include "raftstore/etcd/front.h"
 #include "raftstore/begin.h"
 #include "raftstore/consensus/peer.h"
+#include "raftstore/founding.h"
 #include "raftstore/introduce.h"
 #include "raftstore/server/http_keys.h"
 #include "raftstore/state/witness.h"
 
 /*   joining ──added by a leader──▶ running ──raftstore_close──▶ closing
  *      ▲                             ▲
- *      └── folder empty or damaged ──┴── folder good ── raftstore_new */
+ *      └── folder empty or damaged ──┴── folder good ── raftstore_new
+ *
+ *   running ──its log must not be used──▶ retiring ──parts closed, new identity saved──▶ joining, or the process exits */
 struct raftstore {
     struct env *env;
     struct raftstore_options options;
@@ -27,6 +30,10 @@ struct raftstore {
     struct rejoin *rejoin;       /* while it joins */
     struct file_save save;       /* of the members, for the day when the log can no longer be read */
     bool saving, save_again;
+    struct founding founding;
+    struct err retiring;         /* why; code 0: it is not. ERR_CONFLICT: the process then exits */
+    struct deferred retire_turn;
+    bool parts_closing;
     struct apply *apply;         /* of a witness: empty, for the server, which answers about the member */
     struct witness witness;
     struct peer *peer;
@@ -131,12 +138,56 @@ int raftstore_parse_members(struct raftstore_options *o, const char *members, co
 
 static void close_next(struct raftstore *r);
 
+static bool is_stopping(const struct raftstore *r) { return r->close.begun || r->retiring.code != 0; }
+
+/* Gives up this member's ID and keeps its files. The caller is one of the parts that this closes. */
+static void retire(struct raftstore *r, const struct err *why)
+{
+    r->retiring = *why;
+    loop_defer(&r->env->loop, &r->retire_turn);
+}
+
+static uint32_t mark_of(void *arg, uint64_t member) { return roster_mark_of(&((struct raftstore *)arg)->founding.roster, member); }
+
+static bool on_expected(void *arg, uint64_t member, uint32_t own_mark)
+{
+    struct raftstore *r = arg;
+    struct driver_status s;
+    if (is_stopping(r))
+        return false;
+    driver_status(r->driver, &s);
+    if (!roster_proves_loss(&r->founding.roster, own_mark, s.last_index > 0))
+        return true;
+
+    const struct err why = {ERR_IDENTITY, "this member has run before, and its log is gone: it must rejoin under a new ID"};
+    log_error(r->env->log, why.message, "member=%016llx known_to=%016llx", (unsigned long long)s.member_id, (unsigned long long)member);
+    retire(r, &why);
+    return false;
+}
+
+static void on_mark(void *arg, uint64_t member, uint32_t mark)
+{
+    struct raftstore *r = arg;
+    founding_see(&r->founding, member, mark, r->driver);
+}
+
+static void roster_saved(struct founding *f, int status, const struct err *why)
+{
+    struct raftstore *r = container_of(f, struct raftstore, founding);
+    if (is_stopping(r))
+        close_next(r);
+    else if (status != 0)
+        r->options.failed(r->options.arg, why);
+    else if (r->peer != NULL)
+        peer_dial(r->peer);
+}
+
 static void on_message(void *arg, uint64_t from, struct slice message)
 {
     struct raftstore *r = arg;
     struct err why;
-    if (r->driver == NULL)
-        return; /* starting or closing; the sender repeats what matters */
+    if (r->driver == NULL || is_stopping(r) || !founding_remembers(&r->founding, from))
+        return; /* the sender repeats what matters */
     if (r->server != NULL)
         server_heard_peer(r->server);
     if (driver_receive(r->driver, from, message, &why) != 0)
@@ -146,16 +197,16 @@ static void on_message(void *arg, uint64_t from, struct slice message)
 static void on_started(void *arg, uint64_t member)
 {
     struct raftstore *r = arg;
-    if (r->driver != NULL && !r->close.begun)
+    if (r->driver != NULL && !is_stopping(r))
         driver_peer_started(r->driver, member);
 }
 
 static void on_lost(void *arg, uint64_t member)
 {
     struct raftstore *r = arg;
-    if (r->driver != NULL && !r->close.begun)
+    if (r->driver != NULL && !is_stopping(r))
         driver_peer_lost(r->driver, member);
-    if (r->server != NULL && !r->close.begun)
+    if (r->server != NULL && !is_stopping(r))
         server_peer_lost(r->server, member);
 }
 
@@ -198,7 +249,7 @@ static void on_changed(void *arg)
 {
     struct raftstore *r = arg;
     struct driver_status s;
-    if (r->driver == NULL || r->close.begun)
+    if (r->driver == NULL || is_stopping(r))
         return;
     driver_status(r->driver, &s);
     log_info(r->env->log, s.role == ROLE_LEADER ? "became leader" : s.role == ROLE_CANDIDATE ? "became candidate" : "became follower",
@@ -221,7 +272,10 @@ static void on_state_damaged(void *arg, const struct err *why)
 static void on_failed(void *arg, const struct err *why)
 {
     struct raftstore *r = arg;
-    r->options.failed(r->options.arg, why);
+    if (why->code == ERR_CONFLICT) /* after a plain restart, the leader would overwrite the only copy */
+        retire(r, why);
+    else
+        r->options.failed(r->options.arg, why);
 }
 
 static void save_members(struct raftstore *r);
@@ -232,7 +286,7 @@ static void members_saved(struct file_save *s, int status, const struct err *why
     r->saving = false;
     if (status != 0 && status != ERR_CANCELED) /* it is a hint for a bad day; the command line is another */
         log_warn(r->env->log, "cannot save the list of members", "why=\"%s\"", why->message);
-    if (r->close.begun)
+    if (is_stopping(r))
         close_next(r);
     else if (r->save_again)
         save_members(r);
@@ -278,7 +332,7 @@ static void on_configured(void *arg)
     struct raftstore *r = arg;
     struct peer_member members[2 * CONSENSUS_MEMBERS_MAX];
     uint64_t index, committed;
-    if (r->driver == NULL || r->close.begun)
+    if (r->driver == NULL || is_stopping(r))
         return;
     size_t n = peers_of(r, members, &index, &committed);
     if (r->peer != NULL)
@@ -289,7 +343,7 @@ static void on_configured(void *arg)
 static void on_refused(void *arg, uint64_t member, uint64_t configuration_index, bool committed, const char *why)
 {
     struct raftstore *r = arg;
-    if (r->driver == NULL || r->close.begun)
+    if (r->driver == NULL || is_stopping(r))
         return;
     log_warn(r->env->log, "a member refused this member's connection", "member=%016llx why=\"%s\"", (unsigned long long)member, why);
     driver_peer_refused(r->driver, member, configuration_index, committed);
@@ -374,7 +428,9 @@ static int start_peer(struct raftstore *r, struct err *reterr)
     struct peer_member members[2 * CONSENSUS_MEMBERS_MAX];
     struct peer_options o = {.member_id = r->identity.member_id, .listen_address = r->options.peer_address, .members = members,
                              .advertised_address = advertised_peer(r), .certificate_name = r->options.peer_name,
-                             .tls = r->options.peer_tls, .formats = FORMATS_READ, .on_started = on_started, .on_lost = on_lost, .on_refused = on_refused};
+                             .tls = r->options.peer_tls, .formats = FORMATS_READ, .on_started = on_started, .on_lost = on_lost, .on_refused = on_refused,
+                             .mark = r->founding.roster.mark, .waits = !founding_is_durable(&r->founding),
+                             .mark_of = mark_of, .on_expected = on_expected, .on_mark = on_mark};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
     o.member_count = peers_of(r, members, &o.configuration_index, &o.committed_index);
     return peer_new(r->env, &o, on_message, r, &r->peer, reterr);
@@ -391,19 +447,24 @@ static int start_driver(struct raftstore *r, bool founder, struct err *reterr)
                                .sync_seconds = metrics_histogram(r->metrics, "etcd_disk_wal_fsync_duration_seconds",
                                                                  "Time until a batch of the log is synced to disk.")};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
-    if (founder)
-        o.bootstrap = r->options.members;
+    const struct configuration flags = founder ? r->options.members : (struct configuration){0};
+    int status = founding_load(&r->founding, &flags, &o, reterr);
+    if (status != 0)
+        return status;
+
     r->apply = apply_new(&(struct apply_options){
         .on_events = on_events, .on_result = on_result, .on_entry = on_entry, .on_restored = on_restored, .arg = r});
     struct machine machine = apply_machine(r->apply);
     if (r->options.witness)
         machine = witness_machine(&r->witness, machine.ops);
-    int status = driver_new(r->env, &o, machine, (struct transport){&ops, r}, &r->driver, reterr);
+    status = driver_new(r->env, &o, machine, (struct transport){&ops, r}, &r->driver, reterr);
     if (status != 0) {
         apply_free(r->apply);
         r->apply = NULL;
+        return status;
     }
-    return status;
+    founding_begin(&r->founding, &flags, r->driver);
+    return 0;
 }
 
 static int start_server(struct raftstore *r, struct err *reterr)
@@ -418,7 +479,8 @@ static int start_server(struct raftstore *r, struct err *reterr)
                                              .transferring = transferring, .was_removed = was_removed, .pass = pass, .formats = formats, .formats_logged = formats_logged,
                                              .distrust = distrust, .impl = r}};
     memcpy(o.cluster_id, r->options.cluster_id, sizeof o.cluster_id);
-    r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
+    if (r->etcd == NULL)
+        r->etcd = etcd_front_new(r->env, r->options.tls != NULL, r->options.plain_etcd_clients, &r->options.client_http);
     o.guests = etcd_front_guests(r->etcd);
     int status = server_new(r->env, &o, &r->server, reterr);
     if (status == 0)
@@ -515,11 +577,51 @@ static int begin(struct raftstore *r, struct err *reterr)
     return status != 0 ? status : start_front(r, reterr);
 }
 
+/* --- retiring --- */
+
+static void close_parts(struct raftstore *r);
+
+static void retire_turn(struct deferred *d) { close_parts(container_of(d, struct raftstore, retire_turn)); }
+
+static void retired(struct file_save *s, int status, const struct err *why)
+{
+    struct raftstore *r = container_of(s, struct raftstore, save);
+    const struct err cause = r->retiring;
+    struct err err;
+    r->saving = false;
+    r->retiring = (struct err){0};
+    if (r->close.begun) {
+        close_next(r);
+        return;
+    }
+
+    r->parts_closing = false;
+    if (status != 0)
+        err_set(&err, status, "%s; copy the data directory before the next start: %s", cause.message, why->message);
+    else if (cause.code == ERR_CONFLICT)
+        err_set(&err, cause.code, "%s; the other members have lost acknowledged writes. The next start keeps this log as " DAMAGED_PREFIX "%u-* and rejoins",
+                cause.message, r->identity.damaged);
+    else if (join(r, &err) == 0)
+        return;
+    r->options.failed(r->options.arg, &err);
+}
+
+static void save_retirement(struct raftstore *r)
+{
+    begin_set_aside(&r->identity, &r->env->random);
+    r->saving = true;
+    r->save.done = retired;
+    identity_save(&r->save, &r->env->disk, &r->identity);
+}
+
 int raftstore_new(struct env *env, const struct raftstore_options *o, struct raftstore **ret, struct err *reterr)
 {
     struct raftstore *r = *ret = NEW(struct raftstore);
     r->env = env;
     r->metrics = metrics_new();
+    r->founding.env = env;
+    r->founding.saved = roster_saved;
+    deferred_init(&r->retire_turn, retire_turn);
     r->keys = (struct http_keys_options){http_store, http_round, r, http_quarantined};
     r->options = *o;
     r->options.tls = o->tls == NULL ? NULL : tls_ref(o->tls);
@@ -558,13 +660,18 @@ static void server_is_closed(void *arg)
 
 static void close_next(struct raftstore *r)
 {
-    if (r->driver != NULL || r->server != NULL || r->rejoin != NULL || r->saving)
+    if (r->driver != NULL || r->server != NULL || r->rejoin != NULL || r->saving || r->founding.saving)
         return;
     if (r->peer != NULL) {
         peer_close(r->peer, peer_is_closed, r);
         return;
     }
     apply_free(r->apply);
+    r->apply = NULL;
+    if (r->retiring.code != 0) {
+        save_retirement(r);
+        return;
+    }
     etcd_front_free(r->etcd);
     tls_unref(r->options.tls);
     tls_unref(r->options.peer_tls);
@@ -576,6 +683,14 @@ void raftstore_close(struct raftstore *r, void (*closed)(void *arg), void *arg)
 {
     ASSERT(!r->close.begun);
     closing_begin(&r->close, closed, arg);
+    loop_undefer(&r->env->loop, &r->retire_turn);
+    if (!r->parts_closing)
+        close_parts(r);
+}
+
+static void close_parts(struct raftstore *r)
+{
+    r->parts_closing = true;
     introduction_end(&r->introduction);
     if (r->server != NULL)
         server_close(r->server, server_is_closed, r);
@@ -717,7 +832,7 @@ static void serve_keys(struct raftstore *r, bool up, bool catching_up, struct ht
     buf_release(&out);
 }
 
-static bool is_up(const struct raftstore *r) { return !r->close.begun && r->driver != NULL && r->server != NULL; }
+static bool is_up(const struct raftstore *r) { return !is_stopping(r) && r->driver != NULL && r->server != NULL; }
 
 bool raftstore_ready(const struct raftstore *r)
 {
@@ -798,7 +913,7 @@ void raftstore_client_http(void *core, struct http_exchange *x)
     static const struct http_header text = {SLICE("Content-Type"), SLICE("text/plain; charset=utf-8")};
     struct raftstore *r = core;
     const struct slice path = x->request.path;
-    if ((slice_has_prefix(path, SLICE("/v3/")) || slice_has_prefix(path, SLICE("/v3beta/"))) && r->etcd != NULL)
+    if ((slice_has_prefix(path, SLICE("/v3/")) || slice_has_prefix(path, SLICE("/v3beta/"))) && is_up(r))
         serve_json(r, x);
     else if (slice_is(path, "/version"))
         http_respond(x, 200, &json, 1, SLICE("{\"etcdserver\":\"" ETCD_API_VERSION "\",\"etcdcluster\":\"" ETCD_API_VERSION "\"}"), NULL);

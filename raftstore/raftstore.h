@@ -20,7 +20,7 @@ struct raftstore_options {
     char join[REJOIN_ENDPOINTS_MAX][MEMBER_TEXT_MAX]; /* client addresses of members of the cluster to join */
     size_t join_count;
     /* The cluster exists already: an empty folder is one that was lost, and comes back as a new member. Otherwise an empty
-     * folder founds the cluster together with the others of `members`. */
+     * folder founds the cluster together with the others of `members`, unless one of them knows better (log/roster.h). */
     bool existing;
     bool learner;                 /* a member that joins stays a learner until somebody promotes it */
     bool witness;                 /* it joins to vote and store the log, keeps no state and serves no clients */

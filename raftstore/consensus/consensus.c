@@ -1132,12 +1132,29 @@ static void note_shared(struct consensus *c, uint64_t index, uint64_t term, uint
         tally_followed(&c->tally, index, leader_commit);
 }
 
+static bool differs_from_committed(const struct consensus *c, uint64_t index, uint64_t term)
+{
+    const uint64_t own = index <= c->commit ? term_at(c, index) : 0;
+    return own != 0 && own != term;
+}
+
+/* Only after other disks have lost synced data. R1 would trim the evidence from the append. */
+static bool contradicts_committed(const struct consensus *c, const struct message *m)
+{
+    bool differs = differs_from_committed(c, m->append.prev_index, m->append.prev_term);
+    for (size_t i = 0; i < m->entry_count && !differs; i++)
+        differs = differs_from_committed(c, m->append.prev_index + 1 + i, m->entries[i].term);
+    return differs;
+}
+
 static int receive_append(struct consensus *c, const struct message *m, const char *address, struct consensus_update *u)
 {
     if (!append_plausible(m) || !append_from_leader(c, m->append.term))
         return ERR_CORRUPT;
     if (refuse_old(c, m, u))
         return 0;
+    if (contradicts_committed(c, m))
+        return ERR_INTERNAL;
     note_named(c, m);
     c->waited = false;
     int rv = append_receive(c, m, address, u);

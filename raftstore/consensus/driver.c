@@ -246,7 +246,7 @@ static void carry_out_checked(struct driver *d, int rv, struct consensus_update 
     driver_carry_out(d, u);
     if (rv == ERR_INTERNAL) {
         struct err e;
-        err_set(&e, ERR_CORRUPT, "consensus has stopped (%s): a committed entry would be replaced", doing);
+        err_set(&e, ERR_CONFLICT, "consensus has stopped (%s): a committed entry would be replaced", doing);
         driver_fail(d, &e);
     }
 }
@@ -575,6 +575,16 @@ static void wal_closed(void *arg)
     driver_settle(d);
 }
 
+static const struct configuration *first_configuration(const struct driver *d, const struct wal_state *s)
+{
+    if (d->snapshot.index > 0)
+        return &d->snapshot.configuration;
+    bool is_known = d->options.last_known.count > 0 && s->entry_count > 0;
+    for (size_t i = 0; i < s->entry_count && is_known; i++)
+        is_known = s->entries[i].kind != ENTRY_CHANGE;
+    return is_known ? &d->options.last_known : &d->options.bootstrap;
+}
+
 static int start_consensus(struct driver *d, const struct wal_state *s, struct err *reterr)
 {
     struct consensus_options o = {
@@ -591,7 +601,7 @@ static int start_consensus(struct driver *d, const struct wal_state *s, struct e
         .vote = s->vote,
         .snapshot_index = d->snapshot.index,
         .snapshot_term = d->snapshot.term,
-        .configuration = d->snapshot.index > 0 ? d->snapshot.configuration : d->options.bootstrap,
+        .configuration = *first_configuration(d, s),
         .configuration_index = d->snapshot.index > 0 ? d->snapshot.configuration_index : 0,
         .first_index = s->first_index,
         .entries = s->entries,

@@ -31,6 +31,7 @@ struct driver_options {
     uint64_t member_id;
     uint64_t joined_term;            /* as of consensus_options */
     struct configuration bootstrap;  /* of a fresh cluster: all members. Empty: this member joins and waits to be sent one */
+    struct configuration last_known; /* unless empty, replaces `bootstrap` for a log with entries but no membership change */
     unsigned heartbeat_ms, election_timeout_ms; /* 0: 200, 400 */
     uint64_t snapshot_log_bytes;     /* take one when the log since the last is longer; 0: by the size of the state */
     uint64_t trailing_bytes;         /* kept behind a snapshot for slow followers; 0: 16 MiB */
@@ -42,6 +43,7 @@ struct driver_options {
     uint64_t piece_bytes;            /* of a snapshot on its way; 0: 256 KiB, which is also the most */
     unsigned formats;                /* that this member reads (raftstore/api/formats.h); 0: FORMATS_READ. Tests have later ones */
     bool witness;                    /* driver_witness.c; `machine` is a witness_machine then */
+    /* With ERR_CONFLICT, the leader lacks an entry that is committed in this log. */
     void (*failed)(void *arg, const struct err *why); /* the log failed: stop the process, acknowledge nothing more */
     void (*state_damaged)(void *arg, const struct err *why); /* a snapshot found damage in memory. May be NULL */
     void (*changed)(void *arg);      /* role, leader or term changed */

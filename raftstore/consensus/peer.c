@@ -14,6 +14,7 @@
 #include "common/encoding/wire/frame.h"
 #include "common/transition.h"
 #include "raftstore/consensus/peer_wire.h"
+#include "raftstore/log/roster.h"
 
 #include <stdio.h>
 
@@ -29,6 +30,9 @@
 #define HELLO_BYTES 59 /* without the address */
 #define HELLO_KIND 'M'
 #define FORMATS_SHIFT 56 /* in the hello's epoch: released members count from 0 there, and say nothing */
+#define HAS_MARKS (1ull << 55)           /* in the hello's epoch */
+#define EXPECTED_SHIFT 32                /* likewise: the mark that the sender remembers of the receiver */
+#define MARK_SHIFT (64 - MARK_BITS)      /* in the hello's run: the sender's own mark */
 #define REFUSAL_BYTES 10 /* without the text */
 #define REFUSAL_KIND 'R'
 #define REFUSAL_BYTES_MAX 256
@@ -70,7 +74,13 @@ struct guest {
 struct peer {
     struct env *env;
     uint8_t cluster_id[16];
-    uint64_t member_id, run, epoch, configuration_index, committed_index;
+    uint64_t member_id, run, configuration_index, committed_index;
+    uint32_t epoch;
+    bool waits;
+    bool is_alone; /* this is the only member, so no configuration can be newer than its own */
+    uint32_t (*mark_of)(void *arg, uint64_t member);
+    bool (*on_expected)(void *arg, uint64_t member, uint32_t own_mark);
+    void (*on_mark)(void *arg, uint64_t member, uint32_t mark);
     char advertised_address[MEMBER_TEXT_MAX], certificate_name[NET_PEER_NAME_MAX];
     struct tls *tls;
     void (*on_message)(void *arg, uint64_t from, struct slice message);
@@ -119,7 +129,9 @@ static void put_hello(struct link *l)
     buf_append_be64(&l->out, p->member_id);
     buf_append_be64(&l->out, l->member);
     buf_append_be64(&l->out, p->run);
-    buf_append_be64(&l->out, (uint64_t)p->formats << FORMATS_SHIFT | ++p->epoch);
+    /* A remembered mark only grows, so the epochs of a run stay in order. */
+    const uint64_t marks = p->mark_of == NULL ? 0 : HAS_MARKS | (uint64_t)p->mark_of(p->arg, l->member) << EXPECTED_SHIFT;
+    buf_append_be64(&l->out, (uint64_t)p->formats << FORMATS_SHIFT | marks | ++p->epoch);
     buf_append_be64(&l->out, p->configuration_index);
     buf_append_str(&l->out, p->advertised_address);
     frame_end(&l->out, mark);
@@ -232,6 +244,8 @@ static const struct net_conn_callbacks link_callbacks = {
 static void link_dial(struct timer *t)
 {
     struct link *l = container_of(t, struct link, retry);
+    if (l->peer->waits)
+        return;
     l->tries_moved = l->moved_to[0] != '\0' && !l->tries_moved;
     struct net_connect_options o = {.address = l->tries_moved ? l->moved_to : l->address, .tls = l->peer->tls, .timeout_ms = DIAL_TIMEOUT_MS,
                                     .silence_ms = l->bulk ? 0 : SILENCE_MS};
@@ -377,6 +391,15 @@ static void dial_back(struct peer *p, uint64_t member)
     }
 }
 
+void peer_dial(struct peer *p)
+{
+    if (!p->waits)
+        return;
+    p->waits = false;
+    LIST_FOR_EACH(node, &p->links)
+        dial_back(p, container_of(node, struct link, list)->member);
+}
+
 /* A member whose host has a new address may be needed for the quorum that updates the configuration. So a link that is down tries
  * both addresses in turn. */
 static void note_address(struct peer *p, uint64_t member, const char *address)
@@ -387,6 +410,11 @@ static void note_address(struct peer *p, uint64_t member, const char *address)
         if (l != NULL)
             (void)member_text(l->moved_to, slice_str(is_wildcard || strcmp(address, l->address) == 0 ? "" : address)); /* it was one */
     }
+}
+
+static uint32_t mark_in(const struct guest *g, uint64_t bits)
+{
+    return (g->epoch & HAS_MARKS) == 0 ? MARK_NONE : (uint32_t)(bits & ((1u << MARK_BITS) - 1));
 }
 
 static void guest_hello(struct guest *g, struct slice hello)
@@ -410,9 +438,13 @@ static void guest_hello(struct guest *g, struct slice hello)
         guest_refuse(g, "it expects another member at this address");
         return;
     }
+    if (p->on_expected != NULL && !p->on_expected(p->arg, member, mark_in(g, g->epoch >> EXPECTED_SHIFT))) {
+        guest_close(g);
+        return;
+    }
     struct link *known = link_to(p, member, false);
     uint64_t index = be64_at(hello.data + 51);
-    bool knows_more = index > p->committed_index && member != p->member_id && address[0] != '\0';
+    bool knows_more = !p->is_alone && index > p->committed_index && member != p->member_id && address[0] != '\0';
     if (known == NULL && !knows_more) {
         guest_dismiss(g, member);
         return;
@@ -427,6 +459,8 @@ static void guest_hello(struct guest *g, struct slice hello)
     }
     if (old != NULL)
         guest_close(old);
+    if (p->on_mark != NULL)
+        p->on_mark(p->arg, member, mark_in(g, g->run >> MARK_SHIFT));
     note_address(p, member, address);
     dial_back(p, member);
     known = link_to(p, member, false);
@@ -586,6 +620,7 @@ void peer_configure(struct peer *p, const struct peer_member *members, size_t n,
 {
     p->committed_index = committed_index;
     p->configuration_index = configuration_index;
+    p->is_alone = n == 1 && members[0].id == p->member_id;
     LIST_FOR_EACH(node, &p->links) {
         struct link *l = container_of(node, struct link, list);
         keep_or_leave(l, member_in(members, n, l->member));
@@ -608,7 +643,11 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
     p->env = env;
     memcpy(p->cluster_id, o->cluster_id, sizeof p->cluster_id);
     p->member_id = o->member_id;
-    p->run = random_u64(&env->random);
+    p->run = (uint64_t)o->mark << MARK_SHIFT | random_u64(&env->random) >> MARK_BITS;
+    p->waits = o->waits;
+    p->mark_of = o->mark_of;
+    p->on_expected = o->on_expected;
+    p->on_mark = o->on_mark;
     p->tls = o->tls == NULL ? NULL : tls_ref(o->tls);
     p->on_message = on_message;
     p->formats = o->formats;

@@ -4,6 +4,8 @@
  *   format 1 | 'M' | bulk 1 | cluster id 16 | from 8 | to 8 | run 8 | formats 1 | epoch 7 | configuration index 8 | own address,
  *   the rest
  *
+ * The marks of log/roster.h are in the upper bits of run and epoch, where earlier releases ignore them (docs/internals/formats.md).
+ *
  * A newer connection of a member replaces its older one: frames of older epochs are dropped (R13). Nothing is queued for a
  * member that is not connected.
  *
@@ -40,6 +42,12 @@ struct peer_options {
     const char *certificate_name;      /* common name or organization of every member's certificate; NULL: any of the authority's */
     struct tls *tls;                   /* certificates of both sides, of one CA; NULL: plain TCP (tests). A reference is taken */
     unsigned formats;                  /* that this member says it reads (raftstore/api/formats.h); 0: nothing is said */
+    uint32_t mark;                     /* of this member's log */
+    bool waits;                        /* no member is dialled before peer_dial */
+    /* The roster; all three or none. `on_expected` comes before anything else of a peer, and refuses it with false. */
+    uint32_t (*mark_of)(void *arg, uint64_t member);
+    bool (*on_expected)(void *arg, uint64_t member, uint32_t own_mark);
+    void (*on_mark)(void *arg, uint64_t member, uint32_t mark);
     /* `member` has connected for the first time since it started, or since we did. May be NULL. */
     void (*on_started)(void *arg, uint64_t member);
     /* The connection from `member` broke and no newer one has replaced it: see driver_peer_lost. May be NULL. */
@@ -53,6 +61,7 @@ int peer_new(struct env *env, const struct peer_options *o, void (*on_message)(v
              void *arg, struct peer **ret, struct err *reterr);
 /* The members from now on: new ones and new addresses are dialled, others are let go. */
 void peer_configure(struct peer *p, const struct peer_member *members, size_t n, uint64_t configuration_index, uint64_t committed_index);
+void peer_dial(struct peer *p); /* ends `waits` */
 struct transport peer_transport(struct peer *p);
 bool peer_connected(const struct peer *p, uint64_t member); /* to send */
 /* Bytes to and from it since this member started, of both connections. */

@@ -6,12 +6,15 @@
 #include "common/mem.h"
 #include "common/encoding/wire/frame.h"
 
+#include <stdlib.h>
+
 #define FORMAT FORMAT_IDENTITY
 #define IDENTITY_BYTES 56
 #define MEMBERS_BYTES_MAX (8 + CONFIGURATION_BYTES_MAX + 4)
 #define IDENTITY_MAGIC "KIDENT1"
 #define MEMBERS_MAGIC "KMEMBR1"
 #define JOINED_MAGIC "KJOINT1"
+#define ROSTER_MAGIC "KROSTR1"
 #define JOINED_BYTES 28
 
 void identity_renew(struct identity *identity, struct random *random)
@@ -81,11 +84,23 @@ void identity_members_load(struct disk *disk, struct configuration *ret)
         (void)configuration_decode(body, ret, NULL); /* untouched on errors */
 }
 
+int identity_roster_load(struct disk *disk, struct roster *ret, struct err *reterr)
+{
+    char bytes[8 + ROSTER_BYTES_MAX + 4 + 1];
+    struct slice body;
+    int rv = load_file(disk, ROSTER_NAME, ROSTER_MAGIC, bytes, sizeof bytes, &body, reterr);
+    if (rv == 1 && !roster_decode(body, ret))
+        return err_set(reterr, ERR_CORRUPT, "the file " ROSTER_NAME " in the data directory is malformed");
+    return rv;
+}
+
 static void see_state(void *arg, const char *name)
 {
     struct stored_files *files = arg;
     files->log |= strncmp(name, "log-", 4) == 0;
     files->snapshot |= strncmp(name, "snap-", 5) == 0;
+    if (slice_has_prefix(slice_str(name), SLICE(DAMAGED_PREFIX)))
+        files->damaged = (uint8_t)MAX(files->damaged, (uint8_t)strtoul(name + strlen(DAMAGED_PREFIX), NULL, 10));
 }
 
 int identity_stored_files(struct disk *disk, struct stored_files *ret, struct err *reterr)
@@ -171,4 +186,12 @@ void identity_members_save(struct file_save *s, struct disk *disk, const struct 
     buf_append(&s->bytes, MEMBERS_MAGIC, 8);
     configuration_encode(c, &s->bytes);
     save(s, disk, MEMBERS_NAME, MEMBERS_PART);
+}
+
+void identity_roster_save(struct file_save *s, struct disk *disk, const struct roster *roster)
+{
+    s->bytes = (struct buf){0};
+    buf_append(&s->bytes, ROSTER_MAGIC, 8);
+    roster_encode(roster, &s->bytes);
+    save(s, disk, ROSTER_NAME, ROSTER_PART);
 }

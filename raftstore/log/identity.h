@@ -8,6 +8,7 @@
 #include "common/base.h"
 #include "common/env/env.h"
 #include "raftstore/api/member.h"
+#include "raftstore/log/roster.h"
 
 #define IDENTITY_NAME "identity"
 #define IDENTITY_PART "identity.part"
@@ -15,6 +16,8 @@
 #define MEMBERS_PART "members.part"
 #define JOINED_NAME "joined"
 #define JOINED_PART "joined.part"
+#define ROSTER_NAME "roster"
+#define ROSTER_PART "roster.part"
 #define DAMAGED_PREFIX "damaged-" /* damaged-<n>-<name>: set aside, read only by a recovery, never removed by us */
 #define DAMAGED_MAX 3             /* times; then a person must look */
 
@@ -36,8 +39,11 @@ void identity_renew(struct identity *identity, struct random *random);
 int identity_load(struct disk *disk, struct identity *ret, struct err *reterr);
 /* The configuration last saved; none when it is missing or damaged: it is a hint. */
 void identity_members_load(struct disk *disk, struct configuration *ret);
+/* 1: read; 0: there is none. ERR_CORRUPT, ERR_IO. */
+int identity_roster_load(struct disk *disk, struct roster *ret, struct err *reterr);
 struct stored_files {
     bool log, snapshot;
+    uint8_t damaged; /* the highest number of the files that were set aside */
 };
 int identity_stored_files(struct disk *disk, struct stored_files *ret, struct err *reterr);
 
@@ -51,6 +57,7 @@ struct file_save {
 };
 void identity_save(struct file_save *s, struct disk *disk, const struct identity *identity);
 void identity_joined_save(struct file_save *s, struct disk *disk, const struct identity *identity);
+void identity_roster_save(struct file_save *s, struct disk *disk, const struct roster *roster);
 void identity_members_save(struct file_save *s, struct disk *disk, const struct configuration *c);
 
 #endif

@@ -21,7 +21,9 @@ launch() { # member…
     local i origin
     for i in "$@"; do
         origin=(--join "$(client_address 1),$(client_address $((i == 2 ? 3 : 2)))")
-        if [ "$i" = 1 ]; then
+        if [ -n "$members" ]; then
+            origin=(--members "$members" --clients "$clients")
+        elif [ "$i" = 1 ]; then
             origin=(--members "$(first_id 1)=$(peer_address 1)" --clients "$(first_id 1)=$(client_address 1)")
             [ ! -e "$dir/m1" ] || origin+=(--existing)
         fi
@@ -54,6 +56,7 @@ lacks() {                                                                       
     local text
     text=$(state "$1") && [[ $text != *"$2"* ]]
 }
+has_logged() { grep -qF "$2" "$dir/m$1.log"; }                                        # member, text
 exceeds() { (($(field "$1" "$2" || echo 0) > $3)); } # member, field, number
 has_voters() { [ "$(at 1 member list 2>/dev/null | grep -c ', false$')" = "$1" ]; }
 can_write() { at "$1" --command-timeout "${2:-1}s" put probe yes >/dev/null 2>&1; } # member, seconds
@@ -74,10 +77,15 @@ pending_put() { # leader, value of "key", the members that cannot store it…
     until_true 30 "the put is in the leader's log" grep -rqF --include 'log-*' "$2" "$dir/m$1"
 }
 
-found() { # replaces the previous cluster
+founders() { # their number; replaces the previous cluster, and starts no member
     local name
     for name in "${!pids[@]}"; do crash "${name#m}"; done
     rm -rf "${dir:?}"/*
+    members='' clients=''
+    plan "$1"
+}
+found() { # replaces the previous cluster
+    founders 0
     launch 1
     ready 1
 }

@@ -4,6 +4,7 @@
 #include "raftstore/api/store_limits.h"
 #include "raftstore/state/apply.h"
 #include "raftstore/state/lease.h"
+#include "tests/support/mvcc_decoded.h"
 
 #include <stdio.h>
 
@@ -569,6 +570,103 @@ static void scrubbing(void **state UNUSED)
     stop(&f);
 }
 
+static int read_snapshot(struct fixture *f)
+{
+    struct buf piece = {0};
+    void *pin = f->machine.ops->pin(f->machine.impl);
+    int status = 0;
+    for (bool is_last = false; status == 0 && !is_last;)
+        status = f->machine.ops->read(pin, &piece, &is_last, NULL);
+    f->machine.ops->unpin(f->machine.impl, pin);
+    buf_release(&piece);
+    return status;
+}
+
+static struct kv stored_kv(struct fixture *f, const char *key, int64_t at)
+{
+    struct arena arena = {0};
+    struct kv_range_result result;
+    assert_ok(mvcc_range(apply_mvcc(f->apply), &(struct kv_range){.span.key = slice_str(key), .revision = at}, &arena, &result, NULL));
+    const struct kv kv = result.kvs[0];
+    arena_clear(&arena);
+    return kv;
+}
+
+static void damaged_state_makes_no_snapshot(void **state UNUSED)
+{
+    struct fixture f;
+    start(&f);
+    put(&f, 1, 1, SLICE("base"), SLICE("1"), 0);
+    put(&f, 2, 1, SLICE("key"), SLICE("2"), 0);
+    put(&f, 3, 1, SLICE("key"), SLICE("3"), 0);
+    add(&f, f.client, 4, 1, COMMAND_LEASE_GRANT, SLICE("\x07\x3c")); /* ID 7, 60 seconds */
+    commit(&f);
+    assert_ok(mvcc_compact(apply_mvcc(f.apply), 3, NULL));
+
+    const void *places[] = {stored_kv(&f, "base", 0).value.data, stored_kv(&f, "base", 0).key.data,
+                            stored_kv(&f, "key", 0).value.data,  stored_kv(&f, "key", 0).key.data,
+                            stored_kv(&f, "key", 3).key.data,    &leases_find(apply_leases(f.apply), 7)->expires_ms};
+    for (size_t i = 0; i < ARRAY_LEN(places); i++) {
+        char *byte = (char *)(uintptr_t)places[i];
+        *byte ^= 16;
+        assert_int_equal(read_snapshot(&f), ERR_CORRUPT);
+        *byte ^= 16;
+        assert_ok(read_snapshot(&f));
+    }
+    stop(&f);
+}
+
+/* Values and lease IDs on both sides of each size of their encoding. */
+static struct mvcc *store_of_all_sizes(struct arena *arena)
+{
+    static const size_t sizes[] = {0, 255, 256, 65535, 65536};
+    static const int64_t leases[] = {127, 128, 255, 256, 65535, 65536, UINT32_MAX, UINT32_MAX + 1ll,
+                                     -32, -33, -128, -129, -32768, -32769, INT32_MIN, INT32_MIN - 1ll};
+    struct mvcc *m = mvcc_new();
+    for (size_t i = 0; i < ARRAY_LEN(leases); i++) {
+        const struct slice value = slice_of(arena_alloc(arena, 65536), sizes[i % ARRAY_LEN(sizes)]);
+        const struct kv_op op = {.kind = KV_OP_PUT, .put = {.key = slice_str(arena_printf(arena, "k%zu", i)), .value = value, .lease = leases[i]}};
+        const struct kv_event *events;
+        size_t n;
+        assert_ok(mvcc_decoded(m, &(struct kv_txn){.success = &op, .success_count = 1}, arena, &(struct kv_txn_result){0}, &events, &n, NULL));
+    }
+    return m;
+}
+
+/* The size is in an error's text, which members of all versions hash. */
+static void limited_results_keep_their_size(void **state UNUSED)
+{
+    const struct kv_op get = {.kind = KV_OP_RANGE, .range = {.span = {SLICE("k"), SLICE("l")}}};
+    const struct kv_op ops[] = {get,
+                                {.kind = KV_OP_RANGE, .range = {.span = get.range.span, .keys_only = true}},
+                                {.kind = KV_OP_PUT, .put = {.key = SLICE("k9"), .prev_kv = true}},
+                                {.kind = KV_OP_TXN, .txn = {.success = &get, .success_count = 1}},
+                                {.kind = KV_OP_DELETE, .delete = {.span = {SLICE("k"), SLICE("k5")}, .prev_kv = true}}};
+    const struct kv_txn txn = {.success = ops, .success_count = ARRAY_LEN(ops)};
+    struct arena arena = {0};
+    struct buf whole = {0}, out = {0};
+    struct kv_txn_result decoded;
+    const struct kv_event *events;
+    size_t n;
+    struct mvcc *unlimited = store_of_all_sizes(&arena);
+    assert_ok(mvcc_decoded(unlimited, &txn, &arena, &decoded, &events, &n, NULL));
+    txn_result_encode(&whole, &decoded);
+
+    for (size_t limit = 0; limit < whole.size; limit += whole.size / 7) {
+        struct mvcc *m = store_of_all_sizes(&arena);
+        struct mvcc_result result = {.out = &out, .bytes_max = limit};
+        assert_ok(mvcc_apply(m, &txn, &arena, &result, &events, &n, NULL));
+        assert_true(out.size < limit + 64);
+        assert_int_equal(out.size + result.omitted_bytes, whole.size);
+        assert_int_equal(mvcc_hash(m), mvcc_hash(unlimited));
+        buf_release(&out);
+        mvcc_free(m);
+    }
+    mvcc_free(unlimited);
+    buf_release(&whole);
+    arena_clear(&arena);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -578,7 +676,8 @@ int main(void)
         cmocka_unit_test(leases_of_the_branch_taken), cmocka_unit_test(scrubbing), cmocka_unit_test(compaction_over_a_crash),
         cmocka_unit_test(once),         cmocka_unit_test(unknown_sessions), cmocka_unit_test(refusals),
         cmocka_unit_test(long_results), cmocka_unit_test(snapshots), cmocka_unit_test(replaced_state),
-        cmocka_unit_test(bad_snapshots),
+        cmocka_unit_test(bad_snapshots), cmocka_unit_test(damaged_state_makes_no_snapshot),
+        cmocka_unit_test(limited_results_keep_their_size),
     };
     return RUN_TESTS(tests);
 }

@@ -1,0 +1,72 @@
+#!/usr/bin/env bash
+# Damage in a member's memory or snapshot file reaches no client and replaces no good copy. Arguments select the variants.
+# release build: it flips a bit in libc's heap
+cd "$(dirname "$0")/../../.." || exit
+port=24760
+. tests/e2e/lib/joined.bash
+store_flags+=(--snapshot-log-bytes 512k)
+
+ctl() { ETCDCTL_API=3 timeout 20 etcdctl --endpoints "$(client_address 1)" "$@"; }
+is_refused() { [[ $("$@" 2>&1) == *"corrupt cluster"* ]] || fail "a quarantined member served: $*"; }
+post() { curl -s --noproxy '*' --max-time 5 "http://$(client_address 1)/v3/$1" -d "$2"; } # path, body
+damage() { python3 tests/support/flip_bit.py "${pids[m1]}" "key$marker" || fail "no bit was flipped"; }
+found_with_key() {
+    found
+    at 1 put key $marker >/dev/null || fail "put"
+}
+
+snapshot() {
+    found_with_key
+    damage
+    head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler >/dev/null
+    until_true 30 "a snapshot is attempted" grep -qE 'snapshot (taken|failed)' "$dir/m1.log"
+    crash 1
+    launch 1
+    ready 1
+    is "the value after a restart" $marker "$(at 1 get key --print-value-only)"
+    has_logged 1 quarantined || fail "the member did not quarantine itself"
+    ok "damaged memory does not replace the log"
+}
+clients() {
+    found_with_key
+    ctl watch --rev 1 key >"$dir/watch.log" 2>&1 &
+    until_true 30 "the watch is open" grep -qs $marker "$dir/watch.log"
+    damage
+    echo earlier >"$dir/export"
+    at 1 export "$dir/export" >/dev/null 2>&1
+    until_true 90 "the quarantine" has_logged 1 quarantined
+
+    is_refused ctl get key
+    is_refused ctl get key --consistency s
+    is_refused ctl put key other
+    is_refused ctl lease grant 60
+    is_refused ctl lease list
+    is_refused ctl user list
+    is_refused ctl member list
+    is_refused ctl snapshot save "$dir/saved"
+    is_refused post kv/range '{"key":"a2V5"}'
+    is_refused post kv/txn '{"success":[{"requestRange":{"key":"a2V5"}}]}'
+    is_refused post watch '{"create_request":{"key":"a2V5"}}'
+    is_refused at 1 --command-timeout 300ms get key
+    until_true 10 "the open watch is closed" grep -q "corrupt cluster" "$dir/watch.log"
+    is "the earlier export" earlier "$(cat "$dir/export")"
+    [[ $(ctl alarm list) == *CORRUPT* ]] || fail "no alarm"
+    ctl endpoint status >/dev/null || fail "no status"
+    ok "a quarantined member serves only its status"
+}
+leader_file() { # a command that damages the file in its last argument…
+    found_with_key
+    head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler >/dev/null
+    until_true 30 "a snapshot" has_logged 1 "snapshot taken"
+    "$@" "$dir"/m1/snap-*
+    launch 2
+    ready 2
+    is "the value at the new member" $marker "$(at 2 get key --print-value-only)"
+    has_logged 1 "snapshot file is damaged" || fail "the leader logged no damage"
+}
+change_bytes() { echo damage | dd of="$1" bs=1 seek=5000 conv=notrunc status=none; }
+changed() { leader_file change_bytes && ok "a leader replaces a snapshot with changed bytes"; }
+cut_off() { leader_file truncate -s 5000 && ok "a leader replaces a truncated snapshot"; }
+
+[ $# -gt 0 ] || set -- snapshot clients changed cut_off
+for variant in "$@"; do $variant; done

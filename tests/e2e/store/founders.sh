@@ -1,0 +1,131 @@
+#!/usr/bin/env bash
+# Members that start with --members: a lost disk, a late start, and an edited list. Arguments select the variants.
+cd "$(dirname "$0")/../../.." || exit
+port=24760
+. tests/e2e/lib/joined.bash
+
+is_replaced() { lacks "$1" "$(first_id "$2")" && has_voters 3; } # observer, founder
+has_key() { is "the key at member $1" $marker "$(at "$1" get key --print-value-only)"; }
+is_listening() { state "$1" >/dev/null; }
+has_exited() { ! kill -0 "${pids[m$1]}" 2>/dev/null; }
+rejoins() { has_logged "$1" "joining the cluster as a new member"; }
+rejoins_or_votes() { rejoins 2 || is_ready 2; }
+
+write_without_3() {
+    founders 3
+    launch 1 2 3
+    serves 1 2 3
+    lead 1
+    crash 3
+    at 1 put key $marker >/dev/null || fail "put"
+}
+lose_2() {
+    write_without_3
+    crash 1 2
+    rm -r "$dir/m2"
+}
+survives() { # description
+    until_true 30 "member 2 meets member 3" rejoins_or_votes
+    launch 1
+    serves 1
+    has_key 1
+    until_true 60 "member 2 votes under a new ID" is_replaced 1 2
+    has_key 2
+    ok "$1"
+}
+
+lost_last() {
+    lose_2
+    launch 3
+    until_true 30 "member 3 starts" is_listening 3
+    launch 2
+    survives "a founder without its disk starts after an outdated one"
+}
+lost_first() {
+    lose_2
+    launch 2
+    until_true 30 "member 2 starts" is_listening 2
+    stop 2 TERM
+    launch 2 3
+    survives "it starts first, and restarts before it meets a peer"
+}
+upgraded() {
+    lose_2
+    rm -f "$dir"/m?/roster
+    launch 2 3
+    survives "the others have the directories of release 1.0.0"
+}
+single() {
+    found
+    grow
+    at 1 put key $marker >/dev/null || fail "put"
+    crash 1
+    rm -r "$dir/m1"
+    launch 1
+    until_true 10 "the founder exits" has_exited 1
+    has_logged 1 "with --join" || fail "the founder names no remedy"
+
+    local store_flags=("${store_flags[@]}" --join "$(client_address 2)")
+    launch 1
+    until_true 60 "member 1 votes under a new ID" is_replaced 2 1
+    has_key 1
+    ok "the only founder of a cluster that has grown loses its disk"
+}
+late() {
+    founders 3
+    launch 1 2
+    at 1 put key $marker >/dev/null || fail "put"
+    crash 1
+    launch 3
+    serves 3
+    has_key 3
+    is "the late founder's ID" "$(first_id 3)" "$(field 3 member)"
+    ok "a founder that starts late completes a quorum"
+}
+edited() {
+    local without
+    for without in nothing roster; do
+        founders 1
+        start 1
+        at 1 put key $marker >/dev/null || fail "put"
+        stop 1 TERM
+        rm -f "$dir/m1/$without"
+        members='' clients=''
+        plan 3
+        launch 2 3
+        serves 2
+        start 1
+        ready 1
+        is "the members of the first cluster" 1 "$(state 1 | grep -c ^peer)"
+        has_key 1
+    done
+    ok "an edited --members does not reconfigure a log"
+}
+contradicted() {
+    founders 3
+    launch 1 2 3
+    serves 1 2 3
+    lead 1
+    crash 2 3
+    cp -a "$dir/m2" "$dir/earlier"
+    launch 2
+    at 1 --command-timeout 20s put key $marker >/dev/null || fail "put"
+    kill -STOP "${pids[m1]}"
+    crash 2
+    rm -r "$dir/m2"
+    mv "$dir/earlier" "$dir/m2"
+    until exceeds 2 term "$(grep -o 'term=[0-9]*' "$dir/m1.log" | tail -n 1 | cut -d = -f 2)"; do
+        [ -z "${pids[m2]:-}" ] || crash 2 3
+        launch 2 3
+        serves 2 3
+    done
+
+    kill -CONT "${pids[m1]}"
+    until_true 10 "member 1 exits" has_exited 1
+    launch 1
+    serves 1
+    grep -qF $marker "$dir"/m1/damaged-1-log-* || fail "the only copy of the write is gone"
+    ok "a log with committed entries that the others have lost is kept"
+}
+[ $# -gt 0 ] || set -- lost_last lost_first upgraded single late edited contradicted
+for variant in "$@"; do $variant; done
