@@ -87,8 +87,9 @@ static void write_done(struct wal_append *a)
     struct driver *d = w->driver;
     if (d->barrier == w)
         d->barrier = NULL;
+    d->write_ms = driver_now_ms(d) - w->began_ms;
     if (w->barrier)
-        driver_patience_voted(d, a->term, driver_now_ms(d) - w->began_ms);
+        driver_patience_voted(d, a->term, d->write_ms);
     for (size_t i = 0; i < w->held_count && !d->failed; i++)
         send_message(d, &w->held[i]);
     bool report = w->has_entries && a->last >= a->index && !d->failed;
@@ -740,6 +741,7 @@ void driver_status(const struct driver *d, struct driver_status *ret)
         .snapshot_index = d->snapshot.index,
         .role = consensus_role(d->consensus),
         .log_bytes = d->bytes_since_snapshot,
+        .write_ms = d->write_ms,
         .catching_up = d->catch_up != CATCH_UP_DONE,
         .witness = d->options.witness,
         .lacking = d->witness.lacking,

@@ -113,6 +113,7 @@ struct driver_status {
     uint64_t member_id, leader, term, commit_index, applied_index, last_index, first_index, snapshot_index;
     enum role role;
     uint64_t log_bytes;
+    uint64_t write_ms; /* how long its last write to the log took */
     bool catching_up; /* just started, and without what was committed then, or not told yet what that was */
     bool witness;     /* keeps the log alone: it may lead, and even then takes no proposals */
     uint64_t lacking; /* of a witness: the member that lacks most of what its log holds; 0: none */

@@ -133,6 +133,7 @@ struct driver {
     struct driver_transfer transfer;
     struct timed_write timed;
     struct patience patience;
+    uint64_t write_ms;          /* as of driver_status */
     struct {
         uint64_t told_ms;            /* a leader, its witness */
         uint64_t lacking;            /* as of driver_status */

@@ -10,6 +10,8 @@
 #include "common/mem.h"
 #include "raftstore/server/server_internal.h"
 
+#define WRITE_SLOW_DISK_MS_MAX 12000 /* added to both limits while the disk is slow */
+
 /* --- proposing --- */
 
 struct entry_proposal {
@@ -322,16 +324,20 @@ static void give_up(struct server *s, struct write *w, bool leaderless)
     write_drop(s, w);
 }
 
+/* A write can wait for the entry before it, and each entry for another write to the disk. On slow disks, fixed limits would fail
+ * every write, and repeating it would only add entries. */
+static uint64_t disk_allowance_ms(struct server *s) { return MIN(4 * server_status(s).write_ms, (uint64_t)WRITE_SLOW_DISK_MS_MAX); }
+
 void writes_tick(struct server *s)
 {
-    uint64_t now = server_now_ms(s);
+    uint64_t now = server_now_ms(s), allowance_ms = disk_allowance_ms(s);
     bool leaderless = server_leaderless(s);
     LIST_FOR_EACH(node, &s->writes)
     {
         struct write *w = container_of(node, struct write, link);
-        if (w->deadline_ms < now || leaderless) {
+        if (w->deadline_ms + allowance_ms < now || leaderless) {
             give_up(s, w, leaderless);
-        } else if (w->sent_ms == 0 || w->sent_ms + WRITE_RETRY_MS < now) {
+        } else if (w->sent_ms == 0 || w->sent_ms + WRITE_RETRY_MS + allowance_ms < now) {
             write_send(s, w);
         }
     }

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Damage in a member's memory or snapshot file reaches no client and replaces no good copy. Arguments select the variants.
+# Damage in a member's memory or snapshot file reaches no client and replaces no good copy.
+# Arguments select the variants.
 # release build: it flips a bit in libc's heap
 cd "$(dirname "$0")/../../.." || exit
 port=24760
@@ -10,6 +11,7 @@ ctl() { ETCDCTL_API=3 timeout 20 etcdctl --endpoints "$(client_address 1)" "$@";
 is_refused() { [[ $("$@" 2>&1) == *"corrupt cluster"* ]] || fail "a quarantined member served: $*"; }
 post() { curl -s --noproxy '*' --max-time 5 "http://$(client_address 1)/v3/$1" -d "$2"; } # path, body
 damage() { python3 tests/support/flip_bit.py "${pids[m1]}" "key$marker" || fail "no bit was flipped"; }
+make_snapshot_due() { head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler &>/dev/null; }
 found_with_key() {
     found
     at 1 put key $marker >/dev/null || fail "put"
@@ -18,7 +20,7 @@ found_with_key() {
 snapshot() {
     found_with_key
     damage
-    head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler >/dev/null
+    make_snapshot_due
     until_true 30 "a snapshot is attempted" grep -qE 'snapshot (taken|failed)' "$dir/m1.log"
     crash 1
     launch 1
@@ -29,7 +31,8 @@ snapshot() {
 }
 clients() {
     found_with_key
-    ctl watch --rev 1 key >"$dir/watch.log" 2>&1 &
+    etcdctl --endpoints "$(client_address 1)" watch --rev 1 key >"$dir/watch.log" 2>&1 &
+    pids[mwatch]=$!
     until_true 30 "the watch is open" grep -qs $marker "$dir/watch.log"
     damage
     echo earlier >"$dir/export"
@@ -56,7 +59,7 @@ clients() {
 }
 leader_file() { # a command that damages the file in its last argument…
     found_with_key
-    head -c 600000 /dev/urandom | base64 -w 0 | at 1 put filler >/dev/null
+    make_snapshot_due
     until_true 30 "a snapshot" has_logged 1 "snapshot taken"
     "$@" "$dir"/m1/snap-*
     launch 2
@@ -68,5 +71,38 @@ change_bytes() { echo damage | dd of="$1" bs=1 seek=5000 conv=notrunc status=non
 changed() { leader_file change_bytes && ok "a leader replaces a snapshot with changed bytes"; }
 cut_off() { leader_file truncate -s 5000 && ok "a leader replaces a truncated snapshot"; }
 
-[ $# -gt 0 ] || set -- snapshot clients changed cut_off
+# As from a leader of an earlier release with damaged memory: all checksums are right, but the state's hash is not.
+change_hash() {
+    python3 - "$1" <<'END'
+import sys
+with open(sys.argv[1], "r+b") as f:
+    f.seek(-40, 2)
+    footer = bytearray(f.read(36))
+    footer[24] ^= 1
+    crc = 0xFFFFFFFF
+    for byte in footer:
+        crc ^= byte
+        for _ in range(8):
+            crc = crc >> 1 ^ (crc & 1) * 0x82F63B78
+    f.seek(-40, 2)
+    f.write(footer + (crc ^ 0xFFFFFFFF).to_bytes(4, "big"))
+END
+}
+received() {
+    local store_flags=("${store_flags[@]}" --learner)
+    found_with_key
+    launch 2
+    until_true 30 "member 2 stores the key" grep -rqsF $marker "$dir/m2"
+    crash 2
+    make_snapshot_due
+    until_true 30 "a snapshot" has_logged 1 "snapshot taken"
+    change_hash "$dir"/m1/snap-*
+    launch 2
+    until_true 30 "member 2 finds the damage" has_logged 2 "does not match the saved hash"
+    is "the snapshots of member 2" "" "$(compgen -G "$dir/m2/snap-*")"
+    grep -qF $marker "$dir"/m2/log-* || fail "member 2 lost its log"
+    ok "a received snapshot that does not load replaces nothing"
+}
+
+[ $# -gt 0 ] || set -- snapshot clients changed cut_off received
 for variant in "$@"; do $variant; done

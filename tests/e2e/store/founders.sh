@@ -102,23 +102,28 @@ edited() {
     ok "an edited --members does not reconfigure a log"
 }
 contradicted() {
+    local i term elections
     founders 3
     launch 1 2 3
     serves 1 2 3
     lead 1
+    serves 2 3
+    term=$(field 2 term)
     crash 2 3
     cp -a "$dir/m2" "$dir/earlier"
     launch 2
     at 1 --command-timeout 20s put key $marker >/dev/null || fail "put"
+    elections=$(($(field 1 term) - term))
     kill -STOP "${pids[m1]}"
     crash 2
     rm -r "$dir/m2"
     mv "$dir/earlier" "$dir/m2"
-    until exceeds 2 term "$(grep -o 'term=[0-9]*' "$dir/m1.log" | tail -n 1 | cut -d = -f 2)"; do
-        [ -z "${pids[m2]:-}" ] || crash 2 3
-        launch 2 3
-        serves 2 3
+    launch 2 3
+    for ((i = 0; i <= elections; i++)); do # each transfer starts a term, and theirs must be later than member 1's
+        lead 2
+        lead 3
     done
+    serves 2 3
 
     kill -CONT "${pids[m1]}"
     until_true 10 "member 1 exits" has_exited 1
