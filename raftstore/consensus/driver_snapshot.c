@@ -501,7 +501,7 @@ void driver_snapshot_ack(struct driver *d, uint64_t from, const struct peer_mess
         s->sent = MAX(s->sent, s->acked);
         s->progress_ms = driver_now_ms(d);
     } else if (m->ack.next < s->acked) { /* it began anew */
-        const bool was_discarded = m->ack.next == 0 && s->sent == s->info.file_bytes;
+        const bool was_discarded = m->ack.next == 0 && s->acked + 1 == s->info.file_bytes; /* it had all bytes */
         s->acked = s->sent = m->ack.next;
         if (was_discarded) {
             suspect_file(d, s); /* the pulse continues the transfer */
