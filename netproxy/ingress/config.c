@@ -82,25 +82,37 @@ static void put_defaults(const struct config_options *o, struct buf *out)
                         "    retries 3\n"
                         "    retry-on conn-failure empty-response\n"
                         "    option redispatch 1\n"
-                        "    option idle-close-on-response\n"
-                        "    option forwardfor\n");
+                        "    option idle-close-on-response\n");
     if (o->access_log[0] != '\0')
         buf_append_str(out, "    log global\n    option httplog\n");
 }
 
+/* CGI and its successors read X_Real_IP, and PHP also X.Real.IP, as X-Real-IP. */
+static const char other_spellings[] =
+    "    http-request del-header "
+    "'^(?=.*[^a-z0-9-])(x.(forwarded..+|real.ip|scheme|original.(forwarded..+|ur[il]|method))"
+    "|ssl.client..+)$' -m reg\n";
+
+/* Behind a trusted proxy, the router finds the client's address and sets it. */
 static void put_headers(const struct config_options *o, struct buf *out)
 {
     const char *unless = "";
+    buf_append_str(out, other_spellings);
     if (o->proxies[0] != '\0') {
-        buf_printf(out, "    acl proxied src %s\n", o->proxies);
+        buf_printf(out, "    acl proxied src %s\n    http-request set-var(txn.proxied) bool(1) if proxied\n",
+                   o->proxies);
         unless = " unless proxied";
     }
-    buf_printf(out,
-               "    http-request del-header x-forwarded-for%s\n"
-               "    http-request del-header x-forwarded-proto%s\n"
-               "    http-request del-header x-forwarded-host%s\n"
-               "    http-request del-header x-forwarded-port%s\n",
-               unless, unless, unless, unless);
+
+    buf_printf(
+        out,
+        "    http-request del-header '^(forwarded|x-forwarded-(proto|host|port)|x-original-forwarded-for)$' -m reg%s\n"
+        "    http-request set-header x-forwarded-for %%[src,regsub(^::ffff:,)]%s\n"
+        "    http-request replace-header x-real-ip .* %%[req.hdr(x-forwarded-for)]%s\n",
+        unless, unless, unless);
+    if (o->proxy_protocol[0] != '\0') /* the load balancer has terminated TLS */
+        buf_append_str(out, "    http-request set-header x-forwarded-proto https "
+                            "if { fc_rcvd_proxy } { dst_port 443 } !{ req.hdr(x-forwarded-proto) -m found }\n");
     buf_append_str(out, "    http-request set-header x-forwarded-proto %[ssl_fc,iif(https,http)] "
                         "unless { req.hdr(x-forwarded-proto) -m found }\n"
                         "    http-request set-header x-forwarded-host %[req.hdr(host)] "
@@ -235,7 +247,6 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
                "    http-request set-var(txn.to_port) req.fhdr(x-keelson-to),field(4,|)\n"
                "    http-request set-var(txn.hash) req.fhdr(x-keelson-to),field(5,|),b64dec\n"
                "    http-request del-header x-keelson-to\n"
-               "    http-request del-header x-keelson-for\n"
                "    http-request set-var(txn.host) req.hdr(host),field(1,:),lower\n"
                "    http-request disable-l7-retry unless { method GET HEAD OPTIONS }\n",
                o->secret, o->secret, PROOF(o));
@@ -244,9 +255,9 @@ static void put_subrequests(const struct config_options *o, struct buf *out)
 
 /* --- backends --- */
 
-/* A filter slows every request of its backend, so only bodies of unknown length pass here. The frontend behind it adds
- * X-Forwarded-For, and the rule's backend has the timeouts. Over HTTP/2, HAProxy may end an aborted body as if it were
- * complete. So only gRPC backends use that, whose messages have their own lengths. */
+/* A filter slows every request of its backend, so only bodies of unknown length pass here. The rule's backend has
+ * the timeouts. Over HTTP/2, HAProxy may end an aborted body as if it were complete. So only gRPC backends use that,
+ * whose messages have their own lengths. */
 static void put_counted(const struct config_options *o, struct buf *out)
 {
     buf_printf(
@@ -255,7 +266,6 @@ static void put_counted(const struct config_options *o, struct buf *out)
         "    filter lua.count\n"
         "    timeout server %ums\n"
         "    retry-on conn-failure\n"
-        "    option forwardfor header x-keelson-for\n"
         "    http-request set-header x-keelson-to "
         "%s|%%[var(txn.backend)]|%%[var(txn.to_host)]|%%[var(txn.to_port)]|%%[var(txn.hash),base64]\n"
         "    http-error status 400 content-type text/plain string \"the request's body is too large or invalid\"\n"

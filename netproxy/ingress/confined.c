@@ -13,18 +13,15 @@ int confined_main(int argc, char **argv)
     struct err err;
     int rv = argc < 5 ? err_set(&err, ERR_BAD_REQUEST, CONFINED_FLAG " is an internal flag of the controller") : 0;
     if (rv == 0) {
+        /* It is often a link into /run, and a rule applies to the link's target. */
+        const char *resolver = access("/etc/resolv.conf", R_OK) == 0 ? "/etc/resolv.conf" : "/etc";
         const struct confine_path paths[] = {
-            {"/usr", CONFINE_READ},
-            {"/bin", CONFINE_READ},
-            {"/sbin", CONFINE_READ},
-            {"/lib", CONFINE_READ},
-            {"/lib64", CONFINE_READ},
-            {"/etc", CONFINE_READ},
-            {"/sys/devices/system", CONFINE_READ}, /* the number of CPUs */
-            {"/dev/urandom", CONFINE_READ},
-            {"/dev/null", CONFINE_DEVICE},
-            {argv[2], CONFINE_SOCKETS},
-            {argv[4], CONFINE_READ},
+            {"/usr", CONFINE_READ},         {"/bin", CONFINE_READ},
+            {"/sbin", CONFINE_READ},        {"/lib", CONFINE_READ},
+            {"/lib64", CONFINE_READ},       {"/etc", CONFINE_READ},
+            {resolver, CONFINE_READ},       {"/sys/devices/system", CONFINE_READ}, /* the number of CPUs */
+            {"/dev/urandom", CONFINE_READ}, {"/dev/null", CONFINE_DEVICE},
+            {argv[2], CONFINE_SOCKETS},     {argv[4], CONFINE_READ},
         };
         rv = uv_confine_files(paths, ARRAY_LEN(paths), argv[3], &err);
     }

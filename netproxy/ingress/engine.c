@@ -16,6 +16,7 @@
 #include "netproxy/ingress/confined.h"
 #include "netproxy/ingress/engine.h"
 #include "netproxy/ingress/last_good.h"
+#include "netproxy/ingress/redact.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -249,6 +250,15 @@ static struct slice first_alert(struct slice text)
     return SLICE("no error message");
 }
 
+static void fail_with_message(struct engine *e, int code, const char *what, struct slice message)
+{
+    struct buf text = {0};
+    buf_printf(&text, "%s: ", what);
+    redact_message(message, &text);
+    (void)err_set(&e->failed, code, "%s", text.data);
+    buf_release(&text);
+}
+
 static void started(struct proc_run *run, int status, const struct proc_exit *exit)
 {
     struct engine *e = run->data;
@@ -256,7 +266,7 @@ static void started(struct proc_run *run, int status, const struct proc_exit *ex
     if (status != 0)
         e->failed = run->err;
     else if (exit->signal != 0 || exit->code != 0)
-        (void)err_set(&e->failed, ERR_INVALID, "HAProxy failed to start: %.*s", SLICE_ARGS(alert));
+        fail_with_message(e, ERR_INVALID, "HAProxy failed to start", alert);
     buf_release(&run->output);
     buf_release(&run->errors);
     TRANSITION(e->state, FROM(ENGINE_STARTING), ENGINE_FINDING);
@@ -335,8 +345,7 @@ static void heard(struct engine *e, bool whole)
         return;
     }
     if (!whole || wrong || !e->accepted(response))
-        (void)err_set(&e->failed, ERR_IO, "HAProxy rejected an update: %.*s", (int)MIN(response.size, (size_t)300),
-                      response.size == 0 ? "" : response.data);
+        fail_with_message(e, ERR_IO, "HAProxy rejected an update", response);
     e->line += current_line(e).size + 1;
     if (e->failed.code == 0 && e->line < e->lines.size)
         talk(e);
@@ -458,7 +467,7 @@ void engine_check(struct engine *e, struct map *files)
     write_files(e, files);
 }
 
-const struct map *engine_files(const struct engine *e) { return &e->files; }
+const struct map *engine_files(const struct engine *e) { return last_good_files(e->good); }
 
 void engine_update(struct engine *e, struct slice lines, struct map *files, bool are_all,
                    bool (*accepted)(struct slice response))
@@ -483,6 +492,8 @@ void engine_update(struct engine *e, struct slice lines, struct map *files, bool
 /* --- life cycle --- */
 
 bool engine_busy(const struct engine *e) { return e->state != ENGINE_IDLE; }
+
+bool engine_serves(const struct engine *e) { return e->watching && last_good_exists(e->good); }
 
 struct engine *engine_new(const struct engine_options *o)
 {

@@ -29,6 +29,7 @@ struct engine_options {
 
 struct engine *engine_new(const struct engine_options *o);
 bool engine_busy(const struct engine *e);
+bool engine_serves(const struct engine *e); /* it watches a process, and has its files */
 /* Watches the running HAProxy, or starts one with the last good files, which an earlier engine may have stored. Does
  * nothing if it is busy, already watches one, or has no such files. */
 void engine_resume(struct engine *e);
@@ -37,7 +38,7 @@ void engine_resume(struct engine *e);
 void engine_load(struct engine *e, struct map *files);
 /* The same, but HAProxy only checks them. */
 void engine_check(struct engine *e, struct map *files);
-const struct map *engine_files(const struct engine *e); /* those that were last written */
+const struct map *engine_files(const struct engine *e); /* those of the running process */
 /* Sends command lines to the running process. A line that ends with "<<" has a payload, which an empty line ends.
  * `accepted` checks each response. `files` have the same effect, for a restart; it takes the map. If `are_all`, they
  * are written as by a load. Otherwise they only replace the last good files of their names. The engine must not be busy. */

@@ -101,6 +101,8 @@ static void add_matches(struct gateway_work *w, const struct attached *a, const 
             like.sequence = g->match_count;
             if (l->door == 0 && !like.is_passthrough)
                 json_set_bool(w->d, like.rule, "is_tls", l->protocol == LISTENER_HTTPS);
+            if (l->door == 0) /* for the guards of Ingresses */
+                rule_text(w->d, like.rule, "namespace", json_string_at(a->route, "metadata.namespace"));
             if (owners != NULL)
                 json_set(w->d, like.rule, "owners", json_alias(w->d, owners));
             if (owners != NULL && l->ceded != NULL)
@@ -118,9 +120,8 @@ static bool add_host(struct gateway_work *w, struct attached *a, const struct li
     if (!l->good || a->rule_count == 0 || listener_cedes(l, host))
         return true;
     const struct host_owner *owner =
-        l->door != 0
-            ? NULL
-            : host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, l->gateway, false});
+        l->door != 0 ? NULL
+                     : host_owners_claim(&m->owners, host, (struct host_owner){OWNER_ROUTE, a->route, l->gateway});
     if (owner != NULL && host.size > 0) {
         if (a->taken == NULL)
             a->taken = arena_printf(&m->arena, "%.*s is not served: it belongs to the older %s", SLICE_ARGS(host),
@@ -223,10 +224,11 @@ static int by_precedence(const void *x, const void *y)
     return order;
 }
 
-static void claim_for_ingress(struct model *m, const struct route *r)
+static void claim_for_ingress(struct model *m, struct route *r)
 {
-    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, NULL, r->is_guarded};
+    const struct host_owner claimant = {OWNER_INGRESS, r->ingress, NULL};
     const struct host_owner *owner = host_owners_claim(&m->owners, slice_str(r->host), claimant);
+    r->yields = owner != NULL;
     if (owner != NULL && (r == m->routes || r[-1].host != r->host))
         model_problem(m, r->ingress, "Taken",
                       arena_printf(&m->arena, "the older %s has precedence for %s", host_owner_name(owner, &m->arena),
@@ -240,7 +242,7 @@ static void claim_for_listeners(struct gateway_work *w, const struct json *gatew
     for (size_t i = 0; of != NULL && !of->is_dedicated && i < of->count; i++)
         if (of->all[i].refusal == NULL && of->all[i].hostname.size > 0) /* a conflict is reported for its routes */
             (void)host_owners_claim(&w->model->owners, of->all[i].hostname,
-                                    (struct host_owner){OWNER_LISTENER, gateway, gateway, false});
+                                    (struct host_owner){OWNER_LISTENER, gateway, gateway});
 }
 
 static bool is_next(const struct json *object, const struct json *other)

@@ -44,10 +44,8 @@ const struct host_owner *host_owners_claim(struct host_owners *o, struct slice p
     const struct host_owner *owner = equal != NULL ? equal : wider_owner(o, pattern);
     if (owner != NULL && yields(&claimant, owner))
         return owner;
-    if (equal != NULL && equal->kind != OWNER_LISTENER) {
-        equal->guarded |= claimant.guarded;
+    if (equal != NULL && equal->kind != OWNER_LISTENER)
         return NULL;
-    }
     struct host_owner *added = arena_alloc(o->arena, sizeof *added);
     *added = claimant;
     map_put(&o->by_pattern, pattern, added);
@@ -64,11 +62,10 @@ const char *host_owner_name(const struct host_owner *owner, struct arena *arena)
 
 const char *host_owner_text(struct slice pattern, const struct host_owner *owner, struct arena *arena)
 {
-    const char *guard = owner->guarded ? OWNER_GUARDED : "";
     if (pattern.size == 0) /* routes without a host name share the unclaimed hosts */
-        return arena_printf(arena, OWNER_NONE "%s", guard);
+        return OWNER_NONE;
     if (owner->gateway == NULL)
-        return arena_printf(arena, OWNER_NAMESPACE "%s", SLICE_ARGS(namespace_of(owner->object)), guard);
-    return arena_printf(arena, OWNER_NAMESPACE OWNER_GATEWAYS "%s", SLICE_ARGS(namespace_of(owner->object)),
-                        SLICE_ARGS(namespace_of(owner->gateway)), guard);
+        return arena_printf(arena, OWNER_NAMESPACE, SLICE_ARGS(namespace_of(owner->object)));
+    return arena_printf(arena, OWNER_NAMESPACE OWNER_GATEWAYS, SLICE_ARGS(namespace_of(owner->object)),
+                        SLICE_ARGS(namespace_of(owner->gateway)));
 }

@@ -15,7 +15,6 @@
 #define OWNER_NONE "*"
 #define OWNER_NAMESPACE "/%.*s/"
 #define OWNER_GATEWAYS "@%.*s@" /* all routes of this namespace's Gateways share the host */
-#define OWNER_GUARDED "!"       /* its guarded paths are also closed to routes */
 
 enum owner_kind { OWNER_INGRESS, OWNER_LISTENER, OWNER_ROUTE };
 
@@ -23,7 +22,6 @@ struct host_owner {
     enum owner_kind kind;
     const struct json *object;
     const struct json *gateway; /* NULL for an Ingress */
-    bool guarded;
 };
 
 struct host_owners {

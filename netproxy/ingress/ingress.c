@@ -5,7 +5,9 @@
  *                                           load, for other changes, or if slots ran out
  *
  * A pass reads all Ingresses, and the Services and EndpointSlices that they refer to. Changes of other objects start
- * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded. */
+ * no pass. If HAProxy rejects a load, passes check parts of a snapshot (quarantine.h) until it can be loaded.
+ *
+ * Guards do not wait for a load. The running process gets them before it, between failed loads, and during a search. */
 #include "common/base.h"
 
 #include "common/closing.h"
@@ -27,6 +29,8 @@
 #include <stdio.h>
 
 #define RESUME_RETRY_MS 5000
+#define RECHECK_MIN_MS 1000 /* until refused objects are checked again; it doubles with each check */
+#define RECHECK_MAX_MS 300000
 #define COMMAND_BYTES_MAX (1 << 20) /* beyond it, a load is faster */
 
 enum watched {
@@ -48,11 +52,17 @@ struct ingress {
     struct informer *caches[WATCHED_COUNT];
     unsigned unsynced, open; /* open: informers, engine, status writer, a running pass */
     struct timer settle;
+    struct timer rest;    /* no load starts while it runs */
+    struct timer recheck; /* for the refused objects */
+    unsigned recheck_ms;
+    bool is_recheck_due;
     struct timer resume;  /* HAProxy must serve even while no pass can run, because the API is unreachable */
     struct mem_pool pool; /* memory for the documents of passes */
     struct pass pass;
     struct work job;
     bool is_passing;
+    bool is_live;          /* the latest pass has read the caches, and not the snapshot of a search */
+    bool has_changes;      /* since the last such pass began */
     bool lacks_references; /* the pass began before all of them were listed */
     struct map touched;    /* keys that have changed during the pass, and that it may look up */
     struct certificates certificates;
@@ -64,7 +74,10 @@ struct ingress {
     size_t rank;      /* the number of nodes before this one */
     struct buf frame; /* the loaded main file without backends; empty: the next pass loads */
     struct slots slots;
-    struct route_map table; /* as HAProxy has it */
+    struct route_map table;                                    /* as HAProxy has it */
+    struct route_map guards;                                   /* of the last complete pass over the caches */
+    struct route_map sent_guards;                              /* as HAProxy has them; empty: they are unknown */
+    enum { GUARDS_UNSENT, GUARDS_SENDING, GUARDS_SENT } ahead; /* of the next load */
     struct certificate_lists lists;
     struct references *references;
     struct engine *engine;
@@ -76,7 +89,7 @@ struct ingress {
     unsigned retry_ms;
     struct err last; /* why it does not */
     size_t routes, backends, problems;
-    uint64_t loads, reports, failures, loaded_ms;
+    uint64_t loads, reports, failures;
     struct closing close;
 };
 
@@ -84,6 +97,12 @@ static void settle_in(struct ingress *n, unsigned ms)
 {
     if (!n->close.begun && n->unsynced == 0 && gateway_caches_settled(n->gateway_caches) && !timer_armed(&n->settle))
         loop_timer_start(&n->env->loop, &n->settle, ms);
+}
+
+static void note_change(struct ingress *n)
+{
+    n->has_changes = true;
+    settle_in(n, INGRESS_SETTLE_MS);
 }
 
 static const struct json *tree_of(const struct buf *text, struct json_doc *d)
@@ -128,28 +147,24 @@ static void report(struct ingress *n, const struct pass *p)
 
 /* --- loading and updating HAProxy --- */
 
-static void add_changing_files(const struct pass *p, const struct slots *slots, struct map *ret)
+static void add_changing_files(const struct pass *p, const struct route_map *guards, const struct slots *slots,
+                               struct map *ret)
 {
     config_main(&p->model, &p->gateways, p->config, slots, files_add(ret, SLICE(CONFIG_MAIN)));
     route_map_print(&p->model.table, files_add(ret, SLICE(ROUTE_MAP_FILE)));
-}
-
-static void take_table(struct ingress *n, struct pass *p)
-{
-    route_map_release(&n->table);
-    n->table = p->model.table;
-    p->model.table = (struct route_map){.entries = {.entries = NULL}};
+    route_map_print(guards, files_add(ret, SLICE(GUARD_MAP_FILE)));
 }
 
 static void load(struct ingress *n, struct pass *p)
 {
     n->loads++;
-    n->loaded_ms = clock_monotonic_ms(&n->env->clock);
+    n->ahead = GUARDS_UNSENT;
+    loop_timer_start(&n->env->loop, &n->rest, INGRESS_LOAD_REST_MS);
     buf_append_slice(&n->frame, buf_slice(&p->frame));
     slots_lay(&n->slots, &p->model.backends);
     certificate_lists_lay(&n->lists, &p->files);
-    add_changing_files(p, &n->slots, &p->files);
-    take_table(n, p);
+    add_changing_files(p, &n->guards, &n->slots, &p->files);
+    route_map_move(&p->model.table, &n->table);
     engine_load(n->engine, &p->files);
 }
 
@@ -157,7 +172,7 @@ static void check(struct ingress *n, struct pass *p)
 {
     struct slots slots = {.rows = {.entries = NULL}};
     slots_lay(&slots, &p->model.backends);
-    add_changing_files(p, &slots, &p->files);
+    add_changing_files(p, &p->model.guards, &slots, &p->files);
     engine_check(n->engine, &p->files);
     slots_release(&slots);
 }
@@ -175,16 +190,18 @@ static bool update(struct ingress *n, struct pass *p)
         certificate_lists_change(&n->lists, engine_files(n->engine), &p->files, n->config.directory, &commands) &&
         slots_change(&n->slots, &p->model.backends, &others);
     const bool has_certificates = commands.size > 0;
-    if (is_possible)
-        route_map_changes(&n->table, &p->model.table, &others);
+    if (is_possible) {
+        route_map_changes(GUARD_MAP_FILE, &n->sent_guards, &n->guards, &others);
+        route_map_changes(ROUTE_MAP_FILE, &n->table, &p->model.table, &others);
+    }
     buf_append_slice(&commands, buf_slice(&others));
     is_possible &= commands.size <= COMMAND_BYTES_MAX;
     if (is_possible && commands.size > 0) {
         n->reports++;
         if (!has_certificates)
             files_release(&p->files);
-        add_changing_files(p, &n->slots, &p->files);
-        take_table(n, p);
+        add_changing_files(p, &n->guards, &n->slots, &p->files);
+        route_map_move(&p->model.table, &n->table);
         engine_update(n->engine, buf_slice(&commands), &p->files, has_certificates, is_accepted);
     }
     buf_release(&commands);
@@ -192,20 +209,92 @@ static bool update(struct ingress *n, struct pass *p)
     return is_possible;
 }
 
-/* Reloads are rate-limited, because each leaves an old process running for a while. */
+/* The process of release 1.0.0 has no such map. The load that follows replaces it. */
+static bool are_guards_accepted(struct slice response)
+{
+    return slots_accepted(response) || slice_has_prefix(response, SLICE("Unknown map identifier"));
+}
+
+/* Gives the newest guards to the running process and to its stored files. False: there is nothing to send. */
+static bool send_guards(struct ingress *n)
+{
+    struct buf commands = {0};
+    struct map files = {0};
+
+    if (engine_serves(n->engine))
+        route_map_overwrite(GUARD_MAP_FILE, &n->sent_guards, &n->guards, &commands);
+    if (commands.size == 0)
+        return false;
+
+    n->ahead = GUARDS_SENDING;
+    buf_reset(&n->frame); /* only a load removes the entries that are left over */
+    route_map_print(&n->guards, files_add(&files, SLICE(GUARD_MAP_FILE)));
+    engine_update(n->engine, buf_slice(&commands), &files, false, are_guards_accepted);
+    buf_release(&commands);
+    return true;
+}
+
+/* Reloads are rate-limited, because each leaves an old process running for a while. Guards that change constantly do
+ * not delay a load that is due. */
 static void apply(struct ingress *n, struct pass *p)
 {
-    const uint64_t since_ms = clock_monotonic_ms(&n->env->clock) - n->loaded_ms;
+    const bool may_load = !timer_armed(&n->rest);
     if (slice_equal(buf_slice(&p->frame), buf_slice(&n->frame)) && update(n, p))
         return;
+
     buf_reset(&n->frame); /* HAProxy has not received the new slots */
-    if (n->loads > 0 && since_ms < INGRESS_LOAD_REST_MS)
-        settle_in(n, (unsigned)(INGRESS_LOAD_REST_MS - since_ms));
-    else
+    if (!(may_load && n->ahead == GUARDS_SENT) && send_guards(n))
+        return;
+    if (may_load)
         load(n, p);
 }
 
+static void rested(struct timer *t)
+{
+    struct ingress *n = container_of(t, struct ingress, rest);
+    if (n->frame.size == 0)
+        settle_in(n, 0);
+}
+
+/* --- refused objects --- */
+
+static void recheck(struct timer *t)
+{
+    struct ingress *n = container_of(t, struct ingress, recheck);
+    n->is_recheck_due = true;
+    n->recheck_ms = MIN(n->recheck_ms * 2, (unsigned)RECHECK_MAX_MS);
+    settle_in(n, 0);
+}
+
+/* The cause of a refusal may be on the host, where no watch reports its end. */
+static void plan_recheck(struct ingress *n)
+{
+    if (n->quarantine.refused.size == 0)
+        n->recheck_ms = RECHECK_MIN_MS;
+    else if (!timer_armed(&n->recheck))
+        loop_timer_start(&n->env->loop, &n->recheck, n->recheck_ms);
+}
+
+static void hasten_recheck(struct ingress *n)
+{
+    if (n->close.begun || n->recheck_ms == RECHECK_MIN_MS)
+        return;
+    n->recheck_ms = RECHECK_MIN_MS;
+    loop_timer_stop(&n->env->loop, &n->recheck);
+    plan_recheck(n);
+}
+
 /* --- passes --- */
+
+static void continue_search(struct ingress *n, struct pass *p)
+{
+    if (n->is_live)
+        n->again |= !send_guards(n);
+    else if (n->quarantine.state == QUARANTINE_CHECKING)
+        check(n, p);
+    else
+        apply(n, p);
+}
 
 static void use_pass(struct ingress *n, struct pass *p)
 {
@@ -221,15 +310,20 @@ static void use_pass(struct ingress *n, struct pass *p)
     n->problems = p->model.problem_count;
     references_watch(n->references, &p->referents);
     /* A Secret that has only not been listed yet must not close its Ingress. */
-    const bool is_complete = !is_idle || (!n->lacks_references && !references_are_pending(n->references));
-    if (is_idle && is_complete)
+    const bool is_complete = !n->lacks_references && !references_are_pending(n->references);
+    if (n->is_live && is_complete)
+        route_map_move(&p->model.guards, &n->guards);
+
+    if (!is_idle) {
+        continue_search(n, p);
+        return;
+    }
+    if (is_complete) {
         report(n, p);
-    if (n->quarantine.state == QUARANTINE_CHECKING)
-        check(n, p);
-    else if (is_complete)
         apply(n, p);
-    if (is_idle)
-        references_sweep(n->references);
+    }
+    references_sweep(n->references);
+    plan_recheck(n);
 }
 
 static void part_closed(void *arg);
@@ -241,7 +335,7 @@ static void passed(struct work *job)
     struct ingress *n = container_of(job, struct ingress, job);
     n->is_passing = false;
     if (n->close.begun || engine_busy(n->engine)) /* HAProxy has exited meanwhile, and is being restarted */
-        n->again = true;
+        n->again = n->has_changes = true;
     else
         use_pass(n, &n->pass);
     pass_release(&n->pass);
@@ -251,6 +345,30 @@ static void passed(struct work *job)
         settle_in(n, INGRESS_SETTLE_MS);
     }
     part_closed(n);
+}
+
+/* While objects change during a search, every second pass reads the caches for their guards. A recheck waits for a
+ * pass over the caches, so that slow searches cannot follow each other without one. */
+static struct input choose_input(struct ingress *n, struct map *ret_excluded)
+{
+    struct quarantine *q = &n->quarantine;
+    const struct input live = live_input(n);
+
+    if (q->state == QUARANTINE_IDLE && n->is_recheck_due && n->is_live) {
+        n->is_recheck_due = false;
+        if (q->refused.size > 0)
+            quarantine_retry(q, &live);
+    }
+
+    const bool is_idle = q->state == QUARANTINE_IDLE;
+    const bool waits_for_load = q->state == QUARANTINE_FOUND && timer_armed(&n->rest);
+    n->is_live = is_idle || (n->has_changes && (!n->is_live || waits_for_load));
+    n->has_changes &= !n->is_live;
+    if (n->is_live && !is_idle)
+        quarantine_exclude_refused(q, ret_excluded);
+    else
+        quarantine_exclude(q, &live, ret_excluded);
+    return n->is_live ? live : quarantine_input(q, &live);
 }
 
 static void settle(struct timer *t)
@@ -263,16 +381,17 @@ static void settle(struct timer *t)
     }
     if (!gateway_caches_settled(n->gateway_caches))
         return;
-    const struct input live = live_input(n), in = quarantine_input(&n->quarantine, &live);
+    struct map excluded = {0};
+    const struct input in = choose_input(n, &excluded);
     const struct slice usual = certificates_pem(in.certificates, slice_str(n->default_secret));
     *p = (struct pass){.config = &n->config,
+                       .excluded = excluded,
                        .doc = json_doc_new_in(&n->pool),
                        .default_certificate = usual.size > 0 ? usual : buf_slice(&n->own_certificate)};
     p->addresses = tree_of(&n->addresses, p->doc);
     p->nodes = tree_of(&n->endpoints, p->doc);
     snapshot_take(&in, &p->snapshot);
     references_copy(n->references, &p->referents);
-    quarantine_exclude(&n->quarantine, &in, clock_monotonic_ms(&n->env->clock), &p->excluded);
     n->lacks_references = references_are_pending(n->references);
     n->is_passing = true;
     n->open++;
@@ -294,21 +413,52 @@ static bool search_continues(struct ingress *n, int status, const struct err *wh
         quarantine_begin(q, &live);
         return true;
     }
-    if (q->state == QUARANTINE_CHECKING && (status == 0 || status == ERR_INVALID))
-        return quarantine_checked(q, status == 0 ? NULL : why->message, clock_monotonic_ms(&n->env->clock));
+    if (q->state == QUARANTINE_CHECKING && (status == 0 || status == ERR_INVALID)) {
+        const bool continues = quarantine_checked(q, status == 0 ? NULL : why->message);
+        if (q->state == QUARANTINE_FOUND && q->retried.size > 0) /* no load has failed, so none needs to follow */
+            quarantine_end(q);
+        return continues;
+    }
     n->again |= q->state != QUARANTINE_IDLE; /* the snapshot is old, and its problems are not reported yet */
     quarantine_end(q);
     return false;
 }
 
+static void note_guards_sent(struct ingress *n)
+{
+    route_map_release(&n->sent_guards);
+    route_map_copy(&n->guards, &n->sent_guards);
+}
+
+static void guards_done(struct ingress *n, int status, const struct err *why)
+{
+    n->ahead = GUARDS_SENT;
+    if (status == 0) {
+        note_guards_sent(n);
+        settle_in(n, 0);
+        return;
+    }
+
+    n->failures++;
+    route_map_release(&n->sent_guards);
+    log_error(n->env->log, "cannot send the guards to the running HAProxy", "reason=\"%s\" retry_ms=%d", why->message,
+              INGRESS_RETRY_MIN_MS);
+    settle_in(n, INGRESS_RETRY_MIN_MS);
+}
+
 static void engine_done(void *arg, int status, const struct err *why)
 {
     struct ingress *n = arg;
+    if (n->ahead == GUARDS_SENDING) {
+        guards_done(n, status, why);
+        return;
+    }
     if (search_continues(n, status, why)) {
         settle_in(n, 0);
         return;
     }
     if (status == 0) {
+        note_guards_sent(n);
         n->applied = true;
         n->last = (struct err){.code = 0};
         n->retry_ms = INGRESS_RETRY_MIN_MS;
@@ -322,7 +472,10 @@ static void engine_done(void *arg, int status, const struct err *why)
     buf_reset(&n->frame);
     log_error(n->env->log, "cannot update HAProxy; it keeps its previous configuration", "reason=\"%s\" retry_ms=%u",
               why->message, n->retry_ms);
-    settle_in(n, n->retry_ms);
+    if (status != ERR_INVALID) /* a part of the commands may have arrived */
+        route_map_release(&n->sent_guards);
+    loop_timer_start(&n->env->loop, &n->rest, n->retry_ms);
+    settle_in(n, 0); /* for the guards */
     n->retry_ms = MIN(n->retry_ms * 2, (unsigned)INGRESS_RETRY_MAX_MS);
 }
 
@@ -339,7 +492,7 @@ static void engine_resumed(void *arg, const struct err *why)
                   why->message, RESUME_RETRY_MS);
         loop_timer_start(&n->env->loop, &n->resume, RESUME_RETRY_MS);
     }
-    if (n->again)
+    if (n->again || why == NULL) /* the stored guards may be old */
         settle_in(n, 0);
     n->again = false;
 }
@@ -375,28 +528,39 @@ static bool is_our_doing(const struct ingress *n, const struct object *old, cons
 static void ingress_changed(void *arg, struct object *old, struct object *new)
 {
     if (!is_our_doing(arg, old, new))
-        settle_in(arg, INGRESS_SETTLE_MS);
+        note_change(arg);
 }
 
 static void changed(void *arg, struct object *old, struct object *new)
 {
     (void)old, (void)new;
-    settle_in(arg, INGRESS_SETTLE_MS);
+    note_change(arg);
 }
 
-static void others_changed(void *arg) { settle_in(arg, INGRESS_SETTLE_MS); }
+static void others_changed(void *arg) { note_change(arg); }
+
+static void reference_changed(void *arg)
+{
+    hasten_recheck(arg);
+    note_change(arg);
+}
 
 static void touch(struct ingress *n, struct slice key)
 {
     if (map_get(&n->referenced, key) != NULL)
-        settle_in(n, INGRESS_SETTLE_MS);
+        note_change(n);
     else if (n->is_passing)
         map_put(&n->touched, key, n);
 }
 
 static void service_changed(void *arg, struct object *old, struct object *new)
 {
-    touch(arg, slice_str(new != NULL ? new->key : old->key));
+    struct ingress *n = arg;
+    const struct object *service = new != NULL ? new : old;
+
+    if (quarantine_has_namespace(&n->quarantine, service->namespace))
+        hasten_recheck(n);
+    touch(n, slice_str(service->key));
 }
 
 static void slice_changed(void *arg, struct object *old, struct object *new)
@@ -488,7 +652,7 @@ static void watch_api(struct ingress *n, const char *node_selector)
         n->caches[i] = informer_new(n->client, &o);
     }
     n->gateway_caches = gateway_caches_new(n->env, n->client, others_changed, n);
-    n->references = references_new(n->client, &n->certificates, others_changed, n);
+    n->references = references_new(n->client, &n->certificates, reference_changed, n);
     n->open += WATCHED_COUNT + 2;
 }
 
@@ -560,6 +724,8 @@ static void free_all(struct ingress *n)
     quarantine_release(&n->quarantine);
     slots_release(&n->slots);
     route_map_release(&n->table);
+    route_map_release(&n->guards);
+    route_map_release(&n->sent_guards);
     certificate_lists_release(&n->lists);
     buf_release(&n->endpoints);
     map_release(&n->referenced);
@@ -582,6 +748,7 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
     n->node_name = mem_strdup(o->node_name);
     n->default_secret = mem_strdup(o->certificate);
     n->retry_ms = INGRESS_RETRY_MIN_MS;
+    n->recheck_ms = RECHECK_MIN_MS;
     const int rv = own_certificate(n, reterr);
     if (rv != 0) {
         free_all(n);
@@ -589,6 +756,8 @@ int ingress_new(struct env *env, const struct ingress_options *o, struct ingress
     }
     give_addresses(n, slice_str(o->addresses));
     timer_init(&n->settle, settle);
+    timer_init(&n->rest, rested);
+    timer_init(&n->recheck, recheck);
     timer_init(&n->resume, resume);
     n->engine = engine_new(&(struct engine_options){.env = env,
                                                     .durable = o->durable,
@@ -631,8 +800,8 @@ void ingress_metrics(const struct ingress *n, struct buf *out)
                "# TYPE keelson_ingress_loads_total counter\nkeelson_ingress_loads_total %llu\n"
                "# TYPE keelson_ingress_pod_changes_total counter\nkeelson_ingress_pod_changes_total %llu\n"
                "# TYPE keelson_ingress_failures_total counter\nkeelson_ingress_failures_total %llu\n",
-               n->routes, n->backends, n->problems, n->quarantine.refused.size, (unsigned long long)n->loads,
-               (unsigned long long)n->reports, (unsigned long long)n->failures);
+               n->routes, n->backends, n->problems, MAX(n->quarantine.refused.size, n->quarantine.retried.size),
+               (unsigned long long)n->loads, (unsigned long long)n->reports, (unsigned long long)n->failures);
 }
 
 static void part_closed(void *arg)
@@ -649,6 +818,8 @@ void ingress_close(struct ingress *n, void (*closed)(void *arg), void *arg)
 {
     closing_begin(&n->close, closed, arg);
     loop_timer_stop(&n->env->loop, &n->settle);
+    loop_timer_stop(&n->env->loop, &n->rest);
+    loop_timer_stop(&n->env->loop, &n->recheck);
     loop_timer_stop(&n->env->loop, &n->resume);
     engine_close(n->engine, part_closed, n);
     status_writer_close(n->writer, part_closed, n);

@@ -195,6 +195,8 @@ struct last_good *last_good_new(struct env *env, struct disk disk, const char *u
 
 bool last_good_exists(const struct last_good *g) { return g->files.size > 0; }
 
+const struct map *last_good_files(const struct last_good *g) { return &g->files; }
+
 void last_good_get(const struct last_good *g, struct map *ret) { files_copy(&g->files, ret); }
 
 void last_good_set(struct last_good *g, const struct map *files)

@@ -20,6 +20,7 @@ struct last_good;
  * that stays root. */
 struct last_good *last_good_new(struct env *env, struct disk disk, const char *user);
 bool last_good_exists(const struct last_good *g);
+const struct map *last_good_files(const struct last_good *g);
 /* Maps of files are name → struct buf *. All three functions copy. */
 void last_good_get(const struct last_good *g, struct map *ret);
 void last_good_set(struct last_good *g, const struct map *files);

@@ -165,10 +165,8 @@ void model_note(struct work *w, enum host_note note, const char *host, const str
 
 static void note_hosts(struct work *w, const struct annotated *a)
 {
-    const bool checks_sources_only = json_get(a->access, "basic") == NULL && json_get(a->access, "external") == NULL;
-    const bool is_guarded =
-        a->strictest >= INGRESS_ANNOTATION_GUARDS_PATHS || a->closed_status != 0 ||
-        (a->access != NULL && !(checks_sources_only && annotation_is_on(a, "ssl-passthrough", false)));
+    const bool is_guarded = a->strictest >= INGRESS_ANNOTATION_GUARDS_PATHS || a->closed_status != 0 ||
+                            (a->access != NULL && (a->has_login || !annotation_is_on(a, "ssl-passthrough", false)));
     for (struct json_iterator rule = json_iterate(json_at(a->ingress, "spec.rules")); json_next(&rule);) {
         const char *host = model_host_pattern(w, json_string_at(rule.value, "host"));
         model_note(w, NOTE_USED, host, a);
@@ -208,6 +206,31 @@ static void warn_of_annotations(struct work *w, const struct json *ingress)
     }
 }
 
+/* Nothing of an omitted Ingress may reach HAProxy's configuration, so its annotations are read into a scratch model.
+ * That also keeps its Secrets watched. */
+static void read_omitted(struct work *w, struct annotated *a)
+{
+    struct model scratch = {.doc = json_doc_new(), .backends.arena = &scratch.arena};
+    struct work trial = {.in = w->in, .out = &scratch, .hashing_us.pool.capacity = HASHING_US_MAX};
+    struct annotated read = *a;
+
+    nginx_read_policy(&trial, &read);
+    if (read.access != NULL)
+        a->closed_status = 403;
+    if (read.client != NULL)
+        a->client = arena_alloc(&w->out->arena, sizeof *a->client); /* without a CA it closes the host */
+
+    MAP_RELEASE_WITH(&trial.hashing_us.claims, fair_leave);
+    model_release(&scratch);
+}
+
+static bool is_unchecked(const struct work *w, const struct json *ingress)
+{
+    const struct map *excluded = w->in->excluded;
+    const char *reason = excluded == NULL ? NULL : map_get(excluded, json_string_at(ingress, "metadata.uid"));
+    return reason != NULL && reason[0] == '\0';
+}
+
 static void read_ingress(struct work *w, const struct json *ingress, struct annotated *ret)
 {
     *ret = (struct annotated){.ingress = ingress,
@@ -217,7 +240,13 @@ static void read_ingress(struct work *w, const struct json *ingress, struct anno
     ret->is_canary = annotation_is_on(ret, "canary", false);
     w->has_canaries |= ret->is_canary;
     warn_of_annotations(w, ingress);
-    nginx_read_policy(w, ret);
+
+    ret->is_omitted = model_excludes(w->out, w->in->excluded, ingress) != NULL;
+    if (ret->is_omitted)
+        read_omitted(w, ret);
+    else
+        nginx_read_policy(w, ret);
+
     if (!ret->is_canary)
         note_hosts(w, ret);
 }
@@ -228,15 +257,16 @@ static void add_ingresses(struct work *w)
     struct annotated *all = arena_alloc(&m->arena, (m->served_count + 1) * sizeof *all);
     size_t count = 0;
     for (size_t i = 0; i < m->served_count; i++)
-        if (model_excludes(m, w->in->excluded, m->served[i]) == NULL)
+        if (!is_unchecked(w, m->served[i]))
             read_ingress(w, m->served[i], &all[count++]);
     for (size_t i = 0; i < count; i++) {
         if (!all[i].is_canary)
             model_add_rules(w, &all[i]);
-        model_add_certificates(w, all[i].ingress);
+        if (!all[i].is_omitted)
+            model_add_certificates(w, all[i].ingress);
     }
     for (size_t i = 0; i < count; i++)
-        if (all[i].is_canary)
+        if (all[i].is_canary && !all[i].is_omitted)
             nginx_add_canary(w, &all[i]);
     nginx_add_hosts(w, all, count);
     model_settle_clients(w);
@@ -276,6 +306,7 @@ void model_release(struct model *m)
     mem_free(m->problems);
     backends_release(&m->backends);
     route_map_release(&m->table);
+    route_map_release(&m->guards);
     json_doc_free(m->doc);
     map_release(&m->clients);
     map_release(&m->files);

@@ -31,12 +31,24 @@ struct route {
     size_t rank;      /* the length of the path in the Ingress */
     bool needs_slash; /* a request without the prefix's final "/" is redirected */
     bool is_nginx;    /* its class is that of ingress-nginx */
-    bool is_guarded;  /* not every client may pass */
-    bool is_closed;   /* none may, because its guard cannot be enforced */
     const struct json *ingress;
     struct json *action; /* for the router */
+
+    /* These are its guard. */
+    const struct json *access; /* sources and logins; may be NULL */
     const struct client_check *client;
+    int closed_status;        /* the response to all requests, because the guard cannot be enforced; 0: it can */
+    bool has_login;           /* `access` has a password or an external service */
+    bool is_challenge;        /* an ACME challenge, which needs no login */
+    bool is_taken;            /* another namespace serves the path, so only the guard is left */
+    bool yields;              /* an older route of another namespace has the host */
+    const struct json *guard; /* for the router; guards_make sets it */
 };
+
+static inline bool route_is_guarded(const struct route *r)
+{
+    return r->access != NULL || r->client != NULL || r->closed_status != 0;
+}
 
 /* The client certificates that a host asks for. */
 struct client_check {
@@ -64,16 +76,18 @@ struct model_input {
     const struct json *const *ingresses, *const *classes; /* all of the cluster, in any order */
     size_t ingress_count, class_count;
     struct view view;
-    const struct map *excluded; /* UID → reason, for the objects to omit; may be NULL */
+    /* UID → reason, for the objects to omit; may be NULL. Their guarded paths are closed. An empty reason omits those
+     * too, for a configuration that is only checked. */
+    const struct map *excluded;
 };
 
 struct model {
     struct arena arena;
-    struct json_doc *doc;   /* holds the actions */
-    struct route_map table; /* sites_make completes it */
+    struct json_doc *doc;           /* holds the actions */
+    struct route_map table, guards; /* sites_make completes them */
     struct backends backends;
     struct host_owners owners; /* gateways_make fills it */
-    struct route *routes;      /* unique by sort, host and path */
+    struct route *routes;      /* unique by sort, host and path, except those that are taken */
     struct certificate_use *certificates;
     const char **secure;        /* hosts, as in routes, that redirect HTTP to HTTPS */
     const struct json **served; /* the Ingresses of this controller */
@@ -97,6 +111,8 @@ void model_release(struct model *m);
 
 /* Removes each certificate's hosts for which an older object of another namespace has one. */
 void model_settle_certificates(struct model *m);
+/* The path, namespace and guard of a route, as the router reads them in a rule and in the table of guards. */
+struct json *model_rule_of(struct model *m, const struct route *r);
 void model_problem(struct model *m, const struct json *object, const char *reason, const char *message);
 /* False: the amount exceeds the share of the object's namespace. */
 bool model_charge(struct model *m, struct shares *s, const struct json *object, size_t amount);

@@ -13,9 +13,11 @@ struct annotated {
     const struct json *values; /* the result of nginx_values */
     enum ingress_annotation strictest;
     bool is_nginx, is_canary, has_variables;
+    bool is_omitted;             /* HAProxy refuses it, so only its guards count */
     int closed_status;           /* an object that its guard needs is missing; 0: none is */
     struct json *policy;         /* shared; NULL: it has none */
-    struct json *access;         /* who may pass, or NULL */
+    struct json *access;         /* shared: the sources and logins that may pass, or NULL */
+    bool has_login;              /* a password or an external service */
     struct client_check *client; /* may be NULL */
     struct backend_variant variant;
 };

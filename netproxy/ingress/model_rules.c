@@ -11,10 +11,35 @@ struct place {
     const char *host;
     int closed_status; /* 0: they are served */
     const struct client_check *client;
+    bool is_refused;   /* they were written for another controller, which may read a path differently */
     bool has_patterns; /* another Ingress makes them regular expressions */
 };
 
+static bool place_is_guarded(const struct place *at)
+{
+    return at->of->access != NULL || at->client != NULL || at->closed_status != 0;
+}
+
 /* --- routes --- */
+
+struct json *model_rule_of(struct model *m, const struct route *r)
+{
+    struct json_doc *d = m->doc;
+    struct json *rule = json_new_object(d);
+
+    if (r->sort == ROUTE_PATTERN)
+        json_set(d, rule, "pattern", rule_pattern(d, slice_str(r->path), "start", true, r->ingress));
+    else if (r->sort != ROUTE_DEFAULT)
+        json_set_str(d, rule, r->sort == ROUTE_EXACT ? "exact" : "prefix",
+                     r->sort == ROUTE_PASSTHROUGH ? "/" : r->path);
+    rule_number(d, rule, "rank", (int64_t)r->rank);
+    rule_flag(d, rule, "needs_slash", r->needs_slash);
+
+    rule_text(d, rule, "namespace", json_string_at(r->ingress, "metadata.namespace"));
+    if (r->guard != NULL)
+        json_set(d, rule, "guard", json_alias(d, r->guard));
+    return rule;
+}
 
 static void report_taken(struct work *w, const struct route *r, const struct json *owner)
 {
@@ -32,25 +57,21 @@ static struct slice key_of(struct work *w, const struct route *r)
     return slice_str(arena_printf(&w->out->arena, "%d %s %s", (int)r->sort, r->host, r->path));
 }
 
-/* Within a namespace, a guarded route also wins over an older open one, which probably has the same backend. */
-void model_add_route(struct work *w, struct route r)
+static void append_route(struct model *m, struct route r)
 {
-    struct model *m = w->out;
-    const struct slice key = key_of(w, &r);
-    size_t *index = map_get(&w->taken, key);
-    if (index == NULL) {
-        index = arena_alloc(&m->arena, sizeof *index);
-        *index = m->route_count;
-        map_put(&w->taken, key, index);
-        m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
-        m->routes[m->route_count++] = r;
-        return;
-    }
-    struct route *older = &m->routes[*index];
-    if ((older->ingress == r.ingress && r.path[0] == '\0') || /* a host may have several rules */
-        (r.is_closed && older->is_closed))
-        return;
-    if (((r.is_guarded && !older->is_guarded) || r.is_closed) && model_same_namespace(older->ingress, r.ingress)) {
+    m->routes = model_grown(m->routes, m->route_count, sizeof *m->routes);
+    m->routes[m->route_count++] = r;
+}
+
+/* Within a namespace, a guarded route also wins over an older open one, which probably has the same backend. */
+static void settle_in_namespace(struct work *w, struct route *older, struct route r)
+{
+    const bool is_stricter = older->closed_status == 0 && older->access == NULL &&
+                             (r.access != NULL || (r.client != NULL && older->client == NULL));
+
+    if (r.closed_status != 0 && older->closed_status != 0) {
+        older->rank = MAX(older->rank, r.rank);
+    } else if (r.closed_status != 0 || is_stricter) {
         report_taken(w, older, r.ingress);
         r.ingress = older->ingress; /* the routes stay in the order of their age */
         *older = r;
@@ -59,15 +80,45 @@ void model_add_route(struct work *w, struct route r)
     }
 }
 
+/* The guard stays, because another spelling of the path may miss the older route and reach a wider one. */
+static void lose_to_other_namespace(struct work *w, const struct json *owner, struct route r)
+{
+    report_taken(w, &r, owner);
+    if (!route_is_guarded(&r))
+        return;
+
+    model_close_route(w, &r, 403);
+    r.is_taken = true;
+    append_route(w->out, r);
+}
+
+void model_add_route(struct work *w, struct route r)
+{
+    struct model *m = w->out;
+    const struct slice key = key_of(w, &r);
+    const size_t *index = map_get(&w->taken, key);
+    if (index == NULL) {
+        map_put(&w->taken, key, arena_dup(&m->arena, &m->route_count, sizeof m->route_count));
+        append_route(m, r);
+        return;
+    }
+
+    struct route *older = &m->routes[*index];
+    if (older->ingress == r.ingress && r.path[0] == '\0') /* a host may have several rules */
+        return;
+    if (model_same_namespace(older->ingress, r.ingress))
+        settle_in_namespace(w, older, r);
+    else
+        lose_to_other_namespace(w, older->ingress, r);
+}
+
 void model_close_route(struct work *w, struct route *r, int status)
 {
-    struct json_doc *d = w->out->doc;
-    r->is_closed = r->is_guarded = true;
+    r->closed_status = status;
     r->needs_slash = false;
+    r->access = NULL;
     r->client = NULL;
-    r->action = json_new_object(d);
-    json_append(rule_list(d, r->action, "targets"),
-                rule_response(d, status, "the access restrictions of this Ingress cannot be enforced"));
+    r->action = json_new_object(w->out->doc);
 }
 
 static void add_closed(struct work *w, const struct place *at, enum route_sort sort, const char *path, size_t rank)
@@ -110,18 +161,19 @@ static void add_served(struct work *w, const struct place *at, struct route r, c
     r.ingress = a->ingress;
     r.is_nginx = a->is_nginx;
     r.client = is_challenge && a->client == NULL ? NULL : at->client;
-    r.is_guarded = a->access != NULL || r.client != NULL;
+    r.access = a->access;
+    r.has_login = a->has_login;
+    r.is_challenge = is_challenge;
     r.action = json_new_object(d);
     if (a->policy != NULL)
         json_set(d, r.action, "policy", json_alias(d, a->policy));
-    rule_flag(d, r.action, "is_challenge", is_challenge && a->access != NULL);
     rule_flag(d, r.action, "rewrites", r.sort == ROUTE_PATTERN && target.size > 0 && !slice_is(target, r.path));
     if (a->has_variables)
         add_names(d, a->ingress, backend, r.action);
     json_append(rule_list(d, r.action, "targets"), nginx_target(w, a, a, backend, text));
     const size_t index = w->out->route_count;
     model_add_route(w, r);
-    if (w->has_canaries && w->out->route_count > index)
+    if (w->has_canaries && w->out->route_count > index && !w->out->routes[index].is_taken)
         map_put(&w->mains, model_main_key(w, a->ingress, at->host, path),
                 arena_dup(&w->out->arena, &(struct main_route){index, a}, sizeof(struct main_route)));
 }
@@ -179,8 +231,8 @@ static void omit_path(struct work *w, const struct place *at, const struct json 
     model_problem(w->out, at->of->ingress, "ImpossiblePath",
                   arena_printf(&w->out->arena, "the path \"%.*s\" %s", (int)MIN(path.size, (size_t)100),
                                path.size == 0 ? "" : path.data, why));
-    if (at->of->access != NULL || at->client != NULL)
-        (void)close_pattern(w, at, rule);
+    if (place_is_guarded(at) && !close_pattern(w, at, rule))
+        add_closed(w, at, ROUTE_PREFIX, path.data, path.size);
 }
 
 static void add_pattern(struct work *w, const struct place *at, const struct json *rule, struct slice path)
@@ -201,7 +253,7 @@ static void add_pattern(struct work *w, const struct place *at, const struct jso
 static void add_literal(struct work *w, const struct place *at, const struct json *rule, struct slice path)
 {
     const struct slice type = json_string_at(rule, "pathType");
-    const bool is_nginx = at->of->is_nginx && at->closed_status == 0;
+    const bool is_nginx = at->of->is_nginx;
     struct route r = {slice_is(type, "Exact") ? ROUTE_EXACT : ROUTE_PREFIX, .path = path.data, .rank = path.size};
     r.needs_slash = is_nginx && r.sort == ROUTE_PREFIX && path.size > 1 && path.data[path.size - 1] == '/';
     if (r.sort == ROUTE_PREFIX && !r.needs_slash && !(is_nginx && slice_is(type, "ImplementationSpecific"))) {
@@ -215,18 +267,16 @@ static void add_literal(struct work *w, const struct place *at, const struct jso
 static void add_path(struct work *w, const struct place *at, const struct json *rule)
 {
     const struct slice given = json_string_at(rule, "path"), path = given.size == 0 ? SLICE("/") : given;
-    const bool is_guarded = at->of->access != NULL || at->client != NULL;
-    if (at->closed_status != 0 && close_pattern(w, at, rule))
+    if (at->is_refused && close_pattern(w, at, rule))
         return;
     if (path.size > INGRESS_PATH_BYTES_MAX || path.data[0] != '/' ||
         (given.size == 0 && slice_is(json_string_at(rule, "pathType"), "Exact")))
         omit_path(w, at, rule, "must begin with / and have at most 8192 bytes");
-    else if (nginx_path_is_regex(at->of->values, path) ||
-             (at->has_patterns && at->closed_status == 0 && nginx_is_regex(path)))
+    else if (nginx_path_is_regex(at->of->values, path) || (at->has_patterns && nginx_is_regex(path)))
         add_pattern(w, at, rule, path);
     else if (at->of->is_nginx ? !nginx_is_text(path) : !path_is_possible(path))
         omit_path(w, at, rule, "matches no request: percent-encode spaces and non-ASCII characters, as in %20");
-    else if (is_guarded && !at->of->is_nginx && slice_find(path, '%') < path.size)
+    else if (place_is_guarded(at) && !at->of->is_nginx && slice_find(path, '%') < path.size)
         omit_path(w, at, rule, "cannot be guarded, because clients can encode it in other ways");
     else
         add_literal(w, at, rule, path);
@@ -244,15 +294,18 @@ static const struct annotated *host_setter(struct work *w, enum host_note note, 
 
 static struct place place_of(struct work *w, const struct annotated *a, const char *host)
 {
-    struct place at = {a, host, a->closed_status, a->client, false};
+    struct place at = {.of = a,
+                       .host = host,
+                       .closed_status = a->closed_status,
+                       .is_refused = a->strictest >= INGRESS_ANNOTATION_GUARDS_PATHS};
     const struct annotated *refuser = model_noted(w, NOTE_REFUSED, host, a->ingress);
     const struct annotated *setter = a->client != NULL ? a : host_setter(w, NOTE_CLIENT, &at);
     at.client = setter == NULL ? NULL : setter->client;
     at.has_patterns = host_setter(w, NOTE_PATTERNS, &at) != NULL;
     refuser = refuser == NULL && at.client != NULL && at.client->options == NULL ? setter : refuser;
-    if (refuser != NULL || a->strictest >= INGRESS_ANNOTATION_GUARDS_PATHS)
+    if (refuser != NULL || at.is_refused || (a->is_omitted && at.client != NULL))
         at.closed_status = 403;
-    if (refuser != NULL && refuser != a && a->strictest < INGRESS_ANNOTATION_GUARDS_PATHS)
+    if (refuser != NULL && refuser != a && !at.is_refused)
         model_problem(
             w->out, a->ingress, "Refused",
             arena_printf(
@@ -307,10 +360,9 @@ static void add_passthrough(struct work *w, const struct place *at, const struct
     struct json_doc *d = w->out->doc;
     struct json *action = json_new_object(d);
     const struct annotated like = {.ingress = at->of->ingress, .variant.protocol = BACKEND_TCP};
-    if (at->of->policy != NULL)
-        json_set(d, action, "policy", json_alias(d, at->of->policy));
     json_append(rule_list(d, action, "targets"), nginx_target(w, at->of, &like, backend, SLICE("")));
-    model_add_route(w, (struct route){ROUTE_PASSTHROUGH, at->host, "", .ingress = at->of->ingress, .action = action});
+    model_add_route(w, (struct route){ROUTE_PASSTHROUGH, at->host, "", .ingress = at->of->ingress, .action = action,
+                                      .access = at->of->access});
 }
 
 void model_add_rules(struct work *w, const struct annotated *a)
@@ -323,6 +375,8 @@ void model_add_rules(struct work *w, const struct annotated *a)
             continue;
         const struct place at = place_of(w, a, model_host_pattern(w, json_string_at(rule.value, "host")));
         const struct json *paths = json_at(rule.value, "http.paths");
+        if (a->is_omitted && at.closed_status == 0)
+            continue;
         if (at.closed_status == 0 && annotation(a, "app-root").size > 0)
             add_application_root(w, &at);
         for (struct json_iterator path = json_iterate(paths); json_next(&path);)
@@ -334,6 +388,7 @@ void model_add_rules(struct work *w, const struct annotated *a)
     }
     if (fallback != NULL && json_size(rules) == 0) {
         const struct place at = place_of(w, a, "");
-        add_served(w, &at, default_route, NULL, fallback);
+        if (!a->is_omitted || at.closed_status != 0)
+            add_served(w, &at, default_route, NULL, fallback);
     }
 }

@@ -39,7 +39,7 @@ static void add_basic(struct work *w, struct annotated *a, struct json *access)
     json_set_str(
         d, basic, "account",
         arena_printf(&w->out->arena, "passwords/%.*s", SLICE_ARGS(json_string_at(a->ingress, "metadata.namespace"))));
-    json_set(d, basic, "users", route_map_share(&w->out->table, d, nginx_users(w, a, secret.data)));
+    json_set(d, basic, "users", route_map_share(&w->out->guards, d, nginx_users(w, a, secret.data)));
     if (json_size(secret.data) == 0 ||
         (json_get(secret.data, "auth") == NULL && !slice_is(annotation(a, "auth-secret-type"), "auth-map"))) {
         model_problem(w->out, a->ingress, "NoReference", "auth-secret: the Secret has no key auth");
@@ -119,7 +119,7 @@ static void read_client(struct work *w, struct annotated *a)
     rule_flag(m->doc, rule, "is_passed", annotation_is_on(a, "auth-tls-pass-certificate-to-upstream", false));
     if (subject.size > 0)
         json_set(m->doc, rule, "pattern", rule_pattern(m->doc, subject, NULL, false, a->ingress));
-    a->client->rule = route_map_share(&m->table, m->doc, rule);
+    a->client->rule = route_map_share(&m->guards, m->doc, rule);
 }
 
 static void add_limits(struct work *w, const struct annotated *a, struct json *policy)
@@ -155,8 +155,8 @@ void nginx_read_access(struct work *w, struct annotated *a, struct json *policy)
         add_external(w, a, access);
     if (json_size(access) > 0) {
         rule_flag(d, access, "needs_any", needs_any);
-        json_set(d, policy, "access", access);
-        a->access = access;
+        a->has_login = json_get(access, "basic") != NULL || json_get(access, "external") != NULL;
+        a->access = route_map_share(&w->out->guards, d, access);
     }
     read_client(w, a);
     add_limits(w, a, policy);

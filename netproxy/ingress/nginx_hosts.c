@@ -49,7 +49,7 @@ static void join(struct work *w, const struct annotated *a, const char *host, co
                                    SLICE_ARGS(json_string_at(path, "path")), why));
         return;
     }
-    if (m->routes[main->index].is_closed)
+    if (m->routes[main->index].closed_status != 0)
         return;
     struct json *canary = conditions_of(m->doc, a);
     struct json *target = nginx_target(w, a, main->of, backend, json_string_at(path, "path"));
@@ -77,7 +77,7 @@ void nginx_add_canary(struct work *w, const struct annotated *a)
 
 struct host_routes {
     size_t *indexes;
-    size_t count, capacity;
+    size_t count, capacity, guard_count;
 };
 
 static struct slice key_of(struct work *w, const struct json *ingress, const char *host)
@@ -86,18 +86,31 @@ static struct slice key_of(struct work *w, const struct json *ingress, const cha
         arena_printf(&w->out->arena, "%s %.*s", host, SLICE_ARGS(json_string_at(ingress, "metadata.namespace"))));
 }
 
+static bool holds_guard(const struct route *r) { return route_is_guarded(r) && !r->is_taken; }
+
+static struct host_routes *routes_of(struct model *m, struct map *index, struct slice key)
+{
+    if (map_get(index, key) == NULL)
+        map_put(index, key, arena_alloc(&m->arena, sizeof(struct host_routes)));
+    return map_get(index, key);
+}
+
+static void index_route(struct model *m, struct host_routes *of, size_t i)
+{
+    ARENA_GROW(&m->arena, of->indexes, of->count, of->capacity, 4);
+    of->indexes[of->count++] = i;
+    of->guard_count += holds_guard(&m->routes[i]);
+}
+
+/* "host namespace" → its routes, and "host" → the guarded routes of all namespaces. */
 static void index_routes(struct work *w, struct map *ret)
 {
     struct model *m = w->out;
     for (size_t i = 0; i < m->route_count; i++) {
-        const struct slice key = key_of(w, m->routes[i].ingress, m->routes[i].host);
-        struct host_routes *of = map_get(ret, key);
-        if (of == NULL) {
-            of = arena_alloc(&m->arena, sizeof *of);
-            map_put(ret, key, of);
-        }
-        ARENA_GROW(&m->arena, of->indexes, of->count, of->capacity, 4);
-        of->indexes[of->count++] = i;
+        const struct route *r = &m->routes[i];
+        index_route(m, routes_of(m, ret, key_of(w, r->ingress, r->host)), i);
+        if (holds_guard(r))
+            index_route(m, routes_of(m, ret, slice_str(r->host)), i);
     }
 }
 
@@ -111,25 +124,47 @@ static const char *claim(struct work *w, const struct annotated *a, struct slice
     return host;
 }
 
-static void add_aliases(struct work *w, const struct annotated *a, struct slice host, const struct map *index)
+/* An alias has all guards of its host. Those whose paths it does not serve are closed. */
+static void copy_to_alias(struct work *w, const struct annotated *a, struct route r, const char *alias)
+{
+    if (a->is_omitted || !model_same_namespace(r.ingress, a->ingress)) {
+        if (!route_is_guarded(&r) || r.sort == ROUTE_PASSTHROUGH)
+            return;
+        model_close_route(w, &r, 403);
+        r.ingress = a->ingress;
+    }
+
+    r.host = alias;
+    r.is_taken = false;
+    model_add_route(w, r);
+}
+
+static void add_aliases(struct work *w, const struct annotated *a, struct slice host, struct map *index)
 {
     struct model *m = w->out;
-    const struct host_routes *of = map_get(index, key_of(w, a->ingress, model_host_pattern(w, host)));
+    const char *pattern = model_host_pattern(w, host);
+    const struct host_routes *own = routes_of(m, index, key_of(w, a->ingress, pattern));
+    const struct host_routes *guarded = routes_of(m, index, slice_str(pattern));
+    const size_t count = own->count + guarded->count - own->guard_count;
     struct slice rest = annotation(a, "server-alias");
     size_t added = 0;
-    for (struct slice item; of != NULL && (item = nginx_next_item(&rest)).size > 0;) {
-        if ((added += of->count) > ALIAS_ROUTES_MAX) {
+
+    for (struct slice item; count > 0 && (item = nginx_next_item(&rest)).size > 0;) {
+        if ((added += count) > ALIAS_ROUTES_MAX) {
             model_problem(m, a->ingress, "NotSupported", "server-alias: aliases × paths exceed the limit of 4096");
             return;
         }
         const struct slice name = json_string(rule_lower(m->doc, item));
         const char *alias = claim(w, a, name);
-        for (size_t i = 0; alias != NULL && i < of->count; i++) {
-            struct route copy = m->routes[of->indexes[i]];
-            copy.host = alias;
-            model_add_route(w, copy);
-        }
-        if (alias != NULL)
+        if (alias == NULL)
+            continue;
+
+        for (size_t i = 0; i < own->count; i++)
+            copy_to_alias(w, a, m->routes[own->indexes[i]], alias);
+        for (size_t i = 0; i < guarded->count; i++)
+            if (!model_same_namespace(m->routes[guarded->indexes[i]].ingress, a->ingress))
+                copy_to_alias(w, a, m->routes[guarded->indexes[i]], alias);
+        if (!a->is_omitted)
             model_add_alias_certificate(w, a->ingress, host, name);
     }
 }
@@ -158,7 +193,7 @@ void nginx_add_hosts(struct work *w, const struct annotated *all, size_t count)
     struct map index = {0};
     for (const struct annotated *a = all; a < all + count; a++) {
         const bool has_aliases = annotation(a, "server-alias").size > 0;
-        const bool has_www = annotation_is_on(a, "from-to-www-redirect", false);
+        const bool has_www = !a->is_omitted && annotation_is_on(a, "from-to-www-redirect", false);
         if (a->is_canary || (!has_aliases && !has_www))
             continue;
         if (index.size == 0)

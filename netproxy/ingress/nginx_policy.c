@@ -40,6 +40,17 @@ bool nginx_reference(struct work *w, const struct annotated *a, const char *name
     return false;
 }
 
+/* No outside server may respond in place of a deleted Service. */
+static bool names_missing_service(struct work *w, struct slice host)
+{
+    const struct slice name = slice_cut(&host, '.'), namespace = slice_cut(&host, '.');
+    if (!nginx_is_among(host, "svc svc.cluster.local svc.cluster.local."))
+        return false;
+
+    const char *key = arena_printf(&w->out->arena, "%.*s/%.*s", SLICE_ARGS(namespace), SLICE_ARGS(name));
+    return w->in->view.service(w->in->view.arg, slice_str(key)) == NULL;
+}
+
 /* A node does not resolve the names of Services. */
 void nginx_set_url(struct work *w, const struct annotated *a, struct json *object, struct slice url)
 {
@@ -54,6 +65,12 @@ void nginx_set_url(struct work *w, const struct annotated *a, struct json *objec
     const struct backend_variant variant = {.protocol = is_tls ? BACKEND_HTTPS : BACKEND_HTTP};
     const char *why = NULL;
     const char *backend = service == NULL ? NULL : backends_use(&w->out->backends, service, &variant, a->ingress, &why);
+    if (backend == NULL && names_missing_service(w, host)) {
+        model_problem(w->out, a->ingress, "NoBackend",
+                      arena_printf(&w->out->arena, "the Service of %.*s is not found", SLICE_ARGS(host)));
+        backend = "unavailable";
+    }
+
     json_set_string(w->out->doc, object, "url", url);
     if (backend != NULL)
         json_set_str(w->out->doc, object, "service", backend);

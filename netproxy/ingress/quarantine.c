@@ -15,7 +15,7 @@ struct suspect {
 struct refusal {
     enum input_kind kind;
     char *key, *reason;
-    uint64_t fingerprint, since_ms;
+    uint64_t fingerprint;
 };
 
 static void refusal_free(struct refusal *r)
@@ -57,25 +57,52 @@ static uint64_t fingerprint(const struct object *o, const struct certificates *c
     return hash;
 }
 
-static void release_changed(struct quarantine *q, const struct input *in, uint64_t now_ms)
+static void release_changed(struct quarantine *q, const struct input *in)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&q->refused, &at)) != NULL;) {
         const struct refusal *r = e->value;
         const struct object *o = map_get(in->objects[r->kind], slice_str(r->key));
-        if (o == NULL || now_ms - r->since_ms >= QUARANTINE_MS || fingerprint(o, in->certificates) != r->fingerprint)
+        if (o == NULL || fingerprint(o, in->certificates) != r->fingerprint)
             refusal_free(map_remove(&q->refused, map_key(e)));
     }
 }
 
-void quarantine_exclude(struct quarantine *q, const struct input *in, uint64_t now_ms, struct map *ret)
+static bool has_namespace(const struct map *refusals, struct slice namespace)
 {
-    static char unchecked[] = "not part of this check";
     struct map_entry *e;
-    if (q->state == QUARANTINE_IDLE)
-        release_changed(q, in, now_ms);
-    for (size_t at = 0; (e = map_next(&q->refused, &at)) != NULL;)
+    for (size_t at = 0; (e = map_next(refusals, &at)) != NULL;) {
+        struct slice key = slice_str(((const struct refusal *)e->value)->key);
+        if (slice_equal(slice_cut(&key, '/'), namespace))
+            return true;
+    }
+    return false;
+}
+
+bool quarantine_has_namespace(const struct quarantine *q, struct slice namespace)
+{
+    return has_namespace(&q->refused, namespace) || has_namespace(&q->retried, namespace);
+}
+
+static void add_reasons(const struct map *refusals, struct map *ret)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(refusals, &at)) != NULL;)
         map_put(ret, map_key(e), ((struct refusal *)e->value)->reason);
+}
+
+void quarantine_exclude_refused(const struct quarantine *q, struct map *ret)
+{
+    add_reasons(&q->retried, ret);
+    add_reasons(&q->refused, ret);
+}
+
+void quarantine_exclude(struct quarantine *q, const struct input *in, struct map *ret)
+{
+    static char unchecked[] = "";
+    if (q->state == QUARANTINE_IDLE)
+        release_changed(q, in);
+    add_reasons(&q->refused, ret);
     for (size_t i = q->probe; i < q->count; i++)
         map_put(ret, slice_str(q->suspects[i].object->uid), unchecked);
 }
@@ -96,6 +123,11 @@ static void probe_all(struct quarantine *q)
     q->most = q->count + 1;
 }
 
+static bool is_suspect(const struct quarantine *q, struct slice uid)
+{
+    return q->retried.size > 0 ? map_get(&q->retried, uid) != NULL : map_get(&q->refused, uid) == NULL;
+}
+
 void quarantine_begin(struct quarantine *q, const struct input *live)
 {
     struct map_entry *e;
@@ -108,7 +140,7 @@ void quarantine_begin(struct quarantine *q, const struct input *live)
     for (size_t k = 0; k <= INPUT_TLS_ROUTES; k++)
         for (size_t at = 0; (e = map_next(live->objects[k], &at)) != NULL;) {
             const struct object *o = e->value;
-            if (map_get(&q->refused, slice_str(o->uid)) == NULL)
+            if (is_suspect(q, slice_str(o->uid)))
                 q->suspects[q->count++] = (struct suspect){(enum input_kind)k, o};
         }
     qsort(q->suspects, q->count, sizeof *q->suspects, by_kind_and_age);
@@ -116,24 +148,31 @@ void quarantine_begin(struct quarantine *q, const struct input *live)
     probe_all(q);
 }
 
+void quarantine_retry(struct quarantine *q, const struct input *live)
+{
+    ASSERT(q->state == QUARANTINE_IDLE);
+    *q = (struct quarantine){.retried = q->refused};
+    quarantine_begin(q, live);
+}
+
 struct input quarantine_input(const struct quarantine *q, const struct input *live)
 {
     return q->state == QUARANTINE_IDLE ? *live : snapshot_input(&q->snapshot);
 }
 
-static void refuse(struct quarantine *q, size_t index, uint64_t now_ms)
+static void refuse(struct quarantine *q, size_t index)
 {
     const struct suspect s = q->suspects[index];
     struct refusal *r = NEW(struct refusal);
     *r = (struct refusal){s.kind, mem_strdup(s.object->key), q->reason,
-                          fingerprint(s.object, &q->snapshot.certificates), now_ms};
+                          fingerprint(s.object, &q->snapshot.certificates)};
     q->reason = NULL;
     map_put(&q->refused, slice_str(s.object->uid), r);
     q->count--;
     memmove(&q->suspects[index], &q->suspects[index + 1], (q->count - index) * sizeof s);
 }
 
-bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_ms)
+bool quarantine_checked(struct quarantine *q, const char *refusal)
 {
     ASSERT(q->state == QUARANTINE_CHECKING);
     if (refusal == NULL) {
@@ -148,7 +187,7 @@ bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_
     } else if (q->least < q->most) {
         q->probe = (q->least + q->most) / 2;
     } else if (q->most > 0 && q->least == q->most) {
-        refuse(q, q->most - 1, now_ms);
+        refuse(q, q->most - 1);
         probe_all(q);
         if (q->least > q->count)
             q->state = QUARANTINE_FOUND;
@@ -161,6 +200,7 @@ bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_
 
 void quarantine_end(struct quarantine *q)
 {
+    MAP_RELEASE_WITH(&q->retried, refusal_free);
     snapshot_release(&q->snapshot);
     mem_free(q->suspects);
     mem_free(q->reason);

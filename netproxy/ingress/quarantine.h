@@ -12,14 +12,13 @@
 #include "common/map.h"
 #include "netproxy/ingress/input.h"
 
-#define QUARANTINE_MS 3600000 /* then an unchanged object is tried again, in case the refusal had another cause */
-
 enum quarantine_state { QUARANTINE_IDLE, QUARANTINE_CHECKING, QUARANTINE_FOUND };
 
 /* A zeroed struct is idle and excludes nothing. */
 struct quarantine {
     enum quarantine_state state;
     struct map refused; /* uid → struct refusal * */
+    struct map retried; /* the same from before quarantine_retry, until that search ends */
     struct snapshot snapshot;
     struct suspect *suspects;
     size_t count;
@@ -29,14 +28,20 @@ struct quarantine {
 };
 
 void quarantine_begin(struct quarantine *q, const struct input *live);
+/* The same, with the refused objects as the only suspects, because the cause may have been outside them. */
+void quarantine_retry(struct quarantine *q, const struct input *live);
+bool quarantine_has_namespace(const struct quarantine *q, struct slice namespace); /* of a refused object */
 /* The input of the next configuration: the snapshot during a search, else `live`. */
 struct input quarantine_input(const struct quarantine *q, const struct input *live);
 /* Adds the objects that the next configuration omits: uid → reason, valid until the next call on `q`. While idle, it
- * first releases the objects that have changed or whose Secrets have. */
-void quarantine_exclude(struct quarantine *q, const struct input *in, uint64_t now_ms, struct map *ret);
+ * first releases the objects that have changed or whose Secrets have. The reason is empty for a suspect that is not
+ * part of this check. */
+void quarantine_exclude(struct quarantine *q, const struct input *in, struct map *ret);
+void quarantine_exclude_refused(const struct quarantine *q,
+                                struct map *ret); /* without those suspects, and with the retried */
 /* `refusal`: HAProxy's message, or NULL if the configuration passed. False if HAProxy refuses even a configuration
  * without objects; the search has then ended. */
-bool quarantine_checked(struct quarantine *q, const char *refusal, uint64_t now_ms);
+bool quarantine_checked(struct quarantine *q, const char *refusal);
 void quarantine_end(struct quarantine *q);
 void quarantine_release(struct quarantine *q);
 

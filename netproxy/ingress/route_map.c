@@ -134,30 +134,45 @@ void route_map_release(struct route_map *t)
     *t = (struct route_map){.entries = {.entries = NULL}};
 }
 
+void route_map_copy(const struct route_map *from, struct route_map *to)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&from->entries, &at)) != NULL;)
+        map_put(&to->entries, map_key(e), arena_strdup(&to->arena, slice_str(e->value)));
+}
+
+void route_map_move(struct route_map *from, struct route_map *to)
+{
+    route_map_release(to);
+    *to = *from;
+    *from = (struct route_map){.entries = {.entries = NULL}};
+}
+
 /* --- changes --- */
 
-static void command(const char *verb, struct slice key, const char *value, struct buf *out)
+static void command(const char *verb, const char *file, struct slice key, const char *value, struct buf *out)
 {
-    char *text = mem_printf("%s map " ROUTE_MAP_FILE " %.*s %s", verb, SLICE_ARGS(key), value);
+    char *text = mem_printf("%s map %s %.*s %s", verb, file, SLICE_ARGS(key), value);
     slots_command(out, text);
     mem_free(text);
 }
 
 void route_map_alias(const char *backend, const char *spare, struct buf *commands)
 {
-    command("add", slice_str(backend), spare, commands);
+    command("add", ROUTE_MAP_FILE, slice_str(backend), spare, commands);
 }
 
-static void remove_missing(const struct route_map *old, const struct route_map *new, bool pieces, struct buf *out)
+static void remove_missing(const char *file, const struct route_map *old, const struct route_map *new, bool pieces,
+                           struct buf *out)
 {
     struct map_entry *e;
     for (size_t at = 0; (e = map_next(&old->entries, &at)) != NULL;)
         if ((e->key[0] == '=') == pieces && map_get(&new->entries, map_key(e)) == NULL)
-            command("del", map_key(e), "", out);
+            command("del", file, map_key(e), "", out);
 }
 
 /* A piece precedes the sites that use it, and is removed only when the router has seen the new version. */
-void route_map_changes(const struct route_map *old, const struct route_map *new, struct buf *commands)
+void route_map_changes(const char *file, const struct route_map *old, const struct route_map *new, struct buf *commands)
 {
     const char *version = map_get(&new->entries, VERSION);
     struct map_entry *e;
@@ -166,9 +181,23 @@ void route_map_changes(const struct route_map *old, const struct route_map *new,
     for (size_t at = 0; (e = map_next(&new->entries, &at)) != NULL;) {
         const char *before = map_get(&old->entries, map_key(e));
         if (e->value != version && (before == NULL || strcmp(before, e->value) != 0))
-            command(before == NULL ? "add" : "set", map_key(e), e->value, commands);
+            command(before == NULL ? "add" : "set", file, map_key(e), e->value, commands);
     }
-    remove_missing(old, new, false, commands);
-    command("set", VERSION, version, commands);
-    remove_missing(old, new, true, commands);
+    remove_missing(file, old, new, false, commands);
+    command("set", file, VERSION, version, commands);
+    remove_missing(file, old, new, true, commands);
+}
+
+/* "add" duplicates a key that exists, and "set" then changes both copies. The version is the last entry. */
+void route_map_overwrite(const char *file, const struct route_map *known, const struct route_map *new,
+                         struct buf *commands)
+{
+    struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&new->entries, &at)) != NULL;) {
+        const char *before = map_get(&known->entries, map_key(e));
+        if (before == NULL)
+            command("add", file, map_key(e), e->value, commands);
+        if (e->key[0] != '=' && (before == NULL || strcmp(before, e->value) != 0))
+            command("set", file, map_key(e), e->value, commands);
+    }
 }

@@ -5,7 +5,9 @@
 
 #define MODULES(X)                                                                                                     \
     X(access)                                                                                                          \
-    X(body) X(filters) X(main) X(matching) X(meter) X(passwords) X(pattern) X(request) X(sites) X(subrequest) X(targets)
+    X(body)                                                                                                            \
+    X(filters)                                                                                                         \
+    X(guards) X(main) X(matching) X(meter) X(passwords) X(pattern) X(request) X(sites) X(subrequest) X(targets)
 
 /* The Makefile names the files as this object's sources. */
 #define EMBED(name)                                                                                                    \

@@ -3,6 +3,7 @@
 
 #include "netproxy/ingress/sites.h"
 
+#include "netproxy/ingress/guards.h"
 #include "netproxy/ingress/rule_parts.h"
 
 struct sites {
@@ -29,29 +30,11 @@ static struct json *site_of(struct sites *s, unsigned door, bool is_passthrough,
     return site;
 }
 
-static struct json *rule_of(struct model *m, const struct route *r)
-{
-    struct json_doc *d = m->doc;
-    struct json *rule = json_new_object(d);
-    if (r->sort == ROUTE_PATTERN)
-        json_set(d, rule, "pattern", rule_pattern(d, slice_str(r->path), "start", true, r->ingress));
-    else if (r->sort != ROUTE_DEFAULT)
-        json_set_str(d, rule, r->sort == ROUTE_EXACT ? "exact" : "prefix",
-                     r->sort == ROUTE_PASSTHROUGH ? "/" : r->path);
-    rule_number(d, rule, "rank", (int64_t)r->rank);
-    rule_flag(d, rule, "needs_slash", r->needs_slash);
-    rule_flag(d, rule, "is_closed", r->is_closed);
-    if (r->client != NULL)
-        json_set(d, rule, "client", json_alias(d, r->client->rule));
-    json_set(d, rule, "action", json_alias(d, r->action));
-    return rule;
-}
-
-/* A site of the class nginx matches normalized paths, so only its closed rules need the router's second look. */
 static void add_route(struct sites *s, const struct route *r)
 {
     struct json_doc *d = s->m->doc;
-    struct json *site = site_of(s, 0, r->sort == ROUTE_PASSTHROUGH, slice_str(r->host)), *rule = rule_of(s->m, r);
+    struct json *site = site_of(s, 0, r->sort == ROUTE_PASSTHROUGH, slice_str(r->host)), *rule = model_rule_of(s->m, r);
+    json_set(d, rule, "action", json_alias(d, r->action));
     if (r->sort == ROUTE_PASSTHROUGH) {
         const char *own =
             arena_printf(&s->m->arena, OWNER_NAMESPACE, SLICE_ARGS(json_string_at(r->ingress, "metadata.namespace")));
@@ -61,9 +44,6 @@ static void add_route(struct sites *s, const struct route *r)
         return;
     }
     rule_flag(d, site, "is_nginx", r->is_nginx && json_size(site) == 0);
-    const bool is_guarded = r->is_closed || (r->is_guarded && json_get(site, "is_nginx") == NULL);
-    rule_flag(d, rule, "is_guarded", is_guarded);
-    rule_flag(d, site, "has_guards", is_guarded);
     if (r->sort == ROUTE_DEFAULT)
         json_set(d, site, "default", rule);
     else
@@ -82,8 +62,10 @@ void sites_make(struct model *m, const struct gateways *g)
 {
     struct sites s = {.m = m};
     struct map_entry *e;
+    guards_make(m);
     for (size_t i = 0; i < m->route_count; i++)
-        add_route(&s, &m->routes[i]);
+        if (!m->routes[i].is_taken)
+            add_route(&s, &m->routes[i]);
     for (size_t i = 0; i < m->secure_count; i++)
         rule_flag(m->doc, site_of(&s, 0, false, slice_str(m->secure[i])), "is_secure", true);
     for (size_t at = 0; (e = map_next(&m->clients, &at)) != NULL;)

@@ -14,7 +14,7 @@
 #define HAPROXY_LIST_LINE_MAX 65000
 
 struct ingress_text {
-    struct buf main, table;
+    struct buf main, table, guards;
     struct map files;
     size_t route_count, match_count;
 };
@@ -117,6 +117,7 @@ static void ingress_text_make(const struct json *list, const char *directory, st
     config_main(&m, &g, &options, &slots, &ret->main);
     config_files(&m, &g, &ret->files);
     route_map_print(&m.table, &ret->table);
+    route_map_print(&m.guards, &ret->guards);
     slots_release(&slots);
     gateways_release(&g);
     model_release(&m);
@@ -131,6 +132,7 @@ static void ingress_text_release(struct ingress_text *t)
 {
     buf_release(&t->main);
     buf_release(&t->table);
+    buf_release(&t->guards);
     files_release(&t->files);
 }
 
@@ -287,6 +289,9 @@ static struct slice ingress_text_fault(const struct ingress_text *t, const char 
         if (!is_list_line(line = slice_cut(&rest, '\n')))
             fault = line;
     for (struct slice rest = buf_slice(&t->table); fault.data == NULL && rest.size > 0;)
+        if (!is_table_line(line = slice_cut(&rest, '\n'), &in_string))
+            fault = line;
+    for (struct slice rest = buf_slice(&t->guards); fault.data == NULL && rest.size > 0;)
         if (!is_table_line(line = slice_cut(&rest, '\n'), &in_string))
             fault = line;
     map_release(&fixed);

@@ -12,6 +12,7 @@ import itertools
 import os
 import queue
 import re
+import socket
 import ssl
 import sys
 import time
@@ -188,6 +189,9 @@ def objects():
         ),
         ingress("sources", whitelist_source_range="127.0.0.7/29, 198.51.100.1, ::1", denylist_source_range="127.0.0.2"),
         ingress("sources-open", "/open=two", "sources.test"),
+        ingress("proxied"),
+        ingress("proxied-inside", "/inside=one", "proxied.test", whitelist_source_range="127.0.0.0/8"),
+        ingress("underscore", kind="keelson", auth_url=AUTH, auth_response_headers="X_User"),
         ingress("no-ipv6", whitelist_source_range="fd00::/8"),
         ingress("mixed", "P:/=one", kind="keelson"),
         ingress("mixed-admin", "P:/admin=one", "mixed.test", whitelist_source_range="127.0.0.2"),
@@ -341,6 +345,55 @@ def external_authentication():
         "x-from": "map",
     }
     that(wanted.items() <= asked.items() and "x-keelson-to" not in asked, f"the service got {asked}")
+
+
+def forged_headers():
+    for claimed, client in [
+        ("10.0.0.1, 198.51.100.2", "198.51.100.2"),
+        ("10.0.0.1, 198.51.100.2, 127.0.0.9", "198.51.100.2"),
+        ('127.0.0.1, ", 198.51.100.2', "198.51.100.2"),
+        ("127.0.0.1 198.51.100.2", "198.51.100.2"),
+        ("198.51.100.2:4444", "198.51.100.2"),
+        ("[2001:db8::1]:4444", "2001:db8::1"),
+        ("2001:db8::1", "2001:db8::1"),
+        ("10.0.0.1, unknown", "127.0.0.9"),
+    ]:
+        sent = {"x-forwarded-for": "127.0.0.1", "X-Forwarded-For": claimed, "X-Real-IP": "10.0.0.1"}
+        check(get("proxied.test/", sent, source="127.0.0.9"), x_forwarded_for=client, x_real_ip=client)
+        check(get("proxied.test/inside", sent, source="127.0.0.9"), 200 if client == "127.0.0.9" else 403)
+
+    for name in "X_User X.User X_Forwarded_For X-Forwarded_Proto x.real.ip X_Original_URL SSL_Client_Verify".split():
+        before = len(received)
+        check(get("external.test/", {"X-Auth": "status=200", name: "forged"}))
+        that("forged" not in str(received[before:]), f"{name} reaches the pod or the login service")
+
+
+def forwarding():
+    for host in ["external.test", "underscore.test"]:
+        names = ["X-User", "X_User", "X-Real-IP", "X-Forwarded-For", "X-Original-Forwarded-For", "Forwarded"]
+        sent = {"X-Auth": "status=200", "api_key": "1", **dict.fromkeys(names, "forged")}
+        seen = check(get(f"{host}/", sent), x_forwarded_for="127.0.0.1").seen
+        that("forged" not in str(seen) and seen.get("api_key") == "1", f"{host}: the pod got {seen}")
+
+    chain = "10.0.0.1, ::ffff:c633:6402"
+    for body in [b"x", iter([b"x"])]:
+        response = get("proxied.test/", {"X-Forwarded-For": chain}, "POST", body, source="127.0.0.9")
+        check(response, x_forwarded_for="198.51.100.2", x_original_forwarded_for=chain)
+
+    for port, status in [(443, b"200"), (80, b"308")]:
+        with socket.create_connection(("127.0.0.1", 80), 20, ("127.0.0.10", 0)) as balancer:
+            head = f"PROXY TCP4 198.51.100.2 192.0.2.1 4444 {port}\r\nGET / HTTP/1.1\r\nHost: forced.test\r\n\r\n"
+            balancer.sendall(head.encode())
+            that(balancer.makefile("rb").readline().split()[1] == status, f"the PROXY protocol with port {port}")
+
+
+def large_login_headers():
+    token = "t" * 5000
+    check(get("external.test/", {"X-Auth": f"h-x-user={token}"}), x_user=token)
+
+    with contextlib.suppress(ConnectionError):  # a client that is still sending may get a reset instead of 500
+        get("external.test/upload", {"X-Auth": f"delay=0.1&h-x-user={token}"}, "POST", b"x" * 200000)
+    that(all("x-user" in seen for seen in received if seen["uri"] == "/upload"), "an upload has lost its login")
 
 
 def limits():
@@ -683,6 +736,7 @@ NGINX_TOO = [
     sources,
     passwords,
     external_authentication,
+    forged_headers,
     limits,
     response_headers,
     client_certificates,
@@ -697,6 +751,8 @@ OTHERS = [
     canaries,
     cors,
     guards,
+    forwarding,
+    large_login_headers,
     costly_patterns,
     changes,
 ]

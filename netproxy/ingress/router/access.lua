@@ -53,14 +53,18 @@ local function escaped_certificate(r)
     return request.encode_component("-----BEGIN CERTIFICATE-----\n" .. lines .. "\n-----END CERTIFICATE-----\n")
 end
 
---- The handshake has used the CA of the most specific site of its server name.
+--- The handshake has used the CA of the most specific site of its server name. A changed CA takes effect with the
+--- reload that brings the rule's new guard, so that adding a CA fails no request.
 local function is_own_handshake(r, client)
-    for _, site in ipairs(r.chain) do
-        if site.client_ca then
-            return site.client_ca == client.ca and (r.txn.f:ssl_fc_sni() or ""):lower() == r.host
-        end
+    local loaded = r.rule.guard and r.rule.guard.client or client
+    return r.chain.client_ca == loaded.ca and (r.txn.f:ssl_fc_sni() or ""):lower() == r.host
+end
+
+--- The host's pods trust these headers, also on a path that needs no certificate.
+function M.remove_certificate_headers(r)
+    for _, name in ipairs({ "verify", "subject-dn", "issuer-dn", "cert" }) do
+        filters.set_header(r, "ssl-client-" .. name, nil)
     end
-    return false
 end
 
 function M.check_certificate(r, client)
@@ -149,8 +153,8 @@ function M.allows_source(r, access)
     return result == nil or result == true
 end
 
-local function check_password(r, access)
-    if access.basic and not r.action.is_challenge then
+local function check_password(r, access, is_challenge)
+    if access.basic and not is_challenge then
         return passwords.check(r, access.basic)
             or { status = 401, headers = { { "www-authenticate", 'Basic realm="' .. access.basic.realm .. '"' } } }
     end
@@ -188,9 +192,9 @@ local function ask(r, external)
     return subrequest.receive(socket)
 end
 
-local function check_external(r, access)
+local function check_external(r, access, is_challenge)
     local external = access.external
-    if not external or r.action.is_challenge then
+    if not external or is_challenge then
         return nil
     end
     local status, headers = ask(r, external)
@@ -209,14 +213,10 @@ local function check_external(r, access)
     return true
 end
 
-function M.authorize(r, access)
-    local _ = r.headers -- as the client sent them
-    for _, name in ipairs(access.external and access.external.copied or {}) do
-        filters.set_header(r, name, nil) -- the backend trusts them, also if another check lets the request pass
-    end
+local function pass(r, access, is_challenge)
     local denial
     for _, check in ipairs({ check_source, check_password, check_external }) do
-        local result = check(r, access)
+        local result = check(r, access, is_challenge)
         if result == true and access.needs_any then
             denial = nil
             break
@@ -233,6 +233,29 @@ function M.authorize(r, access)
         error(denial)
     elseif access.basic then
         filters.set_header(r, "authorization", nil)
+    end
+end
+
+--- The backend trusts a login's headers, also if another check lets the request pass.
+local function remove_login_headers(r, external)
+    for _, name in ipairs(external and external.copied or {}) do
+        filters.set_header(r, name, nil)
+        filters.remove_other_spellings(r, name)
+    end
+end
+
+function M.authorize(r)
+    for _, guard in ipairs(r.guards) do
+        local _ = r.headers -- as the client sent them
+        remove_login_headers(r, guard.access and guard.access.external)
+    end
+
+    for _, guard in ipairs(r.guards) do
+        if guard.access then
+            r.names = guard.names
+            pass(r, guard.access, guard.is_challenge)
+            r.names = r.action.names
+        end
     end
 end
 

@@ -21,14 +21,28 @@ function M.edit_response(r, verb, name, value)
     r.edits[#r.edits + 1] = { verb, name, value }
 end
 
---- An empty value removes the header.
+--- An empty value removes the header. HAProxy reports no error if its buffer has no space for one.
 ---@param name string
 ---@param value string?
 function M.set_header(r, name, value)
     if value and value ~= "" then
         r.txn.http:req_set_header(name, value)
+        if r.txn.f:req_fhdr_cnt(name) == 0 then
+            request.stop(500, "the header " .. name .. " does not fit into the proxy's buffer")
+        end
     else
         r.txn.http:req_del_header(name)
+    end
+end
+
+--- Removes the client's headers that an application may take for this one.
+---@param name string in lower case
+function M.remove_other_spellings(r, name)
+    for _, other in ipairs(r.spellings[request.canonical(name)] or {}) do
+        if other ~= name and r.headers[other] then
+            r.txn.http:req_del_header(other)
+            r.headers[other] = nil
+        end
     end
 end
 

@@ -1,11 +1,12 @@
 -- The actions that HAProxy's configuration calls. A request passes through them in nginx's order:
 --
---   route: rule, client certificate, body size, early steps, redirect to HTTPS, rates
+--   route: guards and rule, client certificate, body size, early steps, redirect to HTTPS, rates
 --   admit: sources and authentication, steps, backend           (part of route, unless the rule has limits)
 --   mirror, respond                                             (only if a step asks for them)
 local access = require("access")
 local body = require("body")
 local filters = require("filters")
+local guards = require("guards")
 local matching = require("matching")
 local request = require("request")
 local sites = require("sites")
@@ -13,7 +14,8 @@ local targets = require("targets")
 
 local HTTPS_PORT = tonumber(os.getenv("KEELSON_HTTPS_PORT"))
 local NO_RULE = { action = { targets = { { status = 404, text = "no rule has this host and path" } } } }
-local NO_POLICY = {}
+local NO_MATCH = { rule = NO_RULE }
+local NO_POLICY, NO_GUARDS = {}, {}
 
 --- The statuses with which nginx adds a header.
 local is_good = {}
@@ -60,6 +62,16 @@ local function resume(txn)
     return r
 end
 
+--- The client has written all addresses before its own, so a pod gets only that one, as with ingress-nginx.
+local function forward_client(r)
+    local claimed, client = r.forwarded_for, r.client
+    filters.set_header(r, "x-forwarded-for", client)
+    filters.set_header(r, "x-original-forwarded-for", claimed)
+    if claimed ~= "" and r.headers["x-real-ip"] then
+        filters.set_header(r, "x-real-ip", client)
+    end
+end
+
 local function add_nginx_headers(r)
     local http = r.txn.http
     http:req_set_header("x-request-id", r.id)
@@ -71,9 +83,7 @@ end
 
 local function admit(r)
     local policy = r.policy
-    if policy.access then
-        access.authorize(r, policy.access)
-    end
+    access.authorize(r)
     if policy.is_nginx then
         add_nginx_headers(r)
     end
@@ -90,10 +100,33 @@ local function redirect_to_https(r, policy)
     end
 end
 
+local function open_route(r, list)
+    local match = r.chain.has_routes and matching.route(r, list)
+    return match and guards.allow_route(r, match) and match
+end
+
+--- Returns the match, its guards, and whether a route has it with precedence over the host's redirect to HTTPS.
+local function choose(r)
+    local listener = r.txn.f:so_name()
+    r.chain = sites.chain(sites.ROUTES, listener, r.host)
+    r.guard_chain = sites.chain(sites.GUARDS, listener, r.host) -- last, so that it is never older than the rules
+
+    local preferred = open_route(r, "routes")
+    if preferred then
+        return preferred, NO_GUARDS, true
+    end
+    local match, list = guards.find(r)
+    return match or open_route(r, "fallbacks") or NO_MATCH, list, false
+end
+
 local function route(r)
-    r.chain = sites.chain(r.txn.f:so_name(), r.host)
-    local rule, is_route = matching.request(r)
-    rule = rule or NO_RULE
+    if request.has_proxies and r.txn:get_var("txn.proxied") then
+        forward_client(r)
+    end
+
+    local match, list, is_route = choose(r)
+    local rule = match.rule
+    r.guards, r.captures, r.names = list, match.captures, rule.action.names
     local action = rule.action
     local policy = action.policy or NO_POLICY
     r.rule, r.action, r.policy = rule, action, policy
@@ -103,9 +136,14 @@ local function route(r)
     if policy.is_silent then
         r.txn:set_var("txn.silent", true)
     end
-    if rule.client then
-        redirect_to_https(r, policy)
-        access.check_certificate(r, rule.client)
+    if r.chain.client_ca then
+        access.remove_certificate_headers(r)
+    end
+    for _, guard in ipairs(list) do
+        if guard.client then
+            redirect_to_https(r, policy)
+            access.check_certificate(r, guard.client)
+        end
     end
     if rule.needs_slash and #r.path < #rule.prefix then
         filters.redirect(r, { status = 301, path = rule.prefix })
@@ -114,7 +152,7 @@ local function route(r)
         body.limit(r, policy.body_max)
     end
     filters.run(r, policy.early_steps)
-    if not is_route and not rule.is_closed then
+    if not is_route then
         redirect_to_https(r, policy)
     end
     if policy.limits then
@@ -165,12 +203,14 @@ end)
 --- Passes a TLS connection through by its server name. Without a rule, HAProxy ends the TLS itself if it can.
 core.register_action("pass", { "tcp-req" }, function(txn)
     local r = request.new(txn, (txn.f:req_ssl_sni() or ""):lower(), false)
-    r.path, r.chain = "", sites.chain("tls" .. txn.f:so_name(), r.host)
-    local rule = matching.route(r, "routes") or matching.route(r, "fallbacks")
-    if rule then
+    r.path, r.chain = "", sites.chain(sites.ROUTES, "tls" .. txn.f:so_name(), r.host)
+    r.guard_chain = sites.chain(sites.GUARDS, txn.f:so_name(), r.host)
+
+    local match = matching.route(r, "routes") or matching.route(r, "fallbacks")
+    if match and guards.allow_passthrough(r, match) then
         txn:set_var("txn.backend", "closed") -- also after an error
-        local policy, target = rule.action.policy or NO_POLICY, targets.choose(r, rule.action)
-        if target.backend and (not policy.access or access.allows_source(r, policy.access)) then
+        local guard, target = match.rule.guard, targets.choose(r, match.rule.action)
+        if target.backend and (not guard or access.allows_source(r, guard.access)) then
             txn:set_var("txn.backend", target.backend)
         end
     end

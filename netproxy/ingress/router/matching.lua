@@ -1,13 +1,8 @@
--- Finds the rule for a request. The rules of Ingresses and the matches of routes have one format.
+-- Finds the rule for a request. Ingresses, routes and the entries of guards have one format.
 local pattern = require("pattern")
 local request = require("request")
 
 local M = {}
-
-local AMBIGUOUS = {
-    is_closed = true,
-    action = { targets = { { status = 403, text = "this host refuses paths with dot segments or invalid escapes" } } },
-}
 
 local function by_rank(a, b)
     if a.rank ~= b.rank then
@@ -97,20 +92,20 @@ local function applies(r, rule)
         and (not (rule.headers or rule.parameters) or has_pairs(r, rule))
 end
 
-local function first(r, bucket)
+local function first(r, bucket, accepts)
     for i = 1, bucket and #bucket or 0 do
-        if applies(r, bucket[i]) then
+        if accepts(r, bucket[i]) then
             return bucket[i]
         end
     end
 end
 
-local function longest_prefix(r, index, path)
+local function longest_prefix(r, index, path, accepts)
     local slashed = path .. "/"
     for _, length in ipairs(index.lengths) do
-        local rule = length <= #slashed and first(r, index.prefix[slashed:sub(1, length)])
+        local rule = length <= #slashed and first(r, index.prefix[slashed:sub(1, length)], accepts)
         if rule and rule.needs_slash and length == #slashed then
-            return first(r, index.prefix[path]) or rule
+            return first(r, index.prefix[path], accepts) or rule
         elseif rule then
             return rule
         end
@@ -118,82 +113,127 @@ local function longest_prefix(r, index, path)
 end
 
 --- An exact path wins. Prefixes and regular expressions compete by rank, which for Ingresses is their length.
+--- Returns the rule, and the groups of its expression.
 ---@param path string
-local function find(r, rules, path)
+local function find(r, rules, path, accepts)
+    if not rules then
+        return nil
+    end
     local index = rules.index or index_of(rules)
-    local rule = first(r, index.exact[path])
+    local rule = first(r, index.exact[path], accepts)
     if rule then
         return rule
     end
-    rule = longest_prefix(r, index, path)
+    rule = longest_prefix(r, index, path, accepts)
     for _, candidate in ipairs(index.patterns) do
         if rule and candidate.rank <= (rule.rank or 0) then
             break
         end
         local subject = candidate.pattern.anchor == "start" and (r.normal_path or request.stop(400)) or path
-        r.captures = applies(r, candidate) and pattern.match(candidate.pattern, subject) or nil
-        if r.captures then
-            return candidate
+        local captures = accepts(r, candidate) and pattern.match(candidate.pattern, subject)
+        if captures then
+            return candidate, captures
         end
     end
     return rule
 end
 
+---@alias Match {rule: table, level: integer, captures: table?}
+
 ---@param list "routes"|"fallbacks"
+---@return Match?
 function M.route(r, list)
-    for _, site in ipairs(r.chain) do
-        local rule = site[list] and find(r, site[list], r.path)
+    for i, site in ipairs(r.chain) do
+        local rule, captures = find(r, site[list], r.path, applies)
         if rule then
-            return rule
+            return { rule = rule, level = r.chain.levels[i], captures = captures }
         end
     end
 end
 
 --- As in nginx, a host of that class does not fall through to a wildcard.
----@param path string?
-local function ingress_rule(r, path)
+---@param path string? in place of the request's
+---@return Match?
+function M.ingress(r, path)
     local default
-    for _, site in ipairs(r.chain) do
+    for i, site in ipairs(r.chain) do
         local own_path = path or (site.is_nginx and (r.normal_path or request.stop(400))) or r.path
-        local rule = site.rules and find(r, site.rules, own_path)
-        default = default or site.default
-        if rule or site.is_nginx then
-            return rule or default
+        local rule, captures = find(r, site.rules, own_path, applies)
+        if rule then
+            return { rule = rule, level = r.chain.levels[i], captures = captures }
+        end
+        default = default or (site.default and { rule = site.default, level = r.chain.levels[i] })
+        if site.is_nginx then
+            break
         end
     end
     return default
 end
 
---- A wider rule may have the same backend, which takes "//admin" or "/%61dmin" for "/admin".
-local function guarded_rule(r)
-    local path = r.normal_path
-    for _, site in ipairs((not path or r.has_dots) and r.chain or {}) do
-        if site.has_guards then
-            return AMBIGUOUS
-        elseif site.is_nginx or (site.rules and find(r, site.rules, "/..")) then
-            return nil
+--- The level of the first site that leaves no path to a wider one.
+function M.catch_all_level(r)
+    for i, site in ipairs(r.chain) do
+        if site.is_nginx or find(r, site.rules, "/..", applies) then
+            return r.chain.levels[i]
         end
     end
-    local rule = ingress_rule(r, path)
-    if not (rule and rule.is_guarded) and path:lower() ~= path then
-        rule = ingress_rule(r, path:lower())
-    end
-    return rule and rule.is_guarded and rule or nil
 end
 
---- Returns the rule, and whether a route has it with precedence over the host's redirect to HTTPS.
-function M.request(r)
-    local chain = r.chain
-    local guarded = chain.has_guards and guarded_rule(r)
-    if chain.has_routes and not (guarded and chain.owner and chain.owner:sub(-1) == "!") then
-        local captures = r.captures
-        local rule = M.route(r, "routes")
-        if rule then
-            return rule, true
+--- The most specific entry for a path in the table of guards, among those that count.
+---@param counts fun(entry: Match): boolean?
+---@return Match?
+function M.guard(r, path, counts)
+    local default
+    for i, site in ipairs(r.guard_chain) do
+        local level = r.guard_chain.levels[i]
+        local function accepts(_, rule)
+            return counts({ rule = rule, level = level })
         end
-        r.captures = captures
+
+        local rule = find(r, site.paths, path, accepts)
+        if rule then
+            return { rule = rule, level = level }
+        end
+        rule = first(r, site.defaults, accepts)
+        default = default or (rule and { rule = rule, level = level })
     end
-    return guarded or ingress_rule(r) or (chain.has_routes and M.route(r, "fallbacks")) or nil, false
+    return default
+end
+
+function M.is_default(rule)
+    return not (rule.exact or rule.prefix or rule.pattern)
+end
+
+--- A prefix that would only redirect to its final slash comes after the prefix without that slash.
+local function length_of(r, rule)
+    local only_redirects = rule.needs_slash and #rule.prefix > #(r.normal_path or r.path)
+    return #rule.prefix - (only_redirects and 1.5 or 0)
+end
+
+local function path_precedes(r, a, b)
+    if a.exact or b.exact then
+        return not b.exact
+    elseif a.prefix and b.prefix then
+        return length_of(r, a) > length_of(r, b)
+    elseif a.rank ~= b.rank then
+        return (a.rank or 0) > (b.rank or 0)
+    elseif a.pattern and b.pattern then
+        return a.pattern.text > b.pattern.text
+    end
+    -- A namespace has both forms of a path only while the table of guards is newer than the rules.
+    return a.prefix ~= nil and a.namespace ~= b.namespace
+end
+
+--- Whether one path of an Ingress is strictly more specific than another, in the order of the lookups above.
+---@param a Match
+---@param b Match
+function M.precedes(r, a, b)
+    if M.is_default(a.rule) ~= M.is_default(b.rule) then
+        return M.is_default(b.rule)
+    elseif a.level ~= b.level or M.is_default(a.rule) then
+        return a.level < b.level
+    end
+    return path_precedes(r, a.rule, b.rule)
 end
 
 return M

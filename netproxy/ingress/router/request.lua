@@ -5,6 +5,7 @@ local trusted_proxies = {}
 for network in (os.getenv("KEELSON_PROXIES") or ""):gmatch("[^,]+") do
     trusted_proxies[#trusted_proxies + 1] = core.parse_addr(network)
 end
+M.has_proxies = #trusted_proxies > 0
 
 --- Ends the request with a response of our own. The action's wrapper catches it.
 ---@param status integer
@@ -118,8 +119,26 @@ function M.parameter(r, name)
     end
 end
 
+--- Applications that get headers as variables cannot tell "-" from "_", and some not from other punctuation.
+---@param name string in lower case
+function M.canonical(name)
+    return (name:gsub("%W", "-"))
+end
+
 local function without_mapping(address)
-    return address:match("^::[fF][fF][fF][fF]:(%d+%..*)") or address
+    local mapped = address:match("^[0:]+:[fF][fF][fF][fF]:(.*)") or ""
+    local high, low = mapped:match("^(%x+):(%x+)$")
+    if high then
+        return ("%d.%d.%d.%d"):format(string.pack(">I2I2", tonumber(high, 16), tonumber(low, 16)):byte(1, 4))
+    end
+    return mapped:match("^%d+%..*") or address
+end
+
+--- The address in an item of X-Forwarded-For, which may have brackets, a zone and a port. Otherwise nil.
+local function address_of(item)
+    local text = item:match("^%[(.*)%]:?%d*$") or item:match("^([%d.]+):%d+$") or item
+    text = text:match("^[^%%]*")
+    return text:find("^[%x:.]+$") and core.parse_addr(text) and without_mapping(text) or nil
 end
 
 local facts = {}
@@ -167,15 +186,38 @@ function facts.port(r)
     return tonumber(r.txn:get_var("txn.port"))
 end
 
---- The nearest address that is not a trusted proxy.
+--- Canonical name → the names of the client's headers.
+function facts.spellings(r)
+    local all = {}
+    for name in pairs(r.headers) do
+        local key = M.canonical(name)
+        all[key] = all[key] or {}
+        table.insert(all[key], name)
+    end
+    return all
+end
+
+function facts.forwarded_for(r)
+    local lines = r.headers["x-forwarded-for"]
+    return lines and table.concat(lines, ", ", 0) or ""
+end
+
+--- The nearest address that is not a trusted proxy. HAProxy's own parser would let a client's quote hide the items that
+--- follow it.
 function facts.client(r)
-    local address, hop = without_mapping(r.txn.f:src() or ""), -1
-    while r.is_http and M.is_in(address, trusted_proxies) do
-        local before = r.txn.f:req_hdr_ip("x-forwarded-for", hop)
+    local address, items = without_mapping(r.txn.f:src() or ""), {}
+    if r.is_http and r.txn:get_var("txn.proxied") then
+        for item in r.forwarded_for:gmatch("[^,%s]+") do
+            items[#items + 1] = item
+        end
+    end
+
+    for i = #items, 1, -1 do
+        local before = M.is_in(address, trusted_proxies) and address_of(items[i])
         if not before then
             break
         end
-        address, hop = without_mapping(before), hop - 1
+        address = before
     end
     return address
 end
@@ -237,7 +279,7 @@ local function variable(r, name)
     elseif family == "arg" then
         return M.parameter(r, rest)
     end
-    return r.action.names and r.action.names[name]
+    return r.names and r.names[name]
 end
 
 --- Replaces $name, ${name} and $1 to $9. A capture is decoded text, so it is encoded again.

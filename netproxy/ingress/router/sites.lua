@@ -1,5 +1,5 @@
--- Reads the route map, which the controller changes while HAProxy runs; route_map.h has its format. A site holds
--- the rules for one host pattern at one door. Each thread parses only the sites that it is asked for.
+-- Reads the maps of routes and guards, which the controller changes while HAProxy runs; route_map.h has their format.
+-- A site holds the entries for one host pattern at one door. Each thread parses only the sites that it is asked for.
 local request = require("request")
 
 local M = {}
@@ -8,43 +8,58 @@ local CHAINS_MAX = 10000 -- clients choose the host names
 local TRIES_MAX = 3
 local REMOVED = {}
 
-local entries = Map.new("routes.map", Map._str)
+--- How closely a site names a host.
+M.EXACT, M.WILDCARD, M.ANY = 1, 2, 3
+
 local shared = setmetatable({}, { __mode = "v" })
-local version, chains, chain_count
 
-local functions = { S = request.decode }
-
-local function parse(text)
-    return assert(load("return " .. text, "routes.map", "t", functions))()
+local function parse(map, text)
+    return assert(load("return " .. text, map.file, "t", map.functions))()
 end
 
-function functions.R(id, count)
-    local value = shared[id]
-    if value == nil then
-        local pieces = {}
-        for i = 1, count do
-            pieces[i] = entries:lookup("=" .. id .. "." .. i) or error(REMOVED)
+local function open(file)
+    local map = { file = file, entries = Map.new(file, Map._str), functions = { S = request.decode } }
+    function map.functions.R(id, count)
+        local value = shared[id]
+        if value == nil then
+            local pieces = {}
+            for i = 1, count do
+                pieces[i] = map.entries:lookup("=" .. id .. "." .. i) or error(REMOVED)
+            end
+            value = parse(map, table.concat(pieces))
+            shared[id] = value
         end
-        value = parse(table.concat(pieces))
-        shared[id] = value
+        return value
     end
-    return value
+    return map
 end
 
-local function read_chain(door, host)
-    local patterns, chain = { host, host:match("%..*") }, {}
+M.ROUTES, M.GUARDS = open("routes.map"), open("guards.map")
+
+local function level_of(pattern)
+    if pattern == "*" then
+        return M.ANY
+    end
+    return pattern:find("^[.*]") and M.WILDCARD or M.EXACT
+end
+
+local function read_chain(map, door, host)
+    local patterns, chain = { host, host:match("%..*") }, { levels = {} }
     for dot in host:sub(1, 255):gmatch("()%.") do
         patterns[#patterns + 1] = "*" .. host:sub(dot)
     end
     patterns[#patterns + 1] = "*"
+
     for _, pattern in ipairs(patterns) do
-        local text = entries:lookup(door .. ":" .. pattern)
-        local site = text and parse(text)
+        local text = map.entries:lookup(door .. ":" .. pattern)
+        local site = text and parse(map, text)
         if site then
             chain[#chain + 1] = site
+            chain.levels[#chain] = level_of(pattern)
+            chain.nginx_level = chain.nginx_level or (site.is_nginx and level_of(pattern))
             chain.owner = chain.owner or site.owner
+            chain.client_ca = chain.client_ca or site.client_ca
             chain.is_secure = chain.is_secure or site.is_secure
-            chain.has_guards = chain.has_guards or site.has_guards
             chain.has_routes = chain.has_routes or site.routes ~= nil or site.fallbacks ~= nil
         end
     end
@@ -52,21 +67,25 @@ local function read_chain(door, host)
 end
 
 --- Returns the sites that apply to a host, the most specific first.
+---@param map table ROUTES or GUARDS
 ---@param listener string the name of HAProxy's socket, which begins with that of its door
 ---@param host string
-function M.chain(listener, host)
+function M.chain(map, listener, host)
     local key = listener .. ":" .. host
     for _ = 1, TRIES_MAX do
-        local current = entries:lookup("version")
-        if current ~= version or chain_count > CHAINS_MAX then
-            version, chains, chain_count = current, {}, 0
+        local current = assert(map.entries:lookup("version"))
+        if current ~= map.version or map.chain_count > CHAINS_MAX then
+            map.chains, map.chain_count = {}, 0
+            map.version = current
         end
-        if chains[key] then
-            return chains[key]
+        local known = map.chains[key]
+        if known then
+            return known
         end
-        local is_read, chain = pcall(read_chain, listener:match("[^-]*"), host)
-        if is_read and version == current and #host <= 255 then -- other requests may have run meanwhile
-            chains[key], chain_count = chain, chain_count + 1
+
+        local is_read, chain = pcall(read_chain, map, listener:match("[^-]*"), host)
+        if is_read and map.version == current and #host <= 255 then -- other requests may have run meanwhile
+            map.chains[key], map.chain_count = chain, map.chain_count + 1
         end
         if is_read then
             return chain
@@ -74,7 +93,7 @@ function M.chain(listener, host)
             error(chain)
         end
     end
-    error("the route map keeps changing")
+    error(map.file .. " keeps changing")
 end
 
 return M

@@ -45,8 +45,13 @@ end
 local function head_of(message, depth)
     local to, lines = message.to, { ("%s %s HTTP/1.1"):format(message.method, message.uri) }
     message.set["x-keelson-depth"] = depth + 1
+
+    local is_set = {}
+    for name in pairs(message.set) do
+        is_set[request.canonical(name)] = true
+    end
     for name, values in pairs(message.headers) do
-        for i = 0, (not_copied[name] or message.set[name] ~= nil) and -1 or #values do
+        for i = 0, (not_copied[name] or is_set[request.canonical(name)]) and -1 or #values do
             lines[#lines + 1] = name .. ": " .. values[i]
         end
     end

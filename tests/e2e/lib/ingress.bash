@@ -1,6 +1,6 @@
 # An ingress controller with the real HAProxy in the test's own network namespace, for a cluster without nodes. Sourced after lib.sh.
 # shellcheck shell=bash
-state=$work/state
+state=$work/state haproxy=${HAPROXY_PROGRAM:-/usr/sbin/haproxy}
 haproxy_ask() { python3 -c 'import socket, sys
 s = socket.socket(socket.AF_UNIX); s.connect(sys.argv[1]); s.sendall(sys.argv[2].encode() + b"\n")
 print(s.makefile().read())' "$state/admin.sock" "$1" 2>/dev/null; }
@@ -15,13 +15,13 @@ stop_ingress() { # HAProxy outlives the controller
 trap stop_ingress EXIT
 start_ingress() { # URL of the API, more arguments
     local pki=$CLUSTER_DIR/pki
-    "$bin/ingress" --node-name test --state "$state" --haproxy-user "" --apiservers "$1" \
+    "$bin/ingress" --node-name test --state "$state" --haproxy-user "" --apiservers "$1" --haproxy "$haproxy" \
         --ca "$pki/ca.crt" --cert "$pki/admin.crt" --key "$pki/admin.key" "${@:2}" >"$work/ingress.log" 2>&1 &
     controller=$!
 }
 api_url() { grep -oE 'https://[^"[:space:]]+' "$KUBECONFIG" | head -n 1; }
 # For tests whose pods are servers of their own. The API refuses endpoints on the loopback network.
-ingress_without_nodes() { # more arguments
+ingress_cluster() {
     local out
     [ -n "${KEELSON_ISOLATED:-}" ] || fail "this test needs root (a network namespace)"
     ip addr add 192.0.2.10/24 dev lo || fail "the pods' addresses"
@@ -31,6 +31,9 @@ ingress_without_nodes() { # more arguments
         {"apiVersion": "networking.k8s.io/v1", "kind": "IngressClass", "spec": {"controller": "k8s.io/ingress-nginx"},
         "metadata": {"name": "nginx", "annotations": {"keelson.io/serve": "true", "ingressclass.kubernetes.io/is-default-class": "true"}}}' ||
         fail "the classes"
+}
+ingress_without_nodes() { # more arguments
+    ingress_cluster
     start_ingress "$(api_url)" "$@"
 }
 resolve_names() { # arguments of dnsmasq; for a test with `own_mounts`

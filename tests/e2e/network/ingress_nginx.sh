@@ -14,7 +14,7 @@ if [ -n "${NGINX_PROGRAM:-}" ]; then
 fi
 
 step "requests"
-ingress_without_nodes --address :: --proxies 127.0.0.9
+ingress_without_nodes --address :: --proxies 127.0.0.9 --proxy-protocol-from 127.0.0.10
 ingress_python annotations.py || fail "the cases"
 
 step "Events"
@@ -37,4 +37,15 @@ expect "standard input" '^standard input: default/digest: refused$' "$(kubectl g
 printf 'kind: Ingress\nmetadata: {{ .Values }\n' >"$work/manifests/template.yaml"
 out=$("$bin/keelson" ingress check "$work/manifests") && fail "a template counts as read: $out"
 expect "a template" 'template.yaml: not read: ' "$out"
+for value in '*sesame' '!!int sesame'; do
+    out=$(printf 'kind: Secret\nstringData: {password: %s }\n' "$value" | "$bin/keelson" ingress check - 2>&1)
+    expect "an invalid Secret" 'not read: ' "$out"
+    refuse "the value of an invalid Secret" sesame "$out"
+done
+kubectl create configmap global --from-literal=global-auth-url=http://login.test >/dev/null || fail "a ConfigMap"
+warning='ConfigMap default/global: not enforced: global-auth-url '
+expect "a global guard" "^$warning" "$("$bin/keelson" ingress check --kubeconfig "$KUBECONFIG")"
+out=$(kubectl get configmap global -o yaml | "$bin/keelson" ingress check -)
+[ $? = 3 ] || fail "the exit code for a global guard: $out"
+expect "a global guard in a file" "$warning" "$out"
 refuse_output "the controller's log" ERROR cat "$work/ingress.log"

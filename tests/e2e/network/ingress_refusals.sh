@@ -12,7 +12,7 @@ cat >"$work/haproxy" <<SH
 if [ $landlock = true ] && head -c 1 $pki/admin.key >/dev/null 2>&1; then echo "[ALERT] the controller's key is readable" >&2; exit 1; fi
 if grep -qs poison $state/haproxy.cfg $state/*.map; then echo "[ALERT] the configuration is poisoned" >&2; exit 1; fi
 if [ -e $work/frozen ] && grep -qs newer $state/*.map; then echo "[ALERT] frozen" >&2; [ "\$1" = -c ]; exit; fi
-exec /usr/sbin/haproxy "\$@"
+exec $haproxy "\$@"
 SH
 chmod +x "$work/haproxy"
 kubectl apply -f examples/gateway-definitions.yaml >/dev/null || fail "CRDs"
@@ -57,7 +57,7 @@ crt=$(<"$work/a.crt") key=$(<"$work/a.key") broken=$'-----BEGIN CERTIFICATE-----
 api=$(api_url)
 no_api=https://127.0.0.1:$((http + 2)) # the controller's own health port, which has no TLS
 start_controller() {                   # URL of the API
-    start_ingress "$1" --haproxy "$work/haproxy" --haproxy-confine="$landlock" --address 127.0.0.1 \
+    haproxy=$work/haproxy start_ingress "$1" --haproxy-confine="$landlock" --address 127.0.0.1 \
         --http-port "$http" --https-port $((http + 1)) --listen-http "127.0.0.1:$((http + 2))"
 }
 start_controller "$api"

@@ -278,6 +278,7 @@ static void check_haproxy(const char *directory, struct slice text, bool replace
     assert_true(made.route_count > 10 && made.match_count > 2);
     write_file(directory, CONFIG_MAIN, buf_slice(&made.main));
     write_file(directory, ROUTE_MAP_FILE, buf_slice(&made.table));
+    write_file(directory, GUARD_MAP_FILE, buf_slice(&made.guards));
     for (size_t at = 0; (e = map_next(&made.files, &at)) != NULL;)
         write_file(directory, e->key, buf_slice(e->value));
     char *command = mem_printf("/usr/sbin/haproxy -c -f %s/" CONFIG_MAIN " >/dev/null", directory);

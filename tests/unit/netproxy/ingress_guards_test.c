@@ -3,6 +3,7 @@
 
 #include "common/encoding/yaml.h"
 #include "common/kube/ingress_nginx.h"
+#include "netproxy/ingress/redact.h"
 #include "netproxy/ingress/sites.h"
 
 /* `list` has words of the form KEY or KEY=VALUE. */
@@ -156,9 +157,28 @@ static void routes_and_namespaces_have_budgets(void **state UNUSED)
                     8);
 }
 
+static void messages_lose_parts_of_secrets(UNUSED void **state)
+{
+    static const char *const rows[][2] = {
+        {"[ALERT]    (42) : parsing [/var/lib/keelson/haproxy.cfg:7] : failed to open /etc/resolv.conf.",
+         "[ALERT] : parsing [/var/lib/keelson/haproxy.cfg:7] : failed to open /etc/resolv.conf."},
+        {"user 0a password $6$salt$abc", "user 0a password [redacted]"},
+        {"user 0a password rl.3StKT.4T8M", "user 0a password [redacted]"},
+        {"Unknown command: 'MIGHAgEAMBMGByqGSM49'\nabc=\n", "Unknown command: [redacted] [redacted]"},
+        {"near node:a {hash=S\"%7BPLAIN%7Dsesame\"}", "near node:a [redacted]"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct buf text = {0};
+        redact_message(slice_str(rows[i][0]), &text);
+        assert_string_equal(text.data, rows[i][1]);
+        buf_release(&text);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {cmocka_unit_test(annotations), cmocka_unit_test(patterns_stay_in_their_group),
-                                       cmocka_unit_test(routes_and_namespaces_have_budgets)};
+                                       cmocka_unit_test(routes_and_namespaces_have_budgets),
+                                       cmocka_unit_test(messages_lose_parts_of_secrets)};
     return RUN_TESTS(tests);
 }

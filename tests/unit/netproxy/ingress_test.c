@@ -121,6 +121,8 @@ static void print_all(const struct model *m, const struct gateways *g, struct bu
     files_release(&files);
     buf_append_str(out, "--- " ROUTE_MAP_FILE "\n");
     route_map_print(&m->table, out);
+    buf_append_str(out, "--- " GUARD_MAP_FILE "\n");
+    route_map_print(&m->guards, out);
     buf_append_str(out, "--- writes\n");
     for (size_t i = 0; i < g->write_count; i++) {
         json_print(g->writes[i].object, out);
@@ -462,9 +464,9 @@ static void rules_change_by_commands(UNUSED void **state)
     put_site(&new, "added", 1);
     route_map_finish(&old);
     route_map_finish(&new);
-    route_map_changes(&old, &old, &commands);
+    route_map_changes(ROUTE_MAP_FILE, &old, &old, &commands);
     assert_int_equal(commands.size, 0);
-    route_map_changes(&old, &new, &commands);
+    route_map_changes(ROUTE_MAP_FILE, &old, &new, &commands);
     for (struct slice lines = buf_slice(&commands); lines.size > 0;) {
         struct slice line = slice_cut(&lines, '\n');
         assert_in_range(line.size, 1, SLOTS_LINE_MAX);
@@ -613,12 +615,12 @@ static void put_suspect(struct map *objects, unsigned number, const char *spec)
 }
 
 /* A bit for each object that the next configuration omits. */
-static unsigned omitted(struct quarantine *q, const struct input *live, uint64_t now_ms)
+static unsigned omitted(struct quarantine *q, const struct input *live)
 {
     const struct input in = quarantine_input(q, live);
     struct map excluded = {0};
     unsigned bits = 0;
-    quarantine_exclude(q, &in, now_ms, &excluded);
+    quarantine_exclude(q, &in, &excluded);
     for (unsigned i = 0; i < SUSPECTS; i++)
         bits |= (unsigned)(map_get(&excluded, slice_of(&(char){(char)('0' + i)}, 1)) != NULL) << i;
     map_release(&excluded);
@@ -642,19 +644,23 @@ static void exactly_the_refused_objects_are_omitted(void **state)
         put_suspect(&objects, 0, "changed meanwhile");
         for (int checks = 0; q.state == QUARANTINE_CHECKING; checks++) {
             assert_in_range(checks, 0, 4 * __builtin_popcount(bad));
-            assert_true(quarantine_checked(&q, (bad & ~omitted(&q, &live, 0)) != 0 ? "refused" : NULL, 0));
+            assert_true(quarantine_checked(&q, (bad & ~omitted(&q, &live)) != 0 ? "refused" : NULL));
         }
-        assert_int_equal(omitted(&q, &live, 0), bad);
+        assert_int_equal(omitted(&q, &live), bad);
         quarantine_end(&q);
-        assert_int_equal(omitted(&q, &live, 0), bad & ~1u);
-        assert_int_equal(omitted(&q, &live, QUARANTINE_MS), 0);
+        assert_int_equal(omitted(&q, &live), bad & ~1u);
+
+        quarantine_retry(&q, &live);
+        assert_true(quarantine_checked(&q, NULL));
+        quarantine_end(&q);
+        assert_int_equal(omitted(&q, &live), 0);
         quarantine_release(&q);
     }
     struct quarantine q = {0}; /* no object is to blame for a refusal of every configuration */
     quarantine_begin(&q, &live);
-    while (quarantine_checked(&q, "refused", 0))
+    while (quarantine_checked(&q, "refused"))
         continue;
-    assert_int_equal(omitted(&q, &live, 0), 0);
+    assert_int_equal(omitted(&q, &live), 0);
     quarantine_release(&q);
     for (size_t at = 0; (e = map_next(&objects, &at)) != NULL;)
         object_unref(e->value);

@@ -19,7 +19,7 @@
 enum outcome { WORKS, DIFFERS, REFUSED, OUTCOMES };
 
 struct tally {
-    size_t of[OUTCOMES], unreadable;
+    size_t of[OUTCOMES], unreadable, global_guards;
 };
 
 /* --- one Ingress --- */
@@ -93,7 +93,50 @@ static void judge(const struct json *ingress, const char *file, struct tally *t)
     buf_release(&lines);
 }
 
+/* --- ingress-nginx's ConfigMap --- */
+
+static bool is_global_guard(struct slice key, struct slice value)
+{
+    if (value.size == 0 || slice_is(value, "false"))
+        return false;
+    if (slice_is(key, "whitelist-source-range"))
+        return !nginx_is_among(value, "0.0.0.0/0 0.0.0.0/0,::/0");
+    return nginx_is_among(key, "denylist-source-range global-auth-url block-cidrs block-user-agents block-referers "
+                               "enable-modsecurity http-snippet server-snippet location-snippet");
+}
+
+/* Its name is configurable, so it is known by its keys. No value is printed, because a URL may have a password. */
+static void judge_config_map(const struct json *map, const char *file, struct tally *t)
+{
+    const struct slice namespace = json_string_at(map, "metadata.namespace");
+
+    for (struct json_iterator i = json_iterate(json_get(map, "data")); json_next(&i);) {
+        if (!is_global_guard(i.key, slice_trim(json_string(i.value))))
+            continue;
+        if (file != NULL)
+            (void)printf("%s: ", file);
+        (void)printf("ConfigMap %.*s%s%.*s: not enforced: %.*s may restrict access to all Ingresses: "
+                     "annotate each Ingress instead\n",
+                     SLICE_ARGS(namespace), namespace.size > 0 ? "/" : "",
+                     SLICE_ARGS(json_string_at(map, "metadata.name")), SLICE_ARGS(i.key));
+        t->global_guards++;
+    }
+}
+
 /* --- sources --- */
+
+/* The YAML parser quotes the value that it refuses. */
+static void hide_quotation(struct err *why)
+{
+    struct slice rest = slice_str(why->message);
+    if (!slice_is(slice_cut(&rest, ':'), "yaml"))
+        return;
+
+    const struct slice place = slice_cut(&rest, ':');
+    char *line = mem_slice_dup(slice_has_prefix(place, SLICE(" line ")) ? place : SLICE(" a value"));
+    (void)err_set(why, why->code, "yaml:%s is invalid, and is not shown because the file may have a Secret", line);
+    mem_free(line);
+}
 
 static void report_unreadable(const char *file, const char *why, struct tally *t)
 {
@@ -113,11 +156,18 @@ static void check_file(const char *file, bool is_named, struct tally *t)
                    : strcmp(file, "-") == 0 ? 0
                                             : directory_read(file, &text, &why);
     if (rv != 0 || (documents_parse(d, buf_slice(&text), &objects, &why) != 0 &&
-                    (is_named || memmem(text.data, text.size, "Ingress", strlen("Ingress")) != NULL)))
+                    (is_named || memmem(text.data, text.size, "Ingress", strlen("Ingress")) != NULL))) {
+        if (text.size > 0 && memmem(text.data, text.size, "Secret", strlen("Secret")) != NULL)
+            hide_quotation(&why);
         report_unreadable(file, why.message, t);
+    }
+
+    const char *name = strcmp(file, "-") == 0 ? "standard input" : file;
     for (struct json_iterator i = json_iterate(objects); json_next(&i);)
         if (slice_is(json_string_at(i.value, "kind"), "Ingress"))
-            judge(i.value, strcmp(file, "-") == 0 ? "standard input" : file, t);
+            judge(i.value, name, t);
+        else if (slice_is(json_string_at(i.value, "kind"), "ConfigMap"))
+            judge_config_map(i.value, name, t);
     buf_release(&text);
     json_doc_free(d);
 }
@@ -138,27 +188,45 @@ static void check_path(const char *path, struct tally *t)
     json_doc_free(d);
 }
 
-static int check_cluster(const struct ingress_check_options *o, struct tally *t, struct err *reterr)
+static int check_list(struct user_api *u, bool of_config_maps, struct tally *t, struct err *reterr)
 {
-    struct user_api u;
     struct buf token = {0};
-    char *kubeconfig = user_api_find_kubeconfig(o->kubeconfig, o->directory);
-    int rv = user_api_open(kubeconfig, slice_str(o->token).size > 0 ? o->token : NULL, &u, reterr);
+    int rv = 0;
     for (bool is_first = true; rv == 0 && (is_first || token.size > 0); is_first = false) {
         struct json_doc *d = json_doc_new();
         struct json *page = NULL;
-        char *path =
-            kube_path("/apis/networking.k8s.io/v1/ingresses?limit=200&continue=%s", is_first ? "" : token.data);
-        rv = api_result(api_request(u.api, "GET", path, NULL, d, &page, reterr), reterr);
+        const char *next = is_first ? "" : token.data;
+        char *path = of_config_maps ? kube_path("/api/v1/configmaps?limit=20&continue=%s", next)
+                                    : kube_path("/apis/networking.k8s.io/v1/ingresses?limit=200&continue=%s", next);
+        rv = api_result(api_request(u->api, "GET", path, NULL, d, &page, reterr), reterr);
         for (struct json_iterator i = json_iterate(json_get(page, "items")); json_next(&i);)
-            judge(i.value, NULL, t);
+            if (of_config_maps)
+                judge_config_map(i.value, NULL, t);
+            else
+                judge(i.value, NULL, t);
         buf_reset(&token);
         buf_append_slice(&token, json_string_at(page, "metadata.continue"));
         mem_free(path);
         json_doc_free(d);
     }
-    user_api_close(&u);
     buf_release(&token);
+    return rv;
+}
+
+/* A user who may list only Ingresses still gets their verdicts. */
+static int check_cluster(const struct ingress_check_options *o, struct tally *t, struct err *reterr)
+{
+    struct user_api u;
+    struct err why;
+    char *kubeconfig = user_api_find_kubeconfig(o->kubeconfig, o->directory);
+
+    int rv = user_api_open(kubeconfig, slice_str(o->token).size > 0 ? o->token : NULL, &u, reterr);
+    if (rv == 0)
+        rv = check_list(&u, false, t, reterr);
+    if (rv == 0 && check_list(&u, true, t, &why) != 0)
+        (void)printf("ConfigMaps: not read, so ingress-nginx's global restrictions are unknown: %s\n", why.message);
+
+    user_api_close(&u);
     mem_free(kubeconfig);
     return rv;
 }
@@ -173,5 +241,7 @@ int ingress_check(const struct ingress_check_options *o)
         return complain(&err);
     (void)printf("Ingresses that work: %zu; that differ: %zu; that are refused: %zu\n", t.of[WORKS], t.of[DIFFERS],
                  t.of[REFUSED]);
-    return t.unreadable > 0 ? 1 : t.of[DIFFERS] + t.of[REFUSED] > 0 ? EXIT_PROBLEMS : 0;
+    if (t.unreadable > 0)
+        return 1;
+    return t.of[DIFFERS] + t.of[REFUSED] + t.global_guards > 0 ? EXIT_PROBLEMS : 0;
 }

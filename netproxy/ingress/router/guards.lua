@@ -1,0 +1,194 @@
+-- Finds the guards of a request in their table, by host and normalized path; guards.h describes it. A guard covers the
+-- request unless a more specific path of an Ingress serves it. So a missing rule can only widen what a guard covers.
+local matching = require("matching")
+local request = require("request")
+local sites = require("sites")
+
+local M = {}
+
+local NONE = {}
+
+--- A backend may take "//admin", "/%61dmin" or "/ADMIN" for "/admin".
+local function spellings(r)
+    local path = r.normal_path
+    if not path then
+        return NONE
+    end
+    return { path, path:lower() ~= path and path:lower() or nil }
+end
+
+local function is_ambiguous(r)
+    return not r.normal_path or r.has_dots
+end
+
+--- Whether any entry of the host counts, whatever its path.
+local function has_entry(r, counts)
+    for i, site in ipairs(r.guard_chain) do
+        for _, list in ipairs({ site.paths or NONE, site.defaults or NONE }) do
+            for _, rule in ipairs(list) do
+                if counts({ rule = rule, level = r.guard_chain.levels[i] }) then
+                    return true
+                end
+            end
+        end
+    end
+    return false
+end
+
+---@param match Match? the rule of an Ingress
+---@param entry Match
+local function is_exception(r, match, entry)
+    if match and entry.rule.is_taken then
+        return not matching.precedes(r, entry, match)
+    end
+    return match ~= nil and matching.precedes(r, match, entry)
+end
+
+-- Routes of the Gateway API ---------------------------------------------------------------------------------------
+
+--- A guard cannot take requests from the older routes of other namespaces. A catch-all leaves alone the routes that
+--- name the host more closely.
+local function binds(entry, route)
+    local rule = entry.rule
+    local is_own = rule.namespace == route.rule.namespace
+    if entry.level <= route.level then
+        return is_own or not rule.yields
+    end
+    return is_own and entry.level == sites.WILDCARD and (rule.rank or 0) > 1
+end
+
+local function is_solver(route)
+    return route.rule.exact and route.rule.exact:find("^/%.well%-known/acme%-challenge/[%w_-]+$")
+end
+
+--- A route cannot check a request, so it gets none that a guard covers. Only the guard's namespace can except a path.
+---@param route Match
+function M.allow_route(r, route)
+    if #r.guard_chain == 0 or is_solver(route) then
+        return true
+    end
+    local function is_binding(entry)
+        return binds(entry, route)
+    end
+    if is_ambiguous(r) then
+        return not has_entry(r, is_binding)
+    end
+
+    for _, path in ipairs(spellings(r)) do
+        if matching.guard(r, path, is_binding) then
+            local match = matching.ingress(r)
+            local is_open = match and match.rule.action.targets and not match.rule.guard
+            local function covers(entry)
+                local may_except = is_open and match.rule.namespace == entry.rule.namespace
+                return is_binding(entry) and not (may_except and is_exception(r, match, entry))
+            end
+            if matching.guard(r, path, covers) then
+                return false
+            end
+        end
+    end
+    return true
+end
+
+--- HAProxy sees no request of such a connection, so its namespace must have no other guard for the host.
+---@param route Match
+function M.allow_passthrough(r, route)
+    local own = route.rule.guard
+    return not has_entry(r, function(entry)
+        local is_checked = own and own.id == entry.rule.guard.id
+        local has_host = entry.level <= route.level and entry.level ~= sites.ANY
+        return has_host and entry.rule.namespace == route.rule.namespace and not is_checked
+    end)
+end
+
+-- Rules of Ingresses ----------------------------------------------------------------------------------------------
+
+--- As in nginx, a host of that class has nothing of a wider host.
+local function is_reached(r, level)
+    return level <= (r.chain.nginx_level or sites.ANY)
+end
+
+--- The class nginx reads a path exactly as nginx does. Other guards, and closed paths, also allow for other readings.
+local function is_strict(r, level, is_closed)
+    return is_closed or level ~= r.chain.nginx_level
+end
+
+local function refuse_ambiguous(r)
+    local widest = matching.catch_all_level(r) or sites.ANY
+    for i, site in ipairs(r.guard_chain) do
+        local level = r.guard_chain.levels[i]
+        if level <= widest and is_strict(r, level, site.has_closed) then
+            request.stop(403, "this host refuses paths with dot segments or invalid escapes")
+        end
+    end
+end
+
+local function add(list, guard)
+    if guard.status then
+        request.stop(guard.status, "the access restrictions of this Ingress cannot be enforced")
+    end
+    for _, other in ipairs(list) do
+        if other.id == guard.id then
+            return
+        end
+    end
+    list[#list + 1] = guard
+end
+
+--- A login's service sets headers, which the pods of another namespace must not trust.
+local function refuse_foreign(match, entries)
+    for _, entry in ipairs(entries) do
+        if match and match.rule.namespace ~= entry.rule.namespace then
+            request.stop(403, "the guard of this path belongs to another namespace than its backend")
+        end
+    end
+end
+
+local function look_up(r, list)
+    if is_ambiguous(r) then
+        refuse_ambiguous(r)
+    end
+
+    local match, found = matching.ingress(r), {}
+    for _, path in ipairs(spellings(r)) do
+        local function covers(entry)
+            return is_reached(r, entry.level)
+                and (path == r.normal_path or is_strict(r, entry.level, entry.rule.guard.status))
+                and (#found == 0 or matching.precedes(r, entry, found[1]))
+                and not is_exception(r, match, entry)
+        end
+
+        local entry = matching.guard(r, path, covers)
+        if entry and path ~= r.path then -- the rule for this spelling serves the request, and may be an exception
+            match = matching.ingress(r, path)
+            entry = matching.guard(r, path, covers)
+        end
+        if entry then
+            found[#found + 1] = entry
+            add(list, entry.rule.guard)
+        end
+    end
+
+    refuse_foreign(match, found)
+    return match
+end
+
+--- Returns the rule of an Ingress that may serve the request, and the guards to pass first. The table can be newer than
+--- the rules, so a rule also keeps the guard that it was made with.
+---@return Match?, table[]
+function M.find(r)
+    local list = {}
+    local match
+    if #r.guard_chain > 0 then
+        match = look_up(r, list)
+    else
+        match = matching.ingress(r)
+    end
+
+    if match and match.rule.guard then
+        add(list, match.rule.guard)
+    end
+    return match, list
+end
+
+return M

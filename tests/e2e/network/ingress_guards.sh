@@ -1,0 +1,38 @@
+#!/usr/bin/env bash
+# No request that a guard covers reaches a pod without passing it, while Ingresses, routes, Secrets and Services are
+# added, broken and removed; tests/ingress/guards.py has the steps. The real HAProxy runs with the Landlock rules and
+# the capabilities of the installed unit, and /etc/resolv.conf is a link into /run. Needs root.
+#   SEED=n   repeats one history          SEEDS=n   runs that many new ones
+#   CASE=x   runs one fixed case          HAPROXY_PROGRAM=PATH   another HAProxy, below /usr
+own_mounts=1
+. tests/e2e/lib/lib.sh
+[ "$(id -u)" = 0 ] || fail "this test needs root (a network namespace)"
+. tests/e2e/lib/ingress.bash
+
+step "a host with systemd-resolved"
+cover /etc
+mount -t tmpfs run /run && mkdir -p /run/systemd/resolve &&
+    echo 'nameserver 127.0.0.53' >/run/systemd/resolve/stub-resolv.conf &&
+    ln -sf ../run/systemd/resolve/stub-resolv.conf /etc/resolv.conf || fail "resolv.conf"
+dnsmasq -k -C /dev/null --no-resolv --no-hosts --pid-file= --bind-interfaces -a 127.0.0.53 \
+    --address=/outside.test/192.0.2.10 &
+helpers+=("$!")
+
+# The controller prevents the refusals that it knows. A wrapper refuses one timeout and one salt, and quotes the line.
+# While the file "frozen" exists, it also fails to start with a third kind of line, for which no object gets the blame.
+cat >"$work/haproxy" <<SH
+#!/bin/sh
+if line=\$(grep -m 1 -e 'server 4242000ms' -e poison $state/haproxy.cfg); then echo "[ALERT] \$line" >&2; exit 1; fi
+if [ "\$1" != -c ] && [ -e $work/frozen ] && grep -q 'server 777000ms' $state/haproxy.cfg; then
+    echo "[ALERT] frozen" >&2
+    exit 1
+fi
+exec $haproxy "\$@"
+SH
+chmod +x "$work/haproxy" && cp "$bin/ingress" "$work/ingress" || fail "the programs"
+
+step "histories"
+ingress_cluster
+kubectl create -f examples/gateway-definitions.yaml >/dev/null &&
+    kubectl wait --for=condition=Established crd --all --timeout=60s >/dev/null || fail "CRDs"
+API=$(api_url) ingress_python guards.py || fail "the histories"

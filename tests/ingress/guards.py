@@ -1,0 +1,426 @@
+"""Fixed and seeded histories of guarded objects; tests/e2e/network/ingress_guards.sh runs this.
+
+Requests are sent all the time. While a change is on its way, each one that reaches a pod must be allowed before or
+after that change. Afterwards only the new state counts, and all requests that should pass must do so.
+A seed fixes the changes, but not their timing.
+"""
+
+import base64
+import copy
+import http.client
+import itertools
+import os
+import pathlib
+import random
+import time
+
+from fixture import WORK, certificate, client_context, get, read, received, run, secret, serve, service, thing, until
+from guards_cluster import ANNOTATIONS, GATEWAY_API, INSIDER, STRANGER, Controller, delete, ingress, object_of, put
+from guards_cluster import route
+from guards_oracle import ALIAS, CREDENTIALS, DEFAULT, GUARDS, HOSTS, PATHS, SOLVER, Probe, Rule, World
+
+STEPS = 40 if {"SEED", "SEEDS"} & os.environ.keys() else 15
+PATIENCE_S = 30 * int(os.environ.get("E2E_PATIENCE", 1))
+HOST = HOSTS[0]
+RESOLVER = pathlib.Path("/run/systemd/resolve/stub-resolv.conf")
+FROZEN = pathlib.Path(WORK, "frozen")
+NO_API = "https://127.0.0.1:10254"  # the controller's own health port, which has no TLS
+PLACES = list(
+    itertools.product(
+        [*HOSTS[:2], "c.ex.test", "other.test", ALIAS], ["/x", "/admin", "/admin/public/x", "/api/v1/x", SOLVER]
+    )
+)
+HASHES = {salt: run("openssl", "passwd", "-1", "-salt", salt, "sesame").strip() for salt in ["good", "poison"]}
+
+controller = Controller()
+serials = itertools.count()
+ports = {}
+contexts = {}
+
+
+def service_of(name, namespace="default"):
+    if name not in ports:
+        ports[name] = 8000 + len(ports)
+        serve(name, ports[name])
+    return service(name, ports[name], namespace=namespace)
+
+
+def set_state(name, state):
+    """`state` is good, missing, or bad: HAProxy or the controller refuses it."""
+    if name == "resolver":
+        RESOLVER.unlink(missing_ok=True)
+        if state == "good":
+            RESOLVER.write_text("nameserver 127.0.0.53\n")
+        return
+
+    if name == "users":
+        objects = [secret(name, {"auth": "ann:" + HASHES["poison" if state == "bad" else "good"]})]
+    elif name == "ca":
+        objects = [secret(name, {"ca.crt": HASHES["poison"] if state == "bad" else read("ca.crt")})]
+    else:
+        objects = service_of(name)
+        objects[0]["metadata"]["annotations"] = {"keelson.io/response-timeout": "4242s" if state == "bad" else ""}
+    (delete if state == "missing" else put)(*objects)
+
+
+def send(probe):
+    """Returns the status, and the pods that have the request, whatever the response says."""
+    headers = {"X-Probe": str(next(serials)), "X-Forwarded-For": INSIDER}
+    headers["X-Canary"] = "always" if probe.wants_canary else "never"
+    if "password" in probe.credentials:
+        headers["Authorization"] = "Basic " + base64.b64encode(b"ann:sesame").decode()
+    if "login" in probe.credentials:
+        headers["X-Auth"] = "status=200"
+
+    client = "ann" if "certificate" in probe.credentials else random.choice(["eve", *[None] * 5])
+    url = ("https://" if client else "") + probe.host + probe.path
+    source = INSIDER if "source" in probe.credentials else STRANGER
+    received.clear()
+    try:
+        status = get(url, headers, source=source, context=contexts.get(client)).status
+    except (OSError, http.client.HTTPException) as error:  # HAProxy may be down
+        status = error
+    return status, {seen["pod"] for seen in received if seen.get("x-probe") == headers["X-Probe"]} - {"login"}
+
+
+def respell(path):
+    return random.choice(
+        ["/" + path, f"/%{ord(path[1]):x}{path[2:]}", "/x/.." + path, "/admin/public/%2e%2e/.." + path]
+    )
+
+
+def plain(host, path="/", *credentials):
+    return send(Probe(host, path, frozenset(credentials), False))
+
+
+class History:
+    def __init__(self, classes):
+        self.world = World(classes)
+        self.earlier = []  # the states that HAProxy may still have
+        self.log = [classes]
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, error, *_):
+        if error:
+            print(*self.log, sep="\n")
+            return
+        delete(*(object_of(rule, self.world.classes) for rule in self.world.rules.values()))
+        for name in self.world.broken:
+            set_state(name, "good")
+        History(self.world.classes).await_rules(probes=False)
+
+    def probe(self, probe):
+        status, pods = send(probe)
+        for pod in pods:
+            assert any(world.allows(probe, pod) for world in [self.world, *self.earlier]), f"{probe} has reached {pod}"
+        return status, pods
+
+    def intrude(self, host, path):
+        """Lacks one credential, preferably one that the path needs."""
+        rule = self.world.decider("ingress", Probe(host, path, None, False))
+        lacking = random.choice(sorted(rule and self.world.needs(rule) or CREDENTIALS))
+        for spelling, credentials in [(path, CREDENTIALS - {lacking}), (respell(path), frozenset())]:
+            self.probe(Probe(host, spelling, credentials, random.random() < 0.5))
+
+    def wait(self, what, condition):
+        until(what, lambda: condition() or self.intrude(*random.choice(PLACES)), PATIENCE_S, 0.005)
+
+    def await_rules(self, probes=True):
+        """A watch keeps its order, so the last object of each kind shows that the others have arrived."""
+        path = f"/{next(serials)}"
+        put(ingress("mark", "ingress.mark", path, "mark"), route("mark", "route.mark", path, "mark"))
+        wait = self.wait if probes else until
+        wait("the rules", lambda: all(plain(host, path)[1] == {"mark"} for host in ["ingress.mark", "route.mark"]))
+
+    def await_guards(self):
+        path = f"/{next(serials)}"
+        put(ingress("guard-mark", "open.mark", path, "mark", ANNOTATIONS["allowed"]))
+        self.wait("a new guard", lambda: plain("open.mark", path)[0] == 403)
+
+    def check_safety(self):
+        self.earlier = []
+        for place in PLACES:
+            self.intrude(*place)
+
+    def check(self):
+        self.await_rules()
+        self.check_safety()
+        for host, path in PLACES:
+            rule = self.world.decider("ingress", Probe(host, path, None, False))
+            probe = Probe(host, path, CREDENTIALS & (self.world.needs(rule) if rule else set()), random.random() < 0.5)
+            if pod := self.world.expects(probe):
+                self.wait(f"{probe} reaches {pod}", lambda: self.probe(probe) == (200, {pod}))
+
+    def note(self, *step):
+        self.log.append(step)
+        self.earlier.append(copy.deepcopy(self.world))
+
+    def add(self, *rules):
+        for rule in rules:
+            self.note("add", rule)
+            if rule.name not in ports:
+                set_state(rule.name, "good")
+            self.world.rules[rule.name] = rule
+            put(object_of(rule, self.world.classes))
+
+    def remove(self, name):
+        self.note("remove", name)
+        delete(object_of(self.world.rules.pop(name), self.world.classes))
+
+    def set(self, name, state):
+        self.note("set", name, state)
+        (self.world.broken.discard if state == "good" else self.world.broken.add)(name)
+        set_state(name, state)
+
+    def restart(self):
+        self.note("restart")
+        controller.stop()
+        controller.start()
+
+    def reboot(self):
+        """HAProxy starts from the stored files, while the controller has no caches."""
+        self.note("reboot")
+        controller.stop()
+        controller.kill_haproxy()
+        controller.start(NO_API)
+        self.wait("the stored files", lambda: plain("open.mark")[0] == 200)
+        self.check_safety()
+        self.restart()
+
+    def add_while_frozen(self, rule, accident=None):
+        """A new guard holds although no reload succeeds."""
+        self.note("freeze")
+        failures = controller.count_failed_loads()
+        timeouts = {"proxy-read-timeout": "777", "proxy-connect-timeout": str(next(serials))}
+        reloader = ingress("reloader", "reloader.mark", "/", "mark", timeouts)
+        FROZEN.touch()
+        put(reloader)
+        self.wait("a failed load", lambda: controller.count_failed_loads() > failures)
+
+        self.add(rule)
+        self.await_guards()
+        self.check_safety()
+        if accident:
+            accident()
+            self.await_guards()
+            self.check_safety()
+        delete(reloader)
+        self.await_rules()
+        FROZEN.unlink()
+
+
+def random_rule(dice, world):
+    kind = dice.choice(["ingress"] * 6 + ["route", "route", "canary"])
+    host = dice.choice([HOST, *HOSTS])
+    mains = [rule for rule in world.of("ingress", host) if rule.path != DEFAULT]
+    if kind == "route" and host:
+        return Rule(kind, host, dice.choice(["/", "/", "/admin"]))
+    if kind == "canary" and mains:
+        return Rule(kind, host, dice.choice(mains).path)
+
+    path = dice.choice(["/", "/admin", *PATHS])
+    guards = [guard for guard in GUARDS if host or guard != "certificate"]
+    guard = dice.choice(guards) if path != SOLVER and dice.random() < 0.6 else None
+    return Rule("ingress", host, path, guard, host == HOST and dice.random() < 0.3)
+
+
+def random_step(dice, history):
+    world, roll = history.world, dice.random()
+    rule = random_rule(dice, world)
+    if roll < 0.1 and rule.guard and rule.path != DEFAULT and not rule.has_alias and rule.name not in world.rules:
+        history.add_while_frozen(rule, dice.choice([None, history.restart, history.reboot]))
+    elif roll < 0.5 or len(world.rules) < 5:
+        history.add(rule)
+    elif roll < 0.6:
+        history.remove(dice.choice(sorted(world.rules)))
+    elif roll < 0.8 or not world.broken:
+        history.set(dice.choice([*sorted(world.rules), "users", "ca", "login"]), dice.choice(["bad", "bad", "missing"]))
+    elif roll < 0.93:
+        history.set(dice.choice(sorted(world.broken)), "good")
+    else:
+        dice.choice([history.restart, history.reboot])()
+
+
+def seeded(seed):
+    print(f"  SEED={seed}", flush=True)
+    dice = random.Random(seed)
+    with History({host: dice.choice(["keelson", "nginx"]) for host in HOSTS}) as history:
+        for _ in range(STEPS):
+            random_step(dice, history)
+            history.check()
+
+
+def guard_admin(history, guard, wider="ingress"):
+    """For both classes."""
+    for host in HOSTS[:2]:
+        history.add(Rule("ingress", host, "/admin", guard), Rule(wider, host, "/"))
+
+
+def await_status(history, status):
+    history.wait(f"status {status}", lambda: all(plain(host, "/admin")[0] == status for host in HOSTS[:2]))
+
+
+def refusal(history):
+    guard_admin(history, "password")
+    history.check()
+    history.set("users", "bad")
+    await_status(history, 403)
+    history.check()
+    history.set("users", "good")
+
+
+def outside_login(history):
+    guard_admin(history, "outside")
+
+
+def missing_resolver(history):
+    """HAProxy 2.6 itself refuses this, and no object changes when the cause goes."""
+    history.set("resolver", "missing")
+    guard_admin(history, "outside")
+    history.check()
+    history.set("resolver", "good")
+    if plain(HOST, "/admin")[0] != 403:  # a later version has started without name servers
+        history.restart()
+
+
+def deleted_login(history):
+    guard_admin(history, "login")
+    history.check()
+    history.set("login", "missing")
+    await_status(history, 500)
+    history.set("login", "good")
+
+
+def solver(history):
+    for host in HOSTS[:2]:
+        history.add(Rule("ingress", host, "/", "password"), Rule("ingress", host, SOLVER))
+    history.add(Rule("ingress", HOSTS[1], "/admin", "snippet"))
+    history.check()
+
+    objects = [
+        ingress("own", "own.mark", "/", "mark", ANNOTATIONS["password"]),
+        route("own", "own.mark", SOLVER, "mark"),
+    ]
+    put(*objects)
+    history.await_rules()
+    assert plain("own.mark", SOLVER)[0] == 200, "the solver's HTTPRoute is blocked"
+    delete(*objects)
+
+
+def migration(history):
+    guard_admin(history, "allowed", "route")
+
+
+def failed_reload(history):
+    history.add(Rule("ingress", HOST, "/"))
+    history.check()
+    history.add_while_frozen(Rule("ingress", HOST, "/admin", "password"), history.reboot)
+
+
+def other_namespace(history):
+    """It may take a path for its own pods, but cannot open one to the pods of a guard's namespace."""
+    objects = [
+        ingress("equal", "own.mark", "/admin", "tenant", namespace="a-tenant"),
+        ingress("own", "own.mark", "/", "mark", {"server-alias": "alias.mark"}),
+        ingress("own-admin", "own.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
+        ingress("routed-admin", "routed.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
+        route("own", "routed.mark", "/", "mark"),
+        ingress("longer", "routed.mark", "/admin/x", "tenant", namespace="z-tenant"),
+    ]
+    for namespace in ["a-tenant", "z-tenant"]:  # within one second, the names decide which object is older
+        put(thing("v1", "Namespace", namespace, ""), *service_of("tenant", namespace))
+    put(*objects)
+    history.await_rules()
+
+    for host in ["own.mark", "alias.mark", "routed.mark"]:
+        assert plain(host)[1] == {"mark"}, f"{host} is not served"
+        for path in ["/admin/x", "/%61dmin/x", "/ADMIN/x"]:
+            assert "mark" not in plain(host, path)[1], f"{host}{path} is open"
+    assert plain("own.mark", "/admin")[1] == {"tenant"}, "a younger guard closes the path of another namespace"
+    delete(*objects)
+
+
+def passthrough(history):
+    """The pod speaks no TLS, so only a connection that HAProxy terminates gets a status."""
+    objects = [
+        ingress("through", "*.tls.mark", "/", "mark", {"ssl-passthrough": "true"}),
+        ingress("own", "a.tls.mark", "/admin", "mark", ANNOTATIONS["allowed"]),
+    ]
+    put(*objects)
+    delete(route("mark", "", "", ""))  # hosts have owners only while a route exists
+    history.await_guards()
+    history.wait("the passthrough", lambda: isinstance(plain("b.tls.mark", "/", "certificate")[0], OSError))
+    assert plain("a.tls.mark", "/admin", "certificate")[0] == 403, "a connection has passed a guard"
+    delete(*objects)
+
+
+CASES = [
+    refusal,
+    outside_login,
+    missing_resolver,
+    deleted_login,
+    solver,
+    migration,
+    failed_reload,
+    other_namespace,
+    passthrough,
+]
+
+
+def prepare():
+    certificate("ca", is_ca=True)
+    for name, issuer in [("ann", "ca"), ("eve", None), ("site", None)]:
+        certificate(name, issuer)
+        contexts[name] = client_context(name)
+    for name in ["login", "mark", "users", "ca"]:
+        set_state(name, "good")
+
+    listeners = [
+        {"name": "http", "port": 80, "protocol": "HTTP"},
+        {"name": "https", "port": 443, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "site"}]}},
+    ]
+    put(
+        secret("site", {"tls.crt": read("site.crt"), "tls.key": read("site.key")}, type="kubernetes.io/tls"),
+        thing(GATEWAY_API, "Gateway", "main", spec={"gatewayClassName": "keelson", "listeners": listeners}),
+        ingress("open-mark", "open.mark", "/", "mark"),
+    )
+
+
+def check_secrecy():
+    objects = run(os.environ["KUBECTL"], "get", "events,ingresses,httproutes,gateways", "-A", "-o", "json")
+    for value in [*(text.rpartition("$")[2] for text in HASHES.values()), read("site.key").split("\n")[2]]:
+        assert value not in objects + read("ingress.log"), "a log, an Event or a status has a Secret's value"
+
+
+def plan():
+    """Returns the cases and the seeds."""
+    if "CASE" in os.environ:
+        return [{case.__name__: case for case in CASES}[os.environ["CASE"]]], []
+    if "SEED" in os.environ or "SEEDS" in os.environ:
+        first = int(os.environ.get("SEED", random.randrange(10**9)))
+        return [], range(first, first + int(os.environ.get("SEEDS", 1)))
+    return CASES, [1]
+
+
+def main():
+    cases, seeds = plan()
+    for case in cases:
+        began = time.monotonic()
+        with History({**dict.fromkeys(HOSTS, "keelson"), HOSTS[1]: "nginx"}) as history:
+            case(history)
+            history.check()
+        print(f"  {case.__name__} after {time.monotonic() - began:.1f} s", flush=True)
+
+    for seed in seeds:
+        seeded(seed)
+    check_secrecy()
+
+
+prepare()
+controller.start()
+try:
+    main()
+finally:
+    controller.stop()

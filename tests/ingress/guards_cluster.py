@@ -1,0 +1,133 @@
+"""Turns the rules of guards_oracle.py into objects, and runs the controller, for guards.py."""
+
+import configparser
+import ctypes
+import http.client
+import json
+import os
+import re
+import select
+import signal
+import socket
+import ssl
+import subprocess
+
+from fixture import PREFIX, WORK, read, thing
+from guards_oracle import ALIAS, DEFAULT, REGEX, SOLVER
+
+API, PKI = os.environ["API"], os.environ["CLUSTER_DIR"] + "/pki"
+GATEWAY_API = "gateway.networking.k8s.io/v1"
+INSIDER, STRANGER = "127.0.0.2", "127.0.0.3"
+ANNOTATIONS = {
+    None: {},
+    "password": {"auth-type": "basic", "auth-secret": "users"},
+    "login": {"auth-url": "http://login.default.svc.cluster.local/auth"},
+    "outside": {"auth-url": "http://login.outside.test:8000/auth"},
+    "allowed": {"whitelist-source-range": INSIDER},
+    "denied": {"denylist-source-range": STRANGER},
+    "certificate": {"auth-tls-secret": "default/ca"},
+    "snippet": {"configuration-snippet": "deny all;"},
+}
+
+admin = ssl.create_default_context(cafile=f"{PKI}/ca.crt")
+admin.load_cert_chain(f"{PKI}/admin.crt", f"{PKI}/admin.key")
+
+
+def call(method, made, query="", body=None):
+    """kubectl would take longer to start than the controller takes for a change."""
+    version, kind, metadata = made["apiVersion"], made["kind"].lower(), made["metadata"]
+    scope = f"/namespaces/{metadata['namespace']}" if metadata["namespace"] else ""
+    resource = kind + ("es" if kind.endswith("s") else "s")
+    path = f"/{'apis' if '/' in version else 'api'}/{version}{scope}/{resource}/{metadata['name']}{query}"
+
+    connection = http.client.HTTPSConnection(API.removeprefix("https://"), context=admin, timeout=60)
+    connection.request(method, path, body, {"Content-Type": "application/apply-patch+yaml"} if body else {})
+    response = connection.getresponse()
+    assert response.status < 300 or (method, response.status) == ("DELETE", 404), f"{path}: {response.read()}"
+    connection.close()
+
+
+def put(*objects):
+    for made in objects:
+        call("PATCH", made, "?fieldManager=test&force=true", json.dumps(made))
+
+
+def delete(*objects):
+    for made in objects:
+        call("DELETE", made)
+
+
+def ingress(name, host, path, to, annotations=None, kind="keelson", namespace="default"):
+    backend = {"service": {"name": to, "port": {"number": 80}}}
+    rule = {"host": host} if host else {}
+    spec = {"ingressClassName": kind, "rules": [rule]}
+    if path == DEFAULT:
+        spec.update(defaultBackend=backend, rules=[rule] if host else [])
+    else:
+        path_type = {REGEX: "ImplementationSpecific", SOLVER: "Exact"}.get(path, "Prefix")
+        rule["http"] = {"paths": [{"path": path, "pathType": path_type, "backend": backend}]}
+
+    named = {PREFIX + key: value for key, value in (annotations or {}).items()}
+    return thing("networking.k8s.io/v1", "Ingress", name, namespace, named, spec=spec)
+
+
+def route(name, host, path, to):
+    match = {"path": {"type": "Exact" if path == SOLVER else "PathPrefix", "value": path}}
+    rule = {"matches": [match], "backendRefs": [{"name": to, "port": 80}]}
+    spec = {"parentRefs": [{"name": "main"}], "hostnames": [host], "rules": [rule]}
+    return thing(GATEWAY_API, "HTTPRoute", name, spec=spec)
+
+
+def object_of(rule, classes):
+    if rule.kind == "route":
+        return route(rule.name, rule.host, rule.path, rule.name)
+
+    annotations = dict(ANNOTATIONS[rule.guard])
+    if rule.kind == "canary":
+        annotations.update({"canary": "true", "canary-by-header": "X-Canary"})
+    if rule.path == REGEX:
+        annotations["use-regex"] = "true"
+    if rule.has_alias:
+        annotations["server-alias"] = ALIAS
+    return ingress(rule.name, rule.host, rule.path, rule.name, annotations, classes[rule.host])
+
+
+def confinement():
+    """The unit's settings that need no systemd, as a command's prefix."""
+    unit = configparser.ConfigParser(strict=False, interpolation=None)
+    unit.read("tools/systemd/keelson-ingress.service")
+    capabilities = [f"+{name[4:].lower()}" for name in unit["Service"]["CapabilityBoundingSet"].split()]
+    prefix = ["setpriv", "--pdeathsig=TERM", "--no-new-privs", "--bounding-set=" + ",".join(["-all", *capabilities])]
+
+    has_landlock = ctypes.CDLL(None).syscall(444, 0, 0, 1) > 0  # landlock_create_ruleset
+    return [*prefix, "env", f"KEELSON_HAPROXY_CONFINE={str(has_landlock).lower()}"]
+
+
+class Controller:
+    process = None
+
+    def start(self, api=API):
+        flags = f"--node-name test --state {WORK}/state --haproxy {WORK}/haproxy --address 127.0.0.1 --apiservers {api}"
+        keys = f"--ca {PKI}/ca.crt --cert {PKI}/admin.crt --key {PKI}/admin.key"
+        command = [*confinement(), f"{WORK}/ingress", "--haproxy-user", "", *flags.split(), *keys.split()]
+        with open(f"{WORK}/ingress.log", "a") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log)
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(60) == 0, "the controller has failed"
+
+    @staticmethod
+    def count_failed_loads():
+        return read("ingress.log").count("cannot update HAProxy")
+
+    @staticmethod
+    def kill_haproxy():
+        with socket.socket(socket.AF_UNIX) as commands:
+            commands.connect(f"{WORK}/state/admin.sock")
+            commands.sendall(b"show info\n")
+            process = os.pidfd_open(int(re.search(r"(?m)^Pid: (\d+)", commands.makefile().read())[1]))
+
+        signal.pidfd_send_signal(process, signal.SIGKILL)
+        assert select.select([process], [], [], 60)[0], "HAProxy does not exit"
+        os.close(process)
