@@ -109,3 +109,13 @@ int pki_certificate_since(struct slice certificate_pem, int64_t *ret_s, struct e
     X509_free(c);
     return rv;
 }
+
+bool pki_is_root_ca(struct slice certificate_pem)
+{
+    BIO *in = BIO_new_mem_buf(certificate_pem.data, (int)certificate_pem.size);
+    X509 *c = in == NULL ? NULL : PEM_read_bio_X509(in, NULL, NULL, PKI_NO_PASSWORD);
+    const bool is = c != NULL && X509_check_ca(c) != 0 && X509_self_signed(c, 1) == 1;
+    X509_free(c);
+    BIO_free(in);
+    return is;
+}

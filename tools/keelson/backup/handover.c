@@ -7,6 +7,7 @@
 
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/generated.h"
 
 #define ENCRYPTION_FLAG "--encryption-provider-config"
@@ -126,7 +127,7 @@ int handover_print(const struct cluster *c, struct json_doc *d, struct json *all
     encryption_file(buf_slice(&text), encryption_path, sizeof encryption_path);
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(authorities); i++) {
         (void)snprintf(path, sizeof path, "%s/pki/%s", c->directory, authorities[i]);
-        if (is_optional(i) && access(path, F_OK) != 0)
+        if (is_optional(i) && path_is_absent(path))
             continue;
         buf_reset(&text);
         rv = text_file_read(path, &text, reterr);
@@ -153,14 +154,11 @@ static int write_with_directories(struct slice path, struct slice text, struct e
 static int take_encryption(const struct json *all, const struct cluster *c, struct err *reterr)
 {
     const struct slice path = json_string_at(all, "encryption.path"), text = json_string_at(all, "encryption.text");
-    char *own = mem_printf(KEELSON_ENCRYPTION_FILE, c->directory);
-    int rv = 0;
     if (c->has_encryption_key && text.size > 0)
-        rv = file_write_durably(own, text, 0600, reterr);
-    else if (path.size > 0 && access(path.data, F_OK) != 0) /* an administrator may have copied it already */
-        rv = write_with_directories(path, text, reterr);
-    mem_free(own);
-    return rv;
+        return keys_receive(c, KEYS_ENCRYPTION, text, 0600, reterr);
+    if (path.size > 0 && path_is_absent(path.data)) /* an administrator may have copied it already */
+        return write_with_directories(path, text, reterr);
+    return 0;
 }
 
 int handover_take_settings(const struct json *all, struct cluster *c, struct err *reterr)
@@ -189,9 +187,12 @@ int handover_take(const struct json *all, struct cluster *c, struct err *reterr)
         char *file = mem_printf("%s/pki/%s", c->directory, authorities[i]);
         if (is_optional(i) && text.size == 0)
             (void)unlink(file); /* it would belong to other CAs */
+        else if (is_optional(i))
+            rv = file_write_durably(file, text, 0600, reterr);
+        else if (text.size == 0)
+            rv = err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i]);
         else
-            rv = text.size == 0 ? err_set(reterr, ERR_CORRUPT, "the token or backup lacks the file %s", authorities[i])
-                                : file_write_durably(file, text, 0600, reterr);
+            rv = keys_receive(c, authorities[i], text, 0600, reterr);
         mem_free(file);
     }
     if (rv == 0 && !c->witness)

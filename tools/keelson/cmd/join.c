@@ -34,6 +34,7 @@
 #include "common/crypto/tls.h"
 #include "common/encoding/yaml.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/membership/clocks.h"
@@ -105,9 +106,7 @@ static int find_ca(struct joining *j, struct err *reterr)
 
 static int save_ca(const struct joining *j, struct err *reterr)
 {
-    char *path = mem_printf("%s/pki/ca.crt", j->c->directory);
-    const int rv = file_write_durably(path, buf_slice(&j->ca), 0644, reterr);
-    mem_free(path);
+    const int rv = keys_receive(j->c, "ca.crt", buf_slice(&j->ca), 0644, reterr);
     return rv == 0 ? lineage_save(j->c, slice_str(j->first_ca), reterr) : rv;
 }
 
@@ -128,14 +127,10 @@ static void remove_pki(const struct cluster *c, const char *name, const char *en
     mem_free(path);
 }
 
-/* A host that has not become a master must not keep a master's keys. */
+/* A host that has not become a master must not keep the keys of a master's certificates. */
 static void remove_master_keys(const struct cluster *c)
 {
-    static const char *const names[] = {"ca",
-                                        "store-ca",
-                                        "front-proxy-ca",
-                                        "service-account",
-                                        "admin",
+    static const char *const names[] = {"admin",
                                         "controller-manager",
                                         "scheduler",
                                         "kube-proxy",
@@ -358,25 +353,46 @@ static int check_epoch(struct joining *j, struct slice ca, struct err *reterr)
     return rv;
 }
 
+static int refuse_keys_on_node(const struct cluster *c, struct err *reterr)
+{
+    const char *key = c->masters > 0 || c->witness ? NULL : keys_find_private(c);
+    if (key == NULL)
+        return 0;
+    return err_set(reterr, ERR_EXISTS, "a node must not have %s/pki/%s: move it away, and run this again", c->directory,
+                   key);
+}
+
+/* If a key cannot be removed, the record of the command stays for keelson down. */
+static void abandon(const struct cluster *c, bool owns_leaves)
+{
+    if (owns_leaves) {
+        remove_master_keys(c);
+        remove_pki(c, "node", "key");
+    }
+    if (keys_remove_provisional(c, NULL) == 0)
+        unfinished_end(c);
+}
+
 static int with_token(struct joining *j, bool is_installed, struct err *reterr)
 {
     struct cluster *c = j->c;
-    int rv = find_ca(j, reterr);
+    const bool has_placed_keys = keys_find_private(c) != NULL;
+    int rv = is_installed ? 0 : refuse_keys_on_node(c, reterr);
+    if (rv == 0)
+        rv = find_ca(j, reterr);
     if (rv == 0)
         rv = check_epoch(j, buf_slice(&j->ca), reterr);
     if (rv == 0 && !is_installed) /* so that keelson down finds the keys */
         rv = unfinished_begin(c, "join", reterr);
     if (rv == 0)
         rv = save_ca(j, reterr);
+    const bool owns_leaves = rv == 0 || !has_placed_keys;
     if (rv == 0 && is_installed && c->masters == 0 && !c->witness)
         rv = rejoin_stop(c, reterr);
     if (rv == 0)
         rv = c->masters > 0 || c->witness ? join_store(j, is_installed, reterr) : join_node(j, reterr);
-    if (rv != 0 && !is_installed) {
-        remove_master_keys(c);
-        remove_pki(c, "node", "key");
-        unfinished_end(c);
-    }
+    if (rv != 0 && !is_installed)
+        abandon(c, owns_leaves);
     if (rv == 0)
         rv = unfinished_begin(c, "join", reterr);
     if (rv == 0)

@@ -8,31 +8,75 @@
 #include "tools/keelson/cluster/sandbox.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #include "common/process/flags.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/cmd/commands.h"
 #include "tools/keelson/cluster/unfinished.h"
 
 #define VOLUMES "data/node/volumes" /* on an installed host, relative to its directory */
+#define DELETED ".deleted"          /* in VOLUMES: the data that the node keeps for an undo */
 
-/* How many persistent volumes are in the directory of an installed host. */
-static size_t volumes_count(const struct cluster *c)
+struct kept_volumes {
+    size_t live, deleted;
+    int error; /* an errno value: a directory could not be read, so it may hold more */
+};
+
+static size_t entries_count(const struct cluster *c, const char *name, int *ret_error)
 {
-    char *path = mem_printf("%s/" VOLUMES, c->directory);
-    DIR *directory = c->installed ? opendir(path) : NULL;
-    size_t count = 0;
-    for (const struct dirent *e; directory != NULL && (e = readdir(directory)) != NULL;)
-        count += e->d_name[0] != '.'; /* the data of deleted volumes is in a hidden directory */
-    if (directory != NULL)
-        (void)closedir(directory);
+    struct dirent **entries = NULL;
+    char *path = mem_printf("%s/%s", c->directory, name);
+    const int total = path_is_absent(path) ? 0 : scandir(path, &entries, NULL, NULL);
+    if (total < 0)
+        *ret_error = errno;
     mem_free(path);
+
+    size_t count = 0;
+    for (int i = 0; i < total; i++) {
+        count += !list_has(". .. " DELETED, slice_str(entries[i]->d_name));
+        free(entries[i]);
+    }
+    free(entries);
     return count;
+}
+
+/* The nodes of `keelson up` have other directories, so their volumes never count. */
+static struct kept_volumes volumes_find(const struct cluster *c)
+{
+    struct kept_volumes v = {0};
+    v.live = entries_count(c, VOLUMES, &v.error);
+    v.deleted = entries_count(c, VOLUMES "/" DELETED, &v.error);
+    return v;
+}
+
+static bool volumes_may_exist(struct kept_volumes v) { return v.live + v.deleted > 0 || v.error != 0; }
+
+static void print_kept(const struct cluster *c, struct kept_volumes v)
+{
+    if (!state_is_absent(c, "backups"))
+        (void)printf("cluster in %s is down; its backups and their key are kept there\n", c->directory);
+    else
+        (void)printf("cluster in %s is down%s\n", c->directory, volumes_may_exist(v) ? "" : "; nothing is left");
+
+    if (v.live > 0)
+        (void)printf("persistent volumes kept in %s/" VOLUMES
+                     ": %zu. Pods use them again if this host rejoins under the same "
+                     "name; otherwise delete that directory\n",
+                     c->directory, v.live);
+    if (v.deleted > 0)
+        (void)printf("deleted volumes kept in %s/" VOLUMES "/" DELETED
+                     ": %zu. A restore or an undo needs them; otherwise delete that directory\n",
+                     c->directory, v.deleted);
+    if (v.error != 0)
+        (void)printf("%s/" VOLUMES " is kept, because it cannot be read: %s\n", c->directory, strerror(v.error));
 }
 
 /* Empties `path` except for the parents of `kept` and the paths with that prefix, such as the node's volumes-made. */
@@ -59,7 +103,7 @@ static void last_files_remove(const struct cluster *c)
 {
     state_remove(c, "admin.kubeconfig");
     state_remove(c, "rsctl.env");
-    if (!state_exists(c, "backups")) /* otherwise the backups still need the key */
+    if (state_is_absent(c, "backups")) /* otherwise the backups still need the key */
         state_remove(c, "backup.key");
     state_remove(c, ".lock");
     state_remove(c, "cluster.json");
@@ -96,11 +140,15 @@ static bool remains_remove(const char *directory)
     (void)snprintf(c.directory, sizeof c.directory, "%s", directory);
     if (state_exists(&c, "cluster.json") ||
         !(unfinished_is(&c, "join") || unfinished_is(&c, "snapshot") || unfinished_is(&c, "down")) ||
-        cluster_lock(directory, NULL) != 0 || state_exists(&c, "cluster.json"))
+        cluster_lock(directory, NULL) != 0 || keys_remove_provisional(&c, NULL) != 0)
         return false;
     char path[sizeof c.directory + 8];
     (void)snprintf(path, sizeof path, "%s/pki", c.directory);
-    directory_remove(path);
+    const char *placed = keys_find_private(&c);
+    if (placed == NULL)
+        directory_remove(path);
+    else
+        (void)printf("%s is kept, because it may have the only copy of %s\n", path, placed);
     for (size_t i = 0; i < ARRAY_LEN(empty); i++) {
         (void)snprintf(path, sizeof path, "%s/%s", c.directory, empty[i]);
         (void)rmdir(path); /* volumes stay */
@@ -162,21 +210,12 @@ int keelson_down(struct keelson_args a)
     }
     if (c.units)
         sandboxes_uninstall();
-    const size_t volumes = delete_volumes ? 0 : volumes_count(&c);
+
+    const struct kept_volumes volumes = delete_volumes ? (struct kept_volumes){0} : volumes_find(&c);
     archive_leave(&c, c.installed && break_quorum);
-    files_remove(&c, volumes > 0);
+    files_remove(&c, volumes_may_exist(volumes));
     units_unlink(&c);
-    char *backups = mem_printf("%s/backups", c.directory);
-    if (access(backups, F_OK) == 0)
-        (void)printf("cluster in %s is down; its backups and their key are kept there\n", c.directory);
-    else
-        (void)printf("cluster in %s is down%s\n", c.directory, volumes > 0 ? "" : "; nothing is left");
-    if (volumes > 0)
-        (void)printf("persistent volumes kept in %s/" VOLUMES
-                     ": %zu. Pods use them again if this host rejoins under the same "
-                     "name; otherwise delete that directory\n",
-                     c.directory, volumes);
-    mem_free(backups);
+    print_kept(&c, volumes);
     return 0;
 }
 

@@ -19,6 +19,7 @@
 #include "tools/keelson/cluster/distribution.h"
 #include "tools/keelson/cluster/uplink.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "common/crypto/tls.h"
 #include "tools/keelson/install/ingress_objects.h"
@@ -185,7 +186,7 @@ static int up(struct cluster *c, unsigned masters, unsigned nodes, bool known, s
     if (!known) {
         rv = plan_make(c, masters, nodes, reterr);
         if (rv == 0)
-            rv = subdirectories_make(c, reterr);
+            rv = keys_prepare(c, reterr);
         if (rv == 0)
             rv = certificates_make(c, reterr);
         if (rv == 0)

@@ -31,6 +31,7 @@
 #include "tools/keelson/cluster/files.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/membership/reserved.h"
+#include "tools/keelson/pki/keys.h"
 
 #define POD_ADDRESSES_MS 30000
 #define MASTERS_MS 30000
@@ -305,10 +306,15 @@ int install_begin(const struct install_options *o, struct cluster *c, struct err
             rv = configure_compare(o->config, c, reterr);
         return rv == 0 ? 1 : rv;
     }
-    if (rv == ERR_NOT_FOUND)
+    if (rv != ERR_NOT_FOUND)
+        return rv;
+
+    rv = plan_new(o, c, reterr);
+    if (rv == 0)
+        rv = keys_prepare(c, reterr);
+    if (rv == 0)
         remove_stale_files(c);
-    rv = rv == ERR_NOT_FOUND ? plan_new(o, c, reterr) : rv;
-    return rv == 0 ? subdirectories_make(c, reterr) : rv;
+    return rv;
 }
 
 /* --- data from the API --- */
@@ -592,6 +598,7 @@ int install_start(struct cluster *c, struct err *reterr)
     char place[600];
     int rv = retirement_allows_start(c, &c->members[0], false, reterr);
     c->own_identities = cluster_has_identities(c);
+    keys_commit(c);
     if (rv == 0)
         rv = start_members(c, reterr);
     if (rv == 0 && c->masters > 0) {

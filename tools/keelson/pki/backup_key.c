@@ -9,6 +9,7 @@
 #include "common/hex.h"
 #include "common/mem.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 
 bool key_from_hex(struct slice text, uint8_t *ret, size_t size)
 {
@@ -31,10 +32,11 @@ static int set_other_key_aside(const struct cluster *c, const char *path, const 
     struct buf old = {0};
     char *aside = mem_printf("%s.%lld", path, (long long)time(NULL));
     int rv = key_read(c, &old, reterr);
-    if (rv == ERR_NOT_FOUND)
+    if (rv == ERR_NOT_FOUND && path_is_absent(path))
         rv = 0;
     else if (rv == 0 && old.size > 0 && !slice_is(buf_slice(&old), key)) {
-        rv = file_rename(path, aside, reterr);
+        rv = path_is_absent(aside) ? file_rename(path, aside, reterr)
+                                   : err_set(reterr, ERR_EXISTS, "%s exists already: run this again", aside);
         if (rv == 0)
             (void)printf("the key of this host's earlier backups is kept in %s\n", aside);
     }

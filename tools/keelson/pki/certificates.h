@@ -10,6 +10,7 @@
 #include "tools/keelson/cluster/api.h"
 
 #define IDENTITIES_MASTER_NETPROXY "keelson:master-netproxy" /* group of the netproxy of a master without pods */
+#define CA_DAYS 3650
 #define LEAVES_MAX (9 + 3 * KEELSON_MEMBERS_MAX + 2 * KEELSON_MASTERS_MAX)
 
 struct leaf {
@@ -41,7 +42,7 @@ int leaf_issue(const struct cluster *c, const struct leaf *l, struct err *reterr
 /* Issues a client certificate for a user, and returns it with its key without keeping any file. */
 int user_certificate_issue(const struct cluster *c, const char *user, const char *group, int64_t seconds,
                            struct buf *ret_certificate, struct buf *ret_key, struct err *reterr);
-/* Creates the CAs and the service account key, and calls certificates_issue. */
+/* Creates the CAs and the ServiceAccount key unless they exist, and calls certificates_issue. */
 int certificates_make(const struct cluster *c, struct err *reterr);
 /* Issues the certificates of all members. The CAs must exist. */
 int certificates_issue(const struct cluster *c, struct err *reterr);

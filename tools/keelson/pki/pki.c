@@ -12,9 +12,9 @@
 #include "common/crypto/pki_csr.h"
 #include "common/crypto/pki_request.h"
 #include "tools/keelson/cluster/files.h"
+#include "tools/keelson/pki/keys.h"
 #include "common/kube/host_names.h"
 
-#define CA_DAYS 3650
 #define PATH_SIZE 600
 
 static void path_of(const struct cluster *c, const char *file, const char *ending, char text[PATH_SIZE])
@@ -276,11 +276,6 @@ static int ca_make_since(const struct cluster *c, const char *file, const char *
     return pki_make_ca(name, since_s, CA_DAYS + (unsigned)((now_s() - since_s) / 86400), certificate, key, reterr);
 }
 
-static int ca_make(const struct cluster *c, const char *file, const char *name, struct err *reterr)
-{
-    return ca_make_since(c, file, name, now_s(), reterr);
-}
-
 int ca_make_successor(const struct cluster *c, const char *old, const char *file, const char *name, struct err *reterr)
 {
     struct validity validity;
@@ -297,7 +292,7 @@ int front_proxy_make(const struct cluster *c, struct err *reterr)
     path_of(c, "front-proxy-client", "crt", path);
     if (access(path, F_OK) == 0)
         return 0;
-    int rv = ca_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
+    int rv = keys_ensure_front_proxy(c, reterr);
     for (size_t i = 0, count = leaves_of(c, leaves); rv == 0 && i < count; i++)
         if (strcmp(leaves[i].ca_file, "front-proxy-ca") == 0)
             rv = leaf_issue(c, &leaves[i], reterr);
@@ -344,15 +339,7 @@ int netproxy_certificates_update(struct cluster *c, struct err *reterr)
 
 int certificates_make(const struct cluster *c, struct err *reterr)
 {
-    char key[PATH_SIZE];
-    path_of(c, "service-account", "key", key);
-    int rv = ca_make(c, "ca", "keelson-ca", reterr);
-    if (rv == 0)
-        rv = ca_make(c, "store-ca", "keelson-store-ca", reterr);
-    if (rv == 0)
-        rv = ca_make(c, "front-proxy-ca", "front-proxy-ca", reterr);
-    if (rv == 0)
-        rv = pki_make_key(key, reterr);
+    const int rv = keys_ensure_all(c, reterr);
     return rv == 0 ? certificates_issue(c, reterr) : rv;
 }
 
