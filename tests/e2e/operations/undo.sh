@@ -5,16 +5,7 @@
 hosts=1
 . tests/e2e/lib/hosts.bash
 . tests/e2e/lib/lifecycle.bash
-undo() { out=$(on 1 "$bin/keelson" undo "$@" 2>&1 </dev/null); }
-undoes() { undo --yes "$@" || fail "keelson undo $*: $out"; }
-fails_with() { # exit code, pattern, arguments of undo
-    undo "${@:3}"
-    [ "$?" = "$1" ] || fail "keelson undo ${*:3}: wanted the exit code $1: $out"
-    expect "keelson undo ${*:3}" "$2" "$out"
-}
-field() { kubectl get "${@:2}" -o "jsonpath={$1}"; }
-has() { [ "$(field "${@:2}")" = "$1" ] || fail "${*:3}: $2 is not $1, but $(field "${@:2}")"; } # value, path, object
-must() { out=$(kubectl "$@" 2>&1) || fail "kubectl $*: $out"; }
+. tests/e2e/lib/undo.bash
 rsctl() { on 1 "$bin/rsctl" "$@"; }
 revision() { rsctl get none -w json | jq .header.revision; }
 is_archived() { [ "$(rsctl archive status | sed -n '$s/.* to \([0-9]*\))$/\1/p')" -ge "$1" ]; }
@@ -114,7 +105,7 @@ expect "a time before the archive" "the archive begins only at" "$(laptop get -k
 expect "a text that is no time" "is not a revision, or a time such as" "$(laptop tree --at lunch)"
 if grep -rqaE 'first-password|settings' "$work/laptop"; then fail "the archive's files are not encrypted"; fi
 
-undo -n shop --since 10m --dry-run || fail "the plan of a whole namespace: $out"
+fails_with 3 "would also delete persistentvolumeclaims/data-db-0" -n shop --since 10m --dry-run
 expect "the plan of a whole namespace" "^- configmaps/settings -n shop" "$out"
 
 step "a user sees and undoes only what the user may"

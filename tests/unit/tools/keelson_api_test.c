@@ -1,8 +1,9 @@
-/* What an error of keelson's API client quotes of a plain response. */
-#include "tests/test.h"
+/* What an error of keelson's API client quotes of a response, and the preconditions of its deletions. */
+#include "tests/support/json_text.h"
 
 /* keelson is a program, not a library. NOLINTBEGIN(bugprone-suspicious-include) */
 #include "tools/keelson/cluster/api.c"
+#include "tools/keelson/cluster/secret_refusal.c"
 /* NOLINTEND(bugprone-suspicious-include) */
 
 void sleep_ms(UNUSED unsigned ms) { fail(); } /* only api_await calls it */
@@ -21,8 +22,56 @@ static void an_error_starts_at_the_first_failed_check(UNUSED void **state)
     buf_release(&text);
 }
 
+static void a_deletion_needs_its_evidence(UNUSED void **state)
+{
+    struct json_doc *d = json_doc_new();
+    const struct json *judged = parse(d, "{\"metadata\":{\"uid\":\"u\",\"resourceVersion\":\"7\"}}");
+    const struct json *only_uid = parse(d, "{\"metadata\":{\"uid\":\"u\"}}");
+    assert_true(json_equal(json_get(delete_options((struct api_deletion){judged, NULL}, d), "preconditions"),
+                           json_get(judged, "metadata")));
+    assert_true(json_equal(json_get(delete_options((struct api_deletion){judged, "reason"}, d), "preconditions"),
+                           json_get(only_uid, "metadata")));
+    assert_non_null(delete_options((struct api_deletion){NULL, "reason"}, d));
+
+    assert_null(delete_options((struct api_deletion){0}, d));
+    assert_null(delete_options((struct api_deletion){only_uid, NULL}, d));
+    assert_null(delete_options((struct api_deletion){json_new_object(d), "reason"}, d));
+    json_doc_free(d);
+}
+
+static void a_refusal_quotes_no_secret(UNUSED void **state)
+{
+    static const struct {
+        int status;
+        const char *message, *wanted;
+    } rows[] = {
+        {500, "expected string, got 4711", "stringData.pin must be a string"},
+        {422, "Invalid value: 4711", "data.raw must be in base64"},
+        {403, "admission webhook \"w\" denied the request: 4711 is weak", "an admission webhook or policy"},
+        {403, "ValidatingAdmissionPolicy 'p' with binding 'b' denied request: 4711", "an admission webhook or policy"},
+        {403, "secrets \"s\" is forbidden: exceeded quota", "exceeded quota"},
+    };
+    struct json_doc *d = json_doc_new();
+    const struct json *sent =
+        parse(d, "{\"stringData\":{\"pin\":4711,\"4711\":null,\"a 4711\":1},\"data\":{\"raw\":\"4711!\"}}");
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        struct json *response = json_new_object(d);
+        json_set_str(d, response, "message", rows[i].message);
+        const char *shown = json_string_at(secret_refusal(d, rows[i].status, response, sent), "message").data;
+        assert_null(strstr(shown, "4711"));
+        assert_non_null(strstr(shown, rows[i].wanted));
+    }
+    json_doc_free(d);
+
+    assert_true(secret_is_path("/api/v1/namespaces/n/secrets?fieldManager=m"));
+    assert_true(secret_is_path("/api/v1/namespaces/n/secrets/s"));
+    assert_false(secret_is_path("/api/v1/namespaces/secrets/configmaps/secrets"));
+}
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_error_starts_at_the_first_failed_check)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(an_error_starts_at_the_first_failed_check),
+                                       cmocka_unit_test(a_deletion_needs_its_evidence),
+                                       cmocka_unit_test(a_refusal_quotes_no_secret)};
     return RUN_TESTS(tests);
 }

@@ -38,7 +38,11 @@ static void files_give_their_objects_or_an_error(UNUSED void **state)
         {MAP("a") "\n---\nresources: [a.yaml]", "object 2 has no apiVersion"},
         {MAP("123"), "object 1 has no metadata.name"},
         {"just text", "object 1 has no apiVersion"},
-        {MAP("&name a") "\n---\n" MAP("*name"), "yaml: unknown anchor 'name' referenced"},
+        {MAP("&name a") "\n---\n" MAP("*name"),
+         "yaml: an alias has no anchor: put a value that begins with * in quotes"},
+        {"pin: !!int hunter2", "yaml: line 1: a value does not match its tag: put it in quotes"},
+        {"pin: .inf", "yaml: line 1: a key or a value is not supported: put it in quotes"},
+        {"pin: &hunter2 [*hunter2]", "yaml: an anchor's value contains itself"},
         {MAP("a") "\n---\na: b: c\n", "yaml: line 3: mapping values are not allowed in this context"},
     };
     for (size_t i = 0; i < ARRAY_LEN(rows); i++) {

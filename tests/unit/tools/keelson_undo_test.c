@@ -7,6 +7,7 @@
 #include "tools/keelson/settings/plan.c"
 #include "tools/keelson/settings/settings.c"
 #include "tools/keelson/undo/decide.c"
+#include "tools/keelson/undo/guards.c"
 #include "tools/keelson/undo/objects.c"
 #include "tools/keelson/undo/plan.c"
 /* NOLINTEND(bugprone-suspicious-include) */
@@ -15,6 +16,7 @@
 #define DAY_MS 86400000
 
 static struct undo_plan plan;
+static struct undo_neighbors neighbors;
 static int64_t revision;
 
 /* The texts have single quotes. */
@@ -62,6 +64,7 @@ static void assert_plan(int64_t now_ms, const char *wanted)
     struct buf text = {0};
     buf_append_str(&text, "");
     undo_plan_decide(&plan, now_ms);
+    undo_guard(&plan, &neighbors);
     for (size_t i = 0, count = undo_plan_steps(&plan, &steps); i < count; i++)
         undo_step_print(steps[i], &text);
     assert_string_equal(text.data, wanted);
@@ -72,6 +75,7 @@ static int set_up(void **state)
 {
     (void)state;
     undo_plan_init(&plan);
+    undo_neighbors_reset(&neighbors);
     revision = 10;
     return 0;
 }
@@ -79,6 +83,7 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     (void)state;
+    undo_neighbors_release(&neighbors);
     undo_plan_release(&plan);
     return 0;
 }
@@ -199,6 +204,75 @@ static void a_name_cannot_control_the_terminal(void **state)
                 "- roles.rbac.authorization.k8s.io/a?[2J?b -n n\n~ dbs.example.com/d -n n\n    a?[2J: (none) → 1\n");
 }
 
+#define NAMED(name, uid) "'metadata':{'namespace':'n','name':'" name "','uid':'" uid "'"
+
+static void exists(const char *resource, const char *text)
+{
+    undo_neighbors_add(&neighbors, resource, SLICE("v1"), SLICE(""), object(text));
+}
+
+static void an_owner_takes_along_what_it_made_but_no_claim(UNUSED void **state)
+{
+    happens("ann", "created", "dbs.example.com/n/db", NULL, "{" NAMED("db", "1") "}}");
+    choose_user("ann");
+    at("dbs.example.com/n/db")->live = object("{" NAMED("db", "1") "}}");
+    exists("dbs.example.com", "{" NAMED("db", "1") "}}");
+    exists(STATEFULSETS, "{" NAMED("s", "2") "," OWNED("example.com/v1", "Db", "1") "}}");
+    assert_plan(NOON_MS, "- dbs.example.com/db -n n\n");
+
+    exists(CLAIMS, "{" NAMED("c", "3") "," OWNED("apps/v1", "StatefulSet", "2") "}}");
+    assert_plan(NOON_MS,
+                "- dbs.example.com/db -n n\n    CONFLICT: this would also delete persistentvolumeclaims/c -n n\n");
+}
+
+static void a_list_that_fails_is_not_empty(UNUSED void **state)
+{
+    char cause[] = "secrets cannot be listed";
+    happens("ann", "created", "namespaces//n", NULL, "{'metadata':{'uid':'1'}}");
+    choose_user("ann");
+    at("namespaces//n")->live = object("{'metadata':{'uid':'1'}}");
+    (void)map_put(&neighbors.unlisted, SLICE("secrets"), cause);
+    assert_plan(NOON_MS, "- namespaces/n\n    note: this deletes all of its objects\n"
+                         "    CONFLICT: the objects that go with it are unknown, because secrets cannot be listed\n");
+}
+
+static void a_claim_is_awaited_before_its_deletion_begins(UNUSED void **state)
+{
+    happens("ann", "deleted", "statefulsets.apps/n/s", "{" NAMED("s", "1") "}}", NULL);
+    choose_user("ann");
+    exists("pods", "{" NAMED("s-0", "2") "," OWNED("apps/v1", "StatefulSet", "1") "}}");
+    assert_null(undo_find_doomed(&plan, &neighbors));
+
+    exists(CLAIMS, "{" NAMED("c-s-0", "3") "," OWNED("apps/v1", "StatefulSet", "1") "}}");
+    assert_ptr_equal(undo_find_doomed(&plan, &neighbors), map_get(&neighbors.objects, SLICE("3")));
+}
+
+#define REPLICAS(count)                                                                                                \
+    "{'spec':{'replicas':" count ",'volumeClaimTemplates':[{}],"                                                       \
+    "'persistentVolumeClaimRetentionPolicy':{'whenScaled':'Delete'}}}"
+
+static void deleting_a_volumes_data_is_a_conflict(UNUSED void **state)
+{
+    happens("ann", "created", "persistentvolumeclaims/n/c", NULL, "{" NAMED("c", "1") "}}");
+    happens("ann", "changed", "statefulsets.apps/n/s", REPLICAS("1"), REPLICAS("2"));
+    choose_user("ann");
+    at("persistentvolumeclaims/n/c")->live = object("{" NAMED("c", "1") "},'spec':{'volumeName':'v'}}");
+    at("statefulsets.apps/n/s")->live = object(REPLICAS("2"));
+    assert_plan(NOON_MS, "- persistentvolumeclaims/c -n n\n"
+                         "    CONFLICT: it is bound, and its volume may hold data that was written since\n"
+                         "~ statefulsets.apps/s -n n\n    spec.replicas: 2 → 1\n"
+                         "    CONFLICT: this would delete the claims of the replicas that it removes\n");
+}
+
+static void a_copy_of_a_secret_in_an_annotation_is_hidden(UNUSED void **state)
+{
+    static const char now[] = "{'metadata':{'annotations':{'copy':'new'}}}";
+    happens("ann", "changed", "secrets/n/s", "{'metadata':{'annotations':{'copy':'old'}}}", now);
+    choose_user("ann");
+    at("secrets/n/s")->live = object(now);
+    assert_plan(NOON_MS, "~ secrets/s -n n\n    metadata.annotations.copy: \"*** (now)\" → \"*** (before)\"\n");
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -212,6 +286,11 @@ int main(void)
         CASE(a_retained_volume_is_released_for_its_claim),
         CASE(the_volume_of_another_claim_is_a_conflict),
         CASE(a_name_cannot_control_the_terminal),
+        CASE(an_owner_takes_along_what_it_made_but_no_claim),
+        CASE(a_list_that_fails_is_not_empty),
+        CASE(a_claim_is_awaited_before_its_deletion_begins),
+        CASE(deleting_a_volumes_data_is_a_conflict),
+        CASE(a_copy_of_a_secret_in_an_annotation_is_hidden),
     };
     return RUN_TESTS(tests);
 }

@@ -12,9 +12,11 @@
 #include "common/crypto/tls.h"
 #include "common/uv/uv_env.h"
 #include "tools/keelson/cluster/keelson_host.h"
+#include "tools/keelson/cluster/secret_refusal.h"
 
 #define REQUEST_MS 10000
 #define AGAIN_MS 250
+#define ONLY_METADATA "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1,application/json"
 
 struct api {
     struct uv_env *uv;
@@ -24,8 +26,10 @@ struct api {
     int status;
     struct err err;
     bool interrupted;
-    bool applies;     /* the current PATCH is a server-side apply */
-    struct buf *text; /* receives the body of the current response; NULL: nothing does */
+    bool applies;        /* the current PATCH is a server-side apply */
+    bool deletes;        /* the current request comes from api_delete */
+    bool wants_metadata; /* the current request comes from api_list_metadata */
+    struct buf *text;    /* receives the body of the current response; NULL: nothing does */
 };
 
 struct api *api_open(const struct api_options *o)
@@ -79,11 +83,18 @@ static struct slice excerpt_of(struct slice text)
 int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
                 struct json **ret, struct err *why)
 {
+    ASSERT(a->deletes == (strcmp(method, "DELETE") == 0));
+
     const char *type = strcmp(method, "PATCH") != 0 ? "application/json"
                        : a->applies                 ? "application/apply-patch+yaml"
                                                     : "application/merge-patch+json";
-    struct http_header headers[] = {{SLICE("Content-Type"), slice_str(type)},
-                                    {SLICE("Authorization"), slice_str(a->authorization)}};
+    struct http_header headers[3] = {{SLICE("Content-Type"), slice_str(type)}};
+    size_t header_count = 1;
+    if (a->authorization != NULL)
+        headers[header_count++] = (struct http_header){SLICE("Authorization"), slice_str(a->authorization)};
+    if (a->wants_metadata)
+        headers[header_count++] = (struct http_header){SLICE("Accept"), SLICE(ONLY_METADATA)};
+
     struct buf text = {0};
     char *url = mem_printf("http%s://%s%s", a->options.plain ? "" : "s", a->options.address, path);
     if (body != NULL)
@@ -91,7 +102,7 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     a->call = (struct http_call){.method = method,
                                  .url = url,
                                  .headers = headers,
-                                 .header_count = a->options.token == NULL ? 1 : 2,
+                                 .header_count = header_count,
                                  .body = buf_slice(&text),
                                  .tls = a->options.tls,
                                  .unverified = a->options.tls == NULL && a->options.ca == NULL,
@@ -105,6 +116,9 @@ int api_request(struct api *a, const char *method, const char *path, const struc
     int status = a->status != 0 ? a->status : a->call.http_status;
     if (a->status == 0 && json_parse(d, buf_slice(&a->call.response), ret, NULL) != 0)
         *ret = NULL; /* /readyz responds with plain text */
+    if (status >= 300 && body != NULL && secret_is_path(path))
+        *ret = secret_refusal(d, status, *ret, body);
+
     if (a->interrupted)
         status = err_set(why, ERR_CANCELED, "interrupted");
     else if (a->status != 0)
@@ -134,6 +148,48 @@ int api_apply(struct api *a, const char *path, const char *manager, const struct
     const int status = api_request(a, "PATCH", target, object, d, ret, why);
     a->applies = false;
     mem_free(target);
+    return status;
+}
+
+int api_list_metadata(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why)
+{
+    a->wants_metadata = true;
+    const int status = api_request(a, "GET", path, NULL, d, ret, why);
+    a->wants_metadata = false;
+    return status;
+}
+
+/* NULL: the judged object lacks a field that a precondition needs. */
+static struct json *delete_options(struct api_deletion evidence, struct json_doc *d)
+{
+    struct json *options = json_new_object(d);
+    json_set_str(d, options, "propagationPolicy", "Background");
+    if (evidence.judged == NULL)
+        return evidence.exception != NULL ? options : NULL;
+
+    const struct slice uid = json_string_at(evidence.judged, "metadata.uid");
+    const struct slice version = json_string_at(evidence.judged, "metadata.resourceVersion");
+    if (uid.size == 0 || (version.size == 0 && evidence.exception == NULL))
+        return NULL;
+
+    struct json *preconditions = json_ensure_object(d, options, "preconditions");
+    json_set_string(d, preconditions, "uid", uid);
+    if (evidence.exception == NULL)
+        json_set_string(d, preconditions, "resourceVersion", version);
+    return options;
+}
+
+int api_delete(struct api *a, const char *path, struct api_deletion evidence, struct json_doc *d, struct json **ret,
+               struct err *why)
+{
+    const struct json *options = delete_options(evidence, d);
+    *ret = NULL;
+    if (options == NULL)
+        return err_set(why, ERR_CORRUPT, "%s is not deleted, because its UID or resourceVersion is unknown", path);
+
+    a->deletes = true;
+    const int status = api_request(a, "DELETE", path, options, d, ret, why);
+    a->deletes = false;
     return status;
 }
 

@@ -23,12 +23,27 @@ struct api *api_open(const struct api_options *o);
 void api_close(struct api *a); /* NULL is fine */
 
 /* Returns the HTTP status, or ERR_* if there was no response. PATCH is a merge patch. *ret is the response's JSON,
- * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. */
+ * allocated in `d`, or NULL if the body is not JSON. `why` is set unless the status is 2xx. The refusal of a
+ * write to a Secret never quotes its values. The method is not DELETE: use api_delete. */
 int api_request(struct api *a, const char *method, const char *path, const struct json *body, struct json_doc *d,
                 struct json **ret, struct err *why);
 /* The same for a server-side apply, which takes over other managers' fields and refuses unknown ones. */
 int api_apply(struct api *a, const char *path, const char *manager, const struct json *object, struct json_doc *d,
               struct json **ret, struct err *why);
+/* The same for a list of which only the items' metadata is needed. */
+int api_list_metadata(struct api *a, const char *path, struct json_doc *d, struct json **ret, struct err *why);
+
+/* The evidence for a deletion. At least one member is set. */
+struct api_deletion {
+    const struct json *judged; /* the object as it was read; its UID and resourceVersion are the preconditions */
+    const char *exception;     /* why any version may be deleted; the UID of `judged` still counts */
+};
+
+/* Every deletion goes through this function. It returns what api_request does: 409 if a precondition has failed.
+ * Dependents are deleted in the background, as with kubectl. */
+int api_delete(struct api *a, const char *path, struct api_deletion evidence, struct json_doc *d, struct json **ret,
+               struct err *why);
+
 /* A GET whose response is plain text, which is appended to `out` unless that is NULL. */
 int api_text(struct api *a, const char *path, struct buf *out, struct err *why);
 /* Turns the result of api_request into 0 for 2xx, or an error. */

@@ -48,7 +48,9 @@ static int bind_role(const struct cluster *c, bool on, struct err *reterr)
         mem_free(body);
     } else {
         char *path = kube_path(BINDINGS "/" ROLE ":%s", c->host);
-        const int status = api_request(a, "DELETE", path, NULL, d, &response, reterr);
+        const struct api_deletion evidence = {.exception =
+                                                  "the command revokes this host's binding, whatever it holds"};
+        const int status = api_delete(a, path, evidence, d, &response, reterr);
         rv = status < 0 ? status : status < 300 || status == 404 ? 0 : reterr->code;
         mem_free(path);
     }

@@ -382,16 +382,37 @@ static int may_finish(const struct rotation *e, bool force, struct err *reterr)
     return rv;
 }
 
-static int drop(const struct rotation *e, const char *path, struct err *reterr)
+/* *ret is NULL if the object does not exist. */
+static int read_object(const struct rotation *e, const char *path, struct json_doc *d, struct json **ret,
+                       struct err *reterr)
 {
+    const int status = api_request(e->api, "GET", path, NULL, d, ret, reterr);
+    if (status != 200)
+        *ret = NULL;
+    return status == 404 ? 0 : api_result(status, reterr);
+}
+
+/* An object with another UID belongs to a later rotation, and stays. */
+static int drop(const struct rotation *e, const char *path, const struct json *judged, struct err *reterr)
+{
+    const struct api_deletion evidence = {judged, .exception = "the hosts still report their progress"};
     struct json *response;
-    int status = api_request(e->api, "DELETE", path, NULL, e->d, &response, reterr);
+    if (judged == NULL)
+        return 0;
+
+    const int status = api_delete(e->api, path, evidence, e->d, &response, reterr);
     return status == 404 ? 0 : api_result(status, reterr);
 }
 
 static int finish(struct rotation *e, bool force, struct err *reterr)
 {
-    int rv = may_finish(e, force, reterr);
+    struct json_doc *d = json_doc_new();
+    struct json *secret = NULL, *map = NULL;
+    int rv = read_object(e, ROTATION_SECRETS "/" ROTATION_NAME, d, &secret, reterr);
+    if (rv == 0)
+        rv = read_object(e, ROTATION_MAPS "/" ROTATION_NAME, d, &map, reterr);
+    if (rv == 0)
+        rv = may_finish(e, force, reterr);
     if (rv == 0)
         rv = all_hosts_advance(e, ROTATION_ALONE, "3 of 3: hosts trust only the new CAs", reterr);
     if (rv == 0)
@@ -399,9 +420,11 @@ static int finish(struct rotation *e, bool force, struct err *reterr)
     if (rv == 0)
         rv = rotation_witness_clear(e->c, reterr);
     if (rv == 0)
-        rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, reterr);
+        rv = drop(e, ROTATION_SECRETS "/" ROTATION_NAME, secret, reterr);
     if (rv == 0) /* deleted last: while it exists, a rerun resumes */
-        rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, reterr);
+        rv = drop(e, ROTATION_MAPS "/" ROTATION_NAME, map, reterr);
+    json_doc_free(d);
+
     if (rv == 0)
         (void)printf("the CAs are rotated: certificates signed by the old CAs are no longer valid\n"
                      "A new backup follows within a minute, unless backups are disabled. Older backups hold the keys "

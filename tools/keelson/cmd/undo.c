@@ -9,13 +9,16 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/env/clock.h"
 #include "common/process/moment.h"
 #include "tools/keelson/cluster/unfinished.h"
 #include "tools/keelson/cluster/user_api.h"
+#include "tools/keelson/settings/settings.h"
 #include "tools/keelson/undo/objects.h"
 #include "tools/keelson/undo/session.h"
 
 #define EXIT_CONFLICTS 3
+#define AGE_WITHOUT_UNIT_MAX 86400 /* a larger number is taken for a revision */
 
 struct undo_options {
     const char *kind, *name; /* NULL: no object is named */
@@ -40,6 +43,8 @@ static int parse_moment(const char *flag, const char *text, int64_t *ret_revisio
     *(m.revision != 0 ? ret_revision : ret_ms) = m.revision != 0 ? m.revision : m.time_ms;
     if (m.revision == 0)
         (void)printf("--%s %s is %s\n", flag, text, moment_time_text(m.time_ms, understood));
+    else
+        (void)printf("--%s %s is a revision, not a time\n", flag, text);
     return 0;
 }
 
@@ -81,6 +86,7 @@ static int parse_scope(struct undo_session *s, const struct undo_options *o, con
 
 struct tally {
     size_t actions, conflicts, impossible;
+    bool deletes_data;
 };
 
 static struct tally print_plan(const struct undo_session *s, struct undo_object **steps, size_t count)
@@ -93,13 +99,19 @@ static struct tally print_plan(const struct undo_session *s, struct undo_object 
         t.actions += acts && !is_held;
         t.conflicts += acts && is_held;
         t.impossible += steps[i]->unavailable != NULL;
+        t.deletes_data |= steps[i]->action == UNDO_DELETE &&
+                          list_has(NAMESPACES " " CRDS " " CLAIMS " " VOLUMES, slice_str(steps[i]->resource));
     }
+    if (s->plan.skips_undo)
+        buf_append_str(&text, "the writes of an earlier undo stay: to continue it, give an earlier --since; to revert "
+                              "it, use the command that it printed\n");
     if (s->gaps.size > 0)
         buf_printf(&text, "GAP: the plan may be incomplete, because %s", s->gaps.data);
     if (t.conflicts > 0)
         buf_printf(&text, "objects with a conflict are left as they are, unless you add --force: %zu\n", t.conflicts);
     if (text.size > 0)
         (void)fputs(text.data, stdout);
+    (void)fflush(stdout); /* a refusal on stderr comes after the plan */
     buf_release(&text);
     return t;
 }
@@ -140,7 +152,45 @@ static int exit_code(size_t failures, size_t conflicts)
     return failures > 0 ? 1 : conflicts > 0 ? EXIT_CONFLICTS : 0;
 }
 
-static int carry_out(struct undo_session *s, const struct undo_options *o, const char *server)
+/* An age without its unit is a revision from the cluster's first minutes, and would undo all that came after. */
+static int check_bare_number(struct undo_session *s, const struct undo_scope *scope, struct tally t, struct err *reterr)
+{
+    if (scope->after == 0 || scope->after > AGE_WITHOUT_UNIT_MAX || scope->until != INT64_MAX)
+        return 0;
+
+    const int64_t current = undo_current_revision(s);
+    if (current == 0)
+        return err_set(reterr, ERR_UNAVAILABLE, "the store's revision cannot be read");
+    if (!t.deletes_data && scope->after > current / 2)
+        return 0;
+    return err_set(reterr, ERR_BAD_REQUEST,
+                   "--since %" PRId64 " may lack its unit. For an age, write %" PRId64 "m or %" PRId64
+                   "s. For the revision, add --until %" PRId64,
+                   scope->after, scope->after, scope->after, current);
+}
+
+/* Objects may have been created while the question was open. */
+static int check_again(struct undo_session *s, struct err *reterr)
+{
+    const bool has_accepted_failures = s->neighbors.failures.size > 0;
+    s->resources = NULL;
+    const int rv = undo_list_neighbors(s, reterr);
+    if (rv != 0 || has_accepted_failures || s->neighbors.failures.size == 0)
+        return rv;
+    return err_set(reterr, ERR_UNAVAILABLE, "%.*s", SLICE_ARGS(slice_trim(buf_slice(&s->neighbors.failures))));
+}
+
+/* An age would select another span in the next run. */
+static void print_how_to_continue(const struct undo_scope *scope)
+{
+    char since[TIME_TEXT_MAX];
+    time_format(scope->since_ms * 1000, 3, since);
+    if (scope->since_ms > 0)
+        (void)printf("when you run this again, use --since %s\n", since);
+}
+
+static int carry_out(struct undo_session *s, const struct undo_options *o, const struct undo_scope *scope,
+                     const char *server)
 {
     struct undo_object **steps;
     const size_t count = undo_plan_steps(&s->plan, &steps);
@@ -153,10 +203,19 @@ static int carry_out(struct undo_session *s, const struct undo_options *o, const
         (void)fprintf(stderr, "keelson: nothing was written%s\n", o->yes ? ": add --force to accept the gap" : "");
         return 1;
     }
+
+    struct err why;
+    if ((o->yes ? check_bare_number(s, scope, t, &why) : check_again(s, &why)) != 0) {
+        (void)fprintf(stderr, "keelson: nothing was written: %s\n", why.message);
+        return 1;
+    }
+
     const int64_t before = undo_current_revision(s);
     const struct undo_outcome out = undo_write(s, steps, count);
     (void)printf("%zu of %zu written%s\n", out.written, t.actions,
                  out.failures > 0 ? ": run this again to continue" : "");
+    if (out.failures > 0)
+        print_how_to_continue(scope);
     if (out.written > 0)
         print_way_back(s, before);
     return exit_code(out.failures + t.impossible, out.conflicts + t.conflicts);
@@ -176,10 +235,11 @@ static int undo(const struct undo_options *o)
     s.api = u.api;
     if (rv == 0)
         rv = parse_scope(&s, o, u.namespace, &scope, &err);
-    if (rv == 0)
-        rv = undo_read(&s, &scope, o->wait_ms, &err);
-    const int code = rv == 0 ? carry_out(&s, o, u.server) : complain(&err);
+    if (rv == 0 && (rv = undo_read(&s, &scope, o->wait_ms, &err)) != 0)
+        print_how_to_continue(&scope);
+    const int code = rv == 0 ? carry_out(&s, o, &scope, u.server) : complain(&err);
     undo_plan_release(&s.plan);
+    undo_neighbors_release(&s.neighbors);
     buf_release(&s.gaps);
     user_api_close(&u);
     mem_free(kubeconfig);
@@ -222,7 +282,7 @@ int keelson_undo(struct keelson_args a)
         {.name = "force",
          .type = FLAG_BOOL,
          .target = &o.force,
-         .help = "also write objects that have changed again since; with --yes, accept a gap in the archive"},
+         .help = "also write objects that have a conflict; with --yes, accept a gap in the archive"},
         {.name = "wait",
          .type = FLAG_MS,
          .target = &o.wait_ms,

@@ -444,8 +444,9 @@ static int forget_masters(const struct cluster *c, struct err *reterr)
     int rv = a == NULL ? ERR_TLS : 0;
     static const char *const stale[] = {"/api/v1/namespaces/kube-public/configmaps/cluster-info",
                                         "/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/keelson-upgrade"};
+    const struct api_deletion evidence = {.exception = "every version describes the former masters"};
     for (size_t i = 0; rv == 0 && i < ARRAY_LEN(stale); i++) {
-        int status = api_request(a, "DELETE", stale[i], NULL, d, &response, reterr);
+        int status = api_delete(a, stale[i], evidence, d, &response, reterr);
         rv = status < 0 ? status : status >= 300 && status != 404 ? reterr->code : 0;
     }
     if (rv == 0)

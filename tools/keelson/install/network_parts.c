@@ -18,14 +18,15 @@
 /* Helm and `kubectl create` refuse a Service that exists. One with a selector already belongs to the other DNS. */
 static int hand_over(struct api *a, struct json_doc *d, struct err *reterr)
 {
-    struct json *service, *options = json_new_object(d), *response;
-    int status = api_request(a, "GET", SERVICES "/kube-dns", NULL, d, &service, reterr);
-    if (status == 200 && json_size(json_at(service, "spec.selector")) == 0) {
-        json_set_string(d, json_ensure_object(d, options, "preconditions"), "resourceVersion",
-                        json_string_at(service, "metadata.resourceVersion"));
-        status = api_request(a, "DELETE", SERVICES "/kube-dns", options, d, &response, reterr);
+    struct json *service, *response;
+    int status = 409;
+    for (int i = 0; status == 409 && i < ATTEMPTS_MAX; i++) {
+        status = api_request(a, "GET", SERVICES "/kube-dns", NULL, d, &service, reterr);
+        if (status == 200 && json_size(json_at(service, "spec.selector")) == 0)
+            status =
+                api_delete(a, SERVICES "/kube-dns", (struct api_deletion){.judged = service}, d, &response, reterr);
     }
-    return status == 404 || status == 409 ? 0 : api_result(status, reterr);
+    return status == 404 ? 0 : api_result(status, reterr);
 }
 
 /* The built-in DNS also works if another Service has its address, which the API refuses with 422. */

@@ -5,12 +5,15 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <mntent.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/mem.h"
 #include "common/text_file.h"
 #include "tools/keelson/manifests/documents.h"
+#include "tools/keelson/pki/keys.h"
 
 static int by_name(const FTSENT **a, const FTSENT **b) { return strcmp((*a)->fts_name, (*b)->fts_name); }
 
@@ -65,10 +68,19 @@ static void visit(struct json_doc *d, struct json *files, const FTSENT *e, off_t
     }
 }
 
+/* A walk that fails must not look like one that has seen all files. */
+static FTSENT *next_entry(struct json_doc *d, struct json *files, FTS *walk, const char *directory)
+{
+    errno = 0;
+    FTSENT *e = fts_read(walk);
+    if (e == NULL && errno != 0)
+        (void)add_entry(d, files, directory, strerror(errno));
+    return e;
+}
+
 struct json *directory_list(struct json_doc *d, const char *directory)
 {
-    struct stat own;
-    if (lstat(directory, &own) != 0 && errno == ENOENT)
+    if (path_is_absent(directory))
         return NULL;
     struct json *files = json_new_array(d);
     char *roots[] = {mem_strdup(directory), NULL};
@@ -77,7 +89,7 @@ struct json *directory_list(struct json_doc *d, const char *directory)
     size_t count = 0;
     if (walk == NULL)
         (void)add_entry(d, files, directory, strerror(errno));
-    for (FTSENT *e; walk != NULL && (e = fts_read(walk)) != NULL;) {
+    for (FTSENT *e; walk != NULL && (e = next_entry(d, files, walk, directory)) != NULL;) {
         if (e->fts_level > FTS_ROOTLEVEL && e->fts_name[0] == '.') {
             (void)fts_set(walk, e, FTS_SKIP); /* the instruction is valid */
         } else if (e->fts_level > FTS_ROOTLEVEL && e->fts_info != FTS_DP && ++count > DIRECTORY_FILES_MAX) {
@@ -100,4 +112,46 @@ int directory_read(const char *path, struct buf *out, struct err *reterr)
     if (fd >= 0)
         (void)close(fd); /* it was only read */
     return error == 0 ? 0 : err_set_errno(reterr, error, "read");
+}
+
+struct json *directory_mounts(struct json_doc *d)
+{
+    struct json *mounts = json_new_object(d);
+    FILE *table = setmntent("/proc/self/mounts", "re");
+    if (table == NULL)
+        return mounts;
+
+    for (const struct mntent *m; (m = getmntent(table)) != NULL;)
+        if (json_utf8(slice_str(m->mnt_dir)) && strcmp(m->mnt_type, "autofs") != 0) /* which outlasts its mount */
+            json_set_bool(d, mounts, m->mnt_dir, true);
+    (void)endmntent(table);
+    return mounts;
+}
+
+bool directory_contains(struct slice directory, struct slice path)
+{
+    return slice_has_prefix(path, directory) && (path.size == directory.size || path.data[directory.size] == '/');
+}
+
+struct slice directory_mount_of(const struct json *mounts, const char *path)
+{
+    struct slice longest = SLICE("");
+    char *real = realpath(path, NULL);
+    for (struct json_iterator i = json_iterate(mounts); real != NULL && json_next(&i);)
+        if (i.key.size > longest.size && directory_contains(i.key, slice_str(real)))
+            longest = i.key;
+    free(real);
+    return longest;
+}
+
+void directory_nearest(const char *path, struct buf *out)
+{
+    char *copy = mem_strdup(path);
+    for (char *slash; (slash = strrchr(copy, '/')) != NULL;) {
+        *slash = '\0';
+        if (!path_is_absent(copy))
+            break;
+    }
+    buf_append_str(out, copy);
+    mem_free(copy);
 }

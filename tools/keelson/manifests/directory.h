@@ -17,4 +17,12 @@
 struct json *directory_list(struct json_doc *d, const char *directory);
 int directory_read(const char *path, struct buf *out, struct err *reterr);
 
+/* Returns an object whose keys are this process's mount points. It is empty if they cannot be read. */
+struct json *directory_mounts(struct json_doc *d);
+/* The one of them that holds the file; empty: the root, or unknown. */
+struct slice directory_mount_of(const struct json *mounts, const char *path);
+/* Appends the nearest directory above `path` that may exist. */
+void directory_nearest(const char *path, struct buf *out);
+bool directory_contains(struct slice directory, struct slice path); /* compares only the texts */
+
 #endif

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/manifests/documents.h"
 
+#include <stdio.h>
 #include <strings.h>
 
 #include "common/encoding/yaml.h"
@@ -35,6 +36,22 @@ static int add_document(struct json_doc *d, const struct json *document, struct 
     return rv;
 }
 
+/* These errors of the YAML parser quote the text, which may be a Secret's value. */
+static void remove_quotation(struct err *why)
+{
+    static const char *const rows[][2] = {
+        {"unsupported ", "a key or a value is not supported: put it in quotes"},
+        {"cannot decode ", "a value does not match its tag: put it in quotes"},
+        {"unknown anchor ", "an alias has no anchor: put a value that begins with * in quotes"},
+        {"anchor '", "an anchor's value contains itself"},
+    };
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        char *found = strstr(why->message, rows[i][0]);
+        if (found != NULL)
+            (void)snprintf(found, sizeof why->message - (size_t)(found - why->message), "%s", rows[i][1]);
+    }
+}
+
 int documents_parse(struct json_doc *d, struct slice text, struct json **ret_objects, struct err *reterr)
 {
     struct json *objects = json_new_array(d), *parsed;
@@ -49,6 +66,8 @@ int documents_parse(struct json_doc *d, struct slice text, struct json **ret_obj
     buf_release(&json);
     if (rv == 0)
         *ret_objects = objects;
+    else
+        remove_quotation(reterr);
     return rv;
 }
 

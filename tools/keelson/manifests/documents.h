@@ -8,7 +8,8 @@
 /* True for the names that `kubectl apply -f DIRECTORY` reads, in any case. */
 bool documents_is_file(const char *name);
 /* The text is YAML with any number of documents, or JSON. The result has the items in place of a list, and omits empty
- * documents. ERR_BAD_REQUEST: the text is invalid, or a document lacks a field that identifies an object. */
+ * documents. ERR_BAD_REQUEST: the text is invalid, or a document lacks a field that identifies an object. No error
+ * quotes the text. */
 int documents_parse(struct json_doc *d, struct slice text, struct json **ret_objects, struct err *reterr);
 /* Appends "Deployment.apps shop/web", which is the same for all versions of a kind. An absent namespace and "default"
  * are both omitted, because the kind's scope is not known here. */

@@ -6,7 +6,9 @@
  *
  *   report.objects    for the ID of each declared object: the hash of its content, and the time of its file
  *   report.problems   texts for keelson status
- *   applied           for each ID: its reference (objects.h), "hash" if it is current, and "missing": since when
+ *   applied           for each ID: its reference (objects.h), "source" (accidents.h), "hash" if it is current,
+ *                     "missing": since when, and "confirmed" if the user has confirmed that it is to be pruned
+ *   placeholders      the files that were empty while no object was missing
  *   files             the hash of the directory's listing
  *   full, retry       when all objects were last applied; when a pass last left work */
 #include "common/base.h"
@@ -16,6 +18,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "common/crypto/tls.h"
 #include "common/map.h"
@@ -24,6 +27,7 @@
 #include "tools/keelson/cluster/members.h"
 #include "tools/keelson/cluster/task.h"
 #include "tools/keelson/health/report.h"
+#include "tools/keelson/manifests/accidents.h"
 #include "tools/keelson/manifests/directory.h"
 #include "tools/keelson/manifests/documents.h"
 #include "tools/keelson/manifests/objects.h"
@@ -37,6 +41,7 @@
 #define OBJECTS_MAX 2000 /* the reports of all masters must fit one ConfigMap */
 #define PROBLEMS_MAX 20
 #define ID_SIZE 17
+#define CONFIRMATION "manifests.confirm" /* outside the directory, which may be read-only or unmounted */
 
 struct declared {
     const struct json *object;
@@ -51,12 +56,15 @@ struct pass {
     struct json_doc *d;
     struct json *state, *applied, *problems;
     size_t problem_count;
-    struct map declared; /* ID → struct declared, in the order of the files */
-    struct json *others; /* for each other master's name, its report.objects */
+    struct map declared;    /* ID → struct declared, in the order of the files */
+    struct json *others;    /* for each other master's name, its report.objects */
+    const char *unreported; /* a master whose declarations are unknown; NULL: none */
+    const char *directory;
+    struct reading reading;
     struct objects objects;
     uint8_t key[SEALED_KEY_SIZE];
     int64_t now_s;
-    bool is_full, leaves_work;
+    bool is_full, leaves_work, has_confirmation;
 };
 
 static void problem(struct pass *p, const char *path, const char *name, const char *text)
@@ -124,6 +132,25 @@ static void declare(struct pass *p, const struct json *file, const struct json *
     declared_free(o);
 }
 
+static void note_file(struct pass *p, const char *path, struct slice text, const struct json *objects)
+{
+    if (json_size(objects) == 0) {
+        reading_add(&p->reading, path, text, NULL, false);
+        return;
+    }
+
+    const struct json *last = json_element(objects, json_size(objects) - 1);
+    struct buf name = {0};
+    char id[ID_SIZE], hash[ID_SIZE];
+    documents_name(last, &name);
+    hash_text(p, buf_slice(&name), id);
+    hash_json(p, last, hash);
+    buf_release(&name);
+
+    const struct slice applied = json_string_at(json_get(p->applied, id), "hash");
+    reading_add(&p->reading, path, text, id, applied.size > 0 && !slice_is(applied, hash));
+}
+
 static void read_file(struct pass *p, const struct json *file)
 {
     const char *path = json_string_at(file, "path").data;
@@ -134,9 +161,50 @@ static void read_file(struct pass *p, const struct json *file)
         problem(p, path, "", json_string_at(file, "error").data);
     else if (directory_read(path, &text, &why) != 0 || documents_parse(p->d, buf_slice(&text), &objects, &why) != 0)
         problem(p, path, "", why.message);
+    else
+        note_file(p, path, buf_slice(&text), objects);
     for (struct json_iterator i = json_iterate(objects); json_next(&i);)
         declare(p, file, i.value);
     buf_release(&text);
+}
+
+/* --- accidents --- */
+
+/* A confirmation counts once, and only for the objects that are missing now. */
+static bool take_confirmation(const struct pass *p)
+{
+    char *path = mem_printf("%s/" CONFIRMATION, p->c->directory);
+    const bool is_taken = p->has_confirmation && unlink(path) == 0;
+    mem_free(path);
+    return is_taken;
+}
+
+static struct json *unconfirmed_missing(struct pass *p, bool confirms)
+{
+    struct json *missing = json_new_object(p->d);
+    for (struct json_iterator i = json_iterate(p->applied); json_next(&i);) {
+        if (map_get(&p->declared, i.key) != NULL || json_string_at(i.value, "uid").size == 0)
+            continue;
+        if (confirms)
+            json_set_bool(p->d, i.value, "confirmed", true);
+        if (!json_bool_at(i.value, "confirmed", false))
+            json_add_slice(p->d, missing, i.key, json_share(p->d, i.value));
+    }
+    return missing;
+}
+
+static void report_accidents(struct pass *p, bool confirms)
+{
+    reading_find_accidents(&p->reading, unconfirmed_missing(p, confirms), json_get(p->state, "placeholders"));
+    for (struct json_iterator i = json_iterate(p->reading.accidents); json_next(&i);) {
+        char *text = mem_printf("%s, so nothing is pruned. To delete the missing objects, run: touch %s/" CONFIRMATION,
+                                json_string(i.value).data, p->c->directory);
+        problem(p, i.key.data, "", text);
+        p->leaves_work = true; /* the listing does not show mounts and empty directories */
+        mem_free(text);
+    }
+    if (p->problem_count == 0)
+        json_set(p->d, p->state, "placeholders", p->reading.empty);
 }
 
 /* --- the other masters --- */
@@ -171,21 +239,37 @@ static int publish_declared(struct pass *p, struct err *reterr)
     return save(p, reterr);
 }
 
+/* A store that has lost its log once has another ID than its master's report. NULL: there is no readable report. */
+static const struct json *report_of(const struct pass *p, const struct json *reports, const struct member_state *m)
+{
+    struct json *report;
+    char id[ID_SIZE];
+    (void)snprintf(id, sizeof id, "%016" PRIx64, m->id);
+    const bool has_id = json_get(reports, id) != NULL;
+
+    for (struct json_iterator i = json_iterate(reports); json_next(&i);)
+        if ((!has_id || slice_is(i.key, id)) && json_parse(p->d, json_string(i.value), &report, NULL) == 0 &&
+            (has_id || slice_is(json_string_at(report, "host"), m->name)))
+            return report;
+    return NULL;
+}
+
 /* A restored cluster has reports of masters that are no members. */
 static int fetch_others(struct pass *p, struct err *reterr)
 {
     struct members_state masters;
-    struct json *map, *report;
+    struct json *map;
     int rv = members_fetch(p->c, &masters, reterr);
     if (rv != 0)
         return rv;
     const int status = api_request(p->objects.api, "GET", REPORTS_PATH, NULL, p->d, &map, reterr);
-    for (const struct member_state *m = masters.list; status == 200 && m < masters.list + masters.count; m++) {
-        char id[ID_SIZE];
-        (void)snprintf(id, sizeof id, "%016" PRIx64, m->id);
-        const struct slice text = json_string(json_get(json_get(map, "data"), id));
-        if (strcmp(id, p->c->members[0].store_id) != 0 && text.size > 0 && json_parse(p->d, text, &report, NULL) == 0 &&
-            json_at(report, "manifests.objects") != NULL)
+    for (const struct member_state *m = masters.list; m < masters.list + masters.count; m++) {
+        if (m->witness || strcmp(m->name, p->c->host) == 0)
+            continue;
+        const struct json *report = report_of(p, json_get(map, "data"), m);
+        if (report == NULL)
+            p->unreported = json_string(json_new_str(p->d, m->name)).data;
+        else if (json_at(report, "manifests.objects") != NULL)
             json_set(p->d, p->others, m->name, json_share(p->d, json_at(report, "manifests.objects")));
     }
     return status == 404 ? 0 : api_result(status, reterr);
@@ -228,6 +312,11 @@ static void apply(struct pass *p, const struct declared *o)
     const char *winner = newer_master(p, o);
     struct err why;
     (void)json_remove(entry, "missing");
+    (void)json_remove(entry, "confirmed");
+    if (json_get(p->reading.accidents, o->path) != NULL) /* its last object may have lost fields */
+        return;
+
+    reading_record(&p->reading, o->path, entry);
     if (winner == NULL && !p->is_full && slice_is(json_string_at(entry, "hash"), o->hash))
         return;
     (void)json_remove(entry, "hash");
@@ -270,13 +359,16 @@ static bool prune(struct pass *p, struct slice id, struct json *entry)
         return false;
     }
     char *name = mem_printf("%s %s", json_string_at(entry, "kind").data, json_string_at(entry, "name").data);
-    const bool deleted = objects_delete(&p->objects, entry, &why) == 0;
-    if (deleted)
+    const int rv = p->unreported == NULL
+                       ? objects_delete(&p->objects, entry, &why)
+                       : err_set(&why, ERR_UNAVAILABLE,
+                                 "the master %s has not reported its manifests: start or remove it", p->unreported);
+    if (rv == 1)
         (void)fprintf(stderr, "pruned %s, which has left the manifests\n", name);
-    else
+    else if (rv < 0)
         fail(p, "pruning", name, &why);
     mem_free(name);
-    return deleted;
+    return rv >= 0;
 }
 
 static void prune_all(struct pass *p)
@@ -290,8 +382,13 @@ static void prune_all(struct pass *p)
 
 static int converge(struct pass *p, const struct json *files, struct err *reterr)
 {
+    const bool confirms = take_confirmation(p);
+    p->reading = reading_begin(p->d, p->directory);
     for (struct json_iterator i = json_iterate(files); json_next(&i);)
         read_file(p, i.value);
+    if (files != NULL && p->c->prune_manifests && p->problem_count == 0)
+        report_accidents(p, confirms);
+
     int rv = publish_declared(p, reterr);
     if (rv != 0 || (rv = fetch_others(p, reterr)) != 0)
         return rv;
@@ -332,7 +429,7 @@ static int run_if_due(struct pass *p, const struct json *files, struct err *rete
     if (files != NULL)
         hash_json(p, files, listing);
     p->is_full = json_size(files) > 0 && !time_is_recent(json_int_at(p->state, "full", 0), p->now_s, FULL_S);
-    if (!p->is_full && slice_is(json_string_at(p->state, "files"), listing) &&
+    if (!p->is_full && !p->has_confirmation && slice_is(json_string_at(p->state, "files"), listing) &&
         (retry_s == 0 || time_is_recent(retry_s, p->now_s, RETRY_S)))
         return 0;
     p->objects = (struct objects){cluster_admin(p->c, &tls, reterr), p->d, json_new_object(p->d), false};
@@ -351,6 +448,8 @@ int manifests_run(const struct cluster *c, struct err *reterr)
 {
     struct pass p = {.c = c, .d = json_doc_new(), .now_s = time(NULL)};
     char *directory = mem_printf("%s/" MANIFESTS_DIRECTORY, c->directory);
+    p.directory = directory;
+    p.has_confirmation = state_exists(c, CONFIRMATION); /* before the listing, which must show what it confirms */
     const struct json *files = directory_list(p.d, directory);
     p.state = report_manifests_state(c, p.d);
     p.applied = json_ensure_object(p.d, p.state, "applied");

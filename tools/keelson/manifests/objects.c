@@ -35,7 +35,9 @@ static int discover(struct objects *o, const char *path, const struct json **ret
         const int status = api_request(o->api, "GET", path, NULL, o->d, &response, reterr);
         if (status != 200 && status != 404)
             return result_of(o, status, response, reterr);
-        response = status == 200 && response != NULL ? json_share(o->d, response) : json_new_object(o->d);
+        if (status == 200 && response == NULL)
+            return err_set(reterr, ERR_CORRUPT, "the response of %s is not JSON", path);
+        response = status == 200 ? json_share(o->d, response) : json_new_object(o->d);
         json_set(o->d, o->discovered, path, response);
     }
     *ret = json_get(response, "resources");
@@ -95,17 +97,44 @@ int objects_apply(struct objects *o, const struct json *object, struct json *ref
     return rv;
 }
 
+/* An object outlives the version in which it was applied. ERR_NOT_FOUND: no version has its kind. */
+static int path_in_any_version(struct objects *o, const struct json *reference, struct buf *out, struct err *reterr)
+{
+    struct slice version = json_string_at(reference, "apiVersion");
+    const struct slice name = slice_cut(&version, '/');
+    struct json *other = json_copy(o->d, reference), *group;
+    int rv = path_of(o, reference, out, reterr);
+    if (rv != ERR_NOT_FOUND)
+        return rv;
+
+    char *path = kube_path("/apis/%.*s", SLICE_ARGS(name));
+    const int status = api_request(o->api, "GET", path, NULL, o->d, &group, reterr);
+    mem_free(path);
+    if (status != 200 && status != 404)
+        return result_of(o, status, group, reterr);
+
+    for (struct json_iterator i = json_iterate(json_get(group, "versions")); rv == ERR_NOT_FOUND && json_next(&i);) {
+        json_set_string(o->d, other, "apiVersion", json_string_at(i.value, "groupVersion"));
+        buf_reset(out);
+        rv = path_of(o, other, out, reterr);
+    }
+    return rv;
+}
+
 int objects_delete(struct objects *o, const struct json *reference, struct err *reterr)
 {
-    struct json *options = json_new_object(o->d), *response;
+    struct json *applied = json_new_object(o->d), *response;
+    json_set_string(o->d, json_ensure_object(o->d, applied, "metadata"), "uid", json_string_at(reference, "uid"));
+    const struct api_deletion evidence = {applied, .exception = "the files were judged, not the object's content"};
+
     struct buf path = {0};
-    json_set_str(o->d, options, "propagationPolicy", "Background"); /* as kubectl; a Job would orphan its pods */
-    json_set_string(o->d, json_ensure_object(o->d, options, "preconditions"), "uid", json_string_at(reference, "uid"));
-    int rv = path_of(o, reference, &path, reterr);
+    int rv = path_in_any_version(o, reference, &path, reterr);
     if (rv == 0) {
-        const int status = api_request(o->api, "DELETE", path.data, options, o->d, &response, reterr);
-        rv = status == 404 || status == 409 ? 0 : result_of(o, status, response, reterr);
+        const int status = api_delete(o->api, path.data, evidence, o->d, &response, reterr);
+        rv = status == 404 || status == 409 ? ERR_NOT_FOUND : result_of(o, status, response, reterr);
     }
     buf_release(&path);
-    return rv == ERR_NOT_FOUND ? 0 : rv;
+    if (rv == ERR_NOT_FOUND)
+        return 0;
+    return rv == 0 ? 1 : rv;
 }

@@ -124,7 +124,9 @@ static bool walk_back(struct undo_plan *p, struct undo_object *o)
 static bool needs_repair(const struct undo_object *o)
 {
     const struct json *managers = json_at(o->live, "metadata.managedFields");
-    return json_find(managers, "manager", SLICE(UNDO_MANAGER)) != NULL &&
+    const bool is_bare = json_size(managers) == 0 && json_at(o->live, "metadata.ownerReferences") == NULL &&
+                         json_at(o->target, "metadata.ownerReferences") != NULL; /* it has no field to manage */
+    return (is_bare || json_find(managers, "manager", SLICE(UNDO_MANAGER)) != NULL) &&
            json_size(json_at(o->original, "metadata.managedFields")) > 0 &&
            json_find(json_at(o->original, "metadata.managedFields"), "manager", SLICE(UNDO_MANAGER)) == NULL;
 }
@@ -145,6 +147,14 @@ static void decide_existing(struct undo_plan *p, struct undo_object *o, bool is_
     struct json *target = object_essence(p->doc, o->live);
     object_revert(p->doc, target, o->target, now);
     o->target = target;
+    if (o->conflict == NULL && is(o, STATEFULSETS) && statefulset_drops_claims(o->live, target))
+        o->conflict = "this would delete the claims of the replicas that it removes";
+}
+
+static bool is_bound(const struct undo_object *o)
+{
+    return (is(o, CLAIMS) && json_string_at(o->live, "spec.volumeName").size > 0) ||
+           (is(o, VOLUMES) && json_string_at(o->live, "spec.claimRef.uid").size > 0);
 }
 
 static void decide_object(struct undo_plan *p, struct undo_object *o)
@@ -152,6 +162,7 @@ static void decide_object(struct undo_plan *p, struct undo_object *o)
     for (const struct undo_change *c = o->changes; c < o->changes + o->count; c++)
         if (c->is_chosen && c->is_unreadable && c->event != EVENT_CREATED)
             o->unavailable = "its earlier version cannot be read: it is damaged, or its encryption key is gone";
+    o->stays_deleted = o->unavailable != NULL && last_chosen(o, EVENT_DELETED) != NULL;
     if (o->unavailable != NULL || last_chosen(o, EVENT_CREATED) == NULL)
         return;
     const struct later later = later_changes(o);
@@ -169,6 +180,11 @@ static void decide_object(struct undo_plan *p, struct undo_object *o)
     } else if (o->target != NULL) {
         o->action = UNDO_CREATE;
     }
+
+    const bool is_restored = later.creation != NULL && later.creation->is_undo;
+    o->stays_deleted = is_deleted && !is_restored && o->target != NULL && o->conflict != NULL;
+    if (o->action == UNDO_DELETE && o->conflict == NULL && !is_restored && is_bound(o))
+        o->conflict = "it is bound, and its volume may hold data that was written since";
 }
 
 /* --- claims and volumes --- */
@@ -207,6 +223,7 @@ static void decide_volume(struct undo_plan *p, struct undo_object *volume, int64
         volume->target = object_reborn(p->doc, VOLUMES, volume->live);
     } else if (json_string_at(volume->live, "spec.claimRef.uid").size > 0) {
         claim->conflict = arena_printf(&p->memory, "its volume %s is bound to another claim", volume->name);
+        claim->stays_deleted = true;
     }
 }
 
@@ -262,7 +279,8 @@ const char *undo_object_version(const struct undo_object *o)
         if (version.size > 0)
             return version.data;
     }
-    return "v1";
+    const struct slice live = json_string_at(o->live, "apiVersion");
+    return live.size > 0 ? live.data : "v1";
 }
 
 /* The name of a Role may hold any character, also one that a terminal would obey. */
@@ -275,20 +293,21 @@ void undo_object_print_name(const struct undo_object *o, struct buf *out)
             *c = '?';
 }
 
-/* As in kubectl diff, a Secret shows only which of its values change. */
+static void hide_side(struct json_doc *d, struct json *map, const struct json *other, const char *changed)
+{
+    for (struct json_iterator i = json_iterate(json_copy(d, map)); json_next(&i);)
+        json_set_slice(d, map, i.key,
+                       json_new_str(d, json_same(i.value, json_get_slice(other, i.key)) ? "***" : changed));
+}
+
+/* As in kubectl diff, a Secret shows only which of its values change. Tools keep copies of them in annotations. */
 static void hide_values(struct json_doc *d, struct json *now, struct json *target)
 {
-    struct json *const both[] = {now, target};
-    const struct json *data[] = {json_copy(d, json_get(now, "data")), json_copy(d, json_get(target, "data"))};
-    for (size_t side = 0; side < ARRAY_LEN(both); side++) {
-        for (struct json_iterator i = json_iterate(data[side]); json_next(&i);)
-            json_set_slice(d, json_get(both[side], "data"), i.key,
-                           json_new_str(d, json_same(i.value, json_get_slice(data[!side], i.key)) ? "***"
-                                           : side == 0                                            ? "*** (now)"
-                                                                                                  : "*** (before)"));
-        if (json_at(both[side], "metadata.annotations") != NULL)
-            (void)json_remove(json_at(both[side], "metadata.annotations"),
-                              "kubectl.kubernetes.io/last-applied-configuration");
+    static const char *const paths[] = {"data", "metadata.annotations"};
+    for (size_t i = 0; i < ARRAY_LEN(paths); i++) {
+        const struct json *plain = json_copy(d, json_at(now, paths[i]));
+        hide_side(d, json_at(now, paths[i]), json_at(target, paths[i]), "*** (now)");
+        hide_side(d, json_at(target, paths[i]), plain, "*** (before)");
     }
 }
 

@@ -13,11 +13,43 @@ static void remove_all(struct json *object, const char *names)
         (void)json_remove_slice(object, slice_cut(&rest, ' ')); /* it may be absent */
 }
 
+/* --- the claims of StatefulSets --- */
+
+/* Such a claim is named TEMPLATE-POD. That of an ephemeral volume is named POD-VOLUME. */
+struct slice claim_condemned_with(const struct json *claim)
+{
+    const struct json *owner = controller_of(claim);
+    const struct slice pod = json_string_at(owner, "name"), name = json_string_at(claim, "metadata.name");
+    const bool is =
+        slice_is(json_string_at(owner, "kind"), "Pod") && slice_has_suffix(name, pod) && !slice_has_prefix(name, pod);
+    return is ? pod : SLICE("");
+}
+
+bool statefulset_has_ordinal(const struct json *set, int64_t ordinal)
+{
+    const int64_t start = json_int_at(set, "spec.ordinals.start", 0);
+    return ordinal >= start && ordinal - start < json_int_at(set, "spec.replicas", 0);
+}
+
+bool statefulset_deletes_claims(const struct json *set, const char *when)
+{
+    return json_size(json_at(set, "spec.volumeClaimTemplates")) > 0 &&
+           slice_is(json_string_at(json_at(set, "spec.persistentVolumeClaimRetentionPolicy"), when), "Delete");
+}
+
+bool statefulset_drops_claims(const struct json *from, const struct json *to)
+{
+    const int64_t first = json_int_at(from, "spec.ordinals.start", 0), count = json_int_at(from, "spec.replicas", 0);
+    return count > 0 && statefulset_deletes_claims(to, "whenScaled") &&
+           !(statefulset_has_ordinal(to, first) && statefulset_has_ordinal(to, first + count - 1));
+}
+
 /* --- fields that a new object must not inherit --- */
 
 static void renew_claim(struct json *claim, const struct json *old)
 {
-    (void)old;
+    if (claim_condemned_with(old).size > 0) /* it would be deleted with the next pod of that name */
+        remove_all(json_get(claim, "metadata"), "ownerReferences");
     remove_all(json_at(claim, "metadata.annotations"),
                "pv.kubernetes.io/bind-completed pv.kubernetes.io/bound-by-controller");
 }
@@ -112,7 +144,7 @@ int resource_rank(const char *resource) { return rule_of(resource)->rank; }
 
 /* --- derived objects --- */
 
-static const struct json *controller_of(const struct json *object)
+const struct json *controller_of(const struct json *object)
 {
     for (struct json_iterator i = json_iterate(json_at(object, "metadata.ownerReferences")); json_next(&i);)
         if (json_bool_at(i.value, "controller", false))
@@ -138,7 +170,7 @@ bool object_is_derived(const char *resource, const struct json *object)
     const struct json *owner = controller_of(object);
     const struct slice kind = json_string_at(owner, "kind");
     if (rule->is_derived || rule->holds_data)
-        return rule->is_derived || slice_is(kind, "Pod");
+        return rule->is_derived || (slice_is(kind, "Pod") && claim_condemned_with(object).size == 0);
     if (strcmp(resource, "serviceaccounts") == 0 && slice_is(json_string_at(object, "metadata.name"), "default"))
         return json_size(json_at(object, "metadata.managedFields")) == 0;
     return only_components_wrote(object) ||

@@ -11,11 +11,21 @@
 #define CRDS "customresourcedefinitions.apiextensions.k8s.io"
 #define CLAIMS "persistentvolumeclaims"
 #define VOLUMES "persistentvolumes"
+#define STATEFULSETS "statefulsets.apps"
 
 /* True if a controller makes the object again, or if it only records a moment. */
 bool object_is_derived(const char *resource, const struct json *object);
 bool object_has_finished(const char *resource, const struct json *object); /* a Job or a pod, which would run again */
 int resource_rank(const char *resource);                                   /* lower ones are created first */
+const struct json *controller_of(const struct json *object);               /* its owner reference, or NULL */
+
+/* For a StatefulSet's claim that a scale-down has left to its pod: the pod's name. Otherwise it is empty. */
+struct slice claim_condemned_with(const struct json *claim);
+bool statefulset_has_ordinal(const struct json *set, int64_t ordinal);
+/* `when` is "whenDeleted" or "whenScaled". */
+bool statefulset_deletes_claims(const struct json *set, const char *when);
+/* True if the change removes replicas whose claims are then deleted. */
+bool statefulset_drops_claims(const struct json *from, const struct json *to);
 
 /* A copy without the status and without what the server writes into the metadata. NULL gives NULL. */
 struct json *object_essence(struct json_doc *d, const struct json *object);

@@ -2,6 +2,7 @@
 #include "common/base.h"
 #include "tools/keelson/undo/plan.h"
 
+#include "common/decimal.h"
 #include "common/env/clock.h"
 #include "tools/keelson/undo/objects.h"
 
@@ -29,6 +30,15 @@ static struct undo_object *object_of(struct undo_plan *p, const char *resource, 
                                   .name = arena_strdup(&p->memory, name)};
         (void)map_put(&p->objects, slice_str(key), o);
     }
+    mem_free(key);
+    return o;
+}
+
+struct undo_object *undo_plan_find(const struct undo_plan *p, const char *resource, const char *namespace,
+                                   struct slice name)
+{
+    char *key = mem_printf("%s/%s/%.*s", resource, namespace, SLICE_ARGS(name));
+    struct undo_object *o = map_get(&p->objects, slice_str(key));
     mem_free(key);
     return o;
 }
@@ -127,7 +137,43 @@ int64_t undo_plan_last_change(const struct undo_plan *p, const struct undo_scope
     return last;
 }
 
+int64_t undo_plan_replaced_at(const struct undo_plan *p, int64_t revision)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
+        const struct undo_object *o = e->value;
+        int64_t deletion = 0;
+        for (size_t i = 0; i < o->count; i++) {
+            const struct undo_change *c = &o->changes[i];
+            if (c->revision == revision && c->event == EVENT_CREATED)
+                return deletion;
+            if (c->event >= EVENT_DELETED && !ends_a_request(o, i))
+                deletion = c->is_undo ? 0 : c->revision;
+        }
+    }
+    return -1;
+}
+
 /* --- consequences --- */
+
+bool undo_plan_scaled_away(const struct undo_plan *p, const char *namespace, const struct json *claim, int64_t revision)
+{
+    const struct slice pod = claim_condemned_with(claim);
+    const char *dash = pod.size == 0 ? NULL : strrchr(pod.data, '-');
+    if (dash == NULL)
+        return false;
+
+    const struct undo_object *set =
+        undo_plan_find(p, STATEFULSETS, namespace, slice_of(pod.data, (size_t)(dash - pod.data)));
+    const int64_t ordinal = decimal_parse(slice_str(dash + 1), INT32_MAX);
+    for (size_t i = 0; set != NULL && i < set->count; i++) {
+        const struct undo_change *c = &set->changes[i];
+        if (c->is_chosen && c->revision < revision && statefulset_has_ordinal(c->previous, ordinal) &&
+            !statefulset_has_ordinal(c->object, ordinal))
+            return true;
+    }
+    return false;
+}
 
 /* The revisions between which a namespace or a CRD took its objects with it. */
 struct period {
@@ -135,6 +181,7 @@ struct period {
 };
 
 struct causes {
+    const struct undo_plan *plan;
     struct map uids;    /* the objects whose deletion is chosen */
     struct map periods; /* "namespaces/NAME" or "CRDS/NAME" → struct period */
     struct arena memory;
@@ -179,6 +226,8 @@ static bool follows(const struct causes *all, const struct undo_object *o, const
             return true;
     return is_deleted(all, json_string_at(c->previous, "metadata.uid")) ||
            (strcmp(o->resource, VOLUMES) == 0 && is_deleted(all, json_string_at(c->previous, "spec.claimRef.uid"))) ||
+           (strcmp(o->resource, CLAIMS) == 0 &&
+            undo_plan_scaled_away(all->plan, o->namespace, c->previous, c->revision)) ||
            is_in_period(all, NAMESPACES, o->namespace, c->revision) ||
            is_in_period(all, CRDS, o->resource, c->revision);
 }
@@ -192,7 +241,7 @@ static void choose(struct undo_plan *p, struct undo_object *o, struct undo_chang
 /* Each round reaches one more level of owners. */
 static void choose_consequences(struct undo_plan *p, int64_t first)
 {
-    struct causes all = {0};
+    struct causes all = {.plan = p};
     const struct map_entry *e;
     for (size_t before = 0; before != p->chosen_count;) {
         before = p->chosen_count;
@@ -232,6 +281,12 @@ static void want_volumes(struct undo_plan *p)
     mem_free(claims);
 }
 
+/* An age selects another span in each run. Once the mistake has left it, only the undo's own writes would remain. */
+static bool is_earlier_undo(const struct undo_scope *s, const struct undo_object *o, size_t at)
+{
+    return s->since_ms > 0 && o->changes[at].is_undo && (at == 0 || !o->changes[at - 1].is_chosen);
+}
+
 void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)
 {
     const struct map_entry *e;
@@ -241,6 +296,10 @@ void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s)
         for (size_t i = 0; i < o->count && has_object(s, o); i++) {
             if (!has_change(s, &o->changes[i]) || ends_a_request(o, i))
                 continue;
+            if (is_earlier_undo(s, o, i)) {
+                p->skips_undo = true;
+                continue;
+            }
             choose(p, o, &o->changes[i]);
             first = MIN(first, o->changes[i].revision);
         }

@@ -1,6 +1,6 @@
 /* Decides what an undo writes, from the archive's changes and the objects as they are now. Pure.
  *
- *   undo_plan_add ──▶ undo_plan_choose ──▶ the caller gets each wanted object ──▶ undo_plan_decide
+ *   undo_plan_add ──▶ undo_plan_choose ──▶ the caller gets each wanted object ──▶ undo_plan_decide ──▶ guards.h
  *
  * The chosen changes are those in the scope, and the deletions that followed from them: of a namespace's objects, a CRD's
  * objects, an owner's dependents and a claim's volume. Each object is then taken back through its chosen changes, newest
@@ -48,6 +48,8 @@ struct undo_object {
     const struct json *original; /* the stored version that it comes from, with the UID and the managed fields */
     const char *conflict;        /* the action needs --force */
     const char *note;
+    bool is_written;
+    bool stays_deleted; /* its deletion is chosen, but a conflict or an error keeps it from returning */
 };
 
 struct undo_plan {
@@ -55,6 +57,7 @@ struct undo_plan {
     struct arena memory;
     struct map objects; /* "RESOURCE/NAMESPACE/NAME" → struct undo_object */
     size_t change_count, chosen_count;
+    bool skips_undo; /* the scope's times include the write of an undo, which is not chosen */
 };
 
 void undo_plan_init(struct undo_plan *p);
@@ -64,6 +67,15 @@ void undo_plan_release(struct undo_plan *p);
 void undo_plan_add(struct undo_plan *p, const struct json *item);
 /* The revision of the object's last change that is not an undo, or of the namespace's last deletion. 0: none. */
 int64_t undo_plan_last_change(const struct undo_plan *p, const struct undo_scope *s);
+/* If the change with this revision has created an object: the revision of its predecessor's deletion, or 0 if none is
+ * known. -1 for any other change. */
+int64_t undo_plan_replaced_at(const struct undo_plan *p, int64_t revision);
+/* NULL: the plan knows no such object. */
+struct undo_object *undo_plan_find(const struct undo_plan *p, const char *resource, const char *namespace,
+                                   struct slice name);
+/* True if a chosen change before `revision` has removed the StatefulSet's replica that this claim served. */
+bool undo_plan_scaled_away(const struct undo_plan *p, const char *namespace, const struct json *claim,
+                           int64_t revision);
 /* It may be repeated after more items were added. */
 void undo_plan_choose(struct undo_plan *p, const struct undo_scope *s);
 /* An object whose deletion has to end before it can be restored, or NULL. */

@@ -131,7 +131,8 @@ static int64_t select_surroundings(const struct undo_plan *p, struct buf *out)
                 continue;
             first = MIN(first, c->revision);
             add_place(&places, o->resource, o->namespace);
-            if (c->event < EVENT_DELETED)
+            add_place(&places, NAMESPACES, "");
+            if (c->event < EVENT_DELETED && !statefulset_drops_claims(c->previous, c->object))
                 continue;
             add_place(&places, "", strcmp(o->resource, NAMESPACES) == 0 ? o->name : o->namespace);
             add_place(&places, VOLUMES, "");
@@ -150,18 +151,24 @@ int undo_find_last_change(struct undo_session *s, struct undo_scope *scope, stru
 {
     static const int64_t ages_s[] = {3600, 86400, INT32_MAX}; /* most mistakes are recent */
     struct buf select = {0}, gaps = {0};
-    int64_t revision = 0;
+    int64_t revision = 0, replaced = -1;
     int rv = 0;
     add_selector(&select, scope->resource, scope->namespace, scope->name);
-    for (size_t i = 0; rv == 0 && revision == 0 && i < ARRAY_LEN(ages_s); i++) {
+    for (size_t i = 0; rv == 0 && (revision == 0 || replaced == 0) && i < ARRAY_LEN(ages_s); i++) {
         struct query q = {select.data, scope->user, -1, INT64_MAX, MAX(time(NULL) - ages_s[i], (int64_t)0) * 1000};
         struct undo_plan p;
         undo_plan_init(&p);
         buf_reset(&gaps);
         rv = read_changes(s->api, &q, &p, &gaps, reterr);
         revision = undo_plan_last_change(&p, scope);
+        replaced = undo_plan_replaced_at(&p, revision);
         undo_plan_release(&p);
     }
+    if (rv == 0 && replaced > 0)
+        rv = err_set(reterr, ERR_CONFLICT,
+                     "%s/%.100s was deleted and created again. To get the deleted version back, add --revision %" PRId64
+                     " --force. To delete the present one, add --revision %" PRId64,
+                     scope->resource, scope->name, replaced, revision);
     if (rv == 0 && revision == 0)
         rv = err_set(reterr, ERR_NOT_FOUND, "the archive shows you no %s of %s/%.100s%s%s%s\n%s",
                      scope->has_contents ? "deletion" : "change by a user", scope->resource, scope->name,
@@ -188,6 +195,8 @@ static int get_live(struct undo_session *s, struct undo_object *o, struct err *r
     char *path = undo_object_path(o, false);
     const int status = api_request(s->api, "GET", path, NULL, s->plan.doc, &live, reterr);
     mem_free(path);
+    if (status == 200 && live == NULL)
+        return err_set(reterr, ERR_CORRUPT, "the response for one of the %s is not JSON", o->resource);
     o->live = status == 200 ? live : NULL;
     o->unavailable =
         status == 200 || status == 404 || status < 0 ? NULL : arena_strdup(&s->plan.memory, slice_str(reterr->message));
@@ -204,19 +213,41 @@ static int get_all_live(struct undo_session *s, struct err *reterr)
     return rv;
 }
 
-static int await_deletion(struct undo_session *s, struct undo_object *o, uint64_t deadline_ms, struct err *reterr)
+/* The garbage collector only removes the reference from an object that has another owner. */
+static bool is_unchanged(const struct json *before, const struct json *now)
 {
+    return json_same(json_at(before, "metadata.uid"), json_at(now, "metadata.uid")) &&
+           json_size(json_at(before, "metadata.ownerReferences")) ==
+               json_size(json_at(now, "metadata.ownerReferences")) &&
+           slice_equal(claim_condemned_with(before), claim_condemned_with(now));
+}
+
+static int await_deletion(struct undo_session *s, const struct undo_object *awaited, uint64_t deadline_ms,
+                          struct err *reterr)
+{
+    struct undo_object o = *awaited;
     struct buf name = {0};
-    const struct slice uid = json_string_at(o->live, "metadata.uid");
     int rv = 0;
-    undo_object_print_name(o, &name);
+    undo_object_print_name(&o, &name);
     (void)printf("waiting until %s is deleted\n", name.data);
     (void)fflush(stdout);
-    while (rv == 0 && slice_equal(json_string_at(o->live, "metadata.uid"), uid) && monotonic_ms() < deadline_ms) {
+
+    while (rv == 0 && is_unchanged(awaited->live, o.live) && monotonic_ms() < deadline_ms) {
         sleep_ms(AGAIN_MS);
-        rv = get_live(s, o, reterr);
+        rv = get_live(s, &o, reterr);
+        if (o.unavailable != NULL)
+            o.live = awaited->live;
     }
-    if (rv == 0 && slice_equal(json_string_at(o->live, "metadata.uid"), uid))
+
+    const bool is_late = rv == 0 && is_unchanged(awaited->live, o.live);
+    if (is_late && o.unavailable != NULL)
+        rv = err_set(reterr, ERR_UNAVAILABLE, "%s", o.unavailable);
+    else if (is_late && json_at(o.live, "metadata.deletionTimestamp") == NULL)
+        rv = err_set(
+            reterr, ERR_TIMEOUT,
+            "the controllers have yet to delete %.200s, so nothing was written: run this again with a longer --wait",
+            name.data);
+    else if (is_late)
         rv = err_set(reterr, ERR_TIMEOUT,
                      "%.200s is still being deleted, which cannot be canceled: kubectl delete it again to see what "
                      "holds it, then run this again",
@@ -236,7 +267,9 @@ static int read_until_settled(struct undo_session *s, struct query *q, const str
             return rv;
         known = s->plan.chosen_count;
         rv = get_all_live(s, reterr);
-        struct undo_object *awaited = rv == 0 ? undo_plan_awaited(&s->plan) : NULL;
+        const struct undo_object *awaited = rv == 0 ? undo_plan_awaited(&s->plan) : NULL;
+        if (rv == 0 && awaited == NULL && (rv = undo_list_neighbors(s, reterr)) == 0)
+            awaited = undo_find_doomed(&s->plan, &s->neighbors);
         if (awaited != NULL) {
             known = SIZE_MAX;
             rv = await_deletion(s, awaited, deadline_ms, reterr);
@@ -267,8 +300,12 @@ int undo_read(struct undo_session *s, const struct undo_scope *given, unsigned w
         if (s->gaps.size == 0 || memmem(s->gaps.data, s->gaps.size, line.data, line.size) == NULL)
             buf_printf(&s->gaps, "%.*s\n", SLICE_ARGS(line));
     }
-    if (rv == 0)
+    buf_append_slice(&s->gaps, buf_slice(&s->neighbors.failures));
+    s->plan.skips_undo = first.skips_undo;
+    if (rv == 0) {
         undo_plan_decide(&s->plan, time(NULL) * 1000);
+        undo_guard(&s->plan, &s->neighbors);
+    }
     undo_plan_release(&first);
     buf_release(&select);
     buf_release(&gaps);

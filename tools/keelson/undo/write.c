@@ -1,6 +1,6 @@
 /* Writes the steps of a plan; see session.h.
  *
- * Objects are created without owners, because the garbage collector would delete one whose owner is still missing. A
+ * The first round adds no owner, because the garbage collector would delete an object whose owner is still missing. A
  * second round gives them their owners' new UIDs, and then their former field managers, so that a later server-side apply
  * meets no conflict. */
 #include "common/base.h"
@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 #include "common/kube/archive_api.h"
+#include "common/kube/fields.h"
 #include "tools/keelson/cluster/keelson_host.h"
 #include "tools/keelson/undo/objects.h"
 
@@ -22,6 +23,7 @@ struct writing {
     struct json_doc *d;
     struct map uids; /* the former UID of a restored object → its new one */
     uint64_t deadline_ms;
+    struct api_deletion evidence; /* for the next DELETE */
     struct json *response;
     struct err why;
 };
@@ -32,7 +34,9 @@ static int request_once(struct writing *w, const char *method, const struct undo
 {
     char *path = undo_object_path(o, strcmp(method, "POST") == 0),
          *url = mem_printf("%s?fieldManager=" UNDO_MANAGER, path);
-    const int status = api_request(w->s->api, method, url, body, w->d, &w->response, &w->why);
+    const int status = strcmp(method, "DELETE") == 0
+                           ? api_delete(w->s->api, url, w->evidence, w->d, &w->response, &w->why)
+                           : api_request(w->s->api, method, url, body, w->d, &w->response, &w->why);
     if (status >= 300 && json_string_at(w->response, "message").size > 0)
         (void)err_set(&w->why, w->why.code, "%s", json_string_at(w->response, "message").data);
     mem_free(path);
@@ -58,16 +62,23 @@ static int request(struct writing *w, const char *method, const struct undo_obje
 
 /* --- the first round --- */
 
-static struct json *guarded(struct writing *w, const struct undo_object *o)
+static int patch_fields(struct writing *w, const struct undo_object *o)
 {
-    const struct slice version = json_string_at(o->live, "metadata.resourceVersion");
-    struct json *body = o->action == UNDO_DELETE ? json_new_object(w->d)
-                                                 : object_merge_patch(w->d, object_essence(w->d, o->live), o->target);
-    json_set_string(w->d, json_ensure_object(w->d, body, o->action == UNDO_DELETE ? "preconditions" : "metadata"),
-                    "resourceVersion", version);
-    if (o->action == UNDO_DELETE)
-        json_set_str(w->d, body, "propagationPolicy", "Background");
-    return body;
+    struct json *target = json_copy(w->d, o->target);
+    for (struct json_iterator i = json_iterate(json_at(target, "metadata.ownerReferences")); json_next(&i);)
+        if (json_find(json_at(o->live, "metadata.ownerReferences"), "uid", json_string_at(i.value, "uid")) == NULL)
+            json_iterator_remove(&i);
+
+    struct json *patch = object_merge_patch(w->d, object_essence(w->d, o->live), target);
+    json_set_string(w->d, json_ensure_object(w->d, patch, "metadata"), "resourceVersion",
+                    json_string_at(o->live, "metadata.resourceVersion"));
+    return request(w, "PATCH", o, patch);
+}
+
+static int delete_object(struct writing *w, const struct undo_object *o, bool is_last_attempt)
+{
+    w->evidence = (struct api_deletion){o->live, is_last_attempt ? "only its status changes, but constantly" : NULL};
+    return request(w, "DELETE", o, NULL);
 }
 
 /* A new status is no conflict, although it changes the resourceVersion. */
@@ -75,12 +86,13 @@ static int change(struct writing *w, struct undo_object *o)
 {
     int status = 409;
     for (int i = 0; status == 409 && i < RACES_MAX; i++) {
-        status = request(w, o->action == UNDO_DELETE ? "DELETE" : "PATCH", o, guarded(w, o));
+        status = o->action == UNDO_DELETE ? delete_object(w, o, i == RACES_MAX - 1) : patch_fields(w, o);
         if (status == 404)
             return o->action == UNDO_DELETE ? 200 : CHANGED;
         if (status != 409)
             break;
         if (request(w, "GET", o, NULL) != 200 ||
+            !json_same(json_at(w->response, "metadata.uid"), json_at(o->live, "metadata.uid")) ||
             !json_equal(object_essence(w->d, w->response), object_essence(w->d, o->live)))
             return CHANGED;
         o->live = w->response;
@@ -131,12 +143,17 @@ static int create(struct writing *w, struct undo_object *o)
 
 /* --- the second round --- */
 
+/* NULL: an owner cannot be read, and w->why has the cause. */
 static struct json *current_owners(struct writing *w, const struct undo_object *o)
 {
     struct json *owners = json_new_array(w->d);
     for (struct json_iterator i = json_iterate(json_at(o->target, "metadata.ownerReferences")); json_next(&i);) {
         const char *restored = map_get(&w->uids, json_string_at(i.value, "uid"));
-        const struct slice uid = restored != NULL ? slice_str(restored) : undo_find_owner(w->s, o, i.value);
+        struct slice uid = slice_str(restored);
+        if (restored == NULL && undo_find_owner(w->s, o, i.value, &uid, &w->why) != 0) {
+            (void)err_wrap(&w->why, w->why.code, "it is written without its owners, because one cannot be read");
+            return NULL;
+        }
         if (uid.size == 0) {
             tell(o, "note", "one of its owners is gone, so it no longer names that one");
             continue;
@@ -158,50 +175,89 @@ static int patch_metadata(struct writing *w, const struct undo_object *o, const 
     return request(w, "PATCH", o, patch);
 }
 
+static int repair_owners(struct writing *w, const struct undo_object *o)
+{
+    if (json_size(json_at(o->target, "metadata.ownerReferences")) ==
+        json_size(json_at(o->live, "metadata.ownerReferences")))
+        return 200;
+
+    struct json *owners = current_owners(w, o);
+    return owners == NULL ? w->why.code : patch_metadata(w, o, "ownerReferences", owners);
+}
+
 /* After an overwritten conflict the object has fields of later managers too, so it keeps its managers. */
 static int repair(struct writing *w, const struct undo_object *o)
 {
-    const bool is_new =
-        !slice_equal(json_string_at(o->original, "metadata.uid"), json_string_at(o->live, "metadata.uid"));
-    const int status = is_new ? patch_metadata(w, o, "ownerReferences", current_owners(w, o)) : 200;
-    if (!is_success(status) || o->conflict != NULL)
+    const int status = repair_owners(w, o);
+    if (!is_success(status) || (o->conflict != NULL && o->action != UNDO_CREATE))
         return status;
     return patch_metadata(w, o, "managedFields", json_copy(w->d, json_at(o->original, "metadata.managedFields")));
 }
 
 /* --- both --- */
 
+static bool is_held(const struct undo_session *s, const struct undo_object *o)
+{
+    return o->conflict != NULL && !s->overwrites;
+}
+
 /* An object that has failed takes no part in the next round. */
 static void count_result(struct writing *w, struct undo_object *o, int status, struct undo_outcome *out)
 {
     if (is_success(status))
         return;
+    o->stays_deleted |= o->action == UNDO_CREATE;
     o->action = UNDO_NOTHING;
     out->is_interrupted |= status == ERR_CANCELED;
     out->conflicts += status == CHANGED;
     out->failures += status != CHANGED;
-    tell(o, status == CHANGED ? "CONFLICT" : "FAILED",
-         status == CHANGED ? "it has changed since the plan was made" : w->why.message);
+    if (status != CHANGED)
+        tell(o, "FAILED", w->why.message);
+    else
+        tell(o, "CONFLICT", is_held(w->s, o) ? o->conflict : "it has changed since the plan was made");
+}
+
+static void write_step(struct writing *w, struct undo_object *o, struct undo_outcome *out)
+{
+    int status = CHANGED;
+    if (!is_held(w->s, o))
+        status = o->action == UNDO_CREATE ? create(w, o) : change(w, o);
+    count_result(w, o, status, out);
+    o->is_written = is_success(status);
+    out->written += o->is_written;
+    if (!o->is_written || o->action == UNDO_DELETE)
+        return;
+
+    o->live = w->response;
+    if (o->original != NULL)
+        (void)map_put(&w->uids, json_string_at(o->original, "metadata.uid"),
+                      arena_strdup(&w->s->plan.memory, json_string_at(o->live, "metadata.uid")));
+}
+
+/* A step that has failed may hold later ones, so the guards run again before the next resource. */
+static void write_first_round(struct writing *w, struct undo_object **steps, size_t count, struct undo_outcome *out)
+{
+    for (size_t i = 0; i < count; i++)
+        if (is_held(w->s, steps[i]))
+            steps[i]->action = UNDO_NOTHING;
+
+    for (size_t i = 0, guarded = SIZE_MAX; i < count && !out->is_interrupted; i++) {
+        const bool is_next_resource = i == 0 || strcmp(steps[i]->resource, steps[i - 1]->resource) != 0;
+        if (is_next_resource && guarded != out->conflicts + out->failures) {
+            guarded = out->conflicts + out->failures;
+            undo_guard(&w->s->plan, &w->s->neighbors);
+        }
+        if (steps[i]->action != UNDO_NOTHING && steps[i]->action != UNDO_REPAIR)
+            write_step(w, steps[i], out);
+    }
 }
 
 struct undo_outcome undo_write(struct undo_session *s, struct undo_object **steps, size_t count)
 {
     struct writing w = {s, s->plan.doc, .deadline_ms = monotonic_ms() + PATIENCE_MS};
     struct undo_outcome out = {0};
-    for (size_t i = 0; i < count && !out.is_interrupted; i++) {
-        struct undo_object *o = steps[i];
-        if (o->conflict != NULL && !s->overwrites)
-            o->action = UNDO_NOTHING;
-        if (o->action == UNDO_NOTHING || o->action == UNDO_REPAIR)
-            continue;
-        const int status = (o->action == UNDO_CREATE ? create : change)(&w, o);
-        count_result(&w, o, status, &out);
-        out.written += is_success(status);
-        o->live = w.response;
-        if (is_success(status) && o->original != NULL)
-            (void)map_put(&w.uids, json_string_at(o->original, "metadata.uid"),
-                          arena_strdup(&s->plan.memory, json_string_at(o->live, "metadata.uid")));
-    }
+    write_first_round(&w, steps, count, &out);
+
     s->resources = NULL; /* CRDs may have come back */
     for (size_t i = 0; i < count && !out.is_interrupted; i++) {
         struct undo_object *o = steps[i];

@@ -1,0 +1,99 @@
+#!/usr/bin/env bash
+# check-all: operations
+# With manifests.prune, an empty, truncated or unmounted input deletes nothing until the user confirms it. No report or
+# log has the value of a refused Secret. Needs root.
+own_mounts=1
+. tests/e2e/lib/lib.sh
+hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+files=$work/1/manifests
+unmount() {
+    local status=$?
+    umount --recursive "$files" 2>/dev/null
+    return "$status"
+}
+trap 'unmount; leave; cleanup' EXIT
+namespace() { printf -- '---\napiVersion: v1\nkind: Namespace\nmetadata: {name: %s, labels: {test: a}}\n' "$@"; }
+map() { printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: %s}\ndata:\n  a: b\n' "$@"; }
+secret() { printf -- 'apiVersion: v1\nkind: Secret\nmetadata: {name: %s}\n%s\n' "$1" "$2" >"$files/secret-$1.yaml"; }
+widgets_in() { # the served version
+    jq -n --arg served "$1" '{apiVersion: "apiextensions.k8s.io/v1", kind: "CustomResourceDefinition",
+        metadata: {name: "widgets.example.com"},
+        spec: {group: "example.com", scope: "Cluster", names: {plural: "widgets", kind: "Widget"},
+            versions: ["v1", "v2" | {name: ., served: (. == $served), storage: (. == $served),
+                schema: {openAPIV3Schema: {type: "object"}}}]}}' | kubectl apply -f - >/dev/null || fail "the CRD"
+}
+reports() { until_output 30 "the problem" "$1" host 1 status; }
+is_clean() { ! host 1 status | grep 'a manifest of'; }
+active_are() { [ "$(kubectl get namespaces -l test | grep -c Active)" = "$1" ]; }
+retried_at() { jq .retry "$work/1/data/master/manifests.json"; }
+has_retried_since() { [ "$(retried_at)" -ge "$1" ]; }
+outlasts_delay() { until_true 40 "a pass after the delay of pruning" has_retried_since $(($(retried_at) + 10)); }
+
+step "a master whose manifests are mounted"
+mkdir -p "$files" "$work/disk" "$work/checkout"/{mounted,emptied} && mount --bind "$work/checkout" "$files" ||
+    fail "mount"
+map beneath >"$files/mounted/beneath.yaml"
+mount --bind "$work/disk" "$files/mounted" || fail "mount"
+for file in empty comment list renamed mounted/a emptied/b; do namespace "${file%/*}" >"$files/$file.yaml"; done
+{ map first && namespace cut; } >"$files/cut.yaml"
+map halved lost >"$files/halved.yaml"
+map kept removed >"$files/edited.yaml"
+echo '# nothing yet' >"$files/placeholder.yaml"
+echo 'manifests: {prune: true}' >"$work/config"
+succeeds 1 init --host h1 --config "$work/config"
+use 1
+until_true 30 "the namespaces" active_are 7
+
+step "a refused Secret's value is not reported"
+secret number 'stringData: {pin: 73914628}'
+secret plain 'data: {pin: "73914628!"}'
+secret key 'stringData: {"pin 73914628": a}'
+secret alias 'stringData: {pin: *73914628}'
+secret tag 'stringData: {pin: !!bool 73914628}'
+reports secret-number.yaml
+refuse "the value" 73914628 "$(entries && cat "$work"/1/logs/* "$work/1/data/master/manifests.json")"
+reports 'stringData.pin must be a string'
+rm "$files"/secret-*
+
+step "a deliberate edit prunes, beside a file that was always empty, and in a version that is no longer served"
+widgets_in v1
+echo '{apiVersion: example.com/v1, kind: Widget, metadata: {name: old}}' >"$files/widget.yaml"
+until_true 30 "the custom resource" kubectl get --raw /apis/example.com/v1/widgets/old
+widgets_in v2
+rm "$files/widget.yaml"
+map kept >"$files/edited.yaml"
+until_true 40 "the object is pruned" is_gone configmap removed
+until_true 20 "the custom resource is pruned" is_gone widgets.v2.example.com old
+
+step "accidents prune nothing"
+: >"$files/empty.yaml"
+printf ' \n# Error\n---\n' >"$files/comment.yaml"
+echo '{"apiVersion": "v1", "kind": "List", "items": []}' >"$files/list.yaml"
+: >"$files/successor.yaml"
+map first >"$files/cut.yaml"
+map halved | head -n 4 >"$files/halved.yaml"
+rm "$files/renamed.yaml" "$files/emptied/b.yaml"
+umount "$files/mounted"
+for text in {empty,comment,list,successor}".yaml: the file has no objects" "mounted: it is no longer mounted" \
+    {cut,halved}".yaml: the file has lost its end" "emptied: the directory has no manifests"; do
+    reports "$text"
+done
+outlasts_delay
+active_are 7 || fail "a namespace is pruned"
+expect "the fields of a truncated object" '^b$' "$(kubectl get configmap halved -o 'jsonpath={.data.a}')"
+
+step "a confirmation prunes what is missing then, and nothing later"
+namespace empty >"$files/empty.yaml"
+touch "$work/1/manifests.confirm"
+until_true 40 "the other namespaces are pruned" active_are 1
+until_true 20 "no problem is left" is_clean
+umount "$files"
+reports "manifests: it is no longer mounted"
+outlasts_delay
+active_are 1 || fail "an unmounted directory has pruned"
+
+step "the last file is pruned with a confirmation"
+touch "$work/1/manifests.confirm"
+until_true 40 "the last namespace is pruned" active_are 0

@@ -1,0 +1,198 @@
+#!/usr/bin/env bash
+# keelson undo loses no data when it runs too soon, twice, beside another user or without a permission. keelson down
+# keeps the volumes that a restore needs. Needs root.
+#   SCENARIOS="too_soon twice …" selects the scenarios
+. tests/e2e/lib/lib.sh
+hosts=1
+. tests/e2e/lib/hosts.bash
+. tests/e2e/lib/lifecycle.bash
+. tests/e2e/lib/undo.bash
+as() { must --as "$1" --as-group system:masters "${@:2}"; }
+now() { date -u +%FT%T.%3NZ; }
+stays() { # arguments of kubectl get
+    local since
+    since=$(field .metadata.deletionTimestamp "$@") && [ -z "$since" ] || fail "$* is deleted: $out"
+}
+owned() { # namespace, kind, name, owner's kind, owner's name, further members
+    echo "---
+{apiVersion: v1, kind: $2, metadata: {namespace: $1, name: $3, ownerReferences: [
+  {apiVersion: v1, kind: $4, name: $5, uid: $(field .metadata.uid -n "$1" "$4" "$5")}]}, ${6:-}}"
+}
+database() { # namespace
+    must create namespace "$1"
+    must -n "$1" create -f - <<'END'
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  persistentVolumeClaimRetentionPolicy: {whenDeleted: Delete, whenScaled: Delete}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      terminationGracePeriodSeconds: 2
+      containers:
+      - {name: c, image: 'keelson/demo:1', command: [sleep, "3600"], volumeMounts: [{name: data, mountPath: /data}]}
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Mi}}}}
+END
+    until_true 60 "db-0 runs" kubectl -n "$1" exec db-0 -- sh -c 'echo rows >/data/table'
+    first_pod=$(field .metadata.uid -n "$1" pod db-0)
+}
+has_new_pod() { field '.metadata.uid} {.status.phase' -n "$1" pod db-0 | grep -v "$first_pod" | grep Running; }
+has_rows() { # namespace
+    until_true 60 "another db-0 runs" has_new_pod "$1"
+    expect "the data" '^rows$' "$(kubectl -n "$1" exec db-0 -- cat /data/table 2>&1)"
+}
+
+too_soon() {
+    database soon
+    must -n soon delete statefulset db --wait=false
+    undoes statefulset/db -n soon
+    has_rows soon
+}
+scaled_down() {
+    database scaled
+    must -n scaled scale statefulset db --replicas 0
+    until_true 30 "the claim is deleted" is_gone -n scaled pvc data-db-0
+
+    must -n scaled create quota none --hard persistentvolumeclaims=0
+    until_output 20 "the quota counts" . field .status.used -n scaled quota none
+    fails_with 1 'CONFLICT: statefulsets.apps/db .* not restored: persistentvolumeclaims' --yes sts/db -n scaled
+    has 0 .spec.replicas -n scaled statefulset db
+
+    must -n scaled delete quota none
+    undoes statefulset/db -n scaled
+    has_rows scaled
+}
+twice() {
+    local later back
+    must create namespace twice
+    must -n twice create service clusterip web --tcp 80
+    must delete namespace twice
+    later=$(now)
+    undoes namespace/twice
+    read -ra back <<<"$(sed -n 's/^to undo this: keelson undo //p' <<<"$out")"
+
+    undoes -n twice --since "$later"
+    stays namespace twice
+    stays -n twice service web
+    expect "the reason" "the writes of an earlier undo stay" "$out"
+
+    undoes "${back[@]}"
+    until_true 30 "the printed command reverts the undo" is_gone namespace twice
+}
+without_unit() {
+    must create namespace unit
+    must create configmap unit
+    fails_with 1 'since 2 may lack its unit' -n unit --since 2 --yes
+    fails_with 1 'since 30 may lack its unit' configmap/unit --since 30 --yes --force
+    stays namespace unit
+    stays configmap unit
+    undoes configmap/unit --since 30 --until "${out##* }" --yes
+    is_gone configmap unit || fail "the remedy has no effect: $out"
+}
+shared() {
+    as ann create namespace shared
+    as ann create configmap owner
+    as ann create -f - <<'END'
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata: {name: widgets.example.com}
+spec:
+  group: example.com
+  scope: Cluster
+  names: {plural: widgets, kind: Widget}
+  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]
+END
+    must wait --for=condition=Established crd/widgets.example.com
+    as bob create -f - <<<'{"apiVersion": "example.com/v1", "kind": "Widget", "metadata": {"name": "bobs"}}'
+    as bob -n shared create secret generic bobs
+    as bob create -f <(owned default Secret dependent ConfigMap owner)
+
+    fails_with 3 'would also delete secrets/bobs' --user ann --since 10m --yes
+    expect "the CRD" 'would also delete widgets.example.com/bobs' "$out"
+    expect "the owner" 'would also delete secrets/dependent' "$out"
+    stays namespace shared && stays crd widgets.example.com && stays configmap owner
+
+    undoes --user ann --since 10m --force
+    is_gone configmap owner || fail "--force has no effect: $out"
+}
+while_asking() {
+    as carol create namespace asked
+    # shellcheck disable=SC2094 # the response waits for the question
+    {
+        until_true 20 "the question" grep -F '[y/N]' "$work/question" >&2
+        as bob -n asked create secret generic late
+        echo y
+    } | on 1 "$bin/keelson" undo --user carol --since 10m >"$work/question"
+    stays namespace asked
+    expect "the reason" 'would also delete secrets/late' "$(<"$work/question")"
+}
+next_tenant() {
+    must create namespace app
+    must -n app create secret generic private
+    must delete namespace app
+    as bob create namespace app
+    fails_with 3 'belongs to an earlier namespace' namespace/app --yes
+    fails_with 3 'belongs to an earlier namespace' secret/private -n app --yes
+    is_gone -n app secret private || fail "the next tenant has the Secret"
+    undoes namespace/app --force
+    stays -n app secret private
+}
+unreadable_owner() {
+    on 1 "$bin/keelson" kubeconfig --user dan --dir "$work/1" >"$work/dan" 2>/dev/null || fail "kubeconfig"
+    must create role accounts --verb='*' --resource=serviceaccounts
+    must create rolebinding accounts --role=accounts --user=dan
+    must create secret generic parent
+    must create -f <(owned default ServiceAccount child Secret parent)
+    must delete serviceaccount child
+    fails_with 1 'FAILED: .*one cannot be read: .*403' --kubeconfig "$work/dan" sa/child --yes
+    undoes sa/child
+    has parent '.metadata.ownerReferences[0].name' serviceaccount child
+}
+replaced() {
+    local deletion
+    must create secret generic replaced --from-literal password=old
+    must delete secret replaced
+    must create secret generic replaced --from-literal password=new
+    fails_with 1 'was deleted and created again' secret/replaced --yes
+    read -ra deletion <<<"$(grep -oE -- '--revision [0-9]+ --force' <<<"$out")"
+    undoes secret/replaced "${deletion[@]}"
+    has b2xk .data.password secret replaced
+}
+new_owner() {
+    local began
+    must create configmap operator
+    must create -f <(owned default Secret password ConfigMap operator 'stringData: {password: old}')
+    as eve delete configmap operator
+    until_true 30 "the garbage collector" is_gone secret password
+    must create configmap operator
+    must create -f <(owned default Secret password ConfigMap operator 'stringData: {password: new}')
+
+    began=$(field .metadata.resourceVersion secret password)
+    undoes --user eve --since 10m --force
+    has b2xk .data.password secret password
+    must get --raw "/api/v1/namespaces/default/secrets?watch=true&timeoutSeconds=1&resourceVersion=$began"
+    expect "the owners that it has had" "^$(field .metadata.uid configmap operator)$" \
+        "$(jq -rs '[.[].object.metadata.ownerReferences[]?.uid] | unique | join(" ")' <<<"$out")"
+}
+host_cleared() {
+    database last
+    succeeds 1 snapshot save "$work/saved"
+    must delete namespace last soon scaled --ignore-not-found
+    until_true 30 "only deleted volumes are left" has_no_live_volume
+    succeeds 1 down
+    expect "down" "deleted volumes kept in" "$out"
+    succeeds 1 snapshot restore "$work/saved" --key "$work/1/backup.key" --host h1 --pods --take-over
+    until_output 60 "the rows are served again" '^rows$' kubectl -n last exec db-0 -- cat /data/table
+}
+has_no_live_volume() { [ -z "$(ls "$work/1/data/node/volumes")" ]; }
+
+succeeds 1 init --host h1 --pods
+use 1
+all="too_soon scaled_down twice without_unit shared while_asking next_tenant unreadable_owner replaced new_owner"
+for scenario in ${SCENARIOS:-$all host_cleared}; do
+    step "$scenario"
+    "$scenario"
+done

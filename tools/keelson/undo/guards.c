@@ -1,0 +1,283 @@
+/* Follows the relations between objects: namespaces, CRDs, owners and claims; see guards.h. */
+#include "common/base.h"
+#include "tools/keelson/undo/guards.h"
+
+#include "common/decimal.h"
+#include "tools/keelson/undo/objects.h"
+
+static bool is_of(const struct undo_object *o, const char *resource) { return strcmp(o->resource, resource) == 0; }
+static struct slice live_uid(const struct undo_object *o) { return json_string_at(o->live, "metadata.uid"); }
+
+static struct json_iterator owners_of(const struct json *object)
+{
+    return json_iterate(json_at(object, "metadata.ownerReferences"));
+}
+
+/* --- neighbors --- */
+
+void undo_neighbors_release(struct undo_neighbors *n)
+{
+    json_doc_free(n->doc);
+    arena_clear(&n->memory);
+    map_release(&n->objects);
+    map_release(&n->unlisted);
+    buf_release(&n->failures);
+    *n = (struct undo_neighbors){0};
+}
+
+void undo_neighbors_reset(struct undo_neighbors *n)
+{
+    undo_neighbors_release(n);
+    n->doc = json_doc_new();
+}
+
+void undo_neighbors_add(struct undo_neighbors *n, const char *resource, struct slice version, struct slice kind,
+                        const struct json *item)
+{
+    if (json_string_at(item, "metadata.uid").size == 0) /* an aggregated API may serve computed objects */
+        return;
+
+    struct json *live = json_new_object(n->doc);
+    json_set_string(n->doc, live, "apiVersion", version);
+    json_set_string(n->doc, live, "kind", kind);
+    json_set(n->doc, live, "metadata", json_copy(n->doc, json_get(item, "metadata")));
+
+    const struct undo_object o = {.resource = resource,
+                                  .namespace = arena_strdup(&n->memory, json_string_at(live, "metadata.namespace")),
+                                  .name = arena_strdup(&n->memory, json_string_at(live, "metadata.name")),
+                                  .live = live};
+    (void)map_put(&n->objects, live_uid(&o), arena_dup(&n->memory, &o, sizeof o));
+}
+
+/* --- deletions in progress --- */
+
+/* Maps the UID of each object whose deletion is chosen to its step. */
+static void collect_deleted(const struct undo_plan *p, struct map *out)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;) {
+        struct undo_object *o = e->value;
+        for (size_t i = 0; i < o->count; i++)
+            if (o->changes[i].is_chosen && o->changes[i].event >= EVENT_DELETED && o->changes[i].previous != NULL)
+                (void)map_put(out, json_string_at(o->changes[i].previous, "metadata.uid"), o);
+    }
+}
+
+static bool is_doomed(const struct undo_plan *p, const struct map *deleted, const struct undo_object *o)
+{
+    if (object_is_derived(o->resource, o->live))
+        return false;
+    for (struct json_iterator i = owners_of(o->live); json_next(&i);)
+        if (map_get(deleted, json_string_at(i.value, "uid")) != NULL)
+            return true;
+    return is_of(o, CLAIMS) && undo_plan_scaled_away(p, o->namespace, o->live, INT64_MAX);
+}
+
+const struct undo_object *undo_find_doomed(const struct undo_plan *p, const struct undo_neighbors *n)
+{
+    const struct undo_object *found = NULL;
+    const struct map_entry *e;
+    struct map deleted = {0};
+    collect_deleted(p, &deleted);
+    for (size_t at = 0; found == NULL && (e = map_next(&n->objects, &at)) != NULL;)
+        if (is_doomed(p, &deleted, e->value))
+            found = e->value;
+    map_release(&deleted);
+    return found;
+}
+
+/* --- conflicts --- */
+
+struct guarding {
+    struct undo_plan *p;
+    const struct undo_neighbors *n;
+    struct map deleted; /* from collect_deleted */
+    struct map reached; /* the UIDs of the neighbors that must stay */
+    bool has_added;     /* a conflict, in this round */
+};
+
+static void hold(struct guarding *g, struct undo_object *step, const char *text, const struct undo_object *cause)
+{
+    struct buf name = {0};
+    if (step->conflict != NULL)
+        return;
+
+    undo_object_print_name(cause, &name);
+    step->conflict = arena_printf(&g->p->memory, "%s %s", text, name.data);
+    step->stays_deleted = step->action == UNDO_CREATE;
+    g->has_added = true;
+    buf_release(&name);
+}
+
+static struct undo_object *step_of(const struct guarding *g, const struct undo_object *neighbor)
+{
+    struct undo_object *o = undo_plan_find(g->p, neighbor->resource, neighbor->namespace, slice_str(neighbor->name));
+    return o != NULL && o->is_wanted && slice_equal(live_uid(o), live_uid(neighbor)) ? o : NULL;
+}
+
+/* --- cascading deletions --- */
+
+/* An object that is older than its controller was adopted. */
+static bool is_made_by_owner(const struct guarding *g, const struct undo_object *o)
+{
+    const struct json *reference = controller_of(o->live);
+    const struct undo_object *owner =
+        reference == NULL ? NULL : map_get(&g->n->objects, json_string_at(reference, "uid"));
+    return owner != NULL && slice_compare(json_string_at(o->live, "metadata.creationTimestamp"),
+                                          json_string_at(owner->live, "metadata.creationTimestamp")) >= 0;
+}
+
+static bool may_go(const struct guarding *g, const struct undo_object *neighbor)
+{
+    const struct undo_object *step = step_of(g, neighbor);
+    if (step != NULL)
+        return step->action == UNDO_DELETE && step->conflict == NULL;
+    if (object_is_derived(neighbor->resource, neighbor->live))
+        return true;
+    return !is_of(neighbor, CLAIMS) && !is_of(neighbor, VOLUMES) && is_made_by_owner(g, neighbor);
+}
+
+static void hold_deletion(struct guarding *g, struct undo_object *step, const struct undo_object *kept)
+{
+    if (step != NULL && step->action == UNDO_DELETE)
+        hold(g, step, "this would also delete", kept);
+}
+
+/* Holds the deletions of the namespace, the CRD and the owners of `o`, and notes that those owners must stay too. */
+static void hold_above(struct guarding *g, const struct undo_object *o, struct undo_object *kept)
+{
+    hold_deletion(g, undo_plan_find(g->p, NAMESPACES, "", slice_str(o->namespace)), kept);
+    hold_deletion(g, undo_plan_find(g->p, CRDS, "", slice_str(o->resource)), kept);
+
+    for (struct json_iterator i = owners_of(o->live); json_next(&i);) {
+        const struct undo_object *owner = map_get(&g->n->objects, json_string_at(i.value, "uid"));
+        if (owner == NULL || map_get(&g->reached, live_uid(owner)) != NULL)
+            continue;
+        (void)map_put(&g->reached, live_uid(owner), kept);
+        hold_deletion(g, step_of(g, owner), kept);
+        g->has_added = true;
+    }
+}
+
+/* A namespace or a CRD may have an owner too, and its objects are not judged with that owner's. */
+static void guard_neighbor(struct guarding *g, struct undo_object *o)
+{
+    struct undo_object *kept = map_get(&g->reached, live_uid(o));
+    const bool has_contents = (is_of(o, NAMESPACES) || is_of(o, CRDS)) && step_of(g, o) == NULL;
+    if (kept != NULL)
+        hold_above(g, o, kept);
+    else if (has_contents || !may_go(g, o))
+        hold_above(g, o, o);
+}
+
+/* Returns why the objects are unknown that a step deletes or needs, or NULL. */
+static const char *find_unlisted(const struct guarding *g, const struct undo_object *o)
+{
+    size_t at = 0;
+    const struct map_entry *first = map_next(&g->n->unlisted, &at);
+    if (o->action == UNDO_DELETE && is_of(o, NAMESPACES))
+        return first == NULL ? NULL : first->value;
+    if (o->action == UNDO_DELETE && is_of(o, CRDS))
+        return map_get(&g->n->unlisted, slice_str(o->name));
+    if (!is_of(o, STATEFULSETS))
+        return NULL;
+
+    const struct json *set = o->action == UNDO_DELETE ? o->live : o->target;
+    const bool affects_claims = o->action == UNDO_UPDATE ? statefulset_drops_claims(o->target, o->live)
+                                                         : statefulset_deletes_claims(set, "whenDeleted");
+    return affects_claims ? map_get(&g->n->unlisted, SLICE(CLAIMS)) : NULL;
+}
+
+/* --- prerequisites of writes --- */
+
+/* The new namespace may belong to another tenant, however much it resembles the former one. */
+static bool is_created_again(const struct undo_object *namespace, const struct undo_object *o)
+{
+    int64_t first = INT64_MAX;
+    for (size_t i = 0; i < o->count; i++)
+        if (o->changes[i].is_chosen)
+            first = MIN(first, o->changes[i].revision);
+
+    for (size_t i = 0; i < namespace->count; i++) {
+        const struct undo_change *c = &namespace->changes[i];
+        if (c->event == EVENT_CREATED && c->revision > first && !c->is_undo && !c->is_chosen)
+            return true;
+    }
+    return false;
+}
+
+static void require(struct guarding *g, struct undo_object *step, const struct undo_object *needed)
+{
+    if (needed != NULL && needed != step && needed->stays_deleted)
+        hold(g, step, "it needs an object that is not restored:", needed);
+}
+
+static bool is_claim_of(const struct undo_object *claim, const struct undo_object *set)
+{
+    bool is = false;
+    for (struct json_iterator i = json_iterate(json_at(set->target, "spec.volumeClaimTemplates")); json_next(&i);) {
+        char *prefix = mem_printf("%.*s-%s-", SLICE_ARGS(json_string_at(i.value, "metadata.name")), set->name);
+        is |= slice_has_prefix(slice_str(claim->name), slice_str(prefix)) &&
+              decimal_parse(slice_str(claim->name + strlen(prefix)), INT32_MAX) >= 0;
+        mem_free(prefix);
+    }
+    return is && strcmp(claim->namespace, set->namespace) == 0;
+}
+
+/* The controller would replace a missing claim with an empty one. */
+static void require_claims(struct guarding *g, struct undo_object *set)
+{
+    const struct map_entry *e;
+    for (size_t at = 0; (e = map_next(&g->deleted, &at)) != NULL;) {
+        const struct undo_object *o = e->value;
+        if (o->stays_deleted && is_of(o, CLAIMS) && is_claim_of(o, set))
+            require(g, set, o);
+    }
+}
+
+/* A volume is reserved for its claim's name, so it counts as a part of that namespace. */
+static void guard_write(struct guarding *g, struct undo_object *step)
+{
+    const struct undo_object *o = step->claim != NULL ? step->claim : step;
+    const struct undo_object *namespace = undo_plan_find(g->p, NAMESPACES, "", slice_str(o->namespace));
+    if (namespace != NULL && is_created_again(namespace, o))
+        hold(g, step, "it belongs to an earlier namespace than the present", namespace);
+    require(g, step, namespace);
+    require(g, step, undo_plan_find(g->p, CRDS, "", slice_str(step->resource)));
+
+    for (struct json_iterator i = owners_of(step->target); json_next(&i);)
+        require(g, step, map_get(&g->deleted, json_string_at(i.value, "uid")));
+    if (is_of(step, STATEFULSETS))
+        require_claims(g, step);
+}
+
+static void guard_step(struct guarding *g, struct undo_object *o)
+{
+    if (o->action == UNDO_NOTHING || o->action == UNDO_REPAIR || o->conflict != NULL || o->is_written)
+        return;
+
+    const char *unlisted = find_unlisted(g, o);
+    if (unlisted != NULL) {
+        o->conflict = arena_printf(&g->p->memory, "the objects that go with it are unknown, because %s", unlisted);
+        g->has_added = true;
+    } else if (o->action != UNDO_DELETE) {
+        guard_write(g, o);
+    }
+}
+
+/* Each round reaches one more level of relations. */
+void undo_guard(struct undo_plan *p, const struct undo_neighbors *n)
+{
+    struct guarding g = {p, n, .has_added = true};
+    const struct map_entry *e;
+    collect_deleted(p, &g.deleted);
+    while (g.has_added) {
+        g.has_added = false;
+        for (size_t at = 0; (e = map_next(&n->objects, &at)) != NULL;)
+            guard_neighbor(&g, e->value);
+        for (size_t at = 0; (e = map_next(&p->objects, &at)) != NULL;)
+            guard_step(&g, e->value);
+    }
+    map_release(&g.deleted);
+    map_release(&g.reached);
+}
